@@ -68,7 +68,7 @@ func (h *Handler) serveAPI(w http.ResponseWriter, r *http.Request) {
 		h.api.ServeHTTP(&noChallengeWriter{w}, r)
 		return
 	case !isReadOnly(r) && !isSameOrigin(r):
-		writeProblem(w, http.StatusForbidden, "a request that does not come from the dashboard's own page is refused; a proxy must pass on the Host header")
+		writeProblem(w, http.StatusForbidden, "cross-origin requests to the dashboard are not allowed; a proxy must forward the Host header")
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())

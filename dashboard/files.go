@@ -66,7 +66,7 @@ var serveFile = gzhttp.GzipHandler(http.HandlerFunc(servePlainFile))
 func servePlainFile(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
-		writeProblem(w, http.StatusMethodNotAllowed, "this path has the methods GET and HEAD")
+		writeProblem(w, http.StatusMethodNotAllowed, "method not allowed; this path supports GET and HEAD")
 		return
 	}
 	if to := manualRedirect(r.URL.Path); to != "" {
@@ -80,7 +80,7 @@ func servePlainFile(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, http.StatusInternalServerError, err.Error())
 		return
 	case text == nil:
-		writeProblem(w, http.StatusNotFound, "the dashboard has no such file")
+		writeProblem(w, http.StatusNotFound, "file not found")
 		return
 	}
 	sum := sha256.Sum256(text)

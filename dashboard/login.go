@@ -29,7 +29,7 @@ type userView struct {
 // logs out all browsers.
 func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request) {
 	if !isReadOnly(r) && !isSameOrigin(r) {
-		writeProblem(w, http.StatusForbidden, "logging in works from the dashboard's own page only; a proxy must pass on the Host header")
+		writeProblem(w, http.StatusForbidden, "you can log in only from the dashboard's own page; a proxy must forward the Host header")
 		return
 	}
 	switch r.Method {
@@ -45,7 +45,7 @@ func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request) {
 		h.logOut(w, r)
 	default:
 		w.Header().Set("Allow", "GET, POST, DELETE")
-		writeProblem(w, http.StatusMethodNotAllowed, "this path has the methods GET, POST and DELETE")
+		writeProblem(w, http.StatusMethodNotAllowed, "method not allowed; this path supports GET, POST and DELETE")
 	}
 }
 
@@ -61,7 +61,7 @@ func (h *Handler) session(r *http.Request) *session {
 func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
 	var credentials struct{ Username, Password string }
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maximumLogin)).Decode(&credentials); err != nil {
-		writeProblem(w, http.StatusBadRequest, "a login is JSON with username and password: "+err.Error())
+		writeProblem(w, http.StatusBadRequest, "the login request must be JSON with username and password: "+err.Error())
 		return
 	}
 	login, err := h.api.LogIn(r, credentials.Username, credentials.Password)
@@ -84,7 +84,7 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	switch everybody := r.URL.Query().Get("everybody") == "true"; {
 	case s == nil: // already logged out
 	case everybody && !s.login.May(rest.ScopeAdmin):
-		writeProblem(w, http.StatusForbidden, "this needs the scope admin")
+		writeProblem(w, http.StatusForbidden, "this request requires the scope admin")
 		return
 	case everybody:
 		err = h.sessions.revoke(nil)
@@ -93,7 +93,7 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	}
 	h.setCookie(w, r, "ended") // replaced, not deleted, so that serveAPI still suppresses the challenge
 	if err != nil {
-		writeProblem(w, http.StatusServiceUnavailable, "logged out, but the store has not taken that yet, so a restart may undo it: "+err.Error())
+		writeProblem(w, http.StatusServiceUnavailable, "logged out, but the logout has not been persisted, so a restart may undo it: "+err.Error())
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)

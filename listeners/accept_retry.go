@@ -35,7 +35,7 @@ func (p *retryAcceptor) accept() (net.Conn, error) {
 	if err == nil || permanent(err) || p.closed() {
 		return conn, err
 	}
-	p.log.Warn("accept fails, trying again until it works", "listener", p.id, "err", err)
+	p.log.Warn("accept failed; retrying", "listener", p.id, "err", err)
 	start, failures := time.Now(), 1
 	pauses := retry.Backoff{First: minAcceptBackoff, Longest: maxAcceptBackoff}
 	for {
@@ -48,7 +48,7 @@ func (p *retryAcceptor) accept() (net.Conn, error) {
 		failures++
 	}
 	if err == nil {
-		p.log.Info("accept works again", "listener", p.id, "failures", failures, "after", time.Since(start))
+		p.log.Info("accept recovered", "listener", p.id, "failures", failures, "after", time.Since(start))
 	}
 	return conn, err
 }

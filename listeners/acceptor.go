@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	errNotListening = errors.New("Serve before Listen: call Listen first")
-	errClosedBefore = errors.New("the listener was closed: make a new one")
+	errNotListening = errors.New("the listener is not bound; call Listen before Serve")
+	errClosedBefore = errors.New("the listener has been closed; create a new one")
 )
 
 // acceptor is the part that all listeners share. It binds once, accepts until it is closed, prepares each
@@ -117,7 +117,7 @@ func (a *acceptor) listen(log *slog.Logger) error {
 			return nil, nil
 		}
 		text := wrongport.Explain(speech, a.protocol, a.ports)
-		return wrongport.Answer(first, text), fmt.Errorf("%s came: %s", speech, text)
+		return wrongport.Answer(first, text), fmt.Errorf("received %s: %s", speech, text)
 	}
 	if log != nil {
 		a.log = log
@@ -128,7 +128,7 @@ func (a *acceptor) listen(log *slog.Logger) error {
 	a.ln, a.steps = ln, steps
 	a.address = boundAddress(ln, a.address)
 	if a.cfg.ProxyProtocol && len(a.cfg.ProxyTrusted) == 0 && !loopback.End(ln.Addr()) {
-		a.log.Warn("proxy headers are believed from every peer, set ProxyTrusted",
+		a.log.Warn("trusting PROXY headers from any peer; set ProxyTrusted",
 			"listener", a.id, "address", a.address)
 	}
 	return nil
@@ -167,7 +167,7 @@ func (a *acceptor) Serve(establish func(net.Conn) error) error {
 		}
 		if err != nil {
 			// Logged now, because Serve still waits for its connections.
-			log.Error("listener is broken and accepts no more", "listener", a.id, "err", err)
+			log.Error("listener failed and no longer accepts connections", "listener", a.id, "err", err)
 			return fmt.Errorf("listener %s: accept on %s: %w", a.id, a.Address(), err)
 		}
 		// Ends when establish returns; Serve waits for it.
@@ -184,7 +184,7 @@ func (a *acceptor) handle(raw net.Conn, establish func(net.Conn) error) {
 		}
 	}
 	if err := establish(conn); err != nil {
-		a.log.Debug("connection ended", "listener", a.id, "remote", conn.RemoteAddr().String(), "err", err)
+		a.log.Debug("connection closed", "listener", a.id, "remote", conn.RemoteAddr().String(), "err", err)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	errTooManyPending  = errors.New("too many connections from this address are not yet MQTT clients")
+	errTooManyPending  = errors.New("too many connections from this address have not completed the MQTT handshake")
 	errHandshakeMemory = errors.New("too many simultaneous new connections for the memory limit (GOMEMLIMIT)")
 )
 

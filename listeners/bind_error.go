@@ -12,7 +12,7 @@ import (
 // cause for errors.Is, and suggests a fix where one is known.
 func bindError(address string, err error) error {
 	if remedy := remedyFor(err); remedy != "" {
-		return fmt.Errorf("listen on %s: %w: %s", address, cause(err), remedy)
+		return fmt.Errorf("listen on %s: %w; %s", address, cause(err), remedy)
 	}
 	return fmt.Errorf("listen on %s: %w", address, cause(err))
 }
@@ -34,17 +34,17 @@ func cause(err error) error {
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return "another program listens there; stop it or choose another address"
+		return "stop the process that is using this address, or choose another address"
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
-		return "ports below 1024 need root or CAP_NET_BIND_SERVICE, a socket file needs a writable directory"
+		return "ports below 1024 require root or CAP_NET_BIND_SERVICE, and a socket file requires a writable directory"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "this machine has no such address; use one of its own, or only :port for all of them"
+		return "this host does not have that address; use one of its addresses, or only :port to listen on all of them"
 	}
 	if _, ok := errors.AsType[*net.AddrError](err); ok {
-		return "write host:port, for example :1883 or 127.0.0.1:1883"
+		return "use host:port, for example :1883 or 127.0.0.1:1883"
 	}
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
-		return "no such host or service; write an IP address and a port number"
+		return "no such host or service; use an IP address and a port number"
 	}
 	return ""
 }

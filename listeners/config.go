@@ -122,29 +122,29 @@ func (c *Config) withDefaults() Config {
 // validate returns an error that names the field that is invalid.
 func (c *Config) validate() error {
 	if c.HandshakeTimeout < 0 {
-		return fmt.Errorf("HandshakeTimeout is %v: use a positive duration, or 0 for %v",
+		return fmt.Errorf("HandshakeTimeout is %v; use a positive duration, or 0 for %v",
 			c.HandshakeTimeout, defaultHandshakeTimeout)
 	}
 	if c.ArrivingPerAddress < 0 {
-		return fmt.Errorf("ArrivingPerAddress is %d: use a positive number, or 0 for no bound", c.ArrivingPerAddress)
+		return fmt.Errorf("ArrivingPerAddress is %d; use a positive number, or 0 for no limit", c.ArrivingPerAddress)
 	}
 	if c.ConcurrentHandshakes < 0 {
-		return fmt.Errorf("ConcurrentHandshakes is %d: use a positive number, or 0 for the default", c.ConcurrentHandshakes)
+		return fmt.Errorf("ConcurrentHandshakes is %d; use a positive number, or 0 for the default", c.ConcurrentHandshakes)
 	}
 	if c.UnixMode&^os.ModePerm != 0 {
-		return fmt.Errorf("UnixMode is %v: use permission bits only, for example 0660", c.UnixMode)
+		return fmt.Errorf("UnixMode is %v; use permission bits only, for example 0660", c.UnixMode)
 	}
 	if c.WebsocketPath != "*" && !strings.HasPrefix(c.WebsocketPath, "/") {
-		return fmt.Errorf("WebsocketPath is %q: begin it with a slash, or use \"*\" for every path", c.WebsocketPath)
+		return fmt.Errorf(`WebsocketPath is %q; start it with a slash, or use "*" for any path`, c.WebsocketPath)
 	}
 	for _, prefix := range c.ProxyTrusted {
 		if !prefix.IsValid() {
-			return fmt.Errorf("ProxyTrusted holds an invalid network: write it like 10.0.0.0/8")
+			return fmt.Errorf("ProxyTrusted contains an invalid network; use CIDR notation such as 10.0.0.0/8")
 		}
 	}
 	for _, origin := range c.WebsocketOrigins {
 		if err := weborigin.Valid(origin); err != nil {
-			return fmt.Errorf("WebsocketOrigins holds %q: %w", origin, err)
+			return fmt.Errorf("WebsocketOrigins contains %q: %w", origin, err)
 		}
 	}
 	return nil

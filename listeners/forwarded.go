@@ -37,7 +37,7 @@ func forwardedFor(r *http.Request, trusted []netip.Prefix) (net.Addr, error) {
 	standard := lastUntrusted(forElements(r.Header.Values("Forwarded")), trusted)
 	switch {
 	case common.IsValid() && standard.IsValid() && common.Addr() != standard.Addr():
-		return nil, errors.New("X-Forwarded-For and Forwarded name different clients: the proxy must set or remove both")
+		return nil, errors.New("X-Forwarded-For and Forwarded identify different clients; the proxy must set or remove both")
 	case common.IsValid():
 		return forwardedAddr(common), nil
 	case standard.IsValid():

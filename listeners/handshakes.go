@@ -21,7 +21,7 @@ const (
 	slowSlotWait = time.Second
 )
 
-var errGaveUp = errors.New("the client left while it waited for its turn")
+var errGaveUp = errors.New("the client disconnected while its handshake was queued")
 
 // HandshakeStats holds the statistics of a listener's TLS handshakes.
 type HandshakeStats struct {
@@ -94,7 +94,7 @@ func (h *handshakeLimiter) begin(j *rawTransport) error {
 		return nil
 	}
 	if _, ok := h.logLimit.allow(); ok {
-		h.log.Info("many clients connect at once, their handshakes wait", "waiting", h.queue.Waiting(), "waited", waited.Round(time.Millisecond).String())
+		h.log.Info("connection burst; queuing handshakes", "waiting", h.queue.Waiting(), "waited", waited.Round(time.Millisecond).String())
 	}
 	if hangup.Detected(j) {
 		return errGaveUp

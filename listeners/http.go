@@ -140,7 +140,7 @@ func (p *httpOnlyListener) Serve(func(net.Conn) error) error { return p.serveHTT
 func (p *httpOnlyListener) Close(ctx context.Context) error {
 	err := p.acceptor.Close(ctx)
 	if shut := p.srv.Shutdown(ctx); shut != nil {
-		err = errors.Join(err, fmt.Errorf("listener %s: requests cut: %w", p.id, shut), p.srv.Close())
+		err = errors.Join(err, fmt.Errorf("listener %s: requests aborted: %w", p.id, shut), p.srv.Close())
 	}
 	return err
 }
@@ -193,7 +193,7 @@ func onlyGET(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			w.Header().Set("Allow", http.MethodGet)
-			http.Error(w, "only GET is possible here", http.StatusMethodNotAllowed)
+			http.Error(w, "only GET is allowed", http.StatusMethodNotAllowed)
 			return
 		}
 		next(w, r)
@@ -204,7 +204,7 @@ func statsHandler(stats func() any) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		body, err := json.MarshalIndent(stats(), "", "\t")
 		if err != nil {
-			http.Error(w, "statistics as JSON: "+err.Error(), http.StatusInternalServerError)
+			http.Error(w, "encode statistics: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")

@@ -35,14 +35,14 @@ func provenanceOf(r *http.Request, trusted []netip.Prefix) provenance {
 func (p *provenance) nonLocalReason() string {
 	switch {
 	case p.forwarded:
-		return "its headers show that an HTTP proxy forwarded it"
+		return "the request headers show that an HTTP proxy forwarded it"
 	case !p.forLocalhost:
-		return "its Host is not localhost, which suggests a proxy"
+		return "the Host header is not localhost, which suggests a proxy"
 	case p.origin != "" && !LocalOrigin(p.origin):
-		return "a page of " + p.origin + " made the request"
+		return "the request came from a page at " + p.origin
 	case !p.trustedPeer:
-		return "HTTP requests and WebSockets from a loopback address may come from anywhere, through an HTTP proxy of this machine; " +
-			"if no proxy here hides its clients, set proxy_trusted: [127.0.0.0/8, ::1/128]"
+		return "HTTP requests and WebSockets from a loopback address may have been forwarded by a local HTTP proxy; if no proxy on this host hides its " +
+			"clients' addresses, set proxy_trusted: [127.0.0.0/8, ::1/128]"
 	}
 	return ""
 }
@@ -72,7 +72,7 @@ func LocalRequest(r *http.Request) bool { return Elsewhere(r) == "" }
 func Elsewhere(r *http.Request) string {
 	v, ok := r.Context().Value(connInfoKey{}).(*connInfo)
 	if !ok {
-		return "its connection is not known: the http.Server needs listeners.ConnContext"
+		return "the request's connection is unknown; the http.Server needs listeners.ConnContext"
 	}
 	if why := loopback.Elsewhere(v.conn); why != "" {
 		return why

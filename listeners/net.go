@@ -14,7 +14,7 @@ func NewNet(id string, l net.Listener) *Net {
 	n := &Net{newAcceptor(id, "net", "", nil)}
 	n.bind = func() (net.Listener, error) {
 		if l == nil {
-			return nil, errors.New("NewNet needs a net.Listener, not nil")
+			return nil, errors.New("NewNet requires a non-nil net.Listener")
 		}
 		return l, nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // errClosedEarly marks refusals that are routine, such as a health probe that
 // connects and leaves: counted, but logged only at debug level.
-var errClosedEarly = errors.New("the peer left without a word")
+var errClosedEarly = errors.New("the peer disconnected without sending any data")
 
 // preparation holds the steps between accepting a connection and passing it to the server.
 type preparation struct {
@@ -87,7 +87,7 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 // noTLS identifies the protocol of a client that starts without TLS, and answers it.
 func (p *preparation) noTLS(conn net.Conn, first []byte, err error) error {
 	if couldBeProxy(first) {
-		return errors.New("a PROXY protocol header came, which this listener does not expect: set proxy_protocol for it, or have the proxy send none")
+		return errors.New("received a PROXY protocol header, which this listener does not expect; set proxy_protocol on the listener, or disable the header in the proxy")
 	}
 	answer, wrong := p.wrongPort(first)
 	if wrong == nil {
@@ -117,10 +117,10 @@ func withDeadline(conn net.Conn, timeout time.Duration, f func() error) error {
 // here, is not negotiated.
 func serverTLS(user *tls.Config, alpn string) (*tls.Config, error) {
 	if user == nil {
-		return nil, errors.New("TLSConfig is missing: set Config.TLSConfig with a certificate, or use a plain listener")
+		return nil, errors.New("TLSConfig is missing; set Config.TLSConfig with a certificate, or use a listener without TLS")
 	}
 	if len(user.Certificates) == 0 && user.GetCertificate == nil && user.GetConfigForClient == nil {
-		return nil, errors.New("TLSConfig has no certificate: set Certificates or GetCertificate")
+		return nil, errors.New("TLSConfig has no certificate; set Certificates or GetCertificate")
 	}
 	cfg := user.Clone()
 	cfg.MinVersion = max(cfg.MinVersion, tls.VersionTLS12)

@@ -42,7 +42,7 @@ func (c *ProxyConn) Elsewhere() string {
 	if c.toLoopback {
 		return ""
 	}
-	return "the PROXY header does not say that it connected to a loopback address"
+	return "the PROXY header does not show a connection to a loopback address"
 }
 
 // NetConn returns the underlying connection, for access to the raw socket. Its RemoteAddr is the proxy's.

@@ -41,7 +41,7 @@ func readProxyHeader(r io.Reader) (proxyHeader, error) {
 	var head [proxyV1Max]byte
 	if n, err := io.ReadFull(r, head[:proxyMinLen]); err != nil {
 		if n > 0 && !couldBeProxy(head[:n]) {
-			return proxyHeader{}, malformed("it begins with %q", head[:n])
+			return proxyHeader{}, malformed("it starts with %q", head[:n])
 		}
 		return proxyHeader{}, unfinished(err)
 	}
@@ -51,7 +51,7 @@ func readProxyHeader(r io.Reader) (proxyHeader, error) {
 	case bytes.HasPrefix(head[:proxyMinLen], proxyV2Start):
 		return readProxyV2(r, head[:proxyV2Head])
 	}
-	return proxyHeader{}, malformed("it begins with %q", head[:proxyMinLen])
+	return proxyHeader{}, malformed("it starts with %q", head[:proxyMinLen])
 }
 
 // couldBeProxy reports whether b may be the start of a header.
@@ -88,7 +88,7 @@ func readProxyV1(r io.Reader, line []byte) (proxyHeader, error) {
 			step = 1
 		}
 		if n+step > len(line) {
-			return proxyHeader{}, malformed("no line end within %d bytes", proxyV1Max)
+			return proxyHeader{}, malformed("no line ending within %d bytes", proxyV1Max)
 		}
 		if _, err := io.ReadFull(r, line[n:n+step]); err != nil {
 			return proxyHeader{}, fmt.Errorf("header not received: %w", noEOF(err))
@@ -104,7 +104,7 @@ func readProxyV1(r io.Reader, line []byte) (proxyHeader, error) {
 // parseProxyV1 parses a version 1 line without its line end.
 func parseProxyV1(line string) (proxyHeader, error) {
 	if strings.ContainsAny(line, "\r\n") {
-		return proxyHeader{}, malformed("a line end inside the line")
+		return proxyHeader{}, malformed("a line break inside the line")
 	}
 	words := strings.Split(line, " ")
 	if words[1] == "UNKNOWN" {
@@ -114,7 +114,7 @@ func parseProxyV1(line string) (proxyHeader, error) {
 		return proxyHeader{}, malformed("unknown family %q", words[1])
 	}
 	if len(words) != 6 {
-		return proxyHeader{}, malformed("%d words instead of 6", len(words))
+		return proxyHeader{}, malformed("expected 6 fields, got %d", len(words))
 	}
 	source, err := parseProxyAddr(words[1], words[2], words[4])
 	if err != nil {
@@ -130,11 +130,11 @@ func parseProxyV1(line string) (proxyHeader, error) {
 func parseProxyAddr(family, host, port string) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(host)
 	if err != nil || addr.Zone() != "" || addr.Is4() != (family == "TCP4") {
-		return netip.AddrPort{}, malformed("%q is no address for %s", host, family)
+		return netip.AddrPort{}, malformed("%q is not a valid %s address", host, family)
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || strconv.FormatUint(number, 10) != port {
-		return netip.AddrPort{}, malformed("%q is no port", port)
+		return netip.AddrPort{}, malformed("%q is not a valid port", port)
 	}
 	return netip.AddrPortFrom(addr.Unmap(), uint16(number)), nil
 }
@@ -195,7 +195,7 @@ func readTLVs(r io.Reader, left int) (commonName string, err error) {
 	var head [3]byte
 	for left > 0 {
 		if left < len(head) {
-			return "", malformed("%d bytes are left for a TLV", left)
+			return "", malformed("truncated TLV (%d bytes remain)", left)
 		}
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return "", fmt.Errorf("header not received: %w", noEOF(err))
@@ -203,7 +203,7 @@ func readTLVs(r io.Reader, left int) (commonName string, err error) {
 		left -= len(head)
 		size := int(binary.BigEndian.Uint16(head[1:]))
 		if size > left {
-			return "", malformed("a TLV of %d bytes where %d are left", size, left)
+			return "", malformed("a TLV of %d bytes exceeds the remaining %d", size, left)
 		}
 		left -= size
 		if head[0] != tlvSSL || size > maxSSLTLV {

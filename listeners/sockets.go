@@ -148,7 +148,7 @@ func duplicate(ln net.Listener) (net.Listener, error) {
 func fileOf(ln net.Listener) (*os.File, error) {
 	f, ok := ln.(filer)
 	if !ok {
-		return nil, fmt.Errorf("a %T has no file: %w", ln, errors.ErrUnsupported)
+		return nil, fmt.Errorf("%T has no file descriptor: %w", ln, errors.ErrUnsupported)
 	}
 	return f.File()
 }

@@ -32,7 +32,7 @@ func NewUnixSock(id, path string, cfg ...*Config) *UnixSock {
 		ln, err := l.cfg.Sockets.open(&l.acceptor, func() (net.Listener, error) { return bindUnix(path, l.cfg.UnixMode) })
 		if err == nil && l.cfg.Sockets != nil {
 			if err := setMode(path, l.cfg.UnixMode); err != nil { // a saved socket may have had another mode
-				return nil, errors.Join(fmt.Errorf("%w; if systemd holds the socket, use its SocketMode= and no mode here", err), ln.Close())
+				return nil, errors.Join(fmt.Errorf("%w; if systemd owns the socket, set SocketMode= in the socket unit and remove the mode here", err), ln.Close())
 			}
 		}
 		return ln, err
@@ -51,7 +51,7 @@ func bindUnix(path string, mode os.FileMode) (net.Listener, error) {
 	var lc net.ListenConfig
 	ln, err := lc.Listen(context.Background(), "unix", path)
 	if errors.Is(err, syscall.EINVAL) {
-		return nil, fmt.Errorf("%w: the path may be too long, most systems allow about 100 bytes", cause(err))
+		return nil, fmt.Errorf("%w; the path may be too long (most systems allow about 100 bytes)", cause(err))
 	}
 	if err != nil || abstract {
 		return ln, err
@@ -81,10 +81,10 @@ func removeStale(path string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look at what is there: %w", err)
+		return fmt.Errorf("inspect existing file: %w", err)
 	}
 	if info.Mode().Type() != fs.ModeSocket {
-		return errors.New("a file that is no socket is in the way; remove it or choose another path")
+		return errors.New("the path exists and is not a socket; remove the file or choose another path")
 	}
 	dialer := net.Dialer{Timeout: staleProbeTimeout}
 	conn, err := dialer.DialContext(context.Background(), "unix", path)
@@ -93,7 +93,7 @@ func removeStale(path string) error {
 		return syscall.EADDRINUSE
 	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("cannot tell whether the existing socket is in use (%w); remove it or choose another path", cause(err))
+		return fmt.Errorf("cannot determine whether the existing socket is in use (%w); remove it or choose another path", cause(err))
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove stale socket: %w", err)
@@ -112,7 +112,7 @@ func newOwnedSocket(ln net.Listener, path string) (net.Listener, error) {
 	made, err := os.Lstat(path)
 	if err != nil {
 		ln.Close() // the earlier error is the one to report
-		return nil, fmt.Errorf("look at the new socket: %w", err)
+		return nil, fmt.Errorf("inspect new socket: %w", err)
 	}
 	if unix, ok := ln.(*net.UnixListener); ok {
 		unix.SetUnlinkOnClose(false)

@@ -126,7 +126,7 @@ func (l *Websocket) upgrade(w http.ResponseWriter, r *http.Request) {
 	go func() { //arch:ok ends when establish returns; Serve waits for it through the gate
 		defer l.gate.leave()
 		if err := l.establish(conn); err != nil {
-			l.log.Debug("connection ended", "listener", l.id, "remote", conn.RemoteAddr().String(), "err", err)
+			l.log.Debug("connection closed", "listener", l.id, "remote", conn.RemoteAddr().String(), "err", err)
 		}
 	}()
 }
@@ -180,14 +180,14 @@ func (l *Websocket) check(r *http.Request) (source net.Addr, protocol string, re
 		}
 	}
 	if path := l.cfg.WebsocketPath; !l.hasMQTT(r.URL.Path) {
-		return source, "", &wsRefusal{http.StatusNotFound, "MQTT over WebSocket is not at this path", fmt.Sprintf(": %q was asked for, the path is %s", r.URL.Path, path)}
+		return source, "", &wsRefusal{http.StatusNotFound, "MQTT over WebSocket is not available at this path", fmt.Sprintf(": the request was for %q, but the path is %s", r.URL.Path, path)}
 	}
 	if !wantsWebsocket(r) {
-		return source, "", &wsRefusal{http.StatusUpgradeRequired, "only MQTT over WebSocket is spoken here", ""}
+		return source, "", &wsRefusal{http.StatusUpgradeRequired, "this endpoint accepts only MQTT over WebSocket", ""}
 	}
 	if origins := r.Header.Values("Origin"); !originAllowed(origins, r.Host, l.cfg.WebsocketOrigins) {
-		return source, "", &wsRefusal{http.StatusForbidden, "pages of this origin may not connect", fmt.Sprintf(": the page's origin is %q, but the request was for %q; "+
-			"add the origin to origins of the listener, or have the proxy pass on the Host", origins, r.Host)}
+		return source, "", &wsRefusal{http.StatusForbidden, "this origin is not allowed to connect", fmt.Sprintf(": the page's origin is %q, but the request was for %q; add "+
+			"the origin to the listener's origins, or configure the proxy to forward the Host header", origins, r.Host)}
 	}
 	if protocol = chooseProtocol(r.Header.Values("Sec-Websocket-Protocol")); protocol == "" {
 		return source, "", &wsRefusal{http.StatusBadRequest, "the client must offer the subprotocol mqtt", ""} // [MQTT-6.0.0-3]

@@ -52,7 +52,7 @@ func (h *WebsocketHandler) Refused() uint64 { return h.ws.Refused() }
 func (h *WebsocketHandler) Listen(log *slog.Logger) error {
 	d := &h.ws
 	if d.cfg.TLSConfig != nil || d.cfg.ProxyProtocol {
-		return fmt.Errorf("listener %s: TLSConfig and ProxyProtocol would have no effect: the connections are the HTTP server's", d.id)
+		return fmt.Errorf("listener %s: TLSConfig and ProxyProtocol would have no effect because the HTTP server owns the connections", d.id)
 	}
 	if err := d.cfg.validate(); err != nil {
 		return fmt.Errorf("listener %s: %w", d.id, err)
@@ -61,7 +61,7 @@ func (h *WebsocketHandler) Listen(log *slog.Logger) error {
 	case <-d.done:
 		return fmt.Errorf("listener %s: %w", d.id, errClosedBefore)
 	case <-h.serving:
-		return fmt.Errorf("listener %s: it serves already", d.id)
+		return fmt.Errorf("listener %s: already serving", d.id)
 	default:
 	}
 	if log != nil {
@@ -98,7 +98,7 @@ func (h *WebsocketHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case <-r.Context().Done():
 		return
 	case <-timeout.C:
-		http.Error(w, "the broker does not serve this listener: it is not started, or the listener was not added to it", http.StatusServiceUnavailable)
+		http.Error(w, "this listener is not active: the broker has not started, or the listener was not added to it", http.StatusServiceUnavailable)
 		return
 	}
 	if h.ws.isClosed() {

@@ -24,7 +24,7 @@ type wsError struct {
 func (e *wsError) Error() string { return "WebSocket: " + e.reason }
 
 // errTextFrame answers anything but binary data frames [MQTT-6.0.0-1].
-var errTextFrame = &wsError{ws.StatusUnsupportedData, "a text frame, MQTT needs binary frames"}
+var errTextFrame = &wsError{ws.StatusUnsupportedData, "received a text frame, but MQTT requires binary frames"}
 
 // WebsocketConn is the MQTT byte stream inside a WebSocket: Read returns payload
 // bytes without regard to frames [MQTT-6.0.0-2], Write sends one binary frame.
@@ -151,7 +151,7 @@ func (c *WebsocketConn) answerClose(payload []byte) error {
 		return io.EOF
 	}
 	if len(payload) == 1 {
-		return c.fail(&wsError{ws.StatusProtocolError, "a close frame of one byte"})
+		return c.fail(&wsError{ws.StatusProtocolError, "invalid one-byte close frame"})
 	}
 	status, reason := ws.ParseCloseFrameData(payload)
 	if err := ws.CheckCloseFrameData(status, reason); err != nil {

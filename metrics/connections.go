@@ -21,13 +21,13 @@ type connections struct {
 func newConnections() *connections {
 	return &connections{
 		open: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "linnet_connections", Help: "Connections; those that are connecting have no protocol version yet.",
+			Name: "linnet_connections", Help: "Open connections. Those that are still connecting have no protocol version.",
 		}, []string{"listener", "version", "state"}),
 		opened: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "linnet_connections_opened_total", Help: "Connections that were accepted.",
+			Name: "linnet_connections_opened_total", Help: "Connections accepted.",
 		}, []string{"listener", "version"}),
 		closed: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "linnet_connections_closed_total", Help: "Connections that ended after they were accepted.",
+			Name: "linnet_connections_closed_total", Help: "Accepted connections that have closed.",
 		}, []string{"listener", "reason"}),
 	}
 }

@@ -8,14 +8,14 @@ import (
 
 // Metrics for message histories and delayed messages.
 var (
-	historyMessages  = describe("history_messages", "Messages that a history holds.", "history")
-	historyBytes     = describe("history_bytes", "What they take before the store compresses them.", "history")
-	historyAppended  = describe("history_messages_kept_total", "Messages that a history has taken.", "history")
-	historyRefused   = describe("history_requests_refused_total", "Requests for the last messages of each topic that were refused for too many topics.")
+	historyMessages  = describe("history_messages", "Messages stored in a message history.", "history")
+	historyBytes     = describe("history_bytes", "Size of a message history before compression.", "history")
+	historyAppended  = describe("history_messages_kept_total", "Messages written to a message history.", "history")
+	historyRefused   = describe("history_requests_refused_total", "Requests for the last messages of each topic that were refused because too many topics matched.")
 	delayedPostponed = describe("delayed_postponed_messages", "Delayed messages that are due but cannot be published yet.")
-	delayedMessages  = describe("delayed_messages", "Delayed messages that wait.")
-	delayedBytes     = describe("delayed_bytes", "What they take.")
-	delayedOutcomes  = describe("delayed_outcomes_total", "Delayed messages that were published, dropped when they were due, or refused for lack of room.", "outcome")
+	delayedMessages  = describe("delayed_messages", "Pending delayed messages.")
+	delayedBytes     = describe("delayed_bytes", "Size of the pending delayed messages.")
+	delayedOutcomes  = describe("delayed_outcomes_total", "Delayed messages that were published, dropped when due, or refused because a limit was reached.", "outcome")
 )
 
 func describeHistory(ch chan<- *prometheus.Desc) {

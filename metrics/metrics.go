@@ -59,7 +59,7 @@ func NewCollector(s *mqtt.Server, version string) *Collector {
 	}
 	return &Collector{
 		server: s, connections: newConnections(),
-		build: prometheus.MustNewConstMetric(describe("build_info", "What runs; the value is always 1.", "version", "revision", "goversion"),
+		build: prometheus.MustNewConstMetric(describe("build_info", "Build information. The value is always 1.", "version", "revision", "goversion"),
 			prometheus.GaugeValue, 1, version, revision, runtime.Version()),
 	}
 }
@@ -84,22 +84,22 @@ func counter(name, help string, read func(*mqtt.Stats) int64) scalarMetric {
 }
 
 var scalarMetrics = []scalarMetric{
-	gauge("clients_connected", "Clients with a connection.", func(s *mqtt.Stats) int64 { return s.ClientsConnected }),
-	gauge("clients_connected_maximum", "The most clients that were connected at once.", func(s *mqtt.Stats) int64 { return s.ClientsMaximum }),
-	gauge("sessions_offline", "Sessions without a connection.", func(s *mqtt.Stats) int64 { return s.ClientsDisconnected }),
+	gauge("clients_connected", "Connected clients.", func(s *mqtt.Stats) int64 { return s.ClientsConnected }),
+	gauge("clients_connected_maximum", "Peak number of connected clients.", func(s *mqtt.Stats) int64 { return s.ClientsMaximum }),
+	gauge("sessions_offline", "Offline sessions.", func(s *mqtt.Stats) int64 { return s.ClientsDisconnected }),
 	gauge("subscriptions", "Subscriptions.", func(s *mqtt.Stats) int64 { return s.Subscriptions }),
-	gauge("retained_bytes", "What retained messages take in memory.", func(s *mqtt.Stats) int64 { return s.RetainedBytes }),
+	gauge("retained_bytes", "Memory used by retained messages.", func(s *mqtt.Stats) int64 { return s.RetainedBytes }),
 	gauge("retained_messages", "Retained messages.", func(s *mqtt.Stats) int64 { return s.Retained }),
-	gauge("inflight_messages", "QoS 1 and 2 messages sent and not acknowledged.", func(s *mqtt.Stats) int64 { return s.Inflight }),
-	gauge("queued_messages", "Messages that wait in queues of sessions.", func(s *mqtt.Stats) int64 { return s.Queued }),
-	gauge("queued_bytes", "What they take.", func(s *mqtt.Stats) int64 { return s.QueuedBytes }),
-	gauge("held_bytes", "What the memory budget bounds; 0 without one.", func(s *mqtt.Stats) int64 { return s.HeldBytes }),
-	counter("deliveries_matched_total", "Deliveries that began: one message for one receiver.", func(s *mqtt.Stats) int64 { return s.Deliveries.Matched }),
-	gauge("deliveries_restored", "Deliveries that an earlier run left; an estimate until they are read from the store.", func(s *mqtt.Stats) int64 { return s.Deliveries.Restored }),
-	counter("deliveries_completed_total", "Deliveries that were acknowledged, or handed to the connection with QoS 0.", func(s *mqtt.Stats) int64 { return s.Deliveries.Completed }),
-	counter("deliveries_expired_total", "Deliveries that waited longer than their Message Expiry Interval.", func(s *mqtt.Stats) int64 { return s.Deliveries.Expired }),
-	counter("deliveries_resent_total", "PUBLISH packets sent again.", func(s *mqtt.Stats) int64 { return s.Deliveries.Resent }),
-	gauge("deliveries_unaccounted", "Deliveries of which nobody knows what became; not 0 for long is a bug.", func(s *mqtt.Stats) int64 { return s.Deliveries.Unaccounted() }),
+	gauge("inflight_messages", "QoS 1 and 2 messages sent but not yet acknowledged.", func(s *mqtt.Stats) int64 { return s.Inflight }),
+	gauge("queued_messages", "Messages in session queues.", func(s *mqtt.Stats) int64 { return s.Queued }),
+	gauge("queued_bytes", "Size of the messages in session queues.", func(s *mqtt.Stats) int64 { return s.QueuedBytes }),
+	gauge("held_bytes", "Memory usage counted against the memory budget, or 0 if no budget is set.", func(s *mqtt.Stats) int64 { return s.HeldBytes }),
+	counter("deliveries_matched_total", "Deliveries started. A delivery is one message for one subscriber.", func(s *mqtt.Stats) int64 { return s.Deliveries.Matched }),
+	gauge("deliveries_restored", "Deliveries restored from a previous run. This is an estimate until they are read from the store.", func(s *mqtt.Stats) int64 { return s.Deliveries.Restored }),
+	counter("deliveries_completed_total", "Deliveries that were acknowledged or, for QoS 0, written to the connection.", func(s *mqtt.Stats) int64 { return s.Deliveries.Completed }),
+	counter("deliveries_expired_total", "Deliveries that exceeded their Message Expiry Interval.", func(s *mqtt.Stats) int64 { return s.Deliveries.Expired }),
+	counter("deliveries_resent_total", "Retransmitted PUBLISH packets.", func(s *mqtt.Stats) int64 { return s.Deliveries.Resent }),
+	gauge("deliveries_unaccounted", "Deliveries with no recorded outcome. A persistent nonzero value indicates a bug.", func(s *mqtt.Stats) int64 { return s.Deliveries.Unaccounted() }),
 	counter("received_bytes_total", "Bytes received from clients.", func(s *mqtt.Stats) int64 { return s.BytesReceived }),
 	counter("sent_bytes_total", "Bytes sent to clients.", func(s *mqtt.Stats) int64 { return s.BytesSent }),
 	counter("inflight_dropped_total", "QoS 1 and 2 messages whose session ended before they were acknowledged.", func(s *mqtt.Stats) int64 { return s.InflightDropped }),
@@ -119,15 +119,15 @@ var families = []family{
 	{describe("packets_sent_bytes_total", "Size of the control packets sent.", "type"), func(s *mqtt.Stats) map[string]int64 { return s.SentBytes }},
 	{describe("messages_received_total", "PUBLISH packets received.", "qos"), func(s *mqtt.Stats) map[string]int64 { return byQoS(s.ReceivedByQoS) }},
 	{describe("messages_sent_total", "PUBLISH packets sent.", "qos"), func(s *mqtt.Stats) map[string]int64 { return byQoS(s.SentByQoS) }},
-	{describe("messages_dropped_total", "Deliveries that did not arrive, and PUBLISH packets refused.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Dropped }},
-	{describe("deliveries_dropped_total", "Deliveries that did not arrive, without those that expired.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Deliveries.Dropped }},
-	{describe("routes_total", "Topics of PUBLISH packets whose receivers were remembered, or searched for.", "found"), func(s *mqtt.Stats) map[string]int64 {
+	{describe("messages_dropped_total", "Dropped deliveries and refused PUBLISH packets.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Dropped }},
+	{describe("deliveries_dropped_total", "Dropped deliveries, excluding expired messages.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Deliveries.Dropped }},
+	{describe("routes_total", "Subscriber lookups for PUBLISH packets, by whether the result was cached or searched for.", "found"), func(s *mqtt.Stats) map[string]int64 {
 		return map[string]int64{"remembered": s.RoutesRemembered, "searched": s.RoutesSearched}
 	}},
 	{describe("refused_total", "Connections, packets, subscriptions and messages refused.", "reason_code"), func(s *mqtt.Stats) map[string]int64 { return s.Refused }},
 }
 
-var durability = describe("listener_durability", "What acknowledgements to the clients of a listener wait for; the value is always 1.", "listener", "durability")
+var durability = describe("listener_durability", "Durability level that a listener's acknowledgments wait for. The value is always 1.", "listener", "durability")
 
 func byQoS(n [3]int64) map[string]int64 {
 	return map[string]int64{"0": n[0], "1": n[1], "2": n[2]}

@@ -8,12 +8,12 @@ import (
 
 var (
 	handOver = describe("publish_handover_seconds",
-		"Time from the arrival of a PUBLISH until the system has taken it for a connected receiver; a sample.")
+		"Time from the arrival of a PUBLISH until it is written to a connected subscriber's socket (sampled).")
 	acknowledgement = describe("publish_acknowledgement_seconds",
-		"Time from the arrival of a PUBLISH until a receiver has acknowledged it; a sample.")
+		"Time from the arrival of a PUBLISH until a subscriber acknowledges it (sampled).")
 	hookDuration = describe("hook_duration_seconds",
-		"Time that the hooks of an event take together; of those that come with a message a sample.", "event")
-	decisions = describe("auth_decisions_total", "Decisions about access.", "action", "decision")
+		"Total time spent in the hooks of an event. Per-message events are sampled.", "event")
+	decisions = describe("auth_decisions_total", "Authentication and authorization decisions.", "action", "decision")
 )
 
 func describeTimings(ch chan<- *prometheus.Desc) {

@@ -8,11 +8,11 @@ import (
 
 // Metrics for watched filters. There are few filters, so they can be labels.
 var (
-	watchedMessages  = describe("topic_messages_received_total", "Messages on topics that a watched filter matches, without those refused.", "filter", "qos")
-	watchedReceived  = describe("topic_received_bytes_total", "Their payloads.", "filter")
-	watchedRouted    = describe("topic_deliveries_total", "Deliveries that began with them: one message for one receiver.", "filter", "qos")
-	watchedDelivered = describe("topic_deliveries_bytes_total", "Their payloads.", "filter")
-	watchedLost      = describe("topic_messages_dropped_total", "Messages that no subscription matched or that were refused, and deliveries that did not arrive.", "filter", "reason")
+	watchedMessages  = describe("topic_messages_received_total", "Messages on topics that match a watched filter, excluding refused messages.", "filter", "qos")
+	watchedReceived  = describe("topic_received_bytes_total", "Payload bytes received on topics that match a watched filter.", "filter")
+	watchedRouted    = describe("topic_deliveries_total", "Deliveries of messages that match a watched filter. A delivery is one message for one subscriber.", "filter", "qos")
+	watchedDelivered = describe("topic_deliveries_bytes_total", "Payload bytes of the deliveries of messages that match a watched filter.", "filter")
+	watchedLost      = describe("topic_messages_dropped_total", "Messages that matched no subscription or were refused, and dropped deliveries.", "filter", "reason")
 )
 
 func describeWatched(ch chan<- *prometheus.Desc) {

@@ -53,7 +53,7 @@ func (p *publisher) authorizeObserved(set *hookSet, topic string, sampled bool) 
 }
 
 func errSystemTopic(topic string) error {
-	return protocolErrorf(packets.ErrNotAuthorized, "topics under %s are the server's own", topic[:strings.IndexByte(topic+"/", '/')])
+	return protocolErrorf(packets.ErrNotAuthorized, "topics under %s are reserved for the server", topic[:strings.IndexByte(topic+"/", '/')])
 }
 
 // isSystemTopic reports whether a topic is reserved for the server ($SYS and $share).
@@ -81,7 +81,7 @@ func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
 			if _, ok := errors.AsType[packets.Code](err); ok {
 				return err
 			}
-			c.server.log.Warn("access check", "client_id", c.clientID, "topic", topic, "err", err)
+			c.server.log.Warn("ACL check failed", "client_id", c.clientID, "topic", topic, "err", err)
 			return errNotAuthorized
 		case decision == Allow:
 			return nil
@@ -96,7 +96,7 @@ func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
 }
 
 // errNotAuthorized is preallocated, so that a denial does not allocate.
-var errNotAuthorized = protocolErrorf(packets.ErrNotAuthorized, "no access rule allows it")
+var errNotAuthorized = protocolErrorf(packets.ErrNotAuthorized, "no ACL rule allows this action")
 
 // deliveryCheck combines the hooks' delivery checks for a filter, given without its $share prefix. It returns
 // nil if there are none.
@@ -149,7 +149,7 @@ func (s *Server) recheck(c *Client) {
 	set := c.hooks()
 	for _, hook := range set.onReadmit {
 		if err := hook(c); err != nil {
-			s.log.Info("client no longer admitted", "client_id", c.clientID, "remote", c.RemoteAddr(), "err", err)
+			s.log.Info("client no longer authorized", "client_id", c.clientID, "remote", c.RemoteAddr(), "err", err)
 			c.stop(withCode(err))
 			return
 		}

@@ -52,7 +52,7 @@ func (s *Server) DeleteSession(clientID string) error {
 	return nil
 }
 
-var errSessionOfMember = protocolErrorf(packets.ErrNotAuthorized, "the session belongs to another member, and ends when that is removed")
+var errSessionOfMember = protocolErrorf(packets.ErrNotAuthorized, "the session belongs to another member; remove that member to delete it")
 
 // deleteSession ends a session and closes its connection with the given reason.
 func (s *Server) deleteSession(sess *session, reason error) {

@@ -12,7 +12,7 @@ import (
 
 // ErrBadCursor is returned for a cursor that was not issued by this server instance, or was issued for
 // another sort order.
-var ErrBadCursor = errors.New("mqtt: the cursor does not belong to this listing; start again without one")
+var ErrBadCursor = errors.New("mqtt: the cursor does not belong to this listing; start again without a cursor")
 
 // The default and maximum number of items on a page.
 const (

@@ -122,13 +122,13 @@ func (s *Server) RetainedMessage(topic string) (m RetainedMessage, ok bool) {
 // and nothing is published.
 func (s *Server) ClearRetained(topic string) (cleared bool, err error) {
 	if err := s.prepare(); err != nil {
-		return false, fmt.Errorf("clear the retained message: %w", err)
+		return false, fmt.Errorf("clear retained message: %w", err)
 	}
 	if _, ok := s.RetainedMessage(topic); !ok {
 		return false, nil
 	}
 	if err := s.Publish(topic, nil, true, 0); err != nil {
-		return false, fmt.Errorf("clear the retained message: %w", err)
+		return false, fmt.Errorf("clear retained message: %w", err)
 	}
 	return true, nil
 }
@@ -141,7 +141,7 @@ func (s *Server) retainedCursor(filter string) (*retainedCursor, error) {
 		return nil, fmt.Errorf("list retained messages: filter %q: %w", filter, err)
 	}
 	if _, _, shared := topics.SplitShare(filter); shared {
-		return nil, fmt.Errorf("list retained messages: filter %q: there are none for shared subscriptions", filter)
+		return nil, fmt.Errorf("list retained messages: filter %q: shared subscriptions have no retained messages", filter)
 	}
 	return s.retained.cursor(new(subscription), filter, func() {}), nil
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoSession is returned for a ClientID that has no session.
-var ErrNoSession = errors.New("mqtt: there is no session with this client identifier")
+var ErrNoSession = errors.New("mqtt: no session with this client ID")
 
 // SessionInfo is a snapshot of a session and its current connection.
 type SessionInfo struct {

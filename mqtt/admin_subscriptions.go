@@ -120,7 +120,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 
 func (q *SubscriptionQuery) validate() error {
 	if q.Filter != "" && q.ClientID+q.Topic != "" {
-		return fmt.Errorf("list subscriptions: select by a filter, or by client identifier and topic")
+		return fmt.Errorf("list subscriptions: a filter cannot be combined with a client ID or a topic")
 	}
 	if q.Topic != "" {
 		if err := topics.ValidName(q.Topic); err != nil {

@@ -45,7 +45,7 @@ const orderTopics = 100
 // TopicLevels lists the direct children of a prefix.
 func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
 	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
-		return TopicPage{}, fmt.Errorf("list topics: prefix %q: end it with a slash", q.Prefix)
+		return TopicPage{}, fmt.Errorf("list topics: prefix %q must end with a slash", q.Prefix)
 	}
 	after, err := s.parseCursor(q.After, orderTopics)
 	if err != nil {

@@ -10,7 +10,7 @@ func (c *Client) watchAddressChanges() {
 	}
 	conn.OnMove(func() {
 		c.server.spawn(func() {
-			c.server.log.Debug("client has another address", "client_id", c.clientID, "remote", c.RemoteAddr())
+			c.server.log.Debug("client address changed", "client_id", c.clientID, "remote", c.RemoteAddr())
 			c.server.recheck(c)
 		})
 	})

@@ -121,11 +121,11 @@ func (c *Client) expire(now instant) {
 		return
 	}
 	c.server.spawn(func() { // stop may call hooks, which must not block the timer goroutine
-		c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "nothing received for 1.5 times the Keep Alive of %d s", c.keepAlive))
+		c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "no packet received within 1.5 times the Keep Alive of %d s", c.keepAlive))
 	})
 }
 
-var errConnectTimeout = errors.New("no CONNECT in time")
+var errConnectTimeout = errors.New("timed out waiting for CONNECT")
 
 // keepAliveTimeout is one and a half times the Keep Alive.
 func (c *Client) keepAliveTimeout() instant {

@@ -120,7 +120,7 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	if pk.QoS > 2 {
-		return fmt.Errorf("publish to %q: QoS %d, want 0, 1 or 2", pk.Topic, pk.QoS)
+		return fmt.Errorf("publish to %q: invalid QoS %d; use 0, 1 or 2", pk.Topic, pk.QoS)
 	}
 	sess := s.registry.find(clientID)
 	if sess == nil || sess.collector != nil || sess.peer != nil {
@@ -277,7 +277,7 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	case *packets.Disconnect, *packets.Puback, *packets.Pubrec, *packets.Pubcomp, *packets.Pubrel:
 		return in.dispatch(pk)
 	}
-	return fmt.Errorf("inject %s: servers do not receive it from a connected client", pk.Type())
+	return fmt.Errorf("inject %s: a connected client cannot send this packet type", pk.Type())
 }
 
 // checkInjected returns an error if the server cannot accept injected packets now, or if pk is malformed.
@@ -303,7 +303,7 @@ func (s *Server) injectPublish(c *Client, set *hookSet, pk *packets.Publish) err
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	if pk.QoS > 2 {
-		return fmt.Errorf("publish to %q: QoS %d, want 0, 1 or 2", pk.Topic, pk.QoS)
+		return fmt.Errorf("publish to %q: invalid QoS %d; use 0, 1 or 2", pk.Topic, pk.QoS)
 	}
 	copied := *pk
 	wait, err := s.publishFor(c, set, &copied)

@@ -87,7 +87,7 @@ func (s *Server) startParker() *parker {
 	s.parkOnce.Do(func() {
 		poller, err := socket.NewPoller()
 		if err != nil {
-			s.log.Warn("idle connections keep their goroutines", "err", err)
+			s.log.Warn("cannot start poller; idle connections use more memory", "err", err)
 			return
 		}
 		if poller == nil {
@@ -136,7 +136,7 @@ func (p *parker) releaseSlot(fd int32, generation uint32) (c *Client) {
 // disable handles a poller failure by waking all connections. It closes the poller, so all later attempts to
 // park fail.
 func (p *parker) disable(err error) {
-	p.server.log.Error("cannot poll: from now on idle connections keep their goroutines and use more memory", "err", err)
+	p.server.log.Error("polling failed; idle connections use more memory", "err", err)
 	p.failed.Store(true)
 	p.poller.Close()
 	for _, c := range p.releaseAllSlots() {

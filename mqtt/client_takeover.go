@@ -91,7 +91,7 @@ func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *st
 		}
 	case a.old != nil:
 		c.recordTakeover(a.old)
-		a.old.stop(protocolErrorf(packets.ErrSessionTakenOver, "another connection uses this client identifier"))
+		a.old.stop(protocolErrorf(packets.ErrSessionTakenOver, "another connection is using this client ID"))
 		a.will = a.old.awaitHandled(false)
 		a.old.awaitInput(until)
 	case a.will != nil && a.will.client.awaitHandled(a.will.due <= s.clock.Now()) == nil:
@@ -204,7 +204,7 @@ func (c *Client) recordTakeover(old *Client) {
 	c.SetValue(tookOverKey{}, now)
 	before, ok := old.Value(tookOverKey{}).(instant)
 	if ok && now-before < instant(takeoverLoopTime) && c.server.limitedWarnings.allows() {
-		c.server.log.Warn("clients with the same client identifier keep disconnecting each other: give each client its own",
+		c.server.log.Warn("clients with the same client ID keep disconnecting each other; give each client a unique ID",
 			"client_id", c.clientID, "remote", c.RemoteAddr(), "other", old.RemoteAddr())
 	}
 }

@@ -36,7 +36,7 @@ import (
 const CollectorPrefix = "linnet:"
 
 // ErrCollectorExists is returned by AddCollector for a ClientID that is in use.
-var ErrCollectorExists = errors.New("mqtt: there is a collector with this client identifier")
+var ErrCollectorExists = errors.New("mqtt: a collector with this client ID already exists")
 
 // CollectorOptions specify which messages a Collector receives, and the limits of its queue. For every field
 // except Filters, the zero value selects the default.
@@ -90,7 +90,7 @@ func (o *CollectorOptions) Check() error {
 	case o.MaximumMessages < 0 || o.MaximumBytes < 0:
 		return errors.New("MaximumMessages and MaximumBytes must not be negative")
 	case o.QueuePolicy != DropNewest && o.QueuePolicy != DropOldest && o.QueuePolicy != RejectPublish:
-		return fmt.Errorf("QueuePolicy is %d, want DropNewest, DropOldest or RejectPublish", o.QueuePolicy)
+		return fmt.Errorf("invalid QueuePolicy %d; use DropNewest, DropOldest or RejectPublish", o.QueuePolicy)
 	}
 	return nil
 }
@@ -197,10 +197,10 @@ func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, 
 		return nil, fmt.Errorf("collector %q: %w", clientID, err)
 	}
 	if !strings.HasPrefix(clientID, CollectorPrefix) || !validIdentifier(clientID) {
-		return nil, fmt.Errorf("collector %q: its ClientID must be valid text and begin with %s", clientID, CollectorPrefix)
+		return nil, fmt.Errorf("collector %q: the client ID must be a valid string that starts with %s", clientID, CollectorPrefix)
 	}
 	if strings.HasPrefix(clientID, MemberPrefix) {
-		return nil, fmt.Errorf("collector %q: ClientIDs that begin with %s are for members", clientID, MemberPrefix)
+		return nil, fmt.Errorf("collector %q: client IDs that start with %s are reserved for members", clientID, MemberPrefix)
 	}
 	c := s.collectors.claim(clientID, &o)
 	if c == nil {
@@ -292,7 +292,7 @@ func (c *Collector) SetOptions(o CollectorOptions) error {
 		return fmt.Errorf("collector %q: %w", c.clientID, err)
 	}
 	if !c.replaceOptions(&o) {
-		return fmt.Errorf("collector %q: it was removed", c.clientID)
+		return fmt.Errorf("collector %q has been removed", c.clientID)
 	}
 	if sess := c.server.registry.find(c.clientID); sess != nil {
 		c.subscribe(sess)
@@ -374,7 +374,7 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 		return nil, context.Cause(ctx)
 	}
 	if c.isRemoved() {
-		return nil, fmt.Errorf("connect collector %q: it was removed", c.clientID)
+		return nil, fmt.Errorf("connect collector %q: the collector has been removed", c.clientID)
 	}
 	ours, theirs := net.Pipe()
 	cl := s.newClient(theirs, localRemote)
@@ -395,10 +395,10 @@ func (c *Collector) Connect(ctx context.Context) (net.Conn, error) {
 func (in *inbound) connectCollector(pk *packets.Connect) error {
 	c := in.client
 	if pk.Version != packets.V5 || pk.WillFlag {
-		return protocolErrorf(packets.ErrProtocolError, "a collector speaks MQTT 5.0 and has no Will")
+		return protocolErrorf(packets.ErrProtocolError, "a collector must use MQTT 5.0 and cannot have a Will")
 	}
 	if cs := in.server.collectors.find(c.clientID); cs != nil && cs.latest.Load() != c { // a newer connection already exists
-		return protocolErrorf(packets.ErrSessionTakenOver, "a later connection of the collector has taken its place")
+		return protocolErrorf(packets.ErrSessionTakenOver, "replaced by a newer connection of the collector")
 	}
 	fresh := pk.CleanStart
 	pk.CleanStart, c.cleanStart, c.keepAlive = false, false, 0
@@ -488,6 +488,6 @@ func (c *Collector) retire() {
 		_ = s.DeleteSession(c.clientID) // fails only if it was deleted concurrently
 		return
 	}
-	s.log.Warn("messages wait for a bridge that is not configured any more: configure it again, or delete them with its session",
+	s.log.Warn("messages queued for a bridge or rule that is no longer configured; restore it, or delete its session to discard them",
 		"client_id", c.clientID, "messages", pending, "bytes", bytes)
 }

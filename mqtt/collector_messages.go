@@ -78,7 +78,7 @@ func sanitizeString(s string, limit int) string {
 	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
 }
 
-var errNotCollected = errors.New("mqtt: the message does not say where it comes from: it was not sent to a collector")
+var errNotCollected = errors.New("mqtt: the message has no origin information because it was not sent to a collector")
 
 // TakeCollected removes the metadata from a PUBLISH that a Collector received, and returns it. The packet is
 // then as it was published.

@@ -62,7 +62,7 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 	later.Topic = topic
 	due, date, err := s.dueAt(when)
 	if err == nil && (topic == "" || s.isDelayed(topic)) {
-		err = errors.New("write a topic like $delayed/60/a/b")
+		err = errors.New("use a topic such as $delayed/60/a/b")
 	}
 	switch {
 	case err != nil:
@@ -106,7 +106,7 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	seconds, err := strconv.ParseUint(when, 10, 34)
 	if err != nil || len(when) > 10 {
-		return 0, date, fmt.Errorf("%.20q is neither a number of seconds nor a Unix time of ten digits", when)
+		return 0, date, fmt.Errorf("%.20q is not a valid delay; use a number of seconds or a ten-digit Unix time", when)
 	}
 	now := s.clock.WallNow()
 	if date = clock.FromUnix(int64(seconds), 0); len(when) < 10 {
@@ -114,7 +114,7 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 	}
 	switch {
 	case date.Sub(now) > MaximumDelay:
-		return 0, date, fmt.Errorf("it may wait for %d seconds at most", MaximumDelay/time.Second)
+		return 0, date, fmt.Errorf("the delay exceeds the maximum of %d seconds", MaximumDelay/time.Second)
 	case len(when) < 10 || !date.After(now):
 		return s.clock.After(max(0, date.Sub(now))), date, nil
 	}

@@ -11,8 +11,8 @@ import (
 
 // These errors postpone a due message. A client's message would be rejected instead, and the client would retry.
 var (
-	errDueNeedsRoom  = errors.New("the queue of a receiver is full, and its policy is reject_publish")
-	errDueNeedsStore = errors.New("the message has to be stored, and the store is full")
+	errDueNeedsRoom  = errors.New("a subscriber's queue is full and its policy is reject_publish")
+	errDueNeedsStore = errors.New("the message must be persisted, but the store is full")
 )
 
 // delayedHost implements delayed.Host.
@@ -95,7 +95,7 @@ func (p *publisher) tryDelayed(m *delayed.Message, login any, storeFull bool) (d
 	p.countRefused(p.lookup(topic).watched)
 	s.stats.drop(refusalReason(err), nil)
 	if s.limitedInfo.allows() {
-		s.log.Info("delayed message refused when it was due", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
+		s.log.Info("delayed message refused at delivery time", "client_id", m.ClientID, "username", m.Username, "topic", topic, "err", err)
 	}
 	return delayed.Dropped, err
 }

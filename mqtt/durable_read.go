@@ -208,14 +208,14 @@ func (s *session) openQueue() error {
 	defer s.unlock()
 	err := s.openQueueLocked()
 	if err != nil && s.server.limitedErrors.allows() {
-		s.server.log.Error("cannot open a queue: messages for it are refused until it can be read or its session is deleted",
+		s.server.log.Error("cannot open queue; new messages are refused until it is readable or its session is deleted",
 			"client_id", s.clientID, "err", err)
 	}
 	return err
 }
 
 // errQueueClosed rejects a message for a queue that cannot be opened.
-var errQueueClosed = protocolErrorf(packets.ErrUnspecified, "the queue of a receiver cannot be read now")
+var errQueueClosed = protocolErrorf(packets.ErrUnspecified, "a subscriber's queue is currently unreadable")
 
 // eachSpilled calls f for the stored deliveries with from <= seq < to, until f returns false. It skips those
 // that are in flight or excluded. complete reports whether the read succeeded. The caller must hold no lock.

@@ -40,7 +40,7 @@ func (s *Server) isExclusive(filter string) bool {
 
 // errExclusiveTaken has the same Reason Code as in EMQX. It does not reveal the holder; see
 // Server.ExclusiveHolder.
-var errExclusiveTaken = protocolErrorf(packets.ErrQuotaExceeded, "another session has this exclusive subscription")
+var errExclusiveTaken = protocolErrorf(packets.ErrQuotaExceeded, "another session holds this exclusive subscription")
 
 // subscribeExclusive reserves an exclusive filter for the client's session, or returns why it cannot.
 func (c *Client) subscribeExclusive(set *hookSet, sess *session, filter string) error {
@@ -116,7 +116,7 @@ func (ex *exclusives) evict(filter string, claim *exclusiveClaim) bool {
 	if err == nil || errors.Is(err, packets.ErrServerUnavailable) || !ex.server.unsubscribe(claim.session, filter, nil) {
 		return false
 	}
-	ex.server.log.Info("exclusive subscription removed: its holder is no longer authorized", "client_id", holder.clientID, "filter", filter, "err", err)
+	ex.server.log.Info("exclusive subscription removed: holder no longer authorized", "client_id", holder.clientID, "filter", filter, "err", err)
 	return true
 }
 

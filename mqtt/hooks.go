@@ -41,7 +41,7 @@ func (s *Server) AddHook(hook, config any) error {
 			return fmt.Errorf("init hook %s: %w", name, err)
 		}
 	} else if config != nil {
-		return fmt.Errorf("add hook %s: it takes no configuration (it has no Init method)", name)
+		return fmt.Errorf("add hook %s: the hook has no Init method, so it accepts no configuration", name)
 	}
 	if err := s.attachHook(hook); err != nil {
 		s.stopHook(hook)
@@ -92,7 +92,7 @@ func (s *Server) installHooks(next *hookSet) {
 func (s *Server) stopHook(hook any) {
 	if h, ok := hook.(interface{ Stop() error }); ok {
 		if err := h.Stop(); err != nil {
-			s.log.Warn("stop hook", "hook", hookName(hook), "err", err)
+			s.log.Warn("cannot stop hook", "hook", hookName(hook), "err", err)
 		}
 	}
 }
@@ -124,14 +124,14 @@ func (set *hookSet) add(hook any) error {
 // addEvents adds the hook's methods to the set. It fails if a method matches no event.
 func addEvents(set *hookSet, hook any, name string) error {
 	if hook == nil {
-		return errors.New("add hook: it is nil")
+		return errors.New("add hook: the hook is nil")
 	}
 	if f, ok := hook.(HookFuncs); ok {
 		hook = &f
 	}
 	if f, ok := hook.(*HookFuncs); ok {
 		if f == nil {
-			return errors.New("add hook: it is a nil *HookFuncs")
+			return errors.New("add hook: the hook is a nil *HookFuncs")
 		}
 		f.addTo(set)
 		return nil
@@ -153,9 +153,9 @@ func addEvents(set *hookSet, hook any, name string) error {
 		return nil
 	}
 	if method := pointerMethod(hook); method != "" {
-		return fmt.Errorf("add hook %s: give a pointer to it: %s is a method of *%T", name, method, hook)
+		return fmt.Errorf("add hook %s: pass a pointer, because %s is a method of *%T", name, method, hook)
 	}
-	return fmt.Errorf("add hook %s: it has none of the On... and Stored... methods of package mqtt", name)
+	return fmt.Errorf("add hook %s: the hook implements none of the On... and Stored... methods of package mqtt", name)
 }
 
 // isEvent reports whether a method name looks like that of an event.
@@ -187,14 +187,14 @@ func addMethod(set *hookSet, hook any, name, method string) error {
 		want = append(want, e.want)
 	}
 	if want != nil {
-		return fmt.Errorf("add hook %s: %s has the wrong signature, want %s", name, method, strings.Join(want, " or "))
+		return fmt.Errorf("add hook %s: %s has the wrong signature; expected %s", name, method, strings.Join(want, " or "))
 	}
 	for _, e := range events {
 		if strings.EqualFold(e.name, method) {
-			return fmt.Errorf("add hook %s: there is no event %s; it is written %s %s", name, method, e.name, e.want)
+			return fmt.Errorf("add hook %s: unknown event %s; did you mean %s %s", name, method, e.name, e.want)
 		}
 	}
-	return fmt.Errorf("add hook %s: there is no event %s; events: %s", name, method, eventNames())
+	return fmt.Errorf("add hook %s: unknown event %s; valid events: %s", name, method, eventNames())
 }
 
 func eventNames() string {
@@ -233,7 +233,7 @@ func (set *hookSet) authenticate(c *Client, pk *packets.Connect) error {
 		return nil
 	}
 	if len(set.authenticators) == 0 {
-		return &packets.Error{Code: packets.ErrNotAuthorized, Detail: "no access hook is installed, so everybody is refused"}
+		return &packets.Error{Code: packets.ErrNotAuthorized, Detail: "no authentication hook is installed, so all clients are refused"}
 	}
 	return packets.ErrBadUsernameOrPassword
 }
@@ -279,7 +279,7 @@ func (set *hookSet) changeUnsubscribe(c *Client, pk *packets.Unsubscribe) *packe
 }
 
 // ErrNoSuchHook is returned by RemoveHook and PublishFrom for a hook that was not added.
-var ErrNoSuchHook = errors.New("mqtt: this hook was not added")
+var ErrNoSuchHook = errors.New("mqtt: the hook has not been added")
 
 // RemoveHook removes a hook and calls its Stop method. Calls in progress continue, and the hook may still be
 // called shortly afterward. hook must be the value that was added, and must be comparable, such as a pointer.

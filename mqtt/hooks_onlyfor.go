@@ -108,7 +108,7 @@ func (s *Server) hooksWithout(hook any) (*hookSet, error) {
 }
 
 func errUnknownHook(hook any) error {
-	return fmt.Errorf("%w: %T; add a pointer, and name the same pointer", ErrNoSuchHook, hook)
+	return fmt.Errorf("%w: %T; add the hook as a pointer and pass the same pointer here", ErrNoSuchHook, hook)
 }
 
 // without returns the set minus the OnlyFor hooks whose index in onlyFor is unwanted.

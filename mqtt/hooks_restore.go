@@ -159,7 +159,7 @@ func (s *Server) restoreAll(all *restoredState) {
 		s.sessionExpired(sess)
 	}
 	if lost > 0 {
-		s.log.Warn("some stored records are inconsistent and were skipped", "records", lost)
+		s.log.Warn("skipped inconsistent stored records", "records", lost)
 	}
 }
 

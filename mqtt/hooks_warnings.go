@@ -21,26 +21,26 @@ func hookWarningLog(opts *Options) *slog.Logger {
 func (s *Server) warnAboutHooks() {
 	set, log := s.hooks.Load(), s.hookWarningLog
 	if set.authenticators != nil && set.aclCheckers == nil && set.logins == nil && !set.allowsByDefault {
-		log.Warn("a hook decides logins and none decides topics, so clients can neither publish nor subscribe",
-			"cure", "check passwords in mqtt.HookFuncs.OnLogin, or add a hook with OnACLCheck; auth.AllowHook would admit wrong passwords")
+		log.Warn("a hook authenticates clients but none authorizes topics, so clients cannot publish or subscribe",
+			"cure", "check passwords in mqtt.HookFuncs.OnLogin, or add a hook with OnACLCheck; auth.AllowHook would accept wrong passwords")
 	}
 	allowsAll := slices.IndexFunc(set.hooks, isAllowHook)
 	for i, hook := range set.hooks {
 		if method := pointerMethod(hook); method != "" {
-			log.Warn("a method of a hook is never called", "hook", hookName(hook), "method", method, "cure", "add a pointer to the hook")
+			log.Warn("hook method is never called", "hook", hookName(hook), "method", method, "cure", "add the hook as a pointer")
 		}
 		_, listsUsers := hook.(boolAuthenticator)
 		_, listsTopics := hook.(boolACLChecker)
 		switch {
 		case allowsAll >= 0 && (listsUsers || listsTopics):
-			log.Warn("the hook that allows everything overrules the refusals of another", "hook", hookName(hook),
-				"cure", "leave out auth.AllowHook (in tests: mqtttest.NewBareServer), or return mqtt.Deny: false only leaves the decision to others")
+			log.Warn("the allow-all hook overrides another hook's denials", "hook", hookName(hook),
+				"cure", "remove auth.AllowHook (in tests, use mqtttest.NewBareServer), or return mqtt.Deny: false only defers to other hooks")
 		case allowsAll >= 0 && allowsAll < i && decidesInOrder(hook):
-			log.Warn("the hook that allows everything overrules the refusals of another", "hook", hookName(hook),
-				"cure", "leave out auth.AllowHook, or add it last: hooks behind it are not asked")
+			log.Warn("the allow-all hook overrides another hook's denials", "hook", hookName(hook),
+				"cure", "remove auth.AllowHook or add it last: hooks added after it are not called")
 		case set.allowsByDefault && listsTopics:
-			log.Warn("topics that a hook refuses are open to everybody who may connect", "hook", hookName(hook),
-				"cure", "use OnLogin in place of OnConnect in mqtt.HookFuncs, or return mqtt.Deny from OnACLCheck: false only leaves the decision to others")
+			log.Warn("topics that a hook denies remain open to every connected client", "hook", hookName(hook),
+				"cure", "use OnLogin instead of OnConnect in mqtt.HookFuncs, or return mqtt.Deny from OnACLCheck: false only defers to other hooks")
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (in *inbound) continueAuth(data []byte) error {
 	case AuthDeny:
 		return packets.ErrNotAuthorized
 	default: // no hook supports the method
-		return protocolErrorf(packets.ErrBadAuthenticationMethod, "the authentication method %q is not supported here", *c.authMethod) // [MQTT-4.12.0-1]
+		return protocolErrorf(packets.ErrBadAuthenticationMethod, "authentication method %q is not supported", *c.authMethod) // [MQTT-4.12.0-1]
 	}
 }
 
@@ -108,13 +108,13 @@ func (in *inbound) authStep(pk packets.Packet) error {
 		in.client.stop(errDisconnected)
 		return nil
 	}
-	return in.refuseConnect(protocolErrorf(packets.ErrProtocolError, "%s during authentication", pk.Type()))
+	return in.refuseConnect(protocolErrorf(packets.ErrProtocolError, "unexpected %s during authentication", pk.Type()))
 }
 
 // reauthenticate handles AUTH of a connected client [MQTT-4.12.1-1].
 func (in *inbound) reauthenticate(pk *packets.Auth) error {
 	if in.client.authMethod == nil { // [MQTT-4.12.0-7]
-		return protocolErrorf(packets.ErrProtocolError, "AUTH without an authentication method in CONNECT")
+		return protocolErrorf(packets.ErrProtocolError, "received AUTH, but CONNECT had no authentication method")
 	}
 	want := packets.CodeContinueAuthentication
 	if in.auth == nil {
@@ -136,7 +136,7 @@ func (in *inbound) stepAuth(pk *packets.Auth, want packets.Code) error {
 		}
 	}
 	if pk.Code != want { // [MQTT-4.12.0-3]
-		return protocolErrorf(packets.ErrProtocolError, "AUTH with reason code 0x%02X, want 0x%02X", byte(pk.Code), byte(want))
+		return protocolErrorf(packets.ErrProtocolError, "AUTH has reason code 0x%02X, expected 0x%02X", byte(pk.Code), byte(want))
 	}
 	if pk.Properties.AuthenticationMethod != *c.authMethod { // [MQTT-4.12.0-5]
 		return protocolErrorf(packets.ErrProtocolError, "the authentication method changed")

@@ -50,7 +50,7 @@ func (in *inbound) refuseOtherProtocol() error {
 	text := wrongport.Explain(detected, l.Protocol(), func(protocol string) string { return s.siblingPort(l, protocol) })
 	c.out.appendFinalRaw(wrongport.Answer(in.buf, text))
 	c.flush()
-	return protocolErrorf(packets.ErrProtocolError, "%s came, not MQTT: %s", detected, text)
+	return protocolErrorf(packets.ErrProtocolError, "received %s instead of MQTT: %s", detected, text)
 }
 
 // identify copies the client's details from the CONNECT.
@@ -139,23 +139,23 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 	capabilities, maximumQoS := &c.server.options.Capabilities, c.server.options.maximumQoS(c.listener)
 	switch {
 	case byte(pk.Version) < capabilities.MinimumProtocolVersion:
-		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d; at least %d is required", pk.Version, capabilities.MinimumProtocolVersion)
+		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d is not allowed; the minimum is %d", pk.Version, capabilities.MinimumProtocolVersion)
 	case strings.HasPrefix(pk.ClientID, CollectorPrefix):
-		return protocolErrorf(packets.ErrClientIdentifierNotValid, "client identifiers that begin with %s are the server's own", CollectorPrefix)
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "client IDs that start with %s are reserved for the server", CollectorPrefix)
 	case pk.Version == packets.V31 && (pk.ClientID == "" || len(pk.ClientID) > 23 && !capabilities.Compatibilities.LongClientIDs):
-		return protocolErrorf(packets.ErrClientIdentifierNotValid, "a client identifier of MQTT 3.1 has 1 to 23 bytes, this one %d", len(pk.ClientID))
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an MQTT 3.1 client ID must be 1 to 23 bytes long, got %d", len(pk.ClientID))
 	case pk.ClientID == "" && pk.Version == packets.V311 && !pk.CleanStart: // [MQTT311-3.1.3-8]
-		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier needs Clean Session")
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client ID requires Clean Session")
 	case pk.ClientID == "" && capabilities.Compatibilities.RefuseEmptyClientIDs:
-		return protocolErrorf(packets.ErrClientIdentifierNotValid, "an empty client identifier: this server requires clients to provide one")
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "this server does not accept an empty client ID")
 	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.options.exceedsKeepAlive(pk.KeepAlive):
-		return protocolErrorf(packets.ErrClientIdentifierNotValid, "a Keep Alive of %d s; at most %d s are accepted, and 0 is not", pk.KeepAlive, c.server.options.ServerKeepAlive)
+		return protocolErrorf(packets.ErrClientIdentifierNotValid, "Keep Alive of %d s is not allowed; use 1 to %d s", pk.KeepAlive, c.server.options.ServerKeepAlive)
 	case pk.WillFlag && pk.Will.QoS > maximumQoS: // [MQTT-3.2.2-12]
-		return protocolErrorf(packets.ErrQoSNotSupported, "a Will of QoS %d; the maximum is %d", pk.Will.QoS, maximumQoS)
+		return protocolErrorf(packets.ErrQoSNotSupported, "Will QoS %d exceeds the maximum of %d", pk.Will.QoS, maximumQoS)
 	case pk.WillFlag && pk.Will.Retain && capabilities.RetainAvailable == Unavailable: // [MQTT-3.2.2-13]
-		return protocolErrorf(packets.ErrRetainNotSupported, "a retained Will; retained messages are switched off here")
+		return protocolErrorf(packets.ErrRetainNotSupported, "the Will is retained, but retained messages are disabled")
 	case c.server.memory.tight.Load():
-		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
+		return protocolErrorf(packets.ErrQuotaExceeded, "the server is low on memory")
 	}
 	if pk.WillFlag {
 		if err := capabilities.checkPayloadSize(pk.Will.Payload); err != nil {
@@ -163,7 +163,7 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		}
 	}
 	if limit, full := c.server.atClientLimit(); full && !c.server.replaces(pk.ClientID) {
-		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", limit)
+		return protocolErrorf(packets.ErrServerBusy, "connection limit of %d reached", limit)
 	}
 	if pk.ClientID == "" {
 		c.clientID = capabilities.AssignedClientIDPrefix + newClientID()
@@ -269,7 +269,7 @@ func (c *Client) checkConnackSize(ack *packets.Connack) error {
 	}
 	b, err := ack.Append(nil, c.version)
 	if err == nil && c.exceeds(b) {
-		err = protocolErrorf(packets.ErrPacketTooLarge, "the CONNACK has %d bytes, the client accepts %d", len(b), c.maximumPacketSize)
+		err = protocolErrorf(packets.ErrPacketTooLarge, "the CONNACK of %d bytes exceeds the client's maximum packet size of %d", len(b), c.maximumPacketSize)
 	}
 	return err
 }

@@ -13,7 +13,7 @@ func (in *inbound) reservePartial(size int) error {
 	}
 	in.releaseMemory()
 	if !in.reserve(cap(in.buf)) || in.server.memory.tight.Load() && !in.client.resendsAll() {
-		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory for a packet of %d bytes", size)
+		return protocolErrorf(packets.ErrQuotaExceeded, "not enough server memory for a packet of %d bytes", size)
 	}
 	return nil
 }
@@ -25,7 +25,7 @@ func (in *inbound) handleLarge(first byte, body, frame []byte) error {
 	takes := cap(in.buf) + packets.DecodedSize(first, body, in.client.version)
 	if !in.reserve(takes) {
 		return protocolErrorf(packets.ErrQuotaExceeded,
-			"the server is short of memory for a packet of %d bytes, which takes up to %d with all its parts", len(frame), takes)
+			"not enough server memory for a packet of %d bytes, which needs up to %d bytes when decoded", len(frame), takes)
 	}
 	err := in.handle(in, first, body, frame)
 	in.releaseMemory()
@@ -38,7 +38,7 @@ const subscriptionSize = 300
 // reserveSubscriptions charges the memory for a SUBSCRIBE with many filters.
 func (in *inbound) reserveSubscriptions(filters int) error {
 	if takes := filters * subscriptionSize; takes > buffer.Large && !in.reserve(takes) {
-		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory for %d subscriptions, which take %d bytes", filters, takes)
+		return protocolErrorf(packets.ErrQuotaExceeded, "not enough server memory for %d subscriptions, which need %d bytes", filters, takes)
 	}
 	return nil
 }

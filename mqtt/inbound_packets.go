@@ -56,7 +56,7 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 }
 
 func errPacketSize(size, limit int) error {
-	return protocolErrorf(packets.ErrPacketTooLarge, "a packet of %d bytes; at most %d are allowed", size, limit)
+	return protocolErrorf(packets.ErrPacketTooLarge, "packet of %d bytes exceeds the maximum of %d", size, limit)
 }
 
 // handleConnected handles every packet after the CONNECT was accepted.
@@ -130,9 +130,9 @@ func (in *inbound) dispatch(pk packets.Packet) error {
 	case *packets.Auth:
 		return in.reauthenticate(pk)
 	case *packets.Connect: // [MQTT-3.1.0-2]
-		return protocolErrorf(packets.ErrProtocolError, "a second CONNECT")
+		return protocolErrorf(packets.ErrProtocolError, "received a second CONNECT")
 	}
-	return protocolErrorf(packets.ErrProtocolError, "%s is not for servers", pk.Type())
+	return protocolErrorf(packets.ErrProtocolError, "a client must not send %s", pk.Type())
 }
 
 // disconnect handles DISCONNECT: the Will Message is discarded unless the
@@ -142,7 +142,7 @@ func (in *inbound) disconnect(pk *packets.Disconnect) error {
 	if pk.Properties.Has(packets.PropSessionExpiryInterval) {
 		wanted := pk.Properties.SessionExpiryInterval
 		if c.sessionExpiry == 0 && wanted != 0 {
-			return protocolErrorf(packets.ErrProtocolError, "a Session Expiry Interval at DISCONNECT, after 0 at CONNECT")
+			return protocolErrorf(packets.ErrProtocolError, "DISCONNECT cannot set a Session Expiry Interval if it was 0 in CONNECT")
 		}
 		in.session().setExpiry(c, min(wanted, in.server.maximumSessionExpiry.Load()))
 	}
@@ -156,10 +156,10 @@ func (in *inbound) disconnect(pk *packets.Disconnect) error {
 // otherProtocols lists the prefixes of other protocols that may reach a listener,
 // with what to do about each. None can start a CONNECT.
 var otherProtocols = []struct{ start, says string }{
-	{"PROXY ", "a PROXY protocol header, which this listener does not expect: set proxy_protocol for it, or have the proxy send none"},
-	{"\r\n\r\n\x00\r\nQUIT\n", "a PROXY protocol header, which this listener does not expect: set proxy_protocol for it, or have the proxy send none"},
-	{"\x16\x03", "a TLS handshake, which this listener does not speak: use a port with TLS, or connect without it"},
-	{"GET ", "an HTTP request: MQTT over WebSocket has a port of its own"},
+	{"PROXY ", "a PROXY protocol header, which this listener does not expect; set proxy_protocol on the listener, or disable the header in the proxy"},
+	{"\r\n\r\n\x00\r\nQUIT\n", "a PROXY protocol header, which this listener does not expect; set proxy_protocol on the listener, or disable the header in the proxy"},
+	{"\x16\x03", "a TLS handshake, but this listener does not use TLS; connect to a TLS port, or disable TLS in the client"},
+	{"GET ", "an HTTP request; MQTT over WebSocket uses a separate port"},
 }
 
 // detectOtherProtocol immediately rejects a peer that does not speak MQTT. Parsed as MQTT, some of that input

@@ -18,7 +18,7 @@ func preConnectLimit(largest uint32) int {
 }
 
 var (
-	errTooManyConnecting = protocolErrorf(packets.ErrQuotaExceeded, "its address has too many connections without a CONNECT that was accepted")
+	errTooManyConnecting = protocolErrorf(packets.ErrQuotaExceeded, "too many unauthenticated connections from this address")
 	errPreConnectLimit   = protocolErrorf(packets.ErrServerBusy, "too many connections have a large, incomplete CONNECT pending")
 )
 

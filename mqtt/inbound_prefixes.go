@@ -55,11 +55,11 @@ func (c *Client) parseFilterRequest(wanted packets.Subscription, properties *pac
 	asked = asked && prefixes&topics.HistoryPrefix != 0
 	switch rest := prefixes.ParseFilter(w.plain.Filter); {
 	case rest.Shared() && (asked || w.prefix > 0):
-		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "a shared subscription can neither be exclusive nor have history")
+		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "a shared subscription cannot be exclusive or request message history")
 	case rest.Kind == topics.HistoryPrefix && rest.Topic == "":
-		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "no filter follows: write one like $history/1h/sensors/#")
+		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "the topic filter is missing; use a filter such as $history/1h/sensors/#")
 	case s.prefixOf(w.plain.Filter) > 0:
-		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "$exclusive/ and $history/ cannot be combined: ask for history with the User Property")
+		return w, protocolErrorf(packets.ErrTopicFilterInvalid, "$exclusive/ and $history/ cannot be combined; request history with the User Property instead")
 	}
 	if asked {
 		if w.replay, err = s.newRequestedReplay(since); err != nil {

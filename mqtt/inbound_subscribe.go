@@ -196,11 +196,11 @@ func (c *Client) checkSubscribe(pk *packets.Subscribe) error {
 	}
 	capabilities := &c.server.options.Capabilities
 	if len(pk.Properties.SubscriptionIDs) > 0 && capabilities.SubIDAvailable == Unavailable {
-		return protocolErrorf(packets.ErrSubscriptionIDsNotSupported, "subscription identifiers are switched off here")
+		return protocolErrorf(packets.ErrSubscriptionIDsNotSupported, "subscription identifiers are disabled")
 	}
 	for _, sub := range pk.Subscriptions {
 		if _, _, shared := topics.SplitShare(sub.Filter); shared && sub.NoLocal { // [MQTT-3.8.3-4]
-			return protocolErrorf(packets.ErrProtocolError, "No Local on the shared subscription %q", sub.Filter)
+			return protocolErrorf(packets.ErrProtocolError, "No Local is not allowed on shared subscription %q", sub.Filter)
 		}
 	}
 	return nil
@@ -290,7 +290,7 @@ func (in *inbound) addSubscriptions(granted []*subscription) error {
 	}
 	if changes.stored {
 		if failed := in.awaitStore(&undone); failed != nil {
-			return errors.New("a subscription could not be taken back: " + failed.Error())
+			return errors.New("cannot roll back a subscription: " + failed.Error())
 		}
 	}
 	return err

@@ -61,7 +61,7 @@ func ValidMemberName(name string) error {
 		return r != '-' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 	}
 	if name == "" || len(name) > 63 || strings.ContainsFunc(name, other) {
-		return fmt.Errorf("the name of a member has 1 to 63 letters, digits and hyphens, not %.80q", name)
+		return fmt.Errorf("a member name must be 1 to 63 letters, digits or hyphens, got %.80q", name)
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (m *Members) Add(name string) error {
 		return err
 	}
 	if name == m.name {
-		return fmt.Errorf("add member %s: that is the name of this member", name)
+		return fmt.Errorf("add member %s: a member cannot add itself", name)
 	}
 	m.membershipMu.Lock()
 	defer m.membershipMu.Unlock()
@@ -220,7 +220,7 @@ func (m *Members) Add(name string) error {
 		return nil
 	}
 	if configured, _ := m.listPeers(); len(configured) == MaximumMembers-1 {
-		return fmt.Errorf("add member %s: there may be %d members at most", name, MaximumMembers)
+		return fmt.Errorf("add member %s: the limit of %d members has been reached", name, MaximumMembers)
 	}
 	p := m.peerOf(MemberPrefix + name)
 	p.migrationPeer = m.coordinator.AddPeer(name, peerQueue{p})
@@ -365,7 +365,7 @@ func (p *peer) start() {
 func (s peerSession) retireMember() {
 	s.leaveGroups(nil)
 	if queued := s.undelivered(); queued > 0 {
-		s.server.log.Warn("messages wait for a member that is not configured any more: configure it again, or delete them with its session",
+		s.server.log.Warn("messages queued for a member that is no longer configured; restore it, or delete its session to discard them",
 			"client_id", s.clientID, "messages", queued)
 		return
 	}

@@ -35,7 +35,7 @@ func (in *inbound) claimSession(pk *packets.Connect) (*migration.Claim, error) {
 		select {
 		case <-m.ready:
 		case <-c.Context().Done():
-			return nil, protocolErrorf(packets.ErrServerUnavailable, "the server is still copying from other members")
+			return nil, protocolErrorf(packets.ErrServerUnavailable, "the server is still synchronizing with other members")
 		}
 	}
 	if m.proxy == nil || pk.ClientID == "" {
@@ -66,9 +66,9 @@ func (in *inbound) claimSession(pk *packets.Connect) (*migration.Claim, error) {
 func (m *Members) checkMayCreate(x *migration.Claim, resumes, durable bool) error {
 	switch {
 	case durable && m.coordinator.Leaving():
-		return protocolErrorf(packets.ErrServerUnavailable, "this member is leaving: connect to another one")
+		return protocolErrorf(packets.ErrServerUnavailable, "this member is leaving; connect to another member")
 	case (durable || resumes) && !x.Answers().Complete() && m.refuseWhileDown.Load():
-		return protocolErrorf(packets.ErrServerUnavailable, "a member that may have the session of this client identifier is away")
+		return protocolErrorf(packets.ErrServerUnavailable, "a member that may have this client's session is unreachable")
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (in *inbound) proxy(to *proxyError) {
 		return
 	}
 	if s.limitedWarnings.allows() {
-		s.log.Warn("cannot hand a client on to the member that has its session", "client_id", c.clientID, "member", to.member, "err", err)
+		s.log.Warn("cannot proxy client to the member that has its session", "client_id", c.clientID, "member", to.member, "err", err)
 	}
 	if b, err := (&packets.Connack{Code: packets.ErrServerUnavailable}).Append(nil, c.version); err == nil {
 		_ = c.conn.SetWriteDeadline(time.Now().Add(lingerTime)) // an error surfaces at the write

@@ -244,7 +244,7 @@ func (set *dedupSet) hasRoom(limit int64) bool {
 		return true
 	}
 	if server.limitedWarnings.allows() {
-		server.log.Warn("no room to record more acknowledged messages while a member is unreachable: clients with a session there may get them twice",
+		server.log.Warn("deduplication set full while a member is unreachable; clients with a session there may receive duplicates",
 			"client_id", s.clientID, "noted", entries)
 	}
 	return false

@@ -115,7 +115,7 @@ func (m *Members) loadDedupSets() {
 		return true
 	})
 	if err != nil {
-		m.server.log.Error("cannot read which messages clients got while a member was away: they may get them twice", "err", err)
+		m.server.log.Error("cannot read deduplication sets; clients may receive duplicates of messages sent while a member was unreachable", "err", err)
 	}
 	for number := range ended {
 		tx := m.server.options.Store.Begin()

@@ -42,7 +42,7 @@ func (l *link) deferToNextLink(rt *route, pk *packets.Publish) bool {
 	if stores {
 		l.recv.degraded.Store(true)
 		l.sendControl(linkproto.TopicDegraded, true, binary.BigEndian.AppendUint16(nil, pk.PacketID))
-		s.log.Warn("the store takes no messages: those for durable sessions wait at the other member", "member", l.name)
+		s.log.Warn("store is not accepting messages; messages for durable sessions stay queued on the other member", "member", l.name)
 	}
 	return stores
 }

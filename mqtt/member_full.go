@@ -128,7 +128,7 @@ func (l *link) sendQueueFull(q *fullQueue, full bool) {
 // again.
 func (l *link) handleQueueFull(b []byte, full bool) error {
 	if len(b) < 8 || topics.ValidFilter(string(b[8:])) != nil {
-		return linkproto.Unexpected("filter of a full queue")
+		return linkproto.Unexpected("filter in a queue-full notification")
 	}
 	if key, filter := binary.BigEndian.Uint64(b), string(b[8:]); full {
 		l.fullFilters.Load().Put(filter, key, key&sharedKey == 0)

@@ -27,7 +27,7 @@ func (m *Members) ServeDialed(name string, conn net.Conn) error {
 			return theirs, err
 		}
 		if ack.Code.Failed() {
-			return theirs, fmt.Errorf("it refuses the link: %s", truncateReason(ack.Properties.ReasonString))
+			return theirs, fmt.Errorf("the member refused the link: %s", truncateReason(ack.Properties.ReasonString))
 		}
 		return linkproto.HelloOfConnack(ack), nil
 	})
@@ -70,7 +70,7 @@ func (m *Members) checkHello(pk *packets.Connect, admit func(name string) error)
 		return "", err
 	}
 	if m.configuredPeer(name) == nil {
-		return "", fmt.Errorf("%s is %w for %s: add it there", name, ErrNoMember, m.name)
+		return "", fmt.Errorf("%s is %w according to %s; add it to that member's configuration", name, ErrNoMember, m.name)
 	}
 	return name, nil
 }
@@ -92,7 +92,7 @@ func (m *Members) serve(name string, conn net.Conn, dialed bool, handshake func(
 
 func (p *peer) serve(conn net.Conn, dialed bool, handshake func(linkproto.Hello) (linkproto.Hello, error)) error {
 	s := p.members.server
-	if err := p.acquireLinkSlot(errors.New("a new link replaces it")); err != nil {
+	if err := p.acquireLinkSlot(errors.New("replaced by a new link")); err != nil {
 		return err
 	}
 	ours := linkproto.Hello{Fresh: p.session.forPeer().isFresh(), DegradedReceived: p.degradedReceived.Load()}
@@ -138,7 +138,7 @@ func (p *peer) acquireLinkSlot(reason error) error {
 	case p.linkSlot <- struct{}{}:
 		return nil
 	case <-timer.C:
-		return errors.New("the link before it has not ended: the store or a hook hangs")
+		return errors.New("the previous link has not closed; the store or a hook is blocked")
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 // Calling Leave twice has no effect.
 func (m *Members) Leave() error {
 	if m.proxy == nil {
-		return errors.New("leave: without MembersOptions.HandOn no client would find its session")
+		return errors.New("leave: MembersOptions.HandOn is required so that clients can reach their moved sessions")
 	}
 	if len(*m.peers.Load()) == 0 {
-		return fmt.Errorf("leave: %w: there is no other one", ErrMemberAway)
+		return fmt.Errorf("leave: %w: no other members are configured", ErrMemberAway)
 	}
 	if name := m.anyUnlinked(); name != "" && !m.coordinator.Leaving() {
 		return fmt.Errorf("leave: %w: wait until %s is linked, or remove it", ErrMemberAway, name)

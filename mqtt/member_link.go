@@ -204,7 +204,7 @@ func (l *link) down() {
 	select {
 	case <-m.server.stopping:
 	default:
-		m.server.log.Warn("link to a member ended: messages for it are kept", "member", l.name, "err", reason)
+		m.server.log.Warn("member link closed; queuing messages for the member", "member", l.name, "err", reason)
 	}
 }
 
@@ -264,7 +264,7 @@ func (l *link) dispatch(in *inbound, pk packets.Packet) error {
 	case *packets.Pingresp:
 		return l.renewLease()
 	case *packets.Disconnect:
-		l.client.kill(errors.New("the member has ended it: " + pk.Code.Error()))
+		l.client.kill(errors.New("closed by the other member: " + pk.Code.Error()))
 		return nil
 	}
 	return linkproto.Unexpected(pk.Type().String())
@@ -331,12 +331,12 @@ func (l *link) checkHealth() {
 	now := s.clock.Now()
 	switch {
 	case now-instant(c.lastReceived.Load()) >= instant(linkproto.PeerTimeout):
-		c.kill(fmt.Errorf("nothing came for %s", linkproto.PeerTimeout))
+		c.kill(fmt.Errorf("no data received for %s", linkproto.PeerTimeout))
 	case !l.recv.degraded.Load():
 	case s.storeRefuses():
 		s.storeTotals() // only a write reveals that there is space again
 	default:
-		c.kill(errors.New("the store works again: a new link brings what could not be stored"))
+		c.kill(errors.New("the store has recovered; reconnecting to receive the messages that could not be stored"))
 	}
 	l.migrationLink.Tick(now)
 	l.checkAcks(now)

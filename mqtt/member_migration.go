@@ -22,11 +22,11 @@ const conflictsNotebook = "members/doubts"
 
 // errSessionElsewhere ends a connection whose session is at another member. The client reconnects and is
 // proxied there.
-var errSessionElsewhere = protocolErrorf(packets.ErrSessionTakenOver, "another member has a session with this client identifier")
+var errSessionElsewhere = protocolErrorf(packets.ErrSessionTakenOver, "another member has a session with this client ID")
 
 // errMerging ends a connection whose session is merged into another member's. Its Will Message is delayed so
 // that the client can return.
-var errMerging = protocolErrorf(packets.ErrSessionTakenOver, "the session moves to another member: connect again")
+var errMerging = protocolErrorf(packets.ErrSessionTakenOver, "the session is moving to another member; reconnect")
 
 // recordConflicts tells package migration about the session that a client has just been given, before that
 // session is stored. m may be nil.
@@ -73,7 +73,7 @@ func (m *Members) loadConflicts() {
 		return true
 	})
 	if err != nil {
-		m.server.log.Error("cannot read which sessions were made while a member was away: two members may keep one client identifier", "err", err)
+		m.server.log.Error("cannot read session conflict records; two members may have a session with the same client ID", "err", err)
 	}
 	for _, record := range records {
 		if sess := m.clientSession(m.coordinator.Load(record)); sess != nil {

@@ -243,7 +243,7 @@ func (s migratingSession) importSubscriptions(all []migration.Subscription, ende
 		}
 		if err != nil {
 			if server.limitedWarnings.allows() {
-				server.log.Warn("a subscription that the client made at another member is dropped", "client_id", s.clientID, "filter", x.Filter, "err", err)
+				server.log.Warn("dropped a subscription that the client created on another member", "client_id", s.clientID, "filter", x.Filter, "err", err)
 			}
 			continue
 		}

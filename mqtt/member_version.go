@@ -106,7 +106,7 @@ func (m *Members) loadTombstones() {
 		return true
 	})
 	if err != nil {
-		m.server.log.Error("cannot read which retained messages were cleared: other members may bring them back", "err", err)
+		m.server.log.Error("cannot read deletion records of retained messages; other members may restore cleared messages", "err", err)
 	}
 }
 

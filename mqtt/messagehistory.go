@@ -62,12 +62,12 @@ type MessageHistoryInfo struct {
 
 func (o *Options) validateMessageHistories() error {
 	if _, ok := o.Store.(NoteStore); !ok && len(o.MessageHistories) > 0 {
-		return errors.New("options: MessageHistories need a Store of package hooks/storage, if only that of memory.NewStore")
+		return errors.New("options: MessageHistories requires a Store from package hooks/storage, such as memory.NewStore")
 	}
 	for i, h := range o.MessageHistories {
 		switch {
 		case h.Name == "" || len(h.Name) > 255 || strings.Contains(h.Name, "\x00"):
-			return fmt.Errorf("options: MessageHistory %q: want a name of 1 to 255 bytes without U+0000", h.Name)
+			return fmt.Errorf("options: MessageHistory %q: the name must be 1 to 255 bytes long and must not contain U+0000", h.Name)
 		case slices.ContainsFunc(o.MessageHistories[:i], func(other MessageHistory) bool { return other.Name == h.Name }):
 			return fmt.Errorf("options: two MessageHistories are named %q", h.Name)
 		case len(h.Filters) == 0:
@@ -86,7 +86,7 @@ func (o *Options) validateMessageHistories() error {
 
 func validPlainFilter(filter string) error {
 	if _, _, shared := topics.SplitShare(filter); shared {
-		return errors.New("a shared subscription is not possible here")
+		return errors.New("a shared subscription is not allowed here")
 	}
 	return topics.ValidFilter(filter)
 }

@@ -83,7 +83,7 @@ func (l *link) startCatchingUp() {
 		defer caughtUp()
 		for ctx := l.client.Context(); ; {
 			if err := c.round(ctx); err != nil && !l.client.Ending() && s.limitedWarnings.allows() {
-				s.log.Warn("the history may lack messages of a member: it is asked again soon", "member", l.name, "err", err)
+				s.log.Warn("message history may be missing messages from a member; retrying", "member", l.name, "err", err)
 			}
 			caughtUp()
 			if c.awaited = false; !c.pause(catchUpInterval) {
@@ -162,7 +162,7 @@ func (c *catchUp) firstPageRequest(until seqTime) (q pageRequest, err error) {
 // request sends a history request with a timeout. It fails while the store rejects writes.
 func (c *catchUp) request(ctx context.Context, question []byte) (*bucket.Reader, error) {
 	if c.histories.server.storeRefuses() {
-		return nil, errors.New("the store takes no messages")
+		return nil, errors.New("the store is not accepting messages")
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
@@ -183,7 +183,7 @@ func (c *catchUp) awaitQueue(ctx context.Context) (peerHistoryState, error) {
 	first, err := c.requestState(ctx)
 	for st, deadline := first, clk.After(catchUpTimeout); err == nil && st.unsent < first.next; {
 		if clk.Now() > deadline || !c.pause(queuePollInterval) {
-			return first, errors.New("its queue for this member does not advance")
+			return first, errors.New("the other member's queue for this member is stalled")
 		}
 		before := st.unsent
 		if st, err = c.requestState(ctx); st.unsent > before {
@@ -214,7 +214,7 @@ func readPageRequest(fields *bucket.Reader) pageRequest {
 func (l *link) appendPage(dst []byte, q pageRequest) ([]byte, error) {
 	s := l.members.server
 	if q.after < 0 || q.after >= q.until || q.until > s.histories.Latest() {
-		return nil, linkproto.Unexpected("question about a history")
+		return nil, linkproto.Unexpected("history request")
 	}
 	reader := l.history.reader.Swap(nil)
 	if reader == nil || reader.StartedAt != q.until || reader.Member != q.member {
@@ -254,7 +254,7 @@ func readCopy(fields *bucket.Reader, pub *publication) (from provenance, err err
 	from.Member, pub.topic, pub.originID = string(fields.Field()), string(fields.Field()), string(fields.Field())
 	pub.properties, pub.payload = fields.Field(), fields.Field()
 	if fields.Short || from.Time <= 0 || from.Member == "" || topics.ValidName(pub.topic) != nil {
-		return from, linkproto.Unexpected("message of a history")
+		return from, linkproto.Unexpected("history message")
 	}
 	return from, nil
 }
@@ -275,7 +275,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 		}
 		reached := seqTime(fields.Number())
 		if reached <= q.after {
-			return linkproto.Unexpected("page of a history")
+			return linkproto.Unexpected("history page")
 		}
 		n, err := c.recordMissing(ctx, fields, known)
 		if err == nil && reached < q.until {
@@ -287,7 +287,7 @@ func (c *catchUp) fetch(ctx context.Context, q pageRequest) error {
 		c.advance()
 	}
 	if fetched > 0 {
-		x.server.log.Info("history fetched from a member", "member", c.name, "messages", fetched,
+		x.server.log.Info("message history fetched from member", "member", c.name, "messages", fetched,
 			"took", time.Duration(x.server.clock.Now()-began).Round(time.Millisecond))
 	}
 	return nil

@@ -21,7 +21,7 @@ import (
 
 // ErrMemberAway is matched by the error of an operation that needs all members, if one is unreachable or does
 // not answer.
-var ErrMemberAway = errors.New("a member is away")
+var ErrMemberAway = errors.New("a member is unreachable")
 
 // provenanceOf returns the provenance of a message that arrived with the given metadata.
 func (l *link) provenanceOf(n linkproto.Metadata) provenance {
@@ -161,9 +161,9 @@ func (hl *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err
 		unlinked, failure := p.deleteHistory(ctx, filter)
 		switch {
 		case failure != nil:
-			err = errors.Join(err, fmt.Errorf("%w: %s still has these messages: delete them again later", failure, p.name))
+			err = errors.Join(err, fmt.Errorf("%w: %s still has these messages; repeat the deletion later", failure, p.name))
 		case unlinked != "":
-			apart = fmt.Errorf("%w: %s has no link to %s, and may still get these messages from it: delete them again later",
+			apart = fmt.Errorf("%w: %s has no link to %s and may still receive these messages from it; repeat the deletion later",
 				ErrMemberAway, p.name, unlinked)
 		}
 	}
@@ -287,8 +287,8 @@ func (l *link) answerHistory(dst []byte, question *bucket.Reader) ([]byte, error
 		s, filter := l.members.server, string(question.Rest)
 		unlinked := l.members.anyUnlinked() // checked first, because delete waits only for links that are up
 		deleted, err := s.histories.delete(l.client.Context(), filter)
-		s.log.Info("history deleted as a member has asked", "member", l.name, "filter", filter, "deleted", deleted)
+		s.log.Info("message history deleted at a member's request", "member", l.name, "filter", filter, "deleted", deleted)
 		return append(dst, unlinked...), err
 	}
-	return nil, linkproto.Unexpected("question about a history")
+	return nil, linkproto.Unexpected("history request")
 }

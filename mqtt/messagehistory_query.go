@@ -54,7 +54,7 @@ func ParseHistoryQuery(text string, now time.Time) (HistoryQuery, error) {
 			return HistoryQuery{From: t}, nil
 		}
 	}
-	return HistoryQuery{}, fmt.Errorf("%.40q is not a time like 1h or 7d, a date like 2026-12-21T10:00:00Z, or a number of messages", text)
+	return HistoryQuery{}, fmt.Errorf("%.40q is not a duration such as 1h or 7d, a timestamp such as 2026-12-21T10:00:00Z, or a number of messages", text)
 }
 
 // parseAge is duration.Parse, limited to 65535 days. It rejects "1d+1h" and "1d0".
@@ -72,14 +72,14 @@ func parseAge(text string) (time.Duration, bool) {
 // member first fetches the messages it has missed from its connected peers, unless they are unresponsive.
 func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(*HistoryMessage) bool) error {
 	if err := validPlainFilter(q.Filter); err != nil {
-		return fmt.Errorf("read the history of %.200q: %w", q.Filter, err)
+		return fmt.Errorf("read history of %.200q: %w", q.Filter, err)
 	}
 	err := s.prepare()
 	if err == nil {
 		err = s.histories.links.awaitCaughtUp(ctx, linkproto.PeerTimeout)
 	}
 	if err != nil {
-		return fmt.Errorf("read the history of %q: %w", q.Filter, err)
+		return fmt.Errorf("read history of %q: %w", q.Filter, err)
 	}
 	start := s.histories.Latest()
 	after, until := max(0, history.TimeOf(q.From)-1), start
@@ -95,7 +95,7 @@ func (s *Server) ReadMessageHistory(ctx context.Context, q HistoryQuery, f func(
 			s.histories.refused.Add(1)
 		}
 		if err != nil {
-			return fmt.Errorf("read the history of %q: %w", q.Filter, err)
+			return fmt.Errorf("read history of %q: %w", q.Filter, err)
 		}
 		for i := range page {
 			if !f(&HistoryMessage{Message: messageOf(&page[i]), At: page[i].Time.Wall()}) {
@@ -129,7 +129,7 @@ func (s *Server) DeleteMessageHistory(ctx context.Context, filter string) (delet
 		deleted += fetched
 	}
 	if err != nil {
-		return deleted, fmt.Errorf("delete the history of %.200q: %w", filter, err)
+		return deleted, fmt.Errorf("delete history of %.200q: %w", filter, err)
 	}
 	return deleted, nil
 }

@@ -263,7 +263,7 @@ func (s *session) inBackground(r *replay, work func() (finish func(), err error)
 		finish, err := work()
 		if err != nil && !errors.Is(err, ErrServerClosed) && s.online.Load() != nil {
 			if s.server.limitedWarnings.allows() {
-				s.server.log.Warn("a subscriber waits for its history", "client_id", s.clientID, "err", err)
+				s.server.log.Warn("history replay delayed", "client_id", s.clientID, "err", err)
 			}
 			s.server.wait(time.Second)
 		}
@@ -331,7 +331,7 @@ func (s *session) refuseReplay(c *Client, filter string, err error) {
 	server := s.server
 	server.histories.refused.Add(1)
 	if server.limitedWarnings.allows() {
-		server.log.Warn("history subscription ended", "client_id", s.clientID, "filter", filter, "err", err)
+		server.log.Warn("history subscription terminated", "client_id", s.clientID, "filter", filter, "err", err)
 	}
 	server.unsubscribe(s, filter, nil)
 	c.stop(protocolErrorf(packets.ErrQuotaExceeded, "history: %v", err))

@@ -65,11 +65,11 @@ func (s *Server) Notebook(name string) *Notebook {
 // checkWrite returns an error if the notebook is read-only or a key is invalid.
 func (n *Notebook) checkWrite(notes []Note) error {
 	if n.readOnly {
-		return fmt.Errorf("write notebook %s: the server uses this name itself: choose another", n.name)
+		return fmt.Errorf("write notebook %s: this name is reserved for the server; choose another", n.name)
 	}
 	for _, note := range notes {
 		if note.Key == "" || len(note.Key) > MaximumNoteKey {
-			return fmt.Errorf("write notebook %s: a key has %d bytes, want 1 to %d", n.name, len(note.Key), MaximumNoteKey)
+			return fmt.Errorf("write notebook %s: invalid key length %d; use 1 to %d bytes", n.name, len(note.Key), MaximumNoteKey)
 		}
 	}
 	return nil
@@ -130,13 +130,13 @@ func (n *Notebook) Range(from, to string, f func(key string, value []byte) bool)
 
 func (n *Notebook) commit(ctx context.Context, fill func(NoteTx)) error {
 	if len(n.name) > MaximumNoteKey {
-		return fmt.Errorf("write notebook: its name has %d bytes, want at most %d", len(n.name), MaximumNoteKey)
+		return fmt.Errorf("write notebook: the name of %d bytes exceeds the maximum of %d", len(n.name), MaximumNoteKey)
 	}
 	begun := n.stored.Begin()
 	tx, ok := begun.(NoteTx)
 	if !ok {
 		begun.Discard()
-		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, begun)
+		return fmt.Errorf("write notebook %s: the store's transaction type %T does not implement NoteTx", n.name, begun)
 	}
 	fill(tx)
 	if err := commitSynced(ctx, tx); err != nil {

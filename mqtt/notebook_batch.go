@@ -14,7 +14,7 @@ import (
 type Batch struct{ p *publisher }
 
 // errRollingBack means that Notebook.Publish is briefly unavailable while a failed commit is rolled back.
-var errRollingBack = fmt.Errorf("%w: what a failed commit has left is being removed", ErrStoreDown)
+var errRollingBack = fmt.Errorf("%w: a failed commit is being rolled back", ErrStoreDown)
 
 // Ready blocks until the server is serving. It returns nil if Notebook.Publish can be attempted and no
 // notebook holds records of a failed one. Otherwise it returns the store's error, ErrServerClosed, or the
@@ -69,7 +69,7 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 	}
 	tx, ok := p.begin().tx.(NoteTx)
 	if !ok {
-		return fmt.Errorf("write notebook %s: the store's transaction, a %T, is no NoteTx", n.name, p.txn.tx)
+		return fmt.Errorf("write notebook %s: the store's transaction type %T does not implement NoteTx", n.name, p.txn.tx)
 	}
 	for _, note := range notes {
 		if tx.PutNote(n.name, note); note.Value != nil {

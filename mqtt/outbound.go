@@ -349,7 +349,7 @@ func (c *Client) checkUnreadReplies() error {
 	capabilities := &c.server.options.Capabilities
 	limit := 2*int64(capabilities.MaximumClientWritesPending) + int64(capabilities.MaximumPacketSize)
 	if pending := c.out.pendingHint.Load(); pending > limit && !c.isLink() {
-		return protocolErrorf(packets.ErrQuotaExceeded, "%d bytes wait for a client that does not read them", pending)
+		return protocolErrorf(packets.ErrQuotaExceeded, "the client is not reading from its connection; %d bytes are pending", pending)
 	}
 	return nil
 }

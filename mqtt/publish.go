@@ -83,14 +83,14 @@ func (p *publisher) checkCapabilities(pk *packets.Publish) error {
 	capabilities := &p.server.options.Capabilities
 	if pk.QoS > 0 && !p.client.inline {
 		if limit := p.server.options.maximumQoS(p.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
-			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q with QoS %d; the maximum is %d", pk.Topic, pk.QoS, limit)
+			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q: QoS %d exceeds the maximum of %d", pk.Topic, pk.QoS, limit)
 		}
 	}
 	if pk.Retain && capabilities.RetainAvailable == Unavailable { // [MQTT-3.2.2-14]
-		return protocolErrorf(packets.ErrRetainNotSupported, "retained PUBLISH to %q; retained messages are switched off here", pk.Topic)
+		return protocolErrorf(packets.ErrRetainNotSupported, "PUBLISH to %q: retained messages are disabled", pk.Topic)
 	}
 	if len(pk.Properties.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-		return protocolErrorf(packets.ErrProtocolError, "a Subscription Identifier in a PUBLISH to the server")
+		return protocolErrorf(packets.ErrProtocolError, "a PUBLISH from a client must not have a Subscription Identifier")
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (p *publisher) checkCapabilities(pk *packets.Publish) error {
 // clients cannot be informed of this limit.
 func (c *Capabilities) checkPayloadSize(payload []byte) error {
 	if limit := c.MaximumPayloadSize; limit > 0 && uint64(len(payload)) > uint64(limit) {
-		return protocolErrorf(packets.ErrPacketTooLarge, "a payload of %d bytes; at most %d are allowed", len(payload), limit)
+		return protocolErrorf(packets.ErrPacketTooLarge, "payload of %d bytes exceeds the maximum of %d", len(payload), limit)
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (p *publisher) admitByPolicy(to *route, pub *publication) error {
 }
 
 func errReceiverFull() error {
-	return protocolErrorf(packets.ErrQuotaExceeded, "the queue of a receiver is full")
+	return protocolErrorf(packets.ErrQuotaExceeded, "a subscriber's queue is full")
 }
 
 // openQueues opens the stored queues of all receivers of a message. If one fails, nobody may get the message:

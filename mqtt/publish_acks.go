@@ -364,7 +364,7 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 	}
 	c.server.stats.refuse(codeFor(reason))
 	if c.server.limitedWarnings.allows() {
-		c.server.log.Warn("not acknowledged, because it could not be stored",
+		c.server.log.Warn("packet not acknowledged: cannot write to store",
 			"client_id", c.clientID, "packet", a.t, "err", cmp.Or(a.failure, reason))
 	}
 	if c.version != packets.V5 || c.isLink() || a.t == packets.TypePubcomp || a.duplicate || a.t == packets.TypePubrec && unknownOutcome(a.failure) {

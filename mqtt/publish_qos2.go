@@ -30,7 +30,7 @@ func (in *inbound) receive(pub *publication, pk *packets.Publish) (duplicate boo
 	}
 	sess.unlock()
 	if full { // [MQTT-3.3.4-7]
-		return false, protocolErrorf(packets.ErrReceiveMaximumExceeded, "more than %d unfinished QoS 2 messages", in.server.options.Capabilities.ReceiveMaximum)
+		return false, protocolErrorf(packets.ErrReceiveMaximumExceeded, "more than %d QoS 2 messages in flight", in.server.options.Capabilities.ReceiveMaximum)
 	}
 	return duplicate, nil
 }

@@ -138,10 +138,10 @@ func New(opts *Options) *Server {
 	s.SetMaximumClients(s.options.Capabilities.MaximumClients)
 	s.maximumSessionExpiry.Store(s.options.Capabilities.MaximumSessionExpiryInterval)
 	s.log = s.options.Logger
-	s.unauthenticatedLog = &limitedLog{log: s.log, clock: s.clock, period: time.Minute, summary: "more connections ended without being admitted"}
-	s.limitedInfo = &limitedLog{log: s.log, clock: s.clock, period: time.Second, summary: "more lines of this kind were left out"}
-	s.limitedWarnings = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelWarn, period: time.Second, summary: "more warnings were left out"}
-	s.limitedErrors = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelError, period: time.Second, summary: "more errors were left out"}
+	s.unauthenticatedLog = &limitedLog{log: s.log, clock: s.clock, period: time.Minute, summary: "more unauthenticated connections closed"}
+	s.limitedInfo = &limitedLog{log: s.log, clock: s.clock, period: time.Second, summary: "similar log messages suppressed"}
+	s.limitedWarnings = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelWarn, period: time.Second, summary: "further warnings suppressed"}
+	s.limitedErrors = &limitedLog{log: s.log, clock: s.clock, level: slog.LevelError, period: time.Second, summary: "further errors suppressed"}
 	s.connectionLog = &limitedLog{log: s.log, clock: s.clock, period: time.Second, summary: "more clients connected or disconnected"}
 	s.shares = shares{seed: s.registry.seed, groups: make(map[string]*shareGroup)}
 	s.redistributor = redistributor{server: s, wake: make(chan struct{}, 1)}
@@ -229,7 +229,7 @@ func (s *Server) restoreOnce() error {
 	case state >= stateStopping:
 		return ErrServerClosed
 	case state != stateNew:
-		return errors.New("mqtt: the server serves already")
+		return errors.New("mqtt: the server is already running")
 	}
 	err := s.loadStore()
 	if err == nil {

@@ -6,10 +6,10 @@ import "github.com/linnetmq/linnet/packets"
 // that they get. Otherwise it returns nil.
 func (s *Server) Crowded() error {
 	if s.memory.tight.Load() {
-		return protocolErrorf(packets.ErrQuotaExceeded, "the server is short of memory")
+		return protocolErrorf(packets.ErrQuotaExceeded, "the server is low on memory")
 	}
 	if limit, full := s.atClientLimit(); full {
-		return protocolErrorf(packets.ErrServerBusy, "all %d connections are taken", limit)
+		return protocolErrorf(packets.ErrServerBusy, "connection limit of %d reached", limit)
 	}
 	return nil
 }

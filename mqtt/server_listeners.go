@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 )
 
 // Listener accepts connections for a Server. Implementations need not import this package, and those in
@@ -29,7 +30,7 @@ type Listener interface {
 }
 
 // ErrListenerIDExists is returned by AddListener for an ID that is already in use.
-var ErrListenerIDExists = errors.New("mqtt: a listener with this ID exists already")
+var ErrListenerIDExists = errors.New("mqtt: a listener with this ID already exists")
 
 // AddListener binds the listener's address. Its connections are served once
 // Serve is called, or at once if the server is already running.
@@ -38,7 +39,7 @@ func (s *Server) AddListener(l Listener) error {
 		return s.invalid
 	}
 	if l == nil {
-		return errors.New("mqtt: add listener: it is nil")
+		return errors.New("mqtt: add listener: the listener is nil")
 	}
 	if err := s.reserveListenerID(l.ID()); err != nil {
 		return err
@@ -49,7 +50,7 @@ func (s *Server) AddListener(l Listener) error {
 		asker.KnowPorts(func(protocol string) string { return s.siblingPort(l, protocol) })
 	}
 	err := l.Listen(s.log)
-	if err != nil {
+	if err != nil && !strings.HasPrefix(err.Error(), "listener "+l.ID()+": ") { // the errors of package listeners name it already
 		err = fmt.Errorf("listener %q: %w", l.ID(), err)
 	}
 	if closed := s.finishBind(l, err); closed != nil {
@@ -139,7 +140,7 @@ func (s *Server) serveListener(l Listener) {
 	s.goroutines.Go(func() {
 		err := l.Serve(func(conn net.Conn) error { return s.establish(l.ID(), conn) })
 		if err != nil && !s.isClosed() {
-			s.log.Error("a listener has stopped", "listener", l.ID(), "err", err)
+			s.log.Error("listener stopped", "listener", l.ID(), "err", err)
 		}
 	})
 }

@@ -69,11 +69,11 @@ func (c *Client) logEnd(reason error, connected bool) {
 		c.logDisconnected(reason)
 	case !bad && isNormalClose(reason):
 		if log.Enabled(context.Background(), slog.LevelDebug) {
-			log.Debug("connection ended", c.endAttributes(reason)...)
+			log.Debug("connection closed", c.endAttributes(reason)...)
 		}
 	case !limited.allows():
 	case errors.Is(reason, packets.ErrServerUnavailable) || errors.Is(reason, packets.ErrServerBusy):
-		log.Info("connection closed: the server cannot serve the client now", c.endAttributes(reason)...)
+		log.Info("connection closed: server busy or unavailable", c.endAttributes(reason)...)
 	default:
 		log.Info("connection closed: client error", c.endAttributes(reason)...)
 	}
@@ -120,11 +120,11 @@ func (c *Client) logDisconnected(reason error) {
 func describeEnd(reason error) string {
 	switch {
 	case reason == nil || errors.Is(reason, errDisconnected):
-		return "the client said DISCONNECT"
+		return "the client sent DISCONNECT"
 	case errors.Is(reason, io.EOF):
 		return "the client closed the connection without DISCONNECT"
 	case errors.Is(reason, syscall.ECONNRESET), errors.Is(reason, syscall.EPIPE):
-		return "the connection broke"
+		return "the connection was lost"
 	}
 	return reason.Error()
 }

@@ -64,10 +64,10 @@ func (mb *memoryBudget) check() {
 	tight := held >= s.options.MemoryBudget/8*7
 	if tight != mb.tight.Swap(tight) {
 		if tight {
-			s.log.Warn("the memory budget is nearly spent: new connections and large packets are refused, publishers slowed down",
+			s.log.Warn("memory budget nearly exhausted; refusing new connections and large packets, throttling publishers",
 				"held_bytes", held, "budget_bytes", s.options.MemoryBudget)
 		} else {
-			s.log.Info("memory is back within the budget", "held_bytes", held)
+			s.log.Info("memory usage back within budget", "held_bytes", held)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (mb *memoryBudget) queuesFull() bool {
 	full := mb.atMaximumQueued()
 	switch limit := mb.server.options.Capabilities.MaximumQueuedMessages; {
 	case full && !mb.warnedFull.Swap(true):
-		mb.server.log.Warn("the queues of all sessions together are full", "maximum", limit)
+		mb.server.log.Warn("total queue limit for all sessions reached", "maximum", limit)
 	case !full && mb.warnedFull.Load():
 		mb.warnedFull.Store(mb.allQueued() > limit/2)
 	}
@@ -115,7 +115,7 @@ func (mb *memoryBudget) allQueued() int64 {
 }
 
 // errNoRoomRetained rejects a retained message that would exceed the memory budget.
-var errNoRoomRetained = protocolErrorf(packets.ErrQuotaExceeded, "there is no memory for another retained message")
+var errNoRoomRetained = protocolErrorf(packets.ErrQuotaExceeded, "not enough memory for another retained message")
 
 // mayRetain reports whether the memory budget allows retaining m. Retained messages may use three quarters of
 // the budget, so that they alone cannot lock clients out, and may not grow while memory is tight.

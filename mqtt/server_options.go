@@ -361,23 +361,23 @@ func (o *Options) validate() error {
 	c := &o.Capabilities
 	switch {
 	case c.MaximumQos > 2 && c.MaximumQos != QoS0Only:
-		return fmt.Errorf("capabilities: MaximumQos is %d, want 1, 2 or QoS0Only", c.MaximumQos)
+		return fmt.Errorf("capabilities: MaximumQos is %d; must be 1, 2 or QoS0Only", c.MaximumQos)
 	case c.MinimumProtocolVersion < 3 || c.MinimumProtocolVersion > 5:
-		return fmt.Errorf("capabilities: MinimumProtocolVersion is %d, want 3, 4 or 5", c.MinimumProtocolVersion)
+		return fmt.Errorf("capabilities: MinimumProtocolVersion is %d; must be 3, 4 or 5", c.MinimumProtocolVersion)
 	case c.MaximumPacketSize < 16 || c.MaximumPacketSize > maxPacketSize:
-		return fmt.Errorf("capabilities: MaximumPacketSize is %d, want 16 to %d bytes", c.MaximumPacketSize, maxPacketSize)
+		return fmt.Errorf("capabilities: MaximumPacketSize is %d; must be 16 to %d bytes", c.MaximumPacketSize, maxPacketSize)
 	case c.QueuePolicy > RejectPublish:
-		return fmt.Errorf("capabilities: QueuePolicy is %d, want DropNewest, DropOldest, DisconnectSlow or RejectPublish", c.QueuePolicy)
+		return fmt.Errorf("capabilities: QueuePolicy is %d; must be DropNewest, DropOldest, DisconnectSlow or RejectPublish", c.QueuePolicy)
 	case o.SharedStrategy > HashTopic:
-		return fmt.Errorf("options: SharedStrategy is %d, want one of the ShareStrategy constants", o.SharedStrategy)
+		return fmt.Errorf("options: SharedStrategy is %d; must be one of the ShareStrategy constants", o.SharedStrategy)
 	case o.ClientNetReadBufferSize < 512:
-		return fmt.Errorf("options: ClientNetReadBufferSize is %d, want at least 512 bytes", o.ClientNetReadBufferSize)
+		return fmt.Errorf("options: ClientNetReadBufferSize is %d; must be at least 512 bytes", o.ClientNetReadBufferSize)
 	case o.ArrivingPerAddress < 0:
 		return errors.New("options: ArrivingPerAddress must not be negative")
 	case o.ConnectTimeout < 0 || o.RetryInterval < 0 || o.WillRestartDelay < 0:
 		return fmt.Errorf("options: ConnectTimeout, RetryInterval and WillRestartDelay must not be negative")
 	case c.MaximumMessageExpiryInterval < 0 || c.MaximumMessageExpiryInterval > math.MaxUint32:
-		return fmt.Errorf("capabilities: MaximumMessageExpiryInterval is %d, want 0 to %d seconds", c.MaximumMessageExpiryInterval, uint32(math.MaxUint32))
+		return fmt.Errorf("capabilities: MaximumMessageExpiryInterval is %d; must be 0 to %d seconds", c.MaximumMessageExpiryInterval, uint32(math.MaxUint32))
 	case c.MaximumDurableQueueAge < 0 || c.MaximumQueuedMessages < 0 || c.MaximumSubscriptionsPerClient < 0 || c.MaximumClientWritesPending < 0 || c.MaximumQueueMessages < 0 || c.MaximumQueueBytes < 0 ||
 		c.MaximumDurableQueueMessages < 0 || c.MaximumDurableQueueBytes < 0 || o.MemoryBudget < 0 || c.MaximumDelayedMessages < 0 || c.MaximumDelayedBytes < 0 ||
 		c.MaximumDelayedMessagesPerPublisher < 0 || c.MaximumDelayedBytesPerPublisher < 0 || c.MaximumHistoryTopics < 0:
@@ -385,12 +385,12 @@ func (o *Options) validate() error {
 	}
 	for listener, size := range o.ListenerPacketSize {
 		if size < 16 || size > c.MaximumPacketSize {
-			return fmt.Errorf("options: ListenerPacketSize of %q is %d, want 16 to MaximumPacketSize, %d bytes", listener, size, c.MaximumPacketSize)
+			return fmt.Errorf("options: ListenerPacketSize of %q is %d; must be 16 to MaximumPacketSize (%d bytes)", listener, size, c.MaximumPacketSize)
 		}
 	}
 	for listener, qos := range o.ListenerMaximumQoS {
 		if qos > o.maximumQoS("") {
-			return fmt.Errorf("options: ListenerMaximumQoS of %q is %d, want 0 to MaximumQos", listener, qos)
+			return fmt.Errorf("options: ListenerMaximumQoS of %q is %d; must be 0 to MaximumQos", listener, qos)
 		}
 	}
 	return errors.Join(o.validateDurability(), o.validateMessageHistories())

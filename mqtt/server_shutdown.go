@@ -40,7 +40,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Unlock()
 	for _, l := range listeners {
 		if err := l.Close(ctx); err != nil {
-			s.log.Warn("close listener", "listener", l.ID(), "err", err)
+			s.log.Warn("cannot close listener", "listener", l.ID(), "err", err)
 		}
 	}
 	timeout, cancel := s.drainContext(ctx)
@@ -144,7 +144,7 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 		}
 	}
 	if unfinished > 0 && ctx.Err() == nil {
-		s.log.Warn("clients were disconnected before they had received all pending messages", "clients", unfinished)
+		s.log.Warn("clients disconnected before receiving all pending messages", "clients", unfinished)
 	}
 }
 

@@ -175,7 +175,7 @@ func (c *Client) hasRoomWithin(limit int) bool {
 // Collectors and links have their own policies. The caller must hold no lock.
 func (c *Client) overflowed() {
 	if c != nil && !c.isCollector && !c.isLink() && c.server.options.Capabilities.QueuePolicy == DisconnectSlow {
-		c.stop(protocolErrorf(packets.ErrQuotaExceeded, "the queue of this session is full"))
+		c.stop(protocolErrorf(packets.ErrQuotaExceeded, "the session's queue is full"))
 	}
 }
 
@@ -186,17 +186,17 @@ func (s *session) warnFull() {
 	}
 	s.warnedFull = true
 	if s.peer != nil {
-		s.server.log.Warn("the queue for a member is filling up: messages for it are dropped or refused, first those that it had no filter for",
+		s.server.log.Warn("member queue filling up; dropping or refusing messages, starting with those that match none of the member's known filters",
 			"key", "members.queue", "member", s.peer.name, "messages", s.queued(), "bytes", s.queuedBytes())
 		return
 	}
 	key, limit := s.limitReached()
 	if s.collector != nil {
-		s.server.log.Warn("the queue of a bridge is full: messages for it are dropped or refused, as its queue.policy says",
+		s.server.log.Warn("bridge queue full; dropping or refusing messages according to queue.policy",
 			"client_id", s.clientID, "key", key, "limit", limit)
 		return
 	}
-	s.server.log.Warn("the queue of a session is full: messages for it are dropped or refused, as queues.policy says",
+	s.server.log.Warn("session queue full; dropping or refusing messages according to queues.policy",
 		"client_id", s.clientID, "key", key, "limit", limit)
 }
 

@@ -72,7 +72,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	// A session created without a user name has no owner. The first user to resume it becomes the owner.
 	if existing != nil && existing.username != "" && existing.username != c.username && !s.options.SessionsOpenToAnyUser {
 		a.holder = existing.current()
-		return a, protocolErrorf(packets.ErrNotAuthorized, "the session of this client identifier belongs to another user: delete it, or let any user resume it")
+		return a, protocolErrorf(packets.ErrNotAuthorized, "the session with this client ID belongs to another user; delete the session, or allow any user to resume it")
 	}
 	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.tickets[c.clientID] != nil {
 		return attachment{holder: leaving}, nil

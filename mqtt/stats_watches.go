@@ -101,7 +101,7 @@ func ValidWatch(filter string) error {
 		return fmt.Errorf("watch %q: %w", filter, err)
 	}
 	if _, _, shared := topics.SplitShare(filter); shared {
-		return fmt.Errorf("watch %q: watches apply to topics, so write it without $share", filter)
+		return fmt.Errorf("watch %q: watches apply to topics; remove the $share prefix", filter)
 	}
 	return nil
 }

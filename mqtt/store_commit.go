@@ -178,7 +178,7 @@ func (c *commit) done(err error) {
 		c.err = worstError(c.err, c.changes.err)
 	}
 	if c.err != nil && (err == nil || c.rollback != nil) && !unknownOutcome(c.err) {
-		c.err = fmt.Errorf("some of it may be stored: %s", c.err.Error()) // no longer matches ErrStoreDown or ErrStoreFull, so the outcome counts as unknown
+		c.err = fmt.Errorf("the data may be partially stored: %s", c.err.Error()) // no longer matches ErrStoreDown or ErrStoreFull, so the outcome counts as unknown
 	}
 	c.server.repair.recordResult(err)
 	c.records.committed(err)

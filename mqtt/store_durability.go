@@ -39,11 +39,11 @@ type TopicDurability struct {
 
 func (o *Options) validateDurability() error {
 	if o.Durability > DurabilityNone {
-		return fmt.Errorf("options: Durability is %d, want DurabilityFsync, DurabilityOS or DurabilityNone", o.Durability)
+		return fmt.Errorf("options: Durability is %d; must be DurabilityFsync, DurabilityOS or DurabilityNone", o.Durability)
 	}
 	for listener, d := range o.ListenerDurability {
 		if d > DurabilityNone {
-			return fmt.Errorf("options: ListenerDurability of %q is %d, want DurabilityFsync, DurabilityOS or DurabilityNone", listener, d)
+			return fmt.Errorf("options: ListenerDurability of %q is %d; must be DurabilityFsync, DurabilityOS or DurabilityNone", listener, d)
 		}
 	}
 	for _, rule := range o.TopicDurability {
@@ -51,7 +51,7 @@ func (o *Options) validateDurability() error {
 			return fmt.Errorf("options: TopicDurability: filter %q: %w", rule.Filter, err)
 		}
 		if rule.Durability > DurabilityNone {
-			return fmt.Errorf("options: TopicDurability of %q is %d, want DurabilityFsync, DurabilityOS or DurabilityNone", rule.Filter, rule.Durability)
+			return fmt.Errorf("options: TopicDurability of %q is %d; must be DurabilityFsync, DurabilityOS or DurabilityNone", rule.Filter, rule.Durability)
 		}
 	}
 	return nil

@@ -29,12 +29,12 @@ func (s *Server) RaiseStoreFormat(ctx context.Context) error {
 		return nil
 	}
 	if err := s.Ready(ctx); err != nil {
-		return fmt.Errorf("raise the store's format: %w", err)
+		return fmt.Errorf("upgrade store format: %w", err)
 	}
 	tx := s.options.Store.Begin()
 	raiseFormat(tx)
 	if err := commitSynced(ctx, tx); err != nil {
-		return fmt.Errorf("raise the store's format: %w", err)
+		return fmt.Errorf("upgrade store format: %w", err)
 	}
 	return nil
 }

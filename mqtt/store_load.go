@@ -16,16 +16,16 @@ func storeRefusal(err error) error {
 	if errors.Is(err, ErrStoreFull) {
 		return protocolErrorf(packets.ErrQuotaExceeded, "the server's storage is full")
 	}
-	return protocolErrorf(packets.ErrUnspecified, "the server could not store it")
+	return protocolErrorf(packets.ErrUnspecified, "the server could not write to its store")
 }
 
 // storeUnavailable returns the protocol error that rejects a durable session. Details of the store failure go
 // only to the log.
 func storeUnavailable(err error) error {
 	if errors.Is(err, ErrStoreFull) {
-		return protocolErrorf(packets.ErrServerUnavailable, "the server has no space for sessions now")
+		return protocolErrorf(packets.ErrServerUnavailable, "the server has no storage space for sessions")
 	}
-	return protocolErrorf(packets.ErrServerUnavailable, "the server cannot store sessions now")
+	return protocolErrorf(packets.ErrServerUnavailable, "the server currently cannot store sessions")
 }
 
 // storeSession stores a CONNECT's changes to sessions and waits for the commit. On error the client has no
@@ -73,7 +73,7 @@ func (s *Server) closeStore() {
 		s.storeTotals()
 	}
 	if err := s.options.Store.Close(); err != nil && s.options.storeLost() == nil {
-		s.log.Error("close the store", "err", err)
+		s.log.Error("cannot close store", "err", err)
 	}
 }
 
@@ -126,7 +126,7 @@ func (s *Server) loadStore() error {
 	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.members.loadConnectTimes()
 	if err := errors.Join(err, s.histories.Load(), s.delayed.Load()); err != nil {
-		return fmt.Errorf("load the store: %w", err)
+		return fmt.Errorf("load store: %w", err)
 	}
 	var state *StoredState
 	var sessions map[uint64]*session
@@ -142,7 +142,7 @@ func (s *Server) loadStore() error {
 	})
 	if err != nil {
 		s.unloadSessions(sessions)
-		return fmt.Errorf("load the store: %w", err)
+		return fmt.Errorf("load store: %w", err)
 	}
 	s.members.restoreConnectTimes(connects, sessions)
 	s.lastSessionID.Store(max(state.NextSession, 1) - 1)

@@ -129,16 +129,16 @@ func (r *storeRepair) storeChanged(err error) {
 	s := r.server
 	r.down.Store(err != nil)
 	if errors.Is(err, ErrStoreLost) {
-		s.log.Error("the store is lost, the server stops: its sessions and messages are no longer valid", "err", err)
+		s.log.Error("store lost; stopping the server because its sessions and messages are no longer valid", "err", err)
 		go s.endWithoutStore() //arch:ok it waits for all others, and ends with the server
 		return
 	}
 	if err != nil {
 		r.markDirty()
-		s.log.Error("the store has failed: nothing that needs it is acknowledged until it has recovered", "err", err)
+		s.log.Error("store failed; operations that need it are not acknowledged until it recovers", "err", err)
 		return
 	}
-	s.log.Info("the store has recovered")
+	s.log.Info("store recovered")
 	signal(r.wake)
 }
 
@@ -214,7 +214,7 @@ func (r *storeRepair) rewriteAll() {
 		}
 		return true
 	})
-	s.log.Info("wrote the state again after the store had failed",
+	s.log.Info("state rewritten after store failure",
 		"sessions", n, "retained", len(topics), "took", time.Since(start).Round(time.Millisecond))
 }
 

@@ -216,7 +216,7 @@ func (pw *pendingWills) run() {
 			}
 		}
 		if published > 0 {
-			s.log.Info("published the wills of clients that have not returned", "clients", published, "after", s.options.WillRestartDelay)
+			s.log.Info("published wills of clients that did not reconnect", "clients", published, "after", s.options.WillRestartDelay)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func decodeAck(t Type, body []byte, v Version, id *uint16, code *Code, props *Pr
 		return nil
 	}
 	if v < V5 {
-		return malformed("%s has %d bytes too many", t, len(body)-2)
+		return malformed("%s has trailing bytes (%d)", t, len(body)-2)
 	}
 	return decodeReason(t, body[2:], code, props)
 }
@@ -39,7 +39,7 @@ func decodeReason(t Type, rest []byte, code *Code, props *Properties) error {
 		return err
 	}
 	if n+1 < len(rest) {
-		return malformed("%s has %d bytes too many", t, len(rest)-n-1)
+		return malformed("%s has trailing bytes (%d)", t, len(rest)-n-1)
 	}
 	return nil
 }

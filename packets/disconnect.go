@@ -23,7 +23,7 @@ func (p *Disconnect) Decode(flags byte, body []byte, v Version) error {
 		return nil // Reason Code 0x00, no properties
 	}
 	if v < V5 {
-		return malformed("DISCONNECT has %d bytes too many", len(body))
+		return malformed("DISCONNECT has trailing bytes (%d)", len(body))
 	}
 	return decodeReason(TypeDisconnect, body, &p.Code, &p.Properties)
 }

@@ -358,7 +358,7 @@ func scanText(b []byte, id PropertyID, copied bool) (s string, n int, err error)
 	return view(text), n, nil
 }
 
-func cutShort(id PropertyID) error { return malformed("%s is cut short", id) }
+func cutShort(id PropertyID) error { return malformed("%s is truncated", id) }
 
 // Append appends the Property Length and those properties that a packet of
 // type t may carry, in the order of their identifiers; others are left out.

@@ -46,7 +46,7 @@ func (r *Reader) ReadPacket() (Packet, error) {
 		return nil, err
 	}
 	if r.max > 0 && uint64(n)+uint64(size) > uint64(r.max) {
-		return nil, &Error{Code: ErrPacketTooLarge, Detail: Type(first>>4).String() + " over the Maximum Packet Size"}
+		return nil, &Error{Code: ErrPacketTooLarge, Detail: Type(first>>4).String() + " exceeds the Maximum Packet Size"}
 	}
 	r.from += n
 	body, err := r.body(size, Type(first>>4) == TypePublish)

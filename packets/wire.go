@@ -105,7 +105,7 @@ func (r *bodyReader) properties(p *Properties, t Type) {
 // end returns the first error, or one if the body has bytes left.
 func (r *bodyReader) end() error {
 	if r.err == nil && len(r.rest) > 0 {
-		return malformed("%s has %d bytes too many", r.t, len(r.rest))
+		return malformed("%s has trailing bytes (%d)", r.t, len(r.rest))
 	}
 	return r.err
 }

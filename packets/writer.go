@@ -84,5 +84,5 @@ func (w *packetWriter) finish() ([]byte, error) {
 }
 
 func tooLong() error {
-	return &Error{Code: ErrPacketTooLarge, Detail: "Remaining Length over 268,435,455"}
+	return &Error{Code: ErrPacketTooLarge, Detail: "Remaining Length exceeds 268,435,455"}
 }

@@ -10,27 +10,27 @@ import (
 // AccessQuestion describes a client and an action to check against the ACL.
 type AccessQuestion struct {
 	Action   string `query:"action" required:"true" enum:"connect,publish,subscribe,receive"`
-	Topic    string `query:"topic" maxLength:"65535" doc:"A topic, or a filter for subscribe; missing for connect."`
+	Topic    string `query:"topic" maxLength:"65535" doc:"The topic, or the topic filter for subscribe. Omit for connect."`
 	ClientID string `query:"client_id" maxLength:"65535"`
 	Username string `query:"username" maxLength:"65535"`
-	Remote   string `query:"remote" maxLength:"100" doc:"Address, with or without port." example:"192.0.2.7"`
-	Listener string `query:"listener" maxLength:"1000" doc:"ID of the listener; missing: the first one for clients."`
+	Remote   string `query:"remote" maxLength:"100" doc:"The client's IP address, with or without a port." example:"192.0.2.7"`
+	Listener string `query:"listener" maxLength:"1000" doc:"The listener ID. Default: the first client listener."`
 }
 
 // AccessAnswer is the ACL's decision on an AccessQuestion.
 type AccessAnswer struct {
-	Decision string       `json:"decision" enum:"allow,deny,pass" doc:"pass: the password decides."`
-	Rule     string       `json:"rule" doc:"Which rule decides."`
-	Narrower bool         `json:"narrower" doc:"A rule denies a part of what the filter matches; those messages are not delivered."`
-	Steps    []AccessStep `json:"steps" nullable:"false" doc:"The rules asked, in order; the last one decided."`
+	Decision string       `json:"decision" enum:"allow,deny,pass" doc:"pass means that the result depends on the password."`
+	Rule     string       `json:"rule" doc:"The ACL rule that determined the result."`
+	Narrower bool         `json:"narrower" doc:"Whether an ACL rule denies some of the topics that the filter matches. Messages on those topics are not delivered."`
+	Steps    []AccessStep `json:"steps" nullable:"false" doc:"The ACL rules that were evaluated, in order. The last one determined the result."`
 
-	UnlikeMembers []string `json:"unlike_members,omitempty" nullable:"false" doc:"Other members that may decide otherwise for their clients: their access settings differ from these, or cannot be compared."`
+	UnlikeMembers []string `json:"unlike_members,omitempty" nullable:"false" doc:"Other members that may return a different result for their clients, because their access settings differ or cannot be compared."`
 }
 
 // AccessStep is one ACL rule that was evaluated.
 type AccessStep struct {
-	Rule     string `json:"rule" doc:"Where it is." example:"acl.conf:12"`
-	Text     string `json:"text" doc:"What it says."`
+	Rule     string `json:"rule" doc:"The location of the ACL rule." example:"acl.conf:12"`
+	Text     string `json:"text" doc:"The text of the ACL rule."`
 	Decision string `json:"decision" enum:"allow,deny,pass"`
 	Why      string `json:"why"`
 }
@@ -53,11 +53,11 @@ func (explain explainer) rule(q AccessQuestion) string {
 func (api *diagnosisAPI) accessOperations(a huma.API) {
 	register(a, operation{
 		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: ScopeAdmin, tag: "access",
-		summary: "Show which access rule decides what a client may do, and why", description: "The client need not exist.",
+		summary: "Explain which ACL rule allows or denies a client action", description: "The client does not need to exist.",
 		errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *AccessQuestion) (*body[AccessAnswer], error) {
 		if api.explain == nil {
-			return nil, huma.Error501NotImplemented("the access rules of this server cannot be asked")
+			return nil, huma.Error501NotImplemented("this server does not support explaining ACL decisions")
 		}
 		v, err := api.explain(ctx, *in)
 		if err != nil {

@@ -12,12 +12,12 @@ import (
 // Alarm is a current or imminent problem.
 type Alarm struct {
 	Name     string    `json:"name" doc:"The kind of problem." example:"disk_space"`
-	Subject  string    `json:"subject,omitzero" doc:"What is affected, if there can be several of a kind: a client, a bridge, a listener, a machine."`
-	Critical bool      `json:"critical" doc:"Clients or messages are turned away because of it."`
-	Text     string    `json:"text" doc:"What is wrong, without names of clients."`
-	Help     string    `json:"help" doc:"What to do about it."`
+	Subject  string    `json:"subject,omitzero" doc:"The affected client, bridge, listener or node, for alarms that can apply to more than one."`
+	Critical bool      `json:"critical" doc:"Whether the problem causes clients or messages to be refused."`
+	Text     string    `json:"text" doc:"A description of the problem. It contains no client names."`
+	Help     string    `json:"help" doc:"How to fix the problem."`
 	Since    time.Time `json:"since"`
-	Ended    time.Time `json:"ended,omitzero" doc:"Missing while the alarm is active."`
+	Ended    time.Time `json:"ended,omitzero" doc:"When the alarm cleared. Omitted while it is active."`
 }
 
 // Alarms gives access to a broker's alarms. It is safe for concurrent use.
@@ -29,14 +29,14 @@ type Alarms interface {
 }
 
 type alarmList struct {
-	Alarms []Alarm `json:"alarms" nullable:"false" doc:"What is wrong now, the worst first."`
-	Past   []Alarm `json:"past" nullable:"false" doc:"What was wrong before, the latest first."`
+	Alarms []Alarm `json:"alarms" nullable:"false" doc:"Active alarms, most severe first."`
+	Past   []Alarm `json:"past" nullable:"false" doc:"Cleared alarms, most recent first."`
 }
 
 func (api *nodeAPI) alarmOperations(a huma.API) {
 	register(a, operation{
 		id: "listAlarms", method: http.MethodGet, path: "/alarms", scope: ScopeInspect, tag: "node",
-		summary: "List what is wrong, since when, and what helps",
+		summary: "List alarms with their start times and remedies",
 	}, func(context.Context, *struct{}) (*body[alarmList], error) {
 		list := alarmList{Alarms: []Alarm{}, Past: []Alarm{}}
 		if api.options.Alarms != nil {

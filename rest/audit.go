@@ -106,7 +106,7 @@ func (a *auditor) recordFailedLogin(r *http.Request, name string, status int) {
 	}
 	a.recorder.AddFailedLogin(v)
 	if unlogged, log := a.mayLog(v.At); log {
-		a.log.LogAttrs(context.WithoutCancel(r.Context()), slog.LevelWarn, "login refused by the management api",
+		a.log.LogAttrs(context.WithoutCancel(r.Context()), slog.LevelWarn, "management api login refused",
 			slog.String("who", "nobody"), slog.String("name", v.Name), slog.String("from", v.From),
 			slog.String("method", v.Method), slog.String("path", v.Path), slog.Int("status", status), slog.Int("suppressed", unlogged))
 	}

@@ -12,9 +12,9 @@ import (
 
 // Backup describes a copy of the store that was written and verified.
 type Backup struct {
-	Directory string `json:"directory" doc:"Where it is, on the server's machine."`
+	Directory string `json:"directory" doc:"The backup's directory on the server."`
 	Records   int64  `json:"records"`
-	Damaged   int64  `json:"damaged" doc:"Records that could not be read, both in the store and in the copy."`
+	Damaged   int64  `json:"damaged" doc:"The number of records that are unreadable in both the store and the backup."`
 }
 
 type backupInput struct {
@@ -26,8 +26,8 @@ type backupInput struct {
 func (api *nodeAPI) backupOperations(a huma.API) {
 	register(a, operation{
 		id: "backup", method: http.MethodPost, path: "/backup", scope: ScopeAdmin, tag: "node",
-		summary:     "Copy the store while the server runs, and verify the copy",
-		description: "Everything that was acknowledged before the call is in it.",
+		summary:     "Create and verify an online backup of the store",
+		description: "The backup includes everything that was acknowledged before the request.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented, http.StatusServiceUnavailable},
 	}, api.backup)
 }
@@ -35,7 +35,7 @@ func (api *nodeAPI) backupOperations(a huma.API) {
 func (api *nodeAPI) backup(ctx context.Context, in *backupInput) (*body[Backup], error) {
 	addAudit(ctx, slog.String("name", in.Body.Name))
 	if api.options.Backup == nil {
-		return nil, huma.Error501NotImplemented("this server keeps nothing that could be copied")
+		return nil, huma.Error501NotImplemented("this server has no persistent store to back up")
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the backup continues if the caller disconnects
 	var watcher sync.WaitGroup
@@ -51,7 +51,7 @@ func (api *nodeAPI) backup(ctx context.Context, in *backupInput) (*body[Backup],
 	made, err := api.options.Backup(ctx, in.Body.Name)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return nil, huma.Error503ServiceUnavailable("the server is shutting down: no backup was made")
+		return nil, huma.Error503ServiceUnavailable("the server is shutting down; no backup was created")
 	case err != nil:
 		return nil, huma.Error409Conflict(err.Error()) // for example, the name is taken
 	}

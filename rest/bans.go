@@ -17,11 +17,11 @@ import (
 type Ban struct {
 	ClientID  string    `json:"client_id,omitempty" maxLength:"65535"`
 	Username  string    `json:"username,omitempty" maxLength:"65535"`
-	Network   string    `json:"network,omitempty" maxLength:"100" doc:"An address, or a network." example:"10.0.0.0/8"`
-	Until     time.Time `json:"until,omitzero" doc:"When it ends; missing: never."`
-	Reason    string    `json:"reason,omitempty" maxLength:"1000" doc:"For the operator."`
+	Network   string    `json:"network,omitempty" maxLength:"100" doc:"An IP address or a CIDR network." example:"10.0.0.0/8"`
+	Until     time.Time `json:"until,omitzero" doc:"When the ban expires. Omitted for a permanent ban."`
+	Reason    string    `json:"reason,omitempty" maxLength:"1000" doc:"A note for operators."`
 	Created   time.Time `json:"created,omitzero" readOnly:"true"`
-	Automatic bool      `json:"automatic,omitempty" readOnly:"true" doc:"Created by the broker, and not kept across a restart."`
+	Automatic bool      `json:"automatic,omitempty" readOnly:"true" doc:"Whether the broker created the ban. Automatic bans do not survive a restart."`
 }
 
 // Bans is the list of bans of a broker. It is safe for concurrent use.
@@ -35,7 +35,7 @@ type Bans interface {
 }
 
 type banList struct {
-	Bans []Ban `json:"bans" nullable:"false" doc:"The newest first."`
+	Bans []Ban `json:"bans" nullable:"false" doc:"Newest first."`
 }
 
 type addBanInput struct{ Body Ban }
@@ -60,7 +60,7 @@ func (api *banAPI) register(a huma.API) {
 		return versionOf(slices.DeleteFunc(slices.Clone(api.bans.List()), func(b Ban) bool { return b.Automatic }))
 	}}
 	register(a, operation{
-		id: "listBans", method: http.MethodGet, path: "/bans", scope: ScopeInspect, tag: "bans", summary: "List the bans in force", edits: bans,
+		id: "listBans", method: http.MethodGet, path: "/bans", scope: ScopeInspect, tag: "bans", summary: "List active bans", edits: bans,
 	}, func(context.Context, *struct{}) (*body[banList], error) {
 		list := banList{Bans: []Ban{}}
 		if api.bans != nil {
@@ -70,12 +70,12 @@ func (api *banAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "addBan", method: http.MethodPost, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
-		summary: "Ban clients, and disconnect those that are connected", description: "Replaces a ban with the same criteria.",
+		summary: "Ban clients and disconnect them", description: "Replaces a ban with the same criteria.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotImplemented},
 	}, api.addBan)
 	register(a, operation{
 		id: "removeBan", method: http.MethodDelete, path: "/bans", scope: ScopeAdmin, tag: "bans", edits: bans,
-		summary: "End the ban with exactly these criteria",
+		summary: "Remove the ban with exactly these criteria",
 		errors:  []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.removeBan)
 }
@@ -101,7 +101,7 @@ func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}
 	}
 	found, err := api.bans.Remove(b)
 	if err == nil && !found {
-		return nil, huma.Error404NotFound("there is no ban with exactly these criteria")
+		return nil, huma.Error404NotFound("no ban has exactly these criteria")
 	}
 	return nil, problemOf(err)
 }

@@ -16,7 +16,7 @@ const maximumValues = 200_000
 func checkBody(body []byte) ([]byte, error) {
 	text, err := textfile.Decode("request", body)
 	if err == nil && tooManyValues(text) {
-		err = fmt.Errorf("the body has more than %d values: send them in several requests", maximumValues)
+		err = fmt.Errorf("the body has more than %d values; split it into several requests", maximumValues)
 	}
 	return text, err
 }

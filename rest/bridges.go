@@ -15,23 +15,23 @@ import (
 // Bridge is the status of a bridge to another system.
 type Bridge struct {
 	Name      string    `json:"name"`
-	Target    string    `json:"target" doc:"The kind of system it forwards to; custom: a target of a program that embeds the broker." enum:"mqtt,kafka,rabbitmq,rocketmq,http,sql,file,custom"`
-	Connected bool      `json:"connected" doc:"Whether the target answers."`
-	Since     time.Time `json:"since,omitzero" doc:"When connected last changed; missing: the target has not answered since the start."`
-	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target refuses every message; last_error has its answer."`
+	Target    string    `json:"target" doc:"The type of the target system. custom is a target provided by an application that embeds the broker." enum:"mqtt,kafka,rabbitmq,rocketmq,http,sql,file,custom"`
+	Connected bool      `json:"connected" doc:"Whether the target is reachable."`
+	Since     time.Time `json:"since,omitzero" doc:"When connected last changed. Omitted if the target has not responded since startup."`
+	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target is rejecting every message. last_error contains its response."`
 	Paused    bool      `json:"paused" doc:"Whether forwarding is paused until the bridge is resumed."`
 
-	Waiting             int       `json:"waiting" doc:"Messages that the target does not have yet."`
+	Waiting             int       `json:"waiting" doc:"The number of messages queued for the target."`
 	WaitingMaximum      int       `json:"waiting_maximum"`
-	WaitingBytes        int64     `json:"waiting_bytes" doc:"Their size, without those in flight."`
+	WaitingBytes        int64     `json:"waiting_bytes" doc:"The size of the queued messages, excluding those in flight."`
 	WaitingBytesMaximum int64     `json:"waiting_bytes_maximum"`
-	Inflight            int       `json:"inflight" doc:"Waiting messages that were sent but not yet acknowledged."`
-	Oldest              time.Time `json:"oldest,omitzero" doc:"When the oldest waiting message arrived; missing: none is waiting, or the time is unknown."`
+	Inflight            int       `json:"inflight" doc:"Queued messages that have been sent but not yet acknowledged."`
+	Oldest              time.Time `json:"oldest,omitzero" doc:"When the oldest queued message arrived. Omitted if the queue is empty or the time is unknown."`
 
 	Forwarded int64            `json:"forwarded" doc:"Messages and events that the target has acknowledged."`
-	Received  int64            `json:"received" doc:"Messages that came from the target."`
-	Dropped   map[string]int64 `json:"dropped" nullable:"false" doc:"Messages that did not reach the target, by reason."`
-	Refused   int              `json:"refused" doc:"Refused messages that were put aside and are still kept."`
+	Received  int64            `json:"received" doc:"Messages received from the target."`
+	Dropped   map[string]int64 `json:"dropped" nullable:"false" doc:"Messages dropped before reaching the target, by reason."`
+	Refused   int              `json:"refused" doc:"The number of messages in the dead-letter queue."`
 
 	LastError   string    `json:"last_error,omitempty" doc:"The last error, and how to fix it."`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
@@ -40,12 +40,12 @@ type Bridge struct {
 // BridgeAttempt is the result of connecting to the target of a bridge.
 type BridgeAttempt struct {
 	Connected bool    `json:"connected"`
-	Seconds   float64 `json:"seconds" doc:"How long it took."`
+	Seconds   float64 `json:"seconds" doc:"The duration of the attempt."`
 	Error     string  `json:"error,omitempty" doc:"Why the target cannot be reached, and how to fix it."`
 }
 
 // ErrNoBridge is returned for the name of a bridge that does not exist.
-var ErrNoBridge = errors.New("there is no bridge with this name")
+var ErrNoBridge = errors.New("no bridge with this name")
 
 // Bridges manages the bridges of a broker. It is safe for concurrent use. Methods that take a name
 // return ErrNoBridge if there is no such bridge.
@@ -60,7 +60,7 @@ type Bridges interface {
 }
 
 type bridgeList struct {
-	Bridges []Bridge `json:"bridges" nullable:"false" doc:"In the order of the configuration."`
+	Bridges []Bridge `json:"bridges" nullable:"false" doc:"In configuration order."`
 }
 
 type bridgeInput struct {
@@ -100,7 +100,7 @@ func (api *bridgeAPI) bridgeOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "pauseBridge", method: http.MethodPost, path: "/bridges/{name}/pause", scope: ScopeAdmin, tag: "bridges",
-		summary: "Pause forwarding until the bridge is resumed", description: "Messages wait meanwhile. The pause ends when the broker stops.",
+		summary: "Pause forwarding until the bridge is resumed", description: "Messages are queued while the bridge is paused. The pause does not survive a restart.",
 		status: http.StatusNoContent, errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*struct{}, error) {
 		return nil, api.withBridge(ctx, in, Bridges.Pause)
@@ -113,8 +113,8 @@ func (api *bridgeAPI) bridgeOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "tryBridge", method: http.MethodPost, path: "/bridges/{name}/try", scope: ScopeAdmin, tag: "bridges",
-		summary:     "Connect to the target now, and report the result",
-		description: "A bridge whose target answers stays connected.",
+		summary:     "Test the connection to the target",
+		description: "If the target responds, the bridge stays connected.",
 		errors:      []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *bridgeInput) (*body[BridgeAttempt], error) {
 		var result BridgeAttempt

@@ -11,25 +11,25 @@ import (
 
 // busyClientView holds the message rates of one client.
 type busyClientView struct {
-	ReceivedRate float64    `json:"received_rate" doc:"Messages from the client, per second."`
-	SentRate     float64    `json:"sent_rate" doc:"Messages to the client, per second."`
+	ReceivedRate float64    `json:"received_rate" doc:"Messages per second received from the client."`
+	SentRate     float64    `json:"sent_rate" doc:"Messages per second sent to the client."`
 	Client       clientView `json:"client"`
 }
 
 type busiestClients struct {
-	Seconds float64          `json:"seconds" doc:"The period that the rates cover. The first response has 0 and no clients: measuring starts with the first request, and stops 30 s after the last one."`
+	Seconds float64          `json:"seconds" doc:"The period that the rates cover. Measurement starts with the first request, which returns 0 and no clients, and stops 30 s after the last request."`
 	Clients []busyClientView `json:"clients" nullable:"false"`
 }
 
 type busiestClientsInput struct {
-	Limit int `query:"limit" minimum:"1" maximum:"100" default:"10" doc:"How many to return at most."`
+	Limit int `query:"limit" minimum:"1" maximum:"100" default:"10" doc:"The maximum number of results."`
 }
 
 func (api *trafficAPI) busiestClientOperations(a huma.API) {
 	register(a, operation{
 		id: "listBusiestClients", method: http.MethodGet, path: "/stats/clients", scope: ScopeInspect, tag: "stats",
 		summary:     "List the clients with the most messages",
-		description: "Scans all connections, at most once a second, and compares with the previous scan, so ask again after a second.",
+		description: "Scans all connections, at most once per second, and compares the result with the previous scan, so repeat the request after a second.",
 	}, func(_ context.Context, in *busiestClientsInput) (*body[busiestClients], error) {
 		list, seconds := api.traffic.BusiestClients()
 		out := busiestClients{Seconds: format.OneDecimal(seconds), Clients: []busyClientView{}}

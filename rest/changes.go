@@ -12,21 +12,22 @@ import (
 
 // changeList lists changes made through the management API.
 type changeList struct {
-	Changes []recorder.Change `json:"changes" nullable:"false" doc:"The newest first."`
+	Changes []recorder.Change `json:"changes" nullable:"false" doc:"Newest first."`
 }
 
 type changesInput struct {
-	Search    string    `query:"search" maxLength:"1000" doc:"Only those with this text in who, from, operation, path or details, in upper or lower case."`
-	Since     time.Time `query:"since" doc:"Only those after this time."`
-	Published string    `query:"published" enum:"true,false" doc:"Only requests to publish messages, or only others."`
-	Limit     int       `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
+	Search    string    `query:"search" maxLength:"1000" doc:"Return only changes that contain this string in who, from, operation, path or details. Case-insensitive."`
+	Since     time.Time `query:"since" doc:"Return only changes after this time."`
+	Published string    `query:"published" enum:"true,false" doc:"true returns only publish requests; false excludes them."`
+	Limit     int       `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"The maximum number of results."`
 }
 
 func (api *logAPI) changeOperations(a huma.API) {
 	register(a, operation{
 		id: "listChanges", method: http.MethodGet, path: "/changes", scope: ScopeAdmin, tag: "node",
-		summary:     "List recent changes made through this API, and who made them",
-		description: "The last 1000, including those from before a restart, and separately the last 1000 that published messages or lacked the scope. The audit log has all of them.",
+		summary: "List recent changes made through this API, and who made them",
+		description: "Returns the last 1000 changes, including those from before a restart. The last 1000 requests that published messages or lacked the " +
+			"required scope are stored separately. The audit log has the complete record.",
 	}, func(_ context.Context, in *changesInput) (*body[changeList], error) {
 		search := newSearch(in.Search)
 		list := api.recorder.Changes(func(c *recorder.Change) bool {

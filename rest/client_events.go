@@ -14,14 +14,14 @@ import (
 type clientEvent struct {
 	Event    string    `json:"event" enum:"connected,disconnected,subscribed,unsubscribed,session_expired"`
 	At       time.Time `json:"at"`
-	Member   string    `json:"member,omitzero" doc:"The member that has the client, where several share the load."`
+	Member   string    `json:"member,omitzero" doc:"In a scale-out deployment, the member that serves the client."`
 	ClientID string    `json:"client_id"`
 	Username string    `json:"username,omitzero"`
 	Remote   string    `json:"remote,omitzero"`
 	Listener string    `json:"listener,omitzero"`
 	Protocol string    `json:"protocol,omitzero"`
-	Reason   string    `json:"reason,omitzero" doc:"Why the connection ended; missing after a DISCONNECT of the client."`
-	Ended    bool      `json:"session_ended,omitzero" doc:"The session ended with the connection."`
+	Reason   string    `json:"reason,omitzero" doc:"Why the connection closed. Omitted if the client sent DISCONNECT."`
+	Ended    bool      `json:"session_ended,omitzero" doc:"Whether the session ended when the connection closed."`
 	Filters  []string  `json:"filters,omitempty" nullable:"false"`
 }
 

@@ -24,37 +24,37 @@ type clientView struct {
 	Username  string `json:"username"`
 	Connected bool   `json:"connected"`
 	Protocol  string `json:"protocol" example:"5.0" doc:"MQTT version of the last connection."`
-	Member    string `json:"member,omitzero" doc:"The member that has the session, where several share the load."`
+	Member    string `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the session."`
 
 	Remote         string     `json:"remote,omitzero" doc:"Address of the client, while it is connected."`
 	Listener       string     `json:"listener,omitzero"`
 	CleanStart     bool       `json:"clean_start"`
-	KeepAlive      int        `json:"keep_alive" doc:"Seconds; 0 is none."`
+	KeepAlive      int        `json:"keep_alive" doc:"The Keep Alive in seconds. 0 means disabled."`
 	ConnectedAt    *time.Time `json:"connected_at,omitempty"`
 	DisconnectedAt *time.Time `json:"disconnected_at,omitempty"`
 
-	SessionExpiryInterval *uint32    `json:"session_expiry_interval" nullable:"true" doc:"Seconds; null: the session never expires."`
-	ExpiresAt             *time.Time `json:"expires_at,omitempty" doc:"When the session ends if the client does not come back."`
+	SessionExpiryInterval *uint32    `json:"session_expiry_interval" nullable:"true" doc:"In seconds. null means that the session never expires."`
+	ExpiresAt             *time.Time `json:"expires_at,omitempty" doc:"When the session expires unless the client reconnects."`
 
-	Durability string `json:"durability" enum:"fsync,os,none,memory" doc:"What an acknowledgement waits for when it promises that something of the session is kept."`
+	Durability string `json:"durability" enum:"fsync,os,none,memory" doc:"The durability level that a change to the session must reach before it is acknowledged."`
 
 	Subscriptions      int   `json:"subscriptions"`
-	Queued             int   `json:"queued" doc:"Messages that wait."`
+	Queued             int   `json:"queued" doc:"The number of queued messages."`
 	QueuedMaximum      int   `json:"queued_maximum"`
 	QueuedBytes        int64 `json:"queued_bytes"`
 	QueuedBytesMaximum int64 `json:"queued_bytes_maximum"`
-	Inflight           int   `json:"inflight" doc:"Messages of QoS 1 and 2 sent and not acknowledged."`
+	Inflight           int   `json:"inflight" doc:"QoS 1 and 2 messages that have been sent but not yet acknowledged."`
 	InflightMaximum    int   `json:"inflight_maximum"`
 	InflightReceived   int   `json:"inflight_received" doc:"QoS 2 messages from the client that are not yet released."`
-	MaximumPacketSize  int64 `json:"maximum_packet_size" doc:"The largest packet that the client accepts, in bytes; 0: it has set no limit."`
-	PendingBytes       int64 `json:"pending_bytes" doc:"Bytes the connection has not taken yet."`
-	Dropped            int64 `json:"dropped" doc:"Messages lost on their way to the client, and messages from it that were refused, since the broker started."`
+	MaximumPacketSize  int64 `json:"maximum_packet_size" doc:"The largest packet that the client accepts, in bytes. 0 means no limit."`
+	PendingBytes       int64 `json:"pending_bytes" doc:"Bytes waiting to be written to the connection."`
+	Dropped            int64 `json:"dropped" doc:"Messages to the client that were dropped, plus messages from the client that were refused, since the broker started."`
 
-	Lost map[string]int64 `json:"lost,omitzero" doc:"The same by reason, like dropped in /stats; missing if there are none."`
+	Lost map[string]int64 `json:"lost,omitzero" doc:"The dropped count by reason, like dropped in /stats. Omitted if nothing was dropped."`
 
-	DeliverySeconds float64 `json:"delivery_seconds" doc:"How long the client takes to acknowledge QoS 1 and 2 messages: a moving average, or the wait of the oldest so far if that is longer. 0 without a connection."`
+	DeliverySeconds float64 `json:"delivery_seconds" doc:"How long the client takes to acknowledge QoS 1 and 2 messages: a moving average, or the age of the oldest unacknowledged message if that is greater. 0 while disconnected."`
 
-	BytesReceived    int64 `json:"bytes_received" doc:"Since the connection began, like the next three."`
+	BytesReceived    int64 `json:"bytes_received" doc:"Bytes received on the current connection. The next three counters also cover only the current connection."`
 	BytesSent        int64 `json:"bytes_sent"`
 	MessagesReceived int64 `json:"messages_received"`
 	MessagesSent     int64 `json:"messages_sent"`
@@ -82,18 +82,18 @@ func viewClient(s *mqtt.SessionInfo, member string) clientView {
 // clientPage is a page of clients.
 type clientPage struct {
 	Clients []clientView     `json:"clients" nullable:"false"`
-	Next    string           `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
-	Total   *int             `json:"total,omitempty" doc:"The total number; only with a sort, which scans all of them."`
-	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Next    string           `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page. Other pages may be short or even empty."`
+	Total   *int             `json:"total,omitempty" doc:"The total number of matches. Present only with sort, which scans all sessions."`
+	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
 }
 
 // ClientSelection selects sessions. It is exported for the same reason as PageInput.
 type ClientSelection struct {
-	Search    string `query:"search" maxLength:"256" doc:"Part of a client identifier or user name, in any case."`
+	Search    string `query:"search" maxLength:"256" doc:"A substring of the client ID or username. Case-insensitive."`
 	Username  string `query:"username" maxLength:"65535"`
 	Listener  string `query:"listener" maxLength:"256"`
-	Address   string `query:"address" maxLength:"100" example:"10.0.0.0/8" doc:"Only those connected from this address or network."`
-	Connected string `query:"connected" enum:"true,false" doc:"Only those with, or without, a connection."`
+	Address   string `query:"address" maxLength:"100" example:"10.0.0.0/8" doc:"Select only clients connected from this IP address or network."`
+	Connected string `query:"connected" enum:"true,false" doc:"true selects only connected clients; false selects only offline clients."`
 }
 
 // query converts the selection to a server query.
@@ -109,7 +109,7 @@ func (s *ClientSelection) query(page PageInput) (mqtt.SessionQuery, error) {
 	if one, err := netip.ParseAddr(s.Address); err == nil {
 		q.Network = netip.PrefixFrom(one.Unmap(), one.Unmap().BitLen())
 	} else if q.Network, err = netip.ParsePrefix(s.Address); err != nil {
-		return q, fmt.Errorf("%q is neither an address like 10.0.0.7 nor a network like 10.0.0.0/8", s.Address)
+		return q, fmt.Errorf("%q is not a valid IP address or network; use a value such as 10.0.0.7 or 10.0.0.0/8", s.Address)
 	}
 	return q, nil
 }
@@ -121,16 +121,16 @@ type deleteClientsInput struct {
 
 // deletedPage reports how many entries one request deleted.
 type deletedPage struct {
-	Deleted int    `json:"deleted" doc:"How many were deleted by this request."`
-	Next    string `json:"next,omitzero" doc:"The cursor to continue with; missing at the end."`
+	Deleted int    `json:"deleted" doc:"The number of items that this request deleted."`
+	Next    string `json:"next,omitzero" doc:"The cursor for the next request. Omitted on the last page."`
 }
 
 type listClientsInput struct {
 	PageInput
 	ClientSelection
-	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time" doc:"Without it the order is arbitrary but stable, and pages are cheap whatever the number of sessions. Counts and times sort the largest first: delivery_time begins with the slowest subscriber."`
+	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time" doc:"The sort key. Counts and times sort in descending order, so delivery_time lists the slowest subscriber first. Without sort, the order is arbitrary but stable, and paging is fast for any number of sessions."`
 
-	AllMembers bool `query:"all_members" doc:"List the clients of all members that share the load; without a sort, one member after another. Only the first page has a total."`
+	AllMembers bool `query:"all_members" doc:"List the clients of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
 
 // sessionOrders maps the values of the sort parameter to session orders.
@@ -141,7 +141,7 @@ var sessionOrders = map[string]mqtt.SessionOrder{
 
 // ClientInput identifies a client. It is exported for the same reason as PageInput.
 type ClientInput struct {
-	ClientID string `path:"client_id" maxLength:"65535" doc:"Slashes in it are written %2F."`
+	ClientID string `path:"client_id" maxLength:"65535" doc:"Encode slashes as %2F."`
 }
 
 type disconnectInput struct {
@@ -173,8 +173,8 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	}, api.listClients)
 	register(a, operation{
 		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
-		summary: "Describe one client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
-		description: "It is found at whichever member has its session. 503: it was not found, but a member has not answered.",
+		summary: "Get a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		description: "Searches all members for the session. Returns 503 if the session was not found and a member did not respond.",
 	}, func(ctx context.Context, in *ClientInput) (*body[clientView], error) {
 		info, ok := api.server.Session(in.ClientID)
 		if !ok {
@@ -184,8 +184,8 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",
-		summary:     "End a client's connection",
-		description: "Its session stays as it would after a lost connection, and its Will is published.",
+		summary:     "Disconnect a client",
+		description: "The session is handled as if the connection had been lost, and the client's Will is published.",
 		status:      http.StatusAccepted, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
@@ -195,7 +195,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
 		summary:     "Delete a session",
-		description: "Ends the session for good: its connection, subscriptions and queued messages.",
+		description: "Closes the connection and permanently deletes the session with its subscriptions and queued messages.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
@@ -203,14 +203,15 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
-		summary:     "Delete the sessions that match a selection",
-		description: "Like deleteClient, page by page: repeat the request with the cursor until there is none. At least one of search, username, listener, address and connected is required.",
+		summary: "Delete the sessions that match a selection",
+		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
+			"search, username, listener, address and connected is required.",
 	}, api.deleteClients)
 }
 
 func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput) (*body[deletedPage], error) {
 	if in.ClientSelection == (ClientSelection{}) {
-		return nil, huma.Error422UnprocessableEntity("say which sessions to delete: by search, username, listener, address or connected")
+		return nil, huma.Error422UnprocessableEntity("select the sessions to delete with search, username, listener, address or connected")
 	}
 	q, err := in.query(in.PageInput)
 	if err != nil {

@@ -14,28 +14,28 @@ import (
 // ClusterState is the state of the cluster as seen by the responding node.
 type ClusterState struct {
 	Clustered bool             `json:"clustered" doc:"Whether the broker is in a cluster. If not, the other fields do not apply."`
-	Machine   string           `json:"machine,omitzero" doc:"Address of the machine that answers: the leader, if there is one."`
-	Leader    string           `json:"leader,omitzero" doc:"Address of the machine that serves all clients; missing: none is known."`
-	Spare     int              `json:"spare" doc:"How many more machines can be lost before the cluster stops serving."`
+	Machine   string           `json:"machine,omitzero" doc:"The address of the responding node. This is the leader, if there is one."`
+	Leader    string           `json:"leader,omitzero" doc:"The address of the leader, which serves all clients. Omitted if no leader is known."`
+	Spare     int              `json:"spare" doc:"How many more nodes can fail before the cluster loses quorum."`
 	Machines  []ClusterMachine `json:"machines" nullable:"false"`
-	Problems  []string         `json:"problems" nullable:"false" doc:"What is wrong with the cluster as a whole, and how to fix it."`
+	Problems  []string         `json:"problems" nullable:"false" doc:"Cluster-wide problems and how to fix them."`
 }
 
 // ClusterMachine is one node of a cluster.
 type ClusterMachine struct {
 	Address string    `json:"address"`
-	State   string    `json:"state" enum:"leads,follows,joining,silent,outside" doc:"joining: it is catching up with the others, and does not count yet. outside: it is not in the cluster."`
+	State   string    `json:"state" enum:"leads,follows,joining,silent,outside" doc:"joining: the node is catching up and does not count toward the quorum yet. outside: the node is not part of the cluster."`
 	Release string    `json:"release,omitzero"`
-	Heard   time.Time `json:"heard,omitzero" doc:"When it last answered; missing: never."`
-	Behind  uint64    `json:"behind_entries" doc:"Entries of the log that it lacks."`
-	Free    uint64    `json:"free_bytes" doc:"Free space on its disk."`
-	Ahead   float64   `json:"clock_ahead_seconds" doc:"How far its clock is ahead of the clock of the machine that answers."`
+	Heard   time.Time `json:"heard,omitzero" doc:"When the node last responded. Omitted if it never has."`
+	Behind  uint64    `json:"behind_entries" doc:"The number of Raft log entries that the node is behind."`
+	Free    uint64    `json:"free_bytes" doc:"Free disk space on the node."`
+	Ahead   float64   `json:"clock_ahead_seconds" doc:"How far the node's clock is ahead of the responding node's clock."`
 
-	Problems []string `json:"problems" nullable:"false" doc:"What is wrong with it, and how to fix it."`
+	Problems []string `json:"problems" nullable:"false" doc:"Detected problems and how to fix them."`
 }
 
 // ErrNoMachine is returned for the address of a node that is not in the cluster.
-var ErrNoMachine = errors.New("there is no machine with this address in the cluster")
+var ErrNoMachine = errors.New("the cluster has no node with this address")
 
 // Cluster is the high-availability cluster that the broker belongs to. It is safe for concurrent use. Methods
 // that take an address return ErrNoMachine if no node has it.
@@ -52,11 +52,11 @@ type Cluster interface {
 
 // ClusterSuccessor identifies the next leader.
 type ClusterSuccessor struct {
-	Machine string `json:"machine" doc:"It leads when getCluster says so."`
+	Machine string `json:"machine" doc:"The next leader. The transfer is complete when getCluster reports this node as the leader."`
 }
 
 type newMachine struct {
-	Address string `json:"address" minLength:"3" maxLength:"300" doc:"host:port, as in cluster.address on that machine." example:"d.example:7401"`
+	Address string `json:"address" minLength:"3" maxLength:"300" doc:"The node's cluster.address, as host:port." example:"d.example:7401"`
 }
 
 type addMachineInput struct{ Body newMachine }
@@ -66,7 +66,7 @@ type machineInput struct {
 }
 
 type transferInput struct {
-	Machine string `query:"machine" maxLength:"300" doc:"Address of the new leader; missing: any machine that can lead."`
+	Machine string `query:"machine" maxLength:"300" doc:"The address of the new leader. Default: any eligible node."`
 }
 
 // clusterAPI implements the operations for the cluster and the members.
@@ -84,7 +84,7 @@ func (api *clusterAPI) register(a huma.API) {
 func (api *clusterAPI) clusterOperations(a huma.API) {
 	register(a, operation{
 		id: "getCluster", method: http.MethodGet, path: "/cluster", scope: ScopeInspect, tag: "cluster",
-		summary: "Describe the machines of the cluster, and what is wrong with them",
+		summary: "Get the status and problems of the cluster's nodes",
 	}, func(context.Context, *struct{}) (*body[ClusterState], error) {
 		if api.cluster == nil {
 			return respond(ClusterState{Machines: []ClusterMachine{}, Problems: []string{}}), nil
@@ -93,7 +93,7 @@ func (api *clusterAPI) clusterOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "addMachine", method: http.MethodPost, path: "/cluster/machines", scope: ScopeAdmin, tag: "cluster",
-		summary: "Add a machine to the cluster", description: "It must be running with an empty data directory. It counts once it has caught up.",
+		summary: "Add a node to the cluster", description: "The node must be running with an empty data directory. It counts toward the quorum once it has caught up.",
 		status: http.StatusNoContent, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *addMachineInput) (*struct{}, error) {
 		if _, _, err := net.SplitHostPort(in.Body.Address); err != nil {
@@ -103,14 +103,14 @@ func (api *clusterAPI) clusterOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "removeMachine", method: http.MethodDelete, path: "/cluster/machines/{address}", scope: ScopeAdmin, tag: "cluster",
-		summary: "Remove a machine from the cluster permanently", description: "It can rejoin only with an empty data directory.",
+		summary: "Permanently remove a node from the cluster", description: "The node can rejoin only with an empty data directory.",
 		status: http.StatusNoContent, errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *machineInput) (*struct{}, error) {
 		return nil, api.withCluster(ctx, in.Address, Cluster.Remove)
 	})
 	register(a, operation{
 		id: "transferCluster", method: http.MethodPost, path: "/cluster/transfer", scope: ScopeAdmin, tag: "cluster",
-		summary: "Have another machine lead", description: "Clients are disconnected, and those that connect wait meanwhile, for well under a second.",
+		summary: "Transfer leadership to another node", description: "Clients are disconnected. New connections wait until the transfer completes, which takes well under a second.",
 		errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *transferInput) (*body[ClusterSuccessor], error) {
 		var next ClusterSuccessor
@@ -122,7 +122,7 @@ func (api *clusterAPI) clusterOperations(a huma.API) {
 	})
 }
 
-var errNoCluster = errors.New("this broker is in no cluster: its configuration has no cluster.address")
+var errNoCluster = errors.New("this broker is not part of a cluster: cluster.address is not set")
 
 // withCluster calls f for a node, and converts its error to a response.
 func (api *clusterAPI) withCluster(ctx context.Context, machine string, f func(Cluster, context.Context, string) error) error {

@@ -14,26 +14,26 @@ import (
 
 // connectionList lists closed and refused connections.
 type connectionList struct {
-	Connections []recorder.Connection `json:"connections" nullable:"false" doc:"The newest first."`
+	Connections []recorder.Connection `json:"connections" nullable:"false" doc:"Newest first."`
 }
 
 type connectionsInput struct {
-	ClientID string `query:"client_id" maxLength:"65535" doc:"Only those of this client."`
-	Refused  string `query:"refused" enum:"true,false" doc:"Only those that were refused, or were not."`
-	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
+	ClientID string `query:"client_id" maxLength:"65535" doc:"Return only this client's connections."`
+	Refused  string `query:"refused" enum:"true,false" doc:"true returns only refused connections; false excludes them."`
+	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"The maximum number of results."`
 }
 
 // clientSummaryList lists the clients that have closed or refused connections.
 type clientSummaryList struct {
-	Clients []recorder.ClientSummary `json:"clients" nullable:"false" doc:"The latest first."`
-	Total   int                      `json:"total" doc:"How many there are without a limit."`
+	Clients []recorder.ClientSummary `json:"clients" nullable:"false" doc:"Most recent first."`
+	Total   int                      `json:"total" doc:"The total number of matches, ignoring limit."`
 }
 
 type clientSummariesInput struct {
-	Search   string `query:"search" maxLength:"1000" doc:"Only those with this text in client identifier, user name, address or reason, in upper or lower case."`
-	ClientID string `query:"client_id" maxLength:"65535" doc:"Only this client."`
-	Refused  string `query:"refused" enum:"true,false" doc:"Only refusals, or only ended connections."`
-	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
+	Search   string `query:"search" maxLength:"1000" doc:"Return only entries that contain this string in the client ID, username, address or reason. Case-insensitive."`
+	ClientID string `query:"client_id" maxLength:"65535" doc:"Return only this client."`
+	Refused  string `query:"refused" enum:"true,false" doc:"true returns only refused connections; false returns only closed connections."`
+	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"The maximum number of results."`
 }
 
 // logAPI implements the operations for the logs of connections, changes and failed logins.
@@ -50,13 +50,15 @@ func (api *logAPI) register(a huma.API) {
 func (api *logAPI) connectionLogOperations(a huma.API) {
 	register(a, operation{
 		id: "listEndedConnections", method: http.MethodGet, path: "/connections/ended", scope: ScopeInspect, tag: "clients",
-		summary:     "List recently ended connections, and why they ended",
-		description: "The last 1000 that ended and the last 1000 that were refused, including those from before a restart. With client_id, also the last five of that client, and its last refusal for each reason.",
+		summary: "List recently closed connections and their reasons",
+		description: "Returns the last 1000 closed and the last 1000 refused connections, including those from before a restart. With client_id, also " +
+			"returns that client's last five connections and its last refusal for each reason.",
 	}, api.listEnded)
 	register(a, operation{
 		id: "listConnectionsByClient", method: http.MethodGet, path: "/connections/clients", scope: ScopeInspect, tag: "clients",
-		summary:     "List how connections ended or were refused, by client and reason",
-		description: "Includes those from before a restart. The broker keeps the last 10,000 regular clients, 1000 that connected once and briefly, and 1000 that were never let in.",
+		summary: "Summarize closed and refused connections by client and reason",
+		description: "Includes connections from before a restart. The broker stores the last 10,000 regular clients, 1000 clients that connected only once " +
+			"and briefly, and 1000 clients that were never accepted.",
 	}, func(_ context.Context, in *clientSummariesInput) (*body[clientSummaryList], error) {
 		search, only := newSearch(in.Search), format.Truncate(in.ClientID)
 		found, total := api.recorder.Clients(in.Limit, func(clientID string, r *recorder.ReasonStats) bool {

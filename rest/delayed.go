@@ -16,29 +16,29 @@ import (
 // delayedView is a pending message that was published to $delayed/.
 type delayedView struct {
 	ID  int64     `json:"id"`
-	Due time.Time `json:"due" doc:"When it will be published."`
+	Due time.Time `json:"due" doc:"When the message will be published."`
 	MessageView
-	Publisher string `json:"publisher,omitempty" doc:"Client identifier of the publisher."`
+	Publisher string `json:"publisher,omitempty" doc:"The publisher's client ID."`
 	Username  string `json:"username,omitempty"`
 }
 
 // delayedPage is a page of delayed messages, ordered by due time.
 type delayedPage struct {
 	Messages []delayedView `json:"messages" nullable:"false"`
-	Total    int64         `json:"total" doc:"All that wait, whatever their topic."`
-	Next     string        `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
+	Total    int64         `json:"total" doc:"The total number of pending delayed messages, on all topics."`
+	Next     string        `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page."`
 }
 
 type listDelayedInput struct {
 	PageInput
-	Filter string `query:"filter" maxLength:"65535" doc:"Only messages for the topics that it matches."`
+	Filter string `query:"filter" maxLength:"65535" doc:"Select only messages whose topic matches this filter."`
 	DelayedPublisherInput
 }
 
 // DelayedPublisherInput selects delayed messages by their publisher. It is exported for the same reason as PageInput.
 type DelayedPublisherInput struct {
-	Publisher string `query:"publisher" maxLength:"65535" doc:"Only messages from this client identifier."`
-	Username  string `query:"username" maxLength:"65535" doc:"Only messages from this user."`
+	Publisher string `query:"publisher" maxLength:"65535" doc:"Select only messages from this client ID."`
+	Username  string `query:"username" maxLength:"65535" doc:"Select only messages from this user."`
 }
 
 func (in *DelayedPublisherInput) selects(m *mqtt.DelayedMessage) bool {
@@ -60,7 +60,7 @@ type delayedAPI struct {
 func (api *delayedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
-		summary: "List delayed messages that wait",
+		summary: "List pending delayed messages",
 	}, func(_ context.Context, in *listDelayedInput) (*body[delayedPage], error) {
 		page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 		return respond(page), problemOf(err)
@@ -72,14 +72,15 @@ func (api *delayedAPI) register(a huma.API) {
 		addAudit(ctx, slog.Int64("id", in.ID))
 		deleted, err := api.server.DeleteDelayed(ctx, in.ID)
 		if err == nil && deleted == 0 {
-			return nil, huma.Error404NotFound("no delayed message has this ID: it may have been published already")
+			return nil, huma.Error404NotFound("no delayed message has this ID; it may already have been published")
 		}
 		return nil, problemOf(err)
 	})
 	register(a, operation{
 		id: "clearDelayed", method: http.MethodDelete, path: "/delayed", scope: ScopeAdmin, tag: "delayed",
-		summary:     "Delete delayed messages by topic or publisher",
-		description: "At least one of filter, publisher and username is required. Page by page: repeat the request with the cursor until there is none.", errors: []int{http.StatusServiceUnavailable},
+		summary: "Delete delayed messages by topic or publisher",
+		description: "At least one of filter, publisher and username is required. Deletes one page at a time. Repeat the request with the returned cursor " +
+			"until no cursor is returned.", errors: []int{http.StatusServiceUnavailable},
 	}, api.clearDelayed)
 }
 
@@ -91,7 +92,7 @@ func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, i
 	var nanoseconds, id int64
 	if in.Cursor != "" {
 		if _, err := fmt.Sscanf(in.Cursor, "%d-%d", &nanoseconds, &id); err != nil {
-			return page, fmt.Errorf("cursor %.40q is not the next of a page", in.Cursor)
+			return page, fmt.Errorf("invalid cursor %.40q; use the value of next from the previous page", in.Cursor)
 		}
 		due = time.Unix(0, nanoseconds)
 	}
@@ -114,7 +115,7 @@ func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, i
 
 func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (*body[deletedPage], error) {
 	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
-		return nil, huma.Error422UnprocessableEntity("give a filter, a publisher or a username")
+		return nil, huma.Error422UnprocessableEntity("filter, publisher or username is required")
 	}
 	page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
 	if err != nil {

@@ -35,14 +35,14 @@ func (e *editable) describe(a huma.API, op *huma.Operation) {
 	serve := e.read
 	if op.Method == http.MethodGet {
 		op.Responses = map[string]*huma.Response{"200": {
-			Description: "OK", Headers: map[string]*huma.Param{"ETag": {Description: "For If-Match of a change.", Schema: text}},
+			Description: "OK", Headers: map[string]*huma.Param{"ETag": {Description: "The value to send in If-Match when changing the resource.", Schema: text}},
 		}}
 	} else {
 		serve = e.change
 		op.Errors = append(op.Errors, http.StatusPreconditionFailed)
 		op.Parameters = append(op.Parameters, &huma.Param{
 			Name: "If-Match", In: "header", Schema: text,
-			Description: "The ETag of what you have read: if somebody has changed that since, the answer is 412 and nothing changes.",
+			Description: "The ETag from an earlier read. If the resource has changed since then, the request fails with 412 and has no effect.",
 		})
 	}
 	op.Middlewares = append(op.Middlewares, func(ctx huma.Context, next func(huma.Context)) {
@@ -70,9 +70,9 @@ func (e *editable) change(ctx huma.Context, next func(huma.Context)) error {
 		case err != nil:
 			return err
 		case version == "":
-			return huma.Error412PreconditionFailed("this does not exist, or somebody has deleted it since you read it")
+			return huma.Error412PreconditionFailed("the resource does not exist or was deleted after you read it")
 		case !etagMatches(tags, version):
-			return huma.Error412PreconditionFailed("somebody has changed this since you read it: read it again, and repeat your change")
+			return huma.Error412PreconditionFailed("the resource was modified after you read it; reload it and repeat your change")
 		}
 	}
 	next(ctx)

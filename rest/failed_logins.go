@@ -11,18 +11,18 @@ import (
 
 // failedLoginList lists requests without valid credentials.
 type failedLoginList struct {
-	Refused []recorder.FailedLogin `json:"refused" nullable:"false" doc:"The newest first."`
+	Refused []recorder.FailedLogin `json:"refused" nullable:"false" doc:"Newest first."`
 }
 
 type failedLoginsInput struct {
-	Limit int `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
+	Limit int `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"The maximum number of results."`
 }
 
 func (api *logAPI) failedLoginOperations(a huma.API) {
 	register(a, operation{
 		id: "listRefusedLogins", method: http.MethodGet, path: "/logins/refused", scope: ScopeAdmin, tag: "node",
 		summary:     "List recent failed logins to this API",
-		description: "The last 1000, including changes requested without a login. The audit log records 20 a minute.",
+		description: "Returns the last 1000 failed logins, including unauthenticated change requests. The audit log records up to 20 per minute.",
 	}, func(_ context.Context, in *failedLoginsInput) (*body[failedLoginList], error) {
 		return respond(failedLoginList{api.recorder.FailedLogins(in.Limit)}), nil
 	})

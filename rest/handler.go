@@ -155,7 +155,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out.unlimited = isChange(r) || strings.HasPrefix(r.URL.Path, profilePath)
 	if h.options.Away != "" && !isPublicPath(r.URL.Path) && !slices.Contains(standbyPaths, r.URL.Path) {
 		header.Set("Retry-After", "1")
-		writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `: "linnet cluster status" and /api/v1/cluster say more`})
+		writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `; see "linnet cluster status" or /api/v1/cluster for details`})
 		return
 	}
 	ctx := context.WithValue(withIdentity(r.Context(), who), auditKey, rec)
@@ -187,7 +187,7 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, who **ide
 	found, wait := h.identify(r)
 	if wait > 0 {
 		w.Header().Set("Retry-After", strconv.Itoa(retryAfter(wait)))
-		return &httpError{http.StatusTooManyRequests, "too many attempts to log in with this name from this address; an API key is still accepted"}
+		return &httpError{http.StatusTooManyRequests, "too many login attempts for this username from this address; API keys are still accepted"}
 	}
 	if found == nil {
 		if !fromScript(r) {
@@ -276,7 +276,7 @@ func (h *Handler) requireScope(scope Scope, next http.HandlerFunc) http.HandlerF
 	}
 }
 
-func missingScope(scope Scope) string { return "this needs the scope " + string(scope) }
+func missingScope(scope Scope) string { return "this request requires the scope " + string(scope) }
 
 // noRoute asks the mux why no route matches, and returns the error for a problem document.
 func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
@@ -284,9 +284,9 @@ func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
 	h.mux.ServeHTTP(probe, r)
 	if allow := probe.header.Get("Allow"); allow != "" {
 		w.Header().Set("Allow", allow)
-		return &httpError{http.StatusMethodNotAllowed, "this path has the methods " + allow}
+		return &httpError{http.StatusMethodNotAllowed, "method not allowed; this path supports " + allow}
 	}
-	return &httpError{http.StatusNotFound, "there is no such path; /api/v1/openapi.json lists them"}
+	return &httpError{http.StatusNotFound, "unknown path; see /api/v1/openapi.json for the available paths"}
 }
 
 // problem is an error in the format of RFC 9457.

@@ -17,7 +17,7 @@ type keyList struct {
 // newKey is a newly created key with its token.
 type newKey struct {
 	Key
-	Token string `json:"token" doc:"What to log in with. It is shown this once and stored nowhere."`
+	Token string `json:"token" doc:"The secret to authenticate with. It is returned only once and is not stored."`
 }
 
 type createKeyInput struct {
@@ -53,7 +53,7 @@ func (api *keyAPI) register(a huma.API) {
 	}, api.createKey)
 	register(a, operation{
 		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: ScopeAdmin, tag: "keys",
-		summary: "Revoke an API key at once", errors: []int{http.StatusNotFound},
+		summary: "Revoke an API key immediately", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("key", in.ID))
 		if api.keys == nil {
@@ -65,7 +65,7 @@ func (api *keyAPI) register(a huma.API) {
 
 func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[newKey], error) {
 	if api.keys == nil {
-		return nil, huma.Error501NotImplemented("API keys are switched off: they need a file to be stored in")
+		return nil, huma.Error501NotImplemented("API keys are disabled because no file is configured to store them")
 	}
 	key, token, err := api.keys.Create(in.Body.Name, in.Body.Scopes, in.Body.Expires)
 	if err != nil {

@@ -49,16 +49,16 @@ func (s Scope) includes(other Scope) bool {
 }
 
 // ErrNoSuchKey is returned for the ID of a key that does not exist.
-var ErrNoSuchKey = errors.New("there is no API key with this id")
+var ErrNoSuchKey = errors.New("no API key with this ID")
 
 // Key is an API key without its secret.
 type Key struct {
-	ID      string    `json:"id" doc:"Names the key; it is also the readable part of its token."`
-	Name    string    `json:"name" doc:"What it is for."`
-	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin" doc:"What it may do: read metrics and health; read everything except payloads; read everything; publish; do everything."`
+	ID      string    `json:"id" doc:"The ID of the API key, which is also the public part of its token."`
+	Name    string    `json:"name" doc:"The purpose of the API key."`
+	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access."`
 	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero" doc:"When it expires; missing: never."`
-	Used    time.Time `json:"used,omitzero" doc:"When it was last used since the broker started, to the minute."`
+	Expires time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
+	Used    time.Time `json:"used,omitzero" doc:"When the API key was last used since the broker started, to the minute."`
 }
 
 // storedKey is an entry of the key file. It holds the token's hash, never the token. Tokens are 256 random
@@ -100,11 +100,11 @@ func OpenKeys(path string) (*Keys, error) {
 	}
 	var stored []*storedKey
 	if err := json.Unmarshal(text, &stored); err != nil {
-		return nil, fmt.Errorf("read API keys: %s: %w; restore the file or remove it with all its keys", path, err)
+		return nil, fmt.Errorf("read API keys: %s: %w; restore the file, or delete it to discard all API keys", path, err)
 	}
 	for _, key := range stored {
 		if key == nil || key.ID == "" || len(key.Hash) != 2*sha256.Size {
-			return nil, fmt.Errorf("read API keys: %s: a key without id or hash; restore the file or remove it with all its keys", path)
+			return nil, fmt.Errorf("read API keys: %s: an entry has no id or hash; restore the file, or delete it to discard all API keys", path)
 		}
 		k.list[key.ID] = key
 	}
@@ -129,7 +129,7 @@ func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, stri
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.list) >= maximumKeys {
-		return Key{}, "", fmt.Errorf("there are %d API keys already: revoke some", maximumKeys)
+		return Key{}, "", fmt.Errorf("the limit of %d API keys has been reached; revoke unused keys", maximumKeys)
 	}
 	k.list[id] = key
 	if err := k.changeLocked(func() { delete(k.list, id) }); err != nil {
@@ -140,18 +140,18 @@ func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, stri
 
 func validKey(name string, scopes []Scope, expires time.Time) error {
 	if name == "" || len(name) > maximumName {
-		return fmt.Errorf("the name of an API key has 1 to %d bytes", maximumName)
+		return fmt.Errorf("an API key name must be 1 to %d bytes long", maximumName)
 	}
 	if len(scopes) == 0 {
-		return errors.New("an API key needs a scope: " + scopeWords())
+		return errors.New("an API key requires a scope: " + scopeWords())
 	}
 	for _, s := range scopes {
 		if !slices.Contains(Scopes(), s) {
-			return fmt.Errorf("scope %q: use %s", s, scopeWords())
+			return fmt.Errorf("invalid scope %q; use %s", s, scopeWords())
 		}
 	}
 	if !expires.IsZero() && !expires.After(time.Now()) {
-		return fmt.Errorf("the API key would have expired already, at %s", expires.Format(time.RFC3339))
+		return fmt.Errorf("the API key's expiry time %s is in the past", expires.Format(time.RFC3339))
 	}
 	return nil
 }

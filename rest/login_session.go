@@ -30,7 +30,7 @@ func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
 func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
 // ErrWrongLogin is returned by LogIn for a wrong user name, password or API key.
-var ErrWrongLogin = errors.New("user name or password is wrong")
+var ErrWrongLogin = errors.New("incorrect username or password")
 
 // ThrottledError is the error of LogIn after too many failures.
 type ThrottledError struct {
@@ -39,7 +39,7 @@ type ThrottledError struct {
 
 // Error returns the error message.
 func (e *ThrottledError) Error() string {
-	return fmt.Sprintf("too many attempts to log in with this name from this address: wait %d seconds", retryAfter(e.Wait))
+	return fmt.Sprintf("too many login attempts for this username from this address; try again in %d s", retryAfter(e.Wait))
 }
 
 // LogIn checks a user name and password, or an API key in place of the password. Failures count against

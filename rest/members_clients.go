@@ -25,7 +25,7 @@ func (api *clientAPI) findOnPeers(ctx context.Context, clientID string) (*body[c
 	if len(missing) == 0 {
 		return nil, problemOf(mqtt.ErrNoSession)
 	}
-	parts := []string{"the members that answer have no session with this client identifier"}
+	parts := []string{"none of the responding members has a session with this client ID"}
 	for _, o := range missing {
 		parts = append(parts, o.String())
 	}
@@ -42,7 +42,7 @@ func (api *clientAPI) problemOfClient(ctx context.Context, clientID string, err 
 	if err != nil {
 		return err
 	}
-	return huma.Error404NotFound("its session is at member " + found.Body.Member + ": make changes at that member's own management API")
+	return huma.Error404NotFound("the session is on member " + found.Body.Member + "; use that member's management API to make changes")
 }
 
 // Page implements fanout.Pager.

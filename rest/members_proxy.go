@@ -49,7 +49,7 @@ type MemberQuestion struct {
 }
 
 // ErrNoMember is returned for a name that is not that of another member.
-var ErrNoMember = errors.New("there is no member with this name: /api/v1/members lists them")
+var ErrNoMember = errors.New("no member with this name; see /api/v1/members")
 
 // isForPeer reports whether a request is addressed to another member.
 func (ms *memberSet) isForPeer(r *http.Request) bool {
@@ -63,7 +63,7 @@ func (h *Handler) proxyToPeer(w *response, r *http.Request, who *identity) {
 	q := h.members.questionOf(who, r.URL.RequestURI())
 	q.Accept = r.Header.Get("Accept")
 	if r.Method != http.MethodGet {
-		writeError(w, r, &httpError{http.StatusForbidden, "only questions are passed on to another member: make changes at its own management API"})
+		writeError(w, r, &httpError{http.StatusForbidden, "only read requests are proxied to another member; use that member's management API to make changes"})
 		return
 	}
 	member, err := r.Header.Get(MemberHeader), ErrNoMember

@@ -22,7 +22,7 @@ func (api *streamAPI) tracePeers(ctx context.Context, t *trace) (stop func()) {
 		var s traceStep
 		switch {
 		case name == "ready" && t.in.Payload:
-			t.feed.reportMissing(fanout.Failure{Member: member, Reason: "it shows payloads only at its own management API"})
+			t.feed.reportMissing(fanout.Failure{Member: member, Reason: "payloads are available only from that member's management API"})
 		case name == "step" && json.Unmarshal(data, &s) == nil:
 			t.emit(s)
 		}

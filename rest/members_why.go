@@ -32,11 +32,11 @@ func (d *diagnosis) checkLinks() (all []finding) {
 		f := finding{Check: "link", OK: true, Member: l.Name}
 		switch {
 		case !l.Linked && dropped:
-			f.OK, f.Text = false, fmt.Sprintf("member %s has no link with member %s, and keeps no messages of QoS 0 for it", members.Name(), l.Name)
+			f.OK, f.Text = false, fmt.Sprintf("member %s has no link to member %s and does not queue QoS 0 messages for it", members.Name(), l.Name)
 		case !l.Linked:
-			f.Text = fmt.Sprintf("member %s has no link with member %s: what is published there waits, behind %d messages", members.Name(), l.Name, l.Waiting)
+			f.Text = fmt.Sprintf("member %s has no link to member %s, so messages for that member are queued (%d so far)", members.Name(), l.Name, l.Waiting)
 		case l.Stalled && d.in.QoS > 0:
-			f.Check, f.Text = "stalled", fmt.Sprintf("member %s stores no messages: those for durable sessions wait at member %s, which has %d so far", l.Name, members.Name(), l.Waiting)
+			f.Check, f.Text = "stalled", fmt.Sprintf("member %s cannot store messages, so messages for its durable sessions are queued on member %s (%d so far)", l.Name, members.Name(), l.Waiting)
 		default:
 			continue
 		}
@@ -70,12 +70,12 @@ func (api *diagnosisAPI) combineDiagnoses(ctx context.Context, in *whyInput, own
 	d.mergeLinks(parts, &out)
 	if to.Member == "" && len(missing) > 0 {
 		d.uncertain = true
-		d.findings = append(d.findings, finding{Check: "session", Text: "the members that answer have no session with this client identifier"})
+		d.findings = append(d.findings, finding{Check: "session", Text: "none of the responding members has a session with this client ID"})
 	} else {
 		d.mergeReceiver(parts, to)
 	}
 	for _, o := range missing {
-		d.findings = append(d.findings, finding{Check: "member", Member: o.Member, Text: "this answer lacks " + o.String()})
+		d.findings = append(d.findings, finding{Check: "member", Member: o.Member, Text: "this result does not include " + o.String()})
 	}
 	out.Verdict, out.Findings = d.verdict(), d.findings
 	return out
@@ -105,7 +105,7 @@ func (d *diagnosis) mergeLinks(parts []fanout.Result[whyView], v *whyView) {
 		}
 	}
 	if crosses && free {
-		d.addFinding("link", true, "the publisher is at member %s, which is linked with member %s", v.PublisherMember, v.Member)
+		d.addFinding("link", true, "the publisher is on member %s, which is linked to member %s", v.PublisherMember, v.Member)
 	}
 }
 
@@ -121,7 +121,8 @@ func (d *diagnosis) mergeReceiver(parts []fanout.Result[whyView], to *whyView) {
 	d.queued = d.queued || to.Verdict == "queued"
 	for _, p := range parts {
 		if p.Body.Member != "" && p.Member != to.Member && !strings.HasPrefix(d.in.ClientID, mqtt.CollectorPrefix) {
-			d.findings = append(d.findings, finding{Check: "member", Member: p.Member, Text: "member " + p.Member + " has a session with this client identifier, too: if both stay, delete one"})
+			d.findings = append(d.findings, finding{Check: "member", Member: p.Member, Text: "member " + p.Member +
+				" also has a session with this client ID; if both sessions remain, delete one"})
 		}
 	}
 }

@@ -27,13 +27,13 @@ import (
 // messageHistoryView describes a message history and its retention limits.
 type messageHistoryView struct {
 	Name            string     `json:"name"`
-	Filters         []string   `json:"filters" nullable:"false" doc:"Empty: it is not configured any more, and its messages stay until they are deleted."`
+	Filters         []string   `json:"filters" nullable:"false" doc:"The topic filters. Empty if the history is no longer configured, in which case its messages remain until they are deleted."`
 	Messages        int64      `json:"messages"`
-	Bytes           int64      `json:"bytes" doc:"Before the store compresses them."`
-	Oldest          *time.Time `json:"oldest,omitempty" doc:"It has nothing from before this time."`
+	Bytes           int64      `json:"bytes" doc:"The size of the messages before compression."`
+	Oldest          *time.Time `json:"oldest,omitempty" doc:"The history has no messages older than this time."`
 	MaximumAge      float64    `json:"maximum_age_seconds,omitzero"`
 	MaximumBytes    int64      `json:"maximum_bytes,omitzero"`
-	MaximumMessages int        `json:"maximum_messages,omitzero" doc:"Of each topic."`
+	MaximumMessages int        `json:"maximum_messages,omitzero" doc:"The maximum number of messages per topic."`
 }
 
 type messageHistoryList struct {
@@ -48,15 +48,15 @@ type historyLine struct {
 
 // PeriodInput selects a time range. It is exported for the same reason as PageInput.
 type PeriodInput struct {
-	From string `query:"from" maxLength:"100" doc:"The earliest time: like 1h or 7d before now, or a date by RFC 3339. Missing: from the beginning." example:"1h"`
-	To   string `query:"to" maxLength:"100" doc:"The time before which it ends, written as from is. Missing: now."`
+	From string `query:"from" maxLength:"100" doc:"The start of the period: a duration before now, such as 1h or 7d, or an RFC 3339 timestamp. Default: the oldest message." example:"1h"`
+	To   string `query:"to" maxLength:"100" doc:"The end of the period (exclusive), in the same format as from. Default: now."`
 }
 
 type readHistoryInput struct {
 	PeriodInput
 	Filter string `query:"filter" maxLength:"65535" default:"#"`
-	Last   int    `query:"last" minimum:"0" doc:"Only the last so many of each topic. With more topics than limits.maximum_history_topics the answer is 422."`
-	Limit  int    `query:"limit" minimum:"0" doc:"How many to return at most, the oldest; 0 for all. To go on, add a microsecond to the last time and give that as from."`
+	Last   int    `query:"last" minimum:"0" doc:"Return only this many of the most recent messages per topic. Fails with 422 if more topics match than limits.maximum_history_topics allows."`
+	Limit  int    `query:"limit" minimum:"0" doc:"The maximum number of messages, oldest first. 0 means no limit. To continue, set from to the last message's time plus one microsecond."`
 	Format string `query:"format" enum:"jsonl,csv" default:"jsonl"`
 }
 
@@ -77,21 +77,21 @@ type historyAPI struct {
 func (api *historyAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listHistories", method: http.MethodGet, path: "/histories", scope: ScopeInspect, tag: "history",
-		summary: "List the histories that keep messages",
+		summary: "List message histories",
 	}, api.listHistories)
 	read := operation{
 		id: "readHistory", method: http.MethodGet, path: "/history", scope: ScopeRead, tag: "history",
-		summary: "Read the messages that were kept",
-		description: "A stream of messages, the oldest first: one JSON document on each line, with its time in \"at\", or CSV. " +
-			"The times are in UTC and sort as texts, so that the answers of several brokers can be merged.",
+		summary: "Read message history",
+		description: `Streams messages, oldest first, as CSV or as one JSON document per line with the timestamp in "at". Timestamps are in UTC and sort ` +
+			"correctly as strings, so responses from several brokers can be merged.",
 	}
 	op, lines := read.describe(a), &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, "text/csv": {Schema: lines}}}}
 	huma.Register(a, op, api.readHistory)
 	register(a, operation{
 		id: "deleteHistory", method: http.MethodDelete, path: "/history", scope: ScopeAdmin, tag: "history",
-		summary:     "Delete the past of the topics that a filter matches",
-		description: "Retained messages stay, as do those that are queued for a session.", errors: []int{http.StatusServiceUnavailable},
+		summary:     "Delete the message history of topics that match a filter",
+		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[deletedHistory], error) {
 		deleted, err := api.server.DeleteMessageHistory(ctx, in.Filter)
 		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
@@ -99,7 +99,7 @@ func (api *historyAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "getHistoryCurve", method: http.MethodGet, path: "/history/curve", scope: ScopeRead, tag: "history",
-		summary: "Get the course of a number in the messages that were kept of a topic",
+		summary: "Get a time series of a numeric field from a topic's message history",
 	}, api.getHistoryCurve)
 }
 
@@ -123,7 +123,7 @@ func (p *PeriodInput) query(filter string) (q mqtt.HistoryQuery, err error) {
 		}
 		request, err := mqtt.ParseHistoryQuery(strings.Replace(text, " ", "+", 1), now) // callers often forget to escape the + of a time zone
 		if err != nil || request.Last > 0 {
-			return time.Time{}, fmt.Errorf("%s: %q is neither a time like 1h or 7d nor a date like 2026-12-21T10:00:00Z", name, text)
+			return time.Time{}, fmt.Errorf("%s: %q is not a valid time; use a duration such as 1h or 7d, or a timestamp such as 2026-12-21T10:00:00Z", name, text)
 		}
 		return request.From, nil
 	}
@@ -136,7 +136,7 @@ func (p *PeriodInput) query(filter string) (q mqtt.HistoryQuery, err error) {
 func validatePlainFilter(filter string) error {
 	err := topics.ValidFilter(filter)
 	if _, _, shared := topics.SplitShare(filter); shared {
-		err = errors.New("write it without $share")
+		err = errors.New("remove the $share prefix")
 	}
 	if err != nil {
 		return fmt.Errorf("filter %.200q: %w", filter, err)

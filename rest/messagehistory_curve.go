@@ -18,20 +18,20 @@ import (
 type curveInput struct {
 	PeriodInput
 	Topic  string `query:"topic" required:"true" minLength:"1" maxLength:"65535"`
-	Field  string `query:"field" maxLength:"1000" doc:"One of fields in the answer. Missing: the first that is found."`
-	Points int    `query:"points" minimum:"2" maximum:"5000" default:"500" doc:"Into how many parts the time from the first message on is divided."`
+	Field  string `query:"field" maxLength:"1000" doc:"One of the names in the response's fields. Default: the first numeric field found."`
+	Points int    `query:"points" minimum:"2" maximum:"5000" default:"500" doc:"The number of intervals to divide the period into, starting at the first message."`
 }
 
 // curveView is the time series of one numeric field.
 type curveView struct {
-	Field    string       `json:"field" doc:"The number that the points are of."`
-	Fields   []string     `json:"fields" nullable:"false" doc:"The numbers in the payloads, 100 at most: paths in JSON like engine.temp, or \".\" for a payload that is one."`
-	Messages int          `json:"messages" doc:"All in the period, also those without that number."`
-	Points   []curvePoint `json:"points" nullable:"false" doc:"One for each part of the time that has the number, the oldest first."`
+	Field    string       `json:"field" doc:"The field that the points represent."`
+	Fields   []string     `json:"fields" nullable:"false" doc:"Up to 100 numeric fields found in the payloads, as JSON paths such as engine.temp. \".\" stands for a payload that is itself a number."`
+	Messages int          `json:"messages" doc:"The number of messages in the period, including those without the field."`
+	Points   []curvePoint `json:"points" nullable:"false" doc:"One point for each interval in which the field occurs, oldest first."`
 }
 
 type curvePoint struct {
-	At       time.Time `json:"at" doc:"Of its first message."`
+	At       time.Time `json:"at" doc:"The time of the first message in the interval."`
 	Mean     float64   `json:"mean"`
 	Minimum  float64   `json:"minimum"`
 	Maximum  float64   `json:"maximum"`

@@ -26,25 +26,25 @@ type MessageView struct {
 
 	ContentType            string         `json:"content_type,omitempty" maxLength:"65535"`
 	ResponseTopic          string         `json:"response_topic,omitempty" maxLength:"65535"`
-	CorrelationData        []byte         `json:"correlation_data,omitempty" nullable:"false" doc:"Base64."`
+	CorrelationData        []byte         `json:"correlation_data,omitempty" nullable:"false" doc:"Base64-encoded."`
 	PayloadFormatIndicator byte           `json:"payload_format_indicator,omitempty" maximum:"1"`
-	MessageExpiryInterval  *uint32        `json:"message_expiry_interval,omitempty" nullable:"false" doc:"Seconds; missing: it does not expire."`
+	MessageExpiryInterval  *uint32        `json:"message_expiry_interval,omitempty" nullable:"false" doc:"In seconds. Omitted if the message does not expire."`
 	UserProperties         []userProperty `json:"user_properties,omitempty" nullable:"false" maxItems:"100"`
 }
 
 // receivedView is a message with information about its origin.
 type receivedView struct {
 	MessageView
-	Publisher string     `json:"publisher,omitempty" doc:"Client identifier of the publisher."`
+	Publisher string     `json:"publisher,omitempty" doc:"The publisher's client ID."`
 	ExpiresAt *time.Time `json:"expires_at,omitempty"`
-	Skipped   int        `json:"skipped,omitzero" doc:"In a rate-limited stream: how many messages were skipped before this one."`
-	DecodeAt  time.Time  `json:"decode_at,omitzero" doc:"In a stream, for Sparkplug: pass it as at to /payloads/decode, which then uses the birth certificate that preceded the message."`
+	Skipped   int        `json:"skipped,omitzero" doc:"In a rate-limited stream, the number of messages skipped before this one."`
+	DecodeAt  time.Time  `json:"decode_at,omitzero" doc:"For Sparkplug messages in a stream. Pass this value as at to /payloads/decode to use the birth certificate that preceded the message."`
 }
 
 // packet converts the message to a PUBLISH.
 func (m *MessageView) packet() (*packets.Publish, error) {
 	if m.Payload != nil && m.PayloadBase64 != nil {
-		return nil, fmt.Errorf("message on %q: give payload or payload_base64, not both", m.Topic)
+		return nil, fmt.Errorf("message on %q: set either payload or payload_base64, not both", m.Topic)
 	}
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.PayloadBase64, QoS: m.QoS, Retain: m.Retain}
 	if m.Payload != nil {

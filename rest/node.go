@@ -18,12 +18,12 @@ import (
 // nodeView describes the running process and its host.
 type nodeView struct {
 	Version   string         `json:"version"`
-	Revision  string         `json:"revision,omitzero" doc:"The commit it was built from."`
+	Revision  string         `json:"revision,omitzero" doc:"The commit that the binary was built from."`
 	GoVersion string         `json:"go_version"`
 	Platform  string         `json:"platform" example:"linux/amd64"`
 	Hostname  string         `json:"hostname"`
 	PID       int            `json:"pid"`
-	CPUs      int            `json:"cpus" doc:"How many it may use."`
+	CPUs      int            `json:"cpus" doc:"The number of CPUs that the process can use."`
 	Started   time.Time      `json:"started"`
 	Listeners []listenerView `json:"listeners" nullable:"false"`
 }
@@ -34,16 +34,16 @@ type listenerView struct {
 	Protocol string `json:"protocol"`
 	Address  string `json:"address"`
 
-	CertificateExpires time.Time `json:"certificate_expires,omitzero" doc:"When the first of its certificates expires; missing without TLS."`
+	CertificateExpires time.Time `json:"certificate_expires,omitzero" doc:"The earliest expiry time of the listener's certificates. Omitted without TLS."`
 }
 
 // healthView reports whether the broker is ready for clients.
 type healthView struct {
 	Ready   bool     `json:"ready"`
-	Reasons []string `json:"reasons" nullable:"false" doc:"Why not."`
+	Reasons []string `json:"reasons" nullable:"false" doc:"Why the node is not ready."`
 	// Warnings do not affect readiness.
-	Warnings []string `json:"warnings" nullable:"false" doc:"What is degraded, such as an unreachable user database."`
-	Alarms   []string `json:"alarms" nullable:"false" doc:"The names of the active alarms, worst first; listAlarms has the details."`
+	Warnings []string `json:"warnings" nullable:"false" doc:"Problems that do not affect readiness, such as an unreachable user database."`
+	Alarms   []string `json:"alarms" nullable:"false" doc:"The names of the active alarms, most severe first. See listAlarms for details."`
 }
 
 // levelSetting is the log level.
@@ -55,8 +55,8 @@ type levelInput struct{ Body levelSetting }
 
 // Reloaded is the result of reloading the configuration.
 type Reloaded struct {
-	Changed           []string `json:"changed" nullable:"false" doc:"Keys whose new value is in effect now."`
-	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Keys whose new value takes effect after a restart."`
+	Changed           []string `json:"changed" nullable:"false" doc:"Settings whose new values have been applied."`
+	WaitingForRestart []string `json:"waiting_for_restart" nullable:"false" doc:"Settings whose new values take effect after a restart."`
 }
 
 // configView is the active configuration, without secrets.
@@ -73,7 +73,7 @@ type nodeAPI struct {
 
 func (api *nodeAPI) register(a huma.API) {
 	register(a, operation{
-		id: "getNode", method: http.MethodGet, path: "/node", scope: ScopeInspect, tag: "node", summary: "Describe this node",
+		id: "getNode", method: http.MethodGet, path: "/node", scope: ScopeInspect, tag: "node", summary: "Get information about this node",
 	}, func(context.Context, *struct{}) (*body[nodeView], error) { return respond(api.node()), nil })
 	register(a, operation{
 		id: "getHealth", method: http.MethodGet, path: "/health", scope: ScopeMetrics, tag: "node",
@@ -83,7 +83,7 @@ func (api *nodeAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "getConfig", method: http.MethodGet, path: "/config", scope: ScopeAdmin, tag: "node",
-		summary: "Get the configuration in force", description: "Secrets are left out.",
+		summary: "Get the active configuration", description: "Secrets are omitted.",
 	}, func(context.Context, *struct{}) (*body[configView], error) {
 		if api.options.Config != nil {
 			return respond(configView{api.options.Config()}), nil
@@ -92,7 +92,7 @@ func (api *nodeAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "reload", method: http.MethodPost, path: "/reload", scope: ScopeAdmin, tag: "node",
-		summary: "Reload the configuration", description: "On an error nothing changes.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
+		summary: "Reload the configuration", description: "If the reload fails, the active configuration is unchanged.", errors: []int{http.StatusConflict, http.StatusNotImplemented},
 	}, api.reload)
 	api.alarmOperations(a)
 	api.restartOperations(a)
@@ -113,16 +113,16 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 		summary: "Get the log level", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(context.Context, *struct{}) (*body[levelSetting], error) {
 		if api.options.LogLevel == nil {
-			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
+			return nil, huma.Error501NotImplemented("this server's log level cannot be changed")
 		}
 		return respond(levelSetting{strings.ToLower(api.options.LogLevel.Level().String())}), nil
 	})
 	register(a, operation{
 		id: "setLogLevel", method: http.MethodPut, path: "/log-level", scope: ScopeAdmin, tag: "node",
-		summary: "Set the log level until the next start", errors: []int{http.StatusNotImplemented}, edits: setting,
+		summary: "Set the log level until the next restart", errors: []int{http.StatusNotImplemented}, edits: setting,
 	}, func(ctx context.Context, in *levelInput) (*body[levelSetting], error) {
 		if api.options.LogLevel == nil {
-			return nil, huma.Error501NotImplemented("the level of this log cannot be changed")
+			return nil, huma.Error501NotImplemented("this server's log level cannot be changed")
 		}
 		addAudit(ctx, slog.String("level", in.Body.Level))
 		var level slog.Level
@@ -136,7 +136,7 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 
 func (api *nodeAPI) reload(ctx context.Context, _ *struct{}) (*body[Reloaded], error) {
 	if api.options.Reload == nil {
-		return nil, huma.Error501NotImplemented("this server cannot read its configuration again: restart it")
+		return nil, huma.Error501NotImplemented("this server cannot reload its configuration; restart it instead")
 	}
 	done, err := api.options.Reload(ctx)
 	if err != nil {

@@ -122,10 +122,10 @@ func (o *Options) validate() error {
 	case o.Logger == nil:
 		return fmt.Errorf("rest: options: Logger is nil")
 	case o.Secret == "" && len(o.Users) == 0 && o.Keys == nil:
-		return fmt.Errorf("rest: options: nobody can log in: set Secret, Users or Keys")
+		return fmt.Errorf("rest: options: no credentials are configured; set Secret, Users or Keys")
 	}
 	if len(o.LocalUsers) > 0 && o.Local == nil {
-		return fmt.Errorf("rest: options: LocalUsers need Local")
+		return fmt.Errorf("rest: options: LocalUsers requires Local")
 	}
 	for _, users := range []map[string]string{o.Users, o.LocalUsers} {
 		for name, password := range users {

@@ -42,17 +42,17 @@ type encodedPayload struct {
 	Topic         string `json:"topic,omitempty" maxLength:"65535"`
 	ContentType   string `json:"content_type,omitempty" maxLength:"65535"`
 	PayloadBase64 []byte `json:"payload_base64" nullable:"false"`
-	Format        string `json:"format,omitempty" enum:"cbor,msgpack,protobuf,sparkplug" doc:"Missing: determined by payloads in the configuration, the topic or the Content Type."`
+	Format        string `json:"format,omitempty" enum:"cbor,msgpack,protobuf,sparkplug" doc:"Default: determined from the payloads section of the configuration, the topic or the Content Type."`
 
-	At          time.Time `json:"at,omitzero" doc:"Selects the Sparkplug birth certificate: at of a refused message or of one from a history, or decode_at of a stream. Default: the latest birth."`
-	FromHistory bool      `json:"from_history,omitempty" doc:"Whether at is the time of a message in a history."`
+	At          time.Time `json:"at,omitzero" doc:"Selects the Sparkplug birth certificate. Use at from a dead-lettered or history message, or decode_at from a stream. Default: the latest birth certificate."`
+	FromHistory bool      `json:"from_history,omitempty" doc:"Whether at is the timestamp of a history message."`
 }
 
 // decodedPayload is the result of decoding one payload.
 type decodedPayload struct {
-	Format string `json:"format,omitempty" doc:"Missing: none is known for this message."`
-	JSON   string `json:"json,omitempty" doc:"Its values, as a string so that no parser rounds large numbers."`
-	Error  string `json:"error,omitempty" doc:"Why it cannot be read in that format."`
+	Format string `json:"format,omitempty" doc:"Omitted if the message's format is unknown."`
+	JSON   string `json:"json,omitempty" doc:"The decoded payload. It is returned as a string so that JSON parsers do not round large numbers."`
+	Error  string `json:"error,omitempty" doc:"Why the payload cannot be decoded in this format."`
 }
 
 type decodeInput struct {
@@ -62,7 +62,7 @@ type decodeInput struct {
 }
 
 type decodedPayloads struct {
-	Payloads []decodedPayload `json:"payloads" nullable:"false" doc:"One for each, in order."`
+	Payloads []decodedPayload `json:"payloads" nullable:"false" doc:"One result per payload, in request order."`
 }
 
 // maximumDecoded limits the JSON in one response, in bytes. The JSON can be many times larger than its
@@ -78,10 +78,10 @@ func (api *payloadAPI) register(a huma.API) {
 	slot := make(chan struct{}, 1) // decoding uses a lot of memory, so only one request decodes at a time
 	register(a, operation{
 		id: "decodePayloads", method: http.MethodPost, path: "/payloads/decode", scope: ScopeRead, tag: "topics", readOnly: true,
-		summary: "Read CBOR, MessagePack, Protobuf or Sparkplug B as JSON", maxBody: 2 << 20, errors: []int{http.StatusNotImplemented},
+		summary: "Decode CBOR, MessagePack, Protobuf or Sparkplug B to JSON", maxBody: 2 << 20, errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *decodeInput) (*body[decodedPayloads], error) {
 		if api.payloads == nil {
-			return nil, huma.Error501NotImplemented("this server decodes no payloads")
+			return nil, huma.Error501NotImplemented("this server does not support payload decoding")
 		}
 		select {
 		case slot <- struct{}{}:
@@ -102,7 +102,7 @@ func decode(by Payloads, list []encodedPayload) []decodedPayload {
 		case err != nil:
 			all[i].Error = format.Truncate(err.Error())
 		case size+len(json) > maximumDecoded:
-			all[i].Error = "the answer would be longer than 8 MiB"
+			all[i].Error = "the response would exceed 8 MiB"
 		default:
 			all[i].JSON = string(json)
 			size += len(json)

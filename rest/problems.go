@@ -30,7 +30,7 @@ func shortenProblems(_ huma.Context, _ string, v any) (any, error) {
 		})
 	}
 	if more := len(p.Errors) - maximumDetails; more > 0 {
-		short.Errors = append(short.Errors, &huma.ErrorDetail{Message: fmt.Sprintf("and %d more mistakes", more)})
+		short.Errors = append(short.Errors, &huma.ErrorDetail{Message: fmt.Sprintf("and %d more", more)})
 	}
 	return &short, nil
 }
@@ -46,7 +46,7 @@ func shortValue(v any) any {
 	}
 	switch v := v.(type) {
 	case []any:
-		return fmt.Sprintf("a list of %d", len(v))
+		return fmt.Sprintf("a list of length %d", len(v))
 	case map[string]any:
 		return fmt.Sprintf("an object with %d fields", len(v))
 	}

@@ -22,12 +22,12 @@ type publishResult struct {
 	OK    bool   `json:"ok"`
 	Error string `json:"error,omitzero"`
 	// Subscriptions is counted just before the message is published.
-	Subscriptions int `json:"subscriptions" doc:"Matching subscriptions; every member of a shared subscription is counted."`
+	Subscriptions int `json:"subscriptions" doc:"The number of matching subscriptions. Each subscriber of a shared subscription is counted."`
 }
 
 // bulkResult has one result for each message, in order.
 type bulkResult struct {
-	Failed  int             `json:"failed" doc:"How many were not published."`
+	Failed  int             `json:"failed" doc:"The number of messages that were not published."`
 	Results []publishResult `json:"results" nullable:"false"`
 }
 
@@ -45,7 +45,8 @@ const (
 	maximumBulkBody    = 64 << 20
 )
 
-const publishRules = "Access rules do not apply, hooks do. As for clients, topics below $SYS are the broker's own, and a packet has at most capabilities.maximum_packet_size."
+const publishRules = "Hooks apply, but the ACL does not. As for MQTT clients, topics under $SYS are reserved for the broker, and packets are limited " +
+	"to capabilities.maximum_packet_size."
 
 // publishAPI implements the operations for publishing.
 type publishAPI struct {
@@ -67,7 +68,7 @@ func (api *publishAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "publishBulk", method: http.MethodPost, path: "/publish/bulk", scope: ScopePublish, tag: "publish",
-		summary: "Publish many messages", description: "In order. One that cannot be published does not stop those behind it.",
+		summary: "Publish multiple messages", description: "Messages are published in order. If one fails, the remaining messages are still published.",
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumBulkBody,
 	}, func(ctx context.Context, in *bulkInput) (*body[bulkResult], error) {
 		out := bulkResult{Results: make([]publishResult, len(in.Body.Messages))}
@@ -110,10 +111,10 @@ func parseImport(line []byte) (*packets.Publish, error) {
 		return nil, err
 	}
 	if pk.QoS > 2 {
-		return nil, fmt.Errorf("QoS %d, want 0, 1 or 2", pk.QoS)
+		return nil, fmt.Errorf("invalid QoS %d; use 0, 1 or 2", pk.QoS)
 	}
 	if len(pk.Payload) == 0 {
-		return nil, errors.New("the payload is empty, which would clear the topic")
+		return nil, errors.New("the payload is empty, which would clear the retained message")
 	}
 	pk.Retain = true
 	return pk, nil

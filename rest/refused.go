@@ -17,10 +17,10 @@ import (
 
 // RefusedCount describes the size of a bridge's dead-letter queue.
 type RefusedCount struct {
-	Name      string `json:"name" doc:"Name of the bridge. For a rule it is rule:NAME; for a webhook it begins with webhook-."`
-	Messages  int    `json:"messages" doc:"Refused messages that are kept."`
-	Bytes     int64  `json:"bytes" doc:"Their size."`
-	Discarded int64  `json:"discarded" doc:"Refused messages discarded for lack of room since the broker started."`
+	Name      string `json:"name" doc:"The bridge name. Rules appear as rule:NAME, and webhook names start with webhook-."`
+	Messages  int    `json:"messages" doc:"The number of messages in the dead-letter queue."`
+	Bytes     int64  `json:"bytes" doc:"The total size of those messages."`
+	Discarded int64  `json:"discarded" doc:"Messages discarded since the broker started because the dead-letter queue was full."`
 }
 
 // RefusedMessage is a message or client event in a bridge's dead-letter queue.
@@ -36,7 +36,7 @@ type RefusedMessage struct {
 }
 
 // ErrNotRefused is returned for an ID that no refused message has.
-var ErrNotRefused = errors.New("no refused message has this ID")
+var ErrNotRefused = errors.New("no dead-lettered message has this ID")
 
 // Refused gives access to the dead-letter queues of the bridges. It is safe for concurrent use. Methods that
 // take a name return ErrNoBridge if there is no such bridge. Methods that take IDs act on all messages if
@@ -53,7 +53,7 @@ type Refused interface {
 }
 
 type refusedCounts struct {
-	Bridges []RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that keep refused messages or have discarded some."`
+	Bridges []RefusedCount `json:"bridges" nullable:"false" doc:"The bridges that have dead-lettered messages or have discarded some."`
 }
 
 type refusedView struct {
@@ -61,23 +61,23 @@ type refusedView struct {
 	RefusedAt time.Time `json:"refused_at"`
 	Reason    string    `json:"reason"`
 
-	Event    string       `json:"event" doc:"published for a message; otherwise a client event."`
-	At       time.Time    `json:"at,omitzero" doc:"When the broker received it; missing: it was retained earlier."`
+	Event    string       `json:"event" doc:"published for a message; otherwise the name of a client event."`
+	At       time.Time    `json:"at,omitzero" doc:"When the broker received the message. Omitted for a message that was retained earlier."`
 	ClientID string       `json:"client_id,omitempty"`
 	Username string       `json:"username,omitempty"`
-	Message  *MessageView `json:"message,omitempty" doc:"Missing for an event."`
+	Message  *MessageView `json:"message,omitempty" doc:"Omitted for client events."`
 	Size     int          `json:"size" doc:"Size of the whole payload, in bytes."`
 }
 
 type refusedPage struct {
 	Messages []refusedView `json:"messages" nullable:"false" doc:"Oldest first."`
-	Next     string        `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
+	Next     string        `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page."`
 }
 
 type listRefusedInput struct {
 	PageInput
 	Name    string `path:"name" maxLength:"1000"`
-	Preview bool   `query:"preview" doc:"Cut payloads after 1 KiB."`
+	Preview bool   `query:"preview" doc:"Truncate payloads to 1 KiB."`
 }
 
 type getRefusedInput struct {
@@ -88,11 +88,11 @@ type getRefusedInput struct {
 type chooseRefusedInput struct {
 	Name string   `path:"name" maxLength:"1000"`
 	IDs  []uint64 `query:"id" maxItems:"1000" doc:"Message IDs, separated by commas."`
-	All  bool     `query:"all" doc:"All messages, in place of id."`
+	All  bool     `query:"all" doc:"Select all messages. Use instead of id."`
 }
 
 type refusedDone struct {
-	Messages int `json:"messages" doc:"How many there were."`
+	Messages int `json:"messages" doc:"The number of messages affected."`
 }
 
 const (
@@ -104,26 +104,26 @@ func (api *bridgeAPI) refusedOperations(a huma.API) {
 	notFound := []int{http.StatusNotFound}
 	register(a, operation{
 		id: "countRefused", method: http.MethodGet, path: "/refused", scope: ScopeInspect, tag: "bridges",
-		summary: "Count the refused messages of bridges, rules and webhooks",
+		summary: "Count the dead-lettered messages of bridges, rules and webhooks",
 	}, api.countRefused)
 	register(a, operation{
 		id: "listRefused", method: http.MethodGet, path: "/bridges/{name}/refused", scope: ScopeRead, tag: "bridges",
-		summary: "List the messages that the target of a bridge has refused", errors: notFound,
+		summary: "List the messages in a bridge's dead-letter queue", errors: notFound,
 	}, api.listRefused)
 	register(a, operation{
 		id: "getRefused", method: http.MethodGet, path: "/bridges/{name}/refused/{id}", scope: ScopeRead, tag: "bridges",
-		summary: "Get a refused message", errors: notFound,
+		summary: "Get a dead-lettered message", errors: notFound,
 	}, api.getRefused)
 	register(a, operation{
 		id: "resendRefused", method: http.MethodPost, path: "/bridges/{name}/refused/resend", scope: ScopeAdmin, tag: "bridges",
-		summary: "Send refused messages again", errors: notFound,
-		description: "They join the bridge's queue, behind those that wait. One that is refused again gets a new ID.",
+		summary: "Resend dead-lettered messages", errors: notFound,
+		description: "The messages are appended to the bridge's queue. A message that is dead-lettered again gets a new ID.",
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
 		return api.withRefused(ctx, in, Refused.Resend)
 	})
 	register(a, operation{
 		id: "deleteRefused", method: http.MethodDelete, path: "/bridges/{name}/refused", scope: ScopeAdmin, tag: "bridges",
-		summary: "Delete refused messages", errors: notFound,
+		summary: "Delete dead-lettered messages", errors: notFound,
 	}, func(ctx context.Context, in *chooseRefusedInput) (*body[refusedDone], error) {
 		return api.withRefused(ctx, in, Refused.Delete)
 	})
@@ -201,14 +201,14 @@ func viewRefused(m *RefusedMessage, preview bool) refusedView {
 func (api *bridgeAPI) withRefused(ctx context.Context, in *chooseRefusedInput, f func(Refused, context.Context, string, []uint64) (int, error)) (*body[refusedDone], error) {
 	switch {
 	case in.All == (len(in.IDs) > 0):
-		return nil, huma.Error422UnprocessableEntity("choose messages by either id or all=true")
+		return nil, huma.Error422UnprocessableEntity("select messages with either id or all=true")
 	case api.refused == nil:
 		return nil, problemOf(ErrNoBridge)
 	}
 	n, err := f(api.refused, ctx, in.Name, in.IDs)
 	addAudit(ctx, slog.String("bridge", in.Name), slog.Int("messages", n))
 	if err != nil && n > 0 {
-		err = fmt.Errorf("after %d messages: %w", n, err)
+		err = fmt.Errorf("partially completed (messages processed: %d): %w", n, err)
 	}
 	return respond(refusedDone{n}), problemOf(err)
 }

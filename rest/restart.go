@@ -18,11 +18,11 @@ func (api *nodeAPI) restartOperations(a huma.API) {
 	register(a, operation{
 		id: "restart", method: http.MethodPost, path: "/restart", scope: ScopeAdmin, tag: "node",
 		summary:     "Restart with the current configuration",
-		description: "Clients are disconnected, and those that connect wait meanwhile. If the configuration has a mistake, nothing changes.",
+		description: "Clients are disconnected, and new connections wait until the restart completes. If the configuration is invalid, nothing changes.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
 		if api.options.Restart == nil {
-			return nil, huma.Error501NotImplemented("this server cannot restart itself: restart the process")
+			return nil, huma.Error501NotImplemented("this server cannot restart in place; restart the process instead")
 		}
 		if err := api.options.Restart(ctx); err != nil {
 			return nil, huma.Error409Conflict(err.Error()) // the request itself is valid
@@ -31,12 +31,12 @@ func (api *nodeAPI) restartOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "upgrade", method: http.MethodPost, path: "/upgrade", scope: ScopeAdmin, tag: "node",
-		summary:     "Hand over to the program that was installed in place of this one",
-		description: "Clients are disconnected, and those that connect wait meanwhile. If the new program fails to serve, this one continues.",
+		summary:     "Replace the running broker with the newly installed binary",
+		description: "Clients are disconnected, and new connections wait until the upgrade completes. If the new binary fails to start, the current process keeps running.",
 		errors:      []int{http.StatusConflict, http.StatusNotImplemented},
 	}, func(ctx context.Context, _ *struct{}) (*body[Successor], error) {
 		if api.options.Upgrade == nil {
-			return nil, huma.Error501NotImplemented("this server cannot hand over: restart its program")
+			return nil, huma.Error501NotImplemented("this server cannot upgrade in place; restart the process instead")
 		}
 		version, err := api.options.Upgrade(ctx)
 		if err != nil {

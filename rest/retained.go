@@ -30,12 +30,12 @@ const octets = "application/octet-stream"
 // retainedPage is a page of retained messages.
 type retainedPage struct {
 	Messages []receivedView `json:"messages" nullable:"false"`
-	Next     string         `json:"next,omitzero" doc:"The cursor of the next page; missing at the end. A page may be short, and even empty, with more to come."`
+	Next     string         `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page. Other pages may be short or even empty."`
 }
 
 type listRetainedInput struct {
 	PageInput
-	Filter string `query:"filter" maxLength:"65535" default:"#" doc:"Topics to list; $SYS topics need $SYS/#."`
+	Filter string `query:"filter" maxLength:"65535" default:"#" doc:"The topic filter. To list $SYS topics, use $SYS/#."`
 }
 
 type retainedInput struct {
@@ -86,7 +86,7 @@ func (api *retainedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "clearRetained", method: http.MethodDelete, path: "/retained", scope: ScopeAdmin, tag: "retained",
 		summary:     "Clear the retained messages that a filter matches",
-		description: "Like deleteRetained, page by page: repeat the request with the cursor until there is none.",
+		description: "Works like deleteRetained, one page at a time. Repeat the request with the returned cursor until no cursor is returned.",
 	}, api.clearRetained)
 	api.retainedStreams(a)
 }
@@ -95,7 +95,7 @@ func (api *retainedAPI) retainedStreams(a huma.API) {
 	lines := &huma.Schema{Type: huma.TypeString, Format: "binary"}
 	export := operation{
 		id: "exportRetained", method: http.MethodGet, path: "/retained/export", scope: ScopeRead, tag: "retained",
-		summary: "Export retained messages", description: "A stream of messages, one JSON document on each line. importRetained takes it.",
+		summary: "Export retained messages", description: "Streams messages as one JSON document per line, in the format that importRetained accepts.",
 	}
 	op := export.describe(a)
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{ndjson: {Schema: lines}}}}
@@ -103,9 +103,10 @@ func (api *retainedAPI) retainedStreams(a huma.API) {
 
 	imports := operation{
 		id: "importRetained", method: http.MethodPost, path: "/retained/import", scope: ScopeAdmin, tag: "retained",
-		summary:     "Import retained messages",
-		description: "Publishes and retains a stream of messages, one JSON document per line of at most 16 MiB. Subscribers get them, in order for each topic. If a line is invalid, the messages before it are stored, and perhaps a few after it.",
-		errors:      []int{http.StatusBadRequest, http.StatusUnsupportedMediaType},
+		summary: "Import retained messages",
+		description: "Publishes and retains a stream of messages, one JSON document per line of at most 16 MiB. Subscribers receive them in order for each " +
+			"topic. If a line is invalid, all earlier messages are stored, and a few later ones may be.",
+		errors: []int{http.StatusBadRequest, http.StatusUnsupportedMediaType},
 	}
 	op = imports.describe(a)
 	op.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{ndjson: {Schema: lines}, octets: {Schema: lines}}}
@@ -236,7 +237,7 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 		if x.err != nil {
 			before = x.before
 		}
-		text := fmt.Sprintf("%v; %d messages before it are stored", err, before)
+		text := fmt.Sprintf("%v; messages stored before the error: %d", err, before)
 		_ = huma.WriteErr(a, ctx, importStatus(err), text) // the client is gone, so there is nobody to report the error to
 		return
 	}

@@ -13,16 +13,16 @@ import (
 type WrittenRule struct {
 	Name    string `json:"name"`
 	Enabled bool   `json:"enabled"`
-	Text    string `json:"text" doc:"Its keys in YAML, with their comments."`
-	ETag    string `json:"etag" doc:"The value for If-Match when changing it, including the quotes."`
+	Text    string `json:"text" doc:"The rule's settings in YAML, including comments."`
+	ETag    string `json:"etag" doc:"The value to send in If-Match when changing the rule, including the quotes."`
 }
 
 // WrittenRules are the rules in the configuration file, including those that
 // are disabled or await a reload.
 type WrittenRules struct {
-	File     string        `json:"file,omitempty" doc:"Name of the file; missing: the broker has no file in its own format."`
-	ReadOnly string        `json:"read_only,omitempty" doc:"Why rules cannot be changed here, and how to fix that; missing: they can."`
-	Rules    []WrittenRule `json:"rules" nullable:"false" doc:"In the order of the file."`
+	File     string        `json:"file,omitempty" doc:"The name of the configuration file. Omitted if the broker does not use a file in its native format."`
+	ReadOnly string        `json:"read_only,omitempty" doc:"Why rules cannot be changed through the API, and how to fix that. Omitted if they can be changed."`
+	Rules    []WrittenRule `json:"rules" nullable:"false" doc:"In file order."`
 }
 
 // RuleChange is a change to one rule.
@@ -55,21 +55,21 @@ type RuleInput struct {
 
 type addRuleInput struct {
 	Body struct {
-		Text    string `json:"text" minLength:"1" maxLength:"65536" doc:"One entry of rules in YAML, with or without its dash."`
-		Enabled *bool  `json:"enabled,omitempty" nullable:"false" doc:"Missing: as the text says."`
+		Text    string `json:"text" minLength:"1" maxLength:"65536" doc:"One entry of the rules list in YAML, with or without the leading dash."`
+		Enabled *bool  `json:"enabled,omitempty" nullable:"false" doc:"Default: the value in text."`
 	}
 }
 
 type changeRuleInput struct {
 	RuleInput
 	Body struct {
-		Text    string `json:"text,omitempty" maxLength:"65536" doc:"Replaces the current text, and may rename the rule. Missing: the text is unchanged."`
-		Enabled *bool  `json:"enabled,omitempty" nullable:"false" doc:"Missing: as the text says."`
+		Text    string `json:"text,omitempty" maxLength:"65536" doc:"Replaces the current text and may rename the rule. Omit to leave the text unchanged."`
+		Enabled *bool  `json:"enabled,omitempty" nullable:"false" doc:"Default: the value in text."`
 	}
 }
 
 func (api *ruleAPI) ruleFileOperations(a huma.API) {
-	const about = "The configuration file is changed in the lines of this rule alone, and reloaded. 409 says why that is not possible."
+	const about = "Edits only this rule's lines in the configuration file, then reloads the file. If that is not possible, returns 409 with the reason."
 	rule := &editable{version: func(ctx huma.Context) (string, error) {
 		if found := api.writtenRule(ctx.Param("name")); found != nil {
 			return versionOf(found.Text)
@@ -78,7 +78,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listWrittenRules", method: http.MethodGet, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
-		summary: "List the rules as the configuration file has them",
+		summary: "List the rules as written in the configuration file",
 	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(api.writtenRules()), nil })
 	register(a, operation{
 		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
@@ -90,7 +90,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
-		summary: "Change a rule, or switch it on or off", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
+		summary: "Change, enable or disable a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
 	}, func(ctx context.Context, in *changeRuleInput) (*body[WrittenRule], error) {
 		return api.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
@@ -103,7 +103,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	})
 }
 
-const noRuleFile = "this server does not take its rules from a file"
+const noRuleFile = "this server does not load its rules from a file"
 
 func (api *ruleAPI) writtenRules() WrittenRules {
 	if api.ruleFile == nil {
@@ -149,7 +149,7 @@ func (api *ruleAPI) changeRule(ctx context.Context, c RuleChange) (*body[Written
 	}
 	after := api.writtenRule(name)
 	if after == nil {
-		return nil, huma.Error409Conflict("somebody has changed the file at the same moment: read it again")
+		return nil, huma.Error409Conflict("the file was modified concurrently; read it again")
 	}
 	addAudit(ctx, slog.String("after", after.Text))
 	return respond(*after), nil

@@ -14,17 +14,17 @@ import (
 // start when it is created.
 type Source struct {
 	Name      string    `json:"name"`
-	Kind      string    `json:"kind" doc:"The kind of system it reads from: kafka or http."`
-	Connected bool      `json:"connected" doc:"Whether it takes records."`
-	Since     time.Time `json:"since,omitzero" doc:"When that changed; missing: it never did."`
-	Blocked   bool      `json:"blocked,omitzero" doc:"Whether connected is false because this broker accepts no message now, for example because a queue with reject_publish is full."`
-	Behind    int64     `json:"behind" doc:"Records in Kafka that it has not read, as of some seconds ago."`
+	Kind      string    `json:"kind" doc:"The type of the source system: kafka or http."`
+	Connected bool      `json:"connected" doc:"Whether the source is ingesting records."`
+	Since     time.Time `json:"since,omitzero" doc:"When connected last changed. Omitted if it never has."`
+	Blocked   bool      `json:"blocked,omitzero" doc:"Whether connected is false because this broker is not accepting messages, for example because a queue with reject_publish is full."`
+	Behind    int64     `json:"behind" doc:"The consumer lag: unread records in Kafka, as of a few seconds ago."`
 
-	Received int64 `json:"received" doc:"Records and posts that became messages."`
-	Repeated int64 `json:"repeated" doc:"Records and posts that had already become messages."`
-	Refused  int64 `json:"refused" doc:"Records and posts that could not be turned into a message, or whose message the broker refused."`
+	Received int64 `json:"received" doc:"Records and HTTP requests that were published as messages."`
+	Repeated int64 `json:"repeated" doc:"Duplicate records and HTTP requests that had already been published."`
+	Refused  int64 `json:"refused" doc:"Records and HTTP requests that could not be converted to a message, or whose message the broker refused."`
 	Expired  int64 `json:"expired" doc:"Records that Kafka deleted before they were read."`
-	Denied   int64 `json:"denied" doc:"Posts without the right login or signature."`
+	Denied   int64 `json:"denied" doc:"HTTP requests with invalid credentials or an invalid signature."`
 
 	LastError   string    `json:"last_error,omitempty" doc:"The last error, and how to fix it."`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`
@@ -37,12 +37,12 @@ type Sources interface {
 }
 
 type sourceList struct {
-	Sources []Source `json:"sources" nullable:"false" doc:"In the order of the configuration."`
+	Sources []Source `json:"sources" nullable:"false" doc:"In configuration order."`
 }
 
 func (api *bridgeAPI) sourceOperations(a huma.API) {
 	register(a, operation{
-		id: "listSources", method: http.MethodGet, path: "/sources", scope: ScopeInspect, tag: "bridges", summary: "List sources, which take messages from other systems",
+		id: "listSources", method: http.MethodGet, path: "/sources", scope: ScopeInspect, tag: "bridges", summary: "List sources, which ingest messages from other systems",
 	}, func(ctx context.Context, _ *struct{}) (*body[sourceList], error) {
 		list := sourceList{Sources: []Source{}}
 		if api.sources != nil {

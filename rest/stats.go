@@ -20,7 +20,7 @@ type statsView struct {
 	UptimeSeconds int64     `json:"uptime_seconds"`
 
 	ClientsConnected int64 `json:"clients_connected"`
-	ClientsMaximum   int64 `json:"clients_maximum" doc:"The most that were connected at once."`
+	ClientsMaximum   int64 `json:"clients_maximum" doc:"The peak number of connected clients."`
 	SessionsOffline  int64 `json:"sessions_offline"`
 	Subscriptions    int64 `json:"subscriptions"`
 	Retained         int64 `json:"retained"`
@@ -29,13 +29,13 @@ type statsView struct {
 	MessagesReceived int64            `json:"messages_received"`
 	MessagesSent     int64            `json:"messages_sent"`
 	MessagesDropped  int64            `json:"messages_dropped"`
-	LostByDeleted    int64            `json:"lost_by_deleted_clients" doc:"The part of messages_dropped that no client counts in dropped, because the session has ended."`
-	Dropped          map[string]int64 `json:"dropped" doc:"By reason: deliveries that did not arrive, and PUBLISHes refused. messages_dropped is the sum without not_connected."`
-	Refused          map[string]int64 `json:"refused" doc:"What the server refused, by Reason Code."`
+	LostByDeleted    int64            `json:"lost_by_deleted_clients" doc:"The part of messages_dropped that belongs to ended sessions, and so appears in no client's dropped count."`
+	Dropped          map[string]int64 `json:"dropped" doc:"Dropped deliveries and refused PUBLISH packets, by reason. messages_dropped is the sum of all reasons except not_connected."`
+	Refused          map[string]int64 `json:"refused" doc:"Requests that the server refused, by Reason Code."`
 
 	MessagesReceivedByQoS [3]int64       `json:"messages_received_by_qos"`
 	MessagesSentByQoS     [3]int64       `json:"messages_sent_by_qos"`
-	RoutesRemembered      int64          `json:"routes_remembered" doc:"PUBLISHes on topics whose receivers the connection had cached."`
+	RoutesRemembered      int64          `json:"routes_remembered" doc:"PUBLISH packets routed from the connection's subscriber cache."`
 	RoutesSearched        int64          `json:"routes_searched"`
 	Deliveries            deliveriesView `json:"deliveries"`
 
@@ -51,32 +51,32 @@ type statsView struct {
 	Inflight    int64 `json:"inflight"`
 	Queued      int64 `json:"queued"`
 	QueuedBytes int64 `json:"queued_bytes"`
-	HeldBytes   int64 `json:"held_bytes" doc:"What the memory budget bounds; 0 without one."`
-	BudgetBytes int64 `json:"memory_budget_bytes" doc:"The memory budget; 0: there is none."`
+	HeldBytes   int64 `json:"held_bytes" doc:"Memory usage counted against the memory budget. 0 if no budget is set."`
+	BudgetBytes int64 `json:"memory_budget_bytes" doc:"The memory budget. 0 means no budget."`
 	MemoryBytes int64 `json:"memory_bytes"`
 	Goroutines  int64 `json:"goroutines"`
 	Panics      int64 `json:"panics"`
 
-	Members []string         `json:"members,omitempty" nullable:"false" doc:"With all_members: those whose figures are summed, beginning with the one that answers."`
-	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Members []string         `json:"members,omitempty" nullable:"false" doc:"With all_members, the members whose statistics are included, starting with the responding member."`
+	Partial []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
 }
 
 type statsInput struct {
-	AllMembers bool `query:"all_members" doc:"Sum the figures of all members that share the load. The version, the times and the retained messages are those of the member that answers."`
+	AllMembers bool `query:"all_members" doc:"Sum the statistics of all members. The version, times and retained message counts come from the responding member."`
 }
 
 // deliveriesView accounts for all deliveries. When the broker is idle, matched + restored = completed +
 // inflight + queued + expired + dropped.
 type deliveriesView struct {
-	Matched     int64            `json:"matched" doc:"Deliveries that began: one message for one receiver."`
-	Restored    int64            `json:"restored" doc:"Left by an earlier run; an estimate until they are read from the store."`
-	Completed   int64            `json:"completed" doc:"Acknowledged, or handed to the connection with QoS 0."`
+	Matched     int64            `json:"matched" doc:"Deliveries started. A delivery is one message for one subscriber."`
+	Restored    int64            `json:"restored" doc:"Deliveries restored from a previous run. This is an estimate until they are read from the store."`
+	Completed   int64            `json:"completed" doc:"Deliveries that were acknowledged or, for QoS 0, written to the connection."`
 	Inflight    int64            `json:"inflight"`
 	Queued      int64            `json:"queued"`
 	Expired     int64            `json:"expired"`
-	Dropped     map[string]int64 `json:"dropped" doc:"By reason, without those that expired."`
-	Resent      int64            `json:"resent" doc:"PUBLISH packets sent again; they end no delivery."`
-	Unaccounted int64            `json:"unaccounted" doc:"The difference between the two sides; a lasting nonzero value is a bug."`
+	Dropped     map[string]int64 `json:"dropped" doc:"Dropped deliveries by reason, excluding expired messages."`
+	Resent      int64            `json:"resent" doc:"Retransmitted PUBLISH packets. They do not complete a delivery."`
+	Unaccounted int64            `json:"unaccounted" doc:"The difference between deliveries started and deliveries accounted for. A persistent nonzero value indicates a bug."`
 }
 
 func viewDeliveries(d *mqtt.Deliveries) deliveriesView {
@@ -112,8 +112,8 @@ type seriesView struct {
 }
 
 type seriesInput struct {
-	Resolution string    `query:"resolution" enum:"1s,1m,1h" default:"1s" doc:"By the second for an hour, by the minute for a day, or by the hour for a month. Minutes and hours survive a restart. An hour has the means of its minutes and their worst p99; the last one changes until it is over."`
-	Since      time.Time `query:"since" doc:"Only points after this time."`
+	Resolution string    `query:"resolution" enum:"1s,1m,1h" default:"1s" doc:"1s covers the last hour, 1m the last day, and 1h the last month. Minute and hour points survive a restart. An hour point has the averages and the highest p99 of its minutes; the latest point changes until its hour is over."`
+	Since      time.Time `query:"since" doc:"Return only points after this time."`
 }
 
 // statsAPI implements the operations for statistics.

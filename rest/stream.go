@@ -77,14 +77,14 @@ func (f *feed) stop(reason string) {
 }
 
 type messagesInput struct {
-	Filter   string `query:"filter" required:"true" minLength:"1" maxLength:"65535" doc:"Messages on the topics it matches."`
-	Retained bool   `query:"retained" doc:"Begin with the retained messages."`
-	Most     int    `query:"most" minimum:"0" maximum:"100000" doc:"Maximum messages per second; skipped in the next message says how many were left out. 0: no limit."`
+	Filter   string `query:"filter" required:"true" minLength:"1" maxLength:"65535" doc:"The topic filter for the messages to stream."`
+	Retained bool   `query:"retained" doc:"Send the retained messages first."`
+	Most     int    `query:"most" minimum:"0" maximum:"100000" doc:"The maximum number of messages per second. The skipped field of the next message reports how many were omitted. 0 means no limit."`
 }
 
 type eventsInput struct {
-	ClientID string   `query:"client_id" maxLength:"65535" doc:"Only events of this client."`
-	Event    []string `query:"event" maxItems:"5" enum:"connected,disconnected,subscribed,unsubscribed,session_expired" nullable:"false" doc:"Only these events, separated by commas."`
+	ClientID string   `query:"client_id" maxLength:"65535" doc:"Stream only this client's events."`
+	Event    []string `query:"event" maxItems:"5" enum:"connected,disconnected,subscribed,unsubscribed,session_expired" nullable:"false" doc:"A comma-separated list of the event types to stream."`
 }
 
 // streamAPI implements the operations for streams of events, messages and traces, and the test client.
@@ -113,17 +113,19 @@ func (api *streamAPI) register(a huma.API) {
 func (api *streamAPI) streamOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "streamEvents", method: http.MethodGet, path: "/events", scope: ScopeInspect, tag: "streams",
-		summary:     "Watch clients come and go",
-		description: streamDescription + " It covers all members that share the load; an event \"partial\" names a member whose events are missing until it is back, and the reason.",
+		summary: "Stream client events",
+		description: streamDescription + ` The stream covers all members. A "partial" event names a member whose events are missing until it is reachable ` +
+			"again, and gives the reason.",
 	}, typeSchema[clientEvent](a), api.streamEvents)
 	registerStream(a, operation{
 		id: "streamMessages", method: http.MethodGet, path: "/messages", scope: ScopeRead, tag: "streams",
-		summary: "Watch messages", description: streamDescription + " Where several members share the load it has the messages of all, but only its own $SYS topics.",
+		summary: "Stream messages", description: streamDescription + " In a scale-out deployment, the stream includes messages from all members, but $SYS " +
+			"topics only from the responding member.",
 	}, typeSchema[receivedView](a), api.streamMessages)
 }
 
-const streamDescription = "A stream of Server-Sent Events whose data is JSON. It begins with an event \"ready\", from which on nothing is " +
-	"left out. A reader that is too slow gets an event \"cut\" with the reason as its last, if it can still take it."
+const streamDescription = `A stream of Server-Sent Events with JSON data. The first event is "ready"; no events are missed after it. A client that ` +
+	`reads too slowly is disconnected and, if it can still receive it, gets a final "cut" event with the reason.`
 
 func typeSchema[T any](a huma.API) *huma.Schema {
 	return huma.SchemaFromType(a.OpenAPI().Components.Schemas, typeOf[T]())
@@ -134,7 +136,7 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 	described := op.describe(a)
 	described.Errors = append(described.Errors, http.StatusServiceUnavailable)
 	described.Responses = map[string]*huma.Response{"200": {
-		Description: "Events; the schema is that of their data.",
+		Description: "An event stream. The schema describes the data of each event.",
 		Content:     map[string]*huma.MediaType{"text/event-stream": {Schema: data}},
 	}}
 	huma.Register(a, described, f)
@@ -235,7 +237,7 @@ func (api *streamAPI) sendRetained(w *eventWriter, filter string) error {
 func (api *streamAPI) stream(begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
 	if api.open.Add(1) > maximumStreams {
 		api.open.Add(-1)
-		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("there are %d streams already", maximumStreams))
+		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the limit of %d open streams has been reached", maximumStreams))
 	}
 	f := newFeed()
 	stop, err := begin(f)

@@ -15,20 +15,20 @@ import (
 
 // subscriptionView is one subscription.
 type subscriptionView struct {
-	ClientID          string    `json:"client_id" doc:"Empty for a subscription of the broker's own process."`
-	Filter            string    `json:"filter" doc:"With $share where it is shared."`
-	Member            string    `json:"member,omitzero" doc:"The member that has the session, where several share the load."`
+	ClientID          string    `json:"client_id" doc:"Empty for an in-process subscription."`
+	Filter            string    `json:"filter" doc:"The topic filter, including the $share prefix of a shared subscription."`
+	Member            string    `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the session."`
 	QoS               byte      `json:"qos"`
 	NoLocal           bool      `json:"no_local"`
 	RetainAsPublished bool      `json:"retain_as_published"`
 	RetainHandling    byte      `json:"retain_handling"`
 	SubscriptionID    uint32    `json:"subscription_id,omitzero"`
 	ShareName         string    `json:"share_name,omitzero"`
-	At                time.Time `json:"at" doc:"When it was made or last replaced; after a restart, when its client was last connected."`
+	At                time.Time `json:"at" doc:"When the subscription was created or last replaced. After a restart, when its client was last connected."`
 	Connected         bool      `json:"connected" doc:"Whether the client is connected."`
-	Inline            bool      `json:"inline,omitzero" doc:"It is one of the broker's own process."`
-	Replaying         bool      `json:"replaying,omitzero" doc:"It has asked for history, and has not got all of it yet."`
-	Denied            bool      `json:"denied,omitzero" doc:"It matches the requested topic, but access rules withhold those messages from it."`
+	Inline            bool      `json:"inline,omitzero" doc:"Whether this is an in-process subscription."`
+	Replaying         bool      `json:"replaying,omitzero" doc:"Whether the subscription is still replaying message history."`
+	Denied            bool      `json:"denied,omitzero" doc:"Whether the subscription matches the requested topic but the ACL denies delivery."`
 }
 
 func viewSubscription(s *mqtt.SubscriptionInfo) subscriptionView {
@@ -42,20 +42,20 @@ func viewSubscription(s *mqtt.SubscriptionInfo) subscriptionView {
 // subscriptionPage is a page of subscriptions.
 type subscriptionPage struct {
 	Subscriptions []subscriptionView `json:"subscriptions" nullable:"false"`
-	Next          string             `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
-	Total         *int               `json:"total,omitempty" doc:"How many there are in all, if that is known."`
-	Partial       []fanout.Failure   `json:"partial,omitempty" nullable:"false" doc:"With all_members: those that have not answered."`
+	Next          string             `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page."`
+	Total         *int               `json:"total,omitempty" doc:"The total number of matches, if known."`
+	Partial       []fanout.Failure   `json:"partial,omitempty" nullable:"false" doc:"With all_members, the members that did not respond."`
 }
 
 type listSubscriptionsInput struct {
 	PageInput
-	ClientID string `query:"client_id" maxLength:"65535" doc:"Those of one client."`
-	Filter   string `query:"filter" maxLength:"65535" doc:"Those with exactly this filter, $share included."`
-	Topic    string `query:"topic" maxLength:"65535" doc:"Those that match this topic: all that a message on it could go to."`
-	Search   string `query:"search" maxLength:"256" doc:"Part of a filter or client identifier, in any case."`
-	Sort     string `query:"sort" enum:"at" doc:"Oldest first; scans all subscriptions for each page."`
+	ClientID string `query:"client_id" maxLength:"65535" doc:"Return only this client's subscriptions."`
+	Filter   string `query:"filter" maxLength:"65535" doc:"Return only subscriptions with exactly this filter, including any $share prefix."`
+	Topic    string `query:"topic" maxLength:"65535" doc:"Return only subscriptions that match this topic."`
+	Search   string `query:"search" maxLength:"256" doc:"A substring of the filter or client ID. Case-insensitive."`
+	Sort     string `query:"sort" enum:"at" doc:"Sort oldest first. Each page scans all subscriptions."`
 
-	AllMembers bool `query:"all_members" doc:"List the subscriptions at all members that share the load; without a sort, one member after another. Only the first page has a total."`
+	AllMembers bool `query:"all_members" doc:"List the subscriptions of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
 
 // subscriptionRequest is one filter to subscribe to, with its options.
@@ -85,7 +85,7 @@ type unsubscribeInput struct {
 // filterResult is the outcome for one filter.
 type filterResult struct {
 	Filter     string `json:"filter"`
-	ReasonCode int    `json:"reason_code" doc:"As in SUBACK and UNSUBACK; 128 and above are failures."`
+	ReasonCode int    `json:"reason_code" doc:"The SUBACK or UNSUBACK Reason Code. Values of 128 and above are failures."`
 	Reason     string `json:"reason"`
 	OK         bool   `json:"ok"`
 }
@@ -104,7 +104,7 @@ func (api *clientAPI) subscriptionOperations(a huma.API) {
 	register(a, operation{
 		id: "subscribeClient", method: http.MethodPost, path: "/clients/{client_id}/subscribe", scope: ScopeAdmin, tag: "subscriptions",
 		summary:     "Subscribe on behalf of a client",
-		description: "The client need not be connected. Access rules apply as if it had subscribed itself.",
+		description: "The client does not need to be connected. The ACL applies as if the client had subscribed itself.",
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, api.subscribeClient)
 	register(a, operation{

@@ -12,25 +12,25 @@ import (
 
 // levelView is one level of the topic tree.
 type levelView struct {
-	Name          string `json:"name" doc:"May be empty, + or #."`
+	Name          string `json:"name" doc:"The name of the level. May be empty, + or #."`
 	Path          string `json:"path" doc:"The topic or filter that ends with this level."`
-	Subscriptions int    `json:"subscriptions" doc:"Subscriptions with exactly this filter; a shared one counts once."`
-	Retained      bool   `json:"retained" doc:"The topic has a retained message."`
-	More          bool   `json:"more" doc:"There are levels below this one."`
+	Subscriptions int    `json:"subscriptions" doc:"The number of subscriptions with exactly this filter. A shared subscription counts once."`
+	Retained      bool   `json:"retained" doc:"Whether the topic has a retained message."`
+	More          bool   `json:"more" doc:"Whether this level has sublevels."`
 
-	ReceivedRate *float64 `json:"received_rate,omitempty" doc:"Messages per second at this level and below, in the last second. Present only if the path with /# is watched, or the path itself, which excludes the levels below."`
+	ReceivedRate *float64 `json:"received_rate,omitempty" doc:"Messages per second at or under this level, over the last second. Present only if the path followed by /# is watched, or the path itself, in which case sublevels are excluded."`
 	RoutedRate   *float64 `json:"routed_rate,omitempty" doc:"Deliveries per second started by those messages."`
 }
 
 // levelPage is a page of the levels under a prefix.
 type levelPage struct {
 	Levels []levelView `json:"levels" nullable:"false"`
-	Next   string      `json:"next,omitzero" doc:"The cursor of the next page; missing at the end."`
+	Next   string      `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page."`
 }
 
 type listTopicsInput struct {
 	PageInput
-	Prefix string `query:"prefix" maxLength:"65535" doc:"The prefix of the levels, with its trailing slash; missing for the top level." example:"home/"`
+	Prefix string `query:"prefix" maxLength:"65535" doc:"The parent path, including the trailing slash. Omit for the top level." example:"home/"`
 }
 
 // trafficAPI implements the operations for the topic tree and live traffic.
@@ -52,7 +52,7 @@ func (api *trafficAPI) topicOperations(a huma.API) {
 	register(a, operation{
 		id: "listTopics", method: http.MethodGet, path: "/topics", scope: ScopeInspect, tag: "topics",
 		summary:     "List one level of topics",
-		description: "The tree formed by the filters of subscriptions and the topics of retained messages, one level at a time.",
+		description: "Returns one level of the topic tree, which is built from subscription filters and the topics of retained messages.",
 	}, func(_ context.Context, in *listTopicsInput) (*body[levelPage], error) {
 		page, err := api.server.TopicLevels(mqtt.TopicQuery{Prefix: in.Prefix, After: in.Cursor, Limit: in.Limit})
 		if err != nil {

@@ -27,19 +27,19 @@ const (
 const traceIsOver = "the time of the trace is over"
 
 type traceInput struct {
-	ClientID string `query:"client_id" maxLength:"65535" doc:"Only what this client sends and gets."`
-	Username string `query:"username" maxLength:"65535" doc:"Only clients of this user."`
-	IP       string `query:"ip" maxLength:"64" doc:"Only clients of this address."`
-	Topic    string `query:"topic" maxLength:"65535" doc:"Only messages whose topic this filter matches."`
-	Seconds  int    `query:"seconds" minimum:"1" maximum:"3600" default:"60" doc:"How long."`
-	Payload  bool   `query:"payload" doc:"Show payloads; this needs the scope admin."`
+	ClientID string `query:"client_id" maxLength:"65535" doc:"Trace only what this client sends and receives."`
+	Username string `query:"username" maxLength:"65535" doc:"Trace only this user's clients."`
+	IP       string `query:"ip" maxLength:"64" doc:"Trace only clients from this IP address."`
+	Topic    string `query:"topic" maxLength:"65535" doc:"Trace only messages whose topic matches this filter."`
+	Seconds  int    `query:"seconds" minimum:"1" maximum:"3600" default:"60" doc:"The duration of the trace."`
+	Payload  bool   `query:"payload" doc:"Include payloads. Requires the admin scope."`
 }
 
 // traceStep is one event in the handling of a packet or a message.
 type traceStep struct {
-	Step     string    `json:"step" enum:"received,authorized,denied,routed,queued,sent,acknowledged,expired,dropped,connected,disconnected" doc:"received from and sent to the client; authorized or denied by access rules; routed: given to its receivers; queued: it waits for one of them."`
+	Step     string    `json:"step" enum:"received,authorized,denied,routed,queued,sent,acknowledged,expired,dropped,connected,disconnected" doc:"received, sent: a packet from or to the client. authorized, denied: the ACL decision. routed: the message was dispatched to its subscribers. queued: the message was queued for a subscriber."`
 	At       time.Time `json:"at"`
-	Member   string    `json:"member,omitzero" doc:"The member at which it happened, where several share the load."`
+	Member   string    `json:"member,omitzero" doc:"In a scale-out deployment, the member on which the step occurred."`
 	ClientID string    `json:"client_id"`
 	Username string    `json:"username,omitzero"`
 	Remote   string    `json:"remote,omitzero"`
@@ -49,10 +49,10 @@ type traceStep struct {
 	Retain   bool      `json:"retain,omitzero"`
 	Dup      bool      `json:"dup,omitzero"`
 	PacketID uint16    `json:"packet_id,omitzero"`
-	Bytes    int       `json:"bytes,omitzero" doc:"Of the payload."`
-	Matched  *int      `json:"matched,omitempty" nullable:"false" doc:"Subscriptions that match a routed message, of a shared one all members. Where several brokers share the load: those at this one."`
-	Others   []string  `json:"other_members,omitempty" nullable:"false" doc:"The other members at which a subscription matches a routed message."`
-	Reason   string    `json:"reason,omitzero" doc:"Why it was dropped or disconnected; the rule that allowed or denied it; the Reason Code of an acknowledgement."`
+	Bytes    int       `json:"bytes,omitzero" doc:"The payload size."`
+	Matched  *int      `json:"matched,omitempty" nullable:"false" doc:"The number of subscriptions that match a routed message, counting each subscriber of a shared subscription. In a scale-out deployment, only this member's subscriptions are counted."`
+	Others   []string  `json:"other_members,omitempty" nullable:"false" doc:"The other members that have a subscription matching a routed message."`
+	Reason   string    `json:"reason,omitzero" doc:"The reason for a drop or disconnect, the ACL rule that allowed or denied the action, or the Reason Code of an acknowledgment."`
 	Filters  []string  `json:"filters,omitempty" nullable:"false"`
 	Payload  []byte    `json:"payload_base64,omitempty" nullable:"false"`
 }
@@ -73,20 +73,21 @@ func (*trace) ID() string { return "trace" }
 func (api *streamAPI) traceOperations(a huma.API) {
 	registerStream(a, operation{
 		id: "trace", method: http.MethodGet, path: "/trace", scope: ScopeInspect, tag: "why",
-		summary: "Watch every packet and decision about a client or topic",
-		description: streamDescription + " Select by client, user, address or topic; all that are given must fit. A trace by topic alone looks at every message and slows the broker while it runs; there are four at most." +
-			" It covers all members that share the load; an event \"partial\" names a member whose steps are missing, and the reason.",
+		summary: "Trace the packets and decisions for a client or topic",
+		description: streamDescription + " Select by client, user, address or topic; all specified criteria must match. A trace by topic alone inspects " +
+			`every message and slows the broker while it runs. At most four traces can run at once. The trace covers all members. A "partial" ` +
+			"event names a member whose steps are missing, and gives the reason.",
 	}, typeSchema[traceStep](a), api.streamTrace)
 }
 
-var errTooManyTraces = fmt.Errorf("there are %d traces already", maximumTraces)
+var errTooManyTraces = fmt.Errorf("the limit of %d concurrent traces has been reached", maximumTraces)
 
 func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.StreamResponse, error) {
 	switch {
 	case in.ClientID == "" && in.Username == "" && in.IP == "" && in.Topic == "":
-		return nil, huma.Error422UnprocessableEntity("say what to trace: client_id, username, ip or topic")
+		return nil, huma.Error422UnprocessableEntity("client_id, username, ip or topic is required")
 	case in.Topic != "" && topics.ValidFilter(in.Topic) != nil:
-		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("topic %q is no filter", in.Topic))
+		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("topic %q is not a valid topic filter", in.Topic))
 	case in.Payload && !identityOf(ctx).may(ScopeAdmin):
 		return nil, huma.Error403Forbidden("payloads: " + missingScope(ScopeAdmin))
 	}

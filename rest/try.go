@@ -73,22 +73,22 @@ func (api *streamAPI) serveTry(w http.ResponseWriter, r *http.Request) {
 	who := identityOf(r.Context())
 	switch {
 	case api.connect == nil:
-		writeError(w, r, &httpError{http.StatusNotImplemented, "this server has no connection for it"})
+		writeError(w, r, &httpError{http.StatusNotImplemented, "this server does not support the test client"})
 		return
 	case !who.may(ScopeRead) && !who.may(ScopePublish):
 		writeError(w, r, &httpError{http.StatusForbidden, missingScope(ScopeRead) + " or " + string(ScopePublish)})
 		return
 	case !isSameOrigin(r):
-		writeError(w, r, &httpError{http.StatusForbidden, "a WebSocket that a page of another site opens is refused; a proxy must pass on the Host header"})
+		writeError(w, r, &httpError{http.StatusForbidden, "cross-site WebSocket connections are not allowed; a proxy must forward the Host header"})
 		return
 	case !strings.EqualFold(r.Header.Get("Upgrade"), "websocket"):
 		w.Header().Set("Upgrade", "websocket")
-		writeError(w, r, &httpError{http.StatusUpgradeRequired, "this is a WebSocket"})
+		writeError(w, r, &httpError{http.StatusUpgradeRequired, "this endpoint requires a WebSocket connection"})
 		return
 	}
 	defer api.open.Add(-1)
 	if api.open.Add(1) > maximumStreams {
-		writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("there are %d streams already", maximumStreams)})
+		writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("the limit of %d open streams has been reached", maximumStreams)})
 		return
 	}
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
@@ -98,7 +98,7 @@ func (api *streamAPI) serveTry(w http.ResponseWriter, r *http.Request) {
 	defer conn.Close()
 	t := &testClient{api: api, request: r, who: who, conn: conn, limit: messageLimiter{perSecond: tryMessagesPerSecond}}
 	if err := t.run(r.Context()); err != nil && !errors.Is(err, io.EOF) {
-		api.log.Debug("a try ended", "who", who.name, "err", err)
+		api.log.Debug("test client disconnected", "who", who.name, "err", err)
 	}
 }
 
@@ -195,7 +195,7 @@ func (t *testClient) read() ([]byte, error) {
 		}
 		text, err := io.ReadAll(io.LimitReader(&frames, maximumTryRequest+1))
 		if len(text) > maximumTryRequest {
-			err = fmt.Errorf("a request has more than %d bytes", maximumTryRequest)
+			err = fmt.Errorf("the request exceeds %d bytes", maximumTryRequest)
 		}
 		return text, err
 	}

@@ -17,8 +17,8 @@ import (
 type User struct {
 	Username string `json:"username"`
 	Hash     string `json:"hash" doc:"How the password is hashed." example:"argon2id"`
-	ReadOnly bool   `json:"read_only,omitempty" doc:"Whether the user may publish nothing."`
-	ETag     string `json:"etag,omitempty" doc:"The value for If-Match when changing the user, including the quotes. It changes with the password, and with a restart."`
+	ReadOnly bool   `json:"read_only,omitempty" doc:"Whether the user is prohibited from publishing."`
+	ETag     string `json:"etag,omitempty" doc:"The value to send in If-Match when changing the user, including the quotes. It changes when the password changes and when the broker restarts."`
 }
 
 // UserFile is the password file for MQTT clients. It is safe for concurrent use.
@@ -37,7 +37,7 @@ type userList struct {
 
 // UserInput identifies a user. It is exported for the same reason as PageInput.
 type UserInput struct {
-	Username string `path:"username" maxLength:"65535" doc:"Slashes in it are written %2F."`
+	Username string `path:"username" maxLength:"65535" doc:"Encode slashes as %2F."`
 }
 
 type setUserInput struct {
@@ -50,19 +50,19 @@ type setUserInput struct {
 type addUserInput struct {
 	Body struct {
 		Username string `json:"username" minLength:"1" maxLength:"65535"`
-		Password string `json:"password" minLength:"1" maxLength:"65535" doc:"8 characters or more."`
+		Password string `json:"password" minLength:"1" maxLength:"65535" doc:"At least 8 characters."`
 	}
 }
 
 type setPasswordInput struct {
 	UserInput
 	Body struct {
-		Password string `json:"password" minLength:"1" maxLength:"65535" doc:"8 characters or more."`
+		Password string `json:"password" minLength:"1" maxLength:"65535" doc:"At least 8 characters."`
 	}
 }
 
 const (
-	noUsers    = "this server has no password file: name one in access.password_file"
+	noUsers    = "this server has no password file; set access.password_file"
 	noSuchUser = "the password file has no such user"
 
 	minimumPasswordLength = 8
@@ -85,7 +85,7 @@ func (api *userAPI) register(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listUsers", method: http.MethodGet, path: "/users", scope: ScopeAdmin, tag: "users",
-		summary: "List the users of the password file", errors: failures,
+		summary: "List the users in the password file", errors: failures,
 	}, func(context.Context, *struct{}) (*body[userList], error) {
 		users, err := api.users()
 		return respond(userList{append([]User{}, users...)}), err
@@ -104,20 +104,22 @@ func (api *userAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
-		summary: "Change the password of a user", description: "Connections that logged in with the old password are closed.",
+		summary: "Change a user's password", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: missing, edits: user,
 	}, func(ctx context.Context, in *setPasswordInput) (*struct{}, error) {
 		return nil, api.setPassword(ctx, in.Username, in.Body.Password, true)
 	})
 	register(a, operation{
 		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
-		summary:     "Add a user, or change the password of an existing one",
-		description: "Connections that logged in with the old password are closed. Accepts a password of any length: for passwords that people type, use addUser and setPassword.",
-		status:      http.StatusNoContent, errors: failures, edits: user,
+		summary: "Add a user, or change the password of an existing one",
+		description: "Connections that logged in with the old password are closed. This operation accepts a password of any length; for passwords that " +
+			"people choose, use addUser and setPassword.",
+		status: http.StatusNoContent, errors: failures, edits: user,
 	}, api.setUser)
 	register(a, operation{
 		id: "deleteUser", method: http.MethodDelete, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
-		summary: "Delete a user", description: "The user's connections end. Sessions stay, for whoever gets the user name next: deleteClients with username ends them.",
+		summary: "Delete a user", description: "The user's connections are closed. The sessions remain and are available to the next user with this " +
+			"username; to delete them, call deleteClients with username.",
 		errors: missing, edits: user,
 	}, api.deleteUser)
 }
@@ -158,9 +160,9 @@ func (api *userAPI) setPassword(ctx context.Context, name, password string, exis
 	case exists && found == nil:
 		return huma.Error404NotFound(noSuchUser)
 	case !exists && found != nil:
-		return huma.Error409Conflict("this user exists already: choose another name, or change the user's password")
+		return huma.Error409Conflict("this user already exists; choose another name, or change the user's password")
 	case utf8.RuneCountInString(password) < minimumPasswordLength:
-		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short: it needs %d characters or more", minimumPasswordLength))
+		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short; use at least %d characters", minimumPasswordLength))
 	}
 	_, err = api.userFile.Set(name, password)
 	return problemOf(err)

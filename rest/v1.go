@@ -46,14 +46,14 @@ type operation struct {
 // registerV1 registers the operations of /api/v1 and their OpenAPI document.
 func (h *Handler) registerV1() {
 	c := huma.DefaultConfig("Linnet management API", apiVersion)
-	c.Info.Description = "See and steer a running Linnet broker. Log in by basic auth, or by an API key as bearer token."
+	c.Info.Description = "Monitor and manage a running Linnet broker. Authenticate with HTTP Basic authentication, or with an API key as a bearer token."
 	c.Info.License = &huma.License{Name: "Apache-2.0", URL: "https://www.apache.org/licenses/LICENSE-2.0"}
 	c.OpenAPIPath, c.DocsPath, c.SchemasPath, c.CreateHooks = "/api/v1/openapi", "", "", nil
 	c.RejectUnknownQueryParameters = true
 	c.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	c.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
-		"basic": {Type: "http", Scheme: "basic", Description: "A user name and password; or any name, and an API key as password."},
-		"key":   {Type: "http", Scheme: "bearer", Description: "An API key with one of the scopes named, or a larger one."},
+		"basic": {Type: "http", Scheme: "basic", Description: "A username and password, or any username with an API key as the password."},
+		"key":   {Type: "http", Scheme: "bearer", Description: "An API key with one of the listed scopes, or a scope that includes it."},
 	}
 	c.Transformers = append(c.Transformers, shortenProblems)
 	c.Formats = maps.Clone(c.Formats)
@@ -205,8 +205,8 @@ func problemOf(err error) error {
 // PageInput holds the pagination parameters. It is exported because huma reads the
 // fields of embedded structs only if those structs are exported.
 type PageInput struct {
-	Cursor string `query:"cursor" maxLength:"100000" doc:"The value of next from the previous page; missing for the first page."`
-	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"How many to return at most."`
+	Cursor string `query:"cursor" maxLength:"100000" doc:"The value of next from the previous page. Omit for the first page."`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"The maximum number of results."`
 }
 
 // body is a response with a JSON body.

@@ -15,24 +15,24 @@ import (
 type watchedView struct {
 	Filter          string    `json:"filter"`
 	Since           time.Time `json:"since"`
-	Received        [3]int64  `json:"received" doc:"Messages on topics that the filter matches, by QoS, without those refused."`
-	ReceivedBytes   int64     `json:"received_bytes" doc:"Their payloads."`
-	Routed          [3]int64  `json:"routed" doc:"Deliveries started by those messages, by QoS: one message for one receiver."`
-	RoutedBytes     int64     `json:"routed_bytes" doc:"Their payloads."`
+	Received        [3]int64  `json:"received" doc:"Messages on matching topics, by QoS, excluding refused messages."`
+	ReceivedBytes   int64     `json:"received_bytes" doc:"The total payload size."`
+	Routed          [3]int64  `json:"routed" doc:"Deliveries started by the received messages, by QoS. A delivery is one message for one subscriber."`
+	RoutedBytes     int64     `json:"routed_bytes" doc:"The total payload size."`
 	Unmatched       int64     `json:"unmatched" doc:"Messages that no subscription matched."`
-	Refused         int64     `json:"refused" doc:"Messages that access rules, hooks or limits refused."`
-	Dropped         int64     `json:"dropped" doc:"Deliveries dropped at once: withheld, or QoS 0 to a receiver that is absent or does not read."`
-	QueueFull       int64     `json:"queue_full" doc:"Deliveries for which a receiver's queue had no room, or that made room for others."`
-	Lost            int64     `json:"lost" doc:"Deliveries that did not arrive for another reason: expired, too large, refused, or their session ended."`
-	ReceivedRate    float64   `json:"received_rate" doc:"Messages per second, in the last second."`
+	Refused         int64     `json:"refused" doc:"Messages refused by the ACL, hooks or limits."`
+	Dropped         int64     `json:"dropped" doc:"Deliveries dropped immediately: those withheld from the subscriber, and QoS 0 messages for a subscriber that is offline or not reading."`
+	QueueFull       int64     `json:"queue_full" doc:"Deliveries dropped because a subscriber's queue was full, including those evicted by newer messages."`
+	Lost            int64     `json:"lost" doc:"Deliveries dropped for any other reason: the message expired, was too large or was refused, or the session ended."`
+	ReceivedRate    float64   `json:"received_rate" doc:"Messages per second over the last second."`
 	RoutedRate      float64   `json:"routed_rate"`
-	ReceivedMinRate float64   `json:"received_rate_1m" doc:"Messages per second, in the last minute, or since watching began."`
+	ReceivedMinRate float64   `json:"received_rate_1m" doc:"Messages per second over the last minute, or since the watch started."`
 	RoutedMinRate   float64   `json:"routed_rate_1m"`
 }
 
 // watchedList lists the watched filters.
 type watchedList struct {
-	Watched []watchedView `json:"watched" nullable:"false" doc:"In the order of the filters."`
+	Watched []watchedView `json:"watched" nullable:"false" doc:"Sorted by filter."`
 }
 
 type watchInput struct {
@@ -65,9 +65,10 @@ func (api *trafficAPI) watchOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "watchTopics", method: http.MethodPost, path: "/topics/watched", scope: ScopeAdmin, tag: "topics",
-		summary:     "Watch a filter",
-		description: "Counts the messages whose topic it matches, until you stop watching or the broker stops. At most 100 filters are watched. A filter that is already watched keeps counting.",
-		status:      http.StatusNoContent, errors: []int{http.StatusConflict},
+		summary: "Watch a filter",
+		description: "Counts messages on matching topics until the watch is removed or the broker stops. Up to 100 filters can be watched. Watching a " +
+			"filter again does not reset its counters.",
+		status: http.StatusNoContent, errors: []int{http.StatusConflict},
 	}, func(ctx context.Context, in *watchInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("filter", in.Body.Filter))
 		return nil, problemOf(api.server.Watch(in.Body.Filter))

@@ -18,31 +18,31 @@ import (
 )
 
 type whyInput struct {
-	ClientID  string `query:"client_id" required:"true" minLength:"1" maxLength:"65535" doc:"The receiver."`
+	ClientID  string `query:"client_id" required:"true" minLength:"1" maxLength:"65535" doc:"The subscriber's client ID."`
 	Topic     string `query:"topic" required:"true" minLength:"1" maxLength:"65535"`
-	QoS       byte   `query:"qos" minimum:"0" maximum:"2" default:"1" doc:"Of the message."`
-	Size      int    `query:"size" minimum:"0" doc:"Of its payload, in bytes."`
-	Publisher string `query:"publisher" maxLength:"65535" doc:"Client identifier of the publisher, to check its permissions and No Local."`
+	QoS       byte   `query:"qos" minimum:"0" maximum:"2" default:"1" doc:"The QoS of the message."`
+	Size      int    `query:"size" minimum:"0" doc:"The payload size in bytes."`
+	Publisher string `query:"publisher" maxLength:"65535" doc:"The publisher's client ID, used to check its permissions and No Local."`
 }
 
 // finding is the result of checking one precondition for a delivery.
 type finding struct {
-	Check string `json:"check" doc:"What was checked." example:"session"`
-	OK    bool   `json:"ok" doc:"It does not stand in the way."`
+	Check string `json:"check" doc:"The name of the check." example:"session"`
+	OK    bool   `json:"ok" doc:"Whether the check passed."`
 	Text  string `json:"text"`
 
-	Member string `json:"member,omitzero" doc:"For the checks link, stalled and member: the member that it is about."`
+	Member string `json:"member,omitzero" doc:"The member concerned, for the link, stalled and member checks."`
 }
 
 // whyView reports whether a message would reach a client now.
 type whyView struct {
-	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may give it to another client, or the session may be at a member that has not answered."`
+	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, or the session may be on a member that did not respond."`
 	Findings []finding `json:"findings" nullable:"false"`
 
-	Member          string           `json:"member,omitzero" doc:"The member that has the receiver's session, where several share the load."`
-	Durable         bool             `json:"durable,omitzero" doc:"With member: whether that session outlives its connection."`
+	Member          string           `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the subscriber's session."`
+	Durable         bool             `json:"durable,omitzero" doc:"Whether the session is durable. Present only with member."`
 	PublisherMember string           `json:"publisher_member,omitzero" doc:"The member that has the publisher's session."`
-	Partial         []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"Members that have not answered."`
+	Partial         []fanout.Failure `json:"partial,omitempty" nullable:"false" doc:"Members that did not respond."`
 }
 
 // diagnosisAPI implements the operations for ACL decisions and undelivered messages.
@@ -60,7 +60,7 @@ func (api *diagnosisAPI) register(a huma.API) {
 func (api *diagnosisAPI) whyOperations(a huma.API) {
 	register(a, operation{
 		id: "why", method: http.MethodGet, path: "/why", scope: ScopeInspect, tag: "why",
-		summary: "Check whether a message would reach a client now, and what prevents it",
+		summary: "Diagnose whether a message would reach a client, and if not, why",
 	}, func(ctx context.Context, in *whyInput) (*body[whyView], error) {
 		// Few subscriptions of one client match one topic, however many other clients there are.
 		page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: in.ClientID, Topic: in.Topic, Limit: 10_000})
@@ -113,21 +113,21 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 	d.checkPublisher()
 	info, ok := d.server.Session(d.in.ClientID)
 	if !ok {
-		d.addFinding("session", false, "there is no session with this client identifier: the client never connected, or its session has ended or expired")
+		d.addFinding("session", false, "no session with this client ID: the client never connected, or its session has ended or expired")
 		return
 	}
 	at := ""
 	if d.member != "" {
-		at = " at member " + d.member
+		at = " on member " + d.member
 	}
 	if info.Connected {
-		d.addFinding("session", true, "connected from %s by listener %s%s", info.Remote, info.Listener, at)
+		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at)
 	} else {
-		d.addFinding("session", true, "offline since %s, its session is kept%s", info.DisconnectedAt.Format("2006-01-02 15:04:05 MST"), at)
+		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format("2006-01-02 15:04:05 MST"), at)
 		d.queued = true
 	}
 	if info.Dropped > 0 {
-		d.addFinding("lost", true, "%d messages to or from the client were lost since the broker started: %s", info.Dropped, formatReasons(info.Lost.ByReason()))
+		d.addFinding("lost", true, "messages to or from the client dropped since the broker started: %d (%s)", info.Dropped, formatReasons(info.Lost.ByReason()))
 	}
 	qos, found := d.checkSubscriptions(&info, matching)
 	if !found {
@@ -157,12 +157,12 @@ func (d *diagnosis) checkPublisher() {
 	allowed, err := d.server.MayPublish(d.in.Publisher, d.in.Topic)
 	switch {
 	case err != nil:
-		d.addFinding("publisher", true, "its rights are not known: %v", err)
+		d.addFinding("publisher", true, "cannot determine the publisher's permissions: %v", err)
 	case allowed:
-		d.addFinding("publisher", true, "the publisher may publish to this topic")
+		d.addFinding("publisher", true, "the publisher is allowed to publish to this topic")
 	default:
 		publisher, _ := d.server.Session(d.in.Publisher)
-		d.addFinding("publisher", false, "the access rules do not let the publisher publish to this topic%s", d.rule(&publisher, "publish"))
+		d.addFinding("publisher", false, "the access rules (ACL) do not allow the publisher to publish to this topic%s", d.rule(&publisher, "publish"))
 	}
 }
 
@@ -188,7 +188,7 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 			continue
 		}
 		if sub.Denied {
-			d.findings = append(d.findings, finding{Check: "subscription", Text: fmt.Sprintf("%q matches, but the access rules do not let the client have this topic%s", sub.Filter, d.rule(info, "receive"))})
+			d.findings = append(d.findings, finding{Check: "subscription", Text: fmt.Sprintf("%q matches, but the access rules (ACL) do not allow the client to receive this topic%s", sub.Filter, d.rule(info, "receive"))})
 			continue
 		}
 		found = true
@@ -197,17 +197,17 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 		d.addFinding("subscription", true, "%q matches with QoS %d", sub.Filter, sub.QoS)
 		if sub.Replaying {
 			d.queued = true
-			d.addFinding("history", true, "%q is still getting old messages: those of topics that a history keeps come after them", sub.Filter)
+			d.addFinding("history", true, "%q is still replaying message history; new messages on topics with a history are delivered after the replay", sub.Filter)
 		}
 	}
 	if !found {
-		d.addFinding("subscription", false, "no subscription of the client brings a message on this topic")
+		d.addFinding("subscription", false, "none of the client's subscriptions delivers messages on this topic")
 		d.checkExclusive()
 		return 0, false
 	}
 	if !certain {
 		d.uncertain = true
-		d.addFinding("shared", true, "it matches by a shared subscription only: each message goes to one member, connected ones first")
+		d.addFinding("shared", true, "only a shared subscription matches; each message goes to one subscriber in the group, preferring connected subscribers")
 	}
 	return qos, true
 }
@@ -217,7 +217,7 @@ func (d *diagnosis) checkExclusive() {
 	page, _ := d.server.Subscriptions(mqtt.SubscriptionQuery{Topic: d.in.Topic, Search: "$exclusive/", Limit: 10}) // the topic was already validated
 	for _, sub := range page.Subscriptions {
 		if holder, _ := d.server.ExclusiveHolder(sub.Filter); holder == sub.ClientID && holder != d.in.ClientID {
-			d.addFinding("exclusive", false, "%q is held by the session %q: others are refused until that unsubscribes or ends", sub.Filter, holder)
+			d.addFinding("exclusive", false, "%q is held by session %q; other clients are refused until that session unsubscribes or ends", sub.Filter, holder)
 		}
 	}
 }
@@ -233,31 +233,31 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 	o := d.server.Options()
 	d.checkSize(info, qos, &o.Capabilities)
 	if !info.Connected && qos == 0 && !o.Capabilities.QueueQoS0Messages {
-		d.addFinding("queue", false, "messages of QoS 0 are not kept for clients that are offline")
+		d.addFinding("queue", false, "QoS 0 messages are not queued for offline clients")
 		return
 	}
 	limit := int64(o.Capabilities.MaximumClientWritesPending)
 	switch {
 	case info.Connected && qos == 0 && info.PendingBytes > limit:
-		d.addFinding("connection", false, "%d bytes wait for the connection, beyond %d messages of QoS 0 are dropped", info.PendingBytes, limit)
+		d.addFinding("connection", false, "%d bytes are pending on the connection; QoS 0 messages are dropped above %d bytes", info.PendingBytes, limit)
 		return
 	case info.Connected && qos == 0:
 		return // QoS 0 bypasses the queue
 	case info.Connected && info.PendingBytes > limit/2:
 		d.queued = true
-		d.addFinding("connection", true, "%d bytes wait for the connection: it waits in the queue until there are no more than %d", info.PendingBytes, limit/2)
+		d.addFinding("connection", true, "%d bytes are pending on the connection; the message stays queued until at most %d bytes are pending", info.PendingBytes, limit/2)
 	}
 	if info.Silence >= time.Minute { // the message is still sent or queued, so the verdict does not change
 		d.findings = append(d.findings, finding{Check: "silence", Text: fmt.Sprintf(
-			"the client has acknowledged nothing for %v, with %d messages in flight: it may be stuck; disconnecting it makes it start over", info.Silence.Round(time.Second), info.Inflight)})
+			"the client has not acknowledged any message for %v (%d in flight) and may be stuck; disconnect it to force a reconnect", info.Silence.Round(time.Second), info.Inflight)})
 	}
 	if info.Connected && info.Inflight >= info.InflightMaximum {
 		d.queued = true
-		d.addFinding("window", true, "%d messages are not acknowledged, as many as the client takes: it waits for a PUBACK", info.Inflight)
+		d.addFinding("window", true, "the client's in-flight window is full (%d unacknowledged); the message stays queued until the next PUBACK", info.Inflight)
 	}
 	if info.Queued > 0 {
 		d.queued = true
-		d.addFinding("queue", true, "%d messages wait before it", info.Queued)
+		d.addFinding("queue", true, "messages queued ahead of this one: %d", info.Queued)
 	}
 	if d.queued {
 		d.checkQueueLimits(info)
@@ -271,7 +271,7 @@ func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
 	}
 	full := fmt.Sprintf("the queue is full: %d of %d messages, %d of %d bytes", info.Queued, info.QueuedMaximum, info.QueuedBytes, info.QueuedBytesMaximum)
 	if info.QueuePolicy == mqtt.DropOldest {
-		d.addFinding("queue", true, "%s; the oldest makes room for it", full)
+		d.addFinding("queue", true, "%s; the oldest message is dropped to make room", full)
 		return
 	}
 	d.addFinding("queue", false, "%s", full)
@@ -280,13 +280,13 @@ func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
 // checkSize checks the packet against the size limits of the broker and the client.
 func (d *diagnosis) checkSize(info *mqtt.SessionInfo, qos byte, c *mqtt.Capabilities) {
 	if limit := int(c.MaximumPacketSize); limit > 0 && d.in.Size > limit {
-		d.addFinding("size", false, "the broker takes packets of at most %d bytes from clients", limit)
+		d.addFinding("size", false, "the broker accepts packets of at most %d bytes from clients", limit)
 	} else if limit := int(c.MaximumPayloadSize); limit > 0 && d.in.Size > limit {
-		d.addFinding("size", false, "the broker takes payloads of at most %d bytes from clients", limit)
+		d.addFinding("size", false, "the broker accepts payloads of at most %d bytes from clients", limit)
 	}
 	size := publishSize(info.Version, qos, len(d.in.Topic), d.in.Size)
 	if maximum := int(info.MaximumPacketSize); maximum > 0 && size > maximum {
-		d.addFinding("size", false, "the packet has %d bytes or more, and the client takes %d at most", size, maximum)
+		d.addFinding("size", false, "the packet is at least %d bytes, but the client accepts at most %d", size, maximum)
 	}
 }
 

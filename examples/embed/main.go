@@ -45,7 +45,7 @@ func main() {
 	timeout, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	if err := server.Shutdown(timeout); err != nil {
-		log.Print("some clients were cut off: ", err)
+		log.Print("some clients were disconnected forcibly: ", err)
 	}
 	fmt.Println("stopped")
 }

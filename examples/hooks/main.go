@@ -45,7 +45,7 @@ func (shouter) OnPublished(cl *mqtt.Client, pk *packets.Publish) {
 }
 
 func (shouter) OnDisconnect(cl *mqtt.Client, err error, _ bool) {
-	fmt.Printf("%s is gone: %v\n", cl.ID(), err)
+	fmt.Printf("%s disconnected: %v\n", cl.ID(), err)
 }
 
 // These assertions turn a wrong signature into a compile error.

@@ -70,7 +70,7 @@ var _ mqtt.Listener = (*turnstile)(nil)
 
 func main() {
 	addr := flag.String("addr", ":1883", "address to listen on")
-	slots := flag.Int("seats", 100, "connections at a time")
+	slots := flag.Int("seats", 100, "maximum number of concurrent connections")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

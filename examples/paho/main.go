@@ -45,7 +45,7 @@ func greet(ctx context.Context, server *url.URL) error {
 			default: // it was connected before
 			}
 		},
-		OnConnectError: func(err error) { log.Print("trying again: ", err) }, // the Reason Code says why
+		OnConnectError: func(err error) { log.Print("retrying: ", err) }, // the Reason Code says why
 		ClientConfig: paho.ClientConfig{
 			ClientID: "paho-example", // a durable session belongs to its client identifier
 			OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(m paho.PublishReceived) (bool, error) {

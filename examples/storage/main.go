@@ -22,7 +22,7 @@ import (
 
 func main() {
 	addr := flag.String("addr", ":1883", "address to listen on")
-	data := flag.String("data", "store", "directory of the store, made when missing")
+	data := flag.String("data", "store", "store directory, created if it does not exist")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

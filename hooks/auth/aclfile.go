@@ -170,7 +170,7 @@ func (a *aclRule) evaluate(r *Request) ruleResult {
 		return a.emqx.evaluate(r)
 	}
 	if a.mosquitto && a.anybody && strings.ContainsAny(r.ClientID+r.Username, "+#") {
-		return ruleResult{mqtt.Deny, false, "no pattern is for a client with + or # in its client ID or user name"}
+		return ruleResult{mqtt.Deny, false, "patterns do not apply to a client whose client ID or username contains + or #"}
 	}
 	if why := a.mismatch(r); why != "" {
 		return ruleResult{mqtt.Pass, false, why}
@@ -184,21 +184,21 @@ func evaluateTopics(topics []pattern, allow bool, r *Request) ruleResult {
 	if allow {
 		decision = mqtt.Allow
 	}
-	narrower, why := false, "none of its topics covers the one asked for"
+	narrower, why := false, "none of its topics covers the requested topic"
 	for i := range topics {
 		filter, ok := topics[i].filter(r, allow)
 		if !ok {
-			why = "its %c or %u does not stand for an identity that is empty, has one of + # / in it, or begins the topic with $"
+			why = "%c or %u cannot be replaced by a value that is empty, contains + # or /, or would start the topic with $"
 			continue
 		}
 		switch relate(filter, r) {
 		case covers:
-			return ruleResult{decision, false, "it is the first that fits"}
+			return ruleResult{decision, false, "first matching rule"}
 		case overlaps:
 			if narrower = narrower || !allow; narrower {
-				why = "it denies a part of the filter: those messages will not be delivered"
+				why = "denies part of the filter; those messages will not be delivered"
 			} else {
-				why = "it allows only a part of the filter"
+				why = "allows only part of the filter"
 			}
 		case disjoint:
 		}
@@ -210,17 +210,17 @@ func evaluateTopics(topics []pattern, allow bool, r *Request) ruleResult {
 func (a *aclRule) mismatch(r *Request) string {
 	switch {
 	case a.access&r.Action.access() == 0:
-		return "it is about the other direction"
+		return "applies to a different action"
 	case a.anybody:
 		return ""
 	case a.kind == byClientID && a.value != r.ClientID:
-		return "it is about another client ID"
+		return "applies to a different client ID"
 	case a.unnamed && r.Username != "":
-		return "it is about clients without a user name"
+		return "applies only to clients without a username"
 	case a.kind == byUsername && !a.unnamed && a.value != r.Username:
-		return "it is about another user name"
+		return "applies to a different username"
 	case a.kind == byIP && !a.isAt(r):
-		return "it is about another address"
+		return "applies to a different address"
 	}
 	return ""
 }
@@ -280,7 +280,7 @@ func isComment(line string) bool {
 func parseACLLine(line string) (*aclRule, error) {
 	fields := strings.Fields(line)
 	if len(fields) != 5 {
-		return nil, fmt.Errorf("%d columns, want 5: allow|deny, clientid|username|ip, value or *, 1|2|3, topics separated by commas without spaces", len(fields))
+		return nil, fmt.Errorf("expected 5 columns, got %d; the columns are allow|deny, clientid|username|ip, a value or *, 1|2|3, and comma-separated topics without spaces", len(fields))
 	}
 	rule := &aclRule{kind: strings.ToLower(fields[1]), value: fields[2]}
 	switch strings.ToLower(fields[0]) {
@@ -288,7 +288,7 @@ func parseACLLine(line string) (*aclRule, error) {
 		rule.allow = true
 	case "deny":
 	default:
-		return nil, fmt.Errorf("%q, want allow or deny", fields[0])
+		return nil, fmt.Errorf("invalid permission %q; use allow or deny", fields[0])
 	}
 	if err := rule.parseValue(); err != nil {
 		return nil, err
@@ -324,7 +324,7 @@ func (a *aclRule) parseValue() error {
 	case byIP, "ipaddr":
 		a.kind = byIP
 	default:
-		return fmt.Errorf("%q, want clientid, username or ip", a.kind)
+		return fmt.Errorf("invalid selector %q; use clientid, username or ip", a.kind)
 	}
 	if a.anybody {
 		return nil
@@ -338,7 +338,7 @@ func (a *aclRule) parseValue() error {
 	}
 	addr, err := netip.ParseAddr(strings.Trim(a.value, "[]"))
 	if err != nil {
-		return fmt.Errorf("%q, want an address such as 10.1.2.3 or ::1, a network such as 10.0.0.0/8, localhost, or *", a.value)
+		return fmt.Errorf("invalid address %q; use an IP address such as 10.1.2.3 or ::1, a network such as 10.0.0.0/8, localhost, or *", a.value)
 	}
 	a.network = wholeAddr(addr)
 	return nil

@@ -22,9 +22,9 @@ func literalName(name string) string {
 	case isQuoted(name):
 		advice = "remove the quotes"
 	case strings.Contains(name, "*"):
-		advice = "* is a wildcard only when it stands alone; write one line for each name"
+		advice = "* is a wildcard only on its own; use one line per name"
 	case strings.Contains(name, ",") && !strings.Contains(name, "="): // a certificate's subject has commas
-		advice = "write one line for each name"
+		advice = "use one line per name"
 	default:
 		return ""
 	}
@@ -43,7 +43,7 @@ func literalTopic(topic, placeholders string) string {
 	case strings.Contains(topic, "${"), strings.Contains(topic, "{username}"), strings.Contains(topic, "{clientid}"):
 		advice = placeholders
 	case prefix != 0:
-		advice = "rules are checked for the topic after a prefix such as " + topics.FirstLevel(topic) + ", so leave the prefix out"
+		advice = "the ACL is checked against the topic without a prefix such as " + topics.FirstLevel(topic) + ", so remove the prefix"
 	default:
 		return ""
 	}
@@ -55,7 +55,7 @@ func (a *aclRule) literalWarning() string {
 	if warning := literalName(a.value); warning != "" && a.kind != byIP {
 		return warning
 	}
-	placeholders := "write %u for the user name and %c for the client ID"
+	placeholders := "use %u for the username and %c for the client ID"
 	if a.mosquitto {
 		placeholders += ", in a pattern line"
 	}

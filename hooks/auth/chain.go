@@ -33,7 +33,7 @@ func newChain(sources []Source) (*chain, error) {
 		case authorizes:
 			c.authorizers = append(c.authorizers, z)
 		default:
-			return nil, fmt.Errorf("access source %s: it is neither an Authenticator nor an Authorizer", s.Name())
+			return nil, fmt.Errorf("authentication backend %s is neither an Authenticator nor an Authorizer", s.Name())
 		}
 	}
 	return c, nil
@@ -73,7 +73,7 @@ func (c *chain) authenticate(ctx context.Context, r *Request) (authResult, error
 		}
 		d, rule, err := a.Authenticate(ctx, r)
 		if err != nil {
-			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
+			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("authentication backend %s: %w", a.Name(), err)
 		}
 		if d != mqtt.Pass {
 			return authResult{d, a, rule, d == mqtt.Allow && proves(a, r)}, nil
@@ -102,7 +102,7 @@ func (c *chain) recheck(r *Request, by Authenticator) (authResult, error) {
 		}
 		d, rule, err := again.Recheck(r)
 		if err != nil {
-			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("access source %s: %w", a.Name(), err)
+			return authResult{decision: mqtt.Deny, by: a}, fmt.Errorf("authentication backend %s: %w", a.Name(), err)
 		}
 		if d != mqtt.Pass {
 			return authResult{decision: d, by: a, rule: rule}, nil
@@ -120,7 +120,7 @@ func (c *chain) authorize(ctx context.Context, r *Request) (Verdict, error) {
 		case isUnavailable(err) && (r.isRestoredWill() || r.isAuthorizedWill()):
 			v, unavailable = Verdict{}, true
 		case err != nil:
-			return Verdict{Decision: mqtt.Deny}, fmt.Errorf("access source %s: %w", a.Name(), err)
+			return Verdict{Decision: mqtt.Deny}, fmt.Errorf("authentication backend %s: %w", a.Name(), err)
 		}
 		hasRules = hasRules || !v.NoRules
 		all.Narrower = all.Narrower || v.Narrower
@@ -139,7 +139,7 @@ func (c *chain) authorize(ctx context.Context, r *Request) (Verdict, error) {
 	case !hasRules:
 		return c.private.WithoutRules(r.Action, r.Topic), nil
 	case unavailable || all.ByLogin && r.isRestoredWill():
-		all.Decision, all.Rule = mqtt.Allow, "it was allowed when the client connected"
+		all.Decision, all.Rule = mqtt.Allow, "allowed when the client connected"
 	}
 	return all, nil
 }

@@ -25,7 +25,7 @@ func isUnavailable(err error) bool {
 func holdBack(cl *mqtt.Client, err error) { cl.HoldBack(unavailableError(err)) }
 
 func unavailableError(err error) error {
-	return fmt.Errorf("%w: the client's rights cannot be determined: %w", packets.ErrServerUnavailable, err)
+	return fmt.Errorf("%w: cannot determine the client's permissions: %w", packets.ErrServerUnavailable, err)
 }
 
 // OnSessionEstablish disconnects a client that another hook has authenticated if the sources cannot yet
@@ -110,7 +110,7 @@ func (c *chain) prepare(ctx context.Context, r *Request) error {
 			continue
 		}
 		if _, err := a.Authorize(ctx, r); err != nil {
-			return fmt.Errorf("access source %s: %w", a.Name(), err)
+			return fmt.Errorf("authentication backend %s: %w", a.Name(), err)
 		}
 	}
 	return nil

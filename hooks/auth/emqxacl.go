@@ -63,8 +63,8 @@ func parseEMQXACL(name string, text []byte) (all []*aclRule, err error) {
 func (f *ACLFile) Stricter() (all []string) {
 	for _, rule := range f.rules.Load().all {
 		if e := rule.emqx; e != nil && len(e.unknown) > 0 {
-			effect := map[bool]string{true: "allows nothing by it", false: "denies whatever that is"}[e.allow]
-			all = append(all, fmt.Sprintf("%s: %s: rules cannot ask about %s, so this one %s", rule.where, rule.text, strings.Join(e.unknown, " or "), effect))
+			effect := map[bool]string{true: "allows nothing", false: "denies regardless of that condition"}[e.allow]
+			all = append(all, fmt.Sprintf("%s: %s: ACL rules cannot test %s, so this rule %s", rule.where, rule.text, strings.Join(e.unknown, " or "), effect))
 		}
 	}
 	return all
@@ -78,7 +78,7 @@ func (a *aclRule) parseTerm(term any) (err error) {
 		rest, e.all = []any{rest[0], rest[0], erlang.List{"#"}}, !e.allow
 	}
 	if !e.allow && permission != "deny" || len(rest) != 3 {
-		return errors.New(`want a rule like {allow, {username, "ann"}, publish, ["a/#"]} or {deny, all}`)
+		return errors.New(`expected a rule such as {allow, {username, "ann"}, publish, ["a/#"]} or {deny, all}`)
 	}
 	if e.who, err = e.parseWho(rest[0]); err != nil {
 		return err
@@ -128,14 +128,14 @@ func (e *emqxRule) parseWho(term any) (func(*Request) bool, error) {
 	case name == "and" || name == "or":
 		return parseSeveral(rest[0], name == "and", e.parseWho)
 	}
-	return nil, fmt.Errorf("%s, want all, or a tuple with username, clientid, ipaddr, ipaddrs, listener, 'and' or 'or'", erlang.Format(term))
+	return nil, fmt.Errorf("expected all, or a tuple with username, clientid, ipaddr, ipaddrs, listener, 'and' or 'or', got %s", erlang.Format(term))
 }
 
 // parseSeveral parses a list of conditions. If every is set, all must hold; otherwise one is enough.
 func parseSeveral(term any, every bool, parse func(any) (func(*Request) bool, error)) (func(*Request) bool, error) {
 	list, ok := term.(erlang.List)
 	if !ok {
-		return nil, fmt.Errorf("%s, want a list", erlang.Format(term))
+		return nil, fmt.Errorf("expected a list, got %s", erlang.Format(term))
 	}
 	all := make([]func(*Request) bool, len(list))
 	for i := range list {
@@ -157,12 +157,12 @@ func (e *emqxRule) parseName(term any, of func(*Request) string) (func(*Request)
 		if text, ok := erlang.Text(rest[0]); ok {
 			re, err := regexp.Compile(text)
 			if err != nil {
-				return e.unsupported("a regular expression that only PCRE reads"), nil
+				return e.unsupported("a PCRE-only regular expression"), nil
 			}
 			return func(r *Request) bool { return re.MatchString(of(r)) && (of(r) != "" || !e.allow) }, nil
 		}
 	}
-	return nil, fmt.Errorf(`%s, want "a name" or {re, "a regular expression"}`, erlang.Format(term))
+	return nil, fmt.Errorf(`expected "a name" or {re, "a regular expression"}, got %s`, erlang.Format(term))
 }
 
 func (e *emqxRule) parseAddress(term any) (func(*Request) bool, error) {
@@ -176,7 +176,7 @@ func (e *emqxRule) parseAction(term any) error {
 	name, rest := erlang.Tagged(term)
 	e.access = map[erlang.Atom]Access{"publish": WriteOnly, "subscribe": ReadOnly, "all": ReadWrite}[name]
 	if e.access == Deny {
-		return fmt.Errorf("%s, want publish, subscribe or all", erlang.Format(term))
+		return fmt.Errorf("expected publish, subscribe or all, got %s", erlang.Format(term))
 	}
 	if len(rest) > 0 && isLimited(rest[0], e.access) {
 		if e.unsupported("qos or retain"); e.allow {
@@ -229,7 +229,7 @@ func (e *emqxRule) parseTopics(term any) error {
 	}
 	list, ok := term.(erlang.List)
 	if !ok {
-		return fmt.Errorf(`%s, want all, or a list of topics like ["a/#"]`, erlang.Format(term))
+		return fmt.Errorf(`expected all, or a list of topics such as ["a/#"], got %s`, erlang.Format(term))
 	}
 	for _, one := range list {
 		if name, rest := erlang.Tagged(one); name == "eq" && len(rest) == 1 {
@@ -239,7 +239,7 @@ func (e *emqxRule) parseTopics(term any) error {
 		}
 		text, ok := erlang.Text(one)
 		if !ok {
-			return fmt.Errorf(`%s, want a topic like "a/#" or {eq, "a/#"}`, erlang.Format(one))
+			return fmt.Errorf(`expected a topic such as "a/#" or {eq, "a/#"}, got %s`, erlang.Format(one))
 		}
 		e.addTopic(text)
 	}
@@ -265,11 +265,11 @@ func (e *emqxRule) addTopic(text string) {
 func (e *emqxRule) evaluate(r *Request) ruleResult {
 	switch {
 	case e.access&r.Action.access() == 0:
-		return ruleResult{mqtt.Pass, false, "it is about another action"}
+		return ruleResult{mqtt.Pass, false, "applies to a different action"}
 	case !e.who(r):
-		return ruleResult{mqtt.Pass, false, "it is about other clients"}
+		return ruleResult{mqtt.Pass, false, "applies to other clients"}
 	}
-	a, matches := ruleResult{mqtt.Pass, false, "none of its topics covers the one asked for"}, e.all
+	a, matches := ruleResult{mqtt.Pass, false, "none of its topics covers the requested topic"}, e.all
 	for _, t := range e.topics {
 		switch e.relate(t, r) {
 		case covers:
@@ -281,9 +281,9 @@ func (e *emqxRule) evaluate(r *Request) ruleResult {
 	}
 	switch {
 	case matches && e.allow:
-		return ruleResult{mqtt.Allow, false, "it is the first that fits"}
+		return ruleResult{mqtt.Allow, false, "first matching rule"}
 	case matches:
-		return ruleResult{mqtt.Deny, false, "it is the first that fits"}
+		return ruleResult{mqtt.Deny, false, "first matching rule"}
 	}
 	return a
 }

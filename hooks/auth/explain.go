@@ -44,7 +44,7 @@ func (h *Hook) Explain(r *Request) (Explanation, error) {
 		q.Topic = cmp.Or(prefixes.ParseName(q.Topic).Topic, q.Topic)
 	}
 	if q.Action == Publish && isSystemTopic(q.Topic) {
-		return Explanation{Decision: mqtt.Deny, Rule: "no client may publish topics of the server, whatever the rules say"}, nil
+		return Explanation{Decision: mqtt.Deny, Rule: "clients cannot publish to the server's reserved topics, regardless of the ACL"}, nil
 	}
 	if q.Action == Connect {
 		q.Secret = NewSecret(q.Password)
@@ -66,7 +66,7 @@ func (h *Hook) explainConnect(r *Request) (e Explanation, err error) {
 			e.Steps = append(e.Steps, step)
 			switch {
 			case byPassword:
-				e.Decision, e.Rule = mqtt.Pass, step.Rule+" decides by the password"
+				e.Decision, e.Rule = mqtt.Pass, step.Rule+" decides based on the password"
 				return e, nil
 			case step.Decision != mqtt.Pass:
 				e.Decision, e.Rule = step.Decision, step.Rule
@@ -79,7 +79,7 @@ func (h *Hook) explainConnect(r *Request) (e Explanation, err error) {
 		}
 		d, rule, err := a.Authenticate(ctx, r)
 		if err != nil {
-			return e, fmt.Errorf("explain: access source %s: %w", a.Name(), err)
+			return e, fmt.Errorf("explain: authentication backend %s: %w", a.Name(), err)
 		}
 		e.add(a, r, d, rule)
 		if d != mqtt.Pass {
@@ -87,7 +87,7 @@ func (h *Hook) explainConnect(r *Request) (e Explanation, err error) {
 			return e, nil
 		}
 	}
-	e.undecided(h, "no access source knows the client")
+	e.undecided(h, "client not found in any authentication backend")
 	return e, nil
 }
 
@@ -112,7 +112,7 @@ func (h *Hook) explainAccess(r *Request) (e Explanation, err error) {
 		}
 	}
 	if v.Decision == mqtt.Pass {
-		e.undecided(h, "no rule fits")
+		e.undecided(h, "no ACL rule matches")
 	}
 	return e, nil
 }
@@ -123,7 +123,7 @@ func (e *Explanation) add(s Source, r *Request, d mqtt.Decision, rule string) {
 		e.Steps = append(e.Steps, x.Explain(r)...)
 		return
 	}
-	e.Steps = append(e.Steps, Step{Rule: s.Name(), Text: rule, Decision: d, Why: "it answers " + d.String()})
+	e.Steps = append(e.Steps, Step{Rule: s.Name(), Text: rule, Decision: d, Why: "the backend returned " + d.String()})
 }
 
 func (e *Explanation) undecided(h *Hook, why string) {

@@ -107,11 +107,11 @@ func (h *Hook) Init(config any) error {
 		return nil
 	}
 	if h.fromNew {
-		return errors.New("it has its options from New: add it without a configuration")
+		return errors.New("the hook was already configured by New; add it with a nil configuration")
 	}
 	options, ok := config.(*Options)
 	if !ok || options == nil {
-		return fmt.Errorf("it takes *auth.Options, not %T: make it with auth.New", config)
+		return fmt.Errorf("expected *auth.Options, got %T; create the hook with auth.New", config)
 	}
 	h.options = *options
 	if h.options.Timeout == 0 {
@@ -141,7 +141,7 @@ func (h *Hook) Init(config any) error {
 		sources = append(sources, l)
 	}
 	if len(sources) == 0 {
-		return errors.New("the options name no source: set Sources, Ledger or Data, or use AllowHook to allow everything")
+		return errors.New("no authentication backend is configured; set Sources, Ledger or Data, or use AllowHook to allow everything")
 	}
 	chain, err := newChain(sources)
 	if err != nil {
@@ -200,17 +200,17 @@ func (h *Hook) Stop() error {
 func (h *Hook) warnOfRules() {
 	for _, source := range h.chain.sources {
 		if l, ok := source.(*LedgerSource); ok && l.lacksRules() {
-			h.log.Warn("the ledger has no ACL rules left: it denies everything", "source", l.Name(), "cure", "add rules; the line \"acl: [{}]\" allows everything to everybody")
+			h.log.Warn("ledger has no ACL rules left and denies everything", "source", l.Name(), "cure", `add ACL rules; the line "acl: [{}]" allows everything for all clients`)
 		}
 		if w, ok := source.(interface{ Warnings() []string }); ok {
 			for _, warning := range w.Warnings() {
-				h.log.Warn("an ACL rule may not do what was intended", "rule", warning)
+				h.log.Warn("ACL rule may not work as intended", "rule", warning)
 			}
 		}
 	}
 	v, err := h.chain.authorize(context.Background(), &Request{Action: Publish, Topic: "a"})
 	if err == nil && v.NoRules {
-		h.log.Warn("there are no ACL rules: admitted clients may publish and subscribe everything")
+		h.log.Warn("no ACL rules configured; connected clients can publish and subscribe to any topic")
 	}
 }
 
@@ -273,7 +273,7 @@ func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decisi
 	case h.options.PassUndecided:
 		return mqtt.Pass, false, nil
 	}
-	return mqtt.Deny, false, fmt.Errorf("%w: no access source knows the client", packets.ErrBadUsernameOrPassword)
+	return mqtt.Deny, false, fmt.Errorf("%w: client not found in any authentication backend", packets.ErrBadUsernameOrPassword)
 }
 
 // OnACLCheck consults the sources, or uses their cached decision. The error for a denied subscription names
@@ -306,9 +306,9 @@ func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, 
 	case refused && write: // may be frequent, so no error is built
 		return mqtt.Deny, nil
 	case refused && !narrow && v.Rule == "":
-		return mqtt.Deny, fmt.Errorf("%w: no rule allows it", packets.ErrNotAuthorized)
+		return mqtt.Deny, fmt.Errorf("%w: no ACL rule allows this action", packets.ErrNotAuthorized)
 	case refused && !narrow:
-		return mqtt.Deny, fmt.Errorf("%w: %s refuses it", packets.ErrNotAuthorized, v.Rule)
+		return mqtt.Deny, fmt.Errorf("%w: denied by %s", packets.ErrNotAuthorized, v.Rule)
 	case write:
 		return v.Decision, nil
 	}
@@ -362,12 +362,12 @@ func (h *Hook) OnReadmit(cl *mqtt.Client) error {
 	a, err := h.chain.recheck(&id.request, id.by)
 	switch {
 	case err != nil:
-		h.log.Warn("cannot recheck a client; it stays connected", "client_id", cl.ID(), "err", err)
+		h.log.Warn("cannot reauthorize client; keeping it connected", "client_id", cl.ID(), "err", err)
 		return nil
 	case a.decision == mqtt.Deny:
 		return fmt.Errorf("%w (%s)", packets.ErrNotAuthorized, a.rule)
 	case a.decision == mqtt.Pass:
-		return fmt.Errorf("%w: no access source knows the client any more", packets.ErrNotAuthorized)
+		return fmt.Errorf("%w: client no longer exists in any authentication backend", packets.ErrNotAuthorized)
 	}
 	return nil
 }

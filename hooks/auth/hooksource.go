@@ -43,7 +43,7 @@ func FromHook(name string, hook any) (Source, error) {
 	case s.authorize != nil:
 		return aclSource{s}, nil
 	}
-	return nil, fmt.Errorf("access source %s: %T has no OnConnectAuthenticate and no OnACLCheck", name, hook)
+	return nil, fmt.Errorf("authentication backend %s: %T implements neither OnConnectAuthenticate nor OnACLCheck", name, hook)
 }
 
 func allowIf(yes bool) mqtt.Decision {
@@ -61,7 +61,7 @@ type hookSource struct {
 	authorize    func(*mqtt.Client, string, bool) (mqtt.Decision, error)
 }
 
-var errNeedsClient = errors.New("it can be asked about connected clients only")
+var errNeedsClient = errors.New("this backend can be queried only for connected clients")
 
 // authSource adapts a hook that authenticates.
 type authSource struct{ h *hookSource }

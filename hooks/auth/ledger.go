@@ -128,7 +128,7 @@ func (l *Ledger) validate() error {
 	for _, name := range slices.Sorted(maps.Keys(l.Users)) {
 		u := l.Users[name]
 		if u.Username != "" && string(u.Username) != name {
-			return fmt.Errorf("users.%s: its username is %q; leave it out, or make it the key", name, u.Username)
+			return fmt.Errorf("users.%s: username %q differs from the entry's name; remove username, or rename the entry", name, u.Username)
 		}
 		if err := u.ACL.validate(); err != nil {
 			return fmt.Errorf("users.%s.acl: %w", name, err)
@@ -152,7 +152,7 @@ func (l *Ledger) validate() error {
 
 func validRemote(r RString) error {
 	if _, ok := parseRemoteRule(string(r)); !ok {
-		return fmt.Errorf("remote %q: want an address with or without port, a network such as 10.0.0.0/8, localhost, or a text with *", r)
+		return fmt.Errorf("invalid remote %q; use an IP address with or without a port, a network such as 10.0.0.0/8, localhost, or a pattern with *", r)
 	}
 	return nil
 }
@@ -163,10 +163,10 @@ func (f Filters) validate() error {
 			return fmt.Errorf("%q: %w", filter, err)
 		}
 		if _, _, shared := topics.SplitShare(string(filter)); shared {
-			return fmt.Errorf("%q: write the filter without $share and the share name; it counts for shared subscriptions as well", filter)
+			return fmt.Errorf("%q: remove $share and the share name; the plain filter also applies to shared subscriptions", filter)
 		}
 		if a := f[filter]; a > ReadWrite {
-			return fmt.Errorf("%q: access %d, want 0 (deny), 1 (read), 2 (write) or 3 (both)", filter, a)
+			return fmt.Errorf("%q: invalid access %d; use 0 (deny), 1 (read), 2 (write) or 3 (both)", filter, a)
 		}
 	}
 	return nil

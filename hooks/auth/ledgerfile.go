@@ -46,7 +46,7 @@ func decodeJSON(data []byte, l *Ledger) error {
 	}
 	if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("something follows the ledger's closing brace")
+			err = errors.New("unexpected data after the ledger's closing brace")
 		}
 	}
 	if err == nil {
@@ -69,26 +69,26 @@ func nullInJSON(data []byte) (at int64, err error) {
 			return 0, nil //nolint:nilerr // end of input: the text was already parsed
 		}
 		if token == nil {
-			return d.InputOffset(), errors.New("null is no value; write one, or leave the key out")
+			return d.InputOffset(), errors.New("null is not allowed; set a value, or remove the setting")
 		}
 	}
 }
 
 func decodeYAML(data []byte, l *Ledger) error {
 	if len(bytes.TrimSpace(data)) == 0 {
-		return errors.New("it is empty; a ledger has users, auth or acl")
+		return errors.New("the ledger is empty; add a users, auth or acl section")
 	}
 	n := 0
 	for line := range bytes.Lines(data) {
 		n++
 		if bytes.HasPrefix(bytes.TrimSpace(line), []byte("#:")) {
-			return fmt.Errorf(`line %d: this is a comment and no filter: put the filter # in quotes, as in "#": 1`, n)
+			return fmt.Errorf(`line %d: an unquoted # starts a comment; put the filter in quotes, as in "#": 1`, n)
 		}
 	}
 	var root yaml.Node
 	if err := yaml.Load(data, &root); err != nil {
 		if one, ok := errors.AsType[*yaml.LoadError](err); ok && one.Mark.Line > 0 {
-			return fmt.Errorf("line %d: not YAML: %s", one.Mark.Line, textfile.WhyNotYAML(data, one.Mark.Line, one.Message))
+			return fmt.Errorf("line %d: invalid YAML: %s", one.Mark.Line, textfile.WhyNotYAML(data, one.Mark.Line, one.Message))
 		}
 		return err
 	}
@@ -140,7 +140,7 @@ func duplicateKeysInYAML(n *yaml.Node) (errs []*yaml.LoadError) {
 // comment.
 func nullInYAML(n *yaml.Node, name string) error {
 	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
-		return fmt.Errorf("line %d: %s has no value; write one, or leave it out (what begins with # needs quotes, else it is a comment)", n.Line, name)
+		return fmt.Errorf("line %d: %s has no value; set one, or remove it (an unquoted # starts a comment, so quote values that start with #)", n.Line, name)
 	}
 	for i, child := range n.Content {
 		what := "an entry of " + name

@@ -145,9 +145,9 @@ func (s *LedgerSource) Explain(r *Request) []Step {
 	case r.Action == Connect:
 		return rules.auth.explain(r)
 	case !rules.hasACL:
-		return []Step{{Rule: s.name, Why: "it has no ACL rules at all"}}
+		return []Step{{Rule: s.name, Why: "the ledger has no ACL rules"}}
 	case len(rules.acl.all) == 0:
-		return []Step{{Rule: s.name, Why: "its list of ACL rules is empty, which allows nothing"}}
+		return []Step{{Rule: s.name, Why: "the list of ACL rules is empty, so nothing is allowed"}}
 	}
 	return rules.acl.explain(r)
 }
@@ -212,11 +212,11 @@ func (c *criteria) byAddress() bool { return !c.remote.any }
 func (c *criteria) mismatch(r *Request) string {
 	switch {
 	case !c.client.Matches(r.ClientID):
-		return "it is about another client ID"
+		return "applies to a different client ID"
 	case c.exactUser && string(c.username) != r.Username, !c.username.Matches(r.Username):
-		return "it is about another user name"
+		return "applies to a different username"
 	case !c.remote.matches(r):
-		return "it is about another address"
+		return "applies to a different address"
 	}
 	return ""
 }
@@ -238,11 +238,11 @@ func (a *authRule) evaluate(r *Request) ruleResult {
 	}
 	if a.password && !a.secret.Is(r.Secret) {
 		if a.only {
-			return ruleResult{mqtt.Deny, false, "the password is wrong"}
+			return ruleResult{mqtt.Deny, false, "incorrect password"}
 		}
-		return ruleResult{mqtt.Pass, false, "its password is another"}
+		return ruleResult{mqtt.Pass, false, "the password does not match"}
 	}
-	return ruleResult{a.decision, false, "it is the first that fits"}
+	return ruleResult{a.decision, false, "first matching rule"}
 }
 
 // ledgerACL is a user's own filters, or one of the ACL rules.
@@ -283,7 +283,7 @@ func (a *ledgerACL) evaluate(r *Request) ruleResult {
 		return ruleResult{mqtt.Pass, false, why}
 	}
 	if a.everything {
-		return ruleResult{mqtt.Allow, false, "it fits and has no filters"}
+		return ruleResult{mqtt.Allow, false, "matches the client and has no filters"}
 	}
 	narrower, why := false, "none of its filters covers the topic"
 	for _, f := range a.candidates(r) {
@@ -300,9 +300,9 @@ func (a *ledgerACL) evaluate(r *Request) ruleResult {
 			return ruleResult{mqtt.Deny, false, "its most specific filter for the topic does not allow it"}
 		case overlaps:
 			if narrower = narrower || !allows; narrower {
-				why = "it denies a part of the filter: those messages will not be delivered"
+				why = "denies part of the filter; those messages will not be delivered"
 			} else {
-				why = "it allows only a part of the filter"
+				why = "allows only part of the filter"
 			}
 		case disjoint:
 		}

@@ -81,7 +81,7 @@ func placementWarning(rule *aclRule, user string) string {
 	if p := rule.topics[0]; user == "" || !rule.allow || p.client || p.username {
 		return ""
 	}
-	return fmt.Sprintf("is for everybody, and not for user %s alone: write topic for that", user)
+	return fmt.Sprintf("applies to all clients, not only to user %s; use a topic line to limit it to that user", user)
 }
 
 func allows(a *aclRule) int {
@@ -96,11 +96,11 @@ func allows(a *aclRule) int {
 func mosquittoRule(word, rest string) (*aclRule, error) {
 	switch {
 	case word != "user" && word != "topic" && word != "pattern":
-		return nil, fmt.Errorf("%q, want user, topic or pattern, as in the lines before", word)
+		return nil, fmt.Errorf("unknown keyword %q; use user, topic or pattern, as in the preceding lines", word)
 	case rest == "":
-		return nil, fmt.Errorf("there is nothing behind %s", word)
+		return nil, fmt.Errorf("%s requires a value", word)
 	case !utf8.ValidString(rest):
-		return nil, fmt.Errorf("%q is not in UTF-8, so that it would never match: convert the file", rest)
+		return nil, fmt.Errorf("%q is not valid UTF-8 and would never match; convert the file to UTF-8", rest)
 	case word == "user":
 		return nil, nil //nolint:nilnil // such a line has none
 	}
@@ -111,7 +111,7 @@ func mosquittoRule(word, rest string) (*aclRule, error) {
 	topic = strings.TrimSpace(topic)
 	meaning, known := mosquittoAccess[access]
 	if !known {
-		return nil, fmt.Errorf("%q, want read, write, readwrite or deny before the topic", access)
+		return nil, fmt.Errorf("invalid access %q; use read, write, readwrite or deny before the topic", access)
 	}
 	p := pattern{text: topic, slashes: true}
 	if word == "pattern" {

@@ -23,9 +23,9 @@ func WithoutRules(action Action, topic string) Verdict {
 func (p Private) WithoutRules(action Action, topic string) Verdict {
 	rel := p.relate(&Request{Action: action, Topic: topic})
 	if rel == covers {
-		return Verdict{Decision: mqtt.Deny, Rule: "there are no ACL rules, and notices about clients need one", NoRules: true}
+		return Verdict{Decision: mqtt.Deny, Rule: "no ACL rules are configured, and presence events require one", NoRules: true}
 	}
-	return Verdict{Decision: mqtt.Allow, Rule: "there are no ACL rules", NoRules: true, Narrower: rel == overlaps}
+	return Verdict{Decision: mqtt.Allow, Rule: "no ACL rules are configured", NoRules: true, Narrower: rel == overlaps}
 }
 
 // relate returns how much of what a request would read is private.

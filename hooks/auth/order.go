@@ -56,7 +56,7 @@ func (c *chain) skips(a Authenticator, r *Request) bool {
 // client or, for a client without a connection, all of them.
 type granted []Authenticator
 
-func (granted) Name() string { return "rights of the login" }
+func (granted) Name() string { return "permissions granted at login" }
 
 func (all granted) Authorize(_ context.Context, r *Request) (v Verdict, _ error) {
 	for _, a := range all {
@@ -77,7 +77,7 @@ func (all granted) Authorize(_ context.Context, r *Request) (v Verdict, _ error)
 // denyUnlisted keeps later sources from allowing what complete rules leave out.
 func denyUnlisted(v Verdict, from Source) Verdict {
 	if v.Decision == mqtt.Pass && v.complete {
-		v.Decision, v.Rule = mqtt.Deny, from.Name()+", which has the lists pub, sub and all, or a deny rule that is not valid"
+		v.Decision, v.Rule = mqtt.Deny, from.Name()+", which uses pub, sub and all lists or has an invalid deny rule"
 	}
 	return v
 }
@@ -92,7 +92,7 @@ type ungranted struct {
 func (u ungranted) Authorize(ctx context.Context, r *Request) (Verdict, error) {
 	v, err := u.Authorizer.Authorize(ctx, r)
 	if v.everything || v.Decision == mqtt.Allow && u.granter.Granted(r).Decision == mqtt.Allow {
-		return Verdict{Decision: mqtt.Deny, Rule: u.Name() + ", which gives this right to a login of the same name and did not admit the client"}, err
+		return Verdict{Decision: mqtt.Deny, Rule: u.Name() + ", which grants this permission to a user of the same name but did not authenticate this client"}, err
 	}
 	return denyUnlisted(v, u), err
 }
@@ -106,12 +106,12 @@ func (u ungranted) Explain(r *Request) []Step {
 
 type allowRest struct{ private Private }
 
-func (allowRest) Name() string { return "what no rule decides" }
+func (allowRest) Name() string { return "the default for unmatched topics" }
 
 func (a allowRest) Authorize(_ context.Context, r *Request) (Verdict, error) {
 	rel := a.private.relate(r)
 	if rel == covers {
-		return Verdict{Decision: mqtt.Deny, Rule: "the lack of a rule for notices about clients"}, nil
+		return Verdict{Decision: mqtt.Deny, Rule: "the default for presence events, which require an ACL rule"}, nil
 	}
 	return Verdict{Decision: mqtt.Allow, Rule: a.Name(), Narrower: rel == overlaps}, nil
 }

@@ -68,7 +68,7 @@ func (p *passwords) Authorize(_ context.Context, r *Request) (Verdict, error) {
 // OfReader returns the verdict of a user list that has no rules, but knows whether a user is read-only.
 func OfReader(list string, action Action, reader bool) Verdict {
 	if reader && action == Publish {
-		return Verdict{Decision: mqtt.Deny, Rule: list + ": the user may only read"}
+		return Verdict{Decision: mqtt.Deny, Rule: list + ": the user is read-only"}
 	}
 	return Verdict{NoRules: true}
 }
@@ -93,9 +93,9 @@ func (p *passwords) Changed() bool { return p.users.Generation() != p.generation
 // Foretell reports whether the user exists, without hashing.
 func (p *passwords) Foretell(r *Request) (s Step, byPassword bool) {
 	if p.users.Knows(r.Username) {
-		return Step{Rule: p.Name(), Why: "it knows the user; the password decides"}, true
+		return Step{Rule: p.Name(), Why: "user found; the result depends on the password"}, true
 	}
-	return Step{Rule: p.Name(), Why: "it does not know the user"}, false
+	return Step{Rule: p.Name(), Why: "user not found"}, false
 }
 
 var (

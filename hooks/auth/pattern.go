@@ -18,7 +18,7 @@ type pattern struct {
 func parsePattern(text string) (pattern, error) {
 	p := pattern{text: text, client: strings.Contains(text, "%c"), username: strings.Contains(text, "%u")}
 	if strings.HasPrefix(text, "$share/") {
-		return p, fmt.Errorf("topic %q: write the filter without $share and the share name; it counts for shared subscriptions as well", text)
+		return p, fmt.Errorf("topic %q: remove $share and the share name; the plain filter also applies to shared subscriptions", text)
 	}
 	if err := topics.ValidFilter(p.substitute("c", "u")); err != nil {
 		return p, fmt.Errorf("topic %q: %w", text, err)

@@ -52,7 +52,7 @@ func (h *Hook) Reload() error {
 	if err != nil {
 		if text := err.Error(); text != h.lastLogged { // an unreadable file is retried repeatedly
 			h.lastLogged = text
-			h.log.Error("access rules are not valid; the old ones stay in force", "err", err)
+			h.log.Error("invalid access rules; keeping the previous rules", "err", err)
 		}
 		return err
 	}

@@ -38,10 +38,10 @@ func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
 		case allowed, unsupported && (id.by == nil || id.by == a):
 			return nil
 		case err != nil && !unsupported:
-			return unavailableError(fmt.Errorf("access source %s: %w", a.Name(), err))
+			return unavailableError(fmt.Errorf("authentication backend %s: %w", a.Name(), err))
 		}
 	}
-	return fmt.Errorf("%w: the user is deleted or disabled", packets.ErrNotAuthorized)
+	return fmt.Errorf("%w: the user has been deleted or disabled", packets.ErrNotAuthorized)
 }
 
 // OnExclusiveCheck requires permission for the filter itself, even with Options.PartialSubscriptions:
@@ -57,7 +57,7 @@ func (h *Hook) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
 	case v.Decision == mqtt.Allow, v.Decision == mqtt.Pass && (h.options.PassUndecided || v.ByLogin && id.request.isRestored()):
 		return nil
 	}
-	return fmt.Errorf("%w: an exclusive subscription needs permission for the whole filter", packets.ErrNotAuthorized)
+	return fmt.Errorf("%w: an exclusive subscription requires permission for the whole filter", packets.ErrNotAuthorized)
 }
 
 var (

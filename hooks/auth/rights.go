@@ -61,7 +61,7 @@ func (rs *Rights) Compile(where string) (*UserRules, error) {
 	for filter, access := range rs.Filters {
 		p, err := parsePattern(string(filter))
 		if err == nil && access > ReadWrite {
-			err = fmt.Errorf("topic %q: access %d, want 0 (deny), 1 (read), 2 (write) or 3 (both)", filter, access)
+			err = fmt.Errorf("topic %q: invalid access %d; use 0 (deny), 1 (read), 2 (write) or 3 (both)", filter, access)
 		}
 		if err != nil {
 			wrong(err, access != ReadWrite)
@@ -102,7 +102,7 @@ func (rs *Rights) Compile(where string) (*UserRules, error) {
 func (u *UserRules) Authorize(r *Request) Verdict {
 	switch {
 	case u.everything:
-		return Verdict{Decision: mqtt.Allow, Rule: u.where + " may do everything", everything: true}
+		return Verdict{Decision: mqtt.Allow, Rule: u.where + " has full access", everything: true}
 	case u.filters != nil:
 		return u.filters.decide(r)
 	case u.receive == nil:
@@ -124,7 +124,7 @@ func (u *UserRules) Authorize(r *Request) Verdict {
 func (u *UserRules) Explain(r *Request) []Step {
 	switch {
 	case u.everything:
-		return []Step{{Rule: u.where, Decision: mqtt.Allow, Why: "it may do everything"}}
+		return []Step{{Rule: u.where, Decision: mqtt.Allow, Why: "the user has full access"}}
 	case u.filters != nil:
 		return u.filters.explain(r)
 	case u.receive != nil && r.Action == Receive:
@@ -162,11 +162,11 @@ func (rs *permission) patterns() []pattern {
 func (rs *permission) evaluate(r *Request) ruleResult {
 	switch {
 	case rs.Access&r.Action.access() == 0:
-		return ruleResult{mqtt.Pass, false, "it is about the other direction"}
+		return ruleResult{mqtt.Pass, false, "applies to a different action"}
 	case rs.anyTopic:
-		return ruleResult{mqtt.Deny, false, "its topic begins with a placeholder that is not filled in"}
+		return ruleResult{mqtt.Deny, false, "its topic starts with a placeholder that has no value"}
 	case rs.Exact && !rs.appliesTo(r):
-		return ruleResult{mqtt.Pass, false, "it is about this very topic or filter"}
+		return ruleResult{mqtt.Pass, false, "applies only to this exact topic or filter"}
 	}
 	return evaluateTopics(rs.topics, !rs.Deny, r)
 }

@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-var errPermissions = errors.New("rights are neither a list of permission, action and topic, nor an object of pub, sub and all, nor one of filters and numbers")
+var errPermissions = errors.New("permissions must be a list of objects with permission, action and topic, an object with pub, sub and all, or an " +
+	"object that maps filters to numbers")
 
 // UnmarshalJSON parses permissions in one of three forms: EMQX's list of rules, its older lists of topics by
 // action, or comqtt's filters with numbers.

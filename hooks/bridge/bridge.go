@@ -90,10 +90,10 @@ type Target interface {
 // A target passes these errors to done for a message that the remote system neither receives nor rejects.
 var (
 	// ErrExpired means that the Message Expiry Interval has elapsed. The message is counted as expired.
-	ErrExpired = errors.New("the message expired on its way")
+	ErrExpired = errors.New("the message expired before delivery")
 	// ErrNoNews means that the message was skipped because the remote system does not need it. It is not
 	// counted.
-	ErrNoNews = errors.New("the target has no use for the message")
+	ErrNoNews = errors.New("the target does not need the message")
 )
 
 // Link is the interface through which a target calls its bridge. Its methods may be called from any

@@ -131,7 +131,7 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 		record, err := encodeRefused(&all[i].Refused, all[i].reserved.messages > 0)
 		if err != nil {
 			b.deadLetters.discarded.Add(1)
-			b.log.Warn("a refused message cannot be kept", "topic", all[i].Message.Topic, "err", err)
+			b.log.Warn("cannot dead-letter message", "topic", all[i].Message.Topic, "err", err)
 			continue
 		}
 		records = append(records, record)
@@ -145,7 +145,7 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 			return true
 		}
 		if ctx.Err() == nil && state.Down(err) {
-			b.log.Warn("refused messages cannot be stored now, and stay in the queue of their bridge", "err", err)
+			b.log.Warn("cannot write to dead-letter queue; messages stay in the bridge's queue", "err", err)
 		}
 		if !pauses.Wait(ctx.Done()) {
 			return false
@@ -156,7 +156,7 @@ func (c *forwarder) store(ctx context.Context, all []pendingDeadLetter) bool {
 func (c *forwarder) logDiscarded(n int) {
 	if n > 0 && time.Since(c.loggedAt) > time.Minute {
 		c.loggedAt = time.Now()
-		c.bridge.log.Warn("refused messages are discarded for want of room: send them again or delete them, or raise the limits",
+		c.bridge.log.Warn("dead-letter queue full, discarding messages; resend or delete its messages, or raise the limits",
 			"discarded", c.bridge.deadLetters.discarded.Load(), "maximum_messages", c.refused.MaximumMessages, "maximum_bytes", c.refused.MaximumBytes)
 	}
 }
@@ -214,10 +214,10 @@ func (c *forwarder) publishRefused(all []pendingDeadLetter, isRetry bool) <-chan
 // announceFailed logs why a message was not published, and reports whether to retry it.
 func (c *forwarder) announceFailed(err error) (again bool) {
 	if again = c.refused.MaximumMessages < 0 && IsPassing(err); again {
-		c.bridge.stats.target.RecordError(fmt.Errorf("refused messages stay in the queue until %s takes them: %w", c.refused.Topic, err))
+		c.bridge.stats.target.RecordError(fmt.Errorf("dead-lettered messages stay queued until they can be published to %s: %w", c.refused.Topic, err))
 	}
 	if _, isNews := c.announcing.Refuse(err); isNews {
-		c.bridge.log.Warn("a refused message cannot be published", "topic", c.refused.Topic, "tried_again", again, "err", err)
+		c.bridge.log.Warn("cannot publish to dead-letter topic", "topic", c.refused.Topic, "tried_again", again, "err", err)
 	}
 	return again
 }

@@ -176,7 +176,7 @@ func (s *deadLetterQueue) each(from uint64, f func(*Refused) bool) error {
 	err := s.notebook.Range(keyOf(max(from, 1)), "", func(key string, record []byte) bool {
 		r, err := decodeRefused(record)
 		if err != nil {
-			broken = fmt.Errorf("refused message %d: %w", idOf(key), err)
+			broken = fmt.Errorf("dead-lettered message %d: %w", idOf(key), err)
 			return false
 		}
 		r.ID = idOf(key)
@@ -306,7 +306,7 @@ func decodeRefused(record []byte) (*Refused, error) {
 	}
 	pk, ok := read.(*packets.Publish)
 	if !ok {
-		return nil, fmt.Errorf("it holds %s, not PUBLISH", read.Type())
+		return nil, fmt.Errorf("the record contains %s instead of PUBLISH", read.Type())
 	}
 	m, err := messageFrom(pk, &mqtt.Collected{ClientID: h.ClientID, Username: h.Username, At: h.At, QoS: h.QoS, Retain: h.Retain, Inside: true})
 	return &Refused{At: h.RefusedAt, Reason: h.Reason, Message: m, delivered: h.Delivered}, err

@@ -44,7 +44,7 @@ func (t *funcTarget) current() *funcTargetRun {
 // Open implements Target.
 func (t *funcTarget) Open(link Link) error {
 	if t.f == nil {
-		return errors.New("the function given to Deliver is nil")
+		return errors.New("the function passed to Deliver is nil")
 	}
 	r := &funcTargetRun{link: link, stopping: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())

@@ -155,7 +155,7 @@ func (c *forwarder) run(ctx context.Context) {
 			continue // disconnected on purpose, to change the window
 		}
 		if state.Down(err) {
-			c.bridge.log.Warn("a bridge has no session, and tries to take it up again", "err", err)
+			c.bridge.log.Warn("local session lost; reconnecting", "err", err)
 		}
 		retry.Wait(ctx.Done(), reconnectDelay)
 	}
@@ -272,7 +272,7 @@ func (c *forwarder) checkLoop(from, topic string, payload []byte, marks int) {
 		return
 	}
 	c.bridge.stats.target.RecordError(errLoop)
-	c.bridge.log.Warn("a message may go round in a loop", "topic", topic, "client_id", from, "err", errLoop)
+	c.bridge.log.Warn("possible message loop", "topic", topic, "client_id", from, "err", errLoop)
 	c.broker.EndLoop()
 }
 
@@ -326,7 +326,7 @@ func (u *inflight) finish(err error) {
 // refuse counts and logs a message that the target does not accept, and dead-letters it.
 func (c *forwarder) refuse(a *pendingDeadLetter) {
 	if refused, isNews := c.bridge.stats.target.Refuse(a.ack); isNews {
-		c.bridge.log.Warn("the target of a bridge refuses a message, which is put aside",
+		c.bridge.log.Warn("target rejected message; message dead-lettered",
 			"topic", a.Message.Topic, "client_id", a.Message.ClientID, "refused", refused, "err", a.ack)
 	}
 	c.deadLetter(a)
@@ -350,7 +350,7 @@ func notify(c chan<- struct{}) {
 // Up reports that the remote system is reachable.
 func (c *forwarder) Up() {
 	if !c.stalled.Load() && c.bridge.stats.target.Up() {
-		c.bridge.log.Info("the target of a bridge answers")
+		c.bridge.log.Info("target reachable")
 	}
 }
 
@@ -361,11 +361,11 @@ func (c *forwarder) Down(err error) {
 	switch {
 	case !isNews:
 	case err == nil:
-		c.bridge.log.Info("a bridge has disconnected, as there is nothing to send")
+		c.bridge.log.Info("idle bridge disconnected")
 	case c.broker == nil && IsPassing(err): // a target that publishes in this broker, as rules do
-		c.bridge.log.Warn("the broker cannot accept a message now; it stays queued and is retried", "err", err)
+		c.bridge.log.Warn("broker temporarily cannot accept message; it stays queued for retry", "err", err)
 	default:
-		c.bridge.log.Warn("the target of a bridge does not answer; messages for it wait", "err", err)
+		c.bridge.log.Warn("target unreachable; queuing messages", "err", err)
 	}
 }
 
@@ -391,7 +391,7 @@ func (c *forwarder) close() {
 			stop()
 		}
 		if err := c.target.Close(finish); err != nil {
-			c.bridge.log.Warn("close the target of a bridge", "err", err)
+			c.bridge.log.Warn("cannot close target", "err", err)
 		}
 		<-c.sendLoopDone
 		close(c.targetClosed)

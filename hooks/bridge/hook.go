@@ -62,17 +62,17 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	switch {
 	case out.Name == "" || strings.ContainsRune(out.Name, '/'): //arch:ok a path of the management API
-		return out, fmt.Errorf("bridge %q: Name must not be empty, nor have a slash", out.Name)
+		return out, fmt.Errorf("bridge %q: Name must not be empty or contain a slash", out.Name)
 	case out.Target == nil:
 		return out, fmt.Errorf("bridge %q: Target is nil", out.Name)
 	case out.Window < 1 || out.Window > 65_535:
-		return out, fmt.Errorf("bridge %q: Window is %d, want 1 to 65,535", out.Name, out.Window)
+		return out, fmt.Errorf("bridge %q: Window is %d; must be 1 to 65,535", out.Name, out.Window)
 	case out.Hops < 0:
 		return out, fmt.Errorf("bridge %q: Hops must not be negative", out.Name)
 	}
 	for _, e := range out.Events {
 		if !slices.Contains([]Event{Started, Published, Connected, Disconnected, Subscribed, Unsubscribed}, e) {
-			return out, fmt.Errorf("bridge %q: there is no event %q", out.Name, e)
+			return out, fmt.Errorf("bridge %q: unknown event %q", out.Name, e)
 		}
 	}
 	if err := errors.Join(out.Refused.setDefaults(), out.Queue.Check()); err != nil { // validate before Change closes the previous target
@@ -130,14 +130,14 @@ func (b *Bridge) current() Options {
 func (b *Bridge) Attach(s *mqtt.Server) error {
 	o := b.current()
 	if o.Target == nil {
-		return errors.New("bridge: make it with New")
+		return errors.New("bridge: create the bridge with New")
 	}
 	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.endOnShortcut(o.Queue))
 	if err != nil {
 		return err
 	}
 	if err := b.deadLetters.open(s, o.Name); err != nil {
-		b.log.Warn("the refused messages of a bridge cannot be counted", "err", err)
+		b.log.Warn("cannot count dead-lettered messages", "err", err)
 	}
 	b.server, b.collector = s, c
 	b.streak.resume(b.deadLetters.totals.Load())
@@ -222,7 +222,7 @@ func (b *Bridge) Add(m *Message) error {
 	return b.enqueue(m, "")
 }
 
-var errNotAdded = errors.New("bridge: it was not added to a server")
+var errNotAdded = errors.New("bridge: the bridge has not been added to a server")
 
 // Pause stops delivery to the target until Resume. Messages are queued meanwhile.
 func (b *Bridge) Pause() {

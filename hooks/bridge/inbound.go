@@ -119,7 +119,7 @@ func (in *inbound) send(m *inboundMessage, pk *packets.Publish) error {
 		return err
 	}
 	if limit := server.MaximumPacketSize; limit > 0 && len(b) > int(limit) {
-		return fmt.Errorf("%w: %d bytes, this broker takes %d", packets.ErrPacketTooLarge, len(b), limit)
+		return fmt.Errorf("%w: %d bytes exceed this broker's maximum of %d", packets.ErrPacketTooLarge, len(b), limit)
 	}
 	if out.QoS > 0 {
 		m.id, m.packet = out.PacketID, b
@@ -212,7 +212,7 @@ func (c *forwarder) reportInboundResult(m *inboundMessage) {
 	case !IsPassing(err):
 		f.inboundRejected.Add(1)
 		if refused, isNews := f.target.Refuse(err); isNews {
-			c.bridge.log.Warn("the broker refuses a message that a bridge brings, which is dropped", "topic", m.topic, "refused", refused, "err", err)
+			c.bridge.log.Warn("broker refused incoming bridge message; message dropped", "topic", m.topic, "refused", refused, "err", err)
 		}
 		err = &countedError{err}
 	}

@@ -48,8 +48,7 @@ var loopSeed = maphash.MakeSeed()
 // maxTrackedBridges bounds loopDetector.bridges.
 const maxTrackedBridges = 1000
 
-var errLoop = errors.New("the same message comes again and again, maybe in a loop: if the other broker has a bridge to this one " +
-	"for the same topics, remove one of the two")
+var errLoop = errors.New("the same message keeps arriving, possibly in a loop; if the remote broker also bridges these topics to this broker, remove one of the two bridges")
 
 // addBridge records a client that is another broker's bridge.
 func (d *loopDetector) addBridge(clientID string) {

@@ -15,8 +15,7 @@ var (
 )
 
 // ErrOmitted is returned by CheckPayload if a template inserts a part of the message that was omitted.
-var ErrOmitted = errors.New("the payload or the properties of the message were too large to store, so they cannot be inserted: " +
-	"select what is needed with the rule's value")
+var ErrOmitted = errors.New("the message's payload or properties were too large to store, so they cannot be inserted; use the rule's value to select only what is needed")
 
 // OmitPayload removes the payload, and marks the message so that CheckPayload refuses it for templates that
 // read the payload.

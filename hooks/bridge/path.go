@@ -30,7 +30,7 @@ func (p Path) Element(index int) Path { return append(slices.Clip(p), step{index
 func (p Path) Find(text []byte) []byte { return find(text, p) }
 
 // ErrNoJSON is matched by the errors of CheckJSON.
-var ErrNoJSON = errors.New("the payload is not JSON")
+var ErrNoJSON = errors.New("the payload is not valid JSON")
 
 // CheckJSON returns nil if the payload is valid JSON, and otherwise an error with the position of the
 // problem.
@@ -46,7 +46,7 @@ func CheckJSON(payload []byte) error {
 	case len(payload) == 0:
 		return fmt.Errorf("%w: it is empty", ErrNoJSON)
 	case strings.HasPrefix(syntax.Error(), "unexpected end"):
-		return fmt.Errorf("%w: it is cut off after %d bytes", ErrNoJSON, len(payload))
+		return fmt.Errorf("%w: it is truncated after %d bytes", ErrNoJSON, len(payload))
 	}
 	return fmt.Errorf("%w: byte %d: %w", ErrNoJSON, syntax.Offset, syntax)
 }

@@ -176,19 +176,19 @@ type investigation struct {
 }
 
 // errNoRoom explains why a bridge is stalled although its target accepts other messages.
-var errNoRoom = errors.New("no room is left to put aside a message that keeps failing, so all wait: " +
-	"send the refused messages again or delete them (linnet bridges refused), or raise refused.maximum_messages and maximum_bytes")
+var errNoRoom = errors.New("a message keeps failing and the dead-letter queue is full, so forwarding is blocked; resend or delete the dead-lettered " +
+	"messages (linnet bridges refused), or raise refused.maximum_messages and maximum_bytes")
 
 // markPoison dead-letters the suspect, and reports whether there was space for it.
 func (t *investigation) markPoison() bool {
 	u := t.suspect
-	err := fmt.Errorf("failed %d times while the target took another message: %s", t.tries, u.err.Error())
+	err := fmt.Errorf("failed %d times while the target accepted another message: %s", t.tries, u.err.Error())
 	a := newPendingDeadLetter(u, err, err)
 	if !t.reserve(a) {
 		wasStalled := t.stalled.Swap(true)
-		err = fmt.Errorf("%w; it fails with: %s", errNoRoom, u.err.Error())
+		err = fmt.Errorf("%w; the message fails with: %s", errNoRoom, u.err.Error())
 		if t.bridge.stats.target.Down(err); !wasStalled {
-			t.bridge.log.Warn("a bridge waits for room among its refused messages", "topic", u.message.Topic, "client_id", u.message.ClientID, "err", err)
+			t.bridge.log.Warn("forwarding blocked: dead-letter queue full", "topic", u.message.Topic, "client_id", u.message.ClientID, "err", err)
 		}
 		return false
 	}
@@ -274,7 +274,7 @@ func (t *investigation) findProbe() bool {
 	case errors.Is(why, errRefusesAll):
 		t.stallOnRefusals(why)
 	case len(failed) == 1 && !isCautious:
-		t.stall(fmt.Errorf("%w; the next message will show whether this one is at fault", why))
+		t.stall(fmt.Errorf("%w; the next message will show whether this is a poison message", why))
 	default:
 		t.stall(why)
 	}
@@ -383,7 +383,7 @@ func orderMatters(a, b *Message) bool {
 func (c *forwarder) recovered() {
 	if c.stalled.Load() && c.stalled.Swap(false) {
 		if c.refusing.Swap(false) {
-			c.bridge.log.Info("a bridge whose target refused every message continues")
+			c.bridge.log.Info("forwarding resumed after target rejected every message")
 		}
 		c.Up()
 	}

@@ -35,11 +35,11 @@ func (o *RefusedOptions) setDefaults() error {
 	o.Tries, o.MaximumMessages, o.MaximumBytes = cmp.Or(o.Tries, 10), cmp.Or(o.MaximumMessages, 10_000), cmp.Or(o.MaximumBytes, 64<<20)
 	switch {
 	case o.Tries < 2:
-		return fmt.Errorf("Refused.Tries is %d, want 2 or more", o.Tries)
+		return fmt.Errorf("Refused.Tries is %d; must be at least 2", o.Tries)
 	case o.MaximumBytes < 0:
 		return errors.New("Refused.MaximumBytes must not be negative")
 	case o.Topic != "" && (topics.ValidName(o.Topic) != nil || strings.HasPrefix(o.Topic, "$")):
-		return fmt.Errorf("Refused.Topic is %q, want a topic without wildcards that does not begin with $", o.Topic)
+		return fmt.Errorf("Refused.Topic is %q; must be a topic without wildcards that does not start with $", o.Topic)
 	}
 	return nil
 }
@@ -57,8 +57,8 @@ type Refused struct {
 
 // Errors of SendAgain and DeleteRefused.
 var (
-	ErrNotKept   = errors.New("no refused message has this ID")
-	ErrQueueFull = errors.New("the queue of the bridge is full: send the rest again when the target has caught up")
+	ErrNotKept   = errors.New("no dead-lettered message has this ID")
+	ErrQueueFull = errors.New("the bridge's queue is full; resend the remaining messages after the target has caught up")
 )
 
 // Refused calls f for each dead letter with an ID of at least from, oldest first, until f returns false. f

@@ -85,7 +85,7 @@ func IsSuspect(err error) bool {
 
 // ErrRecalled is passed to done by a target that returns a message unsent. The message is redelivered, in
 // order.
-var ErrRecalled = errors.New("the message was handed back to its bridge")
+var ErrRecalled = errors.New("the message was returned to the bridge's queue")
 
 // isRedelivered reports whether err returns a message to the bridge for redelivery.
 func isRedelivered(err error) bool {

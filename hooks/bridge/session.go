@@ -58,7 +58,7 @@ func (s *session) handshake(first bool) error {
 	ack, ok := pk.(*packets.Connack)
 	switch {
 	case !ok:
-		return fmt.Errorf("%s came instead of CONNACK", pk.Type())
+		return fmt.Errorf("received %s instead of CONNACK", pk.Type())
 	case ack.Code.Failed():
 		return fmt.Errorf("the session was refused: %w %s", ack.Code, ack.Properties.ReasonString)
 	}
@@ -85,7 +85,7 @@ func (s *session) read(c *forwarder) error {
 		case *packets.Pubcomp:
 			c.inbound.handlePubcomp(pk.PacketID)
 		case *packets.Disconnect:
-			err = fmt.Errorf("the broker ended it: %w %s", pk.Code, pk.Properties.ReasonString)
+			err = fmt.Errorf("the broker closed the connection: %w %s", pk.Code, pk.Properties.ReasonString)
 		}
 		if err != nil {
 			return err

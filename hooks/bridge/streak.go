@@ -105,7 +105,7 @@ const (
 	refusingTime  = time.Minute
 )
 
-var errRefusesAll = errors.New("refused messages have filled the dead-letter queue, so further ones stay queued")
+var errRefusesAll = errors.New("the dead-letter queue is full, so further rejected messages stay queued")
 
 // stallOnRefusals is like stall, for a target that is reachable but rejects every message.
 func (c *forwarder) stallOnRefusals(why error) {
@@ -113,7 +113,7 @@ func (c *forwarder) stallOnRefusals(why error) {
 	target := &c.bridge.stats.target
 	target.RecordError(why)
 	if target.Up(); !c.refusing.Swap(true) {
-		c.bridge.log.Warn("the target of a bridge refuses every message; fix the cause, then resend the refused messages", "err", why)
+		c.bridge.log.Warn("target rejects every message; fix the cause, then resend the dead-lettered messages", "err", why)
 	}
 }
 

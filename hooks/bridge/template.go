@@ -116,7 +116,7 @@ func (all Places) Parse(text string, syntax Syntax) (*Template, error) {
 		case strings.HasPrefix(text[i:], "${"):
 			length := PlaceLength(text[i:])
 			if length == 0 {
-				return nil, fmt.Errorf("column %d: this ${ has no } after it; write $${ where ${ is meant as text", column(text, i))
+				return nil, fmt.Errorf("column %d: ${ has no closing }; for a literal ${, use $${", column(text, i))
 			}
 			p, err := all.parseCall(text[i+2 : i+length-1])
 			if err != nil {
@@ -166,7 +166,7 @@ func checkJSON(text string, sample []byte) error {
 	err := json.Unmarshal(sample, &value)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		at := min(max(int(syntax.Offset)-1, 0), len(text))
-		return fmt.Errorf("column %d: no JSON: %w", column(text, at), err)
+		return fmt.Errorf("column %d: invalid JSON: %w", column(text, at), err)
 	}
 	return nil
 }

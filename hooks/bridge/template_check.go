@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-var errNotUTF8 = errors.New("a value is not valid UTF-8, so JSON cannot hold it: encode it in the template, like ${base64(payload)} or ${hex(payload)}")
+var errNotUTF8 = errors.New("a value is not valid UTF-8 and cannot be inserted into JSON; encode it in the template, for example ${base64(payload)} or ${hex(payload)}")
 
 // CheckPayload returns an error if one of the templates takes values from a payload that is not JSON
 // (ErrNoJSON) or cannot be decoded, would put bytes that are not UTF-8 into JSON, or inserts a part that

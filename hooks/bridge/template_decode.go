@@ -64,7 +64,7 @@ func (m *Message) readable() ([]byte, error) {
 	}
 	text, err := d.json()
 	if err != nil {
-		return m.Payload, fmt.Errorf("decode the payload: %w", err)
+		return m.Payload, fmt.Errorf("decode payload: %w", err)
 	}
 	return text, nil
 }

@@ -22,7 +22,7 @@ const (
 
 var functions = map[string]transform{"base64": base64Function, "hex": hexFunction, "truncate": truncateFunction}
 
-var errTruncate = errors.New("write a value and the maximum number of characters, like ${truncate(payload.text, 3000)}")
+var errTruncate = errors.New("expected a value and a maximum number of characters, for example ${truncate(payload.text, 3000)}")
 
 // parseCall parses the text between "${" and "}", which may be a function call.
 func (all Places) parseCall(text string) (p part, err error) {
@@ -32,7 +32,7 @@ func (all Places) parseCall(text string) (p part, err error) {
 	}
 	f, argument := functions[text[:open]], text[open+1:len(text)-1]
 	if f == noFunction {
-		return p, fmt.Errorf("there is no function %s; there are base64, hex and truncate", text[:open])
+		return p, fmt.Errorf("unknown function %s; the available functions are base64, hex and truncate", text[:open])
 	}
 	length := 0
 	if f == truncateFunction {

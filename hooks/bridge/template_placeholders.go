@@ -73,7 +73,7 @@ func (all Places) parse(text string) (part, error) {
 		return p, nil
 	}
 	last := len(all) - 1
-	return part{}, fmt.Errorf("there is no ${%s}; there are %s and %s", text, strings.Join(all[:last], ", "), all[last])
+	return part{}, fmt.Errorf("unknown placeholder ${%s}; the available placeholders are %s and %s", text, strings.Join(all[:last], ", "), all[last])
 }
 
 // find resolves a placeholder from its first word and the path that follows.

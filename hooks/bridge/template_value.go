@@ -21,8 +21,8 @@ type step struct {
 }
 
 var (
-	errBrackets = errors.New(`write a number between [ and ], the first being 0, or a name in quotes, like ["PM2.5"]`)
-	errDot      = errors.New("write a name after each dot, like payload.state.temp")
+	errBrackets = errors.New(`expected a zero-based index or a quoted name between [ and ], for example ["PM2.5"]`)
+	errDot      = errors.New("expected a name after each dot, for example payload.state.temp")
 )
 
 // parsePath parses a path like `.state.values[0]["PM2.5"]`.

@@ -60,7 +60,7 @@ func (h *Hook) Init(config any) error {
 		return nil
 	}
 	if h.made {
-		return errors.New("it has its options from New: add it without a configuration")
+		return errors.New("the hook was already configured by New; add it with a nil configuration")
 	}
 	switch o := config.(type) {
 	case nil:
@@ -69,7 +69,7 @@ func (h *Hook) Init(config any) error {
 			h.options = *o
 		}
 	default:
-		return fmt.Errorf("want *debug.Options, got %T", config)
+		return fmt.Errorf("expected *debug.Options, got %T", config)
 	}
 	h.log = h.options.Logger
 	if h.log == nil {

@@ -54,11 +54,11 @@ type Hook struct {
 // New creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid option.
 func New(o Options) (*Hook, error) {
 	if o.Node != "" && !isLevel(o.Node) {
-		return nil, fmt.Errorf("emqx: node %q: a name has no + # or /", o.Node)
+		return nil, fmt.Errorf("emqx: node name %q must not contain +, # or /", o.Node)
 	}
 	for _, event := range o.Events {
 		if !slices.Contains(events, event) {
-			return nil, fmt.Errorf("emqx: event %q: use %s", event, strings.Join(events, ", "))
+			return nil, fmt.Errorf("emqx: unknown event %q; use %s", event, strings.Join(events, ", "))
 		}
 	}
 	for _, sub := range o.Subscriptions {
@@ -66,7 +66,7 @@ func New(o Options) (*Hook, error) {
 			return nil, fmt.Errorf("emqx: subscription %q: %w", sub.Filter, err)
 		}
 		if sub.QoS > 2 || sub.RetainHandling > 2 {
-			return nil, fmt.Errorf("emqx: subscription %q: QoS and Retain Handling are 0, 1 or 2", sub.Filter)
+			return nil, fmt.Errorf("emqx: subscription %q: QoS and Retain Handling must be 0, 1 or 2", sub.Filter)
 		}
 	}
 	return &Hook{options: o}, nil
@@ -162,7 +162,7 @@ func (h *Hook) logSkipped(c *mqtt.Client, filter string) {
 
 func (h *Hook) warn(err error, about ...any) {
 	if err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
-		h.options.Logger.With(about...).Warn("cannot do what clients of EMQX expect", "err", err)
+		h.options.Logger.With(about...).Warn("EMQX compatibility action failed", "err", err)
 	}
 }
 

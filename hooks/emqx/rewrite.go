@@ -102,7 +102,7 @@ func (w *Rewriter) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publ
 		return pk, nil
 	}
 	if first := topics.FirstLevel(topic); first == "$SYS" || first == "$share" || topics.ValidName(topic) != nil {
-		return nil, fmt.Errorf("%w: it is rewritten to %q", packets.ErrTopicNameInvalid, topic)
+		return nil, fmt.Errorf("%w: the topic was rewritten to %q", packets.ErrTopicNameInvalid, topic)
 	}
 	pk.Topic = topic
 	return pk, nil

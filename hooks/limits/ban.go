@@ -47,7 +47,7 @@ func (b *Ban) key() (banKey, error) {
 		}
 	}
 	if k == (banKey{}) {
-		return k, errors.New("a ban needs a client ID, a user name or a network")
+		return k, errors.New("a ban requires a client ID, a username or a network")
 	}
 	return k, nil
 }
@@ -61,7 +61,7 @@ func parseNetwork(s string) (netip.Prefix, error) {
 	}
 	addr, err := netip.ParseAddr(s)
 	if err != nil {
-		return netip.Prefix{}, fmt.Errorf("network %q: want an address such as 10.1.2.3, or a network such as 10.0.0.0/8", s)
+		return netip.Prefix{}, fmt.Errorf("invalid network %q; use an IP address such as 10.1.2.3 or a network such as 10.0.0.0/8", s)
 	}
 	addr = addr.Unmap().WithZone("")
 	return netip.PrefixFrom(addr, addr.BitLen()), nil
@@ -213,10 +213,10 @@ func (b *Bans) put(ban Ban) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if ban.Automatic && len(b.bans) >= maximumAutomatic {
-		return fmt.Errorf("there are %d bans already", len(b.bans))
+		return fmt.Errorf("too many bans (%d)", len(b.bans))
 	}
 	if names := len(ban.ClientID) + len(ban.Username); ban.Automatic && names > maximumAutomaticNames {
-		return fmt.Errorf("client identifier and user name total %d bytes, but an automatic ban allows at most %d", names, maximumAutomaticNames)
+		return fmt.Errorf("the client ID and username total %d bytes, but an automatic ban allows at most %d", names, maximumAutomaticNames)
 	}
 	if b.bans == nil {
 		b.bans = make(map[banKey]*Ban)

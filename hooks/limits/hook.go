@@ -77,11 +77,11 @@ func (h *Hook) Init(config any) error {
 		return nil
 	}
 	if h.fromNew {
-		return errors.New("it has its options from New: add it without a configuration")
+		return errors.New("the hook was already configured by New; add it with a nil configuration")
 	}
 	o, ok := config.(*Options)
 	if !ok || o == nil {
-		return fmt.Errorf("it takes *limits.Options, not %T: make it with limits.New", config)
+		return fmt.Errorf("expected *limits.Options, got %T; create the hook with limits.New", config)
 	}
 	var err error
 	if h.options, err = o.withDefaults(); err != nil {
@@ -115,7 +115,7 @@ func (h *Hook) Attach(s *mqtt.Server) {
 	}
 	for _, part := range parts {
 		if err := s.AddHook(part, nil); err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
-			h.log.Error("a limit is not kept", "err", err)
+			h.log.Error("cannot enforce limit", "err", err)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
 	}
 	if from := ratelimit.SourcePrefix(c.addr); from.IsValid() && !h.ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
-		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connects from this address"}
+		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connection attempts from this address"}
 	}
 	old, replaces := h.server.Client(cl.ID())
 	h.mu.Lock()
@@ -156,7 +156,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 // describe describes the ban for the operator.
 func (b *Ban) describe() string {
 	words := []string{"banned"}
-	for _, w := range [][2]string{{"client ID", b.ClientID}, {"user name", b.Username}, {"network", b.Network}} {
+	for _, w := range [][2]string{{"client ID", b.ClientID}, {"username", b.Username}, {"network", b.Network}} {
 		if w[1] != "" {
 			words = append(words, w[0]+" "+w[1])
 		}
@@ -171,11 +171,11 @@ func (b *Ban) describe() string {
 func (p quotaKey) describe(limit int) string {
 	switch {
 	case p.user != "":
-		return fmt.Sprintf("%d connections of this user name, no more are allowed", limit)
+		return fmt.Sprintf("connection limit of %d reached for this username", limit)
 	case p.listener != "":
-		return fmt.Sprintf("%d connections on this listener, no more are allowed", limit)
+		return fmt.Sprintf("connection limit of %d reached on this listener", limit)
 	}
-	return fmt.Sprintf("%d connections from this address, no more are allowed", limit)
+	return fmt.Sprintf("connection limit of %d reached for this address", limit)
 }
 
 // limit returns the connection limit for a key, or 0 for unlimited.
@@ -214,7 +214,7 @@ func (h *Hook) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
 	if f.Count == 0 {
 		return
 	}
-	ban := Ban{ClientID: cl.ID(), Username: cl.Username(), Automatic: true, Reason: "it connected too often"}
+	ban := Ban{ClientID: cl.ID(), Username: cl.Username(), Automatic: true, Reason: "reconnected too often"}
 	if addr := h.connection(cl).addr; addr.IsValid() {
 		ban.Network = addr.String()
 	}
@@ -228,10 +228,10 @@ func (h *Hook) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
 	_ = h.server.DisconnectClient(cl, packets.ErrConnectionRateExceeded) // it is connected
 	ban.Until = now.Add(f.Ban)
 	if err := h.options.Bans.Add(ban); err != nil {
-		h.log.Warn("a client that connects too often is not banned", "client_id", cl.ID(), "err", err)
+		h.log.Warn("cannot ban flapping client", "client_id", cl.ID(), "err", err)
 		return
 	}
-	h.log.Warn("a client that connects too often is banned for a while", "client_id", cl.ID(), "remote", cl.RemoteAddr(), "until", ban.Until)
+	h.log.Warn("flapping client temporarily banned", "client_id", cl.ID(), "remote", cl.RemoteAddr(), "until", ban.Until)
 }
 
 // OnSessionEstablished counts the connection. Connections that were checked at

@@ -100,10 +100,10 @@ func (o *Options) withDefaults() (Options, error) {
 	if out.ConnectionsPerUser < 0 || out.ConnectionsPerAddress < 0 || out.ConnectionsPerListener < 0 ||
 		out.TopicLevels < 0 || out.TopicBytes < 0 || out.Remember < 0 ||
 		out.Flapping.Count < 0 || out.Flapping.Window < 0 || out.Flapping.Ban < 0 {
-		return out, errors.New("limits: numbers must not be negative; 0 is no limit")
+		return out, errors.New("limits: values must not be negative; 0 means no limit")
 	}
 	if out.TooFast > Disconnect {
-		return out, fmt.Errorf("limits: TooFast is %d, want Throttle, Reject or Disconnect", out.TooFast)
+		return out, fmt.Errorf("limits: TooFast is %d; must be Throttle, Reject or Disconnect", out.TooFast)
 	}
 	for _, filter := range out.RefusedFilters {
 		if err := topics.ValidFilter(filter); err != nil {

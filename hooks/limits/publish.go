@@ -45,7 +45,7 @@ func (l *rateLimit) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Pu
 		_ = l.h.server.DisconnectClient(cl, packets.ErrMessageRateTooHigh) // a Will may come without a connection
 		return pk, mqtt.ErrRejectPacket
 	}
-	return pk, &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "more messages than the rate allowed here"}
+	return pk, &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "message rate limit exceeded"}
 }
 
 // OnDelay charges a delayed message when it is sent.
@@ -87,11 +87,11 @@ func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.
 	var detail string
 	switch {
 	case !write && slices.Contains(o.RefusedFilters, topic):
-		return mqtt.Deny, &packets.Error{Code: packets.ErrUnspecified, Detail: "nobody may subscribe to this filter"}
+		return mqtt.Deny, &packets.Error{Code: packets.ErrUnspecified, Detail: "subscriptions to this filter are not allowed"}
 	case o.TopicBytes > 0 && len(topic) > o.TopicBytes:
-		detail = fmt.Sprintf("%d bytes, at most %d are allowed", len(topic), o.TopicBytes)
+		detail = fmt.Sprintf("%d bytes exceed the maximum of %d", len(topic), o.TopicBytes)
 	case o.TopicLevels > 0 && topics.Levels(topic) > o.TopicLevels:
-		detail = fmt.Sprintf("%d levels, at most %d are allowed", topics.Levels(topic), o.TopicLevels)
+		detail = fmt.Sprintf("%d levels exceed the maximum of %d", topics.Levels(topic), o.TopicLevels)
 	default:
 		return mqtt.Pass, nil
 	}

@@ -24,7 +24,7 @@ func (r Rate) limit() ratelimit.Rate {
 
 func (r Rate) validate(name string) error {
 	if r.PerSecond < 0 || r.Burst < 0 || r.Burst > 0 && r.Burst < 1 || r.PerSecond == 0 && r.Burst > 0 {
-		return fmt.Errorf("limits: %s is %v a second with bursts of %v: want positive numbers, and bursts of at least 1", name, r.PerSecond, r.Burst)
+		return fmt.Errorf("limits: %s is %v per second with a burst of %v; the rate must be positive and the burst at least 1", name, r.PerSecond, r.Burst)
 	}
 	return nil
 }

@@ -82,17 +82,17 @@ func (h *Hook) Init(config any) error {
 		return nil
 	}
 	if h.fromNew {
-		return errors.New("it has its options from New: add it without a configuration")
+		return errors.New("the hook was already configured by New; add it with a nil configuration")
 	}
 	switch o := config.(type) {
 	case nil:
 	case *Options:
 		h.options = *o
 	default:
-		return fmt.Errorf("it takes *notices.Options, not %T", config)
+		return fmt.Errorf("expected *notices.Options, got %T", config)
 	}
 	if h.options.QoS > 2 {
-		return fmt.Errorf("QoS is %d, want 0, 1 or 2", h.options.QoS)
+		return fmt.Errorf("invalid QoS %d; use 0, 1 or 2", h.options.QoS)
 	}
 	h.log = h.options.Logger
 	if h.log == nil {
@@ -176,7 +176,7 @@ func (h *Hook) publish(cl *mqtt.Client, online bool, reason error) {
 // logFailure logs a failure, at most once a second: a whole fleet may connect at once.
 func (h *Hook) logFailure(cl *mqtt.Client, err error) {
 	if failures, now := h.failures.Add(1), time.Now().Unix(); h.loggedAt.Swap(now) != now {
-		h.log.Warn("notice of a client could not be sent", "client_id", cl.ID(), "err", err, "failures", failures)
+		h.log.Warn("cannot publish presence event", "client_id", cl.ID(), "err", err, "failures", failures)
 	}
 }
 

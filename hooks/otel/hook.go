@@ -66,15 +66,15 @@ func New(o Options) (*Hook, error) {
 }
 
 // refused is the end status of the span of a message that is not published.
-const refused = "a hook or the broker has refused the message"
+const refused = "the message was refused by a hook or the broker"
 
 // ID returns the hook's ID.
 func (*Hook) ID() string { return "otel" }
 
 // Stop ends the spans that are still open.
 func (h *Hook) Stop() error {
-	h.received.endMatching(func(receiveKey) bool { return true }, "the broker has stopped")
-	h.sent.endMatching(func(deliveryKey) bool { return true }, "the broker has stopped")
+	h.received.endMatching(func(receiveKey) bool { return true }, "the broker stopped")
+	h.sent.endMatching(func(deliveryKey) bool { return true }, "the broker stopped")
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (h *Hook) OnPacketEncode(cl *mqtt.Client, pk packets.Packet) packets.Packet
 	if p.QoS == 0 {
 		span.End()
 	} else {
-		h.sent.begin(key, span, "the packet identifier was used again")
+		h.sent.begin(key, span, "the packet identifier was reused")
 	}
 	return p
 }
@@ -155,7 +155,7 @@ func (h *Hook) OnQosComplete(cl *mqtt.Client, pk *packets.Publish) {
 
 // OnQosDropped ends the span of a delivery that will never be acknowledged.
 func (h *Hook) OnQosDropped(cl *mqtt.Client, pk *packets.Publish) {
-	h.sent.end(deliveryKey{cl.ID(), pk.PacketID}, "dropped without acknowledgement")
+	h.sent.end(deliveryKey{cl.ID(), pk.PacketID}, "dropped without acknowledgment")
 }
 
 // describe returns the attributes of a message, using the names from

@@ -5,7 +5,7 @@ import "errors"
 // Init makes AddHook refuse a Hook not created by New, and any configuration argument.
 func (h *Hook) Init(config any) error {
 	if h.tracer == nil || config != nil {
-		return errors.New("make it with otel.New, which takes the options")
+		return errors.New("create the hook with otel.New and pass the options there")
 	}
 	return nil
 }

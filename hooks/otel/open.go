@@ -47,7 +47,7 @@ func (o *openSpans[K]) begin(key K, span trace.Span, otherwise string) {
 	}
 	o.mu.Unlock()
 	if full {
-		span.AddEvent("too many spans wait for their end")
+		span.AddEvent("too many open spans")
 		span.End()
 	}
 	endAll(old, otherwise)

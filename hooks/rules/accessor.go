@@ -87,7 +87,7 @@ func (p *part) isWhole() bool { return p.member == "" && len(p.path) == 0 }
 // noJSON is the error for accessing a member of a payload that is not JSON.
 type noJSON struct{ why error }
 
-func (e noJSON) Error() string { return "the payload is no JSON: " + e.why.Error() }
+func (e noJSON) Error() string { return "the payload is not valid JSON: " + e.why.Error() }
 
 // read returns the part, nil if there is none.
 func (p *part) read(r *evalContext) (any, error) {

@@ -26,9 +26,9 @@ func ofBytes(f func(b []byte, rest []any) (any, error)) function {
 }
 
 var (
-	errHex    = errors.New("that is not hexadecimal: two of the digits 0 to 9 and a to f for each byte")
+	errHex    = errors.New("invalid hexadecimal string; use two digits (0 to 9, a to f) per byte")
 	hexBlanks = strings.NewReplacer("0x", "", " ", "", ":", "", "\n", "", "\r", "")
-	errWords  = errors.New("it takes words of two bytes, and there is an odd number of bytes")
+	errWords  = errors.New("expected two-byte words, got an odd number of bytes")
 )
 
 func fromHex(r *evalContext, values []any) (any, error) {
@@ -44,7 +44,7 @@ func fromHex(r *evalContext, values []any) (any, error) {
 	})(r, values)
 }
 
-var errHexNumber = errors.New("its digits were read as a number: if they are the whole payload, write fromHex(bytes)")
+var errHexNumber = errors.New("the digits were parsed as a number; if they are the whole payload, use fromHex(bytes)")
 
 // swapWords reverses the order of 16-bit words, as many Modbus devices require.
 func swapWords(b []byte, _ []any) (any, error) {
@@ -83,7 +83,7 @@ func toBytes(_ *compiler, arguments []ast.Node) (function, error) {
 	name, _ := constant(arguments[1])
 	format, ok := value.Formats()[fmt.Sprint(name)]
 	if !ok {
-		return nil, errors.New(`name the format in quotes, like "uint8", "int16be" or "float32le"`)
+		return nil, errors.New(`expected a quoted format such as "uint8", "int16be" or "float32le"`)
 	}
 	return func(r *evalContext, values []any) (any, error) {
 		if err := r.spendOn(values[0]); err != nil {

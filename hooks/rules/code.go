@@ -86,7 +86,7 @@ func (b *builder) step(node ast.Node) code {
 	case *ast.MapNode:
 		return b.object(n)
 	}
-	b.errorAt(node, errors.New("it cannot stand here"))
+	b.errorAt(node, errors.New("this expression is not allowed here"))
 	return nil
 }
 
@@ -124,7 +124,7 @@ func (b *builder) identifier(n *ast.IdentifierNode) code {
 	}
 	p, s := b.accessors[n.Value], b.site(n)
 	if p == nil {
-		b.errorAt(n, errors.New("that is no value of the message"))
+		b.errorAt(n, errors.New("unknown message variable"))
 	}
 	return func(r *evalContext) (any, error) {
 		v, err := r.at(p)
@@ -178,7 +178,7 @@ func (b *builder) conditional(n *ast.ConditionalNode) code {
 	}
 }
 
-var errName = errors.New("the name of a field must be a text")
+var errName = errors.New("a field name must be a string")
 
 func (b *builder) object(n *ast.MapNode) code {
 	var operands []ast.Node

@@ -12,7 +12,7 @@ import (
 
 const emqxExample = "emqx(`SELECT * FROM \"a/#\" WHERE payload.t > 30`, {action: \"republish\", topic: \"hot/${topic}\"})"
 
-var errEMQXArguments = errors.New("its SQL and the arguments of its actions must be strings in quotes, like " + emqxExample)
+var errEMQXArguments = errors.New("the SQL and the action arguments must be string literals, for example " + emqxExample)
 
 // prepareEMQX builds the function that runs an EMQX rule: emqx(sql, action, ...). That function returns an
 // envelope for each action, or none if the SQL does not select the message.

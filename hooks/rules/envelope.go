@@ -40,8 +40,8 @@ const routeProperty = "linnet-route"
 func isRoute(u packets.UserProperty) bool { return u.Key == routeProperty }
 
 var (
-	errEnvelopePayload = errors.New("envelope: it needs either payload or payload_base64")
-	errEnvelopeRange   = errors.New("envelope: qos is 0, 1 or 2, and payload_format_indicator is 0 or 1")
+	errEnvelopePayload = errors.New("envelope: either payload or payload_base64 is required")
+	errEnvelopeRange   = errors.New("envelope: qos must be 0, 1 or 2, and payload_format_indicator must be 0 or 1")
 )
 
 // unwrap returns the message that a rule's result describes, and the envelope. Without Envelope it returns m.
@@ -54,7 +54,7 @@ func (o Origin) unwrap(m *bridge.Message) (*bridge.Message, *envelope, error) {
 	d.DisallowUnknownFields()
 	switch err := d.Decode(&e); {
 	case err != nil:
-		return nil, nil, fmt.Errorf("envelope: the result must be an object like {topic: \"a/b\", payload: 1}: %w", err)
+		return nil, nil, fmt.Errorf(`envelope: the result must be an object such as {topic: "a/b", payload: 1}: %w`, err)
 	case (e.Payload == nil) == (e.PayloadBase64 == nil):
 		return nil, nil, errEnvelopePayload
 	case e.QoS != nil && *e.QoS > 2, e.Properties != nil && e.Properties.PayloadFormatIndicator > 1:

@@ -81,7 +81,7 @@ func (s *site) explain(cause error, k kinds) string {
 			if better := quotedName(s.source.String(), name); better != "" {
 				return name + " is missing: " + better
 			}
-			return fmt.Sprintf("%[1]s is missing: check first that %[1]s != nil, or give it a default, like (%[1]s ?? 0)", name)
+			return fmt.Sprintf("%[1]s is missing: check %[1]s != nil first, or provide a default, for example (%[1]s ?? 0)", name)
 		case value.Text, value.Object, value.Fraction:
 			if hint == "" {
 				hint = s.hint(name, k, i)
@@ -91,9 +91,9 @@ func (s *site) explain(cause error, k kinds) string {
 		facts = append(facts, name+" is "+k[i].String())
 	}
 	if len(facts) == 0 {
-		return display(s.node) + " cannot work with these values"
+		return "cannot evaluate " + display(s.node) + " with these values"
 	}
-	return display(s.node) + " cannot work when " + strings.Join(facts, " and ") + hint
+	return "cannot evaluate " + display(s.node) + " when " + strings.Join(facts, " and ") + hint
 }
 
 // hint suggests how to convert an operator's operand, or returns "".
@@ -104,13 +104,13 @@ func (s *site) hint(name string, k kinds, i int) string {
 	}
 	switch other := k[1-i]; {
 	case k[i] == value.Object:
-		return ": name one of its fields, like " + name + ".temp"
+		return "; select one of its fields, for example " + name + ".temp"
 	case k[i] == value.Fraction && n.Operator == "%":
-		return ": int(" + name + ") makes it a whole one"
+		return "; convert it to an integer with int(" + name + ")"
 	case k[i] == value.Fraction && other == value.Text && n.Operator == "+":
-		return ": string(" + name + ") makes it a text"
+		return "; convert it to a string with string(" + name + ")"
 	case k[i] == value.Text && (other == value.Whole || other == value.Fraction):
-		return `: if it is a number in quotes, like "21.5", write float(` + name + ")"
+		return `; if it is a quoted number such as "21.5", use float(` + name + ")"
 	}
 	return ""
 }

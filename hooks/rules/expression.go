@@ -97,7 +97,7 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 		if n, ok := (*node).(*ast.VariableDeclaratorNode); ok {
 			c.lets[n.Name] = true
 			if n.Name == "payload" || n.Name == "topic" { // their parts are read from the message, see member
-				c.errorAt(n, fmt.Errorf("%s is reserved for the message: rename the variable", n.Name))
+				c.errorAt(n, fmt.Errorf("%s is reserved for the message; rename the variable", n.Name))
 			}
 		}
 	}))
@@ -106,7 +106,7 @@ func (c *compiler) compile(option, text string, kind reflect.Kind) (*expression,
 	}
 	x, gives, err := c.build(tree.Node)
 	if err == nil && kind != reflect.Invalid && gives.Kind() != kind && gives.Kind() != reflect.Interface {
-		return nil, fmt.Errorf("it gives a %s, and must give %s", inUsersWords(gives.String()), kindNames[kind])
+		return nil, fmt.Errorf("the expression returns a %s, but must return %s", inUsersWords(gives.String()), kindNames[kind])
 	}
 	return x, err
 }
@@ -232,7 +232,7 @@ func (c *compiler) argument(n ast.Node) (*expression, error) {
 	}))
 	x, _, err := c.build(n)
 	if err != nil && borrows {
-		return nil, errors.New("its value must be self-contained: it cannot use a variable, nor the element of a loop around it")
+		return nil, errors.New("the argument must be self-contained: it cannot use a variable or the element of an enclosing loop")
 	}
 	if err != nil && c.err == nil {
 		c.err = err

@@ -21,7 +21,7 @@ var oddName = regexp.MustCompile(`\b((?:payload|properties)(?:\.\w+)*?)\.(\w+(?:
 func quotedName(text, prefix string) string {
 	for _, found := range oddName.FindAllStringSubmatch(text, -1) {
 		if strings.HasPrefix(found[0], prefix) {
-			return fmt.Sprintf("if the name is %[2]s, write %[1]s[%[2]q]", found[1], found[2])
+			return fmt.Sprintf("if the name is %[2]s, use %[1]s[%[2]q]", found[1], found[2])
 		}
 	}
 	return ""
@@ -32,14 +32,14 @@ var commonErrors = []struct {
 	finds *regexp.Regexp
 	hint  string
 }{
-	{regexp.MustCompile(`\$\{`), "${...} is for topics and payloads below to: in an expression write the name alone, like payload.temp"},
-	{regexp.MustCompile(`[=!]==`), "write == or != to compare"},
-	{regexp.MustCompile(`<>`), "write != for unequal"},
-	{regexp.MustCompile(`\b(AND|OR|NOT)\b`), "write and, or and not in small letters"},
-	{regexp.MustCompile(`\b(null|None|undefined)\b`), "write nil for what is missing"},
-	{regexp.MustCompile(`\b(msg|value_json)\.`), "the message is called payload, like payload.temp"},
-	{regexp.MustCompile(`\{\s*(\.\.\.|\*)`), `for all fields and one more write merge(payload, {unit: "C"})`},
-	{regexp.MustCompile(`^[^;]*[^=!<>]=[^=;][^;]*$`), "write == to compare"},
+	{regexp.MustCompile(`\$\{`), "${...} is only for the topics and payloads under to; in an expression, use the plain name, for example payload.temp"},
+	{regexp.MustCompile(`[=!]==`), "use == or != to compare"},
+	{regexp.MustCompile(`<>`), "use != for not equal"},
+	{regexp.MustCompile(`\b(AND|OR|NOT)\b`), "the operators and, or and not must be lowercase"},
+	{regexp.MustCompile(`\b(null|None|undefined)\b`), "use nil for a missing value"},
+	{regexp.MustCompile(`\b(msg|value_json)\.`), "the message body is named payload, for example payload.temp"},
+	{regexp.MustCompile(`\{\s*(\.\.\.|\*)`), `to add a field to the existing fields, use merge(payload, {unit: "C"})`},
+	{regexp.MustCompile(`^[^;]*[^=!<>]=[^=;][^;]*$`), "use == to compare"},
 }
 
 // goWords matches Go type names in expr's errors.
@@ -55,7 +55,7 @@ func inUsersWords(message string) string {
 		}
 		return map[string]string{
 			"interface {}": "value", "time.Time": "time", "time.Duration": "duration",
-			"float64": "floating-point number", "int": "number", "string": "text", "bool": "true/false",
+			"float64": "floating-point number", "int": "number", "string": "string", "bool": "true/false",
 		}[word]
 	})
 }
@@ -93,9 +93,9 @@ func knownNames(unknown string) string {
 		names = append(names, p.name)
 	}
 	all := slices.Concat(names, slices.Sorted(maps.Keys(statefulFuncs)), slices.Sorted(maps.Keys(library)), builtin.Names)
-	known := "there are " + strings.Join(names, ", ") + ", and functions"
+	known := "the available names are " + strings.Join(names, ", ") + ", and functions"
 	if near := suggest.Nearest(unknown, all); near != "" && near != unknown {
-		return known + ": did you mean " + near + "?"
+		return known + "; did you mean " + near + "?"
 	}
-	return fmt.Sprintf("%s: a field of the payload is payload.%s, a text is %[2]q", known, unknown)
+	return fmt.Sprintf("%s; use payload.%s for a payload field, or %[2]q for a string", known, unknown)
 }

@@ -105,14 +105,14 @@ func (o *HookOptions) Rule() (*Rule, error) { return newRule(o) }
 
 func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 	if o.Queue.QueuePolicy == mqtt.RejectPublish {
-		return nil, &Mistake{"queue.policy", errors.New("a rule's queue cannot reject publishers: drop the newest or the oldest message")}
+		return nil, &Mistake{"queue.policy", errors.New("a rule's queue cannot reject publishers; use a policy that drops the newest or the oldest message")}
 	}
 	rule, err := newRule(o)
 	if err != nil {
 		return nil, err
 	}
 	rule.failures.notify = func(f Failure) {
-		h.log.Warn("a rule cannot work with a message, which does not pass", "topic", f.Topic, "err", f.Err)
+		h.log.Warn("rule evaluation failed; message skipped", "topic", f.Topic, "err", f.Err)
 	}
 	w := &instance{
 		sources: o.Sources, readsPayload: rule.readsPayload, prefilter: rule.prefilter,
@@ -133,7 +133,7 @@ func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	if p, ok := o.Target.(*Publisher); ok {
 		queue.Shortcut = h.shortcut(p)
 	}
-	return bridge.Options{Name: NamePrefix + h.name, Filters: w.rule.filters(o.Filters), Target: o.Target, Queue: queue, Refused: o.Refused, Logger: o.Logger}
+	return bridge.Options{Name: NamePrefix + h.name, Filters: w.rule.filters(o.Filters), Target: o.Target, Queue: queue, Refused: o.Refused, Logger: h.log}
 }
 
 // sameRule reports whether o describes the same rule, regardless of its target.
@@ -283,7 +283,7 @@ func (h *Hook) shortcut(p *Publisher) func(*packets.Publish, *mqtt.Collected, fu
 // Attach is called by AddHook.
 func (h *Hook) Attach(s *mqtt.Server) error {
 	if h.Bridge == nil {
-		return errors.New("rule: make it with NewHook")
+		return errors.New("rule: create the hook with NewHook")
 	}
 	w := h.current.Load()
 	h.server = s
@@ -338,7 +338,7 @@ func (w *instance) begin(h *Hook) {
 // add forwards a message that the passage of time produced.
 func (h *Hook) add(m *bridge.Message) {
 	if err := h.Add(m); err != nil {
-		h.log.Warn("lost a message that a rule produced for a window, held() or silence", "topic", m.Topic, "err", err)
+		h.log.Warn("cannot queue rule output from a window, held() or silence; message dropped", "topic", m.Topic, "err", err)
 	}
 }
 

@@ -23,14 +23,14 @@ type latestUse struct {
 
 func (u *latestUse) isUsed() bool { return u.computes || len(u.named) > 0 }
 
-var errUnwatched = errors.New("the rule does not know that topic: add a filter for it to watch")
+var errUnwatched = errors.New("the rule does not track this topic; add a matching filter to watch")
 
 // latestOf builds the function for a call like latest("garden/temp", "10m").
 func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 	if topic, ok := arguments[0].(*ast.StringNode); !ok {
 		c.latest.computes = true
 	} else if err := topics.ValidName(topic.Value); err != nil {
-		return nil, fmt.Errorf("it takes one topic: %w", err)
+		return nil, fmt.Errorf("expected a single topic: %w", err)
 	} else {
 		c.latest.named = append(c.latest.named, topic.Value)
 	}
@@ -39,7 +39,7 @@ func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 	if len(arguments) == 1 {
 		oldest = 0
 	} else if !ok {
-		return nil, errors.New(`after the topic it takes how old the message may be, like "10m"`)
+		return nil, errors.New(`the second argument must be the maximum message age, for example "10m"`)
 	}
 	m := c.state
 	return func(r *evalContext, values []any) (any, error) { // the caller holds m.mu
@@ -78,7 +78,7 @@ func matchesAny(filters []string, topic string) bool {
 func (m *ruleState) watch(o *HookOptions, use *latestUse) error {
 	switch {
 	case !use.computes && len(o.Watch) > 0:
-		return &Mistake{"watch", errors.New(`it is for a latest() that works out its topic, like latest("limits/" + topic[1]), and there is none: leave it out`)}
+		return &Mistake{"watch", errors.New(`this setting applies only when latest() computes its topic, as in latest("limits/" + topic[1]); remove it`)}
 	case len(o.Watch) > 0:
 		m.watched = slices.Clone(o.Watch)
 	case use.computes && len(o.Filters) > 0:
@@ -120,7 +120,7 @@ func (r *Rule) recordLatest(in *evalContext) bool {
 	if m.own == nil || matchesAny(m.own, topic) {
 		return true
 	}
-	in.trace.note("it is remembered for latest()")
+	in.trace.note("stored for latest()")
 	return false
 }
 

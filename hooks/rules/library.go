@@ -68,9 +68,9 @@ func (b *builder) called(n *ast.CallNode) code {
 	t := library[n.Callee.String()]
 	switch {
 	case t == nil:
-		err = errors.New("that is no function")
+		err = errors.New("not a function")
 	case len(n.Arguments) < t.minArgs || len(n.Arguments) > t.maxArgs:
-		err = fmt.Errorf("write it like %s", t.example)
+		err = fmt.Errorf("wrong number of arguments; example: %s", t.example)
 	case t.prepare == nil:
 		return b.apply(n, t.run, n.Arguments...)
 	default:
@@ -271,7 +271,7 @@ func abs(_ *evalContext, values []any) (any, error) {
 	return values[0], nil
 }
 
-var errDigits = errors.New("it rounds to a whole number of digits from 0 to 15")
+var errDigits = errors.New("the number of digits must be an integer from 0 to 15")
 
 // rounding returns a function that rounds, to a number of digits if it has a second argument.
 func rounding(round func(float64) float64) function {

@@ -32,7 +32,7 @@ type StateOptions struct {
 
 func (o StateOptions) withDefaults() (StateOptions, error) {
 	if o.MaximumKeys < 0 || o.IdleTimeout < 0 {
-		return o, &Mistake{"state", errors.New("its limits must not be negative")}
+		return o, &Mistake{"state", errors.New("limits must not be negative")}
 	}
 	return StateOptions{cmp.Or(o.MaximumKeys, MaximumTopics), cmp.Or(o.IdleTimeout, time.Hour)}, nil
 }
@@ -43,16 +43,18 @@ type limitError string
 func (e limitError) Error() string { return string(e) }
 
 const (
-	errManyKeys     limitError = "the rule has reached state.maximum_keys, and refuses new topics or keys: raise that limit, or narrow filters or per"
-	errNoMemory     limitError = "the memory budget has no room for more state of rules: raise limits.memory_budget, or narrow filters or per"
-	errLongKey      limitError = "the topic, or what per gives, has more than 1,024 bytes: that is too long to remember anything for it"
-	errLostTopic    limitError = "latest() does not know the last message of that topic, because the rule was at a limit: raise state.maximum_keys or limits.memory_budget"
-	errLongMessage  limitError = "the last message was not stored in full, because it has more than 16 KiB or the memory budget had no room: have another rule take what is needed out of it"
-	errLongSilent   limitError = "the last message before the silence was not stored in full, because it has more than 16 KiB or the memory budget had no room: select what the alarm needs with value"
-	errSteps        limitError = "it takes more than 1,000,000 steps: go through shorter lists, and not through one for each element of another"
-	errLargeValues  limitError = "the JSON values that rules read from this message would take more than 64 MiB: name smaller parts of the payload, or send smaller messages"
+	errManyKeys    limitError = "the rule has reached state.maximum_keys and refuses new topics or keys; raise that limit, or narrow filters or per"
+	errNoMemory    limitError = "the memory budget does not allow more rule state; raise limits.memory_budget, or narrow filters or per"
+	errLongKey     limitError = "the topic or the value of per exceeds 1,024 bytes and cannot be used as a state key"
+	errLostTopic   limitError = "latest() has no last message for this topic because the rule had reached a limit; raise state.maximum_keys or limits.memory_budget"
+	errLongMessage limitError = "the last message was not stored in full because it exceeds 16 KiB or the memory budget was exhausted; use another rule " +
+		"to extract the needed fields"
+	errLongSilent limitError = "the last message before the silence was not stored in full because it exceeds 16 KiB or the memory budget was " +
+		"exhausted; use value to select only what the alarm needs"
+	errSteps        limitError = "evaluation exceeds 1,000,000 steps; use shorter lists and avoid nested loops"
+	errLargeValues  limitError = "the JSON values that rules read from this message would exceed 64 MiB; select smaller parts of the payload, or send smaller messages"
 	errManyElements limitError = "the list has more than 10000 elements"
-	errLargeSplit   limitError = "the messages of split, each with the topic and properties of the original, would add more than 16 MiB: send shorter lists or fewer properties"
+	errLargeSplit   limitError = "the messages from split, each with the original topic and properties, would add more than 16 MiB; send shorter lists or fewer properties"
 )
 
 // limitIn returns the limit that caused an error, nil if there is none.

@@ -164,7 +164,7 @@ func (l *loop) sum() (any, error) {
 	return sum, nil
 }
 
-var errEmpty = errors.New("the list is empty: give reduce a value to begin with")
+var errEmpty = errors.New("the list is empty; pass an initial value to reduce")
 
 func (l *loop) reduce() (acc any, err error) {
 	i := 0
@@ -201,7 +201,7 @@ func (l *loop) groupBy() (any, error) {
 	return groups, nil
 }
 
-var errOrder = errors.New(`the order is "asc" or "desc"`)
+var errOrder = errors.New(`the order must be "asc" or "desc"`)
 
 func (l *loop) sortBy() (any, error) {
 	first := value.Less

@@ -282,7 +282,7 @@ type pattern struct {
 	size int
 }
 
-var errPattern = errors.New("that is no regular expression")
+var errPattern = errors.New("invalid regular expression")
 
 // newPattern charges r, unless it is nil, for the program before compiling it.
 func newPattern(text string, r *evalContext) (*pattern, error) {

@@ -92,11 +92,11 @@ func (n *persister) restore() {
 		return n.begun
 	})
 	if err = errors.Join(err, unread); err != nil {
-		n.log.Warn("a rule cannot read all that it remembered, and goes on without it", "err", err)
+		n.log.Warn("cannot read some rule state; continuing without it", "err", err)
 	}
 }
 
-var errOtherRule = errors.New("a record does not fit the rule")
+var errOtherRule = errors.New("a stored record does not match the rule")
 
 func (n *persister) decode(k *entry, text []byte, isGroup bool) error {
 	stored, r := storedGroup{entry: k}, n.rule
@@ -141,7 +141,7 @@ func (n *persister) save() {
 		}
 	}
 	if err != nil && !n.failing {
-		n.log.Warn("a rule cannot store what it remembers; after a restart it would go on from what was stored last", "err", err)
+		n.log.Warn("cannot store rule state; a restart would resume from the last stored state", "err", err)
 	}
 	n.failing = err != nil
 }
@@ -215,7 +215,7 @@ func (n *persister) erase() {
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
 	defer cancel()
 	if err := erase(ctx, n.book, n.name); err != nil {
-		n.log.Warn("delete what a rule has remembered", "err", err)
+		n.log.Warn("cannot delete rule state", "err", err)
 	}
 }
 

@@ -81,14 +81,14 @@ func (p *Publisher) parseTopic() error {
 	case strings.HasPrefix(first, "$") && !strings.HasPrefix(first, "${"):
 		return fmt.Errorf("%s: %w", p.options.Topic, errSystemTopic)
 	case strings.Contains(first, "${") && len(p.options.Within) == 0:
-		return fmt.Errorf("its first level, %s, comes from the messages: list the allowed topics under within, like [alarms/#]", first)
+		return fmt.Errorf("the first topic level, %s, depends on the message; list the allowed topics under within, for example [alarms/#]", first)
 	}
 	return nil
 }
 
 var (
-	errSystemTopic = errors.New("topics that begin with $ are the broker's own")
-	errDelay       = errors.New("write a whole number of seconds and a topic, like $delayed/60/lights/off")
+	errSystemTopic = errors.New("topics that start with $ are reserved for the broker")
+	errDelay       = errors.New("expected a whole number of seconds and a topic, for example $delayed/60/lights/off")
 )
 
 // isSeconds reports whether text has the form of a delay. The broker checks its range.
@@ -170,7 +170,7 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 	p.publish(x)
 }
 
-var errEvent = errors.New("an event of a client is no message")
+var errEvent = errors.New("a client event cannot be published as a message")
 
 // Passed reports whether a rule has published a message with these User Properties, or one it was derived
 // from. Rules ignore such a message, which breaks cycles between rules.

@@ -103,7 +103,7 @@ func New(o Options) (*Rule, error) { return newRule(&HookOptions{Options: o}) }
 
 func newRule(o *HookOptions) (_ *Rule, err error) {
 	if o.Value != "" && o.Split != "" {
-		return nil, &Mistake{"split", errors.New("there is a value already: leave one of them out")}
+		return nil, &Mistake{"split", errors.New("set either value or split, not both")}
 	}
 	r := &Rule{sources: o.Sources}
 	if r.window, err = newWindow(o); err != nil {
@@ -133,7 +133,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 			return nil, &Mistake{x.name, err}
 		}
 		if x.to == &r.per && len(c.precomputed) > 0 {
-			return nil, &Mistake{"per", errors.New("it selects the key for remembered values, so it cannot use them: write something like topic[1]")}
+			return nil, &Mistake{"per", errors.New("this expression selects the state key, so it cannot use stateful functions; use an expression such as topic[1]")}
 		}
 	}
 	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.precomputed), c.tables, c.readsPayload
@@ -156,11 +156,11 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 func (r *Rule) check(o *HookOptions) error {
 	switch {
 	case r.per != nil && !r.hasGroups():
-		return &Mistake{"per", errors.New("the rule has no window, and no function like changed() that remembers: leave it out")}
+		return &Mistake{"per", errors.New("this setting requires a window or a stateful function such as changed(); remove it")}
 	case o.Silence > 0 && r.window != nil:
-		return &Mistake{"silence", errors.New("the rule has a window: make a rule for each")}
+		return &Mistake{"silence", errors.New("silence cannot be combined with window; use separate rules")}
 	case r.usesHeld() && (o.Silence > 0 || r.window != nil):
-		return &Mistake{"when", errors.New("held() does not go with window or silence: use lasts(), or make a rule for each")}
+		return &Mistake{"when", errors.New("held() cannot be combined with window or silence; use lasts() or separate rules")}
 	}
 	return nil
 }
@@ -277,9 +277,9 @@ func (r *Rule) groupOf(in *evalContext) (*entry, error) {
 }
 
 var (
-	errNoBool  = errors.New("it is neither true nor false: compare it, like payload.temp > 30")
-	errNothing = errors.New("it gives nil: the message lacks what it names")
-	errNoList  = errors.New("what it gives is no list")
+	errNoBool  = errors.New("the result is not true or false; use a comparison such as payload.temp > 30")
+	errNothing = errors.New("the result is nil: the message does not contain the referenced field")
+	errNoList  = errors.New("the result is not a list")
 )
 
 // passes evaluates an expression like When, which may be nil.

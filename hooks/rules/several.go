@@ -32,7 +32,7 @@ type several struct {
 	down []error // by target: why it is down; nil if it is up
 }
 
-var errNotYet = errors.New("it has not answered yet")
+var errNotYet = errors.New("the target has not responded yet")
 
 // Open opens all targets, or none if one fails.
 func (s *several) Open(link bridge.Link) error {

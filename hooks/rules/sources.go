@@ -68,10 +68,10 @@ func (o Origin) relabel(p *packets.Properties, payload []byte, rewritten bool) {
 func (c *compiler) lookup(arguments []ast.Node) (function, error) {
 	table, ok := arguments[0].(*ast.StringNode)
 	if !ok {
-		return nil, errors.New(`write the name of the table in quotes, like lookup("devices", client_id)`)
+		return nil, errors.New(`expected a quoted table name, for example lookup("devices", client_id)`)
 	}
 	if c.sources == nil || c.sources.Lookup == nil {
-		return nil, errors.New("there are no tables")
+		return nil, errors.New("no lookup tables are configured")
 	}
 	c.tables[table.Value] = c.option
 	byString, byValue := c.sources.Lookup, c.sources.LookupValue
@@ -115,7 +115,7 @@ func keyOf(v any) (key string, ok bool) {
 func fromJSON(text []byte) (any, error) {
 	var d value.Document
 	if err := d.Read(text); err != nil {
-		return nil, fmt.Errorf("this is no JSON: %w", err)
+		return nil, fmt.Errorf("invalid JSON: %w", err)
 	}
 	return value.Parse(d.Text)
 }

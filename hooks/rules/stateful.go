@@ -94,7 +94,7 @@ func (c *compiler) call(n *ast.CallNode, function string) (err error) {
 	}
 	switch {
 	case len(n.Arguments) == 0:
-		return errors.New("say of what, like payload.temp")
+		return errors.New("an argument is required, for example payload.temp")
 	case len(n.Arguments) < f.values:
 		return errHysteresis
 	}
@@ -102,7 +102,7 @@ func (c *compiler) call(n *ast.CallNode, function string) (err error) {
 	for _, argument := range n.Arguments[f.values:] {
 		v, _ := constant(argument)
 		if kind := value.KindOf(v); kind == value.Missing || kind > value.Text {
-			return fmt.Errorf("%s must be a number, a text, true or false", argument)
+			return fmt.Errorf("%s must be a number, a string, true or false", argument)
 		}
 		constants = append(constants, v)
 	}

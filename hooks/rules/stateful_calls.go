@@ -20,7 +20,7 @@ type previous struct {
 
 func newPrevious(constants []any) (func() callState, error) {
 	if len(constants) > 1 {
-		return nil, errors.New("it takes a value, and a default to use for the first message")
+		return nil, errors.New("expected a value and an optional default for the first message")
 	}
 	return func() callState { return &previous{first: firstOf(constants)} }, nil
 }
@@ -95,7 +95,7 @@ func newChanged(constants []any) (func() callState, error) {
 		by = d.Seconds()
 	}
 	if order, _ := value.Compare(by, 0); len(constants) > 1 || order != value.More {
-		return nil, errors.New(`it takes a value, and by how much it changes at least: a number above 0, or a time like "10m"`)
+		return nil, errors.New(`expected a value and an optional minimum change: a number above 0, or a duration such as "10m"`)
 	}
 	return func() callState { return &changed{by: by} }, nil
 }
@@ -166,7 +166,7 @@ type lasts struct {
 	Since   time.Time // zero while the value is not true
 }
 
-var errLasts = errors.New(`it takes what is to be true, and a time like "10m"`)
+var errLasts = errors.New(`expected a condition and a duration such as "10m"`)
 
 func newLasts(constants []any) (func() callState, error) {
 	d, ok := period(firstOf(constants))
@@ -222,7 +222,7 @@ func (h *held) due() time.Time {
 // hysteresis is the state of hysteresis(): which threshold was reached last.
 type hysteresis struct{ High bool }
 
-var errHysteresis = errors.New("it takes a number, a lower limit and an upper one, like hysteresis(payload.temp, 19, 21)")
+var errHysteresis = errors.New("expected a number, a lower limit and an upper limit, for example hysteresis(payload.temp, 19, 21)")
 
 func newHysteresis(constants []any) (func() callState, error) {
 	if len(constants) > 0 {
@@ -265,7 +265,7 @@ func newAverage(constants []any) (func() callState, error) {
 			return func() callState { return &countAverage{limit: n} }, nil
 		}
 	}
-	return nil, fmt.Errorf(`it takes a number, and of how many it is the average: 1 to %d, or a time like "10m"`, maxAverageCount)
+	return nil, fmt.Errorf(`expected a number and the span to average over: 1 to %d values, or a duration such as "10m"`, maxAverageCount)
 }
 
 // number returns the value that a message contributes to an average. Sums of such numbers stay finite.

@@ -36,11 +36,11 @@ func newWindow(o *HookOptions) (*window, error) {
 	case o.Window == 0 && every == 0:
 		return nil, nil
 	case o.Window == 0:
-		return nil, &Mistake{"every", errors.New("there is no window: say how long it is, like window: 5m")}
+		return nil, &Mistake{"every", errors.New("this setting requires a window, for example window: 5m")}
 	case o.Window < 0 || o.Window%time.Second != 0:
-		return nil, &Mistake{"window", errors.New("it must be a whole number of seconds")}
+		return nil, &Mistake{"window", errors.New("must be a whole number of seconds")}
 	case every < 0 || every%time.Second != 0 || o.Window%every != 0 || o.Window/every > maxPanes:
-		return nil, &Mistake{"every", fmt.Errorf("it must be a whole number of seconds that divides the window into 1 to %d equal parts, like 1m for 5m", maxPanes)}
+		return nil, &Mistake{"every", fmt.Errorf("must be a whole number of seconds that divides the window into 1 to %d equal parts, for example 1m for a 5m window", maxPanes)}
 	}
 	return &window{seconds: int64(every / time.Second), panes: int64(o.Window / every), zone: time.Local}, nil
 }
@@ -92,8 +92,8 @@ type aggregate struct {
 var aggregateKinds = []string{"count", "sum", "average", "min", "max", "first", "last"}
 
 var (
-	errNoWindow  = errors.New("the rule has no window: say how long it is, like window: 5m")
-	errOfWindows = errors.New("a window has count, start and end, and count(x), sum(x), average(x), min(x), max(x), first(x) and last(x)")
+	errNoWindow  = errors.New("the rule has no window; set its length, for example window: 5m")
+	errOfWindows = errors.New("a window provides count, start and end, and the functions count(x), sum(x), average(x), min(x), max(x), first(x) and last(x)")
 )
 
 // ofWindow returns the name in window.name.
@@ -130,7 +130,7 @@ func (c *compiler) aggregate(n *ast.CallNode, kind string) error {
 		return err
 	}
 	if arg.atEnd {
-		return errors.New("it takes a value of each message, not one of the window")
+		return errors.New("the argument must be a per-message value, not a window value")
 	}
 	s := &site{option: c.option, source: c.source, node: n, operands: n.Arguments}
 	return c.addAggregate(&aggregate{name: n.String(), kind: kind, arg: arg, site: s}, types.Any)
@@ -217,7 +217,7 @@ func (r *Rule) countInWindow(in *evalContext, k *entry) error {
 	}
 	r.state.groups.storeLast(k, &in.message)
 	r.markPassed(k, false)
-	in.trace.note("it counts for the window")
+	in.trace.note("added to the window")
 	return nil
 }
 

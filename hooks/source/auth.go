@@ -43,7 +43,7 @@ const (
 )
 
 // errGuessing means that the request was throttled without checking its credentials.
-var errGuessing = errors.New("too many wrong logins from this address: it may try once a second")
+var errGuessing = errors.New("too many failed logins from this address; it is limited to one attempt per second")
 
 // authenticator checks the credentials of requests. Its errors contain nothing from the request.
 type authenticator struct {
@@ -60,24 +60,24 @@ func newAuthenticator(o *ReceiverOptions) (l *authenticator, err error) {
 	l.guesses = newGuesses(o)
 	for name := range l.header {
 		if len(l.header[name]) == 0 || l.header[name][0] == "" {
-			return nil, fmt.Errorf("header: %s has no value: write a secret after the colon", name)
+			return nil, fmt.Errorf("header: %s has no value; put the secret after the colon", name)
 		}
 	}
 	switch {
 	case o.Username != "" && o.Password == "":
-		return nil, errors.New("password: there is none for the username")
+		return nil, errors.New("password: a value is required when username is set")
 	case o.Signature == nil && len(o.Header) == 0 && o.Password == "":
-		return nil, errors.New("anybody could publish: give it header_file, username with password_file, or signature")
+		return nil, errors.New("without authentication anyone could publish; set header_file, username with password_file, or signature")
 	case o.Signature == nil:
 		return l, nil
 	case o.Signature.Header == "" || o.Signature.Secret == "":
-		return nil, errors.New("signature: write both header and secret_file")
+		return nil, errors.New("signature: both header and secret_file are required")
 	}
 	l.signature = *o.Signature
 	signed := cmp.Or(l.signature.Signed, "${payload}")
 	if name := l.signature.TimestampHeader; !strings.Contains(signed, "${payload}") ||
 		name != "" && !strings.Contains(strings.ToLower(signed), "${header."+strings.ToLower(name)+"}") {
-		return nil, errors.New("signature.signed: it must have ${payload}, and the header of the timestamp if there is one, like ${header.X-Timestamp}.${payload}")
+		return nil, errors.New("signature.signed: must contain ${payload}, and the timestamp header if one is configured, for example ${header.X-Timestamp}.${payload}")
 	}
 	if l.signed, err = receiverPlaceholders.Parse(signed, bridge.Text); err != nil {
 		return nil, fmt.Errorf("signature.signed: %w", err)
@@ -120,19 +120,19 @@ func (l *authenticator) attempt(from netip.Addr, check func() error) error {
 func (l *authenticator) checkHeader(r *http.Request) error {
 	for name, values := range l.header {
 		if !same(r.Header.Get(name), values[0]) {
-			return fmt.Errorf("the header %s is missing or wrong", name)
+			return fmt.Errorf("the header %s is missing or incorrect", name)
 		}
 	}
 	if username, password, _ := r.BasicAuth(); l.password != "" && !same(username+":"+password, l.username+":"+l.password) {
-		return errors.New("the user name or password is missing or wrong")
+		return errors.New("the username or password is missing or incorrect")
 	}
 	if l.signed != nil && r.Header.Get(l.signature.Header) == "" {
-		return fmt.Errorf("the header %s is missing: give the sender the secret", l.signature.Header)
+		return fmt.Errorf("the header %s is missing; configure the secret on the sender", l.signature.Header)
 	}
 	if name := l.signature.TimestampHeader; name != "" {
 		seconds, err := strconv.ParseInt(r.Header.Get(name), 10, 40)
 		if err != nil || time.Since(time.Unix(seconds, 0)).Abs() > timestampSlack { //arch:ok it was told
-			return fmt.Errorf("the header %s has no time within five minutes of now: check both clocks", name)
+			return fmt.Errorf("the header %s does not contain a timestamp within five minutes of the current time; check both clocks", name)
 		}
 	}
 	return nil
@@ -155,7 +155,7 @@ func (l *authenticator) checkSignature(header http.Header, r *Record) error {
 		given = rest
 	}
 	if !same(strings.ToLower(given), hex.EncodeToString(sum)) && !same(given, base64.StdEncoding.EncodeToString(sum)) {
-		return fmt.Errorf("the signature in %s is wrong: check the secret on both sides", l.signature.Header)
+		return fmt.Errorf("the signature in %s is invalid; check the secret on both sides", l.signature.Header)
 	}
 	return nil
 }

@@ -27,8 +27,8 @@ type dedup struct {
 }
 
 var (
-	errRepeated = errors.New("the post has come before")
-	errBusy     = errors.New("the post cannot be taken at this moment")
+	errRepeated = errors.New("duplicate request")
+	errBusy     = errors.New("the request cannot be accepted right now")
 )
 
 func dayKey(day int64) string { return fmt.Sprintf("id/%06d/", day) }

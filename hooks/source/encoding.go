@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errEncoding = errors.New("the Content-Encoding is not supported: send the body uncompressed, or with gzip")
-	errGzip     = errors.New("the body is not valid gzip, although Content-Encoding says so")
+	errEncoding = errors.New("unsupported Content-Encoding; send the body uncompressed or with gzip")
+	errGzip     = errors.New("Content-Encoding is gzip, but the body is not valid gzip")
 )
 
 // decompress undoes the Content-Encoding of a body (RFC 9110, section 8.4). On error it also returns the HTTP
@@ -30,7 +30,7 @@ func (rc *Receiver) decompress(header http.Header, body []byte) (_ []byte, statu
 		body, err = io.ReadAll(http.MaxBytesReader(nil, r, rc.maximum))
 	}
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body has more than %d bytes, which is maximum_size", rc.maximum)
+		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body exceeds maximum_size (%d bytes)", rc.maximum)
 	} else if err != nil {
 		return nil, http.StatusBadRequest, errGzip
 	}

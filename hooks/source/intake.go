@@ -37,7 +37,7 @@ func (in *Intake) Name() string { return in.source.name }
 // progress. After an error the notebook may hold part of a failed Take, and must not be read.
 func (in *Intake) Notebook(ctx context.Context) (*mqtt.Notebook, error) {
 	if err := in.server.Ready(ctx); err != nil {
-		return nil, fmt.Errorf("the broker cannot store anything: %w", err)
+		return nil, fmt.Errorf("the broker's store is unavailable: %w", err)
 	}
 	return in.notebook, nil
 }
@@ -58,9 +58,9 @@ type Offer struct {
 // offered again. After any other error, no record is handled and nothing is stored.
 var (
 	// ErrCrowded means that the offer was deferred because a subscriber's queue is full.
-	ErrCrowded = errors.New("a subscriber has no room")
+	ErrCrowded = errors.New("a subscriber's queue is full")
 	// ErrNotNow means that the broker has rejected a message temporarily.
-	ErrNotNow = errors.New("the broker takes no message now")
+	ErrNotNow = errors.New("the broker is temporarily not accepting messages")
 )
 
 // Take publishes records in order, and stores them in one commit with the entries from Offer.Notes. It
@@ -116,7 +116,7 @@ func (in *Intake) publish(b *mqtt.Batch, r *Record, waits func() bool) error {
 // Up reports that records can arrive.
 func (in *Intake) Up() {
 	if in.source.stats.origin.Up() {
-		in.source.log.Info("a source takes records")
+		in.source.log.Info("source is ingesting records")
 	}
 }
 
@@ -124,7 +124,7 @@ func (in *Intake) Up() {
 func (in *Intake) Down(err error) {
 	in.source.stats.blocked.Store(errors.Is(err, ErrNotNow))
 	if !errors.Is(err, mqtt.ErrServerClosed) && in.source.stats.origin.Down(err) {
-		in.source.log.Warn("a source takes no records", "err", err)
+		in.source.log.Warn("source cannot ingest records", "err", err)
 	}
 }
 
@@ -135,13 +135,13 @@ func (in *Intake) Behind(n int64) { in.source.stats.behind.Store(n) }
 func (in *Intake) Lost(n int64, err error) {
 	in.source.stats.expired.Add(n)
 	in.source.stats.origin.RecordError(err)
-	in.source.log.Warn("records were deleted before a source read them", "err", err)
+	in.source.log.Warn("records deleted before the source read them", "err", err)
 }
 
 // Reset reports why the stored position no longer applies, so that the origin starts over as a new one would.
 func (in *Intake) Reset(err error) {
 	in.source.stats.origin.RecordError(err)
-	in.source.log.Warn("a source cannot resume at its stored position", "err", err)
+	in.source.log.Warn("source cannot resume from its stored position", "err", err)
 }
 
 // Repeated counts a record that was already published.
@@ -150,20 +150,20 @@ func (in *Intake) Repeated() { in.source.stats.repeated.Add(1) }
 func (in *Intake) refused(err error) {
 	n := in.source.stats.refused.Add(1)
 	if _, isNews := in.source.stats.origin.Refuse(err); isNews {
-		in.source.log.Warn("a source refuses a record", "refused", n, "err", err)
+		in.source.log.Warn("source rejected record", "refused", n, "err", err)
 	}
 }
 
 // dedupLimitReached reports that no more request IDs will be stored today.
 func (in *Intake) dedupLimitReached(limit int) {
-	err := fmt.Errorf("%d identifiers are stored today: until midnight UTC, a new post that comes twice is published twice", limit)
+	err := fmt.Errorf("today's limit of %d stored request IDs has been reached; until midnight UTC, duplicates of new requests are published again", limit)
 	in.source.stats.origin.RecordError(err)
-	in.source.log.Warn("a source stores no more identifiers of posts", "err", err)
+	in.source.log.Warn("source deduplication limit reached", "err", err)
 }
 
 func (in *Intake) denied(remote string, err error) {
 	n := in.source.stats.denied.Add(1)
 	if _, isNews := in.source.stats.origin.Refuse(err); isNews {
-		in.source.log.Warn("a source denies a request", "remote", remote, "denied", n, "err", err)
+		in.source.log.Warn("source denied request", "remote", remote, "denied", n, "err", err)
 	}
 }

@@ -62,7 +62,7 @@ var receiverPlaceholders = bridge.Places{"payload", "payload.name", "header.name
 // NewReceiver returns a Receiver, or an error that names the invalid option.
 func NewReceiver(o ReceiverOptions) (rc *Receiver, err error) {
 	if o.MaximumSize < 0 {
-		return nil, errors.New("maximum_size: it must not be negative")
+		return nil, errors.New("maximum_size: must not be negative")
 	}
 	if o.MaximumIDs < 0 {
 		return nil, errors.New("MaximumIDs must not be negative")
@@ -77,7 +77,7 @@ func NewReceiver(o ReceiverOptions) (rc *Receiver, err error) {
 	if o.ID != "" {
 		id, err := parseStrict(receiverPlaceholders, o.ID, bridge.URL) // escaped, so that adjacent values cannot run together
 		if err == nil && len(id.values) == 0 {
-			err = errors.New("it is the same for all posts: write a place like ${header.X-Request-ID}")
+			err = errors.New("the value is the same for all requests; use a placeholder such as ${header.X-Request-ID}")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("id: %w", err)
@@ -108,7 +108,7 @@ func (rc *Receiver) Close() {
 func (rc *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		w.Header().Set("Allow", "POST, PUT")
-		http.Error(w, "only POST and PUT are possible here", http.StatusMethodNotAllowed)
+		http.Error(w, "only POST and PUT are allowed", http.StatusMethodNotAllowed)
 		return
 	}
 	from := addressOf(r)
@@ -123,7 +123,7 @@ func (rc *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, rc.maximum))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		err = fmt.Errorf("the body has more than %d bytes, which is maximum_size", rc.maximum)
+		err = fmt.Errorf("the body exceeds maximum_size (%d bytes)", rc.maximum)
 		rc.in.refused(err)
 		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
 		return
@@ -173,13 +173,13 @@ func (rc *Receiver) deny(w http.ResponseWriter, r *http.Request, err error) {
 	if rc.auth.password != "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="linnet"`)
 	}
-	http.Error(w, "the login or the signature is wrong", http.StatusUnauthorized)
+	http.Error(w, "invalid credentials or signature", http.StatusUnauthorized)
 }
 
 // retryLater responds with 503, which asks the sender to retry.
 func retryLater(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "5")
-	http.Error(w, "it cannot be stored now: send it again", http.StatusServiceUnavailable)
+	http.Error(w, "the request cannot be stored right now; retry later", http.StatusServiceUnavailable)
 }
 
 // storeAndRespond stores a request's record, and writes the response.

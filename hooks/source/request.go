@@ -16,8 +16,8 @@ import (
 const maximumParameters = 10_000
 
 var (
-	errParameters = errors.New("the query or the form has more than 10,000 parameters: send them as JSON")
-	errMultipart  = errors.New("a multipart form cannot be read: send it as application/x-www-form-urlencoded")
+	errParameters = errors.New("the query string or form has more than 10,000 parameters; send them as JSON")
+	errMultipart  = errors.New("multipart forms are not supported; send the form as application/x-www-form-urlencoded")
 
 	formPlaceholder = regexp.MustCompile(`\$\{(\w+\(\s*)?form[.[]`)
 )

@@ -85,7 +85,7 @@ type stats struct {
 // New returns a Source, which AddHook starts. An error names the invalid option.
 func New(o Options) (*Source, error) {
 	if o.Name == "" || len(o.Name) > 255 || strings.ContainsRune(o.Name, '/') { //arch:ok a part of keys and paths
-		return nil, fmt.Errorf("source %q: Name must have 1 to 255 bytes, and no slash", o.Name)
+		return nil, fmt.Errorf("source %q: Name must be 1 to 255 bytes long and must not contain a slash", o.Name)
 	}
 	if err := o.Check(); err != nil {
 		return nil, fmt.Errorf("source %q: %w", o.Name, err)
@@ -118,7 +118,7 @@ func (s *Source) Change(o Options) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if s.server == nil {
-		return errors.New("source: it was not added to a server")
+		return errors.New("source: the source has not been added to a server")
 	}
 	s.close()
 	o.Origin.Open(&Intake{

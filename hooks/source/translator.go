@@ -66,9 +66,9 @@ type translator struct {
 func (o *Options) translator() (t *translator, err error) {
 	switch {
 	case o.Origin == nil:
-		return nil, errors.New("there is no Origin")
+		return nil, errors.New("the Origin option is required")
 	case o.QoS > 2:
-		return nil, fmt.Errorf("qos: %d: write 0, 1 or 2", o.QoS)
+		return nil, fmt.Errorf("qos: %d is not valid; use 0, 1 or 2", o.QoS)
 	}
 	for _, filter := range o.Within {
 		if err := topics.ValidFilter(filter); err != nil {
@@ -100,7 +100,7 @@ func (t *translator) parseTopic() (err error) {
 		return t.allows(literals[0], strconv.Quote)
 	}
 	if _, fixed := topics.Level(literals[0], 1); !fixed && len(t.options.Within) == 0 {
-		return errors.New("its first level comes from the records: list the allowed topics under within, like [devices/#]")
+		return errors.New("the first topic level depends on the record; list the allowed topics under within, for example [devices/#]")
 	}
 	return validTopic(strings.Join(literals, "x"), strconv.Quote)
 }
@@ -116,10 +116,10 @@ func validTopic(topic string, show func(string) string) error {
 		return fmt.Errorf("%s: %w", show(topic), err)
 	}
 	if strings.HasPrefix(topic, "$") {
-		return fmt.Errorf("%s: topics that begin with $ are the broker's own", show(topic))
+		return fmt.Errorf("%s: topics that start with $ are reserved for the broker", show(topic))
 	}
 	if strings.ContainsFunc(topic, func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Noncharacter_Code_Point) }) { // MQTT 5.0, 1.5.4
-		return fmt.Errorf("%s: the topic has a control character, which subscribers may treat as a protocol error", show(topic))
+		return fmt.Errorf("%s: the topic contains a control character, which subscribers may treat as a protocol error", show(topic))
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (t *translator) packet(r *Record) (*packets.Publish, error) {
 	}
 	topic, ok := t.topic.of(m)
 	if !ok {
-		return nil, fmt.Errorf("it lacks a value of the topic %s", t.options.Topic)
+		return nil, fmt.Errorf("the record is missing a value for the topic template %s", t.options.Topic)
 	}
 	pk := &packets.Publish{Topic: topic, Payload: r.Payload, QoS: t.options.QoS, Retain: t.options.Retain, Properties: r.Properties}
 	if t.payload != nil && r.Payload != nil {

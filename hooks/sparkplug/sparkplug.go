@@ -41,7 +41,7 @@ func (*Hook) ID() string { return "sparkplug" }
 // Attach receives the server, which publishes the certificates and keeps others from forging them.
 func (h *Hook) Attach(s *mqtt.Server) {
 	h.server = s
-	s.ReserveTopics(reservedRoot, "topics under "+reservedRoot+" are the server's own")
+	s.ReserveTopics(reservedRoot, "topics under "+reservedRoot+" are reserved for the server")
 }
 
 // OnPublish sets the timestamp of an NDEATH. That is usually a Will Message, written when its node connected.
@@ -64,7 +64,7 @@ func (h *Hook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 	}
 	certificate := &packets.Publish{Topic: certificates + pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true}
 	if err := h.server.PublishFrom(h, certificate); err != nil {
-		h.server.Options().Logger.Warn("a sparkplug birth is not kept as a certificate", "client_id", c.ID(), "topic", pk.Topic, "err", err)
+		h.server.Options().Logger.Warn("cannot store sparkplug birth certificate", "client_id", c.ID(), "topic", pk.Topic, "err", err)
 	}
 }
 

@@ -91,7 +91,7 @@ func ReadManifest(dir string) (*Manifest, error) {
 	name := filepath.Join(dir, manifestName)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is no backup: it has no %s", dir, manifestName)
+		return nil, fmt.Errorf("%s is not a backup: %s is missing", dir, manifestName)
 	}
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func ReadManifest(dir string) (*Manifest, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if m.Format != manifestFormat || m.Inventory.FormatVersion > formatVersion {
-		return nil, fmt.Errorf("%s: a backup in format %d of a store in format %d, this release reads formats %d and %d: use the release that made it, or a newer one: %w",
+		return nil, fmt.Errorf("%s: the backup has format %d and store format %d, but this release reads formats %d and %d; use the release that created it, or a newer one: %w",
 			name, m.Format, m.Inventory.FormatVersion, manifestFormat, formatVersion, kv.ErrFormat)
 	}
 	return m, nil
@@ -134,7 +134,7 @@ func restore(m *Manifest, dir, target string, open OpenDir) (err error) {
 			return err
 		}
 		if found.Digest != m.Inventory.Digest || found.Damaged != m.Inventory.Damaged || found.total() != m.Inventory.total() {
-			return fmt.Errorf("the backup is damaged: it has %s, of which %d are damaged; when it was made it had %s, of which %d were damaged",
+			return fmt.Errorf("the backup is damaged: it contains %s (%d damaged), but was created with %s (%d damaged)",
 				found.total(), found.Damaged, m.Inventory.total(), m.Inventory.Damaged)
 		}
 		return nil
@@ -183,7 +183,7 @@ func Build(dir string, fill func(partial string) error) (err error) {
 // It becomes dir once complete.
 func makePartial(dir string) (string, error) {
 	if _, err := os.Lstat(dir); err == nil {
-		return "", fmt.Errorf("%s is already there: move it away or name another place: %w", dir, fs.ErrExist)
+		return "", fmt.Errorf("%s already exists; move it or choose another path: %w", dir, fs.ErrExist)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}

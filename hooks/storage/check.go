@@ -66,7 +66,7 @@ func Check(store kv.KV, name string, report func(*Problem)) (*Inventory, error) 
 		return nil, fmt.Errorf("check store %s: %w", name, err)
 	}
 	if c.found.FormatVersion == 0 {
-		c.problem(keyVersion, KindVersion, errors.New("there is none"), "the store is not accepted unless it is empty")
+		c.problem(keyVersion, KindVersion, errors.New("the record is missing"), "the store cannot be opened unless it is empty")
 	}
 	c.found.Digest = hex.EncodeToString(c.digest.Sum(nil))
 	return c.found, nil
@@ -113,7 +113,7 @@ func (c *checker) record(key, value []byte, r *Record, err error) {
 	counts.Bytes += int64(r.Bytes)
 	c.found.Records[r.Kind] = counts
 	if err != nil {
-		loss := "it is ignored"
+		loss := "the record is ignored"
 		if len(key) > 0 && losses[key[0]] != "" {
 			loss = losses[key[0]]
 		}

@@ -13,16 +13,16 @@ import (
 const format = 1
 
 var (
-	errShort    = errors.New("record ends too early")
-	errTrailing = errors.New("record is longer than its contents")
-	errKeyShape = errors.New("key has a wrong length")
+	errShort    = errors.New("record is truncated")
+	errTrailing = errors.New("record has trailing data")
+	errKeyShape = errors.New("key has an invalid length")
 )
 
 // newerFormatError means that a newer release wrote a record.
 type newerFormatError byte
 
 func (e newerFormatError) Error() string {
-	return fmt.Sprintf("record in format %d, this release reads format %d", byte(e), format)
+	return fmt.Sprintf("record has format %d, but this release reads format %d", byte(e), format)
 }
 
 // openRecord verifies the checksum and the format of a record, and returns a decoder for its contents. The
@@ -37,7 +37,7 @@ func openRecord(value []byte) (decoder, error) {
 	case record[0] > format:
 		return decoder{}, newerFormatError(record[0])
 	case record[0] < format:
-		return decoder{}, fmt.Errorf("record in unknown format %d", record[0])
+		return decoder{}, fmt.Errorf("record has unknown format %d", record[0])
 	}
 	return decoder{rest: record[1:]}, nil
 }

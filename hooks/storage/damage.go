@@ -13,17 +13,17 @@ import (
 // losses describes what is lost when a record cannot be read.
 var losses = map[byte]string{
 	prefixBody:         "a message queued for several sessions is lost",
-	prefixReceivers:    "a message that nobody needs any more may stay",
+	prefixReceivers:    "a message that is no longer needed may remain in the store",
 	prefixReference:    "a queued message is lost",
 	prefixSession:      "a session is lost with its subscriptions and its queue",
-	prefixSubscription: "a subscription is lost: its client must subscribe again",
-	prefixReceived:     "a qos 2 message may be delivered twice",
+	prefixSubscription: "a subscription is lost; its client must subscribe again",
+	prefixReceived:     "a QoS 2 message may be delivered twice",
 	prefixRetained:     "a retained message is lost",
-	prefixDeleted:      "records of a deleted session may stay",
-	prefixVersion:      "none, if the records can be read",
-	prefixTotals:       "the totals begin at zero",
-	prefixSessions:     "none: numbers of sessions go on far ahead",
-	prefixNote:         "a record of a notebook is lost, such as past figures or a message that a bridge put aside",
+	prefixDeleted:      "records of a deleted session may remain in the store",
+	prefixVersion:      "none, provided that the other records are readable",
+	prefixTotals:       "the totals restart at zero",
+	prefixSessions:     "none; session numbering skips ahead",
+	prefixNote:         "an auxiliary record is lost, such as past statistics or a dead-lettered message",
 }
 
 // damageLog rate limits log lines about damage.
@@ -67,7 +67,7 @@ func (s *Store) damaged(key []byte, err error) {
 	if len(key) > 0 {
 		loss = losses[key[0]]
 	}
-	s.log.Error("store record cannot be read", "key", fmt.Sprintf("%q", key), "err", err, "loss", loss, "not_logged", suppressed)
+	s.log.Error("cannot read store record", "key", fmt.Sprintf("%q", key), "err", err, "loss", loss, "not_logged", suppressed)
 }
 
 // reader is the read interface of an engine or its committer.
@@ -121,7 +121,7 @@ func (w *walker) scan(from, to []byte, f func(key []byte, d decoder) (more bool,
 			more, err = f(k, d)
 		}
 		if _, ok := errors.AsType[newerFormatError](err); ok {
-			newer = fmt.Errorf("store %s, key %q: %w: run the release that wrote it, or a newer one: %w", w.name, k, err, kv.ErrFormat)
+			newer = fmt.Errorf("store %s, key %q: %w; run the release that wrote it, or a newer one: %w", w.name, k, err, kv.ErrFormat)
 			return false
 		}
 		if err != nil {

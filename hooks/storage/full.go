@@ -21,13 +21,13 @@ func (s *Store) markFull(err error) {
 	f := &s.fullness
 	now, loggedAt := time.Now().UnixNano(), f.loggedAt.Load()
 	if !f.full.Swap(true) && now-loggedAt > int64(fullLogInterval) && f.loggedAt.CompareAndSwap(loggedAt, now) {
-		s.log.Error("store is full: writes that need space are refused, everything else continues", "err", err)
+		s.log.Error("store full; refusing writes that need more space", "err", err)
 	}
 }
 
 // markNotFull records that a commit that needs space has succeeded.
 func (s *Store) markNotFull() {
 	if s.fullness.full.Swap(false) {
-		s.log.Info("store has space again")
+		s.log.Info("store no longer full")
 	}
 }

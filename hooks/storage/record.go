@@ -82,7 +82,7 @@ func (r *Record) read(key, value []byte, validateOnly bool) error {
 		return err
 	}
 	if !known {
-		return fmt.Errorf("key of no known kind: %q", key)
+		return fmt.Errorf("unknown key type: %q", key)
 	}
 	r.Kind = kind
 	if err := r.readKey(key); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-var errFlags = errors.New("record has flags that do not exist")
+var errFlags = errors.New("record has unknown flags")
 
 // What a reference holds, in the two lowest bits of its flags.
 const (

@@ -85,7 +85,7 @@ func (d *decoder) session(s *mqtt.StoredSession) error {
 	}
 	n, err := s.Will.Properties.Decode(d.rest, packets.TypeWill)
 	if err != nil {
-		return fmt.Errorf("properties of the will: %w", err)
+		return fmt.Errorf("will properties: %w", err)
 	}
 	s.Will.Payload = bytes.Clone(d.rest[n:])
 	return nil

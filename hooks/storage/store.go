@@ -103,7 +103,7 @@ func sameStore(open func() (kv.KV, error)) func() (kv.KV, error) {
 			return store, err
 		}
 		if _, err := store.Get(keyVersion, nil); errors.Is(err, kv.ErrNotFound) {
-			return nil, errors.Join(fmt.Errorf("%w: its data are gone, and an empty store is in their place", kv.ErrFenced), store.Close())
+			return nil, errors.Join(fmt.Errorf("%w: the data is gone and the store is now empty", kv.ErrFenced), store.Close())
 		}
 		return store, nil
 	}

@@ -36,10 +36,10 @@ func (s *Store) checkVersion() error {
 	case err != nil:
 		s.damaged(keyVersion, err)
 	case version > formatVersion:
-		return fmt.Errorf("open store %s: its format is version %d, this release reads versions %d to %d: run the release that wrote it, or a newer one: %w",
+		return fmt.Errorf("open store %s: the store has format version %d, but this release reads versions %d to %d; run the release that wrote it, or a newer one: %w",
 			s.opts.Name, version, oldestVersion, formatVersion, kv.ErrFormat)
 	case version < oldestVersion:
-		return fmt.Errorf("open store %s: its format is version %d, this release reads versions %d to %d: open it once with an older release that reads both: %w",
+		return fmt.Errorf("open store %s: the store has format version %d, but this release reads versions %d to %d; open it once with an older release that reads both: %w",
 			s.opts.Name, version, oldestVersion, formatVersion, kv.ErrFormat)
 	}
 	s.raised.Store(version == formatVersion)
@@ -58,7 +58,7 @@ func (t *tx) RaiseFormat() {
 
 func (s *Store) markRaised() {
 	if !s.raised.Swap(true) {
-		s.log.Info("store format raised: releases that read only older formats refuse this store from now on", "format", formatVersion)
+		s.log.Info("store format upgraded; releases that read only older formats can no longer open this store", "format", formatVersion)
 	}
 }
 
@@ -73,7 +73,8 @@ func (s *Store) writeVersion() error {
 		return fmt.Errorf("open store %s: %w", s.opts.Name, err)
 	}
 	if found != nil {
-		return fmt.Errorf("open store %s: it has no version, but the key %q: it belongs to another program or is damaged: choose another place, or restore a backup: %w",
+		return fmt.Errorf("open store %s: found the key %q but no version record, so the store belongs to another application or is damaged; choose another "+
+			"location, or restore a backup: %w",
 			s.opts.Name, found, kv.ErrFormat)
 	}
 	var b kv.Batch

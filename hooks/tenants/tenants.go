@@ -86,7 +86,7 @@ func (h *Hook) OnSessionEstablish(c *mqtt.Client, pk *packets.Connect) {
 		name = h.options.Of(c)
 	}
 	if topics.ValidName(name) != nil || topics.Levels(name) != 1 || name[0] == '$' {
-		c.HoldBack(&packets.Error{Code: packets.ErrNotAuthorized, Detail: fmt.Sprintf("%q cannot be a tenant: that is one level of a topic, without $ at its start", name)})
+		c.HoldBack(&packets.Error{Code: packets.ErrNotAuthorized, Detail: fmt.Sprintf("%q is not a valid tenant name; it must be a single topic level that does not start with $", name)})
 		return
 	}
 	p := prefix(name + "/")
@@ -114,7 +114,7 @@ func (h *Hook) claimSession(c *mqtt.Client, p prefix) error {
 	}
 	if other, connected := s.Client(c.ID()); connected {
 		if h.prefix(other) != p {
-			return &packets.Error{Code: packets.ErrNotAuthorized, Detail: "a client outside the tenant is connected with this client identifier"}
+			return &packets.Error{Code: packets.ErrNotAuthorized, Detail: "a client outside the tenant is connected with this client ID"}
 		}
 		return nil
 	}
@@ -164,7 +164,7 @@ func (p prefix) addToMessage(prefixes topics.Prefixes, topic *string, properties
 		}
 		*name = parsed.Prefix + string(p) + parsed.Topic
 		if err := topics.ValidName(*name); err != nil { // it may be too long now
-			return &packets.Error{Code: packets.ErrTopicNameInvalid, Detail: "with the tenant's name before it: " + err.Error()}
+			return &packets.Error{Code: packets.ErrTopicNameInvalid, Detail: "after adding the tenant prefix: " + err.Error()}
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func (p prefix) addToFilter(prefixes topics.Prefixes, filter *string) {
 func (h *Hook) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 	p := h.prefix(c)
 	if short, own := strings.CutPrefix(pk.Topic, string(p)); p != "" && own && strings.HasPrefix(short, "$") {
-		return pk, &packets.Error{Code: packets.ErrNotAuthorized, Detail: "tenants cannot publish to topics that begin with $"}
+		return pk, &packets.Error{Code: packets.ErrNotAuthorized, Detail: "tenants cannot publish to topics that start with $"}
 	}
 	return pk, nil
 }

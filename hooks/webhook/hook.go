@@ -107,7 +107,7 @@ func (h *Hook) Stop() error {
 		h.cancel()
 	})
 	if n := len(h.queue); n > 0 {
-		return fmt.Errorf("webhook: %d events were not posted", n)
+		return fmt.Errorf("webhook: events not sent: %d", n)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (o *Options) withDefaults() (Options, error) {
 	out := *o
 	for _, e := range out.Events {
 		if !slices.Contains([]Event{Started, Connected, Disconnected, Subscribed, Unsubscribed, Published}, e) {
-			return out, fmt.Errorf("webhook: Events: there is no event %q", e)
+			return out, fmt.Errorf("webhook: Events: unknown event %q", e)
 		}
 	}
 	for _, filter := range out.Filters {
@@ -93,7 +93,7 @@ func (o *Options) withDefaults() (Options, error) {
 		}
 	}
 	if out.QueueSize < 0 || out.QueueBytes < 0 || out.BatchSize < 0 || out.BatchDelay < 0 {
-		return out, errors.New("webhook: sizes and times must not be negative")
+		return out, errors.New("webhook: sizes and durations must not be negative")
 	}
 	out.QueueSize = cmp.Or(out.QueueSize, 10_000)
 	out.QueueBytes = cmp.Or(out.QueueBytes, 64<<20)

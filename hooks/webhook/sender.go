@@ -70,7 +70,7 @@ func (h *Hook) recordResult(n *Notice, err error) {
 	}
 	h.failed.Add(1)
 	if refused, isNews := h.receiver.Refuse(err); isNews {
-		h.options.Logger.Warn("webhook: dropped an event that the receiver does not accept",
+		h.options.Logger.Warn("webhook: endpoint rejected event; event dropped",
 			"event", n.Event, "topic", n.Topic, "client_id", n.ClientID, "refused", refused, "err", err)
 	}
 }
@@ -81,14 +81,14 @@ type link Hook
 // Up logs that the receiver is responding.
 func (l *link) Up() {
 	if l.receiver.Up() {
-		l.options.Logger.Info("webhook: the receiver answers")
+		l.options.Logger.Info("webhook: endpoint reachable")
 	}
 }
 
 // Down logs why the receiver is not responding.
 func (l *link) Down(err error) {
 	if l.receiver.Down(err) {
-		l.options.Logger.Warn("webhook: the receiver is not accepting events; they stay queued", "err", err)
+		l.options.Logger.Warn("webhook: endpoint not accepting events; events stay queued", "err", err)
 	}
 }
 

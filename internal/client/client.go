@@ -105,14 +105,14 @@ func handshake(conn net.Conn, reader *packets.Reader, pk *packets.Connect) (*pac
 		return nil, ErrNoAnswer
 	}
 	if _, mismatch := errors.AsType[*packets.Error](err); mismatch && pk.Version == packets.V5 {
-		return nil, fmt.Errorf("%w: the server may know older versions of MQTT only", err) // an older CONNACK has no properties
+		return nil, fmt.Errorf("%w; the server may support only older MQTT versions", err) // an older CONNACK has no properties
 	}
 	if err != nil {
 		return nil, err
 	}
 	ack, ok := answer.(*packets.Connack)
 	if !ok {
-		return nil, fmt.Errorf("the server answered %s instead of CONNACK", answer.Type())
+		return nil, fmt.Errorf("the server sent %s instead of CONNACK", answer.Type())
 	}
 	if ack.Code.Failed() {
 		return nil, &RefusedError{Code: ack.Code, Reason: ack.Properties.ReasonString}
@@ -220,7 +220,7 @@ func (c *Client) write(pk packets.Packet) error {
 		c.buf = nil
 	}
 	if limit := c.connack.Properties.MaximumPacketSize; limit > 0 && uint64(len(b)) > uint64(limit) {
-		return fmt.Errorf("%s of %d bytes is too large: the server takes %d", pk.Type(), len(b), limit)
+		return fmt.Errorf("%s of %d bytes exceeds the server's maximum packet size of %d", pk.Type(), len(b), limit)
 	}
 	if pk.Type() == packets.TypeDisconnect {
 		c.setErr(ErrClosed) // nothing may follow it [MQTT-3.14.4-2]

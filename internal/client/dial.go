@@ -31,12 +31,12 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if t.HasPass && len(o.Password) == 0 && !o.PasswordFlag {
 		o.Password, o.PasswordFlag = []byte(t.Password), true
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("no answer within %s", o.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("no response within %s", o.Timeout))
 	defer cancel()
 	t.DialQUIC = o.DialQUIC
 	conn, err := t.Dial(ctx, new(net.Dialer), o.TLS)
 	if mismatch, ok := errors.AsType[x509.HostnameError](err); ok {
-		return nil, fmt.Errorf("%w: connect by a name that the certificate has, or make one for %s, as linnet certs --host %s does", err, mismatch.Host, mismatch.Host)
+		return nil, fmt.Errorf("%w; connect using a name in the certificate, or create a certificate for %s with linnet certs --host %s", err, mismatch.Host, mismatch.Host)
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ type DialFunc = func(ctx context.Context, address string, from net.IP, config *t
 
 func (t *Target) dialQUIC(ctx context.Context, d *net.Dialer, config *tls.Config) (net.Conn, error) {
 	if t.DialQUIC == nil {
-		return nil, errors.New("QUIC is not spoken here")
+		return nil, errors.New("QUIC is not supported here")
 	}
 	var from net.IP
 	if local, ok := d.LocalAddr.(*net.TCPAddr); ok {
@@ -97,14 +97,14 @@ func (t *Target) dialWebSocket(ctx context.Context, tcp *net.Dialer, config *tls
 	}
 	conn, buffered, handshake, err := d.Dial(ctx, t.Scheme+"://"+t.Address+t.Path)
 	if status, ok := errors.AsType[ws.StatusError](err); ok {
-		return nil, fmt.Errorf("the server answered HTTP %d instead of a WebSocket at %s%s", int(status), t.Path, reason)
+		return nil, fmt.Errorf("the server returned HTTP %d instead of a WebSocket upgrade at %s%s", int(status), t.Path, reason)
 	}
 	if err != nil {
 		return nil, explainTLSError(err)
 	}
 	if handshake.Protocol != "mqtt" { // [MQTT-6.0.0-4]
 		conn.Close() // the error that matters is this one
-		return nil, errors.New("the WebSocket server does not speak the subprotocol mqtt")
+		return nil, errors.New("the WebSocket server does not support the mqtt subprotocol")
 	}
 	return newWebSocketConn(conn, buffered), nil
 }

@@ -12,14 +12,14 @@ import (
 var ErrClosed = errors.New("the client is closed")
 
 // ErrNoAnswer is returned when a server closes the connection instead of sending CONNACK.
-var ErrNoAnswer = errors.New("the server closed the connection without an answer: it may speak something else at this port, such as TLS")
+var ErrNoAnswer = errors.New("the server closed the connection without responding; this port may use another protocol, such as TLS")
 
 // Errors for a server that speaks a different protocol than the client expects
 // on that port.
 var (
-	ErrNoTLS = errors.New("the server speaks no TLS at this port")
-	ErrTLS   = errors.New("the server speaks TLS at this port")
-	ErrHTTP  = errors.New("the server speaks HTTP at this port, as for WebSocket or web pages, and not MQTT")
+	ErrNoTLS = errors.New("the server does not use TLS on this port")
+	ErrTLS   = errors.New("the server expects TLS on this port")
+	ErrHTTP  = errors.New("the server expects HTTP (WebSocket or web pages) on this port, not MQTT")
 )
 
 // protocolSniffer is a reader that records the first bytes of a stream, to identify its protocol.
@@ -60,7 +60,7 @@ type RefusedError struct {
 
 // Error describes the code, and includes the server's Reason String.
 func (e *RefusedError) Error() string {
-	return "the server refused: " + describeCode(e.Code, e.Reason)
+	return "the server refused the connection: " + describeCode(e.Code, e.Reason)
 }
 
 // Unwrap returns the code.

@@ -61,7 +61,7 @@ func (c *Client) Start(ctx context.Context, pk *packets.Publish) (*Flow, error) 
 	case 2:
 		return c.start(ctx, packets.TypePubcomp, true, func(id uint16) packets.Packet { pk.PacketID = id; return pk })
 	}
-	return nil, fmt.Errorf("publish with QoS %d: use 0, 1 or 2", pk.QoS)
+	return nil, fmt.Errorf("publish: invalid QoS %d; use 0, 1 or 2", pk.QoS)
 }
 
 // Wait blocks until the flow completes, ctx is done, or the connection is closed.
@@ -184,7 +184,7 @@ func (c *Client) complete(id uint16, ackType packets.Type, r result) error {
 		return nil // the flow was started on an earlier connection
 	}
 	if f.finalAck != ackType {
-		return fmt.Errorf("the server answered %s to packet identifier %d, which waits for %s", ackType, id, f.finalAck)
+		return fmt.Errorf("the server sent %s for packet identifier %d, expected %s", ackType, id, f.finalAck)
 	}
 	c.unregister(id, f)
 	f.result <- r

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-var errPingTimeout = errors.New("the server has not answered PINGREQ within the keep alive")
+var errPingTimeout = errors.New("the server did not respond to PINGREQ within the keep alive interval")
 
 // ping keeps the connection alive [MQTT-3.1.2-20]: it sends PINGREQ when nothing was sent
 // for three quarters of the Keep Alive, and ends a connection on which nothing

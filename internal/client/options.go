@@ -95,11 +95,11 @@ func (o *Options) withDefaults() (Options, error) {
 	}
 	switch {
 	case out.Version < packets.V31 || out.Version > packets.V5:
-		return out, fmt.Errorf("MQTT version %s: use 3.1, 3.1.1 or 5.0", out.Version)
+		return out, fmt.Errorf("unsupported MQTT version %s; use 3.1, 3.1.1 or 5.0", out.Version)
 	case out.KeepAlive >= (1<<16)*time.Second:
-		return out, fmt.Errorf("keep alive of %s: the longest is 65535 s", out.KeepAlive)
+		return out, fmt.Errorf("keep alive of %s exceeds the maximum of 65535 s", out.KeepAlive)
 	case out.Inflight < 0:
-		return out, fmt.Errorf("inflight window of %d: use a positive number", out.Inflight)
+		return out, fmt.Errorf("invalid in-flight window %d; use a positive number", out.Inflight)
 	}
 	return out, nil
 }

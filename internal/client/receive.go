@@ -52,7 +52,7 @@ func (c *Client) handle(pk packets.Packet) error {
 	case *packets.Disconnect:
 		return &DisconnectedError{Code: pk.Code, Reason: pk.Properties.ReasonString}
 	}
-	return fmt.Errorf("the server sent %s, which clients do not expect", pk.Type())
+	return fmt.Errorf("unexpected %s from the server", pk.Type())
 }
 
 // handlePublish delivers a message and acknowledges it. A QoS 2 message is delivered only once, however often
@@ -91,7 +91,7 @@ func (c *Client) resolveAlias(pk *packets.Publish) error {
 	case pk.Topic != "":
 		c.aliases[alias] = pk.Topic
 	case c.aliases[alias] == "":
-		return fmt.Errorf("the server used Topic Alias %d without having set it", alias)
+		return fmt.Errorf("the server used Topic Alias %d before defining it", alias)
 	default:
 		pk.Topic = c.aliases[alias]
 	}

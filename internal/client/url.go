@@ -38,7 +38,7 @@ var schemes = map[string]struct{ name, port string }{
 // User name and password may precede the host.
 func ParseURL(raw string) (Target, error) {
 	if start, _, _ := strings.Cut(raw, ":"); raw != "" && start != "unix" && schemes[start].name == "" && !strings.Contains(raw, "://") {
-		return Target{}, fmt.Errorf("URL %q has no scheme: write mqtt://%s, or mqtts, ws or wss", redact(raw), redact(raw))
+		return Target{}, fmt.Errorf("URL %q has no scheme; use mqtt://%s, or the scheme mqtts, ws or wss", redact(raw), redact(raw))
 	}
 	if err := hosts.CheckPassword(raw); err != nil {
 		return Target{}, fmt.Errorf("URL %q: %w", redact(raw), err)
@@ -52,7 +52,7 @@ func ParseURL(raw string) (Target, error) {
 	}
 	scheme, ok := schemes[u.Scheme]
 	if !ok || u.Hostname() == "" {
-		return Target{}, fmt.Errorf("URL %q: write mqtt://host:1883, mqtts://host:8883, ws://host:8083/mqtt, wss://host/mqtt, quic://host:14567 or unix:///path/to/socket", redact(raw))
+		return Target{}, fmt.Errorf("URL %q is not valid; use mqtt://host:1883, mqtts://host:8883, ws://host:8083/mqtt, wss://host/mqtt, quic://host:14567 or unix:///path/to/socket", redact(raw))
 	}
 	t := Target{Scheme: scheme.name, Address: net.JoinHostPort(u.Hostname(), scheme.port), Path: u.Path}
 	if port := u.Port(); port != "" {
@@ -81,7 +81,7 @@ func parseUnix(u *url.URL, raw string) (Target, error) {
 		path = u.Opaque // unix:path
 	}
 	if path == "" {
-		return Target{}, fmt.Errorf("URL %q: write unix:///path/to/socket", raw)
+		return Target{}, fmt.Errorf("URL %q is not valid; use unix:///path/to/socket", raw)
 	}
 	return Target{Scheme: "unix", Address: path}, nil
 }
@@ -94,7 +94,7 @@ func (t *Target) webSocket() bool { return t.Scheme == "ws" || t.Scheme == "wss"
 // withoutURL removes the URL from a parse error, since it may contain a password.
 func withoutURL(err error) error {
 	if _, ok := errors.AsType[url.EscapeError](err); ok { // it quotes what follows the %
-		return errors.New("write %25 for %")
+		return errors.New("encode % as %25")
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err

@@ -51,14 +51,14 @@ func (e *Endpoint) Listen(log *slog.Logger) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
-		return errors.New("the listener was closed: make a new one")
+		return errors.New("the listener has been closed; create a new one")
 	}
 	if e.socket != nil {
 		return fmt.Errorf("already listening on %s", e.address)
 	}
 	s, err := Listen(e.address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen on UDP %s: %w: another program listens there; stop it or choose another address", e.address, syscall.EADDRINUSE)
+		return fmt.Errorf("listen on UDP %s: %w; stop the process that is using this address, or choose another address", e.address, syscall.EADDRINUSE)
 	}
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (e *Endpoint) Serve(serve func(Conn) error) error {
 		return nil
 	}
 	if socket == nil {
-		return errors.New("the listener is not bound: call Listen before Serve")
+		return errors.New("the listener is not bound; call Listen before Serve")
 	}
 	var tunnels sync.WaitGroup
 	defer tunnels.Wait()
@@ -108,7 +108,7 @@ func (e *Endpoint) serveTunnels(serve func(Conn) error) {
 			if err == nil {
 				err = serve(t)
 			}
-			e.log.Debug("another machine hands on no more datagrams", "err", err)
+			e.log.Debug("datagram proxying from another node stopped", "err", err)
 		})
 	}
 }

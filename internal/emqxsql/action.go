@@ -45,7 +45,7 @@ type Action struct {
 func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 	a := &Action{kind: arguments["action"], templates: map[string]*template{}}
 	if !slices.Contains([]string{Republish, MQTT, HTTP, Kafka, SQL}, a.kind) {
-		return nil, fmt.Errorf("action %q: use republish, mqtt, http, kafka or sql", a.kind)
+		return nil, fmt.Errorf("unknown action %q; use republish, mqtt, http, kafka or sql", a.kind)
 	}
 	for _, name := range slices.Sorted(maps.Keys(arguments)) {
 		text := arguments[name]
@@ -59,10 +59,10 @@ func NewAction(q *Query, arguments map[string]string) (*Action, error) {
 		case name == "qos" && slices.Contains([]string{"0", "1", "2"}, text), name == "retain" && (text == "true" || text == "false"):
 		case name == "qos" || name == "retain" || name == "user_properties":
 			if !t.isPlaceholder() {
-				return nil, fmt.Errorf("%s cannot be %q: write a value or a single placeholder", name, text)
+				return nil, fmt.Errorf("%s cannot be %q; use a constant or a single placeholder", name, text)
 			}
 		case name != "topic" && name != "payload" && !slices.Contains(propertyNames, name) && !strings.HasPrefix(name, HeaderPrefix):
-			return nil, fmt.Errorf("an action has no argument %s: use topic, payload, qos, retain, user_properties, %s or properties.NAME", name, strings.Join(propertyNames, ", "))
+			return nil, fmt.Errorf("unknown action argument %s; use topic, payload, qos, retain, user_properties, %s or properties.NAME", name, strings.Join(propertyNames, ", "))
 		}
 		for _, path := range t.paths {
 			if len(path) == 0 {
@@ -147,7 +147,7 @@ func (e *evaluation) setting(t *template, row object, missing any) any {
 	return missing
 }
 
-var errQoS = errors.New("qos is not 0, 1 or 2")
+var errQoS = errors.New("qos must be 0, 1 or 2")
 
 func (e *evaluation) qos(v any) byte {
 	if n, ok := v.(*big.Int); ok {

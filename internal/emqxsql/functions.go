@@ -61,7 +61,7 @@ func (p *parser) call(name string, arguments []*node) *node {
 			p.fail("regex_match: %w", err)
 		}
 	} else if n.function == nil {
-		p.fail("the function %s with %d arguments is not supported: see rules.md for Linnet's functions", name, len(arguments))
+		p.fail("the function %s is not supported with this number of arguments (%d); see rules.md for Linnet's functions", name, len(arguments))
 	}
 	return n
 }
@@ -71,7 +71,7 @@ func (p *parser) call(name string, arguments []*node) *node {
 func matcher(pattern any) (function, error) {
 	text, ok := pattern.(string)
 	if !ok {
-		return nil, errors.New("the pattern must be a string in quotes")
+		return nil, errors.New("the pattern must be a string literal")
 	}
 	tree, err := syntax.Parse(latin1(text), syntax.Perl)
 	if err != nil {
@@ -180,7 +180,7 @@ var (
 	// specialCasing covers the characters of Unicode's SpecialCasing.txt, other than ß, whose case mapping
 	// has several characters.
 	specialCasing    = regexp.MustCompile(`[\x{130}\x{149}\x{1F0}\x{390}\x{3B0}\x{587}\x{1E96}-\x{1E9A}\x{1F50}-\x{1FFC}\x{FB00}-\x{FB17}]`)
-	errSpecialCasing = errors.New("upper and lower do not support ligatures and other characters that become several")
+	errSpecialCasing = errors.New("upper and lower do not support ligatures and other characters that expand to several characters")
 )
 
 func (e *evaluation) mapCase(text string, to func(string) string) any {
@@ -228,7 +228,7 @@ func (e *evaluation) nonEmpty(parts []string) []any {
 	return list
 }
 
-var errNth = errors.New("nth got a position that the list does not have")
+var errNth = errors.New("the position passed to nth is out of range")
 
 func nth(e *evaluation, v []any) any {
 	n, ok := v[0].(*big.Int)

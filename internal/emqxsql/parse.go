@@ -67,7 +67,7 @@ func Parse(sql string) (*Query, error) {
 		}
 		token := lexeme.FindString(sql)
 		if token == "" || len(p.tokens) == maxTokens {
-			return nil, fmt.Errorf("the SQL is not understood from %.20q on", sql)
+			return nil, fmt.Errorf("SQL syntax error near %.20q", sql)
 		}
 		p.tokens, sql = append(p.tokens, token), sql[len(token):]
 	}
@@ -100,7 +100,7 @@ func (p *parser) peek() string {
 func (p *parser) next() string {
 	token := p.peek()
 	if len(p.tokens) == 0 {
-		p.fail("the SQL ends too early")
+		p.fail("unexpected end of SQL")
 	} else {
 		p.tokens = p.tokens[1:]
 	}
@@ -117,7 +117,7 @@ func (p *parser) accept(token string) bool {
 
 func (p *parser) expect(token string) {
 	if !p.accept(token) {
-		p.fail("%s is not understood where %s was expected", p.next(), token)
+		p.fail("unexpected %s; expected %s", p.next(), token)
 	}
 }
 
@@ -128,7 +128,7 @@ func (p *parser) atName() bool {
 
 func (p *parser) query() {
 	if p.accept("FOREACH") {
-		p.fail("FOREACH is not supported: write a rule with split")
+		p.fail("FOREACH is not supported; use a rule with split")
 	}
 	p.expect("SELECT")
 	for more := true; more; more = p.accept(",") {
@@ -154,7 +154,7 @@ func (p *parser) field() (f field) {
 	case p.accept("AS") || p.atName():
 		f.alias = p.path()
 	case f.value.op != opName:
-		p.fail("a computed field has no name: give it one with AS")
+		p.fail("a computed field has no name; name it with AS")
 	default:
 		if f.alias = slices.Clone(f.value.path); len(f.alias) > 1 && f.alias[0].key == "payload" {
 			f.alias[0].key = atomKey + "payload"
@@ -171,7 +171,7 @@ func (n *node) isLogical() bool {
 // then fails on every message.
 func (p *parser) condition(n *node) *node {
 	if !n.isLogical() && !slices.Contains(comparisons, n.op) && n.op != opCall && n.value != atomTrue && n.value != atomFalse {
-		p.fail("EMQX cannot evaluate a condition that is only a value: compare it, like payload.on = true")
+		p.fail("EMQX cannot evaluate a bare value as a condition; use a comparison such as payload.on = true")
 	}
 	return n
 }
@@ -179,7 +179,7 @@ func (p *parser) condition(n *node) *node {
 // value checks that an expression can be used as an operand.
 func (p *parser) value(n *node) *node {
 	if n.isLogical() {
-		p.fail("EMQX cannot evaluate %s after NOT or as a value: write the condition with = and !=", n.op)
+		p.fail("EMQX cannot evaluate %s after NOT or as a value; rewrite the condition with = and !=", n.op)
 	}
 	return n
 }
@@ -198,7 +198,7 @@ func (p *parser) binary(level int) *node {
 		check = p.condition
 	}
 	if level == comparisonLevel && p.accept("NOT") {
-		p.fail("EMQX cannot evaluate NOT IN: write the condition with != and AND")
+		p.fail("EMQX cannot evaluate NOT IN; rewrite the condition with != and AND")
 	}
 	if level == comparisonLevel && p.accept("IN") {
 		p.expect("(")
@@ -297,14 +297,14 @@ func (p *parser) cases() *node {
 // path reads a name like payload.list[1].
 func (p *parser) path() []step {
 	if !p.atName() {
-		p.fail("%s is not understood where a name was expected", p.next())
+		p.fail("unexpected %s; expected a name", p.next())
 	}
 	path := []step{{key: strings.Trim(p.next(), `"`), isKey: true}}
 	for {
 		switch {
 		case p.accept("."):
 			if token := p.peek(); !word.MatchString(token) && token[0] != '\'' && !integerText.MatchString(token) {
-				p.fail("%s is not understood after a dot", token)
+				p.fail("unexpected %s after a dot", token)
 			}
 			path = append(path, step{key: strings.Trim(p.next(), `"'`), isKey: true})
 		case p.accept("["):
@@ -314,7 +314,7 @@ func (p *parser) path() []step {
 			}
 			index, err := strconv.Atoi(p.next())
 			if err != nil || index == 0 || !p.accept("]") {
-				p.fail("an index must be a number other than 0, like [1] or [-1]")
+				p.fail("an index must be a nonzero number, such as [1] or [-1]")
 			}
 			path = append(path, step{index: sign * index})
 		default:

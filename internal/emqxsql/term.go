@@ -31,12 +31,12 @@ const atomKey = "\xff"
 
 // These errors do not quote the message, so that equal failures are counted together.
 var (
-	errType      = errors.New("an operator or function got a value of the wrong type, or a missing one")
-	errNumber    = errors.New("a string that is not a number is used as a number")
-	errRange     = errors.New("a number is too large, or is divided by 0")
-	errNoJSON    = errors.New("a value that is not JSON is read as JSON")
-	errNotUTF8   = errors.New("bytes that are not UTF-8 are used as a string or in JSON: encode them with base64_encode")
-	errTooCostly = errors.New("it takes too many steps for this message")
+	errType      = errors.New("an operand or argument is missing or has the wrong type")
+	errNumber    = errors.New("a non-numeric string is used as a number")
+	errRange     = errors.New("numeric overflow or division by zero")
+	errNoJSON    = errors.New("a value is not valid JSON")
+	errNotUTF8   = errors.New("bytes that are not valid UTF-8 are used as a string or in JSON; encode them with base64_encode")
+	errTooCostly = errors.New("evaluation exceeds the step limit for this message")
 )
 
 // maxDigits bounds integers, and thus the time that arithmetic takes.

@@ -20,7 +20,7 @@ const (
 func Backup(file []byte) ([]Tuple, error) {
 	rest, ok := bytes.CutPrefix(file, []byte(closedLog))
 	if !ok {
-		return nil, errors.New("it is not a complete backup of Mnesia")
+		return nil, errors.New("not a complete Mnesia backup")
 	}
 	var all []Tuple
 	for log := (&decoder{rest: rest}); len(log.rest) > 0; {
@@ -34,7 +34,7 @@ func Backup(file []byte) ([]Tuple, error) {
 		versioned := d.number(1) == 131
 		record, isTuple := d.term(0).(Tuple)
 		if !marked || !versioned || !isTuple || d.failed {
-			return nil, fmt.Errorf("the record at byte %d is damaged, or has an unknown form", at)
+			return nil, fmt.Errorf("the record at byte %d is damaged or has an unknown format", at)
 		}
 		if name, _ := Tagged(record); name != "log_header" && name != "schema" {
 			all = append(all, record)

@@ -24,7 +24,7 @@ func Consult(name, text string) ([]Form, error) {
 		line := p.line
 		term, err := p.term(0)
 		if err == nil && !p.accept(".") {
-			p.line, err = line, errors.New("the full stop after this term is missing")
+			p.line, err = line, errors.New("missing period after this term")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, p.line, err)
@@ -75,7 +75,7 @@ func (p *parser) term(depth int) (any, error) {
 	case p.accept("<<"):
 		text, err := p.strings()
 		if p.accept("/utf8"); err == nil && !p.accept(">>") {
-			err = errors.New(`write a binary like <<"text">>`)
+			err = errors.New(`expected a binary such as <<"text">>`)
 		}
 		return text, err
 	case p.accept("'"):

@@ -68,9 +68,9 @@ func (s *Sender) applyResults(a *response, r *Request, events []Event) (remainin
 			events[i].Done(nil)
 			continue
 		}
-		err := fmt.Errorf("the answer about the message is %d: %s", result.Status, s.excerpt(r, []byte(result.Reason)))
+		err := fmt.Errorf("the result for this message has status %d: %s", result.Status, s.excerpt(r, []byte(result.Reason)))
 		if v == rejected {
-			events[i].Done(fmt.Errorf("post to %s: %w", s.address, err))
+			events[i].Done(fmt.Errorf("request to %s: %w", s.address, err))
 		} else if remaining = append(remaining, events[i]); len(remaining) == 1 {
 			a.status, a.err = result.Status, err
 		}

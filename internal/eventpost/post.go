@@ -55,7 +55,7 @@ func (s *Sender) post(ctx context.Context, r *Request) response {
 	defer resp.Body.Close() //nolint:errcheck // read-only, so the error does not matter
 	a := response{status: resp.StatusCode, retryAfter: retry.After(resp.Header, time.Now(), maxRetryAfter)}
 	if verdictOf(a.status) != accepted {
-		a.err = fmt.Errorf("the answer is %s", resp.Status)
+		a.err = fmt.Errorf("the server returned %s", resp.Status)
 	}
 	if s.options.Form == nil {
 		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxDrainBytes)) // the status is all that matters

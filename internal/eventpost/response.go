@@ -81,7 +81,7 @@ func (s *Sender) classify(ctx context.Context, a *response) verdict {
 }
 
 // ErrLogin is matched by the errors of a Client that could not log in. They include their own remedy.
-var ErrLogin = errors.New("no login")
+var ErrLogin = errors.New("authentication failed")
 
 // explain returns the error of a failed response, with a suggested fix.
 func (s *Sender) explain(a *response) error {
@@ -89,22 +89,22 @@ func (s *Sender) explain(a *response) error {
 	if errors.Is(a.err, ErrLogin) {
 		remedy = ""
 	} else if a.hungUp {
-		remedy = ": the connection ended without an answer, see the receiver's log and check url"
+		remedy = "; the connection closed without a response; check the endpoint's log and url"
 	} else if _, ok := errors.AsType[x509.UnknownAuthorityError](a.err); ok {
-		remedy = ": name the authority that has signed the receiver's certificate in tls.ca_file of a bridge"
+		remedy = "; set the bridge's tls.ca_file to the CA that signed the endpoint's certificate"
 	}
-	return fmt.Errorf("post to %s: %w%s", s.address, a.err, remedy)
+	return fmt.Errorf("request to %s: %w%s", s.address, a.err, remedy)
 }
 
 // remedies suggests a fix for some status codes.
 var remedies = map[int]string{
-	0:                            ": start the receiver, or correct url", // no response
-	http.StatusUnauthorized:      ": check the credentials in header, and secret",
-	http.StatusForbidden:         ": check the credentials in header, and secret",
-	http.StatusNotFound:          ": check url",
-	http.StatusMethodNotAllowed:  ": check url, it must take the method, which is POST by default",
-	http.StatusMovedPermanently:  ": redirects are not followed, set url to where it leads",
-	http.StatusFound:             ": redirects are not followed, set url to where it leads",
-	http.StatusTemporaryRedirect: ": redirects are not followed, set url to where it leads",
-	http.StatusPermanentRedirect: ": redirects are not followed, set url to where it leads",
+	0:                            "; start the endpoint, or correct url", // no response
+	http.StatusUnauthorized:      "; check the credentials in header and secret",
+	http.StatusForbidden:         "; check the credentials in header and secret",
+	http.StatusNotFound:          "; check url",
+	http.StatusMethodNotAllowed:  "; check that url accepts the method, which is POST by default",
+	http.StatusMovedPermanently:  "; redirects are not followed, so set url to the redirect target",
+	http.StatusFound:             "; redirects are not followed, so set url to the redirect target",
+	http.StatusTemporaryRedirect: "; redirects are not followed, so set url to the redirect target",
+	http.StatusPermanentRedirect: "; redirects are not followed, so set url to the redirect target",
 }

@@ -77,7 +77,7 @@ func New(o Options) (*Sender, error) {
 		return nil, fmt.Errorf("url: %w", err)
 	}
 	if o.Timeout < 0 || o.Attempts < 0 || o.Pause < 0 {
-		return nil, errors.New("times and attempts must not be negative")
+		return nil, errors.New("durations and attempts must not be negative")
 	}
 	o.Timeout, o.Pause = cmp.Or(o.Timeout, defaultTimeout), cmp.Or(o.Pause, initialBackoff)
 	o.Header = o.Header.Clone()
@@ -118,7 +118,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			return true
 		case rejected:
 			link.Up()
-			return s.bisect(ctx, link, events, fmt.Errorf("post to %s: %w", s.address, resp.err))
+			return s.bisect(ctx, link, events, fmt.Errorf("request to %s: %w", s.address, resp.err))
 		case failed:
 			if len(events) == 1 && s.options.Suspect != nil {
 				finish(events, s.options.Suspect(s.explain(&resp)))
@@ -130,7 +130,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			}
 			failures++
 			if failures == s.options.Attempts || failures >= 2 && len(events) > 1 { // the first failure may have been transient
-				return s.bisect(ctx, link, events, fmt.Errorf("post to %s, %d attempts: %w", s.address, failures, resp.err))
+				return s.bisect(ctx, link, events, fmt.Errorf("request to %s (attempts: %d): %w", s.address, failures, resp.err))
 			}
 		case unavailable:
 			if s.options.SuspectOrAway == nil || !resp.mayBePoison() {

@@ -42,7 +42,7 @@ func (l *List) Try(ctx context.Context, connect func(ctx context.Context, host i
 			return nil
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = errors.New("no answer in time")
+			err = errors.New("timed out")
 		}
 		if !strings.Contains(err.Error(), l.Names[host]) {
 			err = fmt.Errorf("%s: %w", l.Names[host], err)

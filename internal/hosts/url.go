@@ -11,11 +11,11 @@ import (
 
 // ErrPassword is returned for a URL in which part of the password would be parsed as the host or the path,
 // and so leak into logs and DNS queries.
-var ErrPassword = errors.New("there is an @ behind the host: in a password write %40 for @, %2F for /, %3F for ?, %23 for # and %25 for %")
+var ErrPassword = errors.New("found @ after the host; in a password, encode @ as %40, / as %2F, ? as %3F, # as %23 and % as %25")
 
 // ErrSyntax is the error for a URL that cannot be read. It gives no details, which might
 // reveal the password.
-var ErrSyntax = errors.New("it is not valid")
+var ErrSyntax = errors.New("invalid URL")
 
 // Parse reads a URL like scheme://user:password@a:1,b/path. It returns the URL with only its
 // first host, and all addresses, adding port to those without one; no addresses if the URL
@@ -76,7 +76,7 @@ func ParseHTTP(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, errors.New("write an http or https address")
+		return nil, errors.New("expected an http or https URL")
 	}
 	return u, nil
 }

@@ -51,9 +51,9 @@ func End(addr net.Addr) bool {
 func Elsewhere(conn net.Conn) string {
 	for conn != nil {
 		if remote := conn.RemoteAddr(); !End(remote) {
-			return fmt.Sprintf("%v is no loopback address", remote)
+			return fmt.Sprintf("%v is not a loopback address", remote)
 		} else if local := conn.LocalAddr(); !End(local) {
-			return fmt.Sprintf("it came from %v to %v, as a service mesh passes on clients from elsewhere", remote, local)
+			return fmt.Sprintf("the connection is from %v to %v, which suggests a service mesh forwarding remote clients", remote, local)
 		}
 		if c, ok := conn.(interface{ Elsewhere() string }); ok {
 			if why := c.Elsewhere(); why != "" {
@@ -66,5 +66,5 @@ func Elsewhere(conn net.Conn) string {
 		}
 		conn = outer.NetConn()
 	}
-	return "it has no connection"
+	return "there is no network connection"
 }

@@ -41,7 +41,7 @@ func Parse(text string, writes bool) (*Database, error) {
 		return nil, err
 	}
 	if err != nil || u.Scheme != "mysql" {
-		return nil, fmt.Errorf("%w: write it like mysql://user:password@host:3306/database", hosts.ErrSyntax)
+		return nil, fmt.Errorf("%w; use the form mysql://user:password@host:3306/database", hosts.ErrSyntax)
 	}
 	d := &Database{writes: writes}
 	if d.Config, err = configOf(u); err != nil {
@@ -112,7 +112,7 @@ func (c *Conn) writable(ctx context.Context) error {
 	case errors.Is(err, sql.ErrNoRows):
 		return nil
 	case err == nil:
-		return fmt.Errorf("it takes no rows: %s is %s", name, value)
+		return fmt.Errorf("the server is read-only: %s is %s", name, value)
 	}
 	return err
 }
@@ -126,7 +126,7 @@ func configOf(u *url.URL) (c *driver.Config, err error) {
 	q := u.Query()
 	for name := range q {
 		if !slices.Contains([]string{"tls", "ca", "cert", "key", "socket"}, name) {
-			return nil, fmt.Errorf("unknown setting %q: the settings are tls, ca, cert, key and socket", name)
+			return nil, fmt.Errorf("unknown parameter %q; the valid parameters are tls, ca, cert, key and socket", name)
 		}
 	}
 	if socket := q.Get("socket"); socket != "" {
@@ -136,14 +136,14 @@ func configOf(u *url.URL) (c *driver.Config, err error) {
 	case "", "false":
 		for _, name := range []string{"ca", "cert", "key"} {
 			if q.Has(name) {
-				return nil, fmt.Errorf("it has %s without tls=true", name)
+				return nil, fmt.Errorf("parameter %s requires tls=true", name)
 			}
 		}
 	case "true":
 		c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 		err = readCertificates(c.TLS, q.Get("ca"), q.Get("cert"), q.Get("key"))
 	default:
-		return nil, errors.New("it has another tls than true or false")
+		return nil, errors.New("parameter tls must be true or false")
 	}
 	return c, err
 }
@@ -160,7 +160,7 @@ func readCertificates(c *tls.Config, ca, cert, key string) error {
 	}
 	pair, err := pemfile.Pair(cert, key)
 	if err != nil {
-		return fmt.Errorf("read the certificate in cert and its key in key: %w", err)
+		return fmt.Errorf("load client certificate from the cert and key parameters: %w", err)
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return nil

@@ -9,9 +9,9 @@ import (
 )
 
 // Want describes what Valid accepts.
-const Want = `scheme and host like https://app.example.com, without a wildcard and without the port that the scheme has anyway, or "*" or "null"`
+const Want = `a scheme and host such as https://app.example.com (without a wildcard or the scheme's default port), "*" or "null"`
 
-var errInvalidOrigin = errors.New("no browser sends such an origin: use " + Want)
+var errInvalidOrigin = errors.New("not a valid browser origin; use " + Want)
 
 // Valid returns an error if text can never match an Origin header. Browsers leave out the scheme's default
 // port (RFC 6454, section 6.2).

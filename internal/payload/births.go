@@ -147,7 +147,7 @@ func (s *Births) Record(a Arrival) {
 		}
 	}
 	if err != nil {
-		s.warn("cannot read a Sparkplug birth certificate, so the metrics of its device are unknown", "topic", a.Topic, "err", err)
+		s.warn("cannot decode Sparkplug birth certificate; the device's metrics are unknown", "topic", a.Topic, "err", err)
 	}
 	s.evict()
 	s.flush(false)
@@ -164,11 +164,11 @@ func (s *Births) Has(topic string) bool {
 func (s *Births) readBirth(b []byte) (*layout, error) {
 	limit := cmp.Or(s.limit, maxBirthsBytes) / 4
 	if len(b) > limit/2 {
-		return nil, fmt.Errorf("it has %d bytes, and the limit is %d", len(b), limit/2)
+		return nil, fmt.Errorf("its size of %d bytes exceeds the limit of %d", len(b), limit/2)
 	}
 	l, err := layoutOfBirth(b)
 	if err == nil && l.size > limit {
-		return nil, fmt.Errorf("its metrics need %d bytes of memory, and the limit is %d", l.size, limit)
+		return nil, fmt.Errorf("its metrics need %d bytes of memory, which exceeds the limit of %d", l.size, limit)
 	}
 	return l, err
 }
@@ -318,7 +318,7 @@ func (s *Births) evictOldest(t *timeline) {
 		delete(s.timelines, t.timelineKey)
 	}
 	s.evicted++
-	s.warn("too many different Sparkplug birth certificates: deleting the oldest, whose messages can no longer be fully decoded", "device", t.device)
+	s.warn("too many distinct Sparkplug birth certificates; deleting the oldest, whose messages can no longer be fully decoded", "device", t.device)
 }
 
 // find returns the layout for a message of a device, nil if it is unknown.
@@ -355,7 +355,7 @@ func (s *Births) countUnknown(topic string) {
 	s.unknown.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.warn("a Sparkplug message has metrics that no known birth certificate defines: request a rebirth from the edge node", "topic", topic)
+	s.warn("no known Sparkplug birth certificate defines some metrics in a message; request a rebirth from the edge node", "topic", topic)
 }
 
 // warn logs each message at most once a minute. The caller must hold s.mu.

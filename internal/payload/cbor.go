@@ -137,7 +137,7 @@ func (r *cborReader) scalar(item []byte) (value any, err error) {
 	case cbor.SimpleValue:
 		return int64(v), nil
 	default:
-		return nil, fmt.Errorf("it has a value of the kind %T", v)
+		return nil, fmt.Errorf("unsupported value of type %T", v)
 	}
 }
 
@@ -159,7 +159,7 @@ func bigNumber(n *big.Int) (any, error) {
 	case n.IsUint64():
 		return n.Uint64(), nil
 	case n.BitLen() > maxNumberBits:
-		return nil, fmt.Errorf("it has a number of more than %d bits", maxNumberBits)
+		return nil, fmt.Errorf("a number exceeds %d bits", maxNumberBits)
 	}
 	return n.String(), nil
 }

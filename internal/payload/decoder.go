@@ -72,9 +72,9 @@ func (d *Decoder) decode(format Format, topic string, b []byte, when birthSelect
 		if c := d.choice(topic, FormatProtobuf); c != nil {
 			return c.Schema.Decode(b)
 		}
-		return nil, errors.New("there is no schema for the topic: name one in payloads of the configuration")
+		return nil, errors.New("no schema is configured for this topic; add one under payloads in the configuration")
 	}
-	return nil, fmt.Errorf("there is no format %q", format)
+	return nil, fmt.Errorf("unknown format %q", format)
 }
 
 // AsJSONAt returns the payload of a message as JSON if it has one of the formats, else b itself.
@@ -107,7 +107,7 @@ func (d *Decoder) asJSON(topic, contentType string, b []byte, when birthSelector
 	return JSON(value)
 }
 
-var errUntyped = errors.New("the sign of a Sparkplug integer is unknown, because no known birth certificate defines its data type: request a rebirth from the edge node")
+var errUntyped = errors.New("the sign of a Sparkplug integer is unknown because no known birth certificate defines its data type; request a rebirth from the edge node")
 
 func (d *Decoder) exactSparkplug(topic string, b []byte, when birthSelector) (any, error) {
 	var r sparkplugReader

@@ -16,7 +16,7 @@ func MessagePack(b []byte) (any, error) {
 		r := msgpackReader{rest: b}
 		value, err := r.value(0)
 		if err == nil && len(r.rest) > 0 {
-			err = fmt.Errorf("%d bytes follow its end", len(r.rest))
+			err = fmt.Errorf("trailing bytes after the value: %d", len(r.rest))
 		}
 		return value, err
 	})
@@ -91,7 +91,7 @@ func (r *msgpackReader) scalar() (value any, err error) {
 	case float64:
 		return double(v), nil
 	default:
-		return nil, fmt.Errorf("it has a value of the kind %T", v)
+		return nil, fmt.Errorf("unsupported value of type %T", v)
 	}
 }
 

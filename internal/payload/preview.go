@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8, so it cannot be shown as JSON: have the device send UTF-8")
+var errNotUTF8 = errors.New("a string in the payload is not valid UTF-8 and cannot be shown as JSON; configure the device to send UTF-8")
 
 // Preview returns a payload as JSON for inspection, and the name of the format it used. An empty format
 // defaults to the result of FormatOf; if that is empty too, no JSON is returned. Sparkplug is decoded with

@@ -22,7 +22,7 @@ func (s *Schema) Decode(b []byte) (any, error) {
 		var r messageReader
 		value := r.message(message)
 		if r.fields > maxFields {
-			return nil, fmt.Errorf("it has more than %d fields, with those that are not sent", maxFields)
+			return nil, fmt.Errorf("more than %d fields, including those with default values", maxFields)
 		}
 		return value, nil
 	})

@@ -92,11 +92,11 @@ func readDescriptors(file string) (files []protoreflect.FileDescriptor, err erro
 	}
 	var set descriptorpb.FileDescriptorSet
 	if proto.Unmarshal(b, &set) != nil || len(set.GetFile()) == 0 {
-		return nil, fmt.Errorf("%s is no descriptor set: if it is the text of a schema, let its name end with .proto", file)
+		return nil, fmt.Errorf("%s is not a descriptor set; if it is a schema source file, give it the extension .proto", file)
 	}
 	all, err := protodesc.NewFiles(&set)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: make it with protoc --include_imports -o %s", file, err, filepath.Base(file))
+		return nil, fmt.Errorf("%s: %w; generate it with protoc --include_imports -o %s", file, err, filepath.Base(file))
 	}
 	all.RangeFiles(func(f protoreflect.FileDescriptor) bool {
 		if f.Package() != "google.protobuf" {
@@ -124,14 +124,14 @@ func findMessage(files []protoreflect.FileDescriptor, name string) (protoreflect
 	case len(matching) == 1:
 		return matching[0], nil
 	case len(matching) > 1:
-		return nil, fmt.Errorf("name the message, one of %s", messageNames(matching))
+		return nil, fmt.Errorf("a message name is required; use one of %s", messageNames(matching))
 	case len(all) == 0:
 		return nil, errNoMessages
 	}
-	return nil, fmt.Errorf("it has no message %s, but %s", name, messageNames(all))
+	return nil, fmt.Errorf("no message named %s; the schema defines %s", name, messageNames(all))
 }
 
-var errNoMessages = errors.New("it has no message")
+var errNoMessages = errors.New("the schema defines no messages")
 
 func appendMessages(list []protoreflect.MessageDescriptor, messages protoreflect.MessageDescriptors, nested bool) []protoreflect.MessageDescriptor {
 	for i := range messages.Len() {

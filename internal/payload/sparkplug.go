@@ -55,7 +55,7 @@ func (r *sparkplugReader) read(b []byte, defs *scope) (any, error) {
 		return out, err
 	})
 	if r.names > maxNameBytes {
-		return nil, fmt.Errorf("the names of the payload's metrics have %d bytes, and at most %d are read", r.names, maxNameBytes)
+		return nil, fmt.Errorf("the payload's metric names total %d bytes, which exceeds the limit of %d", r.names, maxNameBytes)
 	}
 	return value, err
 }

@@ -130,7 +130,7 @@ var numberSizes = []int{typeInt8: 1, 2, 4, 8, 1, 2, 4, 8, 4, 8}
 func (t datatype) numbers(b []byte) (any, error) {
 	size := numberSizes[t]
 	if len(b)%size != 0 {
-		return nil, fmt.Errorf("an array of %s has %d bytes", t, len(b))
+		return nil, fmt.Errorf("an array of %s has an invalid size of %d bytes", t, len(b))
 	}
 	list := make([]any, len(b)/size)
 	for i := range list {
@@ -144,7 +144,7 @@ func (t datatype) numbers(b []byte) (any, error) {
 // booleans unpacks a four-byte count followed by the bits, highest first.
 func booleans(b []byte) (any, error) {
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > min(8*uint64(len(b)-4), MaximumSize) {
-		return nil, fmt.Errorf("an array of Boolean has %d bytes, which does not fit its length", len(b))
+		return nil, fmt.Errorf("a Boolean array has %d bytes, which does not match its declared length", len(b))
 	}
 	list := make([]any, binary.LittleEndian.Uint32(b))
 	for i := range list {

@@ -17,12 +17,12 @@ const (
 	maxDepth = 64
 )
 
-var errDepth = fmt.Errorf("it has more than %d levels", maxDepth)
+var errDepth = fmt.Errorf("nesting exceeds %d levels", maxDepth)
 
 // decode enforces MaximumSize, calls read, and wraps errors in the same way for all formats.
 func decode(what string, b []byte, read func() (any, error)) (any, error) {
 	if len(b) > MaximumSize {
-		return nil, fmt.Errorf("the payload has %d bytes, and at most %d are read as %s", len(b), MaximumSize, what)
+		return nil, fmt.Errorf("the payload of %d bytes exceeds the limit of %d for decoding as %s", len(b), MaximumSize, what)
 	}
 	value, err := read()
 	if err != nil {
@@ -56,7 +56,7 @@ func single(f float32) any {
 	return double(intended)
 }
 
-var errRepeatedKey = errors.New(`a map has a key twice, or two keys that become the same string, like 1 and "1"`)
+var errRepeatedKey = errors.New(`a map has a duplicate key, or two keys that convert to the same string, such as 1 and "1"`)
 
 // put adds a pair to a map, and returns an error if the key was already present.
 func put(pairs map[string]any, key string, value any) error {
@@ -75,7 +75,7 @@ func keyText(key any) (string, error) {
 	case []byte:
 		return base64.StdEncoding.EncodeToString(key), nil
 	case []any, map[string]any:
-		return "", errors.New("the key of a map is a list or a map")
+		return "", errors.New("a map key is a list or a map")
 	default:
 		text, err := JSON(key)
 		return string(text), err

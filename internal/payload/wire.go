@@ -47,4 +47,4 @@ func eachField(b []byte, f func(field) error) error {
 	return nil
 }
 
-var errGroup = errors.New("it has a field of an unknown kind")
+var errGroup = errors.New("a field has an unknown wire type")

@@ -28,7 +28,7 @@ func Certificates(file string) []*x509.Certificate {
 func Authorities(file string) (all []*x509.Certificate, err error) {
 	text, err := textfile.ReadPEM(file)
 	if err != nil {
-		return nil, fmt.Errorf("load certificate authorities: %w", err)
+		return nil, fmt.Errorf("load CA certificates: %w", err)
 	}
 	for _, b := range blocksIn(text) {
 		if b.Type != "CERTIFICATE" {
@@ -36,12 +36,12 @@ func Authorities(file string) (all []*x509.Certificate, err error) {
 		}
 		c, err := x509.ParseCertificate(b.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("load certificate authorities: %s: certificate %d: %w", file, len(all)+1, err)
+			return nil, fmt.Errorf("load CA certificates: %s: certificate %d: %w", file, len(all)+1, err)
 		}
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load certificate authorities: %s holds no certificate in PEM", file)
+		return nil, fmt.Errorf("load CA certificates: %s contains no PEM certificate", file)
 	}
 	return all, nil
 }
@@ -67,7 +67,7 @@ func AuthoritiesIn(path string) ([]*x509.Certificate, error) {
 		all = append(all, some...)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load certificate authorities: %s has no file named by a hash: openssl rehash %s makes the names", path, path)
+		return nil, fmt.Errorf("load CA certificates: %s contains no files with hashed names; create them with openssl rehash %s", path, path)
 	}
 	return all, nil
 }

@@ -20,7 +20,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	}
 	key, err := textfile.ReadPEM(keyFile)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("load the certificate's key: %w", err)
+		return tls.Certificate{}, fmt.Errorf("load private key: %w", err)
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
@@ -34,23 +34,23 @@ func diagnose(chain, key []byte, err error) error {
 	certificates, private := certificatesIn(chain), blocksIn(key)
 	switch {
 	case len(certificates) == 0 && isDER(chain):
-		return errors.New("the certificate is in DER: openssl x509 -inform DER -in FILE -out cert.pem writes it in PEM")
+		return errors.New("the certificate is in DER format; convert it to PEM with openssl x509 -inform DER -in FILE -out cert.pem")
 	case len(certificates) == 0 && len(certificatesIn(key)) > 0:
 		return errors.New("the two files are swapped: the certificate is in the key file")
 	case len(certificates) == 0:
-		return errors.New("the certificate file holds none in PEM, which begins with -----BEGIN CERTIFICATE-----")
+		return errors.New("the certificate file contains no PEM certificate, which starts with -----BEGIN CERTIFICATE-----")
 	case len(private) == 0:
-		return errors.New("the key file holds none in PEM, which begins with -----BEGIN PRIVATE KEY-----")
+		return errors.New("the key file contains no PEM private key, which starts with -----BEGIN PRIVATE KEY-----")
 	case isEncrypted(private):
-		return errors.New("the key is encrypted, and nobody is there to type its passphrase: openssl pkey -in FILE -out plain.key writes it without")
+		return errors.New("encrypted private keys are not supported; remove the passphrase with openssl pkey -in FILE -out plain.key")
 	}
 	for i, c := range certificates {
 		if _, mismatch := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), key); mismatch == nil {
-			return fmt.Errorf("the key belongs to certificate %d of the file, %s: put that first, and the authorities behind it", i+1, c.Subject)
+			return fmt.Errorf("the private key belongs to certificate %d in the file, %s; put that certificate first, followed by the CA certificates", i+1, c.Subject)
 		}
 	}
 	if strings.Contains(err.Error(), "does not match") { // crypto/tls has no error of its own for it
-		return fmt.Errorf("the key does not match the certificate of %s: use the key that it was created with", certificates[0].Subject)
+		return fmt.Errorf("the private key does not match the certificate for %s; use the key that the certificate was created with", certificates[0].Subject)
 	}
 	return err
 }

@@ -35,7 +35,7 @@ func Parse(text string, writes bool) (*Database, error) {
 		return nil, file
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: write it like postgres://user:password@host/database", hosts.ErrSyntax)
+		return nil, fmt.Errorf("%w; use the form postgres://user:password@host/database", hosts.ErrSyntax)
 	}
 	// Without client_encoding, the server interprets our bytes in the encoding of the database. PgBouncer
 	// passes both settings on (ignore_startup_parameters in its manual).
@@ -95,7 +95,7 @@ func (d *Database) Connect(ctx context.Context) (conn *pgconn.PgConn, err error)
 				err := validate(ctx, conn)
 				if _, ok := errors.AsType[*pgconn.NotPreferredError](err); ok {
 					secondBest = host
-					return errors.New("it is no standby")
+					return errors.New("the server is not a standby")
 				}
 				return err
 			}

@@ -34,7 +34,7 @@ func Parse(text string) (*Servers, error) {
 	if strings.Contains(text, "master_name=") {
 		port = "26379"
 	}
-	invalid := fmt.Errorf("%w: write it like redis://user:password@host:6379/0", hosts.ErrSyntax)
+	invalid := fmt.Errorf("%w; use the form redis://user:password@host:6379/0", hosts.ErrSyntax)
 	u, addresses, err := hosts.Parse(text, port)
 	if errors.Is(err, hosts.ErrPassword) {
 		return nil, err
@@ -55,7 +55,7 @@ func Parse(text string) (*Servers, error) {
 		s.Hosts.Names = []string{s.Options.Addr}
 	}
 	if s.Master == "" && s.SentinelUsername+s.SentinelPassword != "" {
-		return nil, errors.New("it has a login for Sentinels without master_name")
+		return nil, errors.New("master_name is required when Sentinel credentials are set")
 	}
 	if s.Options.TLSConfig != nil && (len(addresses) > 1 || s.Master != "") {
 		s.Options.TLSConfig.ServerName = "" // each has its own, which crypto/tls takes from the address
@@ -99,7 +99,7 @@ func (s *Servers) askSentinel(ctx context.Context, o *redis.Options) (string, er
 	master, err := sentinel.GetMasterAddrByName(ctx, s.Master).Result()
 	switch {
 	case errors.Is(err, redis.Nil) || err == nil && len(master) != 2:
-		return "", fmt.Errorf("the Sentinel knows no master %q: check master_name", s.Master)
+		return "", fmt.Errorf("the Sentinel has no master named %q; check master_name", s.Master)
 	case err != nil:
 		return "", err
 	}

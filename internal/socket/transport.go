@@ -105,6 +105,6 @@ var ErrWouldBlock net.Error = wouldBlockError{}
 
 type wouldBlockError struct{}
 
-func (wouldBlockError) Error() string   { return "nothing to read for now" }
+func (wouldBlockError) Error() string   { return "no data available" }
 func (wouldBlockError) Timeout() bool   { return true }
 func (wouldBlockError) Temporary() bool { return true }

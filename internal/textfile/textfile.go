@@ -86,8 +86,8 @@ func Check(line []byte) error {
 }
 
 var (
-	errZeroByte = errors.New("there is a zero byte, as in UTF-16: save the file as UTF-8")
-	errCodePage = errors.New(`this line is not UTF-8, but probably Windows-1252 ("ANSI") or Latin-1: save the file as UTF-8`)
+	errZeroByte = errors.New("the file contains a null byte and may be UTF-16; save it as UTF-8")
+	errCodePage = errors.New(`this line is not UTF-8 and is probably Windows-1252 ("ANSI") or Latin-1; save the file as UTF-8`)
 )
 
 // StripBOM removes a byte order mark, and turns UTF-16 that has one into UTF-8.
@@ -130,16 +130,16 @@ func Excerpt(text string, limit int) string {
 var yamlCauses = []struct{ message, cause string }{
 	{"unknown escape character", hintDoubleQuotes},
 	{"hexadecimal number", hintDoubleQuotes},
-	{"unexpected end of stream", "a quote is opened and not closed"},
-	{"cannot start any token", "a value that begins with @, % or ` belongs in quotes"},
-	{"mapping values are not allowed", "either this line is indented more than the one above, or a value with a colon and a blank in it belongs in quotes"},
+	{"unexpected end of stream", "a quote is not closed"},
+	{"cannot start any token", "a value that starts with @, % or ` must be quoted"},
+	{"mapping values are not allowed", "either this line is indented more than the previous line, or a value that contains a colon and a space must be quoted"},
 	{"did not find expected '-' indicator", hintIndentation},
 	{"did not find expected key", hintIndentation},
 }
 
 const (
-	hintDoubleQuotes = `in double quotes \ has a meaning of its own: write the value, such as a path of Windows, in single quotes`
-	hintIndentation  = "this line is not indented as those that it belongs to"
+	hintDoubleQuotes = "\\ is an escape character inside double quotes; use single quotes for values such as Windows paths"
+	hintIndentation  = "this line's indentation does not match the rest of its block"
 )
 
 // WhyNotYAML returns a YAML parser's message about a line (1-based), or the real
@@ -149,7 +149,7 @@ func WhyNotYAML(text []byte, line int, message string) string {
 	for l := range bytes.Lines(text) {
 		n++
 		if indent := l[:len(l)-len(bytes.TrimLeft(l, " \t"))]; n == line && bytes.IndexByte(indent, '\t') >= 0 {
-			return "a tab indents this line: use spaces, YAML takes nothing else"
+			return "this line is indented with a tab; YAML requires spaces"
 		}
 	}
 	for _, c := range yamlCauses {
@@ -171,7 +171,7 @@ func readFile(path string) ([]byte, error) {
 		pathErr.Path = full
 	}
 	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(path, "~") {
-		return nil, fmt.Errorf("%w: only a shell knows what ~ means, write the name of the home directory", pathErr)
+		return nil, fmt.Errorf("%w; ~ is not expanded here, so use the full path of the home directory", pathErr)
 	}
 	return nil, pathErr
 }

@@ -30,7 +30,7 @@ func keepOwner(file *os.File, path string) error {
 	stat, _ := created.Sys().(*syscall.Stat_t)
 	if oldStat.Uid != stat.Uid || oldStat.Gid != stat.Gid {
 		if err := file.Chown(int(oldStat.Uid), int(oldStat.Gid)); err != nil {
-			return fmt.Errorf("keep its owner: %w; run it as the owner or as root", err)
+			return fmt.Errorf("preserve file owner: %w; run the command as the owner or as root", err)
 		}
 	}
 	return file.Chmod(0o600 | old.Mode().Perm()&0o040)

@@ -49,7 +49,7 @@ func Replace(path string, content []byte, rights Permissions) error {
 	if err != nil {
 		_ = os.Remove(file.Name()) // the earlier error is the one that matters
 		if errors.Is(err, syscall.EBUSY) {
-			return fmt.Errorf("%w: a file that is mounted by itself cannot be replaced: mount its directory", err)
+			return fmt.Errorf("%w; an individually mounted file cannot be replaced, so mount its directory instead", err)
 		}
 		return err
 	}

@@ -77,7 +77,7 @@ func Explain(s Protocol, here string, port func(protocol string) string) string 
 	}
 	there := intendedProtocol(s, here)
 	if number := port(there); number != "" {
-		text += fmt.Sprintf("; %s is at port %s", portPurposes[there], number)
+		text += fmt.Sprintf("; %s is on port %s", portPurposes[there], number)
 	}
 	return text
 }

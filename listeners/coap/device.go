@@ -141,7 +141,7 @@ func (d *device) expire() {
 	case u != nil && u.sent <= maxRetransmit:
 		d.transmit()
 	case u != nil:
-		d.socket.Log().Info("a device does not acknowledge any more, and is dropped", "remote", d.link.path.String())
+		d.socket.Log().Info("device stopped acknowledging; disconnecting it", "remote", d.link.path.String())
 		d.gone = true
 	case d.notified != nil:
 		d.notified = nil

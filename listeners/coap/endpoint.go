@@ -24,7 +24,7 @@ import (
 // Observe maps to a subscription (observe.go, subscription.go). Its notifications are queued (backlog.go) and
 // sent one at a time. Block-wise uploads are assembled in upload.go, and downloads are served in methods.go.
 
-var errTooManyPending = errors.New("too many devices are not logged in yet")
+var errTooManyPending = errors.New("too many unauthenticated devices")
 
 // inboxSize is how many datagrams may wait for a device's goroutine; further ones are lost.
 const inboxSize = 64
@@ -116,7 +116,7 @@ func (e *endpoint) dropOversized(path datagram.Path, size int) {
 	known := e.links[path] != nil || e.handshaking[path] != nil
 	e.mu.Unlock()
 	if known && e.socket.MayWarn() {
-		e.socket.Log().Warn("dropped a DTLS datagram that is too large: the device must use block-wise transfer",
+		e.socket.Log().Warn("oversized DTLS datagram dropped; the device must use block-wise transfer",
 			"remote", path.String(), "size", size, "limit", maxDatagram)
 	}
 }

@@ -52,7 +52,7 @@ type accept struct {
 	format message.MediaType
 }
 
-var errNotAcceptable = &refusal{codes.NotAcceptable, "the message has another Content-Format"}
+var errNotAcceptable = &refusal{codes.NotAcceptable, "the message has a different Content-Format"}
 
 // check refuses a message in another format (RFC 7252, 5.10.4). One without a Content Type, like all of
 // MQTT 3, may be in any format.

@@ -86,9 +86,9 @@ func (l *Listener) Refused() uint64 { return l.socket.Refused() }
 func (l *Listener) Listen(log *slog.Logger) error {
 	switch c := l.options.TLSConfig; {
 	case l.server == nil:
-		return errors.New("coap.New needs the server, not nil")
+		return errors.New("coap.New requires a non-nil server")
 	case c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil:
-		return errors.New("TLSConfig has no certificate: set Certificates or GetCertificate")
+		return errors.New("TLSConfig has no certificate; set Certificates or GetCertificate")
 	case l.options.HandshakeTimeout < 0 || l.options.ArrivingPerAddress < 0:
 		return errors.New("HandshakeTimeout and ArrivingPerAddress must not be negative")
 	}

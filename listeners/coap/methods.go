@@ -106,7 +106,7 @@ func (s *session) checkSize(r *request, contentType string, payload int) error {
 	return nil
 }
 
-var errNotRetained = &refusal{codes.NotFound, "nothing is retained"}
+var errNotRetained = &refusal{codes.NotFound, "no retained message"}
 
 // get answers with the retained message of a topic.
 func (d *device) get(ctx context.Context, s *session, r *request) (*message.Message, error) {
@@ -187,7 +187,7 @@ func newDownload(s *session, filter string, pk *packets.Publish) *download {
 // answer returns a block, and stores the download in *slot while more blocks remain.
 func (dl *download) answer(b block, slot **download) (*message.Message, error) {
 	if b.offset() > 0 && b.offset() >= len(dl.message.Payload) {
-		return nil, &refusal{codes.BadOption, "there is no such block"}
+		return nil, &refusal{codes.BadOption, "no such block"}
 	}
 	m, more := content(dl.message, b)
 	if more || b.offset() > 0 {
@@ -207,7 +207,7 @@ func (d *device) nextBlock(ctx context.Context, s *session, r *request) (*messag
 		}
 	}
 	if topics.ValidName(r.topic) != nil {
-		return nil, &refusal{codes.NotFound, "that notification is gone"}
+		return nil, &refusal{codes.NotFound, "the notification is no longer available"}
 	}
 	return d.get(ctx, s, r)
 }

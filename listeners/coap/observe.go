@@ -210,7 +210,7 @@ func (s *session) next() notification {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if dropped := s.backlog.dropped; dropped > 0 && door.MayWarn() {
-		door.Log().Warn("a device is slower than its messages, and misses some", "remote", s.device.link.path.String(), "dropped", dropped)
+		door.Log().Warn("slow device; messages dropped", "remote", s.device.link.path.String(), "dropped", dropped)
 		s.backlog.dropped = 0
 	}
 	return s.backlog.pop()

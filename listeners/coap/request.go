@@ -83,7 +83,7 @@ func (r *request) option(o message.Option) (err error) {
 	case message.Block2:
 		r.block2, err = parseBlock(o.Value)
 	case message.ProxyURI, message.ProxyScheme:
-		return &refusal{codes.ProxyingNotSupported, "this is no proxy"}
+		return &refusal{codes.ProxyingNotSupported, "proxying is not supported"}
 	case message.Accept:
 		if len(o.Value) > 2 || r.accept.given { // RFC 7252, 5.4.3 and 5.4.5
 			return &refusal{codes.BadOption, "invalid Accept"}
@@ -130,29 +130,29 @@ func (r *request) parameter(text string) (err error) {
 	case "expiry":
 		seconds, err := strconv.ParseUint(value, 10, 32)
 		if err != nil {
-			return &refusal{codes.BadRequest, "expiry is a number of seconds"}
+			return &refusal{codes.BadRequest, "expiry must be a number of seconds"}
 		}
 		r.expiry = new(uint32(seconds))
 	case "retain":
 		if r.retain, err = strconv.ParseBool(value); err != nil {
-			return &refusal{codes.BadRequest, "retain is true or false"}
+			return &refusal{codes.BadRequest, "retain must be true or false"}
 		}
 	default:
-		return &refusal{codes.BadRequest, "the query takes c, u, p, qos, retain, expiry and rh"}
+		return &refusal{codes.BadRequest, "valid query parameters are c, u, p, qos, retain, expiry and rh"}
 	}
 	return nil
 }
 
 func upToTwo(name, value string) (byte, error) {
 	if len(value) != 1 || value[0] < '0' || value[0] > '2' {
-		return 0, &refusal{codes.BadRequest, name + " is 0, 1 or 2"}
+		return 0, &refusal{codes.BadRequest, name + " must be 0, 1 or 2"}
 	}
 	return value[0] - '0', nil
 }
 
 func validText(name, value string) error {
 	if !utf8.ValidString(value) || strings.Contains(value, "\x00") {
-		return &refusal{codes.BadRequest, name + " is no text in UTF-8"}
+		return &refusal{codes.BadRequest, name + " is not a valid UTF-8 string"}
 	}
 	return nil
 }

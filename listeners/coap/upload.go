@@ -50,7 +50,7 @@ func (all *uploads) collect(s *session, r *request) (*upload, error) {
 		case r.block1.offset() == 0:
 			u.replace(old)
 		case old.rejectForeign(r):
-			return nil, &refusal{codes.RequestEntityIncomplete, "a later upload to this topic has replaced this one: use Request-Tags"}
+			return nil, &refusal{codes.RequestEntityIncomplete, "a later upload to this topic replaced this one; use Request-Tags"}
 		default:
 			u = old
 		}

@@ -106,9 +106,9 @@ type tooLarge struct {
 // Error returns the diagnostic payload for the device.
 func (e *tooLarge) Error() string {
 	if e.useBlocks {
-		return fmt.Sprintf("use blocks: a datagram has at most %d bytes", maxDatagram)
+		return fmt.Sprintf("use block-wise transfer; a datagram is limited to %d bytes", maxDatagram)
 	}
-	return fmt.Sprintf("at most %d bytes", e.limit)
+	return fmt.Sprintf("the limit is %d bytes", e.limit)
 }
 
 // answer has the limit in Size1 (RFC 7252, 5.9.2.9), and suggests a block size in Block1 (RFC 7959, 2.9.3).
@@ -130,7 +130,7 @@ func errorResponse(err error) *message.Message {
 	if code, has := errors.AsType[packets.Code](err); !ok && has {
 		r = &refusal{responseCode(code), code.String()}
 	} else if !ok {
-		r = &refusal{codes.ServiceUnavailable, "the broker does not answer"}
+		r = &refusal{codes.ServiceUnavailable, "the broker is not responding"}
 	}
 	return &message.Message{Code: r.code, Payload: []byte(r.why)}
 }

@@ -54,7 +54,7 @@ func Dial(ctx context.Context, address string, from net.IP, config *tls.Config) 
 			return c, err
 		}
 	}
-	return nil, fmt.Errorf("nothing answers by QUIC: see whether the broker listens at this UDP port, and firewalls let it pass: %w", err)
+	return nil, fmt.Errorf("no QUIC response; check that the broker listens on this UDP port and that firewalls allow it: %w", err)
 }
 
 func dial(ctx context.Context, to netip.AddrPort, from net.IP, config *tls.Config) (net.Conn, error) {

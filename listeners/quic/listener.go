@@ -68,7 +68,7 @@ const (
 	shutdownCloseTimeout = 300 * time.Millisecond
 )
 
-var errTooManyPending = errors.New("too many connections are not yet MQTT clients")
+var errTooManyPending = errors.New("too many connections have not completed the MQTT handshake")
 
 // Listener accepts MQTT over QUIC.
 type Listener struct {
@@ -103,7 +103,7 @@ func (l *Listener) Refused() uint64 { return l.socket.Refused() }
 func (l *Listener) Listen(log *slog.Logger) error {
 	c := l.options.TLSConfig
 	if c == nil || len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
-		return errors.New("QUIC is always encrypted: set TLSConfig, with a certificate")
+		return errors.New("QUIC requires TLS; set TLSConfig with a certificate")
 	}
 	if l.options.HandshakeTimeout < 0 || l.options.ArrivingPerAddress < 0 {
 		return errors.New("HandshakeTimeout and ArrivingPerAddress must not be negative")
@@ -215,7 +215,7 @@ func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish fu
 	}
 	c := newConn(qc, stream)
 	if err := establish(c); err != nil {
-		l.socket.Log().Debug("connection ended", "remote", c.RemoteAddr().String(), "err", err)
+		l.socket.Log().Debug("connection closed", "remote", c.RemoteAddr().String(), "err", err)
 	}
 	select {
 	case <-c.closed:

@@ -40,7 +40,7 @@ func (s *Source) clientAuth(next *loaded) error {
 		return err
 	}
 	if before := s.current.Load(); before != nil && next.crls.carryOver(before.crls, time.Now()) {
-		s.log.Warn("a revocation list is out of date, the one before stays in force", "file", s.o.CRLFile)
+		s.log.Warn("new revocation list is outdated; keeping the previous list", "file", s.o.CRLFile)
 	}
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		return next.crls.verify(state.VerifiedChains, time.Now())
@@ -67,7 +67,7 @@ func (s *Source) Recheck(state *tls.ConnectionState) error {
 	}
 	trusted := slices.DeleteFunc(slices.Clone(chains), func(chain []*x509.Certificate) bool { return !now.trusts(chain) })
 	if len(trusted) == 0 {
-		return fmt.Errorf("the authority of %q is not trusted any more", chains[0][0].Subject)
+		return fmt.Errorf("the CA of %q is no longer trusted", chains[0][0].Subject)
 	}
 	if now.crls == nil {
 		return nil
@@ -113,7 +113,7 @@ func loadCRLs(file string, authorities []*x509.Certificate) (revocations, error)
 		all.add(l)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load revocation list: %s holds none, in PEM or DER", file)
+		return nil, fmt.Errorf("load revocation list: %s contains no CRL in PEM or DER format", file)
 	}
 	return all, nil
 }
@@ -177,7 +177,7 @@ func (r revocations) outdated(now time.Time) error {
 	for _, issuer := range slices.Sorted(maps.Keys(r)) {
 		last := slices.MaxFunc(r[issuer], func(a, b *revocationList) int { return a.until.Compare(b.until) })
 		if !slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.validAt(now) }) {
-			return fmt.Errorf("the revocation list of %q expired at %s; get a new one from the authority", last.issuer, last.until.Format(time.RFC3339))
+			return fmt.Errorf("the revocation list of %q expired at %s; get a new one from the CA", last.issuer, last.until.Format(time.RFC3339))
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (r revocations) verify(chains [][]*x509.Certificate, now time.Time) error {
 }
 
 // errNoList means that it is unknown whether a certificate is revoked.
-var errNoList = errors.New("no revocation list of the issuer")
+var errNoList = errors.New("no revocation list from the issuer")
 
 // verifyChain requires a list in effect that covers the client's certificate,
 // and respects those about the others. At the zero time every list is in effect.
@@ -223,9 +223,9 @@ func (r revocations) verifyOne(c *x509.Certificate, now time.Time) error {
 		}
 		switch why := list.omits(c); {
 		case why != "":
-			missing = fmt.Errorf("%w %q covers the certificate: one %s; add the authority's full list to the CRL file", errNoList, c.Issuer, why)
+			missing = fmt.Errorf("%w %q covers the certificate: one list %s; add the CA's full list to the CRL file", errNoList, c.Issuer, why)
 		case !list.validAt(now):
-			outdated = fmt.Errorf("the revocation list of %q is out of date since %s", c.Issuer, list.until.Format(time.RFC3339))
+			outdated = fmt.Errorf("the revocation list of %q expired at %s", c.Issuer, list.until.Format(time.RFC3339))
 		default:
 			covered = true
 		}

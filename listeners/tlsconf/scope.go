@@ -44,14 +44,14 @@ func scopeOf(l *x509.RevocationList) (s scope) {
 	for _, e := range l.Extensions {
 		if e.Id.Equal(oidScope) {
 			if rest, err := asn1.Unmarshal(e.Value, &s.issuingDistributionPoint); err != nil || len(rest) > 0 {
-				s.unusable = "has a scope that cannot be read"
+				s.unusable = "has an unreadable scope"
 			}
 		}
 	}
 	critical := func(all []pkix.Extension, known ...asn1.ObjectIdentifier) {
 		for _, e := range all {
 			if e.Critical && !slices.ContainsFunc(known, e.Id.Equal) {
-				s.unusable = fmt.Sprintf("has the critical extension %v, which is not understood", e.Id)
+				s.unusable = fmt.Sprintf("has the unsupported critical extension %v", e.Id)
 			}
 		}
 	}
@@ -69,17 +69,17 @@ func (s *scope) omits(c *x509.Certificate) string {
 	case s.unusable != "":
 		return s.unusable
 	case s.OnlyUsers && c.IsCA:
-		return "is for certificates of users only"
+		return "covers only end-entity certificates"
 	case s.OnlyCAs && !c.IsCA:
-		return "is for certificates of authorities only"
+		return "covers only CA certificates"
 	case s.OnlyAttributes:
-		return "is for attribute certificates only"
+		return "covers only attribute certificates"
 	case s.OnlyReasons.BitLength > 0:
-		return "is for some reasons of revocation only"
+		return "covers only some revocation reasons"
 	case s.Indirect:
-		return "is for certificates of several issuers, which is not understood"
+		return "is an indirect CRL, which is not supported"
 	case !s.Point.names(c.CRLDistributionPoints):
-		return "is for certificates with another distribution point only"
+		return "covers only certificates with a different distribution point"
 	}
 	return ""
 }

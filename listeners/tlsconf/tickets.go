@@ -52,7 +52,7 @@ func OpenTickets(path string, log *slog.Logger) *Tickets {
 	t := &Tickets{path: path, log: log}
 	var err error
 	if t.keys, err = readTicketKeys(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("the keys of tls session tickets cannot be read, new ones are made", "err", err)
+		log.Warn("cannot read TLS session ticket keys; generating new keys", "err", err)
 	}
 	if !t.rotate() {
 		t.use()
@@ -117,7 +117,7 @@ func (t *Tickets) save() {
 		err = wholefile.Replace(t.path, append(text, '\n'), wholefile.Own)
 	}
 	if err != nil {
-		t.log.Warn("the keys of tls session tickets cannot be written, clients will not resume after a restart", "file", t.path, "err", err)
+		t.log.Warn("cannot write TLS session ticket keys; clients cannot resume TLS sessions after a restart", "file", t.path, "err", err)
 	}
 }
 

@@ -114,26 +114,26 @@ func (s *Source) Outdated() error {
 
 func (s *Source) logOutdated() {
 	if err := s.Outdated(); err != nil {
-		s.log.Error("clients are refused", "err", err)
+		s.log.Error("revocation list expired; refusing clients", "err", err)
 	}
 }
 
 func (o *Options) validate() error {
 	switch {
 	case len(o.Certificates) == 0:
-		return errors.New("TLS needs a certificate and its key")
+		return errors.New("TLS requires a certificate and its private key")
 	case o.ClientAuth != NoClientCert && o.ClientCAFile == "":
-		return errors.New("verifying clients' certificates needs a CA file")
+		return errors.New("verifying client certificates requires a CA file")
 	case o.ClientAuth == NoClientCert && (o.ClientCAFile != "" || o.CRLFile != ""):
-		return errors.New("a CA file or a CRL file for clients makes sense only if clients' certificates are asked for")
+		return errors.New("a client CA file or CRL file applies only when client certificates are requested")
 	case o.OldDevices && o.MinVersion > tls.VersionTLS12:
-		return errors.New("old devices do not know TLS 1.3: use TLS 1.2 as the oldest version")
+		return errors.New("old devices do not support TLS 1.3; use TLS 1.2 as the minimum version")
 	case !slices.Contains([]uint16{0, tls.VersionTLS12, tls.VersionTLS13}, o.MinVersion):
-		return fmt.Errorf("the oldest TLS version is %s: use TLS 1.2 or TLS 1.3", tls.VersionName(o.MinVersion))
+		return fmt.Errorf("unsupported minimum TLS version %s; use TLS 1.2 or TLS 1.3", tls.VersionName(o.MinVersion))
 	}
 	for _, p := range o.Certificates {
 		if p.CertFile == "" || p.KeyFile == "" {
-			return errors.New("TLS needs both a certificate file and a key file")
+			return errors.New("TLS requires both a certificate file and a key file")
 		}
 	}
 	return nil
@@ -233,7 +233,7 @@ func (s *Source) fresh() *loaded {
 	if s.watch.Changed(time.Now()) {
 		err := s.load()
 		if s.watch.RecordResult(err) {
-			s.log.Error("changed TLS files cannot be used, the old ones stay in force", "err", err)
+			s.log.Error("cannot load changed TLS files; keeping the previous files", "err", err)
 		}
 		if err == nil {
 			s.log.Info("TLS files reloaded", "files", s.o.files())

@@ -69,5 +69,5 @@ func (all bridges) Try(_ context.Context, name string) (rest.BridgeAttempt, erro
 	if s.Connected && (!s.Refusing || s.Waiting == 0 || s.Paused) {
 		return rest.BridgeAttempt{Connected: true}, nil
 	}
-	return rest.BridgeAttempt{Error: cmp.Or(s.LastError, "the target has not answered yet") + "; the bridge tries again by itself"}, nil
+	return rest.BridgeAttempt{Error: cmp.Or(s.LastError, "the target has not responded yet") + "; the bridge retries automatically"}, nil
 }

@@ -34,14 +34,14 @@ func Explain(explain func(*auth.Request) (auth.Explanation, error)) func(context
 func AccessRequest(q rest.AccessQuestion) (*auth.Request, error) {
 	action, ok := auth.ParseAction(q.Action)
 	if !ok {
-		return nil, fmt.Errorf("action %q: use connect, publish, subscribe or receive", q.Action)
+		return nil, fmt.Errorf("invalid action %q; use connect, publish, subscribe or receive", q.Action)
 	}
 	if (q.Topic == "") != (action == auth.Connect) {
-		return nil, errors.New("a topic belongs to publish, subscribe and receive, and they need it")
+		return nil, errors.New("a topic is required for publish, subscribe and receive, and not allowed for connect")
 	}
 	remote, ok := mqtt.ParseRemote(q.Remote)
 	if !ok {
-		return nil, fmt.Errorf("address %q: write an address such as 192.0.2.7 or ::1", q.Remote)
+		return nil, fmt.Errorf("invalid address %q; use an IP address such as 192.0.2.7 or ::1", q.Remote)
 	}
 	return &auth.Request{
 		ClientID: q.ClientID, Username: q.Username, Remote: remote, Listener: q.Listener, Action: action, Topic: q.Topic,

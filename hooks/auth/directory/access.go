@@ -47,30 +47,30 @@ func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, 
 
 // errNotCached is returned for a delivery to a client that is not in the cache. The Backend is not queried,
 // because server locks may be held.
-var errNotCached = fmt.Errorf("%w: it was not asked about the client yet", packets.ErrServerUnavailable)
+var errNotCached = fmt.Errorf("%w: the backend has not been queried for this client yet", packets.ErrServerUnavailable)
 
 // Explain shows the user's permissions that were evaluated, and their age.
 func (s *Source) Explain(r *auth.Request) []auth.Step {
-	state := auth.Step{Rule: s.o.Name, Why: "the client does not say who it is"}
+	state := auth.Step{Rule: s.o.Name, Why: "the client provides no identity"}
 	e := s.cached(s.backend.Key(r))
 	switch {
 	case s.o.WithoutRights && r.Action != auth.Connect:
-		state.Why = "it has no rights to say"
+		state.Why = "this backend provides no permissions"
 	case e == nil:
 	case e.user == nil:
-		state.Why = "it does not know the user"
+		state.Why = "user not found"
 	default:
-		state.Why = fmt.Sprintf("it knows the user, as read %v ago", time.Since(e.fetchedAt).Round(time.Second))
+		state.Why = fmt.Sprintf("user found (cached %v ago)", time.Since(e.fetchedAt).Round(time.Second))
 	}
 	if err := s.Stats().Err; err != nil {
-		state.Why += "; it is away: " + err.Error()
+		state.Why += "; the backend is unreachable: " + err.Error()
 	}
 	if e == nil || e.user == nil || s.o.WithoutRights || r.Action == auth.Connect {
 		return []auth.Step{state}
 	}
 	steps := append([]auth.Step{state}, e.rules.Explain(r)...)
 	if _, decides := s.decider(); decides && steps[len(steps)-1].Decision == mqtt.Pass {
-		steps[0].Why += ", and is asked about each topic"
+		steps[0].Why += "; the backend is queried for each topic"
 		steps = append(steps, e.decisions.explain(r)...)
 	}
 	return steps

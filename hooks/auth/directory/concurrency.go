@@ -15,7 +15,7 @@ import (
 // they would time out and make it count as unavailable.
 const concurrentLogins = 128
 
-var errGaveUp = fmt.Errorf("%w: the login ended while it waited for its turn", packets.ErrServerBusy)
+var errGaveUp = fmt.Errorf("%w: the login was canceled while queued", packets.ErrServerBusy)
 
 // isLogin reports whether the request is for a client that is waiting for its CONNACK.
 func isLogin(r *auth.Request) bool { return r.Client != nil && r.Packet != nil }

@@ -144,9 +144,9 @@ func (c *decisionCache) explain(r *auth.Request) []auth.Step {
 	if !known {
 		return nil
 	}
-	why := "it does not allow it"
+	why := "not allowed by the backend"
 	if v.Decision == mqtt.Allow {
-		why = "it allows it"
+		why = "allowed by the backend"
 	}
 	return []auth.Step{{Rule: v.Rule, Text: r.Action.String() + " " + r.Topic, Decision: v.Decision, Why: why}}
 }

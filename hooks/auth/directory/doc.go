@@ -32,7 +32,7 @@ type Backend interface {
 
 // ErrNoAnswer is wrapped by errors that affect a single query while the Backend
 // is available.
-var ErrNoAnswer = errors.New("it has no answer")
+var ErrNoAnswer = errors.New("no valid response")
 
 // Judge is a Backend that verifies passwords itself, such as an HTTP service.
 type Judge interface {

@@ -39,7 +39,7 @@ func (h *health) allow(now time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.err != nil && now.Before(h.next) {
-		return fmt.Errorf("%w: away since %s: %w", packets.ErrServerUnavailable, h.since.Format(time.TimeOnly), h.err)
+		return fmt.Errorf("%w: unreachable since %s: %w", packets.ErrServerUnavailable, h.since.Format(time.TimeOnly), h.err)
 	}
 	h.next = now.Add(retryInterval)
 	return nil

@@ -37,7 +37,7 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 	case e == nil || e.user == nil:
 		return mqtt.Pass, "", nil
 	case !ok:
-		return mqtt.Deny, e.where + ": the password is wrong", nil
+		return mqtt.Deny, e.where + ": incorrect password", nil
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
 	}
@@ -63,7 +63,7 @@ func (s *Source) allowsCached(e *entry, r *auth.Request) bool {
 func (u *User) refusal() string {
 	switch {
 	case u.Refused:
-		return "the user is not allowed"
+		return "the user is not allowed to connect"
 	case !u.Expires.IsZero() && !time.Now().Before(u.Expires):
 		return "the login has expired"
 	}
@@ -258,11 +258,11 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	step.Rule = s.o.Name
 	key := s.backend.Key(r)
 	if key == "" {
-		step.Why = "the client does not say who it is"
+		step.Why = "the client provides no identity"
 		return step, false
 	}
 	if s.backendVerifies() {
-		step.Why = "it is asked with the password"
+		step.Why = "the backend verifies the password"
 		return step, true
 	}
 	e, err := s.find(context.Background(), key, r)
@@ -270,11 +270,11 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	case err != nil:
 		step.Decision, step.Why = mqtt.Deny, err.Error()
 	case e.user == nil:
-		step.Why = "it does not know the user"
+		step.Why = "user not found"
 	case e.user.Refused:
-		step.Decision, step.Why = mqtt.Deny, "it does not allow the user"
+		step.Decision, step.Why = mqtt.Deny, "the user is not allowed to connect"
 	default:
-		step.Why = "it knows the user; the password decides"
+		step.Why = "user found; the result depends on the password"
 		return step, true
 	}
 	return step, false

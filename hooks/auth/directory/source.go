@@ -142,7 +142,7 @@ func New(backend Backend, o Options) (*Source, error) {
 	}
 	s.dummyHash.Store(o.Format.StandIn())
 	if weak := o.Format.Weak(); weak != "" && !s.backendVerifies() {
-		s.log.Warn("passwords are stored in a weak form", "why", weak, "source", o.Name, "hash", o.Format.Hash)
+		s.log.Warn("passwords are stored in a weak format", "why", weak, "source", o.Name, "hash", o.Format.Hash)
 	}
 	return s, nil
 }
@@ -232,17 +232,17 @@ func (s *Source) query(ctx context.Context, f func(ctx context.Context) error) e
 		err = f(ctx)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("no answer within %v: %w", s.o.Timeout, err)
+		err = fmt.Errorf("no response within %v: %w", s.o.Timeout, err)
 	}
 	switch s.health.record(fetchedAt, err) {
 	case wentDown:
-		s.log.Warn("access source is unavailable, clients that need it are refused as \"server unavailable\" until it answers", "source", s.o.Name, "err", err)
+		s.log.Warn(`authentication backend unavailable; clients that need it are refused with "server unavailable" until it recovers`, "source", s.o.Name, "err", err)
 	case recovered:
-		s.log.Info("access source answers", "source", s.o.Name)
+		s.log.Info("authentication backend available", "source", s.o.Name)
 		signal(s.changed) // for connected clients whose data could not be read
 	case unchanged:
 		if errors.Is(err, ErrNoAnswer) && s.health.shouldLog(time.Now()) {
-			s.log.Warn("access source has no answer", "source", s.o.Name, "err", err)
+			s.log.Warn("authentication backend returned no valid response", "source", s.o.Name, "err", err)
 			signal(s.pingNow)
 		}
 	}
@@ -265,7 +265,7 @@ func (s *Source) newEntry(key string, user *User, fetchedAt time.Time) *entry {
 		}
 	}
 	if err = errors.Join(compileErr, err); err != nil {
-		s.log.Warn("an access source returned invalid data for a user", "source", s.o.Name, "err", err)
+		s.log.Warn("authentication backend returned invalid user data", "source", s.o.Name, "err", err)
 	}
 	return e
 }

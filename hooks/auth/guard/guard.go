@@ -143,11 +143,11 @@ func New(o Options) (*Guard, error) {
 	}
 	for name, r := range map[string]Rate{"PerAddress": o.PerAddress, "PerUser": o.PerUser, "PerPair": o.PerPair} {
 		if r.Burst < 1 || r.Every <= 0 {
-			return nil, fmt.Errorf("guard: %s is %d and one in %v: use positive numbers", name, r.Burst, r.Every)
+			return nil, fmt.Errorf("guard: %s has a burst of %d and an interval of %v; both must be positive", name, r.Burst, r.Every)
 		}
 	}
 	if _, ok := o.Source.(HashSource); o.Verified != nil && !ok {
-		return nil, errors.New("guard: Verified needs a Source that is a HashSource, such as a *passwd.File")
+		return nil, errors.New("guard: Verified requires a Source that is a HashSource, such as a *passwd.File")
 	}
 	g := &Guard{
 		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue),
@@ -216,9 +216,9 @@ func (g *Guard) decide(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, err
 
 // The guard's own rejections.
 var (
-	errWrong   = &packets.Error{Code: packets.ErrBadUsernameOrPassword, Detail: "wrong user name or password"}
+	errWrong   = &packets.Error{Code: packets.ErrBadUsernameOrPassword, Detail: "the credentials were not accepted"}
 	errLimited = &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "too many failed logins"}
-	errBusy    = &packets.Error{Code: packets.ErrServerBusy, Detail: "too many logins at once, their passwords are still being hashed"}
+	errBusy    = &packets.Error{Code: packets.ErrServerBusy, Detail: "too many concurrent logins are waiting for password verification"}
 )
 
 // verify returns nil for the correct password. Otherwise it returns errWrong, errLimited, errBusy, or
@@ -245,7 +245,7 @@ func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 		return err
 	case err != nil:
 		g.failed.Add(1)
-		g.log.Error("password cannot be verified", "username", l.user, "remote", l.address, "err", err)
+		g.log.Error("cannot verify password", "username", l.user, "remote", l.address, "err", err)
 		return packets.ErrServerUnavailable
 	}
 	if refund(); !ok {

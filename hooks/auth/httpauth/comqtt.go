@@ -43,11 +43,11 @@ func (c *comqtt) Lookup(ctx context.Context, r *auth.Request) (*directory.User, 
 		return nil, err
 	}
 	if status >= http.StatusBadRequest {
-		return nil, fmt.Errorf("%w: the service answers %d to the question about a user's rights", directory.ErrNoAnswer, status)
+		return nil, fmt.Errorf("%w: the service returned status %d for the permissions request", directory.ErrNoAnswer, status)
 	}
 	var permissions map[string]int
 	if err := json.Unmarshal(body, &permissions); err != nil {
-		return nil, fmt.Errorf("%w: the user's rights are not a JSON object of topic filters and numbers", directory.ErrNoAnswer)
+		return nil, fmt.Errorf("%w: the user's permissions are not a JSON object that maps topic filters to numbers", directory.ErrNoAnswer)
 	}
 	for filter, access := range permissions {
 		user.Rights.AddFilter(filter, strconv.Itoa(access))

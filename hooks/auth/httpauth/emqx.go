@@ -173,7 +173,7 @@ func (e *emqx) query(ctx context.Context, to string, r *auth.Request, templates,
 		return parseFormResponse(form)
 	}
 	if err := json.Unmarshal(body, &a); err != nil {
-		return a, fmt.Errorf(`%w: the service answers no JSON like {"result": "allow"}: %w`, directory.ErrNoAnswer, err)
+		return a, fmt.Errorf(`%w: the service did not return JSON such as {"result": "allow"}: %w`, directory.ErrNoAnswer, err)
 	}
 	return a, nil
 }
@@ -202,7 +202,7 @@ func (e *emqx) Login(ctx context.Context, r *auth.Request) (*directory.User, err
 	if a.Expires != nil {
 		user.Expires = time.Unix(*a.Expires, 0)
 		if time.Until(user.Expires) > 100*365*24*time.Hour {
-			return nil, fmt.Errorf("%w: expire_at of the service is not in seconds since 1970", directory.ErrNoAnswer)
+			return nil, fmt.Errorf("%w: the service's expire_at is not a Unix time in seconds", directory.ErrNoAnswer)
 		}
 	}
 	return user, nil

@@ -27,7 +27,7 @@ func (g *GoAuth) check(name string) error {
 	case "status", "json", "text":
 		return nil
 	}
-	return fmt.Errorf("%s: Answer is %q, want status, json or text", name, g.Answer)
+	return fmt.Errorf("%s: invalid Answer %q; use status, json or text", name, g.Answer)
 }
 
 // Access values in requests: Mosquitto's MOSQ_ACL_READ, _WRITE and _SUBSCRIBE.
@@ -101,7 +101,7 @@ func (g *goAuth) allows(ctx context.Context, to string, p parameters) (bool, err
 	case "json":
 		var a struct{ OK *bool }
 		if err := json.Unmarshal(body, &a); err != nil || a.OK == nil {
-			return false, fmt.Errorf(`%w: the service answers no JSON with "ok": true or false`, directory.ErrNoAnswer)
+			return false, fmt.Errorf(`%w: the service did not return JSON with "ok" set to true or false`, directory.ErrNoAnswer)
 		}
 		return *a.OK, nil
 	}

@@ -69,7 +69,7 @@ func New(o Options) (*directory.Source, error) {
 	}
 	for _, text := range addresses {
 		if _, err := hosts.ParseHTTP(text); err != nil {
-			return nil, fmt.Errorf("%s: the URL of the service is not valid: %w", o.Name, err)
+			return nil, fmt.Errorf("%s: invalid service URL: %w", o.Name, err)
 		}
 	}
 	o.WithoutRights = o.WithoutRights || o.RightsURL == "" && o.EMQX == nil

@@ -49,7 +49,7 @@ var protocolErrors = []int{http.StatusNotFound, http.StatusMethodNotAllowed, htt
 // serverError is a 5xx or 429 response: the service is failing, possibly for this request only.
 type serverError string
 
-func (b serverError) Error() string { return "the service answers " + string(b) }
+func (b serverError) Error() string { return "the service returned " + string(b) }
 
 // Is makes it match directory.ErrNoAnswer.
 func (serverError) Is(target error) bool { return target == directory.ErrNoAnswer }
@@ -82,11 +82,11 @@ func (s *service) do(ctx context.Context, to string, p parameters) (status int, 
 	case failed:
 		return 0, nil, serverError(resp.Status)
 	case resp.StatusCode >= http.StatusMultipleChoices && resp.StatusCode < http.StatusBadRequest:
-		return 0, nil, fmt.Errorf("%w: the service answers %s: use the URL that it redirects to", directory.ErrNoAnswer, resp.Status)
+		return 0, nil, fmt.Errorf("%w: the service returned %s; use the URL that it redirects to", directory.ErrNoAnswer, resp.Status)
 	case slices.Contains(protocolErrors, resp.StatusCode):
-		return 0, nil, fmt.Errorf("%w: the service answers %s: check its address, the method and the form of the body", directory.ErrNoAnswer, resp.Status)
+		return 0, nil, fmt.Errorf("%w: the service returned %s; check the URL, the method and the body format", directory.ErrNoAnswer, resp.Status)
 	case len(body) > maxResponseBytes:
-		return 0, nil, fmt.Errorf("%w: it is longer than %d bytes", directory.ErrNoAnswer, maxResponseBytes)
+		return 0, nil, fmt.Errorf("%w: the response exceeds %d bytes", directory.ErrNoAnswer, maxResponseBytes)
 	}
 	return resp.StatusCode, body, nil
 }
@@ -120,7 +120,7 @@ func (s *service) request(ctx context.Context, to string, p parameters) (*http.R
 	}
 	req, err := http.NewRequestWithContext(ctx, method, to, bytes.NewReader(body))
 	if err != nil {
-		return nil, errors.New("the address makes no request")
+		return nil, errors.New("cannot build a request from the URL")
 	}
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)

@@ -94,7 +94,7 @@ func New(o Options) (*Source, error) {
 		}
 	}
 	if given != 1 {
-		return nil, errors.New("jwt: name one of a secret, a public key and a JWKS")
+		return nil, errors.New("jwt: set exactly one of a secret, a public key or a JWKS")
 	}
 	possible, defaults := asymmetric, []string{"RS256", "ES256"}
 	if len(o.Secret) > 0 {
@@ -106,7 +106,7 @@ func New(o Options) (*Source, error) {
 	}
 	for _, name := range o.Algorithms {
 		if !slices.Contains(possible, name) {
-			return nil, fmt.Errorf("jwt: algorithm %q does not fit the key: use some of %s", name, strings.Join(possible, ", "))
+			return nil, fmt.Errorf("jwt: algorithm %q does not match the key; choose from %s", name, strings.Join(possible, ", "))
 		}
 		s.algorithms = append(s.algorithms, jose.SignatureAlgorithm(name))
 	}
@@ -122,7 +122,7 @@ func New(o Options) (*Source, error) {
 	}
 	if o.JWKS != "" {
 		if err := hosts.CheckPassword(o.JWKS); err != nil {
-			return nil, fmt.Errorf("jwt: the address of the JWKS: %w", err)
+			return nil, fmt.Errorf("jwt: JWKS URL: %w", err)
 		}
 		s.keys = newKeySet(&s.o)
 	}
@@ -203,7 +203,7 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	for name, want := range s.o.Claims {
 		want = strings.NewReplacer("%c", clientID, "%u", username).Replace(want)
 		if have, ok := all[name]; !ok || textOf(have) != want || want == "" {
-			g.refused = fmt.Errorf("claim %s is not what it has to be", name)
+			g.refused = fmt.Errorf("claim %s does not have the required value", name)
 			return g, ""
 		}
 	}
@@ -217,7 +217,7 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	case s.o.User == None:
 		subject = username
 	case subject == "":
-		g.refused = fmt.Errorf("there is no claim %s with the user", s.o.User)
+		g.refused = fmt.Errorf("the username claim %s is missing", s.o.User)
 		return g, ""
 	}
 	if claim, ok := all[s.o.Rights]; ok && s.o.Rights != None {
@@ -245,7 +245,7 @@ func withStandardTimes(claims map[string]any) ([]byte, error) {
 // with.
 func (s *Source) open(parsed *token.JSONWebToken, payload *json.RawMessage) (refused, err error) {
 	by := func(keys []any) error {
-		refused := errors.New("there is no such key")
+		refused := errors.New("no matching signing key")
 		for _, key := range keys {
 			if refused = parsed.Claims(key, payload); refused == nil {
 				break
@@ -334,7 +334,7 @@ func (*Source) Proves(*auth.Request) bool { return true }
 
 // Foretell reports that the outcome would depend on a token.
 func (*Source) Foretell(*auth.Request) (auth.Step, bool) {
-	return auth.Step{Rule: "jwt", Why: "a token would decide; without one it does not know the client"}, false
+	return auth.Step{Rule: "jwt", Why: "the result depends on the token; clients without a token are unknown to this backend"}, false
 }
 
 // Authorize decides from the permissions in the token.
@@ -360,17 +360,17 @@ func (s *Source) Granted(r *auth.Request) auth.Verdict {
 // Explain shows the permissions of a connected client.
 func (s *Source) Explain(r *auth.Request) []auth.Step {
 	g := grantOf(s, r)
-	step := auth.Step{Rule: "jwt", Why: "there is no token with rights"}
+	step := auth.Step{Rule: "jwt", Why: "no token with permissions"}
 	switch {
 	case r.Action == auth.Connect:
 	case g != nil && g.rules != nil:
 		return g.rules.Explain(r)
 	case s.o.Rights == None:
-		step.Why = "rights are left to other sources"
+		step.Why = "permissions come from other backends"
 	case g != nil:
 		step.Why = "the token has no claim " + s.o.Rights + "; see rights_claim"
 	default:
-		step.Why = "there is no token with the claim " + s.o.Rights + "; see rights_claim"
+		step.Why = "no token with the claim " + s.o.Rights + "; see rights_claim"
 	}
 	return []auth.Step{step}
 }

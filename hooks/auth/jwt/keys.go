@@ -24,7 +24,7 @@ import (
 func parseKey(text []byte) (any, error) {
 	block, _ := pem.Decode(text)
 	if block == nil {
-		return nil, errors.New("jwt: the public key is not in PEM")
+		return nil, errors.New("jwt: the public key is not in PEM format")
 	}
 	switch block.Type {
 	case "CERTIFICATE":
@@ -38,7 +38,7 @@ func parseKey(text []byte) (any, error) {
 	case "PUBLIC KEY":
 		return x509.ParsePKIXPublicKey(block.Bytes)
 	}
-	return nil, fmt.Errorf("jwt: there is a %s where a public key or a certificate should be", block.Type)
+	return nil, fmt.Errorf("jwt: expected a public key or a certificate, got %s", block.Type)
 }
 
 // JWKS timing: the request timeout, the minimum interval between requests caused by tokens with
@@ -148,7 +148,7 @@ func (k *keySet) read(ctx context.Context) {
 	if err != nil {
 		last := k.last.Load()
 		if last.err == nil {
-			k.log.Warn("JWKS cannot be read", "err", err)
+			k.log.Warn("cannot fetch JWKS", "err", err)
 		}
 		k.last.Store(&snapshot{last.set, err})
 		return
@@ -162,7 +162,7 @@ func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, k.url, nil)
 	if err != nil {
-		return nil, errors.New("the address is not a valid URL")
+		return nil, errors.New("invalid URL")
 	}
 	resp, err := k.client.Do(req)
 	if e, ok := errors.AsType[*url.Error](err); ok {
@@ -173,21 +173,21 @@ func (k *keySet) request(ctx context.Context) (*jose.JSONWebKeySet, error) {
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was only read
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the answer is %s", resp.Status)
+		return nil, fmt.Errorf("the server returned %s", resp.Status)
 	}
 	var rawKeys struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&rawKeys); err != nil {
-		return nil, fmt.Errorf("the answer: %w", err)
+		return nil, fmt.Errorf("invalid response: %w", err)
 	}
 	set, ignored := keysOf(rawKeys.Keys)
 	if len(set.Keys) == 0 && ignored != nil {
-		return nil, fmt.Errorf("the answer: %w", ignored)
+		return nil, fmt.Errorf("invalid response: %w", ignored)
 	}
 	if ignored != nil && ignored.Error() != k.ignored {
 		k.ignored = ignored.Error()
-		k.log.Info("keys of the JWKS are ignored", "err", ignored)
+		k.log.Info("ignoring some JWKS keys", "err", ignored)
 	}
 	return set, nil
 }

@@ -47,7 +47,7 @@ func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "mysql")
 	server, err := mysqlurl.Parse(o.URL, false)
 	if err != nil {
-		return nil, fmt.Errorf("%s: the URL of the database: %w", o.Name, err)
+		return nil, fmt.Errorf("%s: database URL: %w", o.Name, err)
 	}
 	db := sqlusers.NewPool(cmp.Or(o.Connections, 8), func(ctx context.Context) (sqlusers.Database, error) {
 		conn, err := server.Connect(ctx)

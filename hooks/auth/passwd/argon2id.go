@@ -43,12 +43,12 @@ func parseArgon2id(encoded string) (hash, error) {
 		return nil, err
 	}
 	if parts[1] != fmt.Sprintf("v=%d", argon2.Version) {
-		return nil, fmt.Errorf("argon2id of version %q, want v=%d", parts[1], argon2.Version)
+		return nil, fmt.Errorf("unsupported argon2id version %q; expected v=%d", parts[1], argon2.Version)
 	}
 	var memory, passes, threads int
 	n, err := fmt.Sscanf(parts[2], "m=%d,t=%d,p=%d", &memory, &passes, &threads)
 	if n != 3 || err != nil || parts[2] != fmt.Sprintf("m=%d,t=%d,p=%d", memory, passes, threads) {
-		return nil, fmt.Errorf("argon2id parameters %q, want them like m=19456,t=2,p=1", parts[2])
+		return nil, fmt.Errorf("invalid argon2id parameters %q; expected a value such as m=19456,t=2,p=1", parts[2])
 	}
 	h := &argon2id{}
 	b64 := base64.RawStdEncoding.Strict()

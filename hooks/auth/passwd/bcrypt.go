@@ -26,7 +26,7 @@ func (h bcryptHash) matches(password []byte) bool {
 func makeBcrypt(password []byte) (string, error) {
 	b, err := bcrypt.GenerateFromPassword(password, bcryptCost)
 	if errors.Is(err, bcrypt.ErrPasswordTooLong) {
-		return "", fmt.Errorf("bcrypt takes passwords of at most %d bytes, this one has %d; use argon2id", bcryptBytes, len(password))
+		return "", fmt.Errorf("bcrypt accepts passwords of at most %d bytes, got %d; use argon2id", bcryptBytes, len(password))
 	}
 	return string(b), err
 }
@@ -37,7 +37,7 @@ func parseBcrypt(encoded string) (hash, error) {
 		return nil, fmt.Errorf("bcrypt: %w", err)
 	}
 	if len(encoded) != 60 {
-		return nil, fmt.Errorf("the bcrypt hash has %d characters, want 60; was the line cut?", len(encoded))
+		return nil, fmt.Errorf("the bcrypt hash has %d characters instead of 60; the line may be truncated", len(encoded))
 	}
 	if err := within("bcrypt cost", cost, bcrypt.MinCost, 18); err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func parseBcrypt(encoded string) (hash, error) {
 	// The salt and the sum are checked on decoding, which is part of comparing.
 	for _, c := range []byte(encoded[7:]) {
 		if c != '.' && c != '/' && (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') {
-			return nil, fmt.Errorf("the bcrypt hash has a character %q that it cannot have", c)
+			return nil, fmt.Errorf("the bcrypt hash contains the invalid character %q", c)
 		}
 	}
 	return bcryptHash(encoded), nil

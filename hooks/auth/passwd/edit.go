@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoUser means that a file has no such user.
-var ErrNoUser = errors.New("there is no such user")
+var ErrNoUser = errors.New("no such user")
 
 // Set sets a user's password hash, as created by Hash. A read-only user stays read-only until Delete. Set
 // creates the file if it is missing, and otherwise preserves comments and order; a new user goes last. The
@@ -90,7 +90,7 @@ func edit(path string, create bool, change func(text []byte, records []record) (
 	}
 	records, err := parse(path, text)
 	if err != nil {
-		return fmt.Errorf("%w; mend it first", err)
+		return fmt.Errorf("%w; fix the file first", err)
 	}
 	if text, err = change(text, records); err != nil {
 		return err
@@ -121,7 +121,7 @@ func lock(path string) (unlock func(), err error) {
 	name := path + ".new"
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("%s is being changed by another process; if that is not so, remove %s", path, name)
+		return nil, fmt.Errorf("%s is locked by another process; if no other process is editing it, remove %s", path, name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write password file: %w", err)

@@ -130,7 +130,7 @@ func (f *File) Len() int { return len(f.current.Load().users) }
 func (f *File) fresh() *table {
 	if now := time.Now(); f.watch.Due(now) && f.watch.Settled(now.Add(-filewatch.Every)) {
 		if isNews, err := f.read(); isNews {
-			f.log.Error("password file cannot be read, the old one stays in force", "file", f.path, "err", err)
+			f.log.Error("cannot read password file; keeping the previous version", "file", f.path, "err", err)
 		}
 	}
 	return f.current.Load()

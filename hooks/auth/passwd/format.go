@@ -60,17 +60,17 @@ func (f *Format) Check() error {
 	keyed := strings.HasPrefix(f.Hash, "hmac-")
 	switch {
 	case f.Hash != "" && !slices.Contains(Formats(), f.Hash):
-		return fmt.Errorf("password hash %q is not known: use one of %s", f.Hash, strings.Join(Formats(), ", "))
+		return fmt.Errorf("unknown password hash %q; use one of %s", f.Hash, strings.Join(Formats(), ", "))
 	case keyed && len(f.Key) == 0:
-		return fmt.Errorf("password hash %s needs its key", f.Hash)
+		return fmt.Errorf("password hash %s requires a key", f.Hash)
 	case !keyed && len(f.Key) > 0:
-		return errors.New("a key belongs to the password hashes hmac-sha1, hmac-sha256 and hmac-sha512")
+		return errors.New("a key applies only to the password hashes hmac-sha1, hmac-sha256 and hmac-sha512")
 	case f.Salted != "" && f.Salted != SaltBefore && f.Salted != SaltBehind:
-		return fmt.Errorf("place of the salt %q: use %s or %s", f.Salted, SaltBefore, SaltBehind)
+		return fmt.Errorf("invalid salt position %q; use %s or %s", f.Salted, SaltBefore, SaltBehind)
 	case f.Hash != "pbkdf2":
 		return nil
 	case !slices.Contains(pbkdf2Digests, f.Digest):
-		return fmt.Errorf("digest of pbkdf2 %q: use one of %v", f.Digest, pbkdf2Digests)
+		return fmt.Errorf("invalid pbkdf2 digest %q; use one of %v", f.Digest, pbkdf2Digests)
 	}
 	return within("number of rounds", f.Rounds, 1, maximumRounds)
 }
@@ -81,9 +81,9 @@ func (f *Format) Weak() string {
 	case "", Auto, "bcrypt", "pbkdf2":
 		return ""
 	case "plain":
-		return "whoever reads the passwords has them"
+		return "anyone who can read the database can see the passwords"
 	}
-	return "whoever reads the hashes can try billions of passwords a second"
+	return "anyone who obtains the hashes can test billions of passwords per second"
 }
 
 // Stored is a password as a program has stored it.
@@ -121,7 +121,7 @@ func (f *Format) parse(stored, salt string) (hash, error) {
 		case f.Hash == "bcrypt":
 			return parseBcrypt(stored)
 		case !strings.HasPrefix(stored, "$"):
-			return nil, errors.New("the stored password does not say how it is hashed: set the kind of hash")
+			return nil, errors.New("the stored password does not identify its hash algorithm; configure the hash type")
 		}
 		return parseHash(stored)
 	}
@@ -132,7 +132,7 @@ func (f *Format) parse(stored, salt string) (hash, error) {
 func (f *Format) digestOf(stored, salt string) (hash, error) {
 	sum, err := hex.DecodeString(stored)
 	if err != nil {
-		return nil, errors.New("the stored hash is not hexadecimal: set another kind of hash")
+		return nil, errors.New("the stored hash is not hexadecimal; check the configured hash type")
 	}
 	if f.Hash == "pbkdf2" {
 		return &pbkdf2Hash{rounds: f.Rounds, salt: []byte(salt), sum: sum, digest: digests[f.Digest]}, within("length", len(sum), 16, 128)
@@ -145,7 +145,7 @@ func (f *Format) digestOf(stored, salt string) (hash, error) {
 		h.before, h.after = nil, h.before
 	}
 	if size := h.digest().Size(); size != len(sum) {
-		return nil, fmt.Errorf("the stored hash has %d bytes, %s has %d", len(sum), f.Hash, size)
+		return nil, fmt.Errorf("the stored hash has %d bytes, but %s produces %d", len(sum), f.Hash, size)
 	}
 	return h, nil
 }

@@ -58,9 +58,9 @@ func parseHash(encoded string) (hash, error) {
 		return nil, errors.New("the password hash is empty")
 	}
 	if !strings.HasPrefix(encoded, "$") {
-		return nil, errors.New("the password is not hashed; write the line with linnet passwd add")
+		return nil, errors.New("the password is not hashed; add the user with linnet passwd add")
 	}
-	return nil, errors.New("the kind of password hash is not known; use argon2id, bcrypt, pbkdf2-sha512 or what mosquitto_passwd writes")
+	return nil, errors.New("unknown password hash type; use argon2id, bcrypt, pbkdf2-sha512 or a hash from mosquitto_passwd")
 }
 
 // maxPassword is the longest password in bytes that MQTT can carry.
@@ -69,7 +69,7 @@ const maxPassword = 65535
 // Hash creates a new encoded hash with a random salt.
 func Hash(kind Kind, password []byte) (string, error) {
 	if len(password) == 0 || len(password) > maxPassword {
-		return "", fmt.Errorf("a password has 1 to %d bytes, this one %d", maxPassword, len(password))
+		return "", fmt.Errorf("a password must be 1 to %d bytes long, got %d", maxPassword, len(password))
 	}
 	switch kind {
 	case Argon2id:
@@ -80,7 +80,7 @@ func Hash(kind Kind, password []byte) (string, error) {
 		return makePBKDF2(password, pbkdf2Rounds)
 	default: // SHA512 too
 	}
-	return "", fmt.Errorf("hash %q cannot be made; use one of %v", kind, Kinds())
+	return "", fmt.Errorf("cannot generate hash type %q; use one of %v", kind, Kinds())
 }
 
 // NewSecret generates a random password of 130 bits, for a device, and its encoded hash. The hash costs
@@ -105,7 +105,7 @@ func equal(a, b []byte) bool { return subtle.ConstantTimeCompare(a, b) == 1 }
 func fields(encoded string, want int) ([]string, error) {
 	parts := strings.Split(strings.TrimPrefix(encoded, "$"), "$")
 	if len(parts) != want {
-		return nil, fmt.Errorf("the hash has %d parts between its dollar signs, want %d; was the line cut?", len(parts), want)
+		return nil, fmt.Errorf("the hash has %d $-separated fields instead of %d; the line may be truncated", len(parts), want)
 	}
 	return parts, nil
 }
@@ -114,7 +114,7 @@ func fields(encoded string, want int) ([]string, error) {
 // compute for minutes or use all memory.
 func within(name string, value, lo, hi int) error {
 	if value < lo || value > hi {
-		return fmt.Errorf("the hash's %s is %d, allowed are %d to %d", name, value, lo, hi)
+		return fmt.Errorf("the hash's %s is %d; must be %d to %d", name, value, lo, hi)
 	}
 	return nil
 }

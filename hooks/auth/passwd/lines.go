@@ -80,7 +80,7 @@ func parseLine(line string) (*record, error) {
 	}
 	username, encoded, found := strings.Cut(line, ":")
 	if !found {
-		return nil, errors.New("there is no colon between user name and password hash")
+		return nil, errors.New("missing colon between the username and the password hash")
 	}
 	if err := ValidUsername(username); err != nil {
 		return nil, err
@@ -105,17 +105,17 @@ func parseLogin(encoded string) (h hash, reads bool, err error) {
 func ValidUsername(name string) error {
 	switch {
 	case name == "":
-		return errors.New("the user name is empty")
+		return errors.New("the username is empty")
 	case len(name) > maxPassword:
-		return fmt.Errorf("the user name has %d bytes, MQTT carries %d", len(name), maxPassword)
+		return fmt.Errorf("the username of %d bytes exceeds the MQTT limit of %d", len(name), maxPassword)
 	case !utf8.ValidString(name) || strings.ContainsRune(name, 0):
-		return fmt.Errorf("the user name %q is not valid UTF-8 or contains a zero byte", name)
+		return fmt.Errorf("the username %q is not valid UTF-8 or contains a null byte", name)
 	case strings.ContainsAny(name, ":\r\n"):
-		return fmt.Errorf("the user name %q has a colon or the end of a line in it, which the file cannot hold", name)
+		return fmt.Errorf("the username %q contains a colon or a line break, which a password file does not allow", name)
 	case strings.HasPrefix(name, "#"):
-		return fmt.Errorf("the user name %q begins like a comment", name)
+		return fmt.Errorf("the username %q starts with #, which marks a comment", name)
 	case strings.TrimSpace(name) == "":
-		return fmt.Errorf("the user name %q is blank", name)
+		return fmt.Errorf("the username %q is blank", name)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func ValidUsername(name string) error {
 // readFile reads a password file whole, if it is not absurdly large.
 func readFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Size() > maxFile) {
-		return nil, fmt.Errorf("password file %s: it is a directory or larger than %d MiB", path, maxFile>>20)
+		return nil, fmt.Errorf("password file %s is a directory or is larger than %d MiB", path, maxFile>>20)
 	}
 	text, err := textfile.Read(path)
 	if e, ok := errors.AsType[*textfile.Error](err); ok {

@@ -70,7 +70,7 @@ func (h *pbkdf2Hash) check() (hash, error) {
 func makePBKDF2(password []byte, rounds int) (string, error) {
 	h := &pbkdf2Hash{rounds: rounds, salt: newSalt(mosquittoSalt), sum: make([]byte, sha512.Size)}
 	if h.sum = h.key(string(password)); h.sum == nil {
-		return "", errors.New("pbkdf2-sha512 is not possible in Go's FIPS mode, which refuses salts as short as Mosquitto's")
+		return "", errors.New("pbkdf2-sha512 is unavailable in Go's FIPS mode, which rejects salts as short as Mosquitto's")
 	}
 	return h.encode(), nil
 }
@@ -85,7 +85,7 @@ func parsePBKDF2(encoded string) (hash, error) {
 	rounds, length, hasLength := strings.Cut(strings.TrimPrefix(parts[1], "i="), ",l=")
 	h := new(pbkdf2Hash)
 	if h.rounds, err = strconv.Atoi(rounds); err != nil {
-		return nil, fmt.Errorf("pbkdf2 rounds %q, want a number", rounds)
+		return nil, fmt.Errorf("pbkdf2 rounds %q is not a number", rounds)
 	}
 	b64 := base64.RawStdEncoding.Strict()
 	if h.salt, err = b64.DecodeString(strings.ReplaceAll(parts[2], ".", "+")); err == nil {
@@ -95,7 +95,7 @@ func parsePBKDF2(encoded string) (hash, error) {
 		return nil, fmt.Errorf("pbkdf2 salt and hash: %w", err)
 	}
 	if hasLength && length != strconv.Itoa(len(h.sum)) {
-		return nil, fmt.Errorf("the pbkdf2 hash has %d bytes, its parameters say %q", len(h.sum), length)
+		return nil, fmt.Errorf("the pbkdf2 hash has %d bytes, but its parameters specify %q", len(h.sum), length)
 	}
 	return h.check()
 }
@@ -108,7 +108,7 @@ func parseMosquitto7(encoded string) (hash, error) {
 	}
 	h := new(pbkdf2Hash)
 	if h.rounds, err = strconv.Atoi(parts[1]); err != nil {
-		return nil, fmt.Errorf("pbkdf2 rounds %q, want a number", parts[1])
+		return nil, fmt.Errorf("pbkdf2 rounds %q is not a number", parts[1])
 	}
 	if h.salt, h.sum, err = paddedPair(parts[2], parts[3]); err != nil {
 		return nil, err
@@ -121,15 +121,15 @@ func parseMosquitto7(encoded string) (hash, error) {
 func parseGoAuth(encoded string, textSalt bool) (hash, error) {
 	parts := strings.Split(encoded, "$")
 	if len(parts) != 5 {
-		return nil, fmt.Errorf("the hash has %d parts between its dollar signs, want 5; was it cut?", len(parts))
+		return nil, fmt.Errorf("the hash has %d $-separated fields instead of 5; it may be truncated", len(parts))
 	}
 	h := &pbkdf2Hash{digest: digests[parts[1]]}
 	if !slices.Contains(pbkdf2Digests, parts[1]) {
-		return nil, fmt.Errorf("pbkdf2 with %q, want one of %v", parts[1], pbkdf2Digests)
+		return nil, fmt.Errorf("unsupported pbkdf2 digest %q; use one of %v", parts[1], pbkdf2Digests)
 	}
 	var err error
 	if h.rounds, err = strconv.Atoi(parts[2]); err != nil {
-		return nil, fmt.Errorf("pbkdf2 rounds %q, want a number", parts[2])
+		return nil, fmt.Errorf("pbkdf2 rounds %q is not a number", parts[2])
 	}
 	if textSalt {
 		parts[3] = base64.StdEncoding.EncodeToString([]byte(parts[3]))
@@ -163,7 +163,7 @@ func parseMosquitto6(encoded string) (hash, error) {
 		return nil, err
 	}
 	if len(h.sum) != sha512.Size {
-		return nil, fmt.Errorf("the hash has %d bytes, SHA-512 has %d; was the line cut?", len(h.sum), sha512.Size)
+		return nil, fmt.Errorf("the hash has %d bytes, but SHA-512 produces %d; the line may be truncated", len(h.sum), sha512.Size)
 	}
 	return h, checkSizes(h.salt, h.sum)
 }

@@ -42,7 +42,7 @@ func parseSalted(encoded string) (hash, error) {
 	f := Format{Hash: parts[1], Salted: parts[2]}
 	salt, err := base64.StdEncoding.DecodeString(parts[3])
 	if err != nil || digests[f.Hash] == nil || f.Check() != nil {
-		return nil, errors.New("a salted hash has md5, sha1, sha256 or sha512, then before or behind, then the salt in base64")
+		return nil, errors.New("a salted hash must specify md5, sha1, sha256 or sha512, then before or behind, then the salt in base64")
 	}
 	return f.digestOf(parts[4], string(salt))
 }

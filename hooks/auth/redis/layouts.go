@@ -45,11 +45,11 @@ func (o *Options) layout() (layout, error) {
 		return keys{cmp.Or(o.Users, "mqtt_user"), cmp.Or(o.Rights, "mqtt_acl")}.emqx, nil
 	case GoAuth:
 		if o.Users != "" || o.Rights != "" {
-			return nil, errors.New("the keys of the layout go-auth have fixed names: leave out those for users and rights")
+			return nil, errors.New("the go-auth layout uses fixed Redis key names; remove the key settings for users and rights")
 		}
 		return goAuth, nil
 	}
-	return nil, fmt.Errorf("layout %q: write comqtt, emqx or go-auth", o.Layout)
+	return nil, fmt.Errorf("invalid layout %q; use comqtt, emqx or go-auth", o.Layout)
 }
 
 // keys holds key names or key prefixes.
@@ -66,7 +66,7 @@ func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func(
 			Allow    bool
 		}
 		if err := json.Unmarshal([]byte(user.Val()), &stored); err != nil {
-			return nil, fmt.Errorf("%w: hash %s, field %s has no JSON with password and allow", directory.ErrNoAnswer, k.users, name)
+			return nil, fmt.Errorf("%w: hash %s, field %s is not a JSON object with password and allow", directory.ErrNoAnswer, k.users, name)
 		}
 		out := &directory.User{Password: stored.Password, Refused: !stored.Allow}
 		for filter, access := range permissions.Val() {

@@ -44,13 +44,13 @@ func New(o Options) (*directory.Source, error) {
 	o.Name = cmp.Or(o.Name, "redis")
 	servers, err := redisurl.Parse(o.URL)
 	if err != nil {
-		return nil, fmt.Errorf("%s: the URL of the server: %w", o.Name, err)
+		return nil, fmt.Errorf("%s: server URL: %w", o.Name, err)
 	}
 	options := servers.Options
 	if options.TLSConfig != nil {
 		options.TLSConfig.RootCAs = o.Authorities
 	} else if o.Authorities != nil {
-		return nil, fmt.Errorf("%s: certificate authorities are set, but the URL does not use TLS: write it like rediss://host:6379", o.Name)
+		return nil, fmt.Errorf("%s: a CA is configured, but the URL does not use TLS; use a URL such as rediss://host:6379", o.Name)
 	}
 	options.MaxRetries = 1 // on a connection that turns out to be closed
 	options.DialerRetries = 1

@@ -25,7 +25,7 @@ func (*Rechecker) ID() string { return "tls-recheck" }
 // Attach makes AddHook refuse a Rechecker without Ask.
 func (r *Rechecker) Attach(*mqtt.Server) error {
 	if r.Ask == nil {
-		return errors.New("set its field Ask")
+		return errors.New("the Ask field is required")
 	}
 	return nil
 }

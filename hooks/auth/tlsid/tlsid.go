@@ -47,7 +47,7 @@ func New(o Options) (*Hook, error) {
 		o.Field = CommonName
 	case CommonName, DNSName, Email, URI:
 	default:
-		return nil, fmt.Errorf("field %q of a certificate: use %s, %s, %s or %s", o.Field, CommonName, DNSName, Email, URI)
+		return nil, fmt.Errorf("invalid certificate field %q; use %s, %s, %s or %s", o.Field, CommonName, DNSName, Email, URI)
 	}
 	return &Hook{o}, nil
 }
@@ -69,7 +69,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	if pk.UsernameFlag && pk.Username != "" && pk.Username != name && !h.o.IgnoreUsername {
 		return &packets.Error{
 			Code:   packets.ErrNotAuthorized,
-			Detail: fmt.Sprintf("the certificate is of %q, the CONNECT names %q; to accept any user name, set the listener's tls.ignore_username", name, pk.Username),
+			Detail: fmt.Sprintf("the certificate is for %q, but the CONNECT username is %q; to accept any username, set tls.ignore_username on the listener", name, pk.Username),
 		}
 	}
 	pk.Username, pk.UsernameFlag = name, true
@@ -105,11 +105,11 @@ func (h *Hook) name(cert *x509.Certificate) (string, error) {
 		}
 	}
 	if name == "" {
-		return "", fmt.Errorf("the certificate %x has no %s to be the user name", cert.SerialNumber, h.o.Field)
+		return "", fmt.Errorf("certificate %x has no %s to use as the username", cert.SerialNumber, h.o.Field)
 	}
 	name = h.o.Prefix + name
 	if len(name) > 65535 || !utf8.ValidString(name) || strings.ContainsRune(name, 0) {
-		return "", fmt.Errorf("the %s of the certificate %x cannot be a user name", h.o.Field, cert.SerialNumber)
+		return "", fmt.Errorf("the %s of certificate %x is not a valid username", h.o.Field, cert.SerialNumber)
 	}
 	return name, nil
 }

@@ -71,7 +71,7 @@ type Login struct {
 // Records created with another key are ignored. A nil log disables logging.
 func New(key []byte, log *slog.Logger) (*Passwords, error) {
 	if len(key) < MinimumKey {
-		return nil, fmt.Errorf("the key has %d bytes, want at least %d random ones, as from openssl rand -hex 32", len(key), MinimumKey)
+		return nil, fmt.Errorf("the key has %d bytes; use at least %d random bytes, for example from openssl rand -hex 32", len(key), MinimumKey)
 	}
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -85,7 +85,7 @@ func (*Passwords) ID() string { return "verified-passwords" }
 // Init refuses a Passwords without a key.
 func (p *Passwords) Init(any) error {
 	if p.key == nil {
-		return errors.New("it needs a key: make it with verified.New")
+		return errors.New("the hook has no key; create it with verified.New")
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (p *Passwords) Init(any) error {
 func (p *Passwords) Attach(s *mqtt.Server) {
 	book := s.Notebook(notebook)
 	if !book.Durable() {
-		p.log.Warn("verified passwords are not remembered over a restart: there is no store")
+		p.log.Warn("no store configured; verified passwords will not survive a restart")
 		return
 	}
 	p.mu.Lock()
@@ -205,7 +205,7 @@ func (p *Passwords) run(book *mqtt.Notebook) {
 			stopped, err = true, write(book, p.takePending())
 		}
 		if err != nil && !failed {
-			p.log.Warn("verified passwords cannot be stored, they will be hashed again after a restart", "err", err)
+			p.log.Warn("cannot store verified passwords; they will be hashed again after a restart", "err", err)
 		}
 		failed = err != nil
 	}

@@ -206,7 +206,7 @@ func (t *Target) handle(c *conn, pk packets.Packet) error {
 		return &client.DisconnectedError{Code: pk.Code, Reason: pk.Properties.ReasonString}
 	case *packets.Unsuback, *packets.Pingresp:
 	default:
-		return fmt.Errorf("the other side sent %s, which clients do not expect", pk.Type())
+		return fmt.Errorf("unexpected %s from the remote broker", pk.Type())
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func (t *Target) connectTo(ctx context.Context, index int) (*conn, error) {
 }
 
 func (t *Target) try(ctx context.Context, server *client.Target, g connectParams) (*conn, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, t.o.Timeout, fmt.Errorf("no answer within %s", t.o.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, t.o.Timeout, fmt.Errorf("no response within %s", t.o.Timeout))
 	defer cancel()
 	d := new(net.Dialer)
 	if t.o.LocalAddress != "" {

@@ -13,17 +13,17 @@ import (
 
 // Reasons why a message cannot be sent.
 var (
-	errNoMapping        = errors.New("no topic of the bridge matches it")
-	errCausesDisconnect = errors.New("the other broker hangs up when it gets a message, which may be too large there, or not allowed")
+	errNoMapping        = errors.New("the message matches none of the bridge's topics")
+	errCausesDisconnect = errors.New("the remote broker disconnects when it receives a message; the message may be too large or not authorized")
 )
 
 // Reasons why a connection is closed.
 var (
-	errIdle     = errors.New("there was nothing to send")
-	errFailback = errors.New("the first address accepts connections again")
-	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 stops that")
-	errSilent   = errors.New("the other broker does not answer any more")
-	errHungUp   = errors.New("the other broker closed the connection")
+	errIdle     = errors.New("idle, no messages to send")
+	errFailback = errors.New("the primary address is accepting connections again")
+	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 to stop the loop")
+	errSilent   = errors.New("the remote broker stopped responding")
+	errHungUp   = errors.New("the remote broker closed the connection")
 )
 
 // hungUp reports whether the remote broker may have closed the connection because of a packet it received.
@@ -55,44 +55,43 @@ func (t *Target) explain(server *client.Target, err error) error {
 }
 
 // stateTopicHint is for services that do not allow publishing under $SYS.
-const stateTopicHint = "if it does so each time, as AWS IoT Core does at topics like " +
-	"$SYS/broker/connection/..., set the bridge's state to here"
+const stateTopicHint = "if this happens on every connection, set the bridge's state to here; some services, such as AWS IoT Core, reject topics like $SYS/broker/connection/..."
 
 func hintFor(server *client.Target, err error) string {
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok {
 		return connackHints[refused.Code]
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "name the file of the authority that signed its certificate, as CA"
+		return "configure the CA file of the authority that signed the remote broker's certificate"
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "write one of these names into the URL"
+		return "use one of these names in the URL"
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
-		return "renew the certificate there, and see whether the clock is right here"
+		return "renew the remote broker's certificate, or check this host's clock"
 	}
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
-		return "no machine has this name: correct the URL"
+		return "the host name does not resolve; check the URL"
 	}
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nothing listens there: start the other broker, or correct the port"
+		return "nothing is listening on that port; start the remote broker, or check the port"
 	case errors.Is(err, client.ErrNoTLS):
-		return "write mqtt:// or ws://, or use its port for TLS"
+		return "use mqtt:// or ws://, or connect to the remote broker's TLS port"
 	case errors.Is(err, client.ErrTLS):
-		return "write mqtts:// or wss://"
+		return "use mqtts:// or wss://"
 	case errors.Is(err, client.ErrHTTP):
-		return "write ws:// or wss:// for WebSocket, or use its port for MQTT"
+		return "use ws:// or wss:// for WebSocket, or connect to the remote broker's MQTT port"
 	case !server.Secure() && errors.Is(err, client.ErrNoAnswer):
-		return "if the port expects TLS, write mqtts:// or wss://"
+		return "if the port expects TLS, use mqtts:// or wss://"
 	}
 	return ""
 }
 
 // connackHints are the suggested fixes for CONNACK reason codes.
 var connackHints = map[packets.Code]string{
-	packets.ErrBadUsernameOrPassword:    "give the bridge a user name and password that the other broker knows",
-	packets.ErrNotAuthorized:            "let the bridge's user in there, or give the bridge another one",
-	packets.ErrBanned:                   "lift the ban there",
-	packets.ErrClientIdentifierNotValid: "give the bridge a client identifier that the other broker accepts",
+	packets.ErrBadUsernameOrPassword:    "configure a username and password that the remote broker accepts",
+	packets.ErrNotAuthorized:            "authorize the bridge's user on the remote broker, or use a different user",
+	packets.ErrBanned:                   "remove the ban on the remote broker",
+	packets.ErrClientIdentifierNotValid: "configure a client ID that the remote broker accepts",
 }

@@ -40,7 +40,7 @@ func find(passages []mapping, topic string) (p *mapping, renamed string) {
 // mappings returns the outbound and inbound mappings that the Topics define.
 func mappings(all []Topic) (out, in []mapping, err error) {
 	if len(all) == 0 {
-		return nil, nil, errors.New("bridge: Topics: say what is shared")
+		return nil, nil, errors.New("bridge: Topics: at least one topic is required")
 	}
 	for i := range all {
 		if err := all[i].check(); err != nil {
@@ -77,7 +77,7 @@ func (t *Topic) check() error {
 		return t.checkPlain()
 	}
 	if t.Direction != In {
-		return errors.New("only messages from there can be shared with a group: set the direction to in")
+		return errors.New("a shared subscription applies only to incoming messages; set the direction to in")
 	}
 	return cmp.Or(topics.ValidFilter(share+"x"), plain.checkPlain())
 }
@@ -85,20 +85,20 @@ func (t *Topic) check() error {
 func (t *Topic) checkPlain() error {
 	switch {
 	case t.Direction > Both:
-		return fmt.Errorf("there is no direction %d", t.Direction)
+		return fmt.Errorf("invalid direction %d", t.Direction)
 	case t.QoS > 2:
-		return fmt.Errorf("QoS %d: use 0, 1 or 2", t.QoS)
+		return fmt.Errorf("invalid QoS %d; use 0, 1 or 2", t.QoS)
 	case strings.ContainsAny(t.Local+t.Remote, "+#"):
-		return errors.New("a prefix must not have a wildcard: write it in the pattern")
+		return errors.New("a prefix must not contain wildcards; put them in the pattern")
 	case t.Pattern == "" && (t.Local == "" || t.Remote == ""):
-		return errors.New("without a pattern, both prefixes are needed: they are the whole topics")
+		return errors.New("without a pattern, both prefixes are required because they are the complete topics")
 	}
 	for _, filter := range []string{t.Local + t.Pattern, t.Remote + t.Pattern} {
 		if err := topics.ValidFilter(filter); err != nil {
 			return err
 		}
 		if _, _, shared := topics.SplitShare(filter); shared {
-			return errors.New("write a shared subscription as $share/GROUP/FILTER, in the pattern")
+			return errors.New("specify a shared subscription in the pattern, as $share/GROUP/FILTER")
 		}
 	}
 	return nil

@@ -123,7 +123,7 @@ type Options struct {
 func (o *Options) withDefaults() (Options, error) {
 	out := *o
 	if out.ClientID == "" {
-		return out, errors.New("bridge: ClientID: set one that is unique on the remote broker")
+		return out, errors.New("bridge: ClientID is required and must be unique on the remote broker")
 	}
 	setDefault(&out.Inflight, 1000)
 	setDefault(&out.StateTopic, "$SYS/broker/connection/"+out.ClientID+"/state")
@@ -133,19 +133,19 @@ func (o *Options) withDefaults() (Options, error) {
 	setDefault(&out.RestartCap, max(30*time.Second, out.RestartBase))
 	switch {
 	case out.Version != 0 && (out.Version < packets.V31 || out.Version > packets.V5):
-		return out, fmt.Errorf("bridge: Version: there is no MQTT %s: use 3.1, 3.1.1 or 5.0", out.Version)
+		return out, fmt.Errorf("bridge: Version: unknown MQTT version %s; use 3.1, 3.1.1 or 5.0", out.Version)
 	case out.Inflight < 1 || out.Inflight > MaximumInflight:
-		return out, fmt.Errorf("bridge: Inflight: %d, want 1 to %d", out.Inflight, MaximumInflight)
+		return out, fmt.Errorf("bridge: Inflight is %d; must be 1 to %d", out.Inflight, MaximumInflight)
 	case out.KeepAlive < 5*time.Second || out.KeepAlive > 65535*time.Second:
-		return out, fmt.Errorf("bridge: KeepAlive: %s, want 5 s to 65535 s", out.KeepAlive)
+		return out, fmt.Errorf("bridge: KeepAlive is %s; must be 5 s to 65535 s", out.KeepAlive)
 	case !out.NoState && topics.ValidName(out.StateTopic) != nil:
 		return out, fmt.Errorf("bridge: StateTopic: %q: %w", out.StateTopic, topics.ValidName(out.StateTopic))
 	case out.SessionExpiry < 0 || out.Timeout < 0 || out.Idle < 0 || out.RestartBase < 0:
-		return out, errors.New("bridge: times must not be negative")
+		return out, errors.New("bridge: durations must not be negative")
 	case out.RestartCap < out.RestartBase:
-		return out, fmt.Errorf("bridge: RestartCap: %s is less than RestartBase, %s", out.RestartCap, out.RestartBase)
+		return out, fmt.Errorf("bridge: RestartCap (%s) is less than RestartBase (%s)", out.RestartCap, out.RestartBase)
 	case out.LocalAddress != "" && net.ParseIP(out.LocalAddress) == nil:
-		return out, fmt.Errorf("bridge: LocalAddress: %q is no IP address", out.LocalAddress)
+		return out, fmt.Errorf("bridge: LocalAddress: %q is not a valid IP address", out.LocalAddress)
 	}
 	return out, nil
 }
@@ -160,7 +160,7 @@ func setDefault[T comparable](field *T, value T) {
 // parseURLs parses the remote broker's addresses.
 func (o *Options) parseURLs() ([]client.Target, error) {
 	if len(o.URLs) == 0 {
-		return nil, errors.New("bridge: URLs: say where the other broker is: mqtt://host:1883")
+		return nil, errors.New("bridge: URLs: the remote broker's URL is required, for example mqtt://host:1883")
 	}
 	var all []client.Target
 	for _, url := range o.URLs {
@@ -169,7 +169,7 @@ func (o *Options) parseURLs() ([]client.Target, error) {
 			return nil, fmt.Errorf("bridge: %w", err)
 		}
 		if t.DialQUIC = o.DialQUIC; t.Scheme == "quic" && o.DialQUIC == nil {
-			return nil, errors.New("bridge: DialQUIC: set it to Dial of package listeners/quic for a URL with quic://")
+			return nil, errors.New("bridge: DialQUIC is required for a quic:// URL; set it to Dial from package listeners/quic")
 		}
 		all = append(all, t)
 	}

@@ -113,7 +113,7 @@ func (t *Target) stored(a *inbound, err error) {
 		a.retried.Store(true)
 		t.hold(a)
 		t.mu.Unlock()
-		t.link.Down(fmt.Errorf("a message from the remote broker cannot be stored right now: %w", err))
+		t.link.Down(fmt.Errorf("cannot currently store a message from the remote broker: %w", err))
 		return
 	}
 	t.ackInbound(a, packets.CodeOf(err))

@@ -52,7 +52,7 @@ func (t *Target) transmit(f *outbound) {
 	pk := t.packet(c, f)
 	b, err := pk.Append(c.out, c.version)
 	if size := len(b) - len(c.out); err == nil && c.maxPacketSize > 0 && size > c.maxPacketSize {
-		err = fmt.Errorf("the packet has %d bytes, and the other broker takes %d", size, c.maxPacketSize)
+		err = fmt.Errorf("the packet of %d bytes exceeds the remote broker's maximum of %d", size, c.maxPacketSize)
 	}
 	if f.expired() {
 		err = bridge.ErrExpired

@@ -120,7 +120,7 @@ func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 	c.session.subscribed = len(refused) == 0
 	t.mu.Unlock()
 	if len(refused) > 0 {
-		t.link.Down(fmt.Errorf("the other broker refuses subscriptions to %s: %w: let the bridge's user read them there, or take them out of the topics",
+		t.link.Down(fmt.Errorf("the remote broker refused subscriptions to %s: %w; grant the bridge's user read access there, or remove them from the bridge's topics",
 			strings.Join(refused, ", "), code))
 	}
 	t.up()

@@ -28,7 +28,7 @@ const (
 )
 
 // errName means that a message's file name cannot be used.
-var errName = errors.New("file: the name cannot be used")
+var errName = errors.New("file: invalid file name")
 
 // open opens the directory, and creates it if necessary.
 func (f *files) open() error {
@@ -87,10 +87,10 @@ func (f *files) append(name string, lines []byte) error {
 		name = "_" + name
 	}
 	if len(name) > maxNameLength {
-		return fmt.Errorf("%w: it has %d characters, and %d are possible", errName, len(name), maxNameLength)
+		return fmt.Errorf("%w: %d characters exceed the maximum of %d", errName, len(name), maxNameLength)
 	}
 	if _, known := f.named[name]; !known && len(f.named) >= f.options.MaximumNames {
-		return fmt.Errorf("%w: %q would be one more than maximum_names, %d", errName, name, f.options.MaximumNames)
+		return fmt.Errorf("%w: %q would exceed maximum_names (%d)", errName, name, f.options.MaximumNames)
 	}
 	file, size, err := f.last(name, int64(len(lines)))
 	if err == nil && file == nil {
@@ -191,7 +191,7 @@ func (f *files) prune(name string) {
 	for len(all) > f.options.MaximumFiles {
 		if err := f.root.Remove(all[0]); err == nil {
 			f.removed.Add(1)
-			f.options.Logger.Info("a bridge has removed its oldest file", "file", all[0], "maximum_files", f.options.MaximumFiles)
+			f.options.Logger.Info("removed oldest bridge output file", "file", all[0], "maximum_files", f.options.MaximumFiles)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			break // the next batch tries again
 		}

@@ -51,13 +51,13 @@ const (
 func (o *Options) withDefaults() (Options, error) {
 	out := *o
 	if out.Directory == "" {
-		return out, errors.New("directory: write one like /var/lib/linnet/history")
+		return out, errors.New("directory: a value is required, for example /var/lib/linnet/history")
 	}
 	if out.Name == "" {
-		return out, errors.New("name: write one like history or ${topic[1]}")
+		return out, errors.New("name: a value is required, for example history or ${topic[1]}")
 	}
 	if out.MaximumSize < 0 || out.MaximumAge < 0 || out.MaximumFiles < 0 || out.MaximumNames < 0 {
-		return out, errors.New("sizes, times and numbers must not be negative")
+		return out, errors.New("sizes, durations and counts must not be negative")
 	}
 	out.Logger = cmp.Or(out.Logger, slog.New(slog.DiscardHandler))
 	out.MaximumSize = cmp.Or(out.MaximumSize, defaultSize)
@@ -74,7 +74,7 @@ func (o *Options) templates() (name, line *bridge.Template, err error) {
 	}
 	literals, _ := name.Values()
 	if strings.ContainsAny(strings.Join(literals, ""), `/\:*?"<>|`+"\x00") {
-		return nil, nil, fmt.Errorf("name: %q: write the directory in directory; names have none of / \\ : * ? \" < > |", o.Name)
+		return nil, nil, fmt.Errorf(`name: %q must not contain any of / \ : * ? " < > |; set the path in directory`, o.Name)
 	}
 	if o.Payload == "" {
 		return name, nil, nil

@@ -23,7 +23,7 @@ func (t *Target) explain(topic string, err error) error {
 	hint := ""
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("kafka: there is no topic %q: create it, or set create_topics and allow Kafka auto.create.topics.enable (%w)", topic, err)
+		return fmt.Errorf("kafka: topic %q does not exist; create it, or set create_topics and enable auto.create.topics.enable in Kafka (%w)", topic, err)
 	case errors.Is(err, kerr.InvalidTopicException):
 		return fmt.Errorf("kafka: topic %q: %w", topic, err)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
@@ -31,21 +31,21 @@ func (t *Target) explain(topic string, err error) error {
 		if t.createTopics { // Kafka's manual lists Create for METADATA
 			permissions = "Write, Describe and Create"
 		}
-		return fmt.Errorf("kafka: user %q may not write to topic %q: allow it %s (%w)", t.username, topic, permissions, err)
+		return fmt.Errorf("kafka: user %q is not authorized to write to topic %q; grant %s (%w)", t.username, topic, permissions, err)
 	case errors.Is(err, kerr.UnsupportedForMessageFormat), errors.Is(err, kerr.UnsupportedCompressionType):
-		hint = "set compression to none; Azure Event Hubs takes only gzip, and only in its tiers Premium and Dedicated"
+		hint = "set compression to none; Azure Event Hubs supports only gzip, and only in the Premium and Dedicated tiers"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		hint = "allow the user IdempotentWrite on the cluster, which Kafka before 3.0 asks for"
+		hint = "grant the user IdempotentWrite on the cluster, which Kafka requires before version 3.0"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		hint = "check username, password and mechanism"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		hint = "set mechanism to one that Kafka offers"
+		hint = "set mechanism to one that the Kafka cluster supports"
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
-		hint = "fewer replicas are in sync than min.insync.replicas asks for: look after Kafka's brokers"
+		hint = "fewer replicas are in sync than min.insync.replicas requires; check the Kafka brokers"
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
-		hint = "raise max.message.bytes of the topic, and maximum_message_size here"
+		hint = "raise the topic's max.message.bytes and the bridge's maximum_message_size"
 	case errors.Is(err, io.EOF):
-		hint = "Kafka ended the connection at once: check tls, username, password and mechanism"
+		hint = "Kafka closed the connection immediately; check tls, username, password and mechanism"
 	}
 	if hint == "" {
 		return fmt.Errorf("kafka: %w", err)
@@ -92,7 +92,7 @@ func (d *dials) last() error {
 	if d.err == nil {
 		return nil
 	}
-	return fmt.Errorf("kafka: broker %s does not answer: %w; if clients cannot reach it by this address, change advertised.listeners in Kafka's configuration", d.address, d.err)
+	return fmt.Errorf("kafka: broker %s is unreachable: %w; if clients cannot reach it at this address, change advertised.listeners in the Kafka configuration", d.address, d.err)
 }
 
 var (

@@ -14,7 +14,7 @@ import (
 
 // errHungUp fails records when a broker responds by closing the connection, as Kafka and Azure Event Hubs do
 // with a request above their size limit.
-var errHungUp = errors.New("the connection is ended each time the record is sent; if it is too large for this service, lower maximum_message_size")
+var errHungUp = errors.New("the connection closes every time this record is sent; if the record is too large for the service, lower maximum_message_size")
 
 // maxHangUps is how many consecutive connections a broker may close on a produce request. A broker that is
 // merely down accepts no connection, and its records wait in the client, which ensures that none is stored

@@ -85,11 +85,11 @@ var compressions = map[string]kgo.CompressionCodec{
 // connection returns the franz-go options for connecting and authenticating.
 func (o *Options) connection() ([]kgo.Opt, error) {
 	if len(o.Brokers) == 0 {
-		return nil, errors.New("brokers: name at least one broker of Kafka, like kafka:9092")
+		return nil, errors.New("brokers: at least one Kafka broker is required, for example kafka:9092")
 	}
 	for _, broker := range o.Brokers {
 		if _, _, err := net.SplitHostPort(broker); err != nil {
-			return nil, fmt.Errorf("brokers: %q: write host and port, like kafka:9092", broker)
+			return nil, fmt.Errorf("brokers: %q is not a valid address; use host:port, for example kafka:9092", broker)
 		}
 	}
 	login, err := o.login()
@@ -125,13 +125,13 @@ func (o *Options) client() ([]kgo.Opt, error) {
 	}
 	codec, ok := compressions[o.Compression]
 	if !ok {
-		return nil, fmt.Errorf("compression: %q: write none, gzip, snappy, lz4 or zstd", o.Compression)
+		return nil, fmt.Errorf("compression: %q is not valid; use none, gzip, snappy, lz4 or zstd", o.Compression)
 	}
 	if o.Linger < 0 || o.Linger > time.Minute {
-		return nil, fmt.Errorf("linger: %s: write a time up to 1m", o.Linger)
+		return nil, fmt.Errorf("linger: %s is out of range; use a duration of up to 1m", o.Linger)
 	}
 	if o.MaximumMessageSize != 0 && (o.MaximumMessageSize < 1024 || o.MaximumMessageSize > maxMessageSize) {
-		return nil, fmt.Errorf("maximum_message_size: %d: write a size between 1KiB and 64MiB", o.MaximumMessageSize)
+		return nil, fmt.Errorf("maximum_message_size: %d is out of range; use a size between 1KiB and 64MiB", o.MaximumMessageSize)
 	}
 	opts = append(opts,
 		kgo.ProducerBatchCompression(codec),
@@ -153,7 +153,7 @@ func (o *Options) login() (kgo.Opt, error) {
 	secret := scram.Auth{User: o.Username, Pass: o.Password}
 	switch {
 	case o.Username == "" && (o.Mechanism != "" || o.Password != ""):
-		return nil, errors.New("username: a login needs one")
+		return nil, errors.New("username: a value is required when password or mechanism is set")
 	case o.Username == "":
 		return kgo.SASL(), nil
 	case o.Mechanism == "scram-sha-512":
@@ -165,17 +165,17 @@ func (o *Options) login() (kgo.Opt, error) {
 	case o.Mechanism == "aws-msk-iam":
 		return kgo.SASL(aws.Auth{AccessKey: o.Username, SecretKey: o.Password}.AsManagedStreamingIAMMechanism()), nil
 	}
-	return nil, fmt.Errorf("mechanism: %q: write scram-sha-512, scram-sha-256, plain or aws-msk-iam, by which Kafka knows the user", o.Mechanism)
+	return nil, fmt.Errorf("mechanism: %q is not valid; use scram-sha-512, scram-sha-256, plain or aws-msk-iam, matching the Kafka user", o.Mechanism)
 }
 
 // encoder parses the templates.
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON && e.format != Comqtt {
-		return nil, fmt.Errorf("format: %q: write raw, json or comqtt", o.Format)
+		return nil, fmt.Errorf("format: %q is not valid; use raw, json or comqtt", o.Format)
 	}
 	if o.Topic == "" {
-		return nil, errors.New("topic: name the topic of Kafka, like mqtt")
+		return nil, errors.New("topic: a Kafka topic is required, for example mqtt")
 	}
 	var err error
 	if e.topic, err = bridge.ParseTemplate(o.Topic, bridge.Text); err != nil {
@@ -183,7 +183,7 @@ func (o *Options) encoder() (*encoder, error) {
 	}
 	if name, ok := e.topic.Constant(); ok {
 		if legal := legalTopic([]byte(name)); string(legal) != name || !validTopic(name) {
-			return nil, fmt.Errorf("topic: %q: Kafka takes up to %d letters, digits, dots, underscores and hyphens", name, maxTopicLength)
+			return nil, fmt.Errorf("topic: %q is not a valid Kafka topic; use up to %d letters, digits, dots, underscores and hyphens", name, maxTopicLength)
 		}
 	}
 	if e.key, err = bridge.ParseTemplate(cmp.Or(o.Key, "${client_id}"), bridge.Text); err != nil {
@@ -191,7 +191,7 @@ func (o *Options) encoder() (*encoder, error) {
 	}
 	if o.Payload != "" {
 		if o.Format != "" {
-			return nil, errors.New("payload: it takes the place of format; set one of them")
+			return nil, errors.New("payload: set either payload or format, not both")
 		}
 		if e.payload, err = bridge.ParsePayload(o.Payload); err != nil {
 			return nil, fmt.Errorf("payload: %w", err)

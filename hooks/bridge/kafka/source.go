@@ -61,11 +61,11 @@ func NewReader(o ReaderOptions) (*Reader, error) {
 		return nil, err
 	}
 	if len(o.Topics) == 0 {
-		return nil, errors.New("topics: name at least one topic of Kafka")
+		return nil, errors.New("topics: at least one Kafka topic is required")
 	}
 	for _, name := range o.Topics {
 		if name == "" || string(legalTopic([]byte(name))) != name || len(name) > maxTopicLength {
-			return nil, fmt.Errorf("topics: %q: Kafka's have up to %d letters, digits, dots, underscores and hyphens", name, maxTopicLength)
+			return nil, fmt.Errorf("topics: %q is not a valid Kafka topic; use up to %d letters, digits, dots, underscores and hyphens", name, maxTopicLength)
 		}
 	}
 	o.Topics = slices.Compact(slices.Sorted(slices.Values(o.Topics)))
@@ -194,7 +194,7 @@ func (r *Reader) publish(ctx context.Context, client *kgo.Client, at *position, 
 		case errors.Is(err, source.ErrCrowded):
 			retry.Wait(ctx.Done(), fullQueueDelay)
 		case errors.Is(err, source.ErrNotNow):
-			r.in.Down(fmt.Errorf("%w; records wait in Kafka", err))
+			r.in.Down(fmt.Errorf("%w; records remain in Kafka", err))
 			pauses.Wait(ctx.Done())
 		default:
 			return err
@@ -233,9 +233,9 @@ func (p *waitBudget) shouldWait() bool {
 func (r *Reader) explain(topic string, err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID):
-		return fmt.Errorf("kafka: there is no topic %q: create it, or correct topics", topic)
+		return fmt.Errorf("kafka: topic %q does not exist; create it, or correct the topics setting", topic)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return fmt.Errorf("kafka: user %q may not read topic %q: allow it Read and Describe", r.options.Connection.Username, topic)
+		return fmt.Errorf("kafka: user %q is not authorized to read topic %q; grant Read and Describe", r.options.Connection.Username, topic)
 	}
 	return new(Target).explain(topic, err) // connection errors are the same as for a Target
 }

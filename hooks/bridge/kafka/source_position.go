@@ -47,7 +47,7 @@ func loadPosition(ctx context.Context, in *source.Intake) (*position, error) {
 		err = json.Unmarshal(last, at)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read how far the source has come: %w", err)
+		return nil, fmt.Errorf("read stored offsets: %w", err)
 	}
 	return at, nil
 }
@@ -100,7 +100,7 @@ func (at *position) setCluster(found *metadata) (reset error) {
 			return t.ID == "" || found.topics[name] == nil || found.topics[name].id != t.ID
 		})
 		reset = fmt.Errorf(
-			"kafka: the cluster ID has changed from %s to %s, so the stored offsets do not apply: the source begins as a new one does", at.Cluster, found.cluster)
+			"kafka: the cluster ID changed from %s to %s, so the stored offsets do not apply; the source starts as if it were new", at.Cluster, found.cluster)
 	}
 	at.Cluster = cmp.Or(found.cluster, at.Cluster)
 	return reset
@@ -147,11 +147,11 @@ func (t *topicPosition) clamp(name string, topic *topicMetadata) (losses []loss)
 		case next < b.first:
 			t.Next[partition] = b.first
 			losses = append(losses, loss{b.first - next, fmt.Errorf(
-				"kafka: topic %s, partition %d: offsets %d to %d were deleted before they were read: raise the topic's retention", name, partition, next, b.first-1)})
+				"kafka: topic %s, partition %d: offsets %d to %d were deleted before they were read; increase the topic's retention", name, partition, next, b.first-1)})
 		case next > b.high:
 			t.Next[partition] = b.end
 			losses = append(losses, loss{0, fmt.Errorf(
-				"kafka: topic %s, partition %d ends at offset %d, but was read up to %d: Kafka has lost records, and the source goes on at its end", name, partition, b.high, next)})
+				"kafka: topic %s, partition %d ends at offset %d but was read up to %d: Kafka has lost records; the source continues from the end of the partition", name, partition, b.high, next)})
 		}
 	}
 	return losses

@@ -6,7 +6,7 @@ import (
 )
 
 // errStalled fails records that the client has held for too long.
-var errStalled = errors.New("records have had no answer for a minute although Kafka is reachable; they are sent again on new connections")
+var errStalled = errors.New("records were not acknowledged for a minute although Kafka is reachable; resending them on new connections")
 
 // stallTime is how long records may wait beyond their linger. The client's request timeout is 20 s.
 const stallTime = time.Minute

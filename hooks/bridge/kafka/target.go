@@ -138,10 +138,10 @@ func (t *Target) record(m *bridge.Message) (*kgo.Record, error) {
 	}
 	r := e.record(m)
 	if !validTopic(r.Topic) {
-		return nil, fmt.Errorf("topic %.40q: Kafka takes names of 1 to %d characters, but not . and ..; this has %d", r.Topic, maxTopicLength, len(r.Topic))
+		return nil, fmt.Errorf("invalid topic %.40q: a Kafka topic must be 1 to %d characters long and cannot be . or .. (length: %d)", r.Topic, maxTopicLength, len(r.Topic))
 	}
 	if size := recordSize(r); size > t.maxMessage {
-		return nil, fmt.Errorf("the message has %d bytes, more than maximum_message_size, %d", size, t.maxMessage)
+		return nil, fmt.Errorf("the message of %d bytes exceeds maximum_message_size (%d)", size, t.maxMessage)
 	}
 	return r, nil
 }

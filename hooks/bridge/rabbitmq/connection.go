@@ -108,7 +108,7 @@ func (c *connection) reason() error {
 	return errClosed
 }
 
-var errClosed = errors.New("the connection has ended")
+var errClosed = errors.New("the connection was closed")
 
 func (c *connection) close() {
 	if c.amqp != nil {

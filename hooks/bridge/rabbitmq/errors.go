@@ -16,15 +16,15 @@ func (t *Target) explain(err error) error {
 	switch {
 	case refusal == nil:
 	case refusal.Code == amqp.NotFound && strings.Contains(refusal.Reason, "no exchange"):
-		hint = "create the exchange, or name another"
+		hint = "create the exchange, or configure a different one"
 	case refusal.Code == amqp.AccessRefused && strings.Contains(refusal.Reason, "access to"):
-		hint = fmt.Sprintf("give user %q the permission to write there", t.options.Username)
+		hint = fmt.Sprintf("grant user %q write permission", t.options.Username)
 	case refusal.Code == amqp.AccessRefused:
-		hint = "check username and password; RabbitMQ lets guest in from its own machine only"
+		hint = "check username and password; RabbitMQ accepts the guest user only from localhost"
 	case refusal.Code == amqp.NotAllowed:
-		hint = fmt.Sprintf("check virtual_host, and that user %q may use it", t.options.Username)
+		hint = fmt.Sprintf("check virtual_host, and that user %q has access to it", t.options.Username)
 	case !refusal.Server && strings.Contains(refusal.Reason, "EOF"):
-		hint = "RabbitMQ ended the connection: see its log, and check that the port is one for AMQP, and encrypted"
+		hint = "RabbitMQ closed the connection; see its log, and check that the port is an AMQP port and whether it uses TLS"
 	}
 	if hint == "" {
 		return fmt.Errorf("rabbitmq: %w", err)

@@ -118,7 +118,7 @@ func (t *Target) publish(c *connection) {
 			continue
 		}
 		if limit := c.amqp.Config.FrameSize - frameReserve; limit > 0 && s.headerSize > limit {
-			s.done(fmt.Errorf("rabbitmq: the properties have %d bytes, more than frame_max of RabbitMQ allows, %d", s.headerSize, limit))
+			s.done(fmt.Errorf("rabbitmq: the properties of %d bytes exceed the %d bytes that RabbitMQ's frame_max allows", s.headerSize, limit))
 			continue
 		}
 		t.pending = append(t.pending, s)
@@ -145,7 +145,7 @@ func (t *Target) handleConfirm(c *connection) {
 	why, unrouted := t.unrouted(c, s)
 	switch {
 	case unrouted:
-		s.done(fmt.Errorf("rabbitmq: no queue takes it (%s): bind one to exchange %q for the routing key %q", why, t.options.Exchange, s.key))
+		s.done(fmt.Errorf("rabbitmq: the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key))
 		t.accepted()
 	case !ack && len(t.pending)+len(t.nacked) == 0 && (s.nacks >= maxNacks || s.message.Alone()):
 		t.handBack(s, bridge.SuspectOrAway(errNack))
@@ -173,7 +173,8 @@ func (t *Target) handleConfirm(c *connection) {
 // briefly does not cause that many.
 const maxNacks = 6
 
-var errNack = errors.New("rabbitmq: it refuses messages (basic.nack): a queue is full whose overflow is reject-publish, or has failed; see rabbitmqctl list_queues and its log")
+var errNack = errors.New("rabbitmq: the server is rejecting messages (basic.nack): a queue with overflow set to reject-publish is full, or a queue " +
+	"has failed; see rabbitmqctl list_queues and the RabbitMQ log")
 
 // accepted records that RabbitMQ is accepting messages, and grows the window.
 func (t *Target) accepted() {
@@ -214,7 +215,7 @@ func (t *Target) messageID(s *outbound) string { return t.id + "-" + strconv.For
 func (t *Target) alarm(a amqp.Blocking) {
 	t.blocked = a.Active
 	if a.Active {
-		t.reportState(fmt.Errorf("rabbitmq: it takes no messages: %s; see the alarms in rabbitmq-diagnostics status", a.Reason))
+		t.reportState(fmt.Errorf("rabbitmq: the server is blocking publishers: %s; see the alarms in rabbitmq-diagnostics status", a.Reason))
 	} else if !t.unverified {
 		t.reportState(nil)
 	}

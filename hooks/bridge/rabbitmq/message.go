@@ -46,7 +46,7 @@ func (e *encoder) encode(m *bridge.Message) (*outbound, error) {
 	}
 	s := &outbound{message: m, client: m.ClientID, key: e.key.Text(m)}
 	if len(s.key) > maxShort {
-		return nil, fmt.Errorf("rabbitmq: the routing key has %d bytes, and AMQP allows %d", len(s.key), maxShort)
+		return nil, fmt.Errorf("rabbitmq: the routing key of %d bytes exceeds the AMQP limit of %d", len(s.key), maxShort)
 	}
 	s.publishing = amqp.Publishing{DeliveryMode: amqp.Persistent, Timestamp: m.At}
 	s.headers(m)

@@ -52,18 +52,18 @@ type Options struct {
 
 func (o *Options) validate() error {
 	if len(o.Addresses) == 0 {
-		return errors.New("addresses: name at least one node of RabbitMQ, like rabbit1:5672")
+		return errors.New("addresses: at least one RabbitMQ node is required, for example rabbit1:5672")
 	}
 	for _, address := range o.Addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return fmt.Errorf("addresses: %q: write host and port, like rabbit1:5672", address)
+			return fmt.Errorf("addresses: %q is not a valid address; use host:port, for example rabbit1:5672", address)
 		}
 	}
 	if o.Username == "" && (o.Password != "" || o.TLS == nil || len(o.TLS.Certificates) == 0) {
-		return errors.New("username: RabbitMQ asks for a login: write username and password, or name a certificate")
+		return errors.New("username: RabbitMQ requires authentication; set username and password, or a client certificate")
 	}
 	if len(o.Exchange) > maxShort {
-		return fmt.Errorf("exchange: the name has %d bytes, and AMQP allows %d", len(o.Exchange), maxShort)
+		return fmt.Errorf("exchange: the name of %d bytes exceeds the AMQP limit of %d", len(o.Exchange), maxShort)
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (o *Options) validate() error {
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON {
-		return nil, fmt.Errorf("format: %q: write raw or json", o.Format)
+		return nil, fmt.Errorf("format: %q is not valid; use raw or json", o.Format)
 	}
 	var err error
 	if e.key, err = bridge.ParseTemplate(cmp.Or(o.RoutingKey, "${topic}"), bridge.RoutingKey); err != nil {
@@ -80,7 +80,7 @@ func (o *Options) encoder() (*encoder, error) {
 	}
 	if o.Payload != "" {
 		if o.Format != "" {
-			return nil, errors.New("payload: it takes the place of format; set one of them")
+			return nil, errors.New("payload: set either payload or format, not both")
 		}
 		if e.payload, err = bridge.ParsePayload(o.Payload); err != nil {
 			return nil, fmt.Errorf("payload: %w", err)

@@ -135,7 +135,7 @@ func (c *connection) handshake() error {
 	return nil
 }
 
-var errNoAnswer = errors.New("there is no answer")
+var errNoAnswer = errors.New("no response")
 
 // settings returns the TelemetryCommand with a producer's settings. It lists no topics, because that would
 // require permission to publish to them.
@@ -288,7 +288,7 @@ func (c *connection) request(ctx context.Context, method string, body io.Reader)
 	}
 	if response.StatusCode != http.StatusOK {
 		_ = response.Body.Close()
-		return nil, fmt.Errorf("%w: it says %s", errNoGRPC, response.Status)
+		return nil, fmt.Errorf("%w: it returned %s", errNoGRPC, response.Status)
 	}
 	return response, nil
 }
@@ -346,4 +346,4 @@ func readResponse(response *http.Response) ([]byte, error) {
 	return nil, fmt.Errorf("gRPC status %s: %s", status, text)
 }
 
-var errEnded = errors.New("the connection has ended")
+var errEnded = errors.New("the connection was closed")

@@ -105,7 +105,7 @@ func typeIn(route []field) (messageType, error) {
 	case len(types) == 0 || slices.Contains(types, normal) || slices.Contains(types, 0):
 		return normal, nil
 	}
-	return 0, &statusError{wrongType, fmt.Sprintf("the topic takes messages of type %s only", types[0])}
+	return 0, &statusError{wrongType, fmt.Sprintf("the topic accepts only messages of type %s", types[0])}
 }
 
 // explain adds a suggested fix to an error.
@@ -113,21 +113,21 @@ func (t *Target) explain(topic string, err error) error {
 	hint := ""
 	switch {
 	case isCode(err, topicNotFound, notFound):
-		return fmt.Errorf("rocketmq: there is no topic %q: create it, with mqadmin updateTopic -t %s -a +message.type=FIFO (%w)", topic, topic, err)
+		return fmt.Errorf("rocketmq: topic %q does not exist; create it with mqadmin updateTopic -t %s -a +message.type=FIFO (%w)", topic, topic, err)
 	case isCode(err, forbidden):
-		return fmt.Errorf("rocketmq: %w; allow it, with mqadmin createAcl -s User:%s -r Topic:%s -a Pub -d Allow", err, t.options.AccessKey, topic)
+		return fmt.Errorf("rocketmq: %w; grant access with mqadmin createAcl -s User:%s -r Topic:%s -a Pub -d Allow", err, t.options.AccessKey, topic)
 	case isCode(err, wrongType):
-		return fmt.Errorf("rocketmq: topic %q: %w; name one that takes FIFO or NORMAL", topic, err)
+		return fmt.Errorf("rocketmq: topic %q: %w; use a FIFO or NORMAL topic", topic, err)
 	case isCode(err, unauthorized):
 		hint = "check access_key and secret_key"
 	case isCode(err, bodyEmpty):
-		hint = "set format to json, or enableMessageBodyEmptyCheck of the proxy to false"
+		hint = "set format to json, or set enableMessageBodyEmptyCheck to false on the proxy"
 	case isCode(err, payloadTooLarge, bodyTooLarge):
-		hint = "raise maxMessageSize of proxy and brokers"
+		hint = "raise maxMessageSize on the proxy and the brokers"
 	case isCode(err, headersTooLarge, propertiesTooLarge):
-		hint = "raise maxUserPropertySize and userPropertyMaxNum of the proxy"
+		hint = "raise maxUserPropertySize and userPropertyMaxNum on the proxy"
 	case errors.Is(err, errNoGRPC):
-		hint = "check that the port is that of the proxy for gRPC, 8081 if grpcServerPort is not set, and encrypted"
+		hint = "check that the port is the proxy's gRPC port (grpcServerPort, 8081 by default) and whether it uses TLS"
 	}
 	if hint == "" {
 		return fmt.Errorf("rocketmq: %w", err)

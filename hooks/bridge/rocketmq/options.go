@@ -54,15 +54,15 @@ type Options struct {
 
 func (o *Options) validate() error {
 	if len(o.Endpoints) == 0 {
-		return errors.New("endpoints: name at least one proxy of RocketMQ, like rocketmq1:8081")
+		return errors.New("endpoints: at least one RocketMQ proxy is required, for example rocketmq1:8081")
 	}
 	for _, endpoint := range o.Endpoints {
 		if host, port, err := net.SplitHostPort(endpoint); err != nil || host == "" || !isPort(port) {
-			return fmt.Errorf("endpoints: %q: write host and port, like rocketmq1:8081", endpoint)
+			return fmt.Errorf("endpoints: %q is not a valid address; use host:port, for example rocketmq1:8081", endpoint)
 		}
 	}
 	if (o.AccessKey == "") != (o.SecretKey == "") {
-		return errors.New("access_key: a login needs both access_key and secret_key")
+		return errors.New("access_key: authentication requires both access_key and secret_key")
 	}
 	return nil
 }
@@ -76,10 +76,10 @@ func isPort(text string) bool {
 func (o *Options) encoder() (*encoder, error) {
 	e := &encoder{format: cmp.Or(o.Format, Raw)}
 	if e.format != Raw && e.format != JSON {
-		return nil, fmt.Errorf("format: %q: write raw or json", o.Format)
+		return nil, fmt.Errorf("format: %q is not valid; use raw or json", o.Format)
 	}
 	if o.Topic == "" {
-		return nil, errors.New("topic: name the topic of RocketMQ, like mqtt")
+		return nil, errors.New("topic: a RocketMQ topic is required, for example mqtt")
 	}
 	for _, t := range []struct {
 		name, text string
@@ -96,11 +96,11 @@ func (o *Options) encoder() (*encoder, error) {
 		}
 	}
 	if name, fixed := e.topic.Constant(); fixed && (legalTopic(name) != name || len(name) > maxTopic) {
-		return nil, fmt.Errorf("topic: %q: RocketMQ takes up to %d letters, digits, underscores and hyphens", name, maxTopic)
+		return nil, fmt.Errorf("topic: %q is not a valid RocketMQ topic; use up to %d letters, digits, underscores and hyphens", name, maxTopic)
 	}
 	if o.Payload != "" {
 		if o.Format != "" {
-			return nil, errors.New("payload: it takes the place of format; set one of them")
+			return nil, errors.New("payload: set either payload or format, not both")
 		}
 		var err error
 		if e.payload, err = bridge.ParsePayload(o.Payload); err != nil {

@@ -46,7 +46,7 @@ func frame(message pack) []byte {
 // has that much for each of its queues.
 const maxResponse = 16 << 20
 
-var errNoGRPC = errors.New("the other side speaks no gRPC")
+var errNoGRPC = errors.New("the endpoint is not a gRPC server")
 
 // readFrame reads a message, and returns io.EOF if there is none.
 func readFrame(r io.Reader) ([]byte, error) {

@@ -47,7 +47,7 @@ type statement struct {
 
 func parse(text string) (*statement, error) {
 	if strings.TrimSpace(text) == "" {
-		return nil, errors.New("statement: write one like INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})")
+		return nil, errors.New("statement: a value is required, for example INSERT INTO readings (at, topic, value) VALUES (${at}, ${topic}, ${payload})")
 	}
 	t, err := bridge.ParseTemplate(text, bridge.Text)
 	if err != nil {
@@ -56,10 +56,10 @@ func parse(text string) (*statement, error) {
 	s := &statement{template: t}
 	s.literals, s.values = t.Values()
 	if len(s.values) == 0 {
-		return nil, errors.New("statement: it takes nothing from the message: write values like ${topic} and ${payload}")
+		return nil, errors.New("statement: no placeholders found; insert message data with placeholders such as ${topic} and ${payload}")
 	}
 	if inside, at := quoted(s.literals); inside {
-		return nil, fmt.Errorf("statement: value %d stands between quotes or in a comment: write it without, it becomes a parameter", at+1)
+		return nil, fmt.Errorf("statement: placeholder %d is inside quotes or a comment; leave it unquoted, because it is passed as a query parameter", at+1)
 	}
 	return s, nil
 }
@@ -73,5 +73,5 @@ func open(address string, s *statement) (database, error) {
 	case "mysql":
 		return newMySQL(address, s)
 	}
-	return nil, errors.New("url: write one like postgres://user:password@host/database or mysql://user:password@host/database")
+	return nil, errors.New("url: use a URL such as postgres://user:password@host/database or mysql://user:password@host/database")
 }

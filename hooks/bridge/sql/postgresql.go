@@ -97,7 +97,7 @@ func (p *postgreSQL) check(ctx context.Context) error {
 	described, err := p.conn.Prepare(ctx, "", p.text, nil)
 	if err == nil {
 		if len(described.ParamOIDs) != len(p.values) {
-			return errors.New("statement: it has parameters of its own: write values like ${topic}, not $1")
+			return errors.New("statement: numbered parameters are not supported; use placeholders such as ${topic} instead of $1")
 		}
 		p.setTypes(ctx, described.ParamOIDs)
 		if explainable.MatchString(p.text) {

@@ -26,7 +26,7 @@ func parseAddress(text string) (*address, error) {
 	literals, values := t.Values()
 	_, afterScheme, _ := strings.Cut(literals[0], "://")
 	if len(values) > 0 && !strings.ContainsAny(afterScheme, "/?") { //arch:ok a URL
-		return nil, errors.New("messages must not choose the host: write places only in the path and the query")
+		return nil, errors.New("the host must not depend on the message; use placeholders only in the path and the query string")
 	}
 	sample := strings.Join(literals, "x")
 	u, err := hosts.ParseHTTP(sample)
@@ -40,7 +40,7 @@ func parseAddress(text string) (*address, error) {
 func (a *address) of(m *bridge.Message) (string, error) {
 	text := a.template.Text(m)
 	if u, err := url.Parse(text); err != nil || dotSegments(text) != a.dotSegments || parentSegments(u) != a.parentSegments {
-		return "", errors.New(`the message leaves a part of the path empty, or makes it "." or ".."`)
+		return "", errors.New(`a value from the message makes a path segment empty, "." or ".."`)
 	}
 	return text, nil
 }

@@ -32,7 +32,7 @@ func parseBody(o *Options, bare bool) (*body, error) {
 	format := o.Format
 	switch {
 	case o.Body == "" && format != "":
-		return nil, errors.New("format: it has no effect without a body")
+		return nil, errors.New("format: this setting requires body")
 	case o.Body == "" && bare && o.Batch == "":
 		return &body{of: func(*bridge.Message) ([]byte, error) { return nil, nil }}, nil
 	case o.Body == "":
@@ -48,7 +48,7 @@ func parseBody(o *Options, bare bool) (*body, error) {
 	case o.Batch == "":
 		return b, nil
 	case format != JSON:
-		return nil, errors.New("batch: it is for a body in JSON; lines share a request without it")
+		return nil, errors.New("batch: this setting applies only to a JSON body; line-based formats are batched automatically")
 	}
 	return b, b.parseBatch(o.Batch)
 }
@@ -70,7 +70,7 @@ func parseFormat(text string, format Format) (*body, error) {
 		}
 		return &body{of: l.of, templates: l.templates, contentType: plainText, shared: true}, nil
 	}
-	return nil, fmt.Errorf("there is no format %q: write json, json_lines, line_protocol, form or text", format)
+	return nil, fmt.Errorf("unknown format %q; use json, json_lines, line_protocol, form or text", format)
 }
 
 const plainText = "text/plain; charset=utf-8"
@@ -110,7 +110,7 @@ func (b *body) parseBatch(text string) error {
 	b.shared, b.between = true, ","
 	b.before, b.after, _ = strings.Cut(text, bodiesPlaceholder)
 	if strings.Count(text, "${") != 1 || !strings.Contains(text, bodiesPlaceholder) || !json.Valid([]byte(b.before+`"",""`+b.after)) {
-		return errors.New(`batch: write JSON whose only place is ${bodies}, in a list, like {"rows": [${bodies}]}`)
+		return errors.New(`batch: expected JSON with ${bodies} inside a list and no other placeholder, for example {"rows": [${bodies}]}`)
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func newForm(o *Options) (f *form, err error) {
 	}
 	method, fixed := f.method.Constant()
 	if method = strings.ToUpper(method); fixed && !slices.Contains(methods, method) {
-		return nil, fmt.Errorf("method: %q: write one of %s", method, strings.Join(methods, ", "))
+		return nil, fmt.Errorf("method: %q is not valid; use one of %s", method, strings.Join(methods, ", "))
 	}
 	if f.url, err = parseAddress(o.URL); err != nil {
 		return nil, fmt.Errorf("url: %w", err)
@@ -63,7 +63,7 @@ func newForm(o *Options) (f *form, err error) {
 		return nil, nil //nolint:nilnil // that of webhooks is none
 	}
 	if o.Attempts != 0 {
-		return nil, errors.New("attempts: it is for the requests of webhooks: leave it out, the bridge finds a message that causes errors by itself")
+		return nil, errors.New("attempts: this setting applies only to webhooks; remove it, because the bridge detects poison messages automatically")
 	}
 	f.templates = append(f.templates, f.body.templates...)
 	return f, nil
@@ -79,10 +79,10 @@ func parseHeader(line string) (h header, err error) {
 	h.name = http.CanonicalHeaderKey(strings.TrimSpace(name))
 	notInName := func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"(),/;<=>?@[\]{}`, c) } //arch:ok RFC 9110, section 5.6.2
 	if !ok || h.name == "" || strings.ContainsFunc(h.name, notInName) || strings.ContainsFunc(value, func(c rune) bool { return c < ' ' || c == 0x7f }) {
-		return h, errors.New(`write each as one line in quotes, like "X-Device: ${client_id}", with places only after the colon`)
+		return h, errors.New(`specify each header as one quoted line, for example "X-Device: ${client_id}", with placeholders only after the colon`)
 	}
 	if slices.Contains([]string{"Host", "Content-Length", "Transfer-Encoding", "Connection", "Upgrade"}, h.name) {
-		return h, fmt.Errorf("%s is set by the broker: leave it out", h.name)
+		return h, fmt.Errorf("%s is set by the broker; remove it", h.name)
 	}
 	if h.value, err = bridge.ParseTemplate(strings.TrimSpace(value), bridge.Header); err != nil {
 		return h, fmt.Errorf("%s: %w", h.name, err)
@@ -114,7 +114,7 @@ func (f *form) partOf(m *bridge.Message) (p *part, err error) {
 	}
 	p = &part{Method: strings.ToUpper(f.method.Text(m)), Header: f.header(m, nil)}
 	if !slices.Contains(methods, p.Method) {
-		return nil, fmt.Errorf("method: the message gives %.20q, not one of %s", p.Method, strings.Join(methods, ", "))
+		return nil, fmt.Errorf("method: the template produced %.20q, which is not one of %s", p.Method, strings.Join(methods, ", "))
 	}
 	if p.URL, err = f.url.of(m); err != nil {
 		return nil, fmt.Errorf("url: %w", err)

@@ -42,7 +42,7 @@ const lineExample = "climate,room=${topic[1]} temp=${payload.temp} ${at.ns}"
 func parseLine(text string) (l *line, err error) {
 	sections := split(strings.TrimSpace(text), ' ')
 	if len(sections) < 2 || len(sections) > 3 || strings.ContainsAny(strings.TrimSpace(text), "\r\n") {
-		return nil, errors.New("write one line with measurement and tags, fields and time, and a space between the three, like " + lineExample)
+		return nil, errors.New("expected one line with the measurement and tags, the fields and the timestamp, separated by spaces, for example " + lineExample)
 	}
 	l = new(line)
 	names := split(sections[0], ',')
@@ -97,7 +97,7 @@ func parseEach(items []string, parse func(string) (pair, error)) (all []pair, _ 
 
 func (l *line) parse(text string, syntax bridge.Syntax) (*bridge.Template, error) {
 	if text == "" {
-		return nil, errors.New("a name or a value is missing: write a line like " + lineExample)
+		return nil, errors.New("a name or a value is missing; use a line such as " + lineExample)
 	}
 	t, err := bridge.ParseTemplate(text, syntax)
 	l.templates = append(l.templates, t)
@@ -107,7 +107,7 @@ func (l *line) parse(text string, syntax bridge.Syntax) (*bridge.Template, error
 func (l *line) parseTag(text string) (p pair, err error) {
 	sides := split(text, '=')
 	if len(sides) != 2 {
-		return p, errors.New("write a tag like room=${topic[1]}")
+		return p, errors.New("expected a tag such as room=${topic[1]}")
 	}
 	if p.key, err = l.parse(unescapeName.Replace(sides[0]), bridge.Text); err == nil {
 		p.value, err = l.parse(unescapeName.Replace(sides[1]), bridge.Text)
@@ -127,7 +127,7 @@ func (l *line) parseField(text string) (p pair, err error) {
 	case len(sides) == 2 && constant.MatchString(value):
 		p.kind, syntax = constantField, bridge.Text
 	default:
-		return p, errors.New(`write a field like temp=${payload.temp}, count=${payload.count}i or unit="text", or ${payload} for all that it has`)
+		return p, errors.New(`expected a field such as temp=${payload.temp}, count=${payload.count}i or unit="text", or ${payload} for all of the payload's fields`)
 	}
 	if p.value, err = l.parse(value, syntax); err == nil && len(sides) == 2 {
 		p.key, err = l.parse(unescapeName.Replace(sides[0]), bridge.Text)

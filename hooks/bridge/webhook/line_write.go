@@ -53,18 +53,18 @@ func (w *lineWriter) fail(format string, args ...any) {
 func (w *lineWriter) name(text string, escape *strings.Replacer) {
 	switch {
 	case text == "":
-		w.fail("the message leaves a name empty")
+		w.fail("a value from the message makes a name empty")
 	case len(text) > maxNameLength:
-		w.fail("%.40q... has more than %d bytes, too many for a name or a tag", text, maxNameLength)
+		w.fail("%.40q... exceeds the limit of %d bytes for a name or a tag", text, maxNameLength)
 	case strings.ContainsAny(text, "\\\"\x00") || !utf8.ValidString(text):
-		w.fail("%.40q cannot be a name or a tag: it has a backslash, a double quote, or bytes that are no text", text)
+		w.fail("%.40q is not a valid name or tag: it contains a backslash, a double quote or binary data", text)
 	}
 	w.text = append(w.text, escape.Replace(text)...)
 }
 
 func (w *lineWriter) measurement(name string) {
 	if strings.HasPrefix(name, "#") {
-		w.fail("%.40q cannot be a measurement: the line would be a comment", name)
+		w.fail("%.40q is not a valid measurement: a leading # marks a comment", name)
 	}
 	w.name(name, escapeMeasurement)
 }
@@ -92,7 +92,7 @@ func (w *lineWriter) field(key, value string) {
 	// InfluxDB stores one value for a name. A template may repeat a value to set its type: ${payload},n=${payload.n}i.
 	bare := strings.Trim(strings.TrimSuffix(value, "i"), `"`)
 	if earlier, repeated := w.values[key]; repeated && earlier != bare {
-		w.fail("two different values are both named %.40q: name the fields in the template, like a=${payload.a}", key)
+		w.fail("two different values are both named %.40q; name the fields in the template, for example a=${payload.a}", key)
 	}
 	w.values[key] = bare
 	w.name(key, escapeName)
@@ -101,7 +101,7 @@ func (w *lineWriter) field(key, value string) {
 
 func (w *lineWriter) textField(key, text string) {
 	if !utf8.ValidString(text) {
-		w.fail("field %.40q is not valid UTF-8: encode it in the template, like \"${base64(payload)}\"", key)
+		w.fail(`field %.40q is not valid UTF-8; encode it in the template, for example "${base64(payload)}"`, key)
 	}
 	w.field(key, `"`+escapeText.Replace(text)+`"`)
 }
@@ -112,7 +112,7 @@ func (w *lineWriter) integerField(key string, value []byte) {
 		return
 	}
 	if _, err := strconv.ParseInt(number, 10, 64); err != nil {
-		w.fail("field %.40q: %.40q is no whole number of 64 bits", key, number)
+		w.fail("field %.40q: %.40q is not a 64-bit integer", key, number)
 	}
 	w.field(key, number+"i")
 }
@@ -127,7 +127,7 @@ func (w *lineWriter) object(value []byte) {
 	case map[string]any:
 		w.value("", v)
 	default:
-		w.err = cmp.Or(w.err, errors.New("a field without a name needs a JSON object: for other payloads write one like value=${payload}"))
+		w.err = cmp.Or(w.err, errors.New("an unnamed field requires a JSON object; for other payloads, name the field, for example value=${payload}"))
 	}
 }
 
@@ -137,7 +137,7 @@ func (w *lineWriter) decode(text []byte) (value any) {
 		return nil
 	}
 	if bytes.Contains(text, []byte(`\u`)) && !utf8.Valid(jsonstring.AppendUnquoted(nil, fmt.Appendf(nil, `"%s"`, text))) {
-		w.fail("a string is not valid UTF-8: it has half of a surrogate pair") // which encoding/json would replace
+		w.fail("a string is not valid UTF-8: it contains an unpaired surrogate") // which encoding/json would replace
 		return nil
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -149,7 +149,7 @@ func (w *lineWriter) decode(text []byte) (value any) {
 // value flattens objects and arrays into fields, named as Telegraf does: state_values_0.
 func (w *lineWriter) value(key string, value any) {
 	if value != nil && (w.fields >= maxFields || len(key) > maxNameLength) {
-		w.fail("the message has more than %d fields, or one whose name has more than %d bytes", maxFields, maxNameLength)
+		w.fail("the message has more than %d fields, or a field name longer than %d bytes", maxFields, maxNameLength)
 	}
 	if w.err != nil {
 		return
@@ -180,7 +180,7 @@ func (w *lineWriter) value(key string, value any) {
 func (w *lineWriter) number(key, text string) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.Abs(f) >= 1<<53 && !strings.ContainsAny(text, ".eE") && strconv.FormatFloat(f, 'f', 0, 64) != text {
-		w.fail(`field %.40q: InfluxDB would round %.40s: write an i after its place, or the place between quotes`, key, text)
+		w.fail("field %.40q: InfluxDB would round %.40s; add i after the placeholder, or put the placeholder in quotes", key, text)
 	}
 	w.field(key, text)
 }
@@ -190,7 +190,7 @@ func (w *lineWriter) time(text string) {
 		return
 	}
 	if _, err := strconv.ParseInt(text, 10, 64); err != nil {
-		w.fail("the time %.40q is no whole number: write one like ${at.ns}", text)
+		w.fail("the timestamp %.40q is not an integer; use a value such as ${at.ns}", text)
 	}
 	w.text = append(append(w.text, ' '), text...)
 }

@@ -30,7 +30,7 @@ func newOAuthTransport(o *OAuth, provider *http.Client, next http.RoundTripper) 
 		return nil, fmt.Errorf("oauth.token_url: %w", err)
 	}
 	if o.ClientID == "" || o.ClientSecret == "" {
-		return nil, errors.New("oauth: write both client_id and client_secret_file")
+		return nil, errors.New("oauth: both client_id and client_secret_file are required")
 	}
 	l := &oauthTransport{provider: provider, host: u.Host, next: cmp.Or(next, http.DefaultTransport)}
 	l.config.TokenURL, l.config.ClientID, l.config.ClientSecret, l.config.Scopes = o.TokenURL, o.ClientID, o.ClientSecret, o.Scopes
@@ -58,7 +58,7 @@ func (l *oauthTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (l *oauthTransport) send(r *http.Request) (_ *http.Response, err error) {
 	if !l.token.Valid() {
 		if l.token, err = l.config.Token(context.WithValue(r.Context(), oauth2.HTTPClient, l.provider)); err != nil {
-			return nil, fmt.Errorf("%w: %s gives no token: %s", eventpost.ErrLogin, l.host, describeTokenError(err))
+			return nil, fmt.Errorf("%w: %s did not issue a token: %s", eventpost.ErrLogin, l.host, describeTokenError(err))
 		}
 	}
 	r = r.Clone(r.Context())
@@ -75,10 +75,10 @@ func (l *oauthTransport) send(r *http.Request) (_ *http.Response, err error) {
 // secret.
 func describeTokenError(err error) string {
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return fmt.Sprintf("the answer is %s, error %.50q: check token_url, client_id, client_secret and scopes of oauth", e.Response.Status, e.ErrorCode)
+		return fmt.Sprintf("the server returned %s, error %.50q; check token_url, client_id, client_secret and scopes under oauth", e.Response.Status, e.ErrorCode)
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return err.Error() + ": check token_url and ca_file of oauth"
+	return err.Error() + "; check token_url and ca_file under oauth"
 }

@@ -18,7 +18,7 @@ type responseParser struct{ list, status, reason, retryAfter bridge.Path }
 
 func parseAnswer(o Answer) (*responseParser, error) {
 	if o.Status == "" && o.List+o.Reason != "" {
-		return nil, errors.New("answer.status: there is none: say where a result has its status, like index.status")
+		return nil, errors.New("answer.status: the path to each result's status is required, for example index.status")
 	}
 	a := new(responseParser)
 	for _, p := range []struct {
@@ -42,14 +42,14 @@ func (a *responseParser) Results(body []byte, events int) ([]eventpost.Result, e
 	if a.list != nil {
 		list = nil
 		if json.Unmarshal(a.list.Find(body), &list) != nil || len(list) != events {
-			return nil, fmt.Errorf("answer.list leads to no list with a result for each of %d messages", events)
+			return nil, fmt.Errorf("answer.list does not point to a list with one result per message (expected %d)", events)
 		}
 	}
 	results := make([]eventpost.Result, events)
 	for i, text := range list {
 		var ok bool
 		if results[i], ok = a.result(text); !ok {
-			return nil, errors.New("answer.status leads neither to a status of HTTP nor to true or false")
+			return nil, errors.New("answer.status does not point to an HTTP status code or a boolean")
 		}
 	}
 	return results, nil

@@ -38,7 +38,7 @@ func New(o Options) (*Target, error) {
 
 func newTarget(o *Options) (t *Target, err error) {
 	if o.BatchSize < 0 || o.BatchDelay < 0 {
-		return nil, errors.New("sizes and times must not be negative")
+		return nil, errors.New("sizes and durations must not be negative")
 	}
 	t = new(Target)
 	if t.form, err = newForm(o); err != nil {
@@ -75,7 +75,7 @@ func (t *Target) client(o *Options) (*http.Client, error) {
 		return client, nil
 	}
 	if o.Header.Get("Authorization") != "" {
-		return nil, errors.New("oauth: header already provides credentials: set only one of them")
+		return nil, errors.New("oauth: header already provides credentials; set only one of them")
 	}
 	login, err := newOAuthTransport(o.OAuth, cmp.Or(o.Client, t.newClient(o.OAuth.TLS)), client.Transport)
 	withLogin := *client

@@ -51,7 +51,7 @@ type Exporter struct {
 // ("Endpoint URLs for OTLP/HTTP" in its specification).
 const tracesPath = "/v1/traces"
 
-var errNotFound = errors.New("the collector answers 404 Not Found")
+var errNotFound = errors.New("the collector returned 404 Not Found")
 
 // New returns an exporter. It does not connect yet.
 func New(o Options) (*Exporter, error) {
@@ -100,7 +100,7 @@ func (e *Exporter) ExportSpans(ctx context.Context, spans []trace.ReadOnlySpan) 
 			return nil
 		}
 		if !again || attempt == attempts || ctx.Err() != nil {
-			return fmt.Errorf("otlphttp: %d spans are lost: %w", len(spans), err)
+			return fmt.Errorf("otlphttp: spans dropped (%d): %w", len(spans), err)
 		}
 		retry.Wait(ctx.Done(), max(pauses.Next(), after))
 	}
@@ -152,7 +152,7 @@ func (e *Exporter) post(ctx context.Context, to *url.URL, body []byte) (after ti
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		again = true
 	}
-	return retry.After(resp.Header, time.Now(), maxRetryAfter), again, fmt.Errorf("the collector answers %s", resp.Status)
+	return retry.After(resp.Header, time.Now(), maxRetryAfter), again, fmt.Errorf("the collector returned %s", resp.Status)
 }
 
 var _ trace.SpanExporter = (*Exporter)(nil)

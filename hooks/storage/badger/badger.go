@@ -120,7 +120,7 @@ func openDB(o Options) (db *badger.DB, err error) {
 
 func openError(dir string, err error) error {
 	if strings.Contains(err.Error(), "Another process is using") || strings.Contains(err.Error(), "directory lock") {
-		return fmt.Errorf("open store: this or another linnet process uses %s: stop it or choose another directory: %w", dir, kv.ErrLocked)
+		return fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", dir, kv.ErrLocked)
 	}
 	return fmt.Errorf("open store %s: %w", dir, damage(dir, nil, err))
 }

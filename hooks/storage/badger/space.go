@@ -88,7 +88,7 @@ func (s *Store) collectValues(share float64) {
 func (s *Store) reclaim(context.Context) {
 	if err := s.compact(); err != nil && time.Since(s.reclaimLogged) > time.Minute {
 		s.reclaimLogged = time.Now()
-		s.log.Error("cannot reclaim the space of what was removed", "store", s.dir, "err", err)
+		s.log.Error("cannot reclaim space from deleted records", "store", s.dir, "err", err)
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *Store) Compact() error {
 func (s *Store) compact() error {
 	err := health.Guard(func() error {
 		if free, err := space.Free(s.dir); err == nil && !s.canCompact(free) {
-			return fmt.Errorf("%d bytes are free, too few to rewrite what is stored; delete more, or make room on its disk: %w", free, kv.ErrNoSpace)
+			return fmt.Errorf("%d free bytes are not enough to compact the store; delete more data, or free up disk space: %w", free, kv.ErrNoSpace)
 		}
 		return errors.Join(s.flush(), s.db.Flatten(1))
 	})

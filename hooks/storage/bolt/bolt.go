@@ -104,7 +104,7 @@ func (s *Store) disk(reserve uint64) space.Disk {
 
 func (s *Store) openError(err error) error {
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return fmt.Errorf("open store: this or another linnet process uses %s: stop it or choose another directory: %w", s.path, kv.ErrLocked)
+		return fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", s.path, kv.ErrLocked)
 	}
 	if errors.Is(err, bolterrors.ErrVersionMismatch) {
 		return fmt.Errorf("open store %s: %w: %w", s.path, kv.ErrFormat, err)

@@ -15,12 +15,12 @@ var (
 	ErrFailed = errors.New("store has failed")
 	// ErrNotTried is matched by the error of a submission that was never
 	// attempted because the store had already failed: none of it was written.
-	ErrNotTried = errors.New("not tried")
+	ErrNotTried = errors.New("not attempted")
 	// ErrFenced is matched when the store is lost to this process: another one has taken it
 	// over, or its data is gone. That is final. An engine returns it from Apply, from reads,
 	// and when a previous owner reopens the store; it may add the reason with %w. The caller
 	// must discard what it knew of the store's contents, and start again from what is there.
-	ErrFenced = errors.New("lost to this process")
+	ErrFenced = errors.New("no longer available to this process")
 	// ErrLocked is matched by open when another process uses the store.
 	ErrLocked = errors.New("store is in use")
 	// ErrFormat is matched by open when the store's format is too new or too old.

@@ -84,7 +84,7 @@ func (s *Store) compactDeadRanges(ctx context.Context) {
 				continue
 			}
 			if err := s.db.Compact(ctx, []byte(span.from), []byte(span.to), false); err != nil && ctx.Err() == nil && !errors.Is(err, errNoRoom) {
-				s.opts.Logger.Error("cannot reclaim the space of what was removed", "store", s.opts.Dir, "err", err)
+				s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
 			}
 		}
 		retry.Wait(ctx.Done(), deadPause*time.Since(began))

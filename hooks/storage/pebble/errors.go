@@ -31,7 +31,7 @@ func prepare(o Options) (*pebble.Lock, error) {
 	}
 	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) && !errors.Is(err, fs.ErrPermission) ||
 		strings.Contains(err.Error(), "lock held by current process") {
-		return nil, fmt.Errorf("open store: this or another linnet process uses %s: stop it or choose another directory: %w", o.Dir, kv.ErrLocked)
+		return nil, fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", o.Dir, kv.ErrLocked)
 	}
 	return nil, fmt.Errorf("open store %s: %w%s", o.Dir, err, hint(err))
 }
@@ -61,11 +61,11 @@ func hint(err error) string {
 	advice := ""
 	switch {
 	case errors.Is(err, syscall.EROFS):
-		advice = " (mount the file system writable or choose another directory)"
+		advice = " (mount the file system read-write, or choose another directory)"
 	case errors.Is(err, fs.ErrPermission):
-		advice = " (give linnet's user write permission or choose another directory)"
+		advice = " (grant write permission to the user that runs linnet, or choose another directory)"
 	case errors.Is(err, syscall.ENOSPC):
-		advice = " (free some space on this disk)"
+		advice = " (free up space on this disk)"
 	}
 	if strings.Contains(err.Error(), advice) {
 		return ""
@@ -95,10 +95,10 @@ func storeFormat(o Options) (version int, err error) {
 	}
 	switch {
 	case version > int(pebble.FormatNewest):
-		return 0, fmt.Errorf("open store %s: written by a newer linnet in format %d, this one reads up to %d: run that release or restore a backup: %w",
+		return 0, fmt.Errorf("open store %s: written by a newer linnet in format %d, but this release reads up to format %d; run the newer release or restore a backup: %w",
 			o.Dir, version, int(pebble.FormatNewest), kv.ErrFormat)
 	case version > 0 && version < int(pebble.FormatMinSupported):
-		return 0, fmt.Errorf("open store %s: written in format %d, this linnet reads from %d on: open it once with an older release first: %w",
+		return 0, fmt.Errorf("open store %s: written in format %d, but this release reads format %d and later; open it once with an older release first: %w",
 			o.Dir, version, int(pebble.FormatMinSupported), kv.ErrFormat)
 	}
 	return version, nil

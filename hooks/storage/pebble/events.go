@@ -29,14 +29,14 @@ func (*events) Infof(string, ...any) {}
 // Errorf passes errors on.
 func (e *events) Errorf(format string, args ...any) {
 	if notLogged, ok := e.due(); ok {
-		e.log.Error("store engine reports an error", "err", fmt.Errorf(format, args...), "not_logged", notLogged)
+		e.log.Error("storage engine error", "err", fmt.Errorf(format, args...), "not_logged", notLogged)
 	}
 }
 
 // Fatalf fails the handle and returns: the caller's own write can no longer get through the fence.
 func (e *events) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
-	e.log.Error("store engine gives up", "err", err)
+	e.log.Error("fatal storage engine error", "err", err)
 	e.fence.fail(err)
 }
 

@@ -258,7 +258,7 @@ func (w *file) Close() error {
 	delete(w.fence.files, w)
 	w.fence.filesMu.Unlock()
 	if !ours {
-		return errors.New("file " + w.path + " is closed already")
+		return errors.New("file " + w.path + " is already closed")
 	}
 	return w.File.Close()
 }

@@ -81,7 +81,7 @@ func checkLog(o Options) error {
 	defer func() { _ = f.Close() }() // it was only read
 	end := readRecords(f, number)
 	if syncedBeyond(f, number, end) {
-		return openError(o, &kv.CorruptError{File: name, Err: fmt.Errorf("it is unreadable at byte %d, but more data follows", end)})
+		return openError(o, &kv.CorruptError{File: name, Err: fmt.Errorf("unreadable at byte %d, but more data follows", end)})
 	}
 	return roomFor(o, uint64(end)+openingSpace)
 }
@@ -96,7 +96,7 @@ func roomFor(o Options, needed uint64) error {
 	if err != nil || disk.AvailBytes >= needed {
 		return nil // if the free space is unknown, leave it to the writes to fail
 	}
-	return openError(o, fmt.Errorf("it needs %d bytes of free space: %w", needed, syscall.ENOSPC))
+	return openError(o, fmt.Errorf("%d bytes of free space are required: %w", needed, syscall.ENOSPC))
 }
 
 func newestLog(o Options) (name string, number uint64) {

@@ -22,7 +22,7 @@ func warnOfManifest(o Options) {
 		return // as above
 	}
 	if read := readRecords(f, 0); read < info.Size() {
-		o.Logger.Warn("the end of the list of files cannot be read: harmless if the power was cut while it was written, else messages may be missing; compare with a backup",
+		o.Logger.Warn("cannot read the end of the store manifest; this is harmless after a power failure during a write, otherwise messages may be missing; compare with a backup",
 			"file", path.Join(o.Dir, path.Base(name)), "bytes", info.Size(), "read", read)
 	}
 }

@@ -53,7 +53,7 @@ func (o Options) fill() (Options, error) {
 	case o.CacheSize < 0:
 		return o, errors.New("pebble options: CacheSize is negative")
 	case o.MemTableSize != 0 && (o.MemTableSize < 64<<10 || o.MemTableSize > 1<<30):
-		return o, errors.New("pebble options: MemTableSize is not between 64 KiB and 1 GiB")
+		return o, errors.New("pebble options: MemTableSize must be between 64 KiB and 1 GiB")
 	}
 	if o.CacheSize == 0 {
 		o.CacheSize = 16 << 20

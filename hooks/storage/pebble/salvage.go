@@ -33,7 +33,7 @@ func OpenSalvage(dir, work string, lost func(what string)) (*Store, error) {
 	if err == nil {
 		return store, nil
 	}
-	lost(fmt.Sprintf("%v: rebuilding it from its tables and logs", err))
+	lost(fmt.Sprintf("%v; rebuilding the store from its tables and logs", err))
 	return rebuild(work, filepath.Join(work, "rebuilt"), lost)
 }
 
@@ -140,9 +140,9 @@ func (s *logScan) run() error {
 		}
 		next := (good/logBlock + 1) * logBlock
 		if len(s.gaps) == 0 {
-			s.gaps = append(s.gaps, fmt.Sprintf("bytes %d to %d cannot be read", good, min(next, size)))
+			s.gaps = append(s.gaps, fmt.Sprintf("bytes %d to %d are unreadable", good, min(next, size)))
 		} else {
-			s.gaps = append(s.gaps, fmt.Sprintf("nor can %d to %d", good, min(next, size)))
+			s.gaps = append(s.gaps, fmt.Sprintf("as are bytes %d to %d", good, min(next, size)))
 		}
 		start = next
 	}

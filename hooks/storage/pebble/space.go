@@ -56,6 +56,6 @@ func (s *Store) reclaim(ctx context.Context) {
 		err = s.db.Flush() // once the removals are in a table, Pebble gradually drops the removed data by itself
 	}
 	if err != nil && ctx.Err() == nil {
-		s.opts.Logger.Error("cannot reclaim the space of what was removed", "store", s.opts.Dir, "err", err)
+		s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
 	}
 }

@@ -266,7 +266,7 @@ func (s *Store) closeEngine() error {
 // can, copied where not.
 func (s *Store) Snapshot(dir string) error {
 	if s.fence.inside(dir) {
-		return fmt.Errorf("snapshot store %s: %s lies inside it", s.opts.Dir, dir)
+		return fmt.Errorf("snapshot store %s: %s is inside the store directory", s.opts.Dir, dir)
 	}
 	return s.runFenced("snapshot", func() error {
 		if s.opts.Replica { // it has no log to copy
@@ -316,7 +316,7 @@ func (s *Store) compact(ctx context.Context) error {
 func (s *Store) Stats() kv.Stats {
 	var m *pebble.Metrics
 	read := func() error { m = s.db.Metrics(); return nil } // it waits for a write, which may hang forever
-	if s.runFenced("read the figures of", read) != nil {
+	if s.runFenced("read statistics of", read) != nil {
 		return kv.Stats{}
 	}
 	return kv.Stats{

@@ -31,7 +31,7 @@ func (s *Store) Trim(from, to []byte) error {
 		return err
 	}
 	if after, err := s.neighbors(from, to); err != nil || after != before {
-		s.fence.fail(errors.Join(fmt.Errorf("trim store %s: a table could not be read, and keys beside the range may be lost", s.opts.Dir), err))
+		s.fence.fail(errors.Join(fmt.Errorf("trim store %s: a table could not be read, and keys next to the range may be lost", s.opts.Dir), err))
 	}
 	return s.fence.err()
 }
@@ -64,7 +64,7 @@ func (s *Store) mayExcise(to []byte) bool {
 		return false
 	}
 	var later uint64
-	err := s.runFenced("look into", func() (err error) {
+	err := s.runFenced("inspect", func() (err error) {
 		later, err = s.db.EstimateDiskUsage(to, storage.RunEnd(to))
 		return err
 	})

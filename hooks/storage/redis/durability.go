@@ -26,7 +26,7 @@ func (s *Store) warnVolatile() {
 	defer cancel()
 	settings, err := s.client.ConfigGet(ctx, "appendonly").Result()
 	if err == nil && settings["appendonly"] == "no" {
-		s.opts.Logger.Warn("the Redis server loses all writes since its last snapshot when it stops, or everything if it takes no snapshots: set appendonly yes in its configuration",
+		s.opts.Logger.Warn("redis loses all writes since its last snapshot when it stops, or all data if snapshots are disabled; set appendonly yes in the Redis configuration",
 			"store", s.name())
 	}
 }
@@ -40,7 +40,7 @@ func (s *Store) warnEviction() {
 	info, err := s.client.InfoMap(ctx, "memory").Result()
 	memory := info["Memory"]
 	if policy := memory["maxmemory_policy"]; err == nil && strings.HasPrefix(policy, "allkeys-") && memory["maxmemory"] != "0" {
-		s.opts.Logger.Warn("the Redis server removes stored sessions and messages when its memory is full: set maxmemory-policy noeviction in its configuration",
+		s.opts.Logger.Warn("redis evicts stored sessions and messages when its memory is full; set maxmemory-policy noeviction in the Redis configuration",
 			"store", s.name(), "maxmemory_policy", policy, "maxmemory", memory["maxmemory"])
 	}
 }

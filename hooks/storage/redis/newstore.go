@@ -62,7 +62,7 @@ func openAfterLease(o Options, last *Store) (*Store, error) {
 		return s, err
 	}
 	if o.Logger != nil {
-		o.Logger.Info("waiting for the store: another broker holds it, or died recently", "owner", first.owner)
+		o.Logger.Info("waiting for store: another broker holds it or crashed recently", "owner", first.owner)
 	}
 	for deadline := time.Now().Add(leaseWaitLimit); time.Now().Before(deadline); {
 		<-time.After(leasePollInterval)

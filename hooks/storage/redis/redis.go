@@ -153,7 +153,7 @@ func (s *Store) connect(servers *redisurl.Servers) error {
 	defer cancel()
 	address, err := servers.Find(ctx)
 	if err != nil {
-		return fmt.Errorf("find the server of the store: %w", err)
+		return fmt.Errorf("locate Redis server: %w", err)
 	}
 	for moves := 0; ; moves++ {
 		s.client = redis.NewClient(servers.At(address))
@@ -187,12 +187,12 @@ func (s *Store) acquire() error {
 		return replyError(err)
 	}
 	if len(reply) != 3 {
-		return fmt.Errorf("the server answers %v", reply)
+		return fmt.Errorf("unexpected reply from the server: %v", reply)
 	}
 	s.beat.Store(reply[0])
 	s.records = reply[1]
 	if reply[2] != 0 {
-		s.opts.Logger.Error("the Redis server evicted records of the store because its memory was full; the broker continues with the rest: set maxmemory-policy noeviction", "store", s.name())
+		s.opts.Logger.Error("redis evicted store records because its memory was full; continuing with the remaining records; set maxmemory-policy noeviction", "store", s.name())
 	}
 	return s.checkDurability(ctx)
 }

@@ -123,14 +123,14 @@ func encode(dst []byte, b *kv.Batch) []byte {
 
 // errLost is for a broker that knows of sessions and messages which the server does not
 // have.
-var errLost = fmt.Errorf("%w: the server has lost the store's data, as one with appendonly no does when it stops, "+
-	"and one with maxmemory-policy allkeys-... when its memory is full", kv.ErrFenced)
+var errLost = fmt.Errorf("%w: the Redis server has lost the store's data, which happens on a restart with appendonly no, or when memory is full with "+
+	"maxmemory-policy allkeys-...", kv.ErrFenced)
 
 // lockedError names the store's current owner and its last heartbeat.
 type lockedError struct{ beat, owner string }
 
 func (e *lockedError) Error() string {
-	return fmt.Sprintf("another linnet (%s) uses it: stop that one or choose another prefix", e.owner)
+	return fmt.Sprintf("in use by another linnet (%s); stop that process or choose another prefix", e.owner)
 }
 
 // Unwrap returns kv.ErrLocked.
@@ -147,7 +147,7 @@ func replyError(err error) error {
 		return errLost
 	case strings.HasPrefix(text, "LINNETFENCED "):
 		_, owner, _ := strings.Cut(strings.TrimPrefix(text, "LINNETFENCED "), " ")
-		return fmt.Errorf("%w: another linnet (%s) has taken it over", kv.ErrFenced, owner)
+		return fmt.Errorf("%w: another linnet (%s) has taken over the store", kv.ErrFenced, owner)
 	case strings.Contains(text, "OOM command not allowed"):
 		// The script ends before its first write: nothing was changed.
 		return fmt.Errorf("%w: %w", kv.ErrNoSpace, err)

@@ -111,7 +111,7 @@ func (s *Scheduler) retry(messages int, done <-chan struct{}, step func() error)
 		if err == nil || errors.Is(err, s.cfg.ErrClosed) {
 			return err == nil
 		}
-		s.cfg.Log.Warn("delayed messages are due and wait for the store", "messages", messages, "err", err)
+		s.cfg.Log.Warn("due delayed messages are waiting for the store", "messages", messages, "err", err)
 		select {
 		case <-done:
 			return false

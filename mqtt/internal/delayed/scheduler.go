@@ -170,9 +170,9 @@ func (s *Scheduler) checkLimitsLocked(e *entry) error {
 	memory := s.memoryFor(s.stats.Messages+1, s.stats.Bytes+e.size)
 	switch {
 	case s.stats.Messages >= limits.Messages || s.stats.Bytes+e.size > limits.Bytes:
-		return quotaErrorf("no room for another delayed message: the limits are %d messages and %d bytes", limits.Messages, limits.Bytes)
+		return quotaErrorf("delayed message limit reached (%d messages, %d bytes)", limits.Messages, limits.Bytes)
 	case limits.MemoryBudget > 0 && (memory > limits.MemoryBudget/2 || s.cfg.Host.MemoryTight()): // they alone must not lock clients out
-		return quotaErrorf("no room for another delayed message in the memory budget")
+		return quotaErrorf("the memory budget does not allow another delayed message")
 	case e.owner == owner{}:
 	case limits.MessagesPerPublisher > 0 && own.messages >= limits.MessagesPerPublisher:
 		return quotaErrorf("this publisher has reached its limit of %d delayed messages", limits.MessagesPerPublisher)
@@ -189,7 +189,7 @@ func quotaErrorf(format string, args ...any) error {
 // Committed reports the result of writing a record from Admit. It schedules the message, or releases its room.
 func (s *Scheduler) Committed(key string, _ int64, stored bool) {
 	if !stored && s.cfg.AllowWarning() { // a Will has no publisher to report the error to
-		s.cfg.Log.Warn("delayed message refused: it could not be stored")
+		s.cfg.Log.Warn("delayed message refused: cannot write to store")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -175,7 +175,7 @@ func (r *Reader) findTails(ctx context.Context, after Time) (err error) {
 				continue
 			case known:
 			case len(tails) == limit:
-				return fmt.Errorf("%w: more than %d match; use a narrower filter, or raise the limit on history topics", ErrTooManyTopics, limit)
+				return fmt.Errorf("%w: more than %d match; use a narrower filter, or raise the history topic limit", ErrTooManyTopics, limit)
 			default:
 				if err := memory.grow(m.Topic); err != nil {
 					return err
@@ -191,7 +191,7 @@ func (r *Reader) findTails(ctx context.Context, after Time) (err error) {
 
 // ErrTooManyTopics is matched by the error of a reader whose tails exceed Options.MaximumTopics or its share of
 // the memory budget.
-var ErrTooManyTopics = errors.New("too many topics for a request for the last messages of each")
+var ErrTooManyTopics = errors.New("too many topics to return the last messages of each")
 
 // tailOverhead estimates the memory of one topic in a reader's tails, apart from its name.
 const tailOverhead = 160
@@ -218,7 +218,7 @@ func (m *tailMemory) grow(topic string) error {
 	case budget == 0 || all <= budget/2:
 		return nil
 	case own > budget/2:
-		return fmt.Errorf("%w: they need more than half of the memory budget; use a narrower filter", ErrTooManyTopics)
+		return fmt.Errorf("%w: the request needs more than half of the memory budget; use a narrower filter", ErrTooManyTopics)
 	}
 	return errBusy
 }
@@ -234,4 +234,4 @@ func (m *tailMemory) release() {
 }
 
 // errBusy makes a subscriber wait until other readers have finished.
-var errBusy = fmt.Errorf("%w: other readers of the history use their share of the memory budget", packets.ErrServerBusy)
+var errBusy = fmt.Errorf("%w: other readers have used up the memory budget for message history", packets.ErrServerBusy)

@@ -283,7 +283,7 @@ func (hs *Set) loadHistory(name string) error {
 	hs.last = max(hs.last, lastOf(segments))
 	hs.mu.Unlock()
 	if i >= len(hs.active) {
-		hs.opts.Log.Warn("the store has a message history that is not configured: its messages take space until they are deleted", "name", name)
+		hs.opts.Log.Warn("stored message history is not configured; its messages use space until they are deleted", "name", name)
 	}
 	return nil
 }

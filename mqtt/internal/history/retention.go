@@ -25,7 +25,7 @@ func (hs *Set) Run() {
 	for {
 		for _, h := range hs.active {
 			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) && hs.opts.AllowWarning() {
-				hs.opts.Log.Warn("a message history could not be kept within its bounds", "name", h.Name, "err", err)
+				hs.opts.Log.Warn("cannot enforce message history retention", "name", h.Name, "err", err)
 			}
 		}
 		select {

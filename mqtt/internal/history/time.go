@@ -95,7 +95,7 @@ func (hs *Set) correctTime() Provenance {
 	from, last := Provenance{Time: hs.corrected, corrected: true}, hs.last
 	hs.mu.Unlock()
 	if first {
-		hs.opts.Log.Warn("the history has messages with a future date: the clock was ahead when they were published", "latest", last.Wall())
+		hs.opts.Log.Warn("message history has future timestamps; the clock was ahead when the messages were published", "latest", last.Wall())
 	}
 	return from
 }

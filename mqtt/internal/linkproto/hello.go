@@ -22,7 +22,7 @@ const (
 // maximumHello limits the size of a link's CONNECT and CONNACK, in bytes.
 const maximumHello = 4 << 10
 
-var errNoHello = errors.New("the other end does not greet as a member")
+var errNoHello = errors.New("the remote side did not send a member handshake")
 
 // Hello is the information that each side sends in its CONNECT or CONNACK.
 type Hello struct {
@@ -87,9 +87,9 @@ func CheckConnect(pk *packets.Connect, self string) error {
 	}
 	switch {
 	case !has(versionKey, version):
-		return fmt.Errorf("member %s needs version %s of the link: upgrade the older of the two", self, version)
+		return fmt.Errorf("member %s requires link protocol version %s; upgrade the older of the two members", self, version)
 	case !has(toKey, self):
-		return fmt.Errorf("this is member %s, not the one that was dialed: check the addresses", self)
+		return fmt.Errorf("reached member %s instead of the intended member; check the addresses", self)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func ReadHello[P packets.Packet](r io.Reader) (pk P, err error) {
 	first, n, size := byte(0), 0, 0
 	for read := 0; n == 0 && read < len(head); read++ {
 		if _, err := io.ReadFull(r, head[read:read+1]); err != nil {
-			return pk, fmt.Errorf("no greeting: %w", err)
+			return pk, fmt.Errorf("handshake failed: %w", err)
 		}
 		if first, n, size, err = packets.ScanHeader(head[:read+1]); err != nil {
 			return pk, fmt.Errorf("%w: %w", errNoHello, err)
@@ -120,7 +120,7 @@ func ReadHello[P packets.Packet](r io.Reader) (pk P, err error) {
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return pk, fmt.Errorf("no greeting: %w", err)
+		return pk, fmt.Errorf("handshake failed: %w", err)
 	}
 	decoded, err := packets.Decode(first, body, packets.V5)
 	if err != nil {

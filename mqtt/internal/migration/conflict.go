@@ -211,8 +211,8 @@ func (p *Peer) pruneConflicts() {
 		}
 		c.mu.Unlock()
 	}
-	c.config.Log.Warn("too many clients have come and gone while a member is unreachable: it may keep sessions that the earliest of them discarded, "+
-		"and publish their wills; restart or remove the member", "member", p.name, "clients", len(excess), "limit", maximumEndedConflicts)
+	c.config.Log.Warn("too many sessions ended while a member is unreachable; it may keep the earliest of the discarded sessions and publish their "+
+		"wills; restart or remove the member", "member", p.name, "clients", len(excess), "limit", maximumEndedConflicts)
 }
 
 func (d *conflict) recordName() string { return d.Member + "/" + d.ClientID }

@@ -22,7 +22,7 @@ const (
 // Leave starts moving all durable sessions to the peers. Calling it twice has no effect.
 func (c *Coordinator) Leave() {
 	if !c.leaving.Swap(true) {
-		c.config.Log.Info("leaving: the durable sessions move to the other members")
+		c.config.Log.Info("leaving: moving durable sessions to the other members")
 		c.config.Go(c.moveSessions)
 	}
 }

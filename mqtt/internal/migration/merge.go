@@ -145,7 +145,7 @@ func (l *Link) finish(m *merge, awaits []string) bool {
 			l.startDraining(m, awaits)
 			return true
 		}
-		c.logSession("session merged into that of another member", "client_id", m.ClientID, "member", l.peer.name)
+		c.logSession("session merged into another member's session", "client_id", m.ClientID, "member", l.peer.name)
 		m.session.Delete()
 	}
 	c.removeMerge(m.conflict)
@@ -154,7 +154,7 @@ func (l *Link) finish(m *merge, awaits []string) bool {
 
 func (l *Link) startDraining(m *merge, awaits []string) {
 	c := l.c
-	c.logSession("session merged into that of another member, but for messages that wait at members which are away",
+	c.logSession("session merged into another member's session, except for messages queued on unreachable members",
 		"client_id", m.ClientID, "member", l.peer.name, "away", awaits)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -159,7 +159,7 @@ func (l *Link) resolveWhenStored(clientID string, change func()) {
 
 // evict hides a session that has lost to the peer's, and returns the function that ends it.
 func (l *Link) evict(clientID string, sess Session) (end func()) {
-	l.c.logSession("session ended: another member has one with this client identifier", "client_id", clientID, "member", l.peer.name)
+	l.c.logSession("session discarded: another member has a session with this client ID", "client_id", clientID, "member", l.peer.name)
 	return sess.Evict()
 }
 

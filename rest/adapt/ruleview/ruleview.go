@@ -69,7 +69,7 @@ func (r *Rule) Try(t *rules.Trial, messages []*bridge.Message, others bool) (all
 		if slices.ContainsFunc(filters, func(filter string) bool { return topics.Match(filter, m.Topic) }) {
 			add(t.Ask(m))
 		} else if others {
-			why := "its filters are " + strings.Join(r.Filters, ", ")
+			why := "the rule's filters are " + strings.Join(r.Filters, ", ")
 			all = append(all, rest.RuleOutcome{Rule: r.Name, Message: shown(m), Result: "other_topic", Why: why, Makes: []rest.RuleOutput{}})
 		}
 	}
@@ -102,7 +102,7 @@ func (r *Rule) outcome(e *rules.Example) rest.RuleOutcome {
 	case failure != nil:
 		o.Result, why = "fails", append(why, failure.Error())
 	case o.Result == "passes" && r.Silence > 0:
-		why = append(why, "when nothing further has come for "+r.Silence.String())
+		why = append(why, "after no further message for "+r.Silence.String())
 	case len(e.Payloads) > mostShown:
 		why = append(why, fmt.Sprintf("the first %d of %d elements are shown", mostShown, len(e.Payloads)))
 	}
@@ -126,7 +126,7 @@ func Message(w *rest.RuleMessage, at time.Time) (m *bridge.Message, err error) {
 	}
 	if m.Properties.ContentType = w.ContentType; w.Base64 != "" {
 		if m.Payload, err = base64.StdEncoding.DecodeString(w.Base64); err != nil {
-			return nil, errors.New("payload_base64 is not Base64")
+			return nil, errors.New("payload_base64 is not valid Base64")
 		}
 	}
 	if w.User != nil {

@@ -55,7 +55,7 @@ func Register(o Options) {
 func (h *handlers) writeJSON(w http.ResponseWriter, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		h.WriteText(w, http.StatusInternalServerError, "the answer has no encoding")
+		h.WriteText(w, http.StatusInternalServerError, "cannot encode the response")
 		return
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")

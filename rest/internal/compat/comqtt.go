@@ -198,7 +198,7 @@ func readComqttMessage(body io.Reader) (m comqttPublish, err error) {
 		return m, fmt.Errorf("read the message: %w", err)
 	}
 	if err := json.Unmarshal(text, &m); err != nil {
-		return m, fmt.Errorf("the message is no JSON of the expected kind: %w", err)
+		return m, fmt.Errorf("the message is not valid JSON in the expected format: %w", err)
 	}
 	return m, nil
 }

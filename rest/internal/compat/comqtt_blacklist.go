@@ -15,7 +15,7 @@ type Blacklist interface {
 }
 
 // ErrNoBans is the error of a Blacklist on a server without a ban list.
-var ErrNoBans = errors.New("this server has no list of bans")
+var ErrNoBans = errors.New("this server has no ban list")
 
 // comqttBlacklist registers comqtt's blacklist routes. They map to bans, permanent or temporary, whose only
 // criterion is the client identifier.

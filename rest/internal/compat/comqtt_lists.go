@@ -25,7 +25,7 @@ const (
 	comqttMaximumBytes = 16 << 20
 )
 
-var errComqttTooMany = errors.New("there are too many to list at once: ask /api/v1 page by page")
+var errComqttTooMany = errors.New("too many results for one response; use the paginated endpoints under /api/v1")
 
 // comqttScan returns a handler that runs list under the scan limiter, since it visits every subscription.
 func comqttScan[T any](h *handlers, key string, list func() (T, error)) http.HandlerFunc {

@@ -23,7 +23,7 @@ import (
 // Timeout is how long a query to all members waits for each one.
 const Timeout = 3 * time.Second
 
-var errTimeout = errors.New("it does not answer")
+var errTimeout = errors.New("no response")
 
 // QueryFunc sends a GET request to one member, and writes that member's own response to w. It
 // returns an error if the member cannot be reached or the response is cut short.

@@ -80,5 +80,5 @@ func (r *Relay) readStream(ctx context.Context, member string, ready func()) err
 	if err := r.Query.do(ctx, member, r.URI, w); err != nil || r.Finished != "" && cut.Reason == r.Finished {
 		return err
 	}
-	return errors.New(cmp.Or(cut.Reason, "it has ended the connection"))
+	return errors.New(cmp.Or(cut.Reason, "the member closed the connection"))
 }

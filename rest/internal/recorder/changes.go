@@ -27,11 +27,11 @@ type Change struct {
 	At        time.Time         `json:"at"`
 	Who       string            `json:"who"`
 	From      string            `json:"from" doc:"Address of the caller."`
-	Operation string            `json:"operation,omitzero" doc:"The operationId of the request; missing on other routes and where nobody logged in."`
+	Operation string            `json:"operation,omitzero" doc:"The operationId of the request. Omitted for other routes and for unauthenticated requests."`
 	Method    string            `json:"method"`
 	Path      string            `json:"path"`
-	Status    int               `json:"status" doc:"HTTP status of the response; 400 and above: nothing was changed."`
-	Details   map[string]string `json:"details,omitempty" doc:"What else the audit log says, such as the user name or the topic."`
+	Status    int               `json:"status" doc:"The HTTP status of the response. 400 and above mean that nothing was changed."`
+	Details   map[string]string `json:"details,omitempty" doc:"Additional audit log attributes, such as the username or topic."`
 }
 
 // changeOf builds a change from the fields of its audit log line. It modifies fields and keeps it as Details.

@@ -19,16 +19,16 @@ type Connection struct {
 	Remote      string     `json:"remote,omitzero"`
 	Listener    string     `json:"listener,omitzero"`
 	Protocol    string     `json:"protocol,omitzero"`
-	ConnectedAt *time.Time `json:"connected_at,omitempty" doc:"Missing if it was refused."`
-	Refused     bool       `json:"refused,omitzero" doc:"The client was not let in."`
-	Reason      string     `json:"reason,omitzero" doc:"Why; missing after a DISCONNECT of the client."`
-	Ended       bool       `json:"session_ended,omitzero" doc:"The session ended with the connection."`
+	ConnectedAt *time.Time `json:"connected_at,omitempty" doc:"Omitted if the connection was refused."`
+	Refused     bool       `json:"refused,omitzero" doc:"Whether the connection was refused."`
+	Reason      string     `json:"reason,omitzero" doc:"Why the connection was closed or refused. Omitted if the client sent DISCONNECT."`
+	Ended       bool       `json:"session_ended,omitzero" doc:"Whether the session ended when the connection closed."`
 }
 
 // ReasonStats counts the connections of one client that were closed, or refused, for one reason.
 type ReasonStats struct {
-	Refused  bool      `json:"refused" doc:"The client was not let in."`
-	Reason   string    `json:"reason,omitzero" doc:"From the latest occurrence, as are user name, address and listener; missing after a DISCONNECT from the client."`
+	Refused  bool      `json:"refused" doc:"Whether the connection was refused."`
+	Reason   string    `json:"reason,omitzero" doc:"The reason, taken from the latest occurrence like the username, address and listener. Omitted if the client sent DISCONNECT."`
 	Count    int64     `json:"count"`
 	First    time.Time `json:"first"`
 	Last     time.Time `json:"last"`
@@ -41,10 +41,10 @@ type ReasonStats struct {
 type ClientSummary struct {
 	ClientID    string        `json:"client_id"`
 	Last        time.Time     `json:"last"`
-	Admitted    bool          `json:"admitted" doc:"At least one of its past connections was accepted."`
-	Connections int64         `json:"connections" doc:"How many have ended."`
+	Admitted    bool          `json:"admitted" doc:"Whether at least one of the client's past connections was accepted."`
+	Connections int64         `json:"connections" doc:"The number of closed connections."`
 	Refusals    int64         `json:"refusals"`
-	Reasons     []ReasonStats `json:"reasons" nullable:"false" doc:"The matching reasons, latest first; four are kept for ended connections, and four for refusals."`
+	Reasons     []ReasonStats `json:"reasons" nullable:"false" doc:"The matching reasons, most recent first. Up to four are stored for closed connections and four for refused connections."`
 }
 
 // viewConnection describes a connection that is closed or refused now.

@@ -78,7 +78,7 @@ func (o *openConnections) load(book *mqtt.Notebook) error {
 	var alive lastAlive
 	text, err := book.Get(lastAliveKey)
 	_ = json.Unmarshal(text, &alive) // on error, each connection is recorded as closed at its start time
-	reason := "the broker ended without a shutdown, or another machine took over"
+	reason := "the broker exited without a clean shutdown, or another node took over"
 	if alive.Stopped {
 		reason = "the broker was shut down or restarted"
 	}

@@ -53,7 +53,7 @@ func (p *persister) run(ctx context.Context) {
 		err = errors.Join(err, c.load(p.book))
 	}
 	if err != nil {
-		p.log.Warn("statistics, changes and connections from before this start could not be loaded", "err", err)
+		p.log.Warn("cannot load stored statistics, changes and connection log", "err", err)
 	}
 	close(p.loaded)
 	tick := time.NewTicker(SaveInterval)
@@ -109,7 +109,7 @@ func (p *persister) save(ctx context.Context) {
 		return
 	}
 	if err != nil && !p.failing {
-		p.log.Warn("figures, changes and connections are in memory only until the store takes them", "err", err)
+		p.log.Warn("cannot store statistics, changes and connection log; keeping them in memory until the store accepts writes", "err", err)
 	}
 	p.failing = err != nil
 }

@@ -51,7 +51,7 @@ type Recorder struct {
 // FailedLogin is a request without valid credentials.
 type FailedLogin struct {
 	At     time.Time `json:"at"`
-	Name   string    `json:"name,omitzero" doc:"Who the caller claimed to be: a user name, or the readable part of an API key; missing without a login."`
+	Name   string    `json:"name,omitzero" doc:"The identity that the caller claimed: a username, or the public part of an API key. Omitted if no credentials were sent."`
 	From   string    `json:"from" doc:"Address of the caller."`
 	Method string    `json:"method"`
 	Path   string    `json:"path"`

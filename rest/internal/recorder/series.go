@@ -138,7 +138,7 @@ func (r *ring) points(since time.Time) []Point {
 // Point holds the statistics at one moment, and the rates since the previous point.
 type Point struct {
 	At               time.Time `json:"at"`
-	Seconds          float64   `json:"seconds" doc:"The period that it covers, ending with at. There are no points for times when the broker was not running."`
+	Seconds          float64   `json:"seconds" doc:"The period that the point covers, ending at the time in at. There are no points for periods when the broker was not running."`
 	ClientsConnected int64     `json:"clients_connected"`
 	SessionsOffline  int64     `json:"sessions_offline"`
 	Subscriptions    int64     `json:"subscriptions"`
@@ -147,21 +147,21 @@ type Point struct {
 	Queued           int64     `json:"queued"`
 	QueuedBytes      int64     `json:"queued_bytes"`
 	MemoryBytes      int64     `json:"memory_bytes"`
-	MessagesReceived float64   `json:"messages_received_rate" doc:"Per second, like all rates."`
+	MessagesReceived float64   `json:"messages_received_rate" doc:"Messages received per second. All rates are per second."`
 	MessagesSent     float64   `json:"messages_sent_rate"`
 	MessagesDropped  float64   `json:"messages_dropped_rate"`
-	Dropped          int64     `json:"messages_dropped" doc:"How many in this period."`
+	Dropped          int64     `json:"messages_dropped" doc:"The number of messages dropped in this period."`
 	PacketsReceived  float64   `json:"packets_received_rate"`
 	BytesReceived    float64   `json:"bytes_received_rate"`
 	BytesSent        float64   `json:"bytes_sent_rate"`
 
-	HandOver        Latency `json:"hand_over" doc:"From the arrival of a PUBLISH until the operating system has accepted it for a connected receiver; with QoS 1 and 2 this includes time in a queue."`
-	Acknowledgement Latency `json:"acknowledgement" doc:"From the arrival of a PUBLISH until a receiver has acknowledged it."`
+	HandOver        Latency `json:"hand_over" doc:"The time from the arrival of a PUBLISH until it is written to a connected subscriber's socket. For QoS 1 and 2, this includes time spent in a queue."`
+	Acknowledgement Latency `json:"acknowledgement" doc:"The time from the arrival of a PUBLISH until a subscriber acknowledges it."`
 }
 
 // Latency summarizes the message latencies between two points.
 type Latency struct {
-	Samples uint64  `json:"samples" doc:"How many were measured: one in 64 of the PUBLISH packets of each connection, and of the deliveries of each session."`
+	Samples uint64  `json:"samples" doc:"The number of samples. One in 64 of each connection's PUBLISH packets and of each session's deliveries is measured."`
 	P50     float64 `json:"p50_seconds" doc:"The median, estimated from power-of-two buckets; 0 without samples."`
 	P99     float64 `json:"p99_seconds"`
 }

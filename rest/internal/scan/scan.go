@@ -43,7 +43,7 @@ const (
 )
 
 // ErrBusy is returned by a listing that could not start within Timeout.
-var ErrBusy = errors.New("too many listings that look at every session are under way")
+var ErrBusy = errors.New("too many listings that scan all sessions are in progress")
 
 // NewLimiter returns a Limiter for the listings of a server.
 func NewLimiter(server *mqtt.Server) *Limiter {

@@ -17,14 +17,14 @@ import (
 type BusyTopic struct {
 	Topic         string  `json:"topic"`
 	ReceivedRate  float64 `json:"received_rate" doc:"Messages per second; a lower bound if there are more than 1024 topics."`
-	RoutedRate    float64 `json:"routed_rate" doc:"Receivers that they went to, per second."`
-	ReceivedBytes float64 `json:"received_bytes_rate" doc:"Their payloads, per second."`
+	RoutedRate    float64 `json:"routed_rate" doc:"Deliveries to subscribers per second."`
+	ReceivedBytes float64 `json:"received_bytes_rate" doc:"Payload bytes received per second."`
 }
 
 // BusiestTopics lists the topics with the most messages.
 type BusiestTopics struct {
-	Seconds   float64     `json:"seconds" doc:"The period that the rates cover: at most the last five seconds, weighted toward the latest. The first response has 0 and no topics: counting starts with it, and stops 30 s after the last one."`
-	SampledOf int         `json:"sampled_of" doc:"One in this many messages is currently counted, chosen at random; up to 10,000 per second, all are."`
+	Seconds   float64     `json:"seconds" doc:"The period that the rates cover: up to the last five seconds, weighted toward the most recent. Counting starts with the first request, which returns 0 and no topics, and stops 30 s after the last request."`
+	SampledOf int         `json:"sampled_of" doc:"The current sampling ratio: one in this many messages is counted, chosen at random. Up to 10,000 messages per second, every message is counted."`
 	Topics    []BusyTopic `json:"topics" nullable:"false"`
 }
 

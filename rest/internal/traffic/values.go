@@ -26,17 +26,17 @@ type Value struct {
 type BusyLevel struct {
 	Name         string  `json:"name"`
 	Path         string  `json:"path" doc:"The topic that ends with this level."`
-	Topics       int     `json:"topics" doc:"Topics that received messages, at this level and below."`
-	ReceivedRate float64 `json:"received_rate" doc:"Messages per second on all of them."`
-	Value        *Value  `json:"value,omitempty" doc:"The last message on the topic itself, if one came."`
+	Topics       int     `json:"topics" doc:"The number of topics at or under this level that received messages."`
+	ReceivedRate float64 `json:"received_rate" doc:"Messages per second on those topics combined."`
+	Value        *Value  `json:"value,omitempty" doc:"The last message on this exact topic, if any."`
 }
 
 // BusyLevels lists the levels of active topics under one prefix.
 type BusyLevels struct {
-	Seconds   float64     `json:"seconds" doc:"The period that the rates cover, as in listBusiestTopics. The first response has no levels: messages are recorded from then on, until 30 s after the last request."`
-	SampledOf int         `json:"sampled_of" doc:"One in this many messages is currently recorded, chosen at random; up to 10,000 per second, all are."`
-	Full      bool        `json:"full" doc:"There are more topics than can be recorded: 20,000, or 16 MiB of topics and payloads."`
-	LeftOut   int         `json:"left_out" doc:"Levels beyond the limit: those with the fewest messages."`
+	Seconds   float64     `json:"seconds" doc:"The period that the rates cover, as in listBusiestTopics. Recording starts with the first request, which returns no levels, and stops 30 s after the last request."`
+	SampledOf int         `json:"sampled_of" doc:"The current sampling ratio: one in this many messages is recorded, chosen at random. Up to 10,000 messages per second, every message is recorded."`
+	Full      bool        `json:"full" doc:"Whether the recording limit of 20,000 topics, or 16 MiB of topics and payloads, has been reached."`
+	LeftOut   int         `json:"left_out" doc:"The number of levels omitted because of limit. The levels with the fewest messages are omitted."`
 	Levels    []BusyLevel `json:"levels" nullable:"false" doc:"In alphabetical order."`
 }
 

@@ -20,9 +20,9 @@ func (n *Node) checkDisk() {
 	hangs := n.log.oldestWriteAge() > max(diskHangThreshold, 3*n.opts.Timeout)
 	if n.diskHung.Swap(hangs) != hangs {
 		if hangs {
-			n.opts.Logger.Error("the disk of this machine hangs, writes do not return: see the system's log, and repair or replace it", "dir", n.opts.Dir)
+			n.opts.Logger.Error("disk writes stalled on this node; check the system log, and repair or replace the disk", "dir", n.opts.Dir)
 		} else {
-			n.opts.Logger.Info("the disk of this machine writes again", "dir", n.opts.Dir)
+			n.opts.Logger.Info("disk writes resumed on this node", "dir", n.opts.Dir)
 		}
 	}
 	if hangs && n.raft.State() == raft.Leader && len(n.voters()) > 1 {
@@ -60,9 +60,9 @@ func (n *Node) transferIfDiskFull(own report) {
 		n.lastDiskFullTransfer = time.Now()
 		n.wg.Go(func() {
 			defer n.changing.Store(false)
-			n.opts.Logger.Warn("the disk of this machine is full: make room; another one leads meanwhile", "machine", m.Address)
+			n.opts.Logger.Warn("disk full on this node; transferring leadership; free up disk space", "machine", m.Address)
 			if err := n.TransferLeadershipTo(m.Address); err != nil {
-				n.opts.Logger.Warn("no other machine leads yet", "err", err)
+				n.opts.Logger.Warn("cannot transfer leadership", "err", err)
 			}
 		})
 		return
@@ -73,5 +73,5 @@ func (n *Node) transferIfDiskFull(own report) {
 // stays silent until Raft, which is blocked on the disk, notices that it has lost leadership.
 func (n *Node) stepDownSilently() {
 	n.trans.silent.Store(true)
-	n.endTerm("its disk hangs")
+	n.endTerm("the node's disk is stalled")
 }

@@ -36,7 +36,7 @@ func (t *Term) PutFile(name string, content []byte) error {
 		return err
 	}
 	if len(content) > maxFileSize {
-		return fmt.Errorf("%s has %d bytes, the machines of a cluster can share %d", name, len(content), maxFileSize)
+		return fmt.Errorf("%s has %d bytes, but files replicated across the cluster are limited to %d", name, len(content), maxFileSize)
 	}
 	var b kv.Batch
 	b.Put([]byte(name), content)
@@ -71,7 +71,7 @@ func (s *state) readFile(name string) (index uint64, content []byte, err error) 
 		return 0, nil, err
 	}
 	if len(content) < 8 {
-		return 0, nil, fmt.Errorf("the cluster's file %s is damaged on this machine: move the machine's directory away, and it gets everything again", name)
+		return 0, nil, fmt.Errorf("the replicated file %s is damaged on this node; move the node's data directory aside so that the node resynchronizes", name)
 	}
 	return binary.BigEndian.Uint64(content), content[8:], nil
 }

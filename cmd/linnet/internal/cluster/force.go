@@ -33,14 +33,14 @@ func Force(ctx context.Context, o Options, agree func(ForcePreview) error) (err 
 	n := &Node{opts: o, failures: failures, stop: stop}
 	defer func() {
 		if err = errors.Join(err, n.closeFiles()); err != nil {
-			err = fmt.Errorf("let this machine go on alone: %w", err)
+			err = fmt.Errorf("force this node to run alone: %w", err)
 		}
 	}()
 	if err := n.openFiles(); err != nil {
 		return err
 	}
 	if n.grant.blank {
-		return errors.New("it does not have all that the cluster had")
+		return errors.New("the node does not have a complete copy of the cluster's data")
 	}
 	voters, err := n.storedVoters()
 	if err != nil {
@@ -79,7 +79,7 @@ func Force(ctx context.Context, o Options, agree func(ForcePreview) error) (err 
 
 // errAlone prevents a repeated Force from starting yet another generation, which would make another forced
 // node withdraw.
-var errAlone = errors.New("it goes on alone already: start its broker")
+var errAlone = errors.New("the node has already been forced to run alone; start its broker")
 
 // storedVoters returns the voters according to this node's log. Raft must not be running.
 func (n *Node) storedVoters() (all []string, err error) {
@@ -119,27 +119,27 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 		r := answers[i]
 		switch {
 		case errors.As(errs[i], new(CertificateError)):
-			return p, fmt.Errorf("%s runs, and %w", m, errs[i])
+			return p, fmt.Errorf("%s is running, but %w", m, errs[i])
 		case errs[i] != nil:
 			p.Silent = append(p.Silent, m)
 			continue
 		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && !n.sameGeneration(r):
-			return p, fmt.Errorf("%s serves, and %s", m, Apart)
+			return p, fmt.Errorf("%s is serving clients, and %s", m, Apart)
 		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && r.Outside:
-			return p, fmt.Errorf("%s serves in the cluster, from which this machine was removed%s: %s", m, after(p.Current), RejoinRemedy)
+			return p, fmt.Errorf("%s is serving clients in the cluster, and this node was removed from that cluster%s; %s", m, after(p.Current), RejoinRemedy)
 		case r.servedSince(2 * stableTimeouts * n.opts.Timeout):
-			return p, fmt.Errorf("%s is in a cluster that serves: start this machine's broker, and it gets what it missed", m)
+			return p, fmt.Errorf("%s is part of a running cluster; start this node's broker and it will catch up", m)
 		}
 		if !slices.Contains(voters, m) || r.Blank || !n.sameGeneration(r) {
 			continue
 		}
 		if r.Last > last {
-			last, errPeerAhead = r.Last, fmt.Errorf("%s runs and has more than this machine: force that one instead", m)
+			last, errPeerAhead = r.Last, fmt.Errorf("%s is running and has newer data than this node; force that node instead", m)
 		}
 		p.Answer = append(p.Answer, m)
 	}
 	if slices.Contains(voters, n.opts.Address) && 1+len(p.Answer) > len(voters)/2 && len(p.Answer) > 0 {
-		return p, fmt.Errorf("%s is running and forms a majority with this machine: start this machine's broker", p.Answer[0])
+		return p, fmt.Errorf("%s is running and forms a quorum with this node; start this node's broker", p.Answer[0])
 	}
 	return p, errPeerAhead
 }
@@ -148,7 +148,7 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 const probeTimeout = 5 * time.Second
 
 // RejoinRemedy explains how to readmit a node that was removed.
-const RejoinRemedy = `to take it in again, move its data directory away, start it with an empty one, and run "linnet cluster add"`
+const RejoinRemedy = `to add the node again, move its data directory aside, start it with an empty directory, and run "linnet cluster add"`
 
 func after(t time.Time) string {
 	if t.IsZero() {

@@ -34,14 +34,13 @@ func (g generation) is(other generation) bool {
 }
 
 // resetRemedy is the remedy for a node that has withdrawn permanently.
-const resetRemedy = "move its data directory away and start it with an empty one, and it is taken in again; " +
-	"what only this machine has stays in the old one; " +
-	`if the others are lost by now, run "linnet cluster force" instead`
+const resetRemedy = "move its data directory aside and start it with an empty directory to rejoin; data that only this node has remains in the old " +
+	`directory; if the other nodes have since been lost, run "linnet cluster force" instead`
 
 var (
-	errSuperseded    = errors.New("the other machines of the cluster were told to go on without this one: " + resetRemedy)
-	errForcedInError = errors.New("this machine was forced to go on alone, and the others have served all the time: " + resetRemedy)
-	errGeneration    = errors.New("one of the two machines was forced to go on alone")
+	errSuperseded    = errors.New("the other nodes were forced to continue without this node; " + resetRemedy)
+	errForcedInError = errors.New("this node was forced to run alone, but the other nodes never stopped serving clients; " + resetRemedy)
+	errGeneration    = errors.New("one of the two nodes was forced to run alone")
 )
 
 // Metadata keys about generations.
@@ -172,7 +171,7 @@ func (n *Node) withdrawIfSuperseded(own report, peers []*peer) {
 			continue
 		}
 		if writeErr := n.log.db.Apply(metaBatch(key), true); writeErr != nil {
-			n.opts.Logger.Error("cannot note that this machine takes part no more", "err", writeErr)
+			n.opts.Logger.Error("cannot record this node's withdrawal from the cluster", "err", writeErr)
 		}
 	}
 	n.fail(err)
@@ -191,13 +190,13 @@ func (n *Node) trackSplit(o *peer, now time.Time) {
 		o.splitSince = now
 	case !o.splitReported && now.Sub(o.splitSince) > splitReportAfter*n.opts.Timeout:
 		o.splitReported = true
-		n.opts.Logger.Error("a machine belongs to a separate part of the cluster: "+Apart, "machine", o.address)
+		n.opts.Logger.Error("cluster split detected: "+Apart, "machine", o.address)
 	}
 }
 
 // Apart is the remedy when two nodes cannot settle which one continues.
-const Apart = `one of the two was forced to go on alone, or both were, and each may have what the other lacks: ` +
-	`decide which one goes on, stop the other, move its data directory away, and start it`
+const Apart = "one or both nodes were forced to run alone, and each may have data that the other lacks; choose the node to keep, then stop the other " +
+	"node, move its data directory aside, and restart it"
 
 // isSplit reports whether a peer is reachable and belongs to another generation.
 func (n *Node) isSplit(o *peer) bool {
@@ -274,7 +273,7 @@ func (n *Node) recordTime(key string, last *atomic.Int64, every time.Duration) {
 		var b kv.Batch
 		putTime(&b, key, at)
 		if err := n.log.db.Apply(&b, true); err != nil {
-			n.opts.Logger.Debug("cannot note the time", "note", key, "err", err)
+			n.opts.Logger.Debug("cannot record timestamp", "note", key, "err", err)
 		}
 	})
 }

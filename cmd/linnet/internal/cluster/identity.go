@@ -47,9 +47,9 @@ func (o *Options) expires() (end time.Time) {
 }
 
 const (
-	errUnknownNode = CertificateError("its certificate names no machine of the cluster: it was removed, or has another name")
-	errExpired     = CertificateError("its certificate has expired, or is not valid yet: renew it, and see the clocks")
-	errOwnExpired  = CertificateError("it refuses this machine's certificate, which has expired, or is not valid yet: renew it, and see the clocks")
+	errUnknownNode = CertificateError("the peer's certificate does not match any cluster node; the node was removed or has a different name")
+	errExpired     = CertificateError("the peer's certificate has expired or is not yet valid; renew it, or check the clocks")
+	errOwnExpired  = CertificateError("the peer rejected this node's certificate as expired or not yet valid; renew it, or check the clocks")
 )
 
 // CertificateError is a certificate problem that keeps two nodes from connecting. It persists until an
@@ -64,24 +64,24 @@ func (e CertificateError) Error() string { return string(e) }
 func asCertificateError(err error) error {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-			return CertificateError("its certificate is of another authority than cluster.ca_file")
+			return CertificateError("the peer's certificate is not signed by the CA in cluster.ca_file")
 		}
 		if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 			return errExpired
 		}
 		if _, ok := errors.AsType[x509.HostnameError](err); ok {
-			return CertificateError("its certificate does not name its host")
+			return CertificateError("the peer's certificate does not match its host name")
 		}
-		return CertificateError("its certificate is not valid for this")
+		return CertificateError("the peer's certificate is not valid for cluster connections")
 	}
 	if remote, ok := errors.AsType[*net.OpError](err); ok && remote.Op == "remote error" {
 		switch text := remote.Err.Error(); { // crypto/tls does not export its alerts
 		case strings.Contains(text, "unknown certificate authority"):
-			return CertificateError("it refuses this machine's certificate, which is of another authority than its cluster.ca_file")
+			return CertificateError("the peer rejected this node's certificate because it is not signed by the CA in the peer's cluster.ca_file")
 		case strings.Contains(text, "expired certificate"):
 			return errOwnExpired
 		case strings.Contains(text, "bad certificate"):
-			return CertificateError("it refuses this machine's certificate, which names no machine of the cluster: it was removed, or has another name")
+			return CertificateError("the peer rejected this node's certificate because it does not match any cluster node; this node was removed or has a different name")
 		}
 	}
 	return err

@@ -91,7 +91,7 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 		return raft.ErrLogNotFound
 	}
 	if err == nil && len(value) < entryHeader {
-		err = fmt.Errorf("it has %d bytes", len(value))
+		err = fmt.Errorf("the entry is truncated (%d bytes)", len(value))
 	}
 	if err != nil {
 		return s.fail(fmt.Errorf("read log entry %d: %w", index, err))
@@ -137,7 +137,7 @@ func (s *logStore) StoreLogs(entries []*raft.Log) error {
 		err = s.apply(&b.Batch)
 	}
 	if err != nil {
-		return fmt.Errorf("append to the log: %w", err)
+		return fmt.Errorf("append to Raft log: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +154,7 @@ func (s *logStore) StoreLogs(entries []*raft.Log) error {
 // leader has replaced.
 func (s *logStore) DeleteRange(from, to uint64) error {
 	if err := s.write(func() error { return s.db.Trim(entryKey(from), entryKey(to+1)) }); err != nil {
-		return fmt.Errorf("shorten the log: %w", err)
+		return fmt.Errorf("compact Raft log: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +180,7 @@ func (s *logStore) setWith(b *kv.Batch, name, value []byte) error {
 		err = s.apply(b)
 	}
 	if err != nil {
-		return s.fail(fmt.Errorf("note %s: %w", name, err))
+		return s.fail(fmt.Errorf("write Raft metadata %s: %w", name, err))
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (s *logStore) SetUint64(name []byte, value uint64) error {
 func (s *logStore) GetUint64(name []byte) (uint64, error) {
 	value, err := s.Get(name)
 	if err == nil && len(value) != 8 {
-		err = fmt.Errorf("note %s is damaged", name)
+		err = fmt.Errorf("damaged Raft metadata %s", name)
 	}
 	if err != nil {
 		return 0, err

@@ -35,7 +35,7 @@ const (
 )
 
 // errPeerGone is the read error when the other node has gone, as opposed to the client.
-var errPeerGone = errors.New("the connection to the other machine has ended")
+var errPeerGone = errors.New("the connection to the other node was closed")
 
 func muxConfig() *yamux.Config {
 	c := yamux.DefaultConfig()

@@ -90,13 +90,13 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		peers: map[string]*peer{}, changed: make(chan struct{}),
 	}
 	if err := n.openFiles(); err != nil {
-		return nil, fmt.Errorf("open this machine's part of the cluster: %w", errors.Join(err, n.closeFiles()))
+		return nil, fmt.Errorf("open this node's cluster data: %w", errors.Join(err, n.closeFiles()))
 	}
 	if err := n.log.withdrawn(); err != nil {
 		return nil, errors.Join(err, n.closeFiles())
 	}
 	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.serverTLS(o.TLS), o.Logger); err != nil {
-		return nil, fmt.Errorf("listen for the other machines of the cluster: %w", errors.Join(err, n.closeFiles()))
+		return nil, fmt.Errorf("listen for cluster connections: %w", errors.Join(err, n.closeFiles()))
 	}
 	n.dial = o.dial
 	if n.dial == nil {
@@ -105,10 +105,10 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n.mux.dial = n.dial
 	if err := n.startRaft(); err != nil {
 		n.port.close()
-		return nil, fmt.Errorf("start this machine's part of the cluster: %w", errors.Join(err, n.closeFiles()))
+		return nil, fmt.Errorf("start cluster node: %w", errors.Join(err, n.closeFiles()))
 	}
 	if o.TLS == nil && len(o.Machines) > 1 {
-		o.Logger.Warn("the machines of the cluster have no certificates: any program of this machine can read and change the store; this is for trying only")
+		o.Logger.Warn("cluster has no certificates; any process on this host can read and modify the store; use this setup only for testing")
 	}
 	n.wg.Go(n.run)
 	n.wg.Go(n.serveReports)
@@ -244,18 +244,18 @@ func (n *Node) run() {
 			if leads {
 				n.beginTerm()
 			} else {
-				n.endTerm("too few machines of the cluster answer this one, or another one leads")
+				n.endTerm("quorum lost, or another node became the leader")
 			}
 		case <-seen:
 			n.update(func() {})
 		case err := <-n.failures:
-			n.opts.Logger.Error("this machine leaves the cluster", "machine", n.opts.Address, "err", err)
+			n.opts.Logger.Error("node failed, leaving the cluster", "machine", n.opts.Address, "err", err)
 			n.update(func() { n.err = err })
 			n.endTerm(err.Error())
 			n.raft.Shutdown()
 			return
 		case <-n.stop:
-			n.endTerm("the broker ends")
+			n.endTerm("the broker is shutting down")
 			return
 		}
 	}
@@ -288,7 +288,7 @@ func (n *Node) beginTerm() {
 			case <-time.After(fastPollInterval):
 			}
 		}
-		n.opts.Logger.Info("this machine leads the cluster", "term", t.number)
+		n.opts.Logger.Info("this node is the cluster leader", "term", t.number)
 		n.update(func() {
 			if n.leading == t {
 				n.term = t
@@ -305,7 +305,7 @@ func (n *Node) endTerm(reason string) {
 		}
 		n.leading.end(reason)
 		if n.term != nil {
-			n.opts.Logger.Warn("this machine leads the cluster no more", "term", n.leading.number, "reason", reason)
+			n.opts.Logger.Warn("this node is no longer the cluster leader", "term", n.leading.number, "reason", reason)
 		}
 		n.leading, n.term = nil, nil
 	})
@@ -387,7 +387,7 @@ func (n *Node) withoutLeader() error {
 	return errNoLeader
 }
 
-var errNoLeader = errors.New("no machine leads the cluster now: more than half of them must run and reach each other")
+var errNoLeader = errors.New("the cluster has no leader; a majority of the nodes must be running and able to reach each other")
 
 // TransferLeadership ends this node's term and transfers leadership to an up-to-date node. Close the broker first,
 // because the store becomes unusable when the term ends.
@@ -405,7 +405,7 @@ func (n *Node) TransferLeadershipTo(node string) error {
 	if node == "" {
 		node, _ = n.Successor("") // Raft might choose one that cannot serve
 	}
-	n.endTerm("handed over")
+	n.endTerm("leadership transferred")
 	transfer := n.raft.LeadershipTransfer
 	if node != "" {
 		transfer = func() raft.Future {
@@ -416,10 +416,10 @@ func (n *Node) TransferLeadershipTo(node string) error {
 		if !errors.Is(err, kv.ErrClosed) && n.raft.State() == raft.Leader {
 			n.beginTerm()
 			if n.raft.State() != raft.Leader { // the loss of leadership may have been handled before beginTerm
-				n.endTerm("another machine leads")
+				n.endTerm("another node is the leader")
 			}
 		}
-		return fmt.Errorf("hand the cluster over to another machine: %w", err)
+		return fmt.Errorf("transfer leadership: %w", err)
 	}
 	return nil
 }

@@ -120,25 +120,25 @@ func (m *Machine) canLead() error {
 func (m *Machine) canVote() error {
 	switch {
 	case m.Err != nil:
-		return fmt.Errorf("it does not answer: %w", m.Err)
+		return fmt.Errorf("the node is unreachable: %w", m.Err)
 	case m.Heard.IsZero():
-		return errors.New("it has not answered yet")
+		return errors.New("the node has not responded yet")
 	case m.Apart:
 		return errGeneration
 	case m.Filling || !m.Vote:
-		return errors.New("it does not have everything yet")
+		return errors.New("the node has not caught up yet")
 	case m.Full:
-		return errors.New("its disk is full")
+		return errors.New("the node's disk is full")
 	case m.Hangs:
-		return errors.New("its disk hangs")
+		return errors.New("the node's disk is stalled")
 	case m.Lags > 0:
-		return errors.New("it stays behind")
+		return errors.New("the node is lagging")
 	}
 	return nil
 }
 
 // ErrNoMachine is returned for the address of a node that is not in the cluster.
-var ErrNoMachine = errors.New("there is no such machine")
+var ErrNoMachine = errors.New("no such node")
 
 // NotLeaderError is returned for operations that only the leader can perform.
 type NotLeaderError struct{ Leader string } // its address; empty if none is known
@@ -148,7 +148,7 @@ func (e *NotLeaderError) Error() string {
 	if e.Leader == "" {
 		return errNoLeader.Error()
 	}
-	return "ask the machine that leads the cluster, " + e.Leader
+	return "send this request to the cluster leader, " + e.Leader
 }
 
 func (n *Node) mustLead() error {
@@ -173,7 +173,7 @@ func (n *Node) Add(ctx context.Context, node string) error {
 	if err == nil {
 		_ = o.conn.Close()
 		if !o.report.Empty {
-			err = errors.New("it has data of a cluster: stop it, move its data directory away, and start it with an empty one")
+			err = errors.New("the node already has cluster data; stop it, move its data directory aside, and start it with an empty directory")
 		} else if o.report.Data {
 			err = errOwnStore
 		}
@@ -195,12 +195,12 @@ func (n *Node) Remove(ctx context.Context, node string) error {
 	err := ErrNoMachine
 	switch {
 	case node == n.opts.Address:
-		err = errors.New("it leads: hand over to another machine first")
+		err = errors.New("the node is the leader; transfer leadership to another node first")
 	case slices.ContainsFunc(n.configuration(), func(s raft.Server) bool { return string(s.ID) == node }):
 		left := n.Status()
 		left.Machines = slices.DeleteFunc(left.Machines, func(m Machine) bool { return m.Address == node })
 		if left.Spare() < 0 {
-			err = errors.New("too few of the others could go on: start them, or remove first those that are lost")
+			err = errors.New("the remaining nodes would not have a quorum; start them, or remove the lost nodes first")
 			break
 		}
 		err = n.await(ctx, n.raft.RemoveServer(raft.ServerID(node), 0, n.opts.Timeout))
@@ -221,7 +221,7 @@ func (n *Node) mayLead(m *Machine) error {
 	if err := m.canLead(); err != nil || off.Abs() <= maxLeaderSkew {
 		return err
 	}
-	return fmt.Errorf("its clock is off by %s: let NTP set it", off.Round(time.Second))
+	return fmt.Errorf("the node's clock is off by %s; synchronize it with NTP", off.Round(time.Second))
 }
 
 // Successor returns a node that can lead next: the given one, or the most up-to-date one if the address is
@@ -235,9 +235,9 @@ func (n *Node) Successor(node string) (string, error) {
 	err := ErrNoMachine
 	switch node {
 	case "":
-		err = errors.New("there is no other")
+		err = errors.New("no other node is available")
 	case n.opts.Address:
-		err = errors.New("it leads already")
+		err = errors.New("the node is already the leader")
 	}
 	for i := range peers {
 		if m := &peers[i]; node == "" || node == m.Address {
@@ -247,7 +247,7 @@ func (n *Node) Successor(node string) (string, error) {
 			err = fmt.Errorf("%s: %w", m.Address, err)
 		}
 	}
-	return "", fmt.Errorf("hand the cluster over to another machine: %w", err)
+	return "", fmt.Errorf("transfer leadership: %w", err)
 }
 
 // await returns the result of a Raft future. It gives up when ctx ends or this node stops, because Raft may
@@ -261,6 +261,6 @@ func (n *Node) await(ctx context.Context, request raft.Future) error {
 	case <-n.ended:
 		return kv.ErrClosed
 	case <-ctx.Done():
-		return fmt.Errorf("%w; it may still be done", ctx.Err())
+		return fmt.Errorf("%w; the operation may still complete", ctx.Err())
 	}
 }

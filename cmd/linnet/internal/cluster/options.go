@@ -56,7 +56,7 @@ type Options struct {
 
 func (o Options) withDefaults() (Options, error) {
 	if o.Dir == "" {
-		return o, errors.New("cluster: the directory is missing")
+		return o, errors.New("cluster: a directory is required")
 	}
 	if o.Listen == "" {
 		o.Listen = o.Address
@@ -71,17 +71,18 @@ func (o Options) withDefaults() (Options, error) {
 	for _, a := range append([]string{o.Listen}, o.Machines...) {
 		host, _, err := net.SplitHostPort(a)
 		if err != nil {
-			return o, fmt.Errorf("cluster: address %q: %w; write host:port", a, err)
+			return o, fmt.Errorf("cluster: address %q: %w; use host:port", a, err)
 		}
 		if o.TLS == nil && !loopback.Host(host) {
-			return o, fmt.Errorf("cluster: %s is no loopback address, and there are no certificates by which the machines know each other: make some, or use 127.0.0.1 to try the cluster on one machine", a)
+			return o, fmt.Errorf("cluster: %s is not a loopback address, so the nodes need certificates to authenticate each other; create certificates, or "+
+				"use 127.0.0.1 to test the cluster on one host", a)
 		}
 	}
 	if o.Timeout == 0 {
 		o.Timeout = 1500 * time.Millisecond
 	}
 	if o.Timeout < 50*time.Millisecond {
-		return o, fmt.Errorf("cluster: a timeout of %s is too short, the least is 50 ms", o.Timeout)
+		return o, fmt.Errorf("cluster: a timeout of %s is too short; the minimum is 50 ms", o.Timeout)
 	}
 	if o.Reserve == 0 {
 		o.Reserve = 64 << 20

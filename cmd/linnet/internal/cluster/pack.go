@@ -45,7 +45,7 @@ func pack(dir string) (size int64, stream io.ReadCloser, err error) {
 		return 0, nil, err
 	}
 	if len(list) > maxListSize {
-		return 0, nil, fmt.Errorf("the list of files has %d bytes", len(list))
+		return 0, nil, fmt.Errorf("the file list is too large (%d bytes)", len(list))
 	}
 	p.head = append(binary.BigEndian.AppendUint32(nil, uint32(len(list))), list...)
 	return size + int64(len(p.head)), p, nil
@@ -115,14 +115,14 @@ func unpack(stream io.Reader, dir string) error {
 	}
 	var files []packedFile
 	if err := json.Unmarshal(list, &files); err != nil {
-		return fmt.Errorf("the list of files: %w", err)
+		return fmt.Errorf("decode file list: %w", err)
 	}
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		return err
 	}
 	for _, f := range files {
 		if f.Name == "" || f.Name != filepath.Base(f.Name) || !filepath.IsLocal(f.Name) {
-			return fmt.Errorf("%q is no name of a file", f.Name)
+			return fmt.Errorf("%q is not a valid file name", f.Name)
 		}
 		if err := writeFile(filepath.Join(dir, f.Name), stream, f.Size); err != nil {
 			return err

@@ -164,7 +164,7 @@ func (p *port) logRefusal(raw net.Conn, err error) {
 	defer p.mu.Unlock()
 	if ok && time.Since(p.refused[reason]) > time.Hour {
 		p.refused[reason] = time.Now()
-		p.log.Warn("refused a cluster connection from another machine", "remote", raw.RemoteAddr(), "err", reason)
+		p.log.Warn("cluster connection refused", "remote", raw.RemoteAddr(), "err", reason)
 	}
 }
 
@@ -271,7 +271,7 @@ func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 // clientHandshake performs the TLS handshake and sends the connection's kind.
 func (p *port) clientHandshake(ctx context.Context, c *portConn, to string, k kind) error {
 	if c.LocalAddr().String() == c.RemoteAddr().String() {
-		return errors.New("nobody listens") // TCP self-connect: the system chose the same port for the local end
+		return errors.New("nothing is listening at this address") // TCP self-connect: the system chose the same port for the local end
 	}
 	if p.tls != nil {
 		conf := p.tls.Clone()

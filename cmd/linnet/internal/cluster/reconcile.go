@@ -108,7 +108,7 @@ func (n *Node) triggerElection() (soon bool) {
 		err = n.reconfigure(func(conf *raft.ReloadableConfig) { conf.HeartbeatTimeout++ })
 	}
 	if err != nil {
-		n.opts.Logger.Debug("the election waits for its own time", "err", err)
+		n.opts.Logger.Debug("cannot trigger election; waiting for the election timeout", "err", err)
 	}
 	return true
 }
@@ -137,9 +137,9 @@ func (n *Node) stepDownWithoutLease(t *Term) {
 	case time.Since(t.unleasedSince) > maxWithoutLease*n.opts.Timeout && n.changing.CompareAndSwap(false, true):
 		n.wg.Go(func() {
 			defer n.changing.Store(false)
-			n.opts.Logger.Warn("too few machines of the cluster confirm that this one leads: trying to step down")
+			n.opts.Logger.Warn("leadership not confirmed by a quorum; stepping down")
 			if err := n.TransferLeadership(); err != nil {
-				n.opts.Logger.Warn("no other machine leads yet", "err", err)
+				n.opts.Logger.Warn("cannot transfer leadership", "err", err)
 			}
 		})
 	}
@@ -156,7 +156,7 @@ func (n *Node) shouldBootstrap(own report, peers []*peer) bool {
 		}
 		if r.Data && own.Data {
 			n.twoStores.Do(func() {
-				n.opts.Logger.Error("two machines have a store, and the cluster can begin with one only: move one of them away", "machine", o.address)
+				n.opts.Logger.Error("two nodes have an existing store, but a cluster can be bootstrapped from only one; move one store aside", "machine", o.address)
 			})
 			return false
 		}
@@ -209,7 +209,7 @@ func (n *Node) bootstrap() {
 		err = n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
 	}
 	if err != nil {
-		n.fail(fmt.Errorf("begin the cluster: %w", err))
+		n.fail(fmt.Errorf("bootstrap cluster: %w", err))
 		return
 	}
 	n.trans.campaign()
@@ -235,7 +235,7 @@ func (n *Node) prepareTerm(t *Term) error {
 		t.makeSettingsKey()
 		n.wg.Go(func() { // may block on a full disk
 			if err := n.forceSnapshotInstall(); err != nil {
-				n.opts.Logger.Debug("log not shortened yet", "err", err)
+				n.opts.Logger.Debug("raft log compaction postponed", "err", err)
 			}
 		})
 		return nil
@@ -305,7 +305,7 @@ func (n *Node) reconcileMembership(t *Term, peers []*peer) (joining bool) {
 		}
 		if !member && r.Data {
 			o.refused.Do(func() {
-				n.opts.Logger.Error("a machine is not let into the cluster", "machine", o.address, "err", errOwnStore)
+				n.opts.Logger.Error("node cannot join the cluster", "machine", o.address, "err", errOwnStore)
 			})
 			continue
 		}
@@ -320,7 +320,7 @@ func (n *Node) reconcileMembership(t *Term, peers []*peer) (joining bool) {
 	return joining
 }
 
-var errOwnStore = errors.New("it has a store of its own: stop it, move its data directory away, and start it with an empty one")
+var errOwnStore = errors.New("the node already has its own store; stop it, move its data directory aside, and start it with an empty directory")
 
 // changeMembership runs a membership change in the background, unless another is in progress.
 func (n *Node) changeMembership(t *Term, do func() raft.IndexFuture) {
@@ -330,7 +330,7 @@ func (n *Node) changeMembership(t *Term, do func() raft.IndexFuture) {
 	n.wg.Go(func() {
 		defer n.changing.Store(false)
 		if err := n.await(context.Background(), do()); err != nil {
-			n.opts.Logger.Debug("machine not joined yet", "err", err)
+			n.opts.Logger.Debug("node has not joined yet", "err", err)
 		}
 	})
 }
@@ -387,7 +387,7 @@ func (n *Node) compactLog() {
 	n.wg.Go(func() {
 		defer s.busy.Store(false)
 		if err := n.snapshot(last - min(last, s.index)); err != nil {
-			n.opts.Logger.Debug("log not shortened yet", "err", err)
+			n.opts.Logger.Debug("raft log compaction postponed", "err", err)
 			return
 		}
 		s.bytes, s.index = bytes, last

@@ -108,9 +108,9 @@ func (n *Node) poll(o *peer) {
 		defer o.mu.Unlock()
 		if err != nil && o.err == nil {
 			o.unreachableSince = time.Now()
-			n.opts.Logger.Warn("a machine of the cluster does not answer", "machine", o.address, "err", err)
+			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
 		} else if err == nil && o.err != nil {
-			n.opts.Logger.Info("a machine of the cluster answers again", "machine", o.address)
+			n.opts.Logger.Info("cluster node reachable again", "machine", o.address)
 		}
 		o.busy, o.err = false, err
 	})
@@ -141,7 +141,7 @@ func (n *Node) exchange(o *peer) (err error) {
 	if answer.Machine != o.address {
 		_ = o.conn.Close()
 		o.conn = nil
-		return fmt.Errorf("%s answers at that address: each machine needs an address of its own", answer.Machine)
+		return fmt.Errorf("%s responds at that address; each node needs a unique address", answer.Machine)
 	}
 	if term != nil && answer.Promised && n.sameGeneration(answer) {
 		term.recordGrant(o.address, asked, n.voters())
@@ -183,14 +183,14 @@ func (n *Node) recordReport(o *peer, answer report, asked time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if answer.Hangs && !o.report.Hangs {
-		n.opts.Logger.Warn("the disk of a machine of the cluster hangs: repair or replace it", "machine", o.address)
+		n.opts.Logger.Warn("disk stalled on a cluster node; repair or replace it", "machine", o.address)
 	}
 	o.report, o.lastHeard = answer, now
 	n.trackSplit(o, now)
 	o.skew = answer.Time.Sub(asked.Add(n.opts.ahead + now.Sub(asked)/2))
 	if o.skew.Abs() > maxSkew && now.Sub(o.warned) > time.Hour {
 		o.warned = now
-		n.opts.Logger.Warn("the clocks of two machines differ: let NTP set both",
+		n.opts.Logger.Warn("clock skew between nodes; synchronize both with NTP",
 			"machine", o.address, "ahead", o.skew.Round(time.Millisecond))
 	}
 }
@@ -285,12 +285,12 @@ func (n *Node) markCaughtUp(g generation) {
 	b := metaBatch(memberKey)
 	putGeneration(b, g)
 	if err := n.log.db.Apply(b, true); err != nil {
-		n.opts.Logger.Error("cannot note that this machine has everything", "err", err)
+		n.opts.Logger.Error("cannot record that this node has caught up", "err", err)
 		return
 	}
 	n.generation.Store(&g)
 	n.grant.setBlank(false)
-	n.opts.Logger.Info("this machine has what the cluster has")
+	n.opts.Logger.Info("this node has caught up with the cluster")
 }
 
 // grantDuration is how long a lease grant lasts. It expires before followers detect a silent leader, so that

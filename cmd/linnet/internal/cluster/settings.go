@@ -31,7 +31,7 @@ func (t *Term) makeSettingsKey() {
 		err = t.PutFile(settingsKey, key)
 	}
 	if err != nil && t.Err() == nil {
-		t.node.opts.Logger.Warn("the machines' settings are not compared", "err", err)
+		t.node.opts.Logger.Warn("cannot compare node settings", "err", err)
 	}
 }
 
@@ -88,9 +88,9 @@ func (n *Node) compareSettings(o *peer, own, answer report) {
 	}
 	o.differs = o.seen
 	if len(o.differs) == 0 {
-		n.opts.Logger.Info("the settings of two machines agree again", "machine", o.address)
+		n.opts.Logger.Info("node settings match again", "machine", o.address)
 		return
 	}
-	n.opts.Logger.Warn("the settings of two machines differ: clients will be served in another way when the other one leads",
+	n.opts.Logger.Warn("node settings differ; behavior will change if the other node becomes the leader",
 		"machine", o.address, "sections", o.differs)
 }

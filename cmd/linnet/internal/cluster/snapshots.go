@@ -101,7 +101,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	if last == nil || last.ID != id {
-		return nil, nil, fmt.Errorf("snapshot %s is not the last one", id)
+		return nil, nil, fmt.Errorf("snapshot %s is not the latest snapshot", id)
 	}
 	if _, err := os.Stat(filepath.Join(s.state.dir, incomingDir)); err == nil {
 		return last, io.NopCloser(strings.NewReader("")), nil
@@ -149,7 +149,7 @@ func (s *sink) Write(p []byte) (int, error) {
 		go func() { //arch:ok ends with the stream, which Close and Cancel wait for
 			err := unpack(from, s.part())
 			if errors.Is(err, errVersion) { // the leader would resend it forever
-				s.snapshots.state.failed(fmt.Errorf("take the replica that the leader sends: %w", err))
+				s.snapshots.state.failed(fmt.Errorf("install snapshot from leader: %w", err))
 			}
 			s.result <- errors.Join(err, from.CloseWithError(err))
 		}()
@@ -182,7 +182,7 @@ func (s *sink) Cancel() error {
 	if s.stream == nil {
 		return nil
 	}
-	_ = s.stream.CloseWithError(errors.New("the snapshot is not complete"))
+	_ = s.stream.CloseWithError(errors.New("the snapshot is incomplete"))
 	_ = <-s.result //nolint:staticcheck // errcheck asks for it; it is the error just given
 	return os.RemoveAll(s.part())
 }

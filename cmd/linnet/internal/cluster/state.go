@@ -21,7 +21,7 @@ import (
 const entryVersion = 1
 
 // errVersion is returned for what a later release has sent or written.
-var errVersion = errors.New("this release does not know its format: upgrade this machine to the release that the others run")
+var errVersion = errors.New("this release does not support the data format; upgrade this node to the release that the other nodes run")
 
 // state is the Raft FSM: this node's replica of the store. Log entries are applied in order, and may be
 // applied again after a restart. That is safe, because entries only put and delete keys.
@@ -58,7 +58,7 @@ func Bootstrapped(dir string) (begun bool, err error) {
 	}
 	db, err := pebble.Open(pebble.Options{Dir: dir, Reserve: -1})
 	if err != nil {
-		return false, fmt.Errorf("open this machine's log of the cluster: %w", err)
+		return false, fmt.Errorf("open this node's Raft log: %w", err)
 	}
 	log := &logStore{db: db}
 	if err = log.findEnds(); err == nil {
@@ -153,7 +153,7 @@ func (s *state) Restore(io.ReadCloser) error {
 	}
 	s.fileChanges.Add(1)
 	if err != nil {
-		err = fmt.Errorf("replace the replica: %w", err)
+		err = fmt.Errorf("replace replica: %w", err)
 		s.failed(err)
 	}
 	return err

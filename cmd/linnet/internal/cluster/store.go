@@ -160,7 +160,7 @@ func (n *Node) checkSpace(b *kv.Batch) error {
 		return err
 	}
 	if full := n.fullDiskBlocker(b.Grows()); full != "" {
-		return fmt.Errorf("too few machines of the cluster have free space, among them %s: make room on its disk: %w", full, kv.ErrNoSpace)
+		return fmt.Errorf("too few cluster nodes have free disk space; free up space on %s: %w", full, kv.ErrNoSpace)
 	}
 	return nil
 }

@@ -28,8 +28,8 @@ type transport struct {
 }
 
 var (
-	errLeaseGranted = errors.New("this machine has promised not to help another one to lead now")
-	errSilent       = errors.New("this machine gives its lead up: its disk hangs")
+	errLeaseGranted = errors.New("this node has granted a lease to the leader and cannot vote for another node yet")
+	errSilent       = errors.New("this node is stepping down because its disk is stalled")
 )
 
 // Consumer delivers the requests of the other nodes.

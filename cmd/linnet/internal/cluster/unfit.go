@@ -17,9 +17,9 @@ func (n *Node) SetUnfit(err error) {
 		return
 	}
 	if err != nil {
-		n.opts.Logger.Error("this machine would be unable to serve as the cluster's leader: fix the error", "err", err)
+		n.opts.Logger.Error("this node could not serve clients as the leader; fix the error", "err", err)
 	} else {
-		n.opts.Logger.Info("this machine could lead the cluster again")
+		n.opts.Logger.Info("this node is eligible for leadership again")
 	}
 }
 
@@ -48,4 +48,4 @@ func (n *Node) mayCampaign() error {
 
 type unfitError string
 
-func (e unfitError) Error() string { return "it could not serve: " + string(e) }
+func (e unfitError) Error() string { return "the node cannot serve clients: " + string(e) }

@@ -131,11 +131,11 @@ func (s *Set) dialAddress(ctx context.Context, address string, h *hello) (net.Co
 	return conn, nil
 }
 
-var errNoResponse = errors.New("it does not answer")
+var errNoResponse = errors.New("no response")
 
 func sendHello(conn net.Conn, h *hello) error {
 	if conn.LocalAddr().String() == conn.RemoteAddr().String() {
-		return errors.New("nobody listens") // TCP self-connect: the system chose the same port for the local end
+		return errors.New("nothing is listening at this address") // TCP self-connect: the system chose the same port for the local end
 	}
 	var w welcome
 	err := writeFrame(conn, h)
@@ -147,13 +147,13 @@ func sendHello(conn net.Conn, h *hello) error {
 	case w.Refusal != "":
 		return refusal{errors.New(w.Refusal)}
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return refusal{fmt.Errorf("%w; all members need certificates of the authority in members.ca_file", err)}
+		return refusal{fmt.Errorf("%w; all members need certificates signed by the CA in members.ca_file", err)}
 	case remote != nil && remote.Op == "remote error": // a TLS alert
-		return refusal{fmt.Errorf("it refuses this machine's certificate (%w): renew it, or compare members.ca_file of the two", remote.Err)}
+		return refusal{fmt.Errorf("the other member rejected this member's certificate (%w); renew it, or compare members.ca_file on both members", remote.Err)}
 	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, errNoMember):
 		return refusal{errNoMember}
 	case isHangUp(err):
-		return errors.New("it closes the connection: its log may say why")
+		return errors.New("the other member closed the connection; check its log")
 	}
 	return err
 }

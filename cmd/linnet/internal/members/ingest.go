@@ -68,7 +68,7 @@ func (s *Set) updateIngest(r *report) {
 	if err == nil {
 		in.failures.Up()
 	} else if s.ctx.Err() == nil && in.failures.Down(err) {
-		s.log.Error("this member cannot do its part in fetching what comes in", "err", err)
+		s.log.Error("cannot start or stop ingestion on this member", "err", err)
 	}
 	r.Intake, r.Turn, r.Positions = in.leader.Load(), in.epoch, in.positions
 }
@@ -93,7 +93,7 @@ func (s *Set) electIngestLeader() error {
 	if in.leader.Swap(lead) != lead {
 		in.applied = false
 		if s.program.Config().HasIngest() {
-			s.log.Info("the intake has moved: one member fetches what comes in", "here", lead)
+			s.log.Info("ingest leadership changed", "here", lead)
 		}
 	}
 	if !in.applied {

@@ -8,21 +8,21 @@ func memberMetric(name, help string) *prometheus.Desc {
 
 // Metrics about each peer, as seen by this member.
 var (
-	memberUp         = memberMetric("up", "1 if there is a link with the member, else 0.")
-	memberKnown      = memberMetric("known", "1 if the member's filters are known, 0 if it gets every message.")
-	memberStalled    = memberMetric("stalled", "1 if the member is linked, but takes no messages, else 0.")
-	memberFilters    = memberMetric("filters", "Filters that the member's clients have.")
-	memberWaiting    = memberMetric("waiting_messages", "Messages that are stored here for the member.")
-	memberBytes      = memberMetric("waiting_bytes", "Size of the messages that are stored here for the member.")
-	memberUnanswered = memberMetric("unanswered_messages", "Messages that were sent to the member, and not yet acknowledged.")
-	memberRoundTrip  = memberMetric("round_trip_seconds", "How long the member took to answer the last ping.")
-	memberDiffers    = memberMetric("settings_differ", "Sections of the configuration, and lists, in which the member differs from this one.")
+	memberUp         = memberMetric("up", "1 if the link to the member is up, otherwise 0.")
+	memberKnown      = memberMetric("known", "1 if the member's topic filters are known, 0 if every message is forwarded to it.")
+	memberStalled    = memberMetric("stalled", "1 if the member is linked but not accepting messages, otherwise 0.")
+	memberFilters    = memberMetric("filters", "Topic filters that the member's clients subscribe to.")
+	memberWaiting    = memberMetric("waiting_messages", "Messages queued for the member.")
+	memberBytes      = memberMetric("waiting_bytes", "Size of the messages queued for the member.")
+	memberUnanswered = memberMetric("unanswered_messages", "Messages sent to the member but not yet acknowledged.")
+	memberRoundTrip  = memberMetric("round_trip_seconds", "Round-trip time of the last ping to the member.")
+	memberDiffers    = memberMetric("settings_differ", "Number of configuration sections and lists that differ between the member and this member.")
 	memberSent       = memberMetric("sent_messages_total", "Messages sent to the member.")
 	memberReceived   = memberMetric("received_messages_total", "Messages received from the member.")
-	memberDropped    = memberMetric("dropped_messages_total", "Messages for the member that were dropped, except those that expired and those of QoS 0 while it was away.")
-	memberProxied    = memberMetric("handed_on_clients", "Clients of this machine that the member serves, since it has their sessions.")
+	memberDropped    = memberMetric("dropped_messages_total", "Messages for the member that were dropped, excluding expired messages and QoS 0 messages while it was unreachable.")
+	memberProxied    = memberMetric("handed_on_clients", "Local clients that are proxied to the member because it has their sessions.")
 
-	ingestLeaderDesc = prometheus.NewDesc("linnet_members_intake", "1 if this member is the one that fetches from Kafka and other brokers, else 0.", nil, nil)
+	ingestLeaderDesc = prometheus.NewDesc("linnet_members_intake", "1 if this member is the one that consumes from Kafka and other brokers, otherwise 0.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -94,7 +94,7 @@ func (s *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	for _, o := range next.Members.Others {
 		for _, address := range o.Addresses {
 			if host, _, _ := net.SplitHostPort(address); s.tls == nil && !loopback.Host(host) {
-				return nil, fmt.Errorf("%s needs certificates, and this member was started without: restart it", address)
+				return nil, fmt.Errorf("%s requires certificates, but this member was started without them; restart it", address)
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func (s *Set) accept(conn net.Conn) error {
 	case forLink:
 		return s.server.Members().ServeAccepted(conn, func(name string) error {
 			if name != h.From {
-				return fmt.Errorf("it was let in as member %s", h.From)
+				return fmt.Errorf("the connection was authenticated as member %s", h.From)
 			}
 			return nil
 		})
@@ -81,7 +81,7 @@ func (s *Set) handshake(conn net.Conn) (h hello, err error) {
 	}
 	if err != nil {
 		if _, isNews := s.refused.Refuse(err); isNews {
-			s.log.Warn("refused a connection to the port for members", "remote", conn.RemoteAddr().String(), "err", err)
+			s.log.Warn("member connection refused", "remote", conn.RemoteAddr().String(), "err", err)
 		}
 		return h, errors.Join(err, writeFrame(conn, welcome{Refusal: err.Error()}))
 	}
@@ -100,23 +100,23 @@ func (s *Set) validateHello(h *hello, conn net.Conn) error {
 	o := s.peerByName(h.From)
 	switch {
 	case h.Version != wireVersion:
-		return fmt.Errorf("member %s speaks version %d between members, not %d: upgrade the older one", s.name, wireVersion, h.Version)
+		return fmt.Errorf("member %s uses member protocol version %d, not %d; upgrade the older member", s.name, wireVersion, h.Version)
 	case h.To != s.name:
-		return fmt.Errorf("this address is that of member %s, not of %.40q: correct members.others", s.name, h.To)
+		return fmt.Errorf("this address belongs to member %s, not %.40q; correct members.others", s.name, h.To)
 	case o == nil:
-		return fmt.Errorf("member %s knows no other member %.40q: add it to members.others there, and reload", s.name, h.From)
+		return fmt.Errorf("member %s has no peer named %.40q; add it to that member's members.others and reload", s.name, h.From)
 	case !s.isFrom(o, conn):
-		return fmt.Errorf("member %s finds none of its addresses for member %s in the certificate: correct members.others, or make a new certificate", s.name, o.name)
+		return fmt.Errorf("the certificate matches none of the addresses that member %s has for member %s; correct members.others, or create a new certificate", s.name, o.name)
 	case h.Purpose == forClient && h.Client != nil:
 		if !slices.ContainsFunc(s.server.Listeners(), func(l mqtt.Listener) bool { return l.ID() == h.Client.Listener }) {
-			return fmt.Errorf("member %s has no listener %.40q: give all members the same listeners", s.name, h.Client.Listener)
+			return fmt.Errorf("member %s has no listener %.40q; configure the same listeners on all members", s.name, h.Client.Listener)
 		}
 	case h.Purpose == forQuestion && h.Question != nil:
 		if s.api == nil {
-			return fmt.Errorf("the management API of member %s is off", s.name)
+			return fmt.Errorf("the management API of member %s is disabled", s.name)
 		}
 	case h.Purpose != forLink && h.Purpose != forReports:
-		return fmt.Errorf("member %s does not know connections for %.40q: upgrade it", s.name, h.Purpose)
+		return fmt.Errorf("member %s does not support connections of type %.40q; upgrade it", s.name, h.Purpose)
 	}
 	return nil
 }

@@ -79,17 +79,17 @@ func describeClient(listener string, client net.Conn) *proxiedClient {
 func (s *Set) proxyClient(member string, c *mqtt.Client, read []byte) error {
 	client, o := c.Conn(), s.peerByName(member)
 	if _, twice := client.(interface{ wasHandedOn() }); twice || o == nil {
-		return fmt.Errorf("its session has moved to member %s meanwhile", member)
+		return fmt.Errorf("the client's session has since moved to member %s", member)
 	}
 	dialed, err := s.dial(o, hello{Purpose: forClient, Client: describeClient(c.Listener(), client)})
 	if err != nil {
-		return fmt.Errorf("hand it on to member %s: %w", member, err)
+		return fmt.Errorf("proxy client to member %s: %w", member, err)
 	}
 	conn := &chunkWriter{dialed, s.server.Stopping()}
 	defer conn.Close()
 	defer closeWith(o.whileReachable(), conn)()
 	if _, err := conn.Write(read); err != nil {
-		return fmt.Errorf("hand it on to member %s: %w", member, err)
+		return fmt.Errorf("proxy client to member %s: %w", member, err)
 	}
 	o.proxied.Add(1)
 	defer o.proxied.Add(-1)
@@ -126,7 +126,7 @@ func (p *proxiedClient) wrap(conn net.Conn) (net.Conn, error) {
 	for _, raw := range p.Chain {
 		cert, err := x509.ParseCertificate(raw)
 		if err != nil {
-			return nil, fmt.Errorf("the certificate of a client that was handed on: %w", err)
+			return nil, fmt.Errorf("certificate of proxied client: %w", err)
 		}
 		state.PeerCertificates = append(state.PeerCertificates, cert)
 	}

@@ -188,7 +188,7 @@ func (s *Set) followReports(o *peer) {
 		}
 		o.recordFailure(err)
 		if o.reach.Down(err) {
-			s.log.Warn("a member is not reached", "member", o.name, "err", err)
+			s.log.Warn("member unreachable", "member", o.name, "err", err)
 		}
 		if !o.backOff(err) {
 			return
@@ -210,7 +210,7 @@ func (s *Set) receiveReports(o *peer, conn net.Conn) error {
 		}
 		o.recordReport(&r)
 		if o.reach.Up() {
-			s.log.Info("a member is reached", "member", o.name, "release", r.Release)
+			s.log.Info("member reachable", "member", o.name, "release", r.Release)
 		}
 	}
 }

@@ -18,9 +18,9 @@ type reportedMetric struct {
 }
 
 func newReportedMetric(name, help string, kind prometheus.ValueType, of func(*rest.MemberFigures) int64) reportedMetric {
-	f := reportedMetric{each: prometheus.NewDesc("linnet_each_member_"+name, help+", as the member last reported.", []string{"member"}, nil), kind: kind, of: of}
+	f := reportedMetric{each: prometheus.NewDesc("linnet_each_member_"+name, help+", as last reported by the member.", []string{"member"}, nil), kind: kind, of: of}
 	if kind == prometheus.GaugeValue {
-		f.all = prometheus.NewDesc("linnet_all_members_"+name, help+", summed over the members that report.", nil, nil)
+		f.all = prometheus.NewDesc("linnet_all_members_"+name, help+", summed across all reporting members.", nil, nil)
 	}
 	return f
 }
@@ -28,15 +28,15 @@ func newReportedMetric(name, help string, kind prometheus.ValueType, of func(*re
 var (
 	reportedMetrics = []reportedMetric{
 		newReportedMetric("clients_connected", "Connected clients", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Connected }),
-		newReportedMetric("sessions_offline", "Sessions without a connection", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Disconnected }),
+		newReportedMetric("sessions_offline", "Offline sessions", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Disconnected }),
 		newReportedMetric("subscriptions", "Subscriptions", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Subscriptions }),
-		newReportedMetric("queued_messages", "Messages that wait in queues", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Queued }),
+		newReportedMetric("queued_messages", "Queued messages", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Queued }),
 		newReportedMetric("memory_bytes", "Memory in use", prometheus.GaugeValue, func(f *rest.MemberFigures) int64 { return f.Memory }),
 		newReportedMetric("messages_received_total", "Messages received", prometheus.CounterValue, func(f *rest.MemberFigures) int64 { return f.Received }),
 		newReportedMetric("messages_sent_total", "Messages sent", prometheus.CounterValue, func(f *rest.MemberFigures) int64 { return f.Sent }),
 		newReportedMetric("messages_dropped_total", "Messages dropped", prometheus.CounterValue, func(f *rest.MemberFigures) int64 { return f.Dropped }),
 	}
-	membersMissing = prometheus.NewDesc("linnet_all_members_missing", "Members that do not report, and are missing in the sums.", nil, nil)
+	membersMissing = prometheus.NewDesc("linnet_all_members_missing", "Members that are not reporting and are excluded from the totals.", nil, nil)
 )
 
 // collectReported sends the statistics of each reporting member, and their sums.

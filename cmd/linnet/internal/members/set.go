@@ -117,7 +117,7 @@ func Identity(m *config.Members) (*tls.Config, error) {
 	}
 	host, _, _ := net.SplitHostPort(m.OwnAddress()) // the configuration is valid
 	if own, err := conf.GetCertificate(nil); err == nil && own.Leaf != nil && own.Leaf.VerifyHostname(host) != nil {
-		return nil, fmt.Errorf("the certificate in %s does not name %s, the host of this machine: make one with \"linnet certs --machine %[2]s\"", m.CertFile, host)
+		return nil, fmt.Errorf(`the certificate in %s does not include this member's host name %s; create one with "linnet certs --machine %[2]s"`, m.CertFile, host)
 	}
 	return conf, nil
 }

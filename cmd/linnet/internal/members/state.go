@@ -76,7 +76,7 @@ func (s *Set) Manage(o *rest.Options) {
 			reasons = notReady()
 		}
 		if s.isJoining() {
-			reasons = append(reasons, "this member is getting the retained messages of the others")
+			reasons = append(reasons, "this member is synchronizing retained messages from the other members")
 		}
 		return reasons
 	}
@@ -172,14 +172,14 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 
 func (s *Set) linkProblems(n *peerState, l *mqtt.MemberStatus) (all []problem) {
 	if !l.Linked {
-		p := problem{alarm: "member_away", text: "it is away", help: "start it, or take it out of members.others", lasting: time.Since(l.Since) >= s.peerTimeout}
+		p := problem{alarm: "member_away", text: "unreachable", help: "start the member, or remove it from members.others", lasting: time.Since(l.Since) >= s.peerTimeout}
 		switch {
 		case isRefusal(n.reportErr):
-			p.text, p.help = "it is not linked", n.reportErr.Error()
+			p.text, p.help = "not linked", n.reportErr.Error()
 		case n.reportErr != nil:
 			p.text += " (" + n.reportErr.Error() + ")"
 		case !n.lastHeard.IsZero():
-			p.text, p.help = "it answers, but there is no link", "see the logs of both, and whether it reaches this member's address"
+			p.text, p.help = "reachable, but not linked", "check the logs of both members, and that the other member can reach this member's address"
 			if l.Err != nil {
 				p.text += " (" + l.Err.Error() + ")"
 			}
@@ -187,11 +187,11 @@ func (s *Set) linkProblems(n *peerState, l *mqtt.MemberStatus) (all []problem) {
 		all = append(all, p)
 	}
 	if l.Stalled {
-		all = append(all, problem{alarm: "member_stalled", text: "it stores no messages, so those for its durable sessions wait here", help: "look at its disk", lasting: true})
+		all = append(all, problem{alarm: "member_stalled", text: "cannot store messages, so messages for its durable sessions are queued on this member", help: "check the member's disk", lasting: true})
 	}
 	if time.Since(n.lastDrop) < dropAlarmPeriod {
 		all = append(all, problem{
-			alarm: "member_drops", text: "messages for it were dropped", help: "bring it back sooner, or give members.queue and the disk more room",
+			alarm: "member_drops", text: "messages for it were dropped", help: "restore the member sooner, or raise members.queue and provide more disk space",
 			lasting: true, critical: true,
 		})
 	}
@@ -202,12 +202,12 @@ func (s *Set) reportProblems(own *report, n *peerState) []problem {
 	all := expiring(n.report.Expires)
 	if names := differing(own, &n.report); len(names) > 0 {
 		all = append(all, problem{
-			alarm: "member_differs", text: "it differs from member " + s.name + " in " + strings.Join(names, ", "),
-			help: "make each change at all members, and copy files of users and rules", lasting: time.Since(n.lastAgreed) >= differenceGracePeriod,
+			alarm: "member_differs", text: "configuration differs from member " + s.name + " in " + strings.Join(names, ", "),
+			help: "apply every change to all members, and copy the password and ACL files", lasting: time.Since(n.lastAgreed) >= differenceGracePeriod,
 		})
 	}
 	if unlinked := slices.DeleteFunc(slices.Clone(n.report.Unlinked), func(name string) bool { return name == s.name || slices.Contains(own.Unlinked, name) }); len(unlinked) > 0 {
-		all = append(all, problem{text: "it has no link with " + strings.Join(unlinked, ", "), help: `"linnet members status" there says why`})
+		all = append(all, problem{text: "no link to " + strings.Join(unlinked, ", "), help: `run "linnet members status" on that member for details`})
 	}
 	return all
 }
@@ -216,5 +216,5 @@ func expiring(end time.Time) []problem {
 	if end.IsZero() || time.Until(end) >= certificates.ExpiryWarningPeriod {
 		return nil
 	}
-	return []problem{{alarm: "member_certificate", text: "its certificate ends on " + end.Format(time.DateOnly), help: "replace its two files; no restart is needed", lasting: true}}
+	return []problem{{alarm: "member_certificate", text: "certificate expires on " + end.Format(time.DateOnly), help: "replace the certificate and key files; no restart is needed", lasting: true}}
 }

@@ -45,7 +45,7 @@ type welcome struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-var errNoMember = errors.New("it does not speak as a member does: compare members.address of the two, and give certificates to both or neither")
+var errNoMember = errors.New("the peer is not using the member protocol; compare members.address on both members, and configure certificates on both or neither")
 
 func writeFrame(w io.Writer, v any) error {
 	text, err := json.Marshal(v)

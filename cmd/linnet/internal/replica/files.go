@@ -104,7 +104,7 @@ func (c *Files) download() error {
 			err = c.installFile(f, text)
 		}
 		if err != nil {
-			return fmt.Errorf("take over %s as the cluster has it: %w", f.path, err)
+			return fmt.Errorf("install the cluster's version of %s: %w", f.path, err)
 		}
 	}
 	return nil
@@ -123,7 +123,7 @@ func (c *Files) installFile(f *file, text []byte) error {
 	case !missing && bytes.Equal(present, text) && f.valid(f.path) == nil:
 		return nil
 	}
-	c.log.Info("a file is now as the machine that leads has it", "file", f.path)
+	c.log.Info("file synchronized from leader", "file", f.path)
 	// The broker's user becomes the owner, even of the password file: it cannot chown, and must be able to
 	// lead.
 	return wholefile.Replace(f.path, text, wholefile.Own)
@@ -146,7 +146,7 @@ func (c *Files) upload(name string, byAPI bool) error {
 		if f.name == name {
 			f.late = f.late && !byAPI // even if the upload fails, since Lead retries
 			if err := c.uploadLocked(f); err != nil {
-				return fmt.Errorf("store %s for the other machines of the cluster: %w", f.path, err)
+				return fmt.Errorf("replicate %s to the other nodes: %w", f.path, err)
 			}
 		}
 	}

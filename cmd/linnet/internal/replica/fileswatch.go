@@ -52,7 +52,7 @@ func (l *lastError) log(c *Files, err error) {
 	}
 	if text := lastError(err.Error()); text != *l {
 		*l = text
-		c.log.Error("the machines of the cluster do not have the same bans, keys or users", "err", err)
+		c.log.Error("cannot synchronize bans, API keys or users across the cluster", "err", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *followerAPI) handle(client net.Conn) error {
 		return s.member.relay.connect(config.AdminID, client, node, leader)
 	}
 	if err := s.ensureLocalAPI(); err != nil {
-		s.log.Error("the management api cannot say that no machine leads", "err", err)
+		s.log.Error("cannot start local management api to report that the cluster has no leader", "err", err)
 		return errors.Join(err, client.Close())
 	}
 	if !s.conns.deliver(config.AdminID, client) {
@@ -80,7 +80,7 @@ func (s *followerAPI) announce(address string) {
 		}
 	}
 	if err != nil {
-		s.log.Warn("commands do not find the management api by the data directory: give them --api", "url", url, "err", err)
+		s.log.Warn("commands cannot locate the management api through the data directory; pass --api", "url", url, "err", err)
 	}
 }
 
@@ -157,7 +157,7 @@ func (s *followerAPI) openLocked(keysPath string) error {
 	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	api, err := rest.New(rest.Options{
 		Server: emptyServer, Logger: s.log, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
-		Cluster: s.member.ClusterAPI(nil), Away: "no machine leads the cluster now",
+		Cluster: s.member.ClusterAPI(nil), Away: "the cluster has no leader",
 	})
 	if err != nil {
 		return err

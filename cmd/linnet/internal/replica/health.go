@@ -19,7 +19,7 @@ func (m *Replica) Alarms() (all []rest.Alarm) {
 	add := func(subject string, problems []string) {
 		if len(problems) > 0 {
 			all = append(all, rest.Alarm{
-				Name: "cluster", Subject: subject, Text: strings.Join(problems, "; "), Help: "linnet cluster status shows all machines",
+				Name: "cluster", Subject: subject, Text: strings.Join(problems, "; "), Help: "run linnet cluster status to see all nodes",
 			})
 		}
 	}
@@ -62,9 +62,9 @@ func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop fun
 			if bare := s.Spare == 0; bare != warned {
 				warned = bare
 				if bare {
-					log.Warn("the cluster has no machine to spare", "problems", clusterWarnings(s))
+					log.Warn("cluster cannot tolerate another node failure", "problems", clusterWarnings(s))
 				} else {
-					log.Info("the cluster has a machine to spare again", "spare", s.Spare)
+					log.Info("cluster redundancy restored", "spare", s.Spare)
 				}
 			}
 		}

@@ -85,7 +85,7 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 		MaximumBytes: uint64(cfg.Store.Maximum),
 	}
 	if cfg.Store.Engine != config.Pebble {
-		return o, errors.New("its machines store with pebble: remove store.engine from the configuration")
+		return o, errors.New("cluster nodes require the pebble engine; remove store.engine from the configuration")
 	}
 	var err error
 	if c.CertFile != "" || c.KeyFile != "" || c.CAFile != "" {
@@ -114,7 +114,7 @@ func (m *Replica) isLedElsewhere() (bool, <-chan struct{}) {
 func (m *Replica) Leave() error {
 	close(m.Endpoints.ended)
 	if err := m.TransferLeadership(); err != nil {
-		m.log.Load().Warn("the other machines of the cluster will notice by themselves that this one has ended", "err", err)
+		m.log.Load().Warn("cannot transfer leadership before shutdown; the other nodes will elect a new leader", "err", err)
 	}
 	m.cancel()
 	err := m.Close()

@@ -8,14 +8,14 @@ func machineGauge(name, help string) *prometheus.Desc {
 
 // Metrics about each node, as seen by the leader.
 var (
-	machineUp     = machineGauge("up", "1 if the machine answers, else 0.")
-	machineVote   = machineGauge("vote", "1 if the machine has everything and counts, else 0.")
-	machineBehind = machineGauge("behind_entries", "Entries of the log that the machine lacks.")
-	machineLags   = machineGauge("behind_seconds", "For how long the machine has not kept up, 0 if it does.")
-	machineFree   = machineGauge("free_bytes", "Free space on the machine's disk.")
-	machineHangs  = machineGauge("disk_hangs", "1 if writes to the machine's disk do not return, else 0.")
-	machineDiffer = machineGauge("settings_differ", "Sections of the configuration in which the machine differs from the leader.")
-	machineAhead  = machineGauge("clock_ahead_seconds", "How far the machine's clock is ahead of the leader's.")
+	machineUp     = machineGauge("up", "1 if the node is reachable, otherwise 0.")
+	machineVote   = machineGauge("vote", "1 if the node has caught up and counts toward the quorum, otherwise 0.")
+	machineBehind = machineGauge("behind_entries", "Number of Raft log entries that the node is behind.")
+	machineLags   = machineGauge("behind_seconds", "How long the node has been lagging, or 0 if it is up to date.")
+	machineFree   = machineGauge("free_bytes", "Free space on the node's disk.")
+	machineHangs  = machineGauge("disk_hangs", "1 if writes to the node's disk are stalled, otherwise 0.")
+	machineDiffer = machineGauge("settings_differ", "Number of configuration sections that differ between the node and the leader.")
+	machineAhead  = machineGauge("clock_ahead_seconds", "How far the node's clock is ahead of the leader's.")
 )
 
 // Describe implements prometheus.Collector.

@@ -31,7 +31,7 @@ type RelayHeader struct {
 }
 
 // errRelayHeader is returned for a length that a later release may use for another format.
-var errRelayHeader = errors.New("this release does not know how they are handed on: upgrade this machine to the release that the others run")
+var errRelayHeader = errors.New("this release does not support the proxy format; upgrade this node to the release that the other nodes run")
 
 const (
 	maxRelayHeader = 4 << 10
@@ -77,8 +77,8 @@ type relayedAddr struct{ net.Addr }
 // who asks a follower to restart, for example, does not mean the leader.
 func (m *Replica) RejectRelayed(ctx context.Context) error {
 	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
-		return fmt.Errorf("this would act on %s, which leads the cluster, and not on the machine that was asked: "+
-			`run "systemctl restart linnet" there, or ask the one that leads`, m.conf.Address)
+		return fmt.Errorf(`this request would act on the cluster leader %s, not on the node that received it; run "systemctl restart linnet" on that node, `+
+			"or send the request to the leader", m.conf.Address)
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (d *Endpoints) dispatch(clients net.Listener, log func() *slog.Logger) {
 			listener, client, err := ReadRelayHeader(conn)
 			if errors.Is(err, errRelayHeader) {
 				said.Do(func() {
-					log().Error("clients of another machine of the cluster are not served", "remote", conn.RemoteAddr().String(), "err", err)
+					log().Error("cannot serve clients proxied by another node", "remote", conn.RemoteAddr().String(), "err", err)
 				})
 			}
 			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliver(listener, client) {
@@ -279,7 +279,7 @@ func (r *relay) forward(listener string, client net.Conn) error {
 	node, leader, err := r.dial()
 	if err != nil {
 		if r.ctx.Err() == nil && r.reachable.Down(err) {
-			r.log().Warn("clients that come to this machine are not served", "err", err)
+			r.log().Warn("cannot proxy clients to the leader", "err", err)
 		}
 		return errors.Join(err, client.Close())
 	}

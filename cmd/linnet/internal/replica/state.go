@@ -65,20 +65,20 @@ func clusterState(s cluster.Status) rest.ClusterState {
 	v := rest.ClusterState{Clustered: true, Machine: own.Address, Leader: s.Leader, Spare: max(s.Spare(), 0), Machines: []rest.ClusterMachine{}, Problems: []string{}}
 	switch {
 	case s.Err != nil:
-		v.Problems = append(v.Problems, fmt.Sprintf("%s takes no part until it is started again: %v", own.Address, s.Err))
+		v.Problems = append(v.Problems, fmt.Sprintf("%s has left the cluster until it is restarted: %v", own.Address, s.Err))
 	case !slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Vote }):
-		v.Problems = append(v.Problems, "the cluster has not begun, so no client is served: it does when all its machines are there")
+		v.Problems = append(v.Problems, "the cluster has not been bootstrapped and is not serving clients; it starts once all its nodes are running")
 	case slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Removed }):
-		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which serves without it: stop it; %s", own.Address, cluster.RejoinRemedy))
+		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which is running without it; stop the node; %s", own.Address, cluster.RejoinRemedy))
 	case s.Leader == "" && s.Reached():
-		v.Problems = append(v.Problems, "no machine leads, so no client is served, though enough of them answer: if that lasts, see what is wrong with each, and their logs")
+		v.Problems = append(v.Problems, "the cluster has a quorum but no leader, so it is not serving clients; if this persists, check each node's problems and log")
 	case !s.Reached(): // the leader notices within a moment
-		v.Problems = append(v.Problems, "no machine leads, so no client is served: more than half of them must run and reach each other; "+
-			`if the others are lost for good, stop this one and run "linnet cluster force", which says what may be lost`)
+		v.Problems = append(v.Problems, "the cluster has no leader and is not serving clients; a majority of the nodes must be running and able to reach "+
+			`each other; if the other nodes are permanently lost, stop this node and run "linnet cluster force", which reports what data may be lost`)
 	case !s.Stores():
-		v.Problems = append(v.Problems, "too few machines can store anything, so what needs that is refused or waits: look after their disks")
+		v.Problems = append(v.Problems, "too few nodes can write to disk, so operations that need the store are refused or delayed; check the nodes' disks")
 	case v.Spare == 0:
-		v.Problems = append(v.Problems, "if one more machine is lost no client is served: look after those that are not well, or add one")
+		v.Problems = append(v.Problems, "the cluster stops serving clients if one more node fails; repair the unhealthy nodes, or add a node")
 	}
 	for i := range s.Machines {
 		m := &s.Machines[i]
@@ -124,31 +124,31 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	}
 	switch state {
 	case "silent":
-		return []string{"it does not answer: start it, or see its log and the network between (" + whyUnreachable(m) + ")"}
+		return []string{"unreachable; start the node, or check its log and the network (" + whyUnreachable(m) + ")"}
 	case "outside":
 		return []string{whyOutside(m, own)}
 	case "joining":
-		say(true, "it is getting what the others have, and counts when it has everything: wait")
+		say(true, "catching up; the node counts toward the quorum once it has all data")
 	}
-	say(m.Full, "its disk is full: make room")
-	say(m.Hangs, "its disk hangs, and it stays behind: see its system's log, and repair or replace the disk")
-	say(m.Lags > 0 && !m.Full && !m.Hangs && state == "follows", "it has stayed behind for %s: see its log and the network between; if that lasts, restart its broker", m.Lags.Round(time.Second))
-	say(m.Unfit != "" && state != "leads", "it could not serve if it led, so that it does not count: %s", m.Unfit)
-	say(m.Unfit != "" && state == "leads", "it serves, but could not after a restart: %s", m.Unfit)
-	say(m.Ahead.Abs() > clockTolerance, "its clock differs by %s from that of %s: let NTP set both", m.Ahead.Abs().Round(time.Millisecond), own.Address)
+	say(m.Full, "disk full; free up disk space")
+	say(m.Hangs, "disk stalled, so the node is lagging; check its system log, and repair or replace the disk")
+	say(m.Lags > 0 && !m.Full && !m.Hangs && state == "follows", "lagging for %s; check the node's log and the network; if this persists, restart its broker", m.Lags.Round(time.Second))
+	say(m.Unfit != "" && state != "leads", "could not serve clients as the leader, so it does not count as a spare: %s", m.Unfit)
+	say(m.Unfit != "" && state == "leads", "serving clients, but would fail after a restart: %s", m.Unfit)
+	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
 	expires := func(whom string, end time.Time) {
 		does := "expires"
 		if time.Until(end) <= 0 {
 			does = "expired"
 		}
 		say(!end.IsZero() && time.Until(end) < certificates.ExpiryWarningPeriod,
-			"its certificate for %s %s on %s: replace it; no restart is needed", whom, does, end.UTC().Format(time.DateOnly))
+			"the certificate for %s %s on %s; replace it (no restart is needed)", whom, does, end.UTC().Format(time.DateOnly))
 	}
-	expires("the other machines", m.Expires)
+	expires("cluster connections", m.Expires)
 	expires("clients", m.Clients)
-	say(m.Release != own.Release, "it runs release %s, and %s runs %s: upgrade the older one", m.Release, own.Address, own.Release)
-	say(len(m.Differs) > 0, "its settings differ from those of %s, make them the same: %s", own.Address, strings.Join(m.Differs, ", "))
-	say(!m.Listed, "cluster.machines of %s does not name it, so that it leaves the cluster when it is away for a while: add it there", own.Address)
+	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
+	say(len(m.Differs) > 0, "settings differ from %s; make these sections identical: %s", own.Address, strings.Join(m.Differs, ", "))
+	say(!m.Listed, "not listed in cluster.machines on %s, so the node is dropped from the cluster if it stays offline; add it there", own.Address)
 	return all
 }
 
@@ -156,17 +156,17 @@ func whyUnreachable(m *cluster.Machine) string {
 	if m.Err != nil {
 		return m.Err.Error()
 	}
-	return "nothing was heard of it yet"
+	return "no response yet"
 }
 
 func whyOutside(m, own *cluster.Machine) string {
 	switch {
 	case !isReachable(m):
-		return fmt.Sprintf("it does not answer, and is not in the cluster: start it, see the network between, or remove it from cluster.machines of %s (%s)", own.Address, whyUnreachable(m))
+		return fmt.Sprintf("unreachable and not part of the cluster; start the node, check the network, or remove it from cluster.machines on %s (%s)", own.Address, whyUnreachable(m))
 	case m.Apart && m.Settles:
-		return "one of the two was forced to go on alone: wait half a minute for them to settle which one goes on"
+		return "one of the two nodes was forced to run alone; wait 30 seconds for them to determine which one continues"
 	case m.Apart:
 		return cluster.Apart
 	}
-	return "it is not in the cluster: stop it, move its data directory away, and start it with an empty one"
+	return "not part of the cluster; stop the node, move its data directory aside, and start it with an empty directory"
 }

@@ -54,20 +54,20 @@ func Value(name string, r *auth.Request) string { return values[name](r) }
 
 // absent explains, for the other EMQX placeholders, what applies here instead.
 var absent = map[string]string{
-	"password":     "stored passwords are compared here, not in the database",
-	"topic":        "rights are read for all topics at once: leave the condition out",
-	"action":       "rights are read for all actions at once: leave the condition out",
-	"qos":          "rights do not depend on it",
-	"retain":       "rights do not depend on it",
-	"zone":         "there are no zones",
+	"password":     "the broker compares passwords, not the database",
+	"topic":        "permissions are read for all topics at once, so remove the condition",
+	"action":       "permissions are read for all actions at once, so remove the condition",
+	"qos":          "permissions do not depend on it",
+	"retain":       "permissions do not depend on it",
+	"zone":         "Linnet has no zones",
 	"client_attrs": "clients have no attributes",
-	"cert_pem":     "the certificate itself is not passed on",
-	"mountpoint":   "there are no mountpoints",
+	"cert_pem":     "the certificate itself is not available",
+	"mountpoint":   "Linnet has no mountpoints",
 	"proto_name":   "it is the same for all clients",
 }
 
 // Unknown returns the error for an unknown name; known lists the valid ones.
 func Unknown(name, known string) error {
 	first, _, _ := strings.Cut(name, ".")
-	return fmt.Errorf("${%s} stands for nothing, %s: use %s", name, cmp.Or(absent[first], "nothing is called so"), known)
+	return fmt.Errorf("${%s} is not supported: %s; use %s", name, cmp.Or(absent[first], "unknown placeholder"), known)
 }

@@ -27,10 +27,10 @@ type versioned struct {
 func (v *versioned) Version(ctx context.Context) (string, error) {
 	result, err := v.db.Query(ctx, v.query, nil)
 	if err == nil && len(result.Rows) == 0 {
-		err = errors.New("it returns no row")
+		err = errors.New("no rows returned")
 	}
 	if err != nil {
-		return "", fmt.Errorf("%w: the query for changes: %w", directory.ErrNoAnswer, err)
+		return "", fmt.Errorf("%w: changes query: %w", directory.ErrNoAnswer, err)
 	}
 	return fmt.Sprintf("%q", result.Rows), nil
 }

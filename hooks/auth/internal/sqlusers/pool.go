@@ -12,10 +12,10 @@ import (
 
 var (
 	// ErrFull is wrapped by the error from a server that allows no further connection.
-	ErrFull = errors.New("the database allows no further connection")
+	ErrFull = errors.New("the database has reached its connection limit")
 	// ErrValue is wrapped by the error of a query whose argument is invalid for its column,
 	// such as a name in a UUID column.
-	ErrValue = errors.New("a value does not fit its column")
+	ErrValue = errors.New("a value is not valid for its column")
 )
 
 // fullPause is how long a Pool opens no new connection after ErrFull.

@@ -30,10 +30,10 @@ var (
 // are the user name and the access.
 func parse(text string, numbered bool) (*query, error) {
 	if strings.TrimSpace(text) == "" {
-		return nil, errors.New("it is empty")
+		return nil, errors.New("the query is empty")
 	}
 	if q := quoted.FindString(text); q != "" {
-		return nil, fmt.Errorf("write %s without quotes: it becomes a parameter", q)
+		return nil, fmt.Errorf("remove the quotes from %s; it is passed as a query parameter", q)
 	}
 	found := placeholder.Pattern.FindAllStringSubmatch(text, -1)
 	if len(found) == 0 {
@@ -68,7 +68,7 @@ func parseOwn(text string, numbered bool) (*query, error) {
 		}
 	}
 	if n < 1 || n > 2 {
-		return nil, fmt.Errorf("it has %d parameters: write ${username} where the user name goes", n)
+		return nil, fmt.Errorf("the query has %d parameters; use ${username} for the username", n)
 	}
 	return &query{text: text, fields: []string{placeholder.Username, access}[:n]}, nil
 }

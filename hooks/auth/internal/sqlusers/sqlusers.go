@@ -43,16 +43,16 @@ type Backend struct {
 func New(db Database, numbered bool, users, permissions string) (b *Backend, err error) {
 	b = &Backend{db: db}
 	if b.users, err = parse(users, numbered); err != nil {
-		return nil, fmt.Errorf("query for users: %w", err)
+		return nil, fmt.Errorf("users query: %w", err)
 	}
 	if b.users.usesAccess() {
-		return nil, fmt.Errorf("query for users: it has one parameter, the user name")
+		return nil, fmt.Errorf("users query: the only allowed parameter is the username")
 	}
 	if permissions == None {
 		return b, nil
 	}
 	if b.permissions, err = parse(permissions, numbered); err != nil {
-		return nil, fmt.Errorf("query for rights: %w", err)
+		return nil, fmt.Errorf("permissions query: %w", err)
 	}
 	return b, nil
 }
@@ -150,7 +150,7 @@ func (b *Backend) userOf(r *Result, of *auth.Request) (*directory.User, error) {
 		r.Columns = []string{"password"}
 	}
 	if !r.has("password") && !r.has("password_hash") {
-		return nil, fmt.Errorf("%w: the query for users has the columns %s: name one of them password, as in SELECT secret AS password",
+		return nil, fmt.Errorf("%w: the users query returns the columns %s; name one of them password, as in SELECT secret AS password",
 			directory.ErrNoAnswer, strings.Join(r.Columns, ", "))
 	}
 	if len(r.Rows) == 0 {
@@ -191,7 +191,7 @@ func permissionsOf(r *Result, to *auth.Rights) error {
 		r.Columns = []string{"topic"}
 	}
 	if !r.has("topic") {
-		return fmt.Errorf("%w: the query for rights has the columns %s: name one of them topic, as in SELECT filter AS topic",
+		return fmt.Errorf("%w: the permissions query returns the columns %s; name one of them topic, as in SELECT filter AS topic",
 			directory.ErrNoAnswer, strings.Join(r.Columns, ", "))
 	}
 	for _, row := range r.Rows {

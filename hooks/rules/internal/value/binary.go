@@ -32,9 +32,9 @@ func Formats() map[string]Format {
 }
 
 var (
-	errShort   = errors.New("there are too few bytes for that: check their len() first")
-	errMisfit  = errors.New("the number does not fit into that format")
-	errNotBits = errors.New("bits are counted from 0, the lowest, to 63")
+	errShort   = errors.New("not enough bytes; check the length with len() first")
+	errMisfit  = errors.New("the number cannot be represented in this format")
+	errNotBits = errors.New("bit positions range from 0 (least significant) to 63")
 )
 
 // BytesOf converts bytes, a string, or a list of numbers from 0 to 255 to bytes.
@@ -114,7 +114,7 @@ func (f Format) bits(v any) (uint64, error) {
 	}
 	switch n, unused := Big(v), 64-8*f.size; {
 	case n == nil:
-		return 0, fmt.Errorf("%w: round() it first", errMisfit)
+		return 0, fmt.Errorf("%w; use round() first", errMisfit)
 	case f.signed && n.IsInt64() && n.Int64()<<unused>>unused == n.Int64():
 		return uint64(n.Int64()), nil
 	case !f.signed && n.Sign() >= 0 && n.BitLen() <= 8*f.size:

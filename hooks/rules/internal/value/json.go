@@ -10,14 +10,14 @@ import (
 
 // Reasons why a document is not valid JSON (RFC 8259).
 var (
-	errCutOff   = errors.New("it ends in the middle, as if it was cut off")
-	errQuotes   = errors.New(`names and texts need double quotes, like {"temp": 31}`)
-	errNaN      = errors.New("JSON has no NaN and no Infinity: the sender should write null")
-	errBOM      = errors.New("it begins with a byte order mark: the sender should write UTF-8 without one")
-	errTrailing = errors.New("something follows its end")
-	errDeep     = errors.New("it is nested more than 1,000 deep")
-	errSyntax   = errors.New("it has a character that does not belong there")
-	errPlain    = errors.New("it is plain text, or bytes")
+	errCutOff   = errors.New("unexpected end of input; it may be truncated")
+	errQuotes   = errors.New(`names and strings must be in double quotes, for example {"temp": 31}`)
+	errNaN      = errors.New("JSON does not allow NaN or Infinity; the sender should use null")
+	errBOM      = errors.New("it starts with a byte order mark; the sender should use UTF-8 without one")
+	errTrailing = errors.New("unexpected data after the JSON value")
+	errDeep     = errors.New("nesting exceeds 1,000 levels")
+	errSyntax   = errors.New("unexpected character")
+	errPlain    = errors.New("it is plain text or binary data")
 )
 
 // Document is a validated JSON document. It refers to the caller's bytes.

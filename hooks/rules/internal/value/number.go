@@ -22,8 +22,8 @@ func (h Huge) MarshalJSON() ([]byte, error) { return []byte(h.digits), nil }
 const maxDigits = 100
 
 var (
-	errTooLarge  = errors.New("a number is too large: a whole one may have 100 digits, another one may reach 1e308")
-	errRemainder = errors.New("there is no remainder of a division by 0")
+	errTooLarge  = errors.New("a number is too large: integers are limited to 100 digits and floating-point numbers to 1e308")
+	errRemainder = errors.New("modulo by zero")
 )
 
 // FromInt64 converts an integer to a value.

@@ -17,7 +17,7 @@ type Small struct{ V any }
 const maxSmallBytes = 256
 
 // ErrNotSmall is the error of Keep.
-var ErrNotSmall = errors.New("it is too much to remember for each topic: a list, an object or a long text")
+var ErrNotSmall = errors.New("a list, an object or a long string is too large to store as per-topic state")
 
 // Keep returns a copy of a value that references no other memory.
 func Keep(v any) (Small, error) {
@@ -72,7 +72,7 @@ func (s *Small) UnmarshalJSON(b []byte) (err error) {
 	case 'd':
 		s.V, err = time.ParseDuration(rest)
 	default:
-		err = fmt.Errorf("there is no value of type %q", text[0])
+		err = fmt.Errorf("unknown value type %q", text[0])
 	}
 	return err
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrKinds means that an operation is not defined for values of these kinds.
-var ErrKinds = errors.New("it cannot work with these values")
+var ErrKinds = errors.New("the operation is not defined for these values")
 
 // Kind is the type of a value as users see it.
 type Kind uint8
@@ -40,8 +40,8 @@ const (
 // String returns the user-facing name of the kind.
 func (k Kind) String() string {
 	return [...]string{
-		"missing", "true or false", "a number", "a floating-point number", "a text", "bytes", "a list", "an object", "a time", "a duration",
-		"something else",
+		"missing", "true or false", "a number", "a floating-point number", "a string", "bytes", "a list", "an object", "a time", "a duration",
+		"an unsupported value",
 	}[k]
 }
 

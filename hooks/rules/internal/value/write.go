@@ -13,13 +13,13 @@ import (
 )
 
 var (
-	errNoNumber = errors.New("it gives NaN or infinity, which is no number: was something divided by 0?")
-	errNoJSON   = errors.New("what it gives cannot be written as JSON")
-	errSameName = errors.New(`two keys of an object would have the same name in JSON, like 1 and "1": convert them with string()`)
+	errNoNumber = errors.New("the result is NaN or infinity; check for a division by zero")
+	errNoJSON   = errors.New("the result cannot be encoded as JSON")
+	errSameName = errors.New(`two keys of an object would have the same name in JSON, such as 1 and "1"; convert them with string()`)
 )
 
 // ErrNotUTF8 reports a string that cannot be written as JSON, or treated as characters, without changing its bytes.
-var ErrNotUTF8 = errors.New("a string is not valid UTF-8: encode it with toBase64() or toHex()")
+var ErrNotUTF8 = errors.New("a string is not valid UTF-8; encode it with toBase64() or toHex()")
 
 // Payload returns a value as the payload of a message: a string, a time and bytes as they are, all else as
 // JSON.

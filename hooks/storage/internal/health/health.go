@@ -41,7 +41,7 @@ func Guard(do func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {
-			err = &kv.CorruptError{Err: fmt.Errorf("engine panics: %v", r)}
+			err = &kv.CorruptError{Err: fmt.Errorf("storage engine panic: %v", r)}
 		}
 	}()
 	return do()

@@ -89,7 +89,7 @@ func (g *Guard) Applied(b *kv.Batch) {
 
 func (g *Guard) checkSpace(grows bool, size int) error {
 	if g.disk.Maximum > 0 && g.used+uint64(g.since) > g.disk.Maximum && grows {
-		return fmt.Errorf("store %s: its files have %d bytes, the maximum is %d; let clients take what is queued, delete sessions nobody uses, or raise the maximum: %w",
+		return fmt.Errorf("store %s uses %d bytes, which exceeds the maximum of %d; let clients drain their queues, delete unused sessions, or raise the maximum: %w",
 			g.disk.Store, g.used, g.disk.Maximum, kv.ErrNoSpace)
 	}
 	reserve := g.store
@@ -97,7 +97,7 @@ func (g *Guard) checkSpace(grows bool, size int) error {
 		reserve = g.remove
 	}
 	if !g.unknown && reserve > 0 && g.free < reserve+uint64(size)*max(1, g.disk.Copies) {
-		return fmt.Errorf("store %s: %d bytes are free and %d kept in reserve; make room on its disk: %w",
+		return fmt.Errorf("store %s: %d bytes are free and %d are reserved; free up disk space: %w",
 			g.disk.Store, g.free, g.store, kv.ErrNoSpace)
 	}
 	return nil
@@ -145,7 +145,7 @@ func CheckFree(dir string, needed uint64) error {
 	if err != nil || free >= needed {
 		return nil // no directory yet, or free space unknown: leave it to the writes to fail
 	}
-	return fmt.Errorf("%d bytes are free for %s and %d are needed; nothing is lost, make room on its disk: %w", free, dir, needed, kv.ErrNoSpace)
+	return fmt.Errorf("%d bytes are free for %s, but %d are needed; no data is lost; free up disk space: %w", free, dir, needed, kv.ErrNoSpace)
 }
 
 // Used returns the disk space used by the files in a directory whose names end with suffix.
