@@ -114,6 +114,7 @@ func (r *runner) shell(ctx context.Context, text string) error {
 
 // shellWithBroker runs the lines while a broker listens. The pages say 1883;
 // here every 1883 is the free port the broker was given, and 1884 another one.
+// A line that ends with & starts a second broker on 1884; the lines after it wait until that broker responds.
 func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 	port, release, err := reservePort()
 	if err != nil {
@@ -143,6 +144,9 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 	})
 	err = waitForPort(ctx, "127.0.0.1:"+port, exited)
 	if err == nil {
+		text = strings.Replace(text, " &\n", ` & second=$!; trap 'kill $second; wait $second' EXIT
+until linnet healthcheck 127.0.0.1:1884; do kill -0 $second; sleep 0.1; done
+`, 1)
 		err = r.shell(ctx, strings.NewReplacer("1883", port, "1884", other).Replace(text))
 	}
 	cancel()
