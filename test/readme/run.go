@@ -89,8 +89,8 @@ func (r *runner) compile(ctx context.Context, b block) error {
 	return r.command(ctx, dir, nil, filepath.Join(dir, "program"))
 }
 
-// mustFail is a line that expects a command to fail, which bash -e ignores.
-var mustFail = regexp.MustCompile(`(?m)^! (.*)$`)
+// mustFail matches a command whose comment says that it exits with 1.
+var mustFail = regexp.MustCompile(`(?m)^(.*?) +# exits with 1\b.*$`)
 
 // shell runs the lines in a directory that contains only the linnet binary, which is also in PATH. Any
 // failing line fails the block.
@@ -109,7 +109,7 @@ func (r *runner) shell(ctx context.Context, text string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	return r.command(ctx, dir, env, "bash", "-euo", "pipefail", "-c", mustFail.ReplaceAllString(text, "if $1\nthen echo 'it did not fail'; exit 1; fi"))
+	return r.command(ctx, dir, env, "bash", "-euo", "pipefail", "-c", mustFail.ReplaceAllString(text, "status=0; $1 || status=$$?\n[ $$status = 1 ] || { echo it did not exit with 1; exit 1; }"))
 }
 
 // shellWithBroker runs the lines while a broker listens. The pages say 1883;
