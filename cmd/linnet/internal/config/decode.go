@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -136,10 +137,11 @@ func (d *decoder) text(at Place, path string, s *Scalar, text string) {
 	case err != nil && s.typeName == "secret":
 		d.problems.Add(at, path, "use %s", s.want)
 	case err != nil:
+		shown := text
 		if s.secret {
-			text = redactURL(text)
+			shown = redactURL(text)
 		}
-		d.problems.Add(at, path, "%s is not valid; use %s", strconv.Quote(text), s.want)
+		d.problems.Add(at, path, "%s is not valid; use %s%s", strconv.Quote(shown), s.want, variableHint(at, path, text))
 	}
 }
 
@@ -172,7 +174,7 @@ func (d *decoder) stringList(n *yaml.Node, path string, w *stringList) {
 // word appends one string to a list.
 func (d *decoder) word(at Place, path string, w *stringList, text string) {
 	if w.check != nil && w.check(text) != nil {
-		d.problems.Add(at, path, "%s is not valid; use %s", strconv.Quote(text), w.want)
+		d.problems.Add(at, path, "%s is not valid; use %s%s", strconv.Quote(text), w.want, variableHint(at, parent(path), text))
 		return
 	}
 	*w.p = append(*w.p, text)
@@ -219,6 +221,10 @@ func (d *decoder) pairs(n *yaml.Node, path string, p *pairs) {
 	}
 }
 
+// extensionKey matches the top-level keys that are ignored: those that hold YAML anchors, as in a Compose file,
+// and the one that tells an editor which schema a JSON file has.
+var extensionKey = regexp.MustCompile(`^(x-|\$schema$)`)
+
 // group decodes a mapping.
 func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 	if n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" {
@@ -235,6 +241,7 @@ func (d *decoder) group(n *yaml.Node, path string, ks Keys) {
 		switch first, twice := seen[name.Value]; {
 		case name.Kind != yaml.ScalarNode:
 			d.fail(name, path, "found a %s instead of a setting name; use %s", kindOf(name), Either(ks.Names()))
+		case path == "" && !d.lax && extensionKey.MatchString(name.Value):
 		case k == nil:
 			d.fail(name, join(path, name.Value), "%s", d.unknownKey(path, name.Value, ks.Names()))
 		case twice:

@@ -20,6 +20,10 @@ const (
 		"`linnet config doc KEY` describes a setting in the terminal, and `linnet config default` prints a file with all defaults.\n\n" +
 		"- `listeners[N]` is an entry in a list, numbered from 0.\n" +
 		"- Every setting has an environment variable. For example, `LINNET_LISTENERS_0_TLS_CERT_FILE` sets `listeners[0].tls.cert_file`.\n" +
+		"- A size is a number of bytes with an optional unit, such as `64KiB`, `512M` or `1.5 GB`. `KiB`, `MiB`, `GiB` and `TiB` are\n" +
+		"  powers of 1024, and `kB`, `MB`, `GB` and `TB` are powers of 1000. The `B` can be omitted.\n" +
+		"- A duration combines the units `d` (whole days), `h`, `m`, `s`, `ms`, `us` and `ns`, such as `30s`, `1h30m` or `7d`.\n" +
+		"- Relative paths are resolved against the working directory. `~` and `${NAME}` are not expanded.\n" +
 		"- The *Applied on* column shows whether a change takes effect on a [reload](configuration.md#reload) or requires a restart.\n"
 )
 

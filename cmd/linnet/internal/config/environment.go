@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -133,7 +134,9 @@ func (d *decoder) variableValue(text, path string, v Value) {
 	d.positions[path] = at
 	switch v := v.(type) {
 	case *Scalar:
-		d.text(at, path, v, text)
+		if text = trimVariable(path, v, text); text != "" {
+			d.text(at, path, v, text)
+		}
 	case *stringList:
 		*v.p = nil
 		for i, word := range strings.Split(text, ",") {
@@ -142,6 +145,25 @@ func (d *decoder) variableValue(text, path string, v Value) {
 	default:
 		d.document([]byte(text), path, v)
 	}
+}
+
+// trimVariable removes the spaces or carriage return that an environment file leaves at the end of a value,
+// unless the value is valid with them, as a password or a path is.
+func trimVariable(path string, s *Scalar, text string) string {
+	trimmed := strings.TrimRight(text, trailingSpace)
+	isAddress := lastName(path) == "address" && (trimmed == "off" || hasPort(trimmed))
+	if trimmed != text && (isAddress || s.read(text) != nil) {
+		return trimmed
+	}
+	return text
+}
+
+const trailingSpace = " \t\r"
+
+// hasPort reports whether an address has the form host:port or :port.
+func hasPort(address string) bool {
+	_, port, err := net.SplitHostPort(address)
+	return err == nil && ValidPort(port) == nil
 }
 
 // unknownVariable says what may have been meant by a variable's name.

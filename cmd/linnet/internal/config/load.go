@@ -7,6 +7,15 @@ import "github.com/linnetmq/linnet/internal/textfile"
 // Problems, and include the file name. The caller applies flags on top and calls
 // Validate.
 func Parse(name string, text []byte, environ ...string) (*Config, error) {
+	c, err := parsePartly(name, text, environ)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// parsePartly is like Parse, but returns the valid settings along with any Problems.
+func parsePartly(name string, text []byte, environ []string) (*Config, error) {
 	text, err := textfile.Decode(name, text)
 	if err != nil {
 		return nil, err
@@ -15,10 +24,7 @@ func Parse(name string, text []byte, environ ...string) (*Config, error) {
 	c.FileName = name
 	d := &decoder{file: name, positions: c.positions}
 	d.document(text, "", Group(c.keys()))
-	if err := c.overlay(d, environ); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, c.overlay(d, environ)
 }
 
 // Overlay applies environment variables, written NAME=value, on top of c. All errors are

@@ -36,7 +36,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{"a number too large", "capabilities: {maximum_qos: 3}", []string{`f:1:29: capabilities.maximum_qos: "3" is not allowed: use a whole number from 0 to 2`}},
 		{"a number in quotes", `capabilities: {maximum_qos: "2"}`, []string{`f:1:29: capabilities.maximum_qos: "2" is a text: use a whole number from 0 to 2, without quotes`}},
 		{"a number with a fraction", "capabilities: {receive_maximum: 1.5}", []string{`f:1:33: capabilities.receive_maximum: "1.5" is not allowed: use a whole number from 1 to 65535`}},
-		{"a boolean of old", "capabilities: {retain_available: yes}", []string{`f:1:34: capabilities.retain_available: "yes" is not allowed: use true or false`}},
+		{"not a boolean", "capabilities: {retain_available: maybe}", []string{`f:1:34: capabilities.retain_available: "maybe" is not allowed: use true or false`}},
 		{"a duration without unit", "shutdown_timeout: 10", []string{`f:1:19: shutdown_timeout: "10" is not allowed: use a duration from 0s to 1d, like 10s, 5m or 1h30m`}},
 		{"a fraction of a second", "sys: {interval: 1500ms}", []string{`f:1:17: sys.interval: "1500ms" is not allowed: use a duration from 1s to 1d, like 10s, 5m or 1h30m, in whole seconds, or off`}},
 		{"a size without sense", "limits: {memory_budget: much}", []string{`f:1:25: limits.memory_budget: "much" is not allowed: use a size from 1MiB to 9223372036854775807B, like 64KiB or 1MiB, or none`}},

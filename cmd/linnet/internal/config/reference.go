@@ -107,6 +107,9 @@ func Markdown() string {
 	return b.String()
 }
 
+// IsTopLevel reports whether a name is that of a top-level setting or section.
+func IsTopLevel(name string) bool { return new(Config).keys().named(name) != nil }
+
 func lastName(key string) string { return key[strings.LastIndex(key, ".")+1:] }
 
 // anchor is the name that GitHub gives a heading.

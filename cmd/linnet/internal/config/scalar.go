@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,14 +44,20 @@ func Checked(p *string, def, want string, check func(string) error) *Scalar {
 	return s
 }
 
-// Choice holds one of the given words. The empty word stands for a default that
-// is not a word: "" in the file.
+// synonyms are common alternatives to the words of a Choice.
+var synonyms = map[string]string{"warning": "warn"}
+
+// Choice holds one of the given words, which may be written in any case. The empty word stands for a default
+// that is not a word: "" in the file.
 func Choice(p *string, def string, words ...string) *Scalar {
 	s := AnyText(p, def, Either(words))
 	s.typeName = "word"
 	s.read = func(text string) error {
 		if !slices.Contains(words, text) && text != def {
-			return errNotAllowed
+			lower := strings.ToLower(text)
+			if text = cmp.Or(synonyms[lower], lower); !slices.Contains(words, text) {
+				return errNotAllowed
+			}
 		}
 		*p = text
 		return nil
@@ -70,15 +78,15 @@ func Either(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// Boolean holds true or false.
+// Boolean holds true or false. It also accepts yes, no, on and off, as YAML 1.1 does.
 func Boolean(p *bool, def bool) *Scalar {
 	return &Scalar{
 		typeName: "boolean", want: "true or false", def: strconv.FormatBool(def), plain: true,
 		read: func(text string) error {
-			switch text { // https://yaml.org/spec/1.2.2/#1032-tag-resolution
-			case "true", "True", "TRUE":
+			switch strings.ToLower(text) {
+			case "true", "yes", "on":
 				*p = true
-			case "false", "False", "FALSE":
+			case "false", "no", "off":
 				*p = false
 			default:
 				return errNotAllowed
@@ -114,10 +122,10 @@ func Number[T integer](p *T, def, lo, hi T) *Scalar {
 // Size holds a number of bytes from least to most.
 func Size[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		typeName: "size", want: "a size from " + formatSize(int64(lo)) + " to " + formatSize(int64(hi)) + ", such as 64KiB or 1MiB",
+		typeName: "size", want: "a size " + sizeRange(int64(lo), int64(hi)) + ", such as 64KiB or 1MiB",
 		def: formatSize(int64(def)),
 		read: func(text string) error {
-			n, err := parseSize(text)
+			n, err := ParseSize(text)
 			if err != nil || n < int64(lo) || n > int64(hi) {
 				return errNotAllowed
 			}
@@ -127,6 +135,14 @@ func Size[T integer](p *T, def, lo, hi T) *Scalar {
 		write:  func() string { return formatSize(int64(*p)) },
 		schema: schema{"type": []string{"string", "integer"}, "pattern": sizePattern},
 	}
+}
+
+// sizeRange describes the bounds of a size. It omits an upper bound that is only the limit of the type.
+func sizeRange(lo, hi int64) string {
+	if hi == math.MaxInt64 {
+		return "of at least " + formatSize(lo)
+	}
+	return "from " + formatSize(lo) + " to " + formatSize(hi)
 }
 
 // Duration holds a time span from least to most, in whole steps.
@@ -157,7 +173,7 @@ func (s *Scalar) orZero(word string, zero func() bool, clear func()) *Scalar {
 	s.want += ", or " + word
 	s.plain = false
 	s.read = func(text string) error {
-		if text == word {
+		if strings.EqualFold(text, word) {
 			clear()
 			return nil
 		}

@@ -13,6 +13,7 @@ type schema map[string]any
 func Schema() string {
 	root := schemaOf(Group(Default().keys()))
 	root["$schema"] = "https://json-schema.org/draft/2020-12/schema"
+	root["patternProperties"] = schema{extensionKey.String(): true}
 	root["title"] = "Linnet"
 	root["description"] = "Configuration file of the Linnet MQTT broker"
 	var b strings.Builder

@@ -53,15 +53,11 @@ func (c *Config) SharedSettings() map[string]string {
 // Files returns the files that the broker reads when it starts: users, rules, certificates,
 // secrets.
 func (c *Config) Files() (all []string) {
-	c.keys().walk("", func(path string, k *Key) {
-		s, ok := k.Value.(*Scalar)
-		if !ok || s.typeName != "path" || !strings.HasSuffix(k.Name, "_file") || strings.HasPrefix(path, "profile.") {
-			return
+	for _, f := range c.inputFiles() {
+		if strings.HasSuffix(f.key, "_file") {
+			all = append(all, f.name)
 		}
-		if name := s.write(); name != "" && name != "off" {
-			all = append(all, name)
-		}
-	})
+	}
 	return all
 }
 

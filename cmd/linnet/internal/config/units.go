@@ -2,7 +2,8 @@ package config
 
 import (
 	"fmt"
-	"math"
+	"math/big"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -10,46 +11,43 @@ import (
 	"github.com/linnetmq/linnet/internal/duration"
 )
 
-// The units of sizes, the largest first of each kind.
-var sizeUnits = []struct {
-	name  string
-	bytes int64
-}{
-	{"GiB", 1 << 30},
-	{"MiB", 1 << 20},
-	{"KiB", 1 << 10},
-	{"GB", 1e9},
-	{"MB", 1e6},
-	{"kB", 1e3},
-	{"B", 1},
+// sizeUnits are the units of sizes. As in Kubernetes, the units with an i are powers of 1024 and the others
+// are powers of 1000. Lowercase m and g are left out, because Docker and Kubernetes disagree about them.
+var sizeUnits = map[string]int64{
+	"": 1, "B": 1,
+	"k": 1e3, "K": 1e3, "kB": 1e3, "KB": 1e3, "Ki": 1 << 10, "KiB": 1 << 10,
+	"M": 1e6, "MB": 1e6, "Mi": 1 << 20, "MiB": 1 << 20,
+	"G": 1e9, "GB": 1e9, "Gi": 1 << 30, "GiB": 1 << 30,
+	"T": 1e12, "TB": 1e12, "Ti": 1 << 40, "TiB": 1 << 40,
 }
 
 const (
-	sizePattern     = `^[0-9]+(B|kB|MB|GB|KiB|MiB|GiB)?$`
+	sizePattern     = `^[0-9]+( ?B)?$|^[0-9]+(\.[0-9]+)? ?(k|[KMGT]i?)B?$`
 	durationPattern = `^([0-9]+(\.[0-9]+)?(d|h|m|s|ms|us|ns))+$`
 )
 
-// parseSize reads a whole number of bytes with or without a unit: 64KiB, 512.
-func parseSize(text string) (int64, error) {
-	digits, unit := text, int64(1)
-	for _, u := range sizeUnits {
-		if rest, ok := strings.CutSuffix(text, u.name); ok {
-			digits, unit = rest, u.bytes
-			break
+var sizeSyntax = regexp.MustCompile(sizePattern)
+
+// ParseSize reads a number of bytes with an optional unit: 512, 64KiB, 512M, 1.5 GB. A fraction of a byte is
+// dropped.
+func ParseSize(text string) (int64, error) {
+	if sizeSyntax.MatchString(text) {
+		number := strings.TrimRight(text, " kKMGTiB")
+		if size, ok := new(big.Rat).SetString(number); ok {
+			size.Mul(size, big.NewRat(sizeUnits[strings.TrimSpace(text[len(number):])], 1))
+			if n := new(big.Int).Quo(size.Num(), size.Denom()); n.IsInt64() {
+				return n.Int64(), nil
+			}
 		}
 	}
-	n, err := strconv.ParseUint(digits, 10, 63)
-	if err != nil || int64(n) > math.MaxInt64/unit {
-		return 0, fmt.Errorf("%q is not a valid size; use a value such as 64KiB", text)
-	}
-	return int64(n) * unit, nil
+	return 0, fmt.Errorf("%q is not a valid size; use a value such as 64KiB or 1.5GB", text)
 }
 
 // formatSize writes a size with the largest binary unit that loses nothing.
 func formatSize(n int64) string {
-	for _, u := range sizeUnits[:3] {
-		if n != 0 && n%u.bytes == 0 {
-			return strconv.FormatInt(n/u.bytes, 10) + u.name
+	for _, name := range []string{"GiB", "MiB", "KiB"} {
+		if unit := sizeUnits[name]; n != 0 && n%unit == 0 {
+			return strconv.FormatInt(n/unit, 10) + name
 		}
 	}
 	return strconv.FormatInt(n, 10) + "B"

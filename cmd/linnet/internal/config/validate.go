@@ -103,9 +103,10 @@ func (c *Config) positionOf(path string) Place {
 	return at
 }
 
-// KeyError adds to an error the key whose value is the cause, and where it was given.
+// KeyError adds to an error the key whose value is the cause, and where it was given. If the cause is a
+// missing file, the position is that of the file's name.
 func (c *Config) KeyError(key string, err error) error {
-	if at := c.positionOf(key).String(); at != "" {
+	if at := c.positionOf(c.missingFileUnder(key, err)).String(); at != "" {
 		key = at + ": " + key
 	}
 	return fmt.Errorf("%s: %w", key, err)
@@ -197,11 +198,11 @@ func (v *validation) address(path string, l *Listener) {
 	}
 	_, port, err := net.SplitHostPort(l.Address)
 	if err != nil {
-		v.add(path, "%q is not valid; use host:port, or :port for all interfaces", l.Address)
+		v.add(path, "%q is not valid; use host:port, or :port for all interfaces%s", l.Address, variableHint(v.c.positionOf(path), path, l.Address))
 		return
 	}
 	if err := ValidPort(port); err != nil {
-		v.add(path, "%v", err)
+		v.add(path, "%v%s", err, variableHint(v.c.positionOf(path), path, l.Address))
 	}
 }
 

@@ -27,15 +27,24 @@ func TestSizes(t *testing.T) {
 		{"1024KiB", 1 << 20, "1MiB"},
 		{"2GB", 2e9, "1953125KiB"},
 		{"3GiB", 3 << 30, "3GiB"},
+		{"512Mi", 512 << 20, "512MiB"},
+		{"512M", 512e6, "500000KiB"},
+		{"1KB", 1000, "1000B"},
+		{"010k", 10_000, "10000B"},
+		{"1 MiB", 1 << 20, "1MiB"},
+		{"1.5MiB", 3 << 19, "1536KiB"},
+		{"1.5 GB", 15e8, "1500000000B"},
+		{"0.1KiB", 102, "102B"},
+		{"1TiB", 1 << 40, "1024GiB"},
 		{"9223372036854775807", math.MaxInt64, "9223372036854775807B"},
 	} {
-		have, err := parseSize(tt.text)
+		have, err := ParseSize(tt.text)
 		if err != nil || have != tt.want || formatSize(have) != tt.back {
 			t.Errorf("%s is %d (%s), %v", tt.text, have, formatSize(have), err)
 		}
 	}
-	for _, text := range []string{"", "B", "-1", "+1", "1.5MiB", "1 MiB", "1mib", "1TiB", "9223372036854775807KiB", "18446744073709551615"} {
-		if n, err := parseSize(text); err == nil {
+	for _, text := range []string{"", "B", "-1", "+1", "1.5", "1.5B", "1,5MB", "1 ", "1mib", "512m", "1Mb", "1ki", "1e3", "9223372036854775807KiB", "18446744073709551615"} {
+		if n, err := ParseSize(text); err == nil {
 			t.Errorf("%q is taken for %d", text, n)
 		}
 	}

@@ -2,12 +2,18 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/textfile"
@@ -18,17 +24,40 @@ import (
 // file. The file may also be Mosquitto's or hmq's. All errors are returned together, as config.Problems. The
 // caller applies flags and calls Validate.
 func Load(name string, environ []string) (*config.Config, error) {
-	if name == "" {
-		name = FileVariable(environ)
+	name, text, err := readConfig(name, environ)
+	if err != nil {
+		return nil, err
 	}
-	if name == "" {
-		return config.Parse("", nil, environ...)
+	return parse(name, text, environ)
+}
+
+// LoadAndValidate is Load followed by Validate. If any setting is invalid, the error also lists the files
+// that are missing, so that everything can be fixed in one pass.
+func LoadAndValidate(name string, environ []string) (*config.Config, error) {
+	name, text, err := readConfig(name, environ)
+	if err != nil {
+		return nil, err
+	}
+	c, err := parse(name, text, environ)
+	if err == nil {
+		err = c.Validate()
+	}
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		return nil, append(problems, config.MissingFiles(name, text, environ...)...).Err()
+	}
+	return c, err
+}
+
+// readConfig returns the name and contents of the configuration file. Both are empty if there is none.
+func readConfig(name string, environ []string) (string, []byte, error) {
+	if name = cmp.Or(name, FileVariable(environ)); name == "" {
+		return "", nil, nil
 	}
 	text, err := textfile.ReadPEM(name) // parse decodes it
 	if err != nil {
-		return nil, fmt.Errorf("read configuration: %w", err)
+		return "", nil, fmt.Errorf("read configuration: %w", err)
 	}
-	return parse(name, text, environ)
+	return name, text, nil
 }
 
 // FileVariable returns the value of LINNET_CONFIG.
@@ -36,14 +65,36 @@ func FileVariable(environ []string) string {
 	var name string
 	for _, entry := range environ {
 		if value, ok := strings.CutPrefix(entry, config.FileVariable+"="); ok {
-			name = value
+			name = strings.TrimSuffix(value, "\r") // from an environment file with CRLF line endings
 		}
 	}
 	return name
 }
 
-// parse detects which broker's file it is given, and reads it.
+// parse reads a file that the broker can run with. For EMQX's file, it points to the import instead.
 func parse(name string, text []byte, environ []string) (*config.Config, error) {
+	c, err := parseByFormat(name, text, environ)
+	if problems, ok := errors.AsType[config.Problems](err); ok && isEMQX(name, text) && strings.HasPrefix(problems[0].At, name) {
+		return nil, config.Problems{importHint(EMQX, name)}
+	}
+	return c, err
+}
+
+// importHint says how to convert another broker's file.
+func importHint(broker, name string) config.Problem {
+	return config.Problem{At: name, Text: fmt.Sprintf("this looks like a configuration file for %s; convert it with linnet config import %s %s", broker, broker, name)}
+}
+
+// emqxSection matches the start of one of EMQX's top-level settings, such as "node {" or "mqtt.max_inflight =".
+var emqxSection = regexp.MustCompile(`(?m)^(node|cluster|dashboard|listeners?|mqtt|authorization)((\.\w+)*[ \t]*\{|(\.\w+)+[ \t]*=)`)
+
+// isEMQX reports whether a file looks like an emqx.conf, by its name or its settings.
+func isEMQX(name string, text []byte) bool {
+	return filepath.Base(name) == "emqx.conf" || filepath.Ext(name) == ".hocon" || emqxSection.Match(text)
+}
+
+// parseByFormat detects which broker's file it is given, and reads it.
+func parseByFormat(name string, text []byte, environ []string) (*config.Config, error) {
 	if theirs := textfile.Lines(text); isMosquitto(name, theirs) { // its comments may be in any encoding
 		im := newImporter(Mosquitto, name)
 		return im.applyEnvironment(im.mosquitto(theirs), environ)
@@ -52,15 +103,17 @@ func parse(name string, text []byte, environ []string) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if isObject(text) {
+	if isHMQ(text) {
 		im := newImporter(HMQ, name)
-		return im.applyEnvironment(im.hmqDirect(text), environ)
+		if err := im.hmqDirect(text); err != nil {
+			return nil, fmt.Errorf("%w (the file was read as hmq's JSON format)", err)
+		}
+		return im.applyEnvironment(nil, environ)
 	}
 	c, err := config.Parse(name, text, environ...)
 	if errs, ok := errors.AsType[config.Problems](err); ok {
 		if broker := detectBroker(name, text); broker != "" {
-			like := config.Problem{At: name, Text: fmt.Sprintf("this looks like a configuration file for %s; convert it with linnet config import %s %s", broker, broker, name)}
-			return nil, append(config.Problems{like}, errs...)
+			return nil, append(config.Problems{importHint(broker, name)}, errs...)
 		}
 	}
 	return c, err
@@ -103,10 +156,36 @@ func isMosquitto(name string, text []byte) bool {
 	return false
 }
 
-// isObject reports whether a string is a JSON object.
-func isObject(text []byte) bool {
-	text = bytes.TrimLeft(text, " \t\r\n")
-	return len(text) > 0 && text[0] == '{'
+// isHMQ reports whether a file is in hmq's format: a JSON object with at least as many of hmq's keys as of
+// Linnet's. Linnet's own file may also be an object, because JSON is valid YAML.
+func isHMQ(text []byte) bool {
+	if !bytes.HasPrefix(bytes.TrimLeft(text, " \t\r\n"), []byte("{")) {
+		return false
+	}
+	lead := 0
+	for _, key := range objectKeys(text) {
+		if slices.Contains(hmqKeys, key) {
+			lead++
+		}
+		if config.IsTopLevel(key) {
+			lead--
+		}
+	}
+	return lead > 0 || lead == 0 && json.Valid(text)
+}
+
+var firstKey = regexp.MustCompile(`^\s*\{\s*"?(\w+)`)
+
+// objectKeys returns the keys of an object in JSON or YAML, or only the first if it has a syntax error.
+func objectKeys(text []byte) []string {
+	var object map[string]any
+	if json.Unmarshal(text, &object) == nil || yaml.Unmarshal(text, &object) == nil {
+		return slices.Collect(maps.Keys(object))
+	}
+	if found := firstKey.FindSubmatch(text); found != nil {
+		return []string{string(found[1])}
+	}
+	return nil
 }
 
 // topKeys are the keys by which other brokers' files are recognized.

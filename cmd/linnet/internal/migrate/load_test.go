@@ -64,3 +64,67 @@ func TestLoadAsksForListeners(t *testing.T) {
 		}
 	}
 }
+
+// JSON is valid YAML, so an object may be in our format or in hmq's.
+func TestLoadTellsObjectsApartByTheirKeys(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		text, problem string
+		isHMQ         bool
+	}{
+		{text: "{\n\t\"listeners\": [{\"address\": \":1999\"}],\n\t\"sparkplug\": true\n}"},
+		{text: `{"cluster": {"address": "127.0.0.1:7401"}, "data_dir": "d"}`},
+		{text: `{listeners: [{address: ":1999"}]}`},
+		{text: `{"port": "1999", "cluster": {"host": "", "port": ""}}`, isHMQ: true},
+		{text: `{}`, isHMQ: true},
+		{text: `{"log": {"levell": "debug"}}`, problem: "log.levell: unknown setting; did you mean level?"},
+		{text: `{"log": {"level": "debug"}`, problem: "invalid YAML"},
+		{text: `{"port": "1999", "wsport": "1"}`, problem: `did you mean "wsPort"? (the file was read as hmq's JSON format)`},
+		{text: `{"port": "1999",`, problem: "hmq's JSON format"},
+	} {
+		c, err := parse("f", []byte(tt.text), nil)
+		switch {
+		case tt.problem != "":
+			if err == nil || !strings.Contains(err.Error(), tt.problem) {
+				t.Errorf("%s: have %v, want %q in it", tt.text, err, tt.problem)
+			}
+		case err != nil:
+			t.Errorf("%s: %v", tt.text, err)
+		case (c.Imported != nil) != tt.isHMQ:
+			t.Errorf("%s: imported as %+v", tt.text, c.Imported)
+		}
+	}
+}
+
+func TestLoadPointsToTheEMQXImport(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"emqx.conf":  "allow_anonymous = true\n",
+		"braces":     "node {\n  name = \"emqx@127.0.0.1\"\n}\n",
+		"dotted":     "## comment\nlisteners.tcp.default.bind = 1883\n",
+		"base.hocon": "authentication = []\n",
+	} {
+		want := name + ": this looks like a configuration file for emqx; convert it with linnet config import emqx " + name
+		if _, err := parse(name, []byte(text), nil); err == nil || err.Error() != want {
+			t.Errorf("have %v\nwant %s", err, want)
+		}
+	}
+	if _, err := parse("emqx.conf", []byte("log: {level: debug}"), nil); err != nil {
+		t.Errorf("a valid file with EMQX's name: %v", err)
+	}
+}
+
+func TestMissingFilesAreReportedWithOtherErrors(t *testing.T) {
+	t.Parallel()
+	name := filepath.Join(t.TempDir(), "linnet.yaml")
+	for other, want := range map[string]string{"log: {level: loud}": "log.level", "log: {output: file}": "log.output"} {
+		if err := os.WriteFile(name, []byte("access: {password_file: nowhere}\nprofile: {cpu_file: created}\n"+other), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := LoadAndValidate(name, nil)
+		problems, _ := errors.AsType[config.Problems](err)
+		if len(problems) != 2 || problems[0].Error() != name+":1:25: access.password_file: nowhere does not exist" || problems[1].Key != want {
+			t.Errorf("%s: %v", other, err)
+		}
+	}
+}

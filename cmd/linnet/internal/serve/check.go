@@ -32,6 +32,7 @@ import (
 // checker collects errors and warnings about the files, ports and certificates that a configuration refers
 // to.
 type checker struct {
+	cfg            *config.Config
 	errs, warnings []string
 	now            time.Time
 }
@@ -41,14 +42,11 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if name == "" {
 		cli.Eprintf(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
 	}
-	cfg, err := migrate.Load(name, environ)
-	if err == nil {
-		err = cfg.Validate()
-	}
+	cfg, err := migrate.LoadAndValidate(name, environ)
 	if err != nil {
 		return err
 	}
-	c := &checker{now: time.Now()}
+	c := &checker{cfg: cfg, now: time.Now(), warnings: cfg.Warnings()}
 	for _, name := range config.IgnoredPorts(environ) {
 		c.warn(name, "this variable has no effect; set the port as part of an address, as in LINNET_LISTENERS_0_ADDRESS=:1884")
 	}
@@ -90,7 +88,7 @@ func describeSource(variable string) string {
 
 // CheckFiles examines the files that a configuration names.
 func CheckFiles(cfg *config.Config) error {
-	var c checker
+	c := checker{cfg: cfg}
 	c.files(cfg)
 	return c.err()
 }
@@ -100,13 +98,13 @@ func (c *checker) err() error {
 	if len(c.errs) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(c.errs, "\n  "))
+	return c.cfg.WithPathHint(errors.New(strings.Join(c.errs, "\n  ")))
 }
 
 // fail records an error. Each of its lines becomes a separate entry.
 func (c *checker) fail(key string, err error) {
 	for line := range strings.SplitSeq(err.Error(), "\n") {
-		c.errs = append(c.errs, key+": "+line)
+		c.errs = append(c.errs, c.cfg.KeyError(key, errors.New(line)).Error())
 	}
 }
 

@@ -157,6 +157,9 @@ func (in *instance) announceReady(why cause) *service {
 		in.log.Warn("cannot close unused sockets or notify the previous process", "err", err)
 	}
 	announce(in.config, in.broker.Server, in.api, in.log, in.std.Err, cli.IsTerminal(in.std.Err))
+	for _, text := range in.config.Warnings() {
+		in.log.Warn("setting is used literally", "what", text)
+	}
 	logImportWarnings(in.config, in.log, in.std.Err)
 	in.notifyReady(in.log.Logger)
 	in.stopOnClose(in.broker.certs.Watch(in.log.Logger))

@@ -103,7 +103,7 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	defer signal.Stop(p.signals)
 	notifyReload(p.reloads)
 	defer signal.Stop(p.reloads)
-	return p.run(ctx, cfg)
+	return cfg.WithPathHint(p.run(ctx, cfg))
 }
 
 // run runs one instance after another. If a new configuration fails to start, it falls back to the last one
