@@ -178,7 +178,7 @@ func TestExamples(t *testing.T) {
 			}
 			p.expect(t, "c published HELLO to ann/news")
 			c.Disconnect(0)
-			p.expect(t, "c is gone: <nil>")
+			p.expect(t, "c disconnected: <nil>")
 		},
 		"access": func(t *testing.T, start func(...string) *program) {
 			p := start()

@@ -90,7 +90,7 @@ func TestAcceptErrorsAreWaitedOut(t *testing.T) {
 					}
 				}
 				text := book.String()
-				if strings.Count(text, "accept fails") != 1 || strings.Count(text, "failures=10") != 1 ||
+				if strings.Count(text, "accept failed") != 1 || strings.Count(text, "failures=10") != 1 ||
 					!strings.Contains(text, tt.err.Error()) {
 					t.Errorf("want one line at the beginning and one at the end, got\n%s", text)
 				}

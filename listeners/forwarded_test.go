@@ -20,7 +20,7 @@ func TestForwardedFor(t *testing.T) {
 		{"RFC 7239 without a port", "127.0.0.1:5", "", `for="[2001:db8::1]";by=10.1.1.1`, "2001:db8::1"},
 		{"a hidden client", "127.0.0.1:5", "", "for=192.0.2.1, for=_hidden", ""},
 		{"both", "127.0.0.1:5", "203.0.113.7", "for=203.0.113.7", "203.0.113.7"},
-		{"both, and one is invented", "127.0.0.1:5", "203.0.113.7", "for=192.0.2.1", "name different clients"},
+		{"both, and one is invented", "127.0.0.1:5", "203.0.113.7", "for=192.0.2.1", "identify different clients"},
 		{"only proxies", "127.0.0.1:5", "10.0.0.9, 10.1.1.1", "", "10.0.0.9"},
 		{"no proxy", "203.0.113.9:5", "203.0.113.7", "", ""},
 		{"nothing said", "127.0.0.1:5", "", "", ""},

@@ -128,7 +128,7 @@ func TestWrongSpeechEndsAtOnce(t *testing.T) {
 				if answer, err := io.ReadAll(conn); err != nil || len(answer) == 0 {
 					t.Errorf("answered by %q, %v", answer, err)
 				}
-				book.wait(t, "is at port 1883")
+				book.wait(t, "is on port 1883")
 			})
 		}
 	}

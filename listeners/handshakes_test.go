@@ -45,7 +45,7 @@ func TestWaitingHandshakeDoesNotTimeOut(t *testing.T) {
 	if err := <-dialed; err != nil {
 		t.Fatal(err)
 	}
-	book.wait(t, "many clients connect at once")
+	book.wait(t, "connection burst")
 	awaitHandshakes(t, l, HandshakeStats{Full: 1})
 
 	queue.Take(netip.Prefix{}, nil) // and Close ends those that wait

@@ -62,7 +62,7 @@ func TestHTTPPages(t *testing.T) {
 		{"stats over TLS", NewHTTPStats("x", "127.0.0.1:0", secure, stats), "GET", "/", 200, statsBody},
 		{"stats POST", NewHTTPStats("x", "127.0.0.1:0", nil, stats), "POST", "/", 405, "only GET"},
 		{"stats HEAD", NewHTTPStats("x", "127.0.0.1:0", nil, stats), "HEAD", "/", 405, ""},
-		{"stats no JSON", NewHTTPStats("x", "127.0.0.1:0", nil, broken), "GET", "/", 500, "statistics as JSON"},
+		{"stats no JSON", NewHTTPStats("x", "127.0.0.1:0", nil, broken), "GET", "/", 500, "encode statistics"},
 		{"health", NewHTTPHealthCheck("x", "127.0.0.1:0", nil), "GET", "/healthcheck", 200, ""},
 		{"health over TLS", NewHTTPHealthCheck("x", "127.0.0.1:0", secure), "GET", "/healthcheck", 200, ""},
 		{"health POST", NewHTTPHealthCheck("x", "127.0.0.1:0", nil), "POST", "/healthcheck", 405, "only GET"},

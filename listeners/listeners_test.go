@@ -299,7 +299,7 @@ func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 		{"tcp in use", NewTCP("a", taken, nil), syscall.EADDRINUSE, []string{"listener a", taken, "in use", "choose another"}},
 		{"ws in use", NewWebsocket("a", taken, nil), syscall.EADDRINUSE, []string{taken, "choose another"}},
 		{"http in use", NewHTTPStats("a", taken, nil, nil), syscall.EADDRINUSE, []string{taken, "choose another"}},
-		{"foreign address", NewTCP("a", "192.0.2.1:0", nil), syscall.EADDRNOTAVAIL, []string{"192.0.2.1:0", "no such address"}},
+		{"foreign address", NewTCP("a", "192.0.2.1:0", nil), syscall.EADDRNOTAVAIL, []string{"192.0.2.1:0", "does not have that address"}},
 		{"no port", NewTCP("a", "127.0.0.1", nil), nil, []string{"missing port", "host:port"}},
 		{"bad port", NewTCP("a", "127.0.0.1:99999", nil), nil, []string{"invalid port", "host:port"}},
 		{"no TLS config", NewTLS("a", "127.0.0.1:0", nil), nil, []string{"TLSConfig is missing"}},

@@ -116,8 +116,8 @@ func TestProxyRefusals(t *testing.T) {
 		name, header, want string
 		trusted            string
 	}{
-		{"malformed", "PROXY TCP4 a b 1 2\r\n", "no address for TCP4", "0.0.0.0/0"},
-		{"missing", "\x10\x12\x00\x04MQTT\x04\x02\x00\x3c\x00\x06abcdef", "begins with", "0.0.0.0/0"},
+		{"malformed", "PROXY TCP4 a b 1 2\r\n", "not a valid TCP4 address", "0.0.0.0/0"},
+		{"missing", "\x10\x12\x00\x04MQTT\x04\x02\x00\x3c\x00\x06abcdef", "starts with", "0.0.0.0/0"},
 		{"untrusted", proxyLine, "not in ProxyTrusted", "10.0.0.0/8"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

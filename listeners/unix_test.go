@@ -43,18 +43,18 @@ func TestUnixRefusals(t *testing.T) {
 	}{
 		{
 			"live socket", func(t *testing.T, path string) { start(t, NewUnixSock("first", path), nil, echo) },
-			syscall.EADDRINUSE, "another program listens",
+			syscall.EADDRINUSE, "stop the process that is using this address",
 		},
-		{"file", func(t *testing.T, path string) { os.WriteFile(path, []byte("precious"), 0o600) }, nil, "no socket"},
-		{"directory", func(t *testing.T, path string) { os.Mkdir(path, 0o700) }, nil, "no socket"},
-		{"link", func(t *testing.T, path string) { os.Symlink("/nowhere", path) }, nil, "no socket"},
+		{"file", func(t *testing.T, path string) { os.WriteFile(path, []byte("precious"), 0o600) }, nil, "not a socket"},
+		{"directory", func(t *testing.T, path string) { os.Mkdir(path, 0o700) }, nil, "not a socket"},
+		{"link", func(t *testing.T, path string) { os.Symlink("/nowhere", path) }, nil, "not a socket"},
 		{"datagram socket", func(t *testing.T, path string) {
 			c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { c.Close() })
-		}, syscall.EPROTOTYPE, "cannot tell whether the existing socket is in use"},
+		}, syscall.EPROTOTYPE, "cannot determine whether the existing socket is in use"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -363,7 +363,7 @@ func TestWebsocketBreaches(t *testing.T) {
 		{"continuation of a whole message", append(c.frame(ws.OpBinary, true, ""), c.frame(ws.OpContinuation, true, "")...), ws.StatusProtocolError, "continuation"},
 		{"new message inside one", append(c.frame(ws.OpBinary, false, ""), c.frame(ws.OpBinary, true, "")...), ws.StatusProtocolError, "continuation"},
 		{"negative length", []byte{0x82, 0xff, 0x80, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4}, ws.StatusProtocolError, "significant bit"},
-		{"close frame of one byte", c.frame(ws.OpClose, true, "x"), ws.StatusProtocolError, "one byte"},
+		{"close frame of one byte", c.frame(ws.OpClose, true, "x"), ws.StatusProtocolError, "one-byte"},
 		{"close with a reserved status", c.frame(ws.OpClose, true, "\x03\xed"), ws.StatusProtocolError, "status"},
 		{"close with broken text", c.frame(ws.OpClose, true, "\x03\xe8\xff"), ws.StatusProtocolError, "utf8"},
 	} {

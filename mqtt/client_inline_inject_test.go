@@ -97,9 +97,9 @@ func TestInjectRefuses(t *testing.T) {
 		pk   packets.Packet
 		want string
 	}{
-		{connected, mqtttest.Connect("c"), "servers do not receive it"},
-		{connected, &packets.Connack{}, "servers do not receive it"},
-		{connected, &packets.Auth{}, "servers do not receive it"},
+		{connected, mqtttest.Connect("c"), "a connected client cannot send"},
+		{connected, &packets.Connack{}, "a connected client cannot send"},
+		{connected, &packets.Auth{}, "a connected client cannot send"},
 		{connected, &packets.Publish{Topic: "a/#"}, `PUBLISH to "a/#", a Topic Name with a wildcard`},
 		{connected, &packets.Publish{Topic: "$SYS/x"}, "not authorized"},
 		{connected, &packets.Puback{}, "inject PUBACK"}, // packet identifier 0

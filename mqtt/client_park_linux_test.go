@@ -354,7 +354,7 @@ func TestParkedConnectionsCannotBeWaitedFor(t *testing.T) {
 	if a.parked.Load() || b.parked.Load() || c.parked.Load() {
 		t.Error("a connection parks, though nobody would wake it")
 	}
-	if got := log.String(); strings.Count(got, "level=ERROR") != 1 || !strings.Contains(got, "idle connections keep their goroutines") ||
+	if got := log.String(); strings.Count(got, "level=ERROR") != 1 || !strings.Contains(got, "idle connections use more memory") ||
 		!strings.Contains(got, "epoll_wait: invalid argument") {
 		t.Errorf("logged %s", got)
 	}

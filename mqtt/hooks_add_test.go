@@ -54,15 +54,15 @@ func TestAddHookRefuses(t *testing.T) {
 	}{
 		{"nil", nil, nil, []string{"nil"}},
 		{"no event", noEvents{}, nil, []string{"no-events", "none of the On..."}},
-		{"another case", misspelledACL{}, nil, []string{"misspelledACL", "no event OnAclCheck", "OnACLCheck", "func(*mqtt.Client, string, bool) (mqtt.Decision, error)"}},
-		{"no such event", unknownEvent{}, nil, []string{"no event OnPublishing", "OnPublish ", "StoredSysInfo"}},
-		{"misspelled Stored", misspelledStore{}, nil, []string{"no event StoredClient;", "StoredClients"}},
+		{"another case", misspelledACL{}, nil, []string{"misspelledACL", "unknown event OnAclCheck", "OnACLCheck", "func(*mqtt.Client, string, bool) (mqtt.Decision, error)"}},
+		{"no such event", unknownEvent{}, nil, []string{"unknown event OnPublishing", "OnPublish ", "StoredSysInfo"}},
+		{"misspelled Stored", misspelledStore{}, nil, []string{"unknown event StoredClient;", "StoredClients"}},
 		{"nil functions", (*mqtt.HookFuncs)(nil), nil, []string{"nil *HookFuncs"}},
 		{"wrong signature", wrongPublish{}, nil, []string{"OnPublish has the wrong signature", "func(*mqtt.Client, *packets.Publish) (*packets.Publish, error)"}},
 		{"wrong signature of a second name", wrongClose{}, nil, []string{"OnClose", "func(*mqtt.Client, error)"}},
 		{"wrong signature of two forms", wrongAuth{}, nil, []string{"func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) or func(*mqtt.Client, *packets.Connect) bool"}},
 		{"wrong signature of Stored", wrongStored{}, nil, []string{"StoredClients", "func() ([]mqtt.StoredClient, error)"}},
-		{"configuration without Init", fnStarted(func() {}), "config", []string{"takes no configuration"}},
+		{"configuration without Init", fnStarted(func() {}), "config", []string{"accepts no configuration"}},
 		{"Init fails", &configured{err: errors.New("path is missing")}, "config", []string{"init hook", "configured", "path is missing"}},
 	}
 	for _, tt := range tests {

@@ -110,8 +110,8 @@ func TestAdviceOnHooks(t *testing.T) {
 		{"logins and topics", []any{onlyAnn{}, onlyOpen{}}, ""},
 		{"OnLogin and topics", []any{login, onlyOpen{}}, ""},
 		{"refusals before AllowHook", []any{connect, notSecret, allow}, ""},
-		{"logins alone", []any{onlyAnn{}}, "none decides topics"},
-		{"false before AllowHook", []any{onlyAnn{}, allow}, `refusals of another" hook=mqtt_test.onlyAnn`},
+		{"logins alone", []any{onlyAnn{}}, "none authorizes topics"},
+		{"false before AllowHook", []any{onlyAnn{}, allow}, `another hook's denials" hook=mqtt_test.onlyAnn`},
 		{"false about topics before AllowHook", []any{onlyOpen{}, allow}, "mqtt.Deny"},
 		{"rules behind AllowHook", []any{allow, notSecret}, "add it last"},
 		{"OnConnect behind AllowHook", []any{allow, connect}, "add it last"},
@@ -147,7 +147,7 @@ func TestAdviceWithoutALoggerGoesToStandardError(t *testing.T) {
 	if err := s.Serve(); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := os.ReadFile(file.Name()); !bytes.Contains(got, []byte("none decides topics")) {
+	if got, _ := os.ReadFile(file.Name()); !bytes.Contains(got, []byte("none authorizes topics")) {
 		t.Errorf("standard error has %q", got)
 	}
 }

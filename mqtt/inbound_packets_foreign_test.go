@@ -17,7 +17,7 @@ func TestOtherProtocolsAreNamed(t *testing.T) {
 	for _, tt := range []struct{ name, sent, want string }{
 		{"PROXY header", "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n", "set proxy_protocol"},
 		{"PROXY header, version 2", "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c", "set proxy_protocol"},
-		{"TLS", "\x16\x03\x01\x02\x00", "use a port with TLS"},
+		{"TLS", "\x16\x03\x01\x02\x00", "connect to a TLS port"},
 		{"HTTP", "GET / HTTP/1.1\r\n\r\n", "MQTT over WebSocket"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

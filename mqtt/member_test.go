@@ -240,7 +240,7 @@ func TestSilentLinkClosesAndReconnects(t *testing.T) {
 		}
 		m.wire("a", "b").silence()
 		advance(3600 * time.Millisecond)
-		if st := m.status("a", "b"); st.Linked || st.Known || !strings.Contains(fmt.Sprint(st.Err), "nothing came") {
+		if st := m.status("a", "b"); st.Linked || st.Known || !strings.Contains(fmt.Sprint(st.Err), "no data received") {
 			t.Errorf("%+v", st)
 		}
 		m.wire("a", "b").mend()
@@ -511,7 +511,7 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 			}
 		}, "a", "b")
 		a := m.at("a")
-		if err := m.status("b", "a").Err; !strings.Contains(fmt.Sprint(err), "b is not a member for a") {
+		if err := m.status("b", "a").Err; !strings.Contains(fmt.Sprint(err), "b is not a member according to a") {
 			t.Errorf("b says %v", err)
 		}
 		sub := m.clean("b", "sub")
@@ -580,13 +580,13 @@ func TestLinkIsRefused(t *testing.T) {
 		return b
 	}
 	for want, sent := range map[string][]byte{
-		"not for clients":              greeting("sensor", "1", "a"),
-		"needs version 1":              greeting(mqtt.MemberPrefix+"b", "2", "a"),
-		"not the one that was dialed":  greeting(mqtt.MemberPrefix+"b", "1", "c"),
-		"d is not a member":            greeting(mqtt.MemberPrefix+"d", "1", "a"),
-		"the certificate is another's": greeting(mqtt.MemberPrefix+"c", "1", "a"),
-		"does not greet as a member":   []byte("GET / HTTP/1.1\r\n\r\n"),
-		"no greeting":                  {0x10},
+		"not for clients":                  greeting("sensor", "1", "a"),
+		"requires link protocol version 1": greeting(mqtt.MemberPrefix+"b", "2", "a"),
+		"instead of the intended member":   greeting(mqtt.MemberPrefix+"b", "1", "c"),
+		"d is not a member":                greeting(mqtt.MemberPrefix+"d", "1", "a"),
+		"the certificate is another's":     greeting(mqtt.MemberPrefix+"c", "1", "a"),
+		"did not send a member handshake":  []byte("GET / HTTP/1.1\r\n\r\n"),
+		"handshake failed":                 {0x10},
 	} {
 		t.Run(want, func(t *testing.T) {
 			inMesh(t, func(t *testing.T) {

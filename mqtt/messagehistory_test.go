@@ -447,15 +447,15 @@ func TestMessageHistoriesAreChecked(t *testing.T) {
 	t.Parallel()
 	good := mqtt.MessageHistory{Name: "a", Filters: []string{"#"}}
 	for want, histories := range map[string][]mqtt.MessageHistory{
-		"need a Store": {good},
-		"want a name":  {{Filters: good.Filters}},
-		"are named":    {good, good},
-		"no Filters":   {{Name: "a"}},
-		"shared":       {{Name: "a", Filters: []string{"$share/g/a"}}},
-		"negative":     {{Name: "a", Filters: good.Filters, MaximumAge: -1}},
+		"requires a Store": {good},
+		"the name must be": {{Filters: good.Filters}},
+		"are named":        {good, good},
+		"no Filters":       {{Name: "a"}},
+		"shared":           {{Name: "a", Filters: []string{"$share/g/a"}}},
+		"negative":         {{Name: "a", Filters: good.Filters, MaximumAge: -1}},
 	} {
 		options := &mqtt.Options{MessageHistories: histories}
-		if want != "need a Store" {
+		if want != "requires a Store" {
 			options.Store = newDisk().store(t)
 		}
 		s := mqtt.New(options)

@@ -45,7 +45,7 @@ func TestBadHooksAreErrorsOfRun(t *testing.T) {
 	s := mqtt.New(&mqtt.Options{Hooks: []any{keeper{}, nil, new(auth.AllowHook)}, Listeners: []mqtt.Listener{listeners.NewMemory("m")}})
 	defer s.Close()
 	err := s.Run(t.Context())
-	for _, want := range []string{"give a pointer to it: OnPublished is a method of *mqtt_test.keeper", "it is nil"} {
+	for _, want := range []string{"pass a pointer, because OnPublished is a method of *mqtt_test.keeper", "the hook is nil"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Run returned %v, want %q", err, want)
 		}

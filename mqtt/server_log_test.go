@@ -37,7 +37,7 @@ func TestClientsThatComeAndGoAreLogged(t *testing.T) {
 			reason string
 			end    func(c *mqtttest.Client)
 		}{
-			{`reason="the client said DISCONNECT"`, func(c *mqtttest.Client) { c.Send(&packets.Disconnect{}) }},
+			{`reason="the client sent DISCONNECT"`, func(c *mqtttest.Client) { c.Send(&packets.Disconnect{}) }},
 			{`reason="the client closed the connection without DISCONNECT"`, func(c *mqtttest.Client) { c.Close() }},
 		} {
 			logged()
@@ -61,7 +61,7 @@ func (h refusesAll) OnConnect(*mqtt.Client, *packets.Connect) error { return h.e
 // The log blames no client for what it cannot help.
 func TestWhoseFaultIsLogged(t *testing.T) {
 	t.Parallel()
-	const notNow = "the server cannot serve the client now"
+	const notNow = "server busy or unavailable"
 	for err, want := range map[error]string{
 		packets.ErrBadUsernameOrPassword: "client error",
 		packets.ErrServerUnavailable:     notNow,
@@ -100,8 +100,8 @@ func TestRefusalsAreLogged(t *testing.T) {
 		{subscribe(""), `msg="subscription refused"` + who + `filter="" err="topic filter invalid: topic is empty"`},
 		{&packets.Unsubscribe{PacketID: 1, Filters: []string{"foo/#/baz"}}, `msg="unsubscribe refused"` + who + `filter=foo/#/baz err=`},
 		{&packets.Publish{Topic: "$SYS/x"}, `msg="publish refused" client_id=telegraf topic=$SYS/x qos=0 err=`},
-		{&packets.Publish{Topic: "a", Retain: true}, `retained PUBLISH to \"a\"`},
-		{&packets.Publish{Topic: "a", QoS: 2, PacketID: 1}, `PUBLISH to \"a\" with QoS 2`},
+		{&packets.Publish{Topic: "a", Retain: true}, `PUBLISH to \"a\": retained messages are disabled`},
+		{&packets.Publish{Topic: "a", QoS: 2, PacketID: 1}, `PUBLISH to \"a\": QoS 2`},
 	} {
 		for _, v := range []packets.Version{packets.V311, packets.V5} {
 			synctest.Test(t, func(t *testing.T) {
@@ -157,7 +157,7 @@ func TestLogOfUnauthenticatedClientsIsBounded(t *testing.T) {
 			}
 		}
 		text := logged()
-		if lines, sums := strings.Count(text, "connection closed"), strings.Count(text, `ended without being admitted" lines=80`); lines != 200 || sums != 9 {
+		if lines, sums := strings.Count(text, "connection closed"), strings.Count(text, `unauthenticated connections closed" lines=80`); lines != 200 || sums != 9 {
 			t.Errorf("%d lines about 1000 strangers in 10 minutes, and %d sums of 80: want 200 and 9: %.300s", lines, sums, text)
 		}
 	})
@@ -166,7 +166,7 @@ func TestLogOfUnauthenticatedClientsIsBounded(t *testing.T) {
 // Two clients with one identifier throw each other out for ever: the log names them.
 func TestClientsWithTheSameIdentifierAreLogged(t *testing.T) {
 	t.Parallel()
-	const warning = `msg="clients with the same client identifier keep disconnecting each other: give each client its own" client_id=twin remote=memory other=memory`
+	const warning = `msg="clients with the same client ID keep disconnecting each other; give each client a unique ID" client_id=twin remote=memory other=memory`
 	for _, clean := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s, logged := logging(t)
@@ -203,7 +203,7 @@ func TestInfoLinesDoNotHideWarnings(t *testing.T) {
 			pub.Publish("a", "", 1, false)
 		}
 		synctest.Wait()
-		if !strings.Contains(log.String(), "the queue of a session is full") {
+		if !strings.Contains(log.String(), "session queue full") {
 			t.Errorf("the log: %s", &log)
 		}
 	})

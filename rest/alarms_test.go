@@ -55,10 +55,10 @@ func TestReadyWhileClientsCanConnect(t *testing.T) {
 		}
 		check("")
 		s.SetMaximumClients(1)
-		check("all 1 connections are taken")
+		check("connection limit of 1 reached")
 		s.SetMaximumClients(0)
 		publish(950 << 10)
-		check("short of memory")
+		check("low on memory")
 		c.Close()
 		check("")
 	})

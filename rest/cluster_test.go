@@ -107,7 +107,7 @@ func TestNoCluster(t *testing.T) {
 	if s := want[ClusterState](a, 200, "GET", "/api/v1/cluster", ""); s.Clustered || s.Machines == nil {
 		t.Errorf("%+v", s)
 	}
-	if status, text := a.text("POST", "/api/v1/cluster/transfer", ""); status != 409 || !strings.Contains(text, "in no cluster") {
+	if status, text := a.text("POST", "/api/v1/cluster/transfer", ""); status != 409 || !strings.Contains(text, "not part of a cluster") {
 		t.Errorf("%d %s", status, text)
 	}
 }

@@ -104,7 +104,7 @@ func TestComqttTreeIsBounded(t *testing.T) {
 	if err := a.server.Publish(strings.Repeat("/", 20_000), []byte("x"), true, 0); err != nil {
 		t.Fatal(err)
 	}
-	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != "there are too many to list at once: ask /api/v1 page by page" {
+	if text := want[string](a, 400, "GET", "/api/v1/mqtt/topics", ""); text != "too many results for one response; use the paginated endpoints under /api/v1" {
 		t.Error(text)
 	}
 }

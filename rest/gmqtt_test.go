@@ -200,7 +200,7 @@ func TestGmqttLogin(t *testing.T) {
 	if status, _ := a.text("GET", "/clients", "", func(r *http.Request) { r.SetBasicAuth("ann", "secret") }); status != 200 {
 		t.Errorf("a user of the configuration: %d", status)
 	}
-	if status, text := a.text("POST", "/publish", "", as(a.token(ScopeRead))); status != 403 || text != "this needs the scope publish" {
+	if status, text := a.text("POST", "/publish", "", as(a.token(ScopeRead))); status != 403 || text != "this request requires the scope publish" {
 		t.Errorf("a reader publishes: %d %s", status, text)
 	}
 }

@@ -50,8 +50,8 @@ func TestImportToASlowDisk(t *testing.T) {
 		{"many topics", many, 4 * time.Second, 200, fmt.Sprint(4 * importsAtOnce), ""},
 		{"one topic", same, 5 * time.Second, 200, "5", "4"},
 		{"a refused message", line("a", "1") + line("b", "refuse") + line("c", "refuse") + line("d", "1"), time.Second, 422, "line 2: ", ""},
-		{"a hook that panics", line("a", "1") + line("b", "panic"), time.Second, 500, "line 2: internal server error; see the server's log; 1 messages before it", ""},
-		{"none behind it on its topic", line("same", "1") + line("same", "refuse") + line("same", "3"), 2 * time.Second, 422, "1 messages before it", "1"},
+		{"a hook that panics", line("a", "1") + line("b", "panic"), time.Second, 500, "line 2: internal server error; see the server's log; messages stored before the error: 1", ""},
+		{"none behind it on its topic", line("same", "1") + line("same", "refuse") + line("same", "3"), 2 * time.Second, 422, "messages stored before the error: 1", "1"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, slowPublish{})

@@ -112,7 +112,7 @@ func TestWhyNamesTheHolderOfAnExclusiveSubscription(t *testing.T) {
 	a := newTestAPI(t)
 	a.lasting("first").Subscribe("$exclusive/jobs/+", 1)
 	a.lasting("second").Subscribe("$exclusive/jobs/+", 1)
-	if _, text := a.text("GET", "/api/v1/why?client_id=second&topic=jobs/1", ""); !strings.Contains(text, "not_delivered") || !strings.Contains(text, `held by the session \"first\"`) {
+	if _, text := a.text("GET", "/api/v1/why?client_id=second&topic=jobs/1", ""); !strings.Contains(text, "not_delivered") || !strings.Contains(text, `held by session \"first\"`) {
 		t.Errorf("the second: %s", text)
 	}
 	if got := want[whyView](a, 200, "GET", "/api/v1/why?client_id=first&topic=jobs/1", ""); got.Verdict != "delivered" {

@@ -48,7 +48,7 @@ func shortValue(v any) any {
 	case []any:
 		return fmt.Sprintf("a list of length %d", len(v))
 	case map[string]any:
-		return fmt.Sprintf("an object with %d fields", len(v))
+		return fmt.Sprintf("an object of size %d", len(v))
 	}
 	return nil
 }

@@ -21,10 +21,10 @@ func TestErrorsAreShort(t *testing.T) {
 	}{
 		{"many messages", "/publish/bulk", messages(5000, `{"topic":"a"}`), 422, "1000"},
 		{"very many messages", "/publish/bulk", messages(300_000, `{"topic":"a"}`), 400, "more than 200000 values"},
-		{"many mistakes", "/publish/bulk", messages(900, `{"topic":"a","qos":7}`), 422, "and 880 more mistakes"},
+		{"many mistakes", "/publish/bulk", messages(900, `{"topic":"a","qos":7}`), 422, "and 880 more"},
 		{"a long text for a number", "/publish", `{"topic":"a","qos":"` + long + `"}`, 422, "body.qos"},
-		{"a long list for a text", "/publish", `{"topic":[` + strings.Repeat("0,", 1000) + `0]}`, 422, "a list of 1001"},
-		{"a large object for a text", "/publish", `{"topic":{"` + long + `":0}}`, 422, "an object with 1 fields"},
+		{"a long list for a text", "/publish", `{"topic":[` + strings.Repeat("0,", 1000) + `0]}`, 422, "a list of length 1001"},
+		{"a large object for a text", "/publish", `{"topic":{"` + long + `":0}}`, 422, "an object of size 1"},
 		{"a long name of a field", "/publish", `{"topic":"a","` + long + `":0}`, 422, "unexpected property"},
 		{"a long topic with a wildcard", "/publish", `{"topic":"#` + long[:60_000] + `"}`, 422, "wildcard"},
 		{"no JSON", "/publish", long, 400, "invalid character"},

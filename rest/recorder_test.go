@@ -139,7 +139,7 @@ func TestRecordedDataSurvives(t *testing.T) {
 		end     string
 	}{
 		"a restart": {false, 3, "the broker was shut down or restarted"},
-		"a kill":    {true, 2, "the broker ended without a shutdown, or another machine took over"},
+		"a kill":    {true, 2, "the broker exited without a clean shutdown, or another node took over"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -273,7 +273,7 @@ func TestRecorderWaitsForStore(t *testing.T) {
 			m.visit(id)
 			<-time.After(time.Minute)
 		}
-		if n := strings.Count(m.log.String(), "in memory only"); n != 1 || m.notes("") != 0 {
+		if n := strings.Count(m.log.String(), "keeping them in memory"); n != 1 || m.notes("") != 0 {
 			t.Errorf("%d notes, and the log: %s", m.notes(""), &m.log)
 		}
 		m.refusing.Store(false)

@@ -33,7 +33,7 @@ func TestClientsByAddress(t *testing.T) {
 		}
 	}
 	for _, method := range []string{"GET", "DELETE"} {
-		if status, text := a.text(method, "/api/v1/clients?address=127.0.0", ""); status != 422 || !strings.Contains(text, "neither an address") {
+		if status, text := a.text(method, "/api/v1/clients?address=127.0.0", ""); status != 422 || !strings.Contains(text, "not a valid IP address") {
 			t.Errorf("%s with half an address: %d %s", method, status, text)
 		}
 	}

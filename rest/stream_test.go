@@ -336,7 +336,7 @@ func TestRetainedExportedAndImported(t *testing.T) {
 		if name == "no JSON" {
 			want = http.StatusBadRequest
 		}
-		if status != want || !strings.Contains(text, "line 3") || !strings.Contains(text, "1 messages before it are stored") {
+		if status != want || !strings.Contains(text, "line 3") || !strings.Contains(text, "messages stored before the error: 1") {
 			t.Errorf("%s: %d %s", name, status, text)
 		}
 	}

@@ -95,7 +95,7 @@ func TestTryIsConcurrent(t *testing.T) {
 func TestTryShared(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, withClients(t))
-	for scope, want := range map[Scope]string{ScopeRead: "needs the scope admin", ScopeAdmin: `"ok":true`} {
+	for scope, want := range map[Scope]string{ScopeRead: "requires the scope admin", ScopeAdmin: `"ok":true`} {
 		conn := a.try(t, a.token(scope))
 		for _, filter := range []string{"$share/workers/jobs/#", "$exclusive/jobs"} {
 			conn.say(`{"id":1,"subscribe":{"filter":%q}}`, filter)

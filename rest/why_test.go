@@ -67,20 +67,20 @@ func TestWhy(t *testing.T) {
 	tests := []struct{ query, verdict, says string }{
 		{"client_id=c&topic=plain", "delivered", "matches with QoS 1"},
 		{"client_id=nobody&topic=plain", "not_delivered", "no session"},
-		{"client_id=c&topic=elsewhere", "not_delivered", "no subscription"},
+		{"client_id=c&topic=elsewhere", "not_delivered", "none of the client's subscriptions"},
 		{"client_id=c&topic=mine&publisher=c", "not_delivered", "No Local"},
-		{"client_id=c&topic=mine&publisher=other", "delivered", "may publish"},
-		{"client_id=c&topic=plain&publisher=nobody", "delivered", "not known"},
-		{"client_id=c&topic=shared", "perhaps", "one member"},
+		{"client_id=c&topic=mine&publisher=other", "delivered", "is allowed to publish"},
+		{"client_id=c&topic=plain&publisher=nobody", "delivered", "cannot determine"},
+		{"client_id=c&topic=shared", "perhaps", "one subscriber"},
 		{"client_id=off&topic=plain", "queued", "offline since"},
-		{"client_id=off&topic=plain&qos=0", "not_delivered", "QoS 0 are not kept"},
-		{"client_id=linnet:b&topic=bridged&qos=0", "queued", "oldest makes room"},
+		{"client_id=off&topic=plain&qos=0", "not_delivered", "QoS 0 messages are not queued"},
+		{"client_id=linnet:b&topic=bridged&qos=0", "queued", "oldest message is dropped"},
 		{"client_id=full&topic=full", "not_delivered", "queue is full"},
 		{"client_id=c&topic=plain&size=20000000", "not_delivered", "at most"},
-		{"client_id=c&topic=forbidden&publisher=other", "not_delivered", "do not let the publisher publish to this topic: publish by acl.conf:12"},
-		{"client_id=c&topic=secret/1", "not_delivered", "do not let the client have this topic: receive by acl.conf:12"},
-		{"client_id=busy&topic=busy", "queued", "waits for a PUBACK"},
-		{"client_id=busy&topic=busy", "queued", "1 messages wait before it"},
+		{"client_id=c&topic=forbidden&publisher=other", "not_delivered", "do not allow the publisher to publish to this topic: publish by acl.conf:12"},
+		{"client_id=c&topic=secret/1", "not_delivered", "do not allow the client to receive this topic: receive by acl.conf:12"},
+		{"client_id=busy&topic=busy", "queued", "until the next PUBACK"},
+		{"client_id=busy&topic=busy", "queued", "queued ahead of this one: 1"},
 		{"client_id=c&topic=plain&qos=2", "delivered", "matches with QoS 1"},
 	}
 	for _, tt := range tests {
@@ -147,7 +147,7 @@ func TestWhyOfLargePackets(t *testing.T) {
 				} else {
 					refused++
 				}
-				if (got.Verdict == "delivered") != comes || !comes && !strings.Contains(fmt.Sprint(got.Findings), "the client takes 200 at most") {
+				if (got.Verdict == "delivered") != comes || !comes && !strings.Contains(fmt.Sprint(got.Findings), "the client accepts at most 200") {
 					t.Errorf("%v, QoS %d, %d bytes: %+v, comes: %t", version, qos, size, got, comes)
 				}
 			}
@@ -193,11 +193,11 @@ func TestWhyOfASlowConnection(t *testing.T) {
 	}
 	wrong := func() (answers []string) {
 		for query, says := range map[string][2]string{
-			"qos=0": {"not_delivered", "messages of QoS 0 are dropped"},
-			"qos=1": {"queued", "it waits in the queue until"},
+			"qos=0": {"not_delivered", "QoS 0 messages are dropped"},
+			"qos=1": {"queued", "the message stays queued until"},
 		} {
 			got := want[whyView](a, 200, "GET", "/api/v1/why?client_id=deaf&topic=t&"+query, "")
-			if text := fmt.Sprint(got.Findings); got.Verdict != says[0] || !strings.Contains(text, "were lost since the broker started: slow_connection") || !strings.Contains(text, "bytes wait for the connection") || !strings.Contains(text, says[1]) {
+			if text := fmt.Sprint(got.Findings); got.Verdict != says[0] || !strings.Contains(text, "dropped since the broker started: ") || !strings.Contains(text, "(slow_connection") || !strings.Contains(text, "bytes are pending on the connection") || !strings.Contains(text, says[1]) {
 				answers = append(answers, fmt.Sprintf("%s: %s %s", query, got.Verdict, text))
 			}
 		}
@@ -268,7 +268,7 @@ func TestWhyOfSessionsThatEnded(t *testing.T) {
 			c.Disconnect(packets.CodeSuccess)
 		}
 		synctest.Wait()
-		gone := "there is no session with this client identifier: the client never connected, or its session has ended or expired"
+		gone := "no session with this client ID: the client never connected, or its session has ended or expired"
 		if got := ask("clean"); !strings.HasPrefix(got, "not_delivered") || !strings.Contains(got, gone) {
 			t.Errorf("offline and clean: %s", got)
 		}

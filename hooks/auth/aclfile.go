@@ -301,7 +301,7 @@ func parseACLLine(line string) (*aclRule, error) {
 	case "3":
 		rule.access = ReadWrite
 	default:
-		return nil, fmt.Errorf("%q, want 1 (publish), 2 (subscribe) or 3 (both)", fields[3])
+		return nil, fmt.Errorf("invalid access %q; use 1 (publish), 2 (subscribe) or 3 (both)", fields[3])
 	}
 	for topic := range strings.SplitSeq(fields[4], ",") {
 		p, err := parsePattern(topic)

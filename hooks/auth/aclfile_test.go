@@ -186,18 +186,18 @@ func TestACLNarrower(t *testing.T) {
 func TestACLErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, file, want string }{
-		{"columns", "allow clientid * 3", "acl.conf:1: 4 columns, want 5"},
-		{"spaces between topics", "\nallow clientid * 3 a, b", "acl.conf:2: 6 columns"},
-		{"trailing comment", "allow clientid * 3 a # why", "acl.conf:1: 7 columns"},
-		{"first word", "permit clientid * 3 a", `acl.conf:1: "permit", want allow or deny`},
-		{"type", "allow client * 3 a", `"client", want clientid, username or ip`},
-		{"direction", "allow clientid * 4 a", `"4", want 1 (publish), 2 (subscribe) or 3 (both)`},
-		{"address", "allow ip 1.2.3 3 a", `"1.2.3", want an address`},
-		{"network", "allow ip 1.2.3.0/33 3 a", "want an address"},
+		{"columns", "allow clientid * 3", "acl.conf:1: expected 5 columns, got 4"},
+		{"spaces between topics", "\nallow clientid * 3 a, b", "acl.conf:2: expected 5 columns, got 6"},
+		{"trailing comment", "allow clientid * 3 a # why", "acl.conf:1: expected 5 columns, got 7"},
+		{"first word", "permit clientid * 3 a", `acl.conf:1: invalid permission "permit"; use allow or deny`},
+		{"type", "allow client * 3 a", `"client"; use clientid, username or ip`},
+		{"direction", "allow clientid * 4 a", `invalid access "4"; use 1 (publish), 2 (subscribe) or 3 (both)`},
+		{"address", "allow ip 1.2.3 3 a", `invalid address "1.2.3"; use an IP address`},
+		{"network", "allow ip 1.2.3.0/33 3 a", "use an IP address"},
 		{"topic", "allow clientid * 3 a#", `topic "a#"`},
 		{"empty topic", "allow clientid * 3 a,", `topic ""`},
 		{"placeholder beside a wildcard", "allow clientid * 3 %c#", `topic "%c#"`},
-		{"share", "allow clientid * 3 $share/g/a", "without $share"},
+		{"share", "allow clientid * 3 $share/g/a", "remove $share"},
 		{"every wrong line is told", "x\nallow clientid * 3 a\ny", "acl.conf:3"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

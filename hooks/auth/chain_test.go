@@ -143,7 +143,7 @@ func TestHookOptions(t *testing.T) {
 	}{
 		{"none", nil, "*auth.Options"},
 		{"another type", auth.Options{}, "*auth.Options"},
-		{"no source", &auth.Options{}, "name no source"},
+		{"no source", &auth.Options{}, "no authentication backend is configured"},
 		{"bad data", &auth.Options{Data: []byte("acl: 3")}, "line 1"},
 		{"bad ledger", &auth.Options{Ledger: &auth.Ledger{ACL: auth.ACLRules{{Remote: "x"}}}}, "acl[0]"},
 		{"no source at all", &auth.Options{Sources: []auth.Source{nameOnly("x")}}, "neither"},

@@ -153,11 +153,11 @@ func TestGoAuthQueries(t *testing.T) {
 		wantCode(t, "nobody", b.dialRefused(t, "", user("x", "nobody", "secret")).Connack.Code, packets.ErrBadUsernameOrPassword)
 
 		e, err := hook.Explain(&auth.Request{ClientID: "dev", Username: "goauth", Action: auth.Publish, Topic: "up/goauth"})
-		if err != nil || len(e.Steps) < 2 || !strings.Contains(e.Steps[0].Why, "as read") || !strings.HasPrefix(e.Rule, d.Name+" goauth") {
+		if err != nil || len(e.Steps) < 2 || !strings.Contains(e.Steps[0].Why, "(cached ") || !strings.HasPrefix(e.Rule, d.Name+" goauth") {
 			t.Errorf("explained as %+v, %v", e, err)
 		}
 		e, err = hook.Explain(&auth.Request{Username: "goauth", Action: auth.Connect})
-		if err != nil || !strings.Contains(e.Rule, "decides by the password") {
+		if err != nil || !strings.Contains(e.Rule, "decides based on the password") {
 			t.Errorf("a login is explained as %+v, %v", e, err)
 		}
 	})

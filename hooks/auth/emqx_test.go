@@ -144,7 +144,7 @@ func TestEMQXTopics(t *testing.T) {
 	wantCode(t, "a filter with a wildcard", c.Subscribe("a/#", 0), denied)
 	e, err := hook.Explain(&auth.Request{ClientID: "c", Username: "ann", Action: auth.Publish, Topic: "other"})
 	must(t, err)
-	if last := e.Steps[len(e.Steps)-1]; last.Why != "it does not allow it" || !strings.Contains(e.Steps[0].Why, "asked about each topic") {
+	if last := e.Steps[len(e.Steps)-1]; last.Why != "not allowed by the backend" || !strings.Contains(e.Steps[0].Why, "queried for each topic") {
 		t.Errorf("explained as %+v", e.Steps)
 	}
 	pk := user("c", "ann", "secret")
@@ -184,10 +184,10 @@ func TestEMQXParameters(t *testing.T) {
 		b.dial(t, "", user("c", name, password))
 	}
 	for want, o := range map[string]httpauth.Options{
-		"only in the query string":   {LoginURL: "http://127.0.0.1/${username}", EMQX: &httpauth.EMQX{}},
-		"${cert} stands for nothing": {LoginURL: "http://127.0.0.1/?a=${cert}", EMQX: &httpauth.EMQX{}},
-		"${qos} stands for nothing":  {LoginURL: "http://127.0.0.1/", EMQX: &httpauth.EMQX{Parameters: map[string]string{"qos": "${qos}"}}},
-		"are both set":               {LoginURL: "http://127.0.0.1/", EMQX: &httpauth.EMQX{}, GoAuth: &httpauth.GoAuth{}},
+		"only in the query string": {LoginURL: "http://127.0.0.1/${username}", EMQX: &httpauth.EMQX{}},
+		"${cert} is not supported": {LoginURL: "http://127.0.0.1/?a=${cert}", EMQX: &httpauth.EMQX{}},
+		"${qos} is not supported":  {LoginURL: "http://127.0.0.1/", EMQX: &httpauth.EMQX{Parameters: map[string]string{"qos": "${qos}"}}},
+		"are both set":             {LoginURL: "http://127.0.0.1/", EMQX: &httpauth.EMQX{}, GoAuth: &httpauth.GoAuth{}},
 	} {
 		if _, err := httpauth.New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -284,7 +284,7 @@ func TestBrokenServiceIsLoggedOnce(t *testing.T) {
 		})
 	login := func(name string) packets.Code { return b.dialRefused(t, "", user("c", name, "x")).Connack.Code }
 	wantCode(t, "a login", login("ann"), packets.ErrServerUnavailable)
-	eventually(t, "the outage", func() bool { return log.count("access source is unavailable") == 1 })
+	eventually(t, "the outage", func() bool { return log.count("authentication backend unavailable") == 1 })
 	for range 100 {
 		wantCode(t, "a login", login("ann"), packets.ErrServerUnavailable)
 	}
@@ -292,7 +292,7 @@ func TestBrokenServiceIsLoggedOnce(t *testing.T) {
 	eventually(t, "the end of the outage", func() bool { return login("ann") == packets.CodeSuccess })
 	wantCode(t, "a question that fails", login("odd"), packets.ErrServerUnavailable)
 	wantCode(t, "another one", login("ann"), packets.CodeSuccess)
-	if away, back := log.count("access source is unavailable"), log.count("access source answers"); away != 1 || back > 2 { // one of them from the start
+	if away, back := log.count("authentication backend unavailable"), log.count("authentication backend available"); away != 1 || back > 2 { // one of them from the start
 		t.Errorf("%d times away, %d times back", away, back)
 	}
 }

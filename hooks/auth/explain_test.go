@@ -24,26 +24,26 @@ func TestExplain(t *testing.T) {
 		steps    []string // rule: why
 	}{
 		{"allowed by the second", who{"0001", "u", far}, "", pub, "a", mqtt.Allow, "acl.conf:5", []string{
-			"acl.conf:4 pass: it is about the other direction", "acl.conf:5 allow: it is the first that fits",
+			"acl.conf:4 pass: applies to a different action", "acl.conf:5 allow: first matching rule",
 		}},
 		{"the type first", who{"0002", "admin", far}, "", sub, "a/#", mqtt.Allow, "acl.conf:6", []string{
-			"acl.conf:4 pass: it is about another address", "acl.conf:5 pass: it is about another client ID",
-			"acl.conf:6 allow: it is the first that fits",
+			"acl.conf:4 pass: applies to a different address", "acl.conf:5 pass: applies to a different client ID",
+			"acl.conf:6 allow: first matching rule",
 		}},
-		{"on to the next source", who{"c", "melon", far}, "", sub, "$SYS/#", mqtt.Deny, "no rule fits", []string{
-			"acl.conf:4 pass: it is about another address", "acl.conf:5 pass: it is about another client ID",
-			"acl.conf:6 pass: it is about another user name", "acl.conf:7 pass: it is about another user name",
-			"acl.conf:8 pass: it is about the other direction", "acl.conf:9 pass: it is about the other direction",
-			"acl.conf:10 pass: none of its topics covers the one asked for",
-			"ledger acl[0] pass: it is about another address", "ledger acl[1] pass: none of its filters covers the topic",
+		{"on to the next source", who{"c", "melon", far}, "", sub, "$SYS/#", mqtt.Deny, "no ACL rule matches", []string{
+			"acl.conf:4 pass: applies to a different address", "acl.conf:5 pass: applies to a different client ID",
+			"acl.conf:6 pass: applies to a different username", "acl.conf:7 pass: applies to a different username",
+			"acl.conf:8 pass: applies to a different action", "acl.conf:9 pass: applies to a different action",
+			"acl.conf:10 pass: none of its topics covers the requested topic",
+			"ledger acl[0] pass: applies to a different address", "ledger acl[1] pass: none of its filters covers the topic",
 			"ledger acl[2] pass: none of its filters covers the topic",
 		}},
 		{"shared", who{"0001", "", far}, "", sub, "$share/g/a", mqtt.Allow, "acl.conf:5", nil},
-		{"$SYS is nobody's", who{"0001", "", far}, "", pub, "$SYS/a", mqtt.Deny, "no client may publish topics of the server, whatever the rules say", nil},
+		{"$SYS is nobody's", who{"0001", "", far}, "", pub, "$SYS/a", mqtt.Deny, "clients cannot publish to the server's reserved topics, regardless of the ACL", nil},
 		{"connect", who{"c", "melon", far}, "password2", auth.Connect, "", mqtt.Allow, "ledger auth[1]", []string{
-			"ledger auth[0] pass: it is about another user name", "ledger auth[1] allow: it is the first that fits",
+			"ledger auth[0] pass: applies to a different username", "ledger auth[1] allow: first matching rule",
 		}},
-		{"connect without", who{"c", "", far}, "", auth.Connect, "", mqtt.Deny, "no access source knows the client", nil},
+		{"connect without", who{"c", "", far}, "", auth.Connect, "", mqtt.Deny, "client not found in any authentication backend", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

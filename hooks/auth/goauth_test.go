@@ -218,7 +218,7 @@ func TestGoAuthRemembers(t *testing.T) {
 			t.Errorf("questions: %v", service.asked)
 		}
 	})
-	for topic, want := range map[string]string{"up": "it allows it", "no": "it does not allow it"} {
+	for topic, want := range map[string]string{"up": "allowed by the backend", "no": "not allowed by the backend"} {
 		e, err := hook.Explain(&auth.Request{ClientID: "c", Username: "ann", Action: auth.Publish, Topic: topic})
 		must(t, err)
 		if got := e.Steps[len(e.Steps)-1]; got.Why != want || got.Rule != "http" {

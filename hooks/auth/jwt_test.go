@@ -141,10 +141,10 @@ func TestTokenKeys(t *testing.T) {
 func TestTokenOptions(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]jwt.Options{
-		"name one of":      {},
-		"does not fit":     {Secret: tokenSecret, Algorithms: []string{"RS256"}},
-		"HS256\" does not": {JWKS: "http://localhost", Algorithms: []string{"HS256"}},
-		"not in PEM":       {PublicKey: []byte("x")},
+		"set exactly one of": {},
+		"does not match":     {Secret: tokenSecret, Algorithms: []string{"RS256"}},
+		"HS256\" does not":   {JWKS: "http://localhost", Algorithms: []string{"HS256"}},
+		"not in PEM":         {PublicKey: []byte("x")},
 	} {
 		if _, err := jwt.New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -239,12 +239,12 @@ func TestLedgerErrors(t *testing.T) {
 		{"unknown key in JSON", "{\n\"auth\": [\n{\"user\": \"a\"}]}", "line 3"},
 		{"wrong type", "acl: 3\n", "line 1"},
 		{"bad JSON", "{\n\n\"auth\": x}", "line 3"},
-		{"more than one value", "{} {}", "follows"},
-		{"access", "acl:\n- filters: {a: 4}\n", `acl[0].filters: "a": access 4, want 0`},
+		{"more than one value", "{} {}", "unexpected data after"},
+		{"access", "acl:\n- filters: {a: 4}\n", `acl[0].filters: "a": invalid access 4; use 0`},
 		{"negative access", "acl:\n- filters: {a: -1}\n", "line 2"},
 		{"filter", "acl:\n- filters: {a#: 1}\n", `"a#"`},
-		{"share", "acl:\n- filters: {$share/g/a: 1}\n", "without $share"},
-		{"remote", "auth:\n- remote: nowhere\n", `auth[0]: remote "nowhere"`},
+		{"share", "acl:\n- filters: {$share/g/a: 1}\n", "remove $share"},
+		{"remote", "auth:\n- remote: nowhere\n", `auth[0]: invalid remote "nowhere"`},
 		{"user's name", "users:\n  a: {username: b}\n", "users.a"},
 		{"twice the same key", "acl: []\nacl: []\n", "line 2"},
 		{"twice the same user", "users:\n  a: {password: x}\n  b: {password: x}\n  a: {password: y}\n", `line 4: mapping key "a" already defined at line 2`},
@@ -252,12 +252,12 @@ func TestLedgerErrors(t *testing.T) {
 		{"twice and unknown", "acl: []\nacl: []\nother: 1\n", `line 2: mapping key "acl" already defined at line 1; line 3: field other not found`},
 		{"a password that is a comment", "auth:\n- username: joe\n  password: #secret\n  allow: true\n", "line 3: password has no value"},
 		{"a password in its own line", "auth:\n- username: joe\n  password:\n  allow: true\n", "line 3: password has no value"},
-		{"the only filter is a comment", "acl:\n- username: joe\n  filters:\n    #: 1\n", `line 4: this is a comment`},
-		{"a filter is a comment", "acl:\n- filters:\n    a: 3\n    #: 0\n", `line 4: this is a comment`},
+		{"the only filter is a comment", "acl:\n- username: joe\n  filters:\n    #: 1\n", `line 4: an unquoted # starts a comment`},
+		{"a filter is a comment", "acl:\n- filters:\n    a: 3\n    #: 0\n", `line 4: an unquoted # starts a comment`},
 		{"a rule is a comment", "auth:\n- #username: joe\n", "line 2: an entry of auth has no value"},
-		{"null in JSON", "{\"auth\": [{\"username\": \"joe\",\n\"password\": null, \"allow\": true}]}", "line 2: null is no value"},
+		{"null in JSON", "{\"auth\": [{\"username\": \"joe\",\n\"password\": null, \"allow\": true}]}", "line 2: null is not allowed"},
 		{"Windows-1252", "{\"users\":\n{\"j\xfcrgen\": {\"disallow\": true}}}", "ledger:2: this line is not UTF-8"},
-		{"a tab", "acl:\n\t- username: a\n", "line 2: not YAML: a tab indents"},
+		{"a tab", "acl:\n\t- username: a\n", "line 2: invalid YAML: this line is indented with a tab"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -328,13 +328,13 @@ func TestLedgerThatHasLostItsRulesIsLogged(t *testing.T) {
 	var log logged
 	path := file(t, "ledger.yml", "acl: [{username: joe}]\n")
 	_, hook := startBroker(t, &auth.Options{Sources: []auth.Source{openLedger(t, path)}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	const line = "the ledger has no ACL rules left"
+	const line = "ledger has no ACL rules left"
 	if log.count(line) != 0 {
 		t.Error("it is said of a ledger with rules")
 	}
 	file(t, path, "users: {joe: {password: x}}\n")
 	must(t, hook.Reload())
-	if log.count(line) != 1 || log.count("admitted clients may publish and subscribe everything") != 0 {
+	if log.count(line) != 1 || log.count("connected clients can publish and subscribe to any topic") != 0 {
 		t.Error("the log does not say that nothing is allowed")
 	}
 	file(t, path, "acl: [{}]\n")

@@ -103,13 +103,13 @@ func TestMosquittoACL(t *testing.T) {
 func TestMosquittoACLRefuses(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ text, want string }{
-		{"topic\n", "f:1: there is nothing behind topic"},
-		{"user  \n", "f:1: there is nothing behind user"},
-		{"\n#\ntopic reed a\n", `f:3: "reed", want read, write, readwrite or deny before the topic`},
+		{"topic\n", "f:1: topic requires a value"},
+		{"user  \n", "f:1: user requires a value"},
+		{"\n#\ntopic reed a\n", `f:3: invalid access "reed"; use read, write, readwrite or deny before the topic`},
 		{"topic a/#/b\n", `f:1: topic "a/#/b": `},
-		{"topic a\nallow a\n", `f:2: "allow", want user, topic or pattern`},
-		{"user j\xfcrgen\ntopic deny b\xfcro\n", `f:1: "j\xfcrgen" is not in UTF-8`},
-		{"user ann\ntopic a b\ntopic\n", "f:2: \"a\", want read, write, readwrite or deny before the topic\nf:3: there is nothing"},
+		{"topic a\nallow a\n", `f:2: unknown keyword "allow"; use user, topic or pattern`},
+		{"user j\xfcrgen\ntopic deny b\xfcro\n", `f:1: "j\xfcrgen" is not valid UTF-8`},
+		{"user ann\ntopic a b\ntopic\n", "f:2: invalid access \"a\"; use read, write, readwrite or deny before the topic\nf:3: topic requires a value"},
 	} {
 		if _, err := auth.ParseACL("f", []byte(tt.text)); err == nil || !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%q: error %v, want %s", tt.text, err, tt.want)
@@ -121,7 +121,7 @@ func TestMosquittoACLRefuses(t *testing.T) {
 func TestMosquittoPatternsForEverybody(t *testing.T) {
 	t.Parallel()
 	rules, err := auth.ParseACL("f", []byte("pattern read open\nuser ann\npattern readwrite #\npattern read mail/%u\npattern deny closed\ntopic ann/#\n"))
-	want := []string{`f:3: "pattern readwrite #" is for everybody, and not for user ann alone: write topic for that`}
+	want := []string{`f:3: "pattern readwrite #" applies to all clients, not only to user ann; use a topic line to limit it to that user`}
 	if got := rules.Warnings(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("warnings %q, %v; want %q", got, err, want)
 	}

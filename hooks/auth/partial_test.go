@@ -134,8 +134,8 @@ func TestRefusedSubscriptionIsLogged(t *testing.T) {
 	wantCode(t, "secret/1", c.Subscribe("secret/1", 0), denied)
 	wantCode(t, "other", c.Subscribe("other", 0), denied)
 	for _, want := range []string{
-		`msg="subscription refused" client_id=j username=joe filter=secret/1 err="not authorized: acl.conf:1 refuses it"`,
-		`filter=other err="not authorized: no rule allows it"`,
+		`msg="subscription refused" client_id=j username=joe filter=secret/1 err="not authorized: denied by acl.conf:1"`,
+		`filter=other err="not authorized: no ACL rule allows this action"`,
 	} {
 		if log.count(want) != 1 {
 			t.Errorf("the log has no line with %s", want)

@@ -43,7 +43,7 @@ func TestPasswordFileInChain(t *testing.T) {
 	wantCode(t, "unknown", b.dialRefused(t, "", user("4", "dan", "c")).Connack.Code, packets.ErrBadUsernameOrPassword)
 
 	e, err := hook.Explain(request(t, who{user: "ann"}, auth.Connect, ""))
-	if err != nil || e.Decision != mqtt.Pass || e.Rule != "passwd decides by the password" {
+	if err != nil || e.Decision != mqtt.Pass || e.Rule != "passwd decides based on the password" {
 		t.Errorf("explained: %+v, %v", e, err)
 	}
 

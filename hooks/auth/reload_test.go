@@ -189,7 +189,7 @@ func TestWatchFiles(t *testing.T) {
 		}
 		file(t, path, "nonsense\n")
 		wait(5 * time.Second)
-		if n := log.count("not valid"); n != 1 {
+		if n := log.count("invalid access rules"); n != 1 {
 			t.Errorf("complained %d times, want once", n)
 		}
 		if !allowed("longer") {

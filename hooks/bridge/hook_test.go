@@ -262,7 +262,7 @@ func TestPauseAndRefusal(t *testing.T) {
 		for range 9 {
 			c.Publish("t", "x", 1, false)
 		}
-		if got := len(to.topics()); got != 10 || strings.Count(log.String(), "refuses a message") != 1 {
+		if got := len(to.topics()); got != 10 || strings.Count(log.String(), "target rejected message") != 1 {
 			t.Errorf("%d refusals are in the log as\n%s", got, log)
 		}
 	})

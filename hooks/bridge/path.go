@@ -46,7 +46,7 @@ func CheckJSON(payload []byte) error {
 	case len(payload) == 0:
 		return fmt.Errorf("%w: it is empty", ErrNoJSON)
 	case strings.HasPrefix(syntax.Error(), "unexpected end"):
-		return fmt.Errorf("%w: it is truncated after %d bytes", ErrNoJSON, len(payload))
+		return fmt.Errorf("%w: it is truncated after byte %d", ErrNoJSON, len(payload))
 	}
 	return fmt.Errorf("%w: byte %d: %w", ErrNoJSON, syntax.Offset, syntax)
 }

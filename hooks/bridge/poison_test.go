@@ -148,7 +148,7 @@ func TestSuspects(t *testing.T) {
 				if strings.Join(got, " ") != tt.want || len(kept) != tt.aside || st.Waiting != 0 || !st.Connected || st.Forwarded != int64(len(strings.Fields(tt.published))-tt.aside) {
 					t.Errorf("got %q, want %q, and %d are put aside, want %d; the bridge says %+v", got, tt.want, len(kept), tt.aside, st)
 				}
-				if len(kept) > 0 && !strings.HasSuffix(kept[0].Reason, "times while the target took another message: error 500") {
+				if len(kept) > 0 && !strings.HasSuffix(kept[0].Reason, "times while the target accepted another message: error 500") {
 					t.Errorf("the reason is %q", kept[0].Reason)
 				}
 			})
@@ -257,7 +257,7 @@ func TestSuspectsAreNotDiscarded(t *testing.T) {
 					pass(time.Minute)
 					got, st := strings.ReplaceAll(strings.Join(payloadsOf(refusedOf(t, b)), " "), fill, ""), b.Status()
 					if got != kept || st.Discarded != discarded || st.Connected == waits || (st.Waiting > 0) != waits ||
-						waits && !strings.Contains(st.LastError, "again or delete them") {
+						waits && !strings.Contains(st.LastError, "resend or delete the dead-lettered messages") {
 						t.Fatalf("kept %q, want %q; the bridge says %+v", got, kept, st)
 					}
 				}

@@ -319,7 +319,7 @@ func TestRefusedMessageIsPublishedAgain(t *testing.T) {
 		}
 		publishEach(t, mqtttest.NewServer(t, b, other), "1 2 3 4 5")
 		pass(time.Minute)
-		if st := b.Status(); st.Waiting == 0 || !strings.Contains(st.LastError, "until refused takes them") {
+		if st := b.Status(); st.Waiting == 0 || !strings.Contains(st.LastError, "until they can be published to refused") {
 			t.Errorf("the bridge says %+v", st)
 		}
 		to.comeBack()

@@ -49,7 +49,7 @@ func TestTargetRefusesEverything(t *testing.T) {
 						t.Helper()
 						pass(time.Minute)
 						if st := b.Status(); st.Discarded != 0 || (st.Refused == 0) != (limits.MaximumBytes == 10) || st.Waiting == 0 || st.Refused+st.Waiting != sent ||
-							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "filled the dead-letter queue") || !strings.Contains(st.LastError, "too hot") {
+							!st.Connected || !st.Refusing || !strings.Contains(st.LastError, "the dead-letter queue is full") || !strings.Contains(st.LastError, "too hot") {
 							t.Fatalf("%+v", st)
 						}
 					}

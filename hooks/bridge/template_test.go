@@ -126,8 +126,8 @@ func TestCheckPayload(t *testing.T) {
 	value, _ := bridge.ParsePayload("${payload.temp}")
 	for payload, want := range map[string]string{
 		`{"temp":7}`: "", `{"other":1}`: "", `7`: "", ``: "", `{"temp":7}` + "\x00": "", `{"temp":7}` + "\x00\r\n": "",
-		`{"temp":7`:         "it is cut off after 9 bytes",
-		`{"temp":7,"hum":4`: "it is cut off after 17 bytes",
+		`{"temp":7`:         "it is truncated after byte 9",
+		`{"temp":7,"hum":4`: "it is truncated after byte 17",
 		`{"temp":21,5}`:     "byte 12: invalid character '5'",
 		"21.5\x00":          "byte 5: invalid character",
 		`nonsense`:          "byte 2: invalid character 'o'",
@@ -217,12 +217,12 @@ func TestDecoding(t *testing.T) {
 	}{
 		{`[${payload.a},${payload},"${payload}"]`, "back", `}1:"a"{`, "", `[1,{"a":1},"{\"a\":1}"] <nil>`, 1},
 		{`${payload}`, "back", `}1:"a"{`, "", `}1:"a"{ <nil>`, 0},
-		{`[${payload}]`, "back", `B`, "", `["B"] decode the payload: the payload is not JSON: byte 1: invalid character 'B' looking for beginning of value`, 1},
-		{`["${payload}"]`, "back", `{`, "", `["{"] decode the payload: the payload is not JSON: it is cut off after 1 bytes`, 1},
+		{`[${payload}]`, "back", `B`, "", `["B"] decode payload: the payload is not valid JSON: byte 1: invalid character 'B' looking for beginning of value`, 1},
+		{`["${payload}"]`, "back", `{`, "", `["{"] decode payload: the payload is not valid JSON: it is truncated after byte 1`, 1},
 		{`[${hex(payload)}]`, "back", `B`, "", `["42"] <nil>`, 0},
 		{`${payload.a}`, "other", `{"a":1}`, "", `1 <nil>`, 0},
 		{`${payload.a}`, "back", `}1:"a"{`, `{"a":2}`, `2 <nil>`, 0},
-		{`${payload.a}`, "back", `1:"a"{`, "", ` decode the payload: the payload is not JSON: it is cut off after 6 bytes`, 1},
+		{`${payload.a}`, "back", `1:"a"{`, "", ` decode payload: the payload is not valid JSON: it is truncated after byte 6`, 1},
 	} {
 		template, _ := bridge.ParsePayload(tt.text)
 		var format backwards
@@ -265,7 +265,7 @@ func TestCustomPlaceholders(t *testing.T) {
 	if got := template.Text(m); got != "a%2Fb/up/21.5" {
 		t.Errorf("have %s", got)
 	}
-	if _, err := places.Parse("${client_id}", bridge.Text); err == nil || !strings.HasSuffix(err.Error(), "there are key, header.name and payload") {
+	if _, err := places.Parse("${client_id}", bridge.Text); err == nil || !strings.HasSuffix(err.Error(), "the available placeholders are key, header.name and payload") {
 		t.Errorf("have %v", err)
 	}
 }
@@ -273,29 +273,29 @@ func TestCustomPlaceholders(t *testing.T) {
 func TestTemplateErrors(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"größe ${payload":          "column 7: this ${ has no }",
-		"a/${clientid}":            "column 3: there is no ${clientid}; there are topic, topic[0], client_id",
-		"${topic[x]}":              "column 1: ${topic[x]}: write a number between [ and ]",
-		`${payload["a]}`:           `or a name in quotes, like ["PM2.5"]`,
-		`${payload[""]}`:           "or a name in quotes",
-		"${base32(payload)}":       "there is no function base32",
+		"größe ${payload":          "column 7: ${ has no closing }",
+		"a/${clientid}":            "column 3: unknown placeholder ${clientid}; the available placeholders are topic, topic[0], client_id",
+		"${topic[x]}":              "column 1: ${topic[x]}: expected a zero-based index or a quoted name between [ and ]",
+		`${payload["a]}`:           `or a quoted name between [ and ], for example ["PM2.5"]`,
+		`${payload[""]}`:           "or a quoted name",
+		"${base32(payload)}":       "unknown function base32",
 		"${truncate(payload)}":     "maximum number of characters",
 		"${truncate(payload, 0)}":  "maximum number of characters",
-		"${hex(paylod)}":           "there is no ${paylod}",
-		"${at.hour}":               "there is no ${at.hour}",
-		"${properties}":            "there is no ${properties}",
-		"${properties[0]}":         "there is no ${properties[0]}",
-		"${qos.a}":                 "there is no ${qos.a}",
-		"${topic.a}":               "there is no ${topic.a}",
-		"${payload.}":              "write a name after each dot",
-		"${payload[1]x}":           "write a name after each dot",
-		`{"a":${qos} "b":1}`:       "column 13: no JSON",
-		`{"a":${qos}`:              "no JSON",
-		`{"a":${payload.temp}mm}`:  "column 21: no JSON",
-		`{"a":"x${payload.temp} }`: "no JSON",
-		`[${qos}0]`:                "column 8: no JSON",
-		`[-${payload.temp}]`:       "column 3: no JSON",
-		`{${client_id}:1}`:         "column 2: no JSON",
+		"${hex(paylod)}":           "unknown placeholder ${paylod}",
+		"${at.hour}":               "unknown placeholder ${at.hour}",
+		"${properties}":            "unknown placeholder ${properties}",
+		"${properties[0]}":         "unknown placeholder ${properties[0]}",
+		"${qos.a}":                 "unknown placeholder ${qos.a}",
+		"${topic.a}":               "unknown placeholder ${topic.a}",
+		"${payload.}":              "expected a name after each dot",
+		"${payload[1]x}":           "expected a name after each dot",
+		`{"a":${qos} "b":1}`:       "column 13: invalid JSON",
+		`{"a":${qos}`:              "invalid JSON",
+		`{"a":${payload.temp}mm}`:  "column 21: invalid JSON",
+		`{"a":"x${payload.temp} }`: "invalid JSON",
+		`[${qos}0]`:                "column 8: invalid JSON",
+		`[-${payload.temp}]`:       "column 3: invalid JSON",
+		`{${client_id}:1}`:         "column 2: invalid JSON",
 	} {
 		if _, err := bridge.ParsePayload(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: have %v, want %s", text, err, want)

@@ -152,7 +152,7 @@ func TestDebugOptions(t *testing.T) {
 			t.Errorf("%T: %v", good, err)
 		}
 	}
-	if err := s.AddHook(new(debug.Hook), debug.Options{}); err == nil || !strings.Contains(err.Error(), "want *debug.Options, got debug.Options") {
+	if err := s.AddHook(new(debug.Hook), debug.Options{}); err == nil || !strings.Contains(err.Error(), "expected *debug.Options, got debug.Options") {
 		t.Errorf("a struct instead of a pointer: %v", err)
 	}
 }

@@ -22,8 +22,8 @@ func TestEnvelope(t *testing.T) {
 		`{payload: "", properties: {user: [["linnet-route", "fake"]]}}`: `a/b "" 1 false  []`,
 		`{topic: "a/#", payload: 1}`:                                    "envelope: ",
 		`{topic: "$SYS/a", payload: 1}`:                                 "$SYS/a",
-		`{topic: "a"}`:                                                  "envelope: it needs either",
-		`{payload: 1, qos: 3}`:                                          "envelope: qos is 0, 1 or 2",
+		`{topic: "a"}`:                                                  "envelope: either payload or payload_base64",
+		`{payload: 1, qos: 3}`:                                          "envelope: qos must be 0, 1 or 2",
 		`{payload: 1, retained: true}`:                                  "envelope: the result must be an object",
 		"emqx(`SELECT * FROM \"#\"`, {action: `republish`, topic: `${topic}/c`, qos: `2`})[0]": `a/b/c "\xff" 2 true  []`,
 	} {
@@ -56,8 +56,8 @@ func TestEnvelope(t *testing.T) {
 func TestEMQXIsCheckedWhenItIsRead(t *testing.T) {
 	t.Parallel()
 	for split, want := range map[string]string{
-		`emqx(topic, {action: "mqtt"})`:                           "must be strings in quotes",
-		`emqx("SELECT * FROM a", {action: "mqtt", topic: topic})`: "must be strings in quotes",
+		`emqx(topic, {action: "mqtt"})`:                           "must be string literals",
+		`emqx("SELECT * FROM a", {action: "mqtt", topic: topic})`: "must be string literals",
 		`emqx("SELECT id FROM a", {action: "mqtt"})`:              "the field id is not available",
 		`emqx("SELECT * FROM a", {action: "redis"})`:              "use republish, mqtt",
 	} {

@@ -388,7 +388,7 @@ func BenchmarkPublish(b *testing.B) {
 func TestZeroHooksAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, hook := range []any{new(bridge.Bridge), new(rules.Hook)} {
-		if err := mqtt.New(nil).AddHook(hook, nil); err == nil || !strings.Contains(err.Error(), "make it with New") {
+		if err := mqtt.New(nil).AddHook(hook, nil); err == nil || !strings.Contains(err.Error(), "create the hook with New") {
 			t.Errorf("AddHook of a zero %T: %v", hook, err)
 		}
 	}

@@ -111,19 +111,19 @@ func TestConversionsToStrings(t *testing.T) {
 func TestNoJSON(t *testing.T) {
 	t.Parallel()
 	for payload, want := range map[string]string{
-		`{"temp":7`:             "cut off",
-		`{"temp":7,"on":tr`:     "cut off",
+		`{"temp":7`:             "truncated",
+		`{"temp":7,"on":tr`:     "truncated",
 		`nonsense`:              "plain text",
 		`{'temp': 31}`:          "double quotes",
 		`{temp: 31}`:            "double quotes",
-		`{"temp":7,"x":NaN}`:    "no NaN",
-		`{"temp":7}{"temp":8}`:  "something follows",
+		`{"temp":7,"x":NaN}`:    "does not allow NaN",
+		`{"temp":7}{"temp":8}`:  "unexpected data after",
 		"\ufeff" + `{"temp":7}`: "byte order mark",
 	} {
 		for _, when := range []string{"(payload.temp ?? 0) < 30", "changed(payload.temp)"} {
 			r := mustRule(t, rules.Options{When: when})
 			_, err := r.Apply(message("a", payload))
-			if err == nil || !strings.Contains(err.Error(), "the payload is no JSON") || !strings.Contains(err.Error(), want) || r.Stats().Failed != 1 {
+			if err == nil || !strings.Contains(err.Error(), "the payload is not valid JSON") || !strings.Contains(err.Error(), want) || r.Stats().Failed != 1 {
 				t.Errorf("%s of %s: %v, want %s", when, payload, err, want)
 			}
 		}
@@ -167,7 +167,7 @@ func TestStepsAreBounded(t *testing.T) { // not parallel: it counts what is allo
 		_, err := r.Apply(message("a", numbers))
 		took := time.Since(began)
 		runtime.ReadMemStats(&after)
-		if err == nil || !strings.Contains(err.Error(), "more than 1,000,000 steps") {
+		if err == nil || !strings.Contains(err.Error(), "exceeds 1,000,000 steps") {
 			t.Errorf("%s: %v", text, err)
 		}
 		if mb := (after.TotalAlloc - before.TotalAlloc) >> 20; mb > 100 || took > time.Minute {
@@ -187,7 +187,7 @@ func TestStepsOfLoops(t *testing.T) {
 	for text, want := range map[string]string{
 		`count(payload, "a-7" matches "^" + topic + "-[0-9]+$")`:    "5001",
 		`count(0..4999, uint16be(bytes, # * 2) > 0)`:                "5000",
-		`let key = string(payload); map(payload, lookup("t", key))`: "more than 1,000,000 steps",
+		`let key = string(payload); map(payload, lookup("t", key))`: "exceeds 1,000,000 steps",
 	} {
 		got, err := mustRule(t, rules.Options{Value: text, Sources: sources}).Apply(message("a", numbers))
 		if joined(got) != want && (err == nil || !strings.Contains(err.Error(), want)) {

@@ -146,7 +146,7 @@ func TestLatestFailsForATopicThatHadNoRoom(t *testing.T) {
 		{"a", "a", `["a",null]`},
 		{"b", "never", `[null,null]`},
 		{"named", "a", `["a","a"]`},
-		{"a", "b", "the rule was at a limit"},
+		{"a", "b", "the rule had reached a limit"},
 	} {
 		if got := outcome(r, "c", tt.topic, tt.payload); !strings.Contains(got, tt.want) {
 			t.Errorf("%+v: have %s", tt, got)
@@ -264,7 +264,7 @@ func TestOneMessageTakesBoundedMemory(t *testing.T) { // not parallel: it counts
 		o             rules.Options
 		payload, want string
 	}{
-		{rules.Options{When: "payload.v > 1"}, objects, "more than 64 MiB"},
+		{rules.Options{When: "payload.v > 1"}, objects, "exceed 64 MiB"},
 		{rules.Options{Value: "payload.t"}, objects, "1"},
 		{rules.Options{Value: "fromJSON(bytes)"}, objects, "1,000,000 steps"},
 		{rules.Options{Value: "payload.last"}, fill(`{`, `"":0,`, `"last":7}`), "7"},

@@ -117,10 +117,10 @@ func TestTemporaryRefusal(t *testing.T) {
 		s.broker.answer(packets.ErrQuotaExceeded)
 		s.check(t, "1 2 3 1 1", "")
 		s.broker.answer(nil) // 2 has expired
-		s.check(t, "1 2 3 1 1 3", "1, 2: the message expired on its way")
+		s.check(t, "1 2 3 1 1 3", "1, 2: the message expired before delivery")
 		s.broker.answer(packets.ErrNotAuthorized)
 		s.broker.answer(nil)
-		s.check(t, "1 2 3 1 1 3 4", "1, 2: the message expired on its way, 3: "+packets.ErrNotAuthorized.Error()+", 4")
+		s.check(t, "1 2 3 1 1 3 4", "1, 2: the message expired before delivery, 3: "+packets.ErrNotAuthorized.Error()+", 4")
 		s.broker.AwaitUp(t)
 	})
 }

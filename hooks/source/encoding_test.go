@@ -31,11 +31,11 @@ func TestCompressedBodies(t *testing.T) {
 		{"gzip", small, "200"},
 		{"X-GZIP", small, "200"},
 		{"identity", `{"t":1}`, "200"},
-		{"br", "x", "415 the Content-Encoding is not supported"},
+		{"br", "x", "415 unsupported Content-Encoding"},
 		{"gzip, gzip", small, "415 "},
 		{"gzip", `{"t":1}`, "400 the body is not valid gzip"},
 		{"gzip", small[:len(small)-1], "400 "},
-		{"gzip", gzipped(t, strings.Repeat("x", 101)), "413 the decompressed body has more than 100 bytes"},
+		{"gzip", gzipped(t, strings.Repeat("x", 101)), "413 the decompressed body exceeds maximum_size (100 bytes)"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			o := source.ReceiverOptions{Signature: &source.Signature{Header: "X-Sig", Secret: "secret"}, MaximumSize: 100}

@@ -70,11 +70,11 @@ func TestMessagesOfPosts(t *testing.T) {
 		{source.Options{Topic: "${payload.to}", Within: []string{"a/#"}}, "", `{"to":"a/b"}`, "", "200", `a/b {"to":"a/b"}`},
 		{source.Options{Topic: "${payload.to}", Within: []string{"a/#"}}, "", `{"to":"b"}`, "", `422 «b» is not within a/#`, ""},
 		{source.Options{Topic: "${payload.to}", Within: []string{"#"}}, "", `{"to":"a/+"}`, "", `422 «a/+»: `, ""},
-		{source.Options{Topic: "${payload.to}", Within: []string{"$SYS/#"}}, "", `{"to":"$SYS/a"}`, "", `422 «$SYS/a»: topics that begin with $`, ""},
-		{source.Options{Topic: "${payload.to}", Within: []string{"#"}}, "", `{"to":"a\n"}`, "", `422 «a\n»: the topic has a control character`, ""},
-		{source.Options{Topic: "a/${payload.id}"}, "", `{"id":""}`, "", "422 it lacks a value of the topic a/${payload.id}", ""},
-		{source.Options{Topic: "a", Payload: "${payload.n}"}, "", `{"n":7`, "", "422 the payload is not JSON: it is cut off", ""},
-		{source.Options{Topic: "a"}, "", strings.Repeat("x", 101), "", "413 the body has more than 100 bytes", ""},
+		{source.Options{Topic: "${payload.to}", Within: []string{"$SYS/#"}}, "", `{"to":"$SYS/a"}`, "", `422 «$SYS/a»: topics that start with $`, ""},
+		{source.Options{Topic: "${payload.to}", Within: []string{"#"}}, "", `{"to":"a\n"}`, "", `422 «a\n»: the topic contains a control character`, ""},
+		{source.Options{Topic: "a/${payload.id}"}, "", `{"id":""}`, "", "422 the record is missing a value for the topic template a/${payload.id}", ""},
+		{source.Options{Topic: "a", Payload: "${payload.n}"}, "", `{"n":7`, "", "422 the payload is not valid JSON: it is truncated", ""},
+		{source.Options{Topic: "a"}, "", strings.Repeat("x", 101), "", "413 the body exceeds maximum_size (100 bytes)", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _, c := receiving(t, nil, tt.o, withKey(""))
@@ -116,10 +116,10 @@ func TestLogins(t *testing.T) {
 		denial  string
 	}{
 		{withKey(""), []string{login}, ""},
-		{withKey(""), []string{"X-Key: secre"}, "X-Key is missing or wrong"},
-		{withKey(""), nil, "X-Key is missing or wrong"},
+		{withKey(""), []string{"X-Key: secre"}, "X-Key is missing or incorrect"},
+		{withKey(""), nil, "X-Key is missing or incorrect"},
 		{basic, []string{"Authorization: Basic YW5uOnNlY3JldA=="}, ""},
-		{basic, []string{"Authorization: Basic Ym9iOnNlY3JldA=="}, "user name or password"},
+		{basic, []string{"Authorization: Basic Ym9iOnNlY3JldA=="}, "username or password"},
 		{signed, []string{fmt.Sprintf("X-Sig: sha256=%X", sum("body"))}, ""},
 		{signed, []string{"X-Sig: " + base64.StdEncoding.EncodeToString(sum("body"))}, ""},
 		{signed, []string{fmt.Sprintf("X-Sig: %x", sum("other"))}, "the signature in X-Sig is wrong"},
@@ -127,7 +127,7 @@ func TestLogins(t *testing.T) {
 		{signed, nil, "X-Sig is missing"},
 		{both, []string{login}, "X-Sig is missing"},
 		{dated, at(now-299, now-299), ""},
-		{dated, at(now-301, now-301), "no time within five minutes"},
+		{dated, at(now-301, now-301), "a timestamp within five minutes"},
 		{dated, at(now, now-301), "the signature in X-Sig is wrong"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -225,7 +225,7 @@ func TestIdentifiersAreLimited(t *testing.T) {
 			}
 		}
 		run("11", 1, "")
-		run("223311", 3, "2 identifiers are stored today")
+		run("223311", 3, "limit of 2 stored request IDs")
 		run("44", 2, "")
 		<-time.After(24 * time.Hour)
 		run("1255", 1, "")
@@ -309,25 +309,25 @@ func TestPostComesAgain(t *testing.T) {
 func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]source.ReceiverOptions{
-		"anybody could publish":            {},
-		"X-Key has no value":               {Header: http.Header{"X-Key": {""}}},
-		"password: there is none":          {Username: "ann"},
-		"signature: write both":            {Signature: &source.Signature{Header: "X"}},
-		"signed: it must have ${payload},": {Signature: &source.Signature{Header: "X", Secret: "s", Signed: "${header.a}"}},
-		"and the header of the timestamp":  {Signature: &source.Signature{Header: "X", Secret: "s", TimestampHeader: "X-At"}},
-		"id: it is the same for all":       withKey("a"),
-		"id: column 1: there is no ${key}": withKey("${key}"),
+		"anyone could publish":                     {},
+		"X-Key has no value":                       {Header: http.Header{"X-Key": {""}}},
+		"password: a value is required":            {Username: "ann"},
+		"signature: both":                          {Signature: &source.Signature{Header: "X"}},
+		"signed: must contain ${payload},":         {Signature: &source.Signature{Header: "X", Secret: "s", Signed: "${header.a}"}},
+		"and the timestamp header":                 {Signature: &source.Signature{Header: "X", Secret: "s", TimestampHeader: "X-At"}},
+		"id: the value is the same for all":        withKey("a"),
+		"id: column 1: unknown placeholder ${key}": withKey("${key}"),
 	} {
 		if _, err := source.NewReceiver(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("have %v, want %s", err, want)
 		}
 	}
 	for want, o := range map[string]source.Options{
-		"publish: its first level comes from":       {Topic: "a${query.x}/b"},
-		`publish: "a/+/x"`:                          {Topic: "a/+/${query.x}"},
-		"publish: \"$SYS/a\": topics that begin":    {Topic: "$SYS/a"},
-		"payload: column 1: there is no ${topic}; ": {Topic: "a", Payload: "${topic}"},
-		`within: "#/a"`:                             {Topic: "a", Within: []string{"#/a"}},
+		"publish: the first topic level depends on":         {Topic: "a${query.x}/b"},
+		`publish: "a/+/x"`:                                  {Topic: "a/+/${query.x}"},
+		"publish: \"$SYS/a\": topics that start":            {Topic: "$SYS/a"},
+		"payload: column 1: unknown placeholder ${topic}; ": {Topic: "a", Payload: "${topic}"},
+		`within: "#/a"`:                                     {Topic: "a", Within: []string{"#/a"}},
 	} {
 		o.Name = "posts"
 		o.Origin, _ = source.NewReceiver(withKey(""))

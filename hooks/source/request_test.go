@@ -22,9 +22,9 @@ func TestValuesOfRequests(t *testing.T) {
 		{both, "&%76=a=b%2B", "x&v=%ff", form, "200", "a=b+|\xff"},
 		{both, "V=1&v=2", "v=3&V=4&v=5", form, "200", "1|3"},
 		{"${header.Host}", "", "", "", "200", "example.com"},
-		{both, many, "", "", "422 the query or the form has more than 10,000 parameters", ""},
-		{"${hex(form.v)}", "", many, form, "422 the query or the form has more than 10,000 parameters", ""},
-		{both, "", "--x--", multipart, "422 a multipart form cannot be read", ""},
+		{both, many, "", "", "422 the query string or form has more than 10,000 parameters", ""},
+		{"${hex(form.v)}", "", many, form, "422 the query string or form has more than 10,000 parameters", ""},
+		{both, "", "--x--", multipart, "422 multipart forms are not supported", ""},
 		{"${query.v}", "v=1", many, form, "200", "1"},
 		{"", "", "--x--", multipart, "200", "--x--"},
 	} {

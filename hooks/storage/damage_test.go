@@ -57,8 +57,8 @@ func TestDamagedRecord(t *testing.T) {
 		{"r", "a retained message is lost", "3 3 3 2 [t0 t9] [t1 t9] [t2 t9]"},
 		{"q", "a queued message is lost", "3 3 3 3 [t9] [t1 t9] [t2 t9]"},
 		{"m", "queued for several sessions is lost", "3 3 3 3 [t0] [t1] [t2]"},
-		{"n", "numbers of sessions", "3 3 3 3 [t0 t9] [t1 t9] [t2 t9]"},
-		{"v", "if the records can be read", "3 3 3 3 [t0 t9] [t1 t9] [t2 t9]"},
+		{"n", "session numbering", "3 3 3 3 [t0 t9] [t1 t9] [t2 t9]"},
+		{"v", "the other records are readable", "3 3 3 3 [t0 t9] [t1 t9] [t2 t9]"},
 	} {
 		for name, harm := range map[string]func(*disk, string){
 			"flipped bit": func(d *disk, key string) { d.overwrite(t, key, flip) },

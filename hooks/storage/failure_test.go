@@ -40,13 +40,13 @@ func TestStoreFull(t *testing.T) {
 	if got := queued(t, store, 1); len(got) > 0 {
 		t.Errorf("a removal was not done: %v", got)
 	}
-	if !store.Stats().Full || strings.Count(log.String(), "store is full") != 1 || strings.Contains(log.String(), "space again") {
+	if !store.Stats().Full || strings.Count(log.String(), "store full") != 1 || strings.Contains(log.String(), "no longer full") {
 		t.Errorf("full %t, and the log says %s", store.Stats().Full, &log)
 	}
 	d.set(func(d *disk) { d.refuse = nil })
 	// The number was refused together with the note that it is used: both again.
 	commit(t, store, func(tx mqtt.StoreTx) { tx.PutSession(session) })
-	if store.Stats().Full || strings.Count(log.String(), "store has space again") != 1 {
+	if store.Stats().Full || strings.Count(log.String(), "store no longer full") != 1 {
 		t.Errorf("full %t, and the log says %s", store.Stats().Full, &log)
 	}
 	commit(t, store, func(tx mqtt.StoreTx) { tx.DeleteSession(5000) })

@@ -294,7 +294,7 @@ func TestStopWhileDown(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return w.Result(), nil
 		},
-		"the password is wrong": func(*http.Request) (*http.Response, error) {
+		"incorrect password": func(*http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
 			w.WriteHeader(http.StatusUnauthorized)
 			return w.Result(), nil
@@ -317,7 +317,7 @@ func TestStopWhileDown(t *testing.T) {
 				}
 				<-time.After(time.Minute)
 				began := time.Now()
-				if err := h.Stop(); err == nil || !strings.Contains(err.Error(), "3 events were not posted") {
+				if err := h.Stop(); err == nil || !strings.Contains(err.Error(), "events not sent: 3") {
 					t.Errorf("the error is %v", err)
 				}
 				if took := time.Since(began); took != 5*time.Second {

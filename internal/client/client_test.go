@@ -276,7 +276,7 @@ func TestRefusals(t *testing.T) {
 func TestOldServer(t *testing.T) {
 	t.Parallel()
 	_, err := script(t, client.Options{}, func(s *mqtttest.Client) { s.Write([]byte{0x20, 2, 0, 1}) })
-	if err == nil || !strings.Contains(err.Error(), "older versions of MQTT") {
+	if err == nil || !strings.Contains(err.Error(), "older MQTT versions") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -351,9 +351,9 @@ func TestServerEndsTheConnection(t *testing.T) {
 	}{
 		{"DISCONNECT", []packets.Packet{&packets.Disconnect{Code: packets.ErrServerShuttingDown}}, "server shutting down"},
 		{"no word", nil, "closed the connection"},
-		{"a packet of clients", []packets.Packet{&packets.Pingreq{}}, "PINGREQ, which clients do not expect"},
+		{"a packet of clients", []packets.Packet{&packets.Pingreq{}}, "unexpected PINGREQ"},
 		{"an alias never set", []packets.Packet{aliased("", 3)}, "Topic Alias 3"},
-		{"the wrong acknowledgement", []packets.Packet{&packets.Pubcomp{PacketID: 1}}, "waits for PUBACK"},
+		{"the wrong acknowledgement", []packets.Packet{&packets.Pubcomp{PacketID: 1}}, "expected PUBACK"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -446,7 +446,7 @@ func TestMaximumPacketSize(t *testing.T) {
 	}
 	for qos := range byte(3) {
 		err := c.Publish(t.Context(), &packets.Publish{Topic: "a", Payload: make([]byte, 100), QoS: qos})
-		if err == nil || !strings.Contains(err.Error(), "bytes is too large: the server takes 20") {
+		if err == nil || !strings.Contains(err.Error(), "bytes exceeds the server's maximum packet size of 20") {
 			t.Errorf("QoS %d: error %v", qos, err)
 		}
 	}
@@ -522,7 +522,7 @@ func TestOptionsRefused(t *testing.T) {
 	}{
 		{"version", client.Options{Version: 6}, "version"},
 		{"keep alive", client.Options{KeepAlive: 20 * time.Hour}, "65535"},
-		{"inflight", client.Options{Inflight: -1}, "inflight"},
+		{"inflight", client.Options{Inflight: -1}, "in-flight"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

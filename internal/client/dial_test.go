@@ -96,8 +96,8 @@ func TestDialErrorsSayWhy(t *testing.T) {
 	}
 	for _, tt := range []struct{ name, url, want string }{
 		{"no listener", "unix://" + filepath.Join(t.TempDir(), "none.sock"), "no such file"},
-		{"no URL", "", "write mqtt://"},
-		{"an HTTP server", "ws://" + page.Listener.Addr().String() + "/here", "HTTP 404 instead of a WebSocket at /here"},
+		{"no URL", "", "use mqtt://"},
+		{"an HTTP server", "ws://" + page.Listener.Addr().String() + "/here", "HTTP 404 instead of a WebSocket upgrade at /here"},
 		{"an unknown authority", "mqtts://" + secure.Address(), "unknown authority"},
 		{"another name", strings.Replace("mqtts://"+secure.Address(), "127.0.0.1", "localhost", 1), "linnet certs --host localhost"},
 		{"plain text to TLS", "mqtt://" + secure.Address(), "connect to " + secure.Address()},
@@ -121,7 +121,7 @@ func TestDialTimeout(t *testing.T) {
 	}
 	t.Cleanup(func() { ln.Close() })
 	o := client.Options{URL: "mqtt://" + ln.Addr().String(), Timeout: 50 * time.Millisecond}
-	if _, err := client.Dial(t.Context(), o); err == nil || !strings.Contains(err.Error(), "no answer within 50ms") {
+	if _, err := client.Dial(t.Context(), o); err == nil || !strings.Contains(err.Error(), "no response within 50ms") {
 		t.Errorf("error %v", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())

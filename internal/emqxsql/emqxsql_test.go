@@ -127,25 +127,25 @@ func TestMessages(t *testing.T) {
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ sql, argument, template, want string }{
-		{``, "payload", "", "the SQL ends too early"},
-		{`SELECT * FROM "a" WHERE (`, "payload", "", "the SQL ends too early"},
+		{``, "payload", "", "unexpected end of SQL"},
+		{`SELECT * FROM "a" WHERE (`, "payload", "", "unexpected end of SQL"},
 		{`FOREACH payload.list FROM "a"`, "payload", "", "FOREACH is not supported"},
-		{`SELECT jq('.', payload) AS a FROM "a"`, "payload", "", "the function jq with 2 arguments"},
+		{`SELECT jq('.', payload) AS a FROM "a"`, "payload", "", "the function jq is not supported with this number of arguments (2)"},
 		{`SELECT peerhost FROM "a"`, "payload", "", "the field peerhost is not available"},
 		{`SELECT * FROM "a"`, "payload", "${id}", "the field id is not available"},
 		{`SELECT qos + 1 FROM "a"`, "payload", "", "a computed field has no name"},
-		{`SELECT * FROM "a" WHERE payload.on`, "payload", "", "EMQX cannot evaluate a condition"},
+		{`SELECT * FROM "a" WHERE payload.on`, "payload", "", "EMQX cannot evaluate a bare value as a condition"},
 		{`SELECT * FROM "a" WHERE qos NOT IN (1)`, "payload", "", "EMQX cannot evaluate NOT IN"},
 		{`SELECT * FROM "a" WHERE NOT (qos = 1 OR qos = 2)`, "payload", "", "EMQX cannot evaluate OR"},
 		{`SELECT * FROM "a" WHERE clientid = 'it''s'`, "payload", "", "the quotes in the string"},
 		{`SELECT * FROM "a" WHERE regex_match(topic, '(?=a)')`, "payload", "", "regex_match: "},
 		{`SELECT * FROM "a"`, "qos", "3", "qos cannot be"},
-		{`SELECT * FROM "a"`, "tpoic", "a", "an action has no argument tpoic"},
-		{`SELECT * FROM "a"`, "qos", "${topic}", "qos is not 0, 1 or 2"},
-		{`SELECT payload FROM "a"`, "payload", "${.}", "bytes that are not UTF-8"},
-		{`SELECT topic AS a` + strings.Repeat(", a + a AS a", 60) + ` FROM "a"`, "payload", "", "it takes too many steps"},
-		{`SELECT topic AS a` + strings.Repeat(", [a, a] AS a", 60) + ` FROM "a"`, "payload", "${a}", "it takes too many steps"},
-		{`SELECT 7 AS a` + strings.Repeat(", a * a AS a", 60) + ` FROM "a"`, "payload", "", "a number is too large"},
+		{`SELECT * FROM "a"`, "tpoic", "a", "unknown action argument tpoic"},
+		{`SELECT * FROM "a"`, "qos", "${topic}", "qos must be 0, 1 or 2"},
+		{`SELECT payload FROM "a"`, "payload", "${.}", "bytes that are not valid UTF-8"},
+		{`SELECT topic AS a` + strings.Repeat(", a + a AS a", 60) + ` FROM "a"`, "payload", "", "evaluation exceeds the step limit"},
+		{`SELECT topic AS a` + strings.Repeat(", [a, a] AS a", 60) + ` FROM "a"`, "payload", "${a}", "evaluation exceeds the step limit"},
+		{`SELECT 7 AS a` + strings.Repeat(", a * a AS a", 60) + ` FROM "a"`, "payload", "", "numeric overflow"},
 	} {
 		if _, err := run(tt.sql, map[string]string{"action": "republish", tt.argument: tt.template}, "\xff"); err == nil || !strings.HasPrefix(err.Error(), tt.want) {
 			t.Errorf("%.80s: error %v, want %s", tt.sql, err, tt.want)

@@ -12,7 +12,7 @@ func TestConsult(t *testing.T) {
 		"% {a}.\n{a, 'B c', [1, -2]}. % more": `{'a', 'B c', [1, -2]}`,
 		`{<<"é"/utf8>>, "a" "%b", <<>>}.`:     `{"é", "a%b", ""}`,
 		`"\"\\\.\s\101\x41\x{41}\d\n".`:       `"\"\\. AAA\x{7F}\x{A}"`,
-		"{allow, all}\n{deny, all}.":          "f:1: the full stop after this term is missing",
+		"{allow, all}\n{deny, all}.":          "f:1: missing period after this term",
 		"\n{allow all}.":                      "f:2: expected a comma or }",
 		"{allow, All}.":                       "f:1: expected a word",
 		"{allow,\n\"a}.\n":                    "f:2: the closing quote is missing",

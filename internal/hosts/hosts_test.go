@@ -89,7 +89,7 @@ func TestTry(t *testing.T) {
 			}
 		}
 		answers[2] = errRefused
-		if _, err := try(); !errors.Is(err, errRefused) || err.Error() != "good: refused; silent: no answer in time; refusing: refused" {
+		if _, err := try(); !errors.Is(err, errRefused) || err.Error() != "good: refused; silent: timed out; refusing: refused" {
 			t.Error(err)
 		}
 	})

@@ -88,13 +88,13 @@ func TestElsewhere(t *testing.T) {
 		want string // a part of the reason
 	}{
 		{"near", near, ""},
-		{"far", far, "192.0.2.1:1 is no loopback address"},
+		{"far", far, "192.0.2.1:1 is not a loopback address"},
 		{"a service mesh", mesh, "from 127.0.0.6:1 to 10.1.2.3:1883"},
 		{"a Unix socket", conn{nil, &net.UnixAddr{Net: "unix"}, &net.UnixAddr{Net: "unix", Name: "/run/x"}}, ""},
-		{"without addresses", conn{}, "is no loopback address"},
-		{"none", nil, "no connection"},
+		{"without addresses", conn{}, "is not a loopback address"},
+		{"none", nil, "no network connection"},
 		{"named by a proxy here", through(near, ""), ""},
-		{"named by a proxy elsewhere", through(far, ""), "192.0.2.1:1 is no loopback address"},
+		{"named by a proxy elsewhere", through(far, ""), "192.0.2.1:1 is not a loopback address"},
 		{"named by a proxy behind a service mesh", through(mesh, ""), "from 127.0.0.6:1"},
 		{"a proxy that knows better", through(near, "it is far"), "it is far"},
 		{"below TLS", tls.Server(through(near, "it is far"), nil), "it is far"},

@@ -65,7 +65,7 @@ var samples = []struct {
 	{"cbor cut off", "cbor", unhex("a2 6174 01"), "error: the payload is not CBOR"},
 	{"cbor that announces much", "cbor", unhex("9a003fffff 01"), "error: the payload is not CBOR"},
 	{"cbor too deep", "cbor", append(bytes.Repeat([]byte{0x81}, 65), 1), "error: nested level"},
-	{"cbor keys that become one string", "cbor", unhex("a2 01 01 6131 02"), "error: a map has a key twice"},
+	{"cbor keys that become one string", "cbor", unhex("a2 01 01 6131 02"), "error: a map has a duplicate key"},
 	{"json for cbor", "cbor", []byte(`{"t":21.7}`), "error: the payload is not CBOR"},
 	{"msgpack map", "msgpack", unhex("83 a174 ca41ad999a 07 d0fb a16c 92 c0 c4020102"), `{"7":-5,"l":[null,"AQI="],"t":21.7}`},
 	{"msgpack large number, time, extension", "msgpack", unhex("93 cfffffffffffffffff d6ff65000000 d42a07"), `[18446744073709551615,"2023-09-12T06:06:56Z",{"data":"Bw==","type":42}]`},
@@ -76,17 +76,17 @@ var samples = []struct {
 	{"msgpack extension without a length", "msgpack", unhex("c8 00"), "error: the payload is not MessagePack"},
 	{"msgpack broken time", "msgpack", unhex("d5ff0000"), "error: a timestamp has 2 bytes"},
 	{"msgpack that announces much", "msgpack", unhex("ddffffffff 01"), "error: the payload is not MessagePack"},
-	{"msgpack too deep", "msgpack", append(bytes.Repeat([]byte{0x91}, 65), 1), "error: more than 64 levels"},
-	{"msgpack keys that become one string", "msgpack", unhex("82 01 01 a131 02"), "error: a map has a key twice"},
+	{"msgpack too deep", "msgpack", append(bytes.Repeat([]byte{0x91}, 65), 1), "error: exceeds 64 levels"},
+	{"msgpack keys that become one string", "msgpack", unhex("82 01 01 a131 02"), "error: a map has a duplicate key"},
 	{"msgpack in Latin-1", "msgpack", unhex("83 a1fc 93 a4fc225c0a 90 80 a1f6 c40101 a174 07"), "{\"t\":7,\"\xf6\":\"AQ==\",\"\xfc\":[\"\xfc\\\"\\\\\\u000a\",[],{}]}"},
-	{"json for msgpack", "msgpack", []byte(`{"t":21.7}`), "error: 9 bytes follow its end"},
-	{"too long", "msgpack", make([]byte, payload.MaximumSize+1), "error: at most 1048576"},
+	{"json for msgpack", "msgpack", []byte(`{"t":21.7}`), "error: trailing bytes after the value: 9"},
+	{"too long", "msgpack", make([]byte, payload.MaximumSize+1), "error: exceeds the limit of 1048576"},
 	{
 		"sparkplug", "sparkplug", message(1, 1000, 2, message(1, "t", 3, 999, 4, 9, 12, float32(21.7)), 3, 4),
 		`{"list":[{"datatype":"Float","name":"t","timestamp":999,"value":21.7}],"metrics":{"t":21.7},"seq":4,"timestamp":1000}`,
 	},
 	{"json for sparkplug", "sparkplug", []byte(`{"online":true}`), "error: the payload is not Sparkplug B"},
-	{"protobuf without a schema", "protobuf", message(1, 1), "error: name one in payloads"},
+	{"protobuf without a schema", "protobuf", message(1, 1), "error: add one under payloads"},
 }
 
 func TestFormats(t *testing.T) {
@@ -145,8 +145,8 @@ func TestValuesOfSparkplug(t *testing.T) {
 		"FloatArray":         {message(4, 30, 16, unhex("9a99ad41")), "[21.7]"},
 		"BooleanArray":       {message(4, 32, 16, unhex("03000000 a0")), "[true,false,true]"},
 		"StringArray":        {message(4, 33, 16, "a\x00\x00b\x00"), `["a","","b"]`},
-		"array cut off":      {message(4, 24, 16, "abc"), "error: an array of Int32 has 3 bytes"},
-		"too few bits":       {message(4, 32, 16, unhex("ffffffff a0")), "error: does not fit its length"},
+		"array cut off":      {message(4, 24, 16, "abc"), "error: an array of Int32 has an invalid size of 3 bytes"},
+		"too few bits":       {message(4, 32, 16, unhex("ffffffff a0")), "error: does not match its declared length"},
 		"DataSet": {
 			message(4, 16, 17, message(2, "n", 2, "s", 3, 3, 3, []byte{12}, 4, message(1, message(1, -1), 1, message(6, "a")))),
 			`{"columns":["n","s"],"rows":[[-1,"a"]]}`,
@@ -155,7 +155,7 @@ func TestValuesOfSparkplug(t *testing.T) {
 			message(4, 19, 18, message(2, message(1, "rpm", 4, 3, 10, 7), 3, message(1, "p", 2, 12, 8, "v"), 4, "Motor")),
 			`{"metrics":{"rpm":7},"parameters":{"p":"v"},"template_ref":"Motor"}`,
 		},
-		"templates too deep": {deep, "error: more than 64 levels"},
+		"templates too deep": {deep, "error: exceeds 64 levels"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			value, err := payload.Sparkplug(message(2, append(c.metric, message(1, "m")...)))
@@ -265,8 +265,8 @@ func TestSchemas(t *testing.T) {
 		"cut off":          {"a.proto", schemaText, "", reading[:3], "error: the payload is not a Protobuf message plant.Reading"},
 		"too many fields":  {"a.proto", schemaText + "message L { repeated Reading r = 1; }", "L", bytes.Repeat(message(1, ""), 150_000), "error: more than 1048576 fields"},
 		"proto2, Latin-1":  {"a.proto", `syntax = "proto2"; message A { optional string s = 1; }`, "", message(1, "\xb0C"), "{\"s\":\"\xb0C\"}"},
-		"which message":    {"a.proto", schemaText + "message B {}", "", nil, "error: name the message, one of plant.B, plant.Reading"},
-		"no such message":  {"a.proto", schemaText, "Readng", nil, "error: it has no message Readng, but plant.Reading"},
+		"which message":    {"a.proto", schemaText + "message B {}", "", nil, "error: a message name is required; use one of plant.B, plant.Reading"},
+		"no such message":  {"a.proto", schemaText, "Readng", nil, "error: no message named Readng; the schema defines plant.Reading"},
 		"a mistake":        {"a.proto", schemaText + "message {", "", nil, "error: a.proto:14:"},
 		"a missing import": {"a.proto", `import "b.proto";`, "", nil, "error: b.proto"},
 		"Struct": {
@@ -275,7 +275,7 @@ func TestSchemas(t *testing.T) {
 			`{"o":{"l":[null,"x",{}],"t":0}}`,
 		},
 		"an import from the root": {"net/a.proto", `syntax = "proto3"; import "common/part.proto"; message A { Part p = 1; }`, "", message(1, message(1, 5)), `{"p":{"n":5}}`},
-		"text, another name":      {"a.txt", schemaText, "", nil, "error: let its name end with .proto"},
+		"text, another name":      {"a.txt", schemaText, "", nil, "error: give it the extension .proto"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

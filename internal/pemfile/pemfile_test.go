@@ -18,14 +18,14 @@ func TestPair(t *testing.T) {
 		{"a chain", server.PEM() + ca.PEM(), server.KeyPEM(), ""},
 		{"byte order marks", "\ufeff" + server.PEM(), "\ufeff" + server.KeyPEM(), ""},
 		{"a comment in Latin-1", "friendlyName: K\xfcche\n" + server.PEM(), server.KeyPEM(), ""},
-		{"the authority first", ca.PEM() + server.PEM(), server.KeyPEM(), "the key belongs to certificate 2 of the file, CN=server: put that first"},
-		{"another's key", server.PEM(), other.KeyPEM(), "the key does not match the certificate of CN=server"},
+		{"the authority first", ca.PEM() + server.PEM(), server.KeyPEM(), "the private key belongs to certificate 2 in the file, CN=server; put that certificate first"},
+		{"another's key", server.PEM(), other.KeyPEM(), "the private key does not match the certificate for CN=server"},
 		{"swapped", server.KeyPEM(), server.PEM(), "the two files are swapped"},
-		{"no certificate", "x", server.KeyPEM(), "the certificate file holds none in PEM"},
-		{"no key", server.PEM(), "x", "the key file holds none in PEM"},
-		{"DER", string(server.Certificate.Raw), server.KeyPEM(), "the certificate is in DER: openssl x509"},
-		{"an encrypted key", server.PEM(), "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", "the key is encrypted"},
-		{"an encrypted key of old", server.PEM(), "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n", "the key is encrypted"},
+		{"no certificate", "x", server.KeyPEM(), "the certificate file contains no PEM certificate"},
+		{"no key", server.PEM(), "x", "the key file contains no PEM private key"},
+		{"DER", string(server.Certificate.Raw), server.KeyPEM(), "the certificate is in DER format; convert it to PEM with openssl x509"},
+		{"an encrypted key", server.PEM(), "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", "encrypted private keys are not supported"},
+		{"an encrypted key of old", server.PEM(), "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n", "encrypted private keys are not supported"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -16,7 +16,7 @@ func TestParse(t *testing.T) {
 		"unix://:x@/run/s?db=1": "[/run/s] 1 x  ",
 		"rediss://a:1,[::1]":    "[a:1 [::1]:6379] 0   ",
 		"redis://:x@a,b:1/3?master_name=main&sentinel_password=y": "[a:26379 b:1] 3 x main y",
-		"redis://a?sentinel_password=y":                           "it has a login for Sentinels without master_name",
+		"redis://a?sentinel_password=y":                           "master_name is required when Sentinel credentials are set",
 	} {
 		s, err := redisurl.Parse(text)
 		have := fmt.Sprint(err)

@@ -11,7 +11,7 @@ import (
 // TestStateIsReportedOnce goes through the ways of a system that one keeps trying.
 func TestStateIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	away, wrong := errors.New("it is away"), errors.New("the password is wrong")
+	away, wrong := errors.New("it is away"), errors.New("incorrect password")
 	synctest.Test(t, func(t *testing.T) {
 		var s State
 		began := time.Now()

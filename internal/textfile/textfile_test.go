@@ -20,8 +20,8 @@ func TestDecode(t *testing.T) {
 		{"UTF-16, little end first", "\xFF\xFE\xFC\x00\n\x00", "ü\n", ""},
 		{"UTF-16, big end first", "\xFE\xFF\x00\xFC\x00\n", "ü\n", ""},
 		{"UTF-16 with a pair", "\xFE\xFF\xD8\x3D\xDE\x00", "😀", ""},
-		{"UTF-16 without a mark", "a\x00\n\x00", "", "f:1: there is a zero byte, as in UTF-16: save the file as UTF-8"},
-		{"Windows-1252", "a\r\nj\xFCrgen\r\n", "", "f:2: this line is not UTF-8, but probably Windows-1252"},
+		{"UTF-16 without a mark", "a\x00\n\x00", "", "f:1: the file contains a null byte and may be UTF-16; save it as UTF-8"},
+		{"Windows-1252", "a\r\nj\xFCrgen\r\n", "", "f:2: this line is not UTF-8 and is probably Windows-1252"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -46,7 +46,7 @@ func TestMissingFile(t *testing.T) {
 	if !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), filepath.Join(here, "missing")) {
 		t.Errorf("%v, want the full path", err)
 	}
-	if _, err = ReadPEM("~/missing"); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "only a shell knows") {
+	if _, err = ReadPEM("~/missing"); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), "~ is not expanded") {
 		t.Errorf("%v, want a word about ~", err)
 	}
 }

@@ -30,14 +30,14 @@ func TestExplain(t *testing.T) {
 		here   string
 		want   string
 	}{
-		{MQTT, "ws", "this port is for WebSocket without TLS; MQTT without TLS is at port 1883"},
-		{MQTT, "http", "this port is for HTTP; MQTT without TLS is at port 1883"},
-		{MQTT, "tls", "this port is for MQTT over TLS; MQTT without TLS is at port 1883"},
-		{HTTP, "tcp", "this port is for MQTT without TLS; WebSocket without TLS is at port 8083"},
-		{HTTP, "wss", "this port is for WebSocket over TLS; WebSocket without TLS is at port 8083"},
-		{HTTP, "https", "this port is for HTTPS; HTTP is at port 8080"},
-		{TLS, "tcp", "this port is for MQTT without TLS; MQTT over TLS is at port 8883"},
-		{TLS, "ws", "this port is for WebSocket without TLS; WebSocket over TLS is at port 8084"},
+		{MQTT, "ws", "this port is for WebSocket without TLS; MQTT without TLS is on port 1883"},
+		{MQTT, "http", "this port is for HTTP; MQTT without TLS is on port 1883"},
+		{MQTT, "tls", "this port is for MQTT over TLS; MQTT without TLS is on port 1883"},
+		{HTTP, "tcp", "this port is for MQTT without TLS; WebSocket without TLS is on port 8083"},
+		{HTTP, "wss", "this port is for WebSocket over TLS; WebSocket without TLS is on port 8083"},
+		{HTTP, "https", "this port is for HTTPS; HTTP is on port 8080"},
+		{TLS, "tcp", "this port is for MQTT without TLS; MQTT over TLS is on port 8883"},
+		{TLS, "ws", "this port is for WebSocket without TLS; WebSocket over TLS is on port 8084"},
 		{TLS, "http", "this port is for HTTP"},
 	} {
 		if got := Explain(tt.speech, tt.here, port); got != tt.want {

@@ -110,7 +110,7 @@ func TestLargestDatagramWithDTLS(t *testing.T) {
 				}
 				put(maxDatagram + 1)
 				d.nothing()
-				if log := log.String(); !strings.Contains(log, "DTLS datagram that is too large") || !strings.Contains(log, "size=8193") {
+				if log := log.String(); !strings.Contains(log, "oversized DTLS datagram") || !strings.Contains(log, "size=8193") {
 					t.Errorf("the log has %q", log)
 				}
 				put(maxDatagram)

@@ -34,14 +34,14 @@ func TestScopesOfRevocationLists(t *testing.T) {
 		want       string // of the refusal, "" where the list is enough
 	}{
 		{"a full one", nil, ""},
-		{"authorities only", scope(issuingDistributionPoint{OnlyCAs: true}), "one is for certificates of authorities only; add the authority's full list"},
+		{"authorities only", scope(issuingDistributionPoint{OnlyCAs: true}), "one list covers only CA certificates; add the CA's full list"},
 		{"users only", scope(issuingDistributionPoint{OnlyUsers: true}), ""},
-		{"attribute certificates only", scope(issuingDistributionPoint{OnlyAttributes: true}), "attribute certificates only"},
-		{"some reasons only", scope(issuingDistributionPoint{OnlyReasons: asn1.BitString{Bytes: []byte{0x40}, BitLength: 2}}), "some reasons"},
-		{"several issuers", scope(issuingDistributionPoint{Indirect: true}), "several issuers"},
+		{"attribute certificates only", scope(issuingDistributionPoint{OnlyAttributes: true}), "only attribute certificates"},
+		{"some reasons only", scope(issuingDistributionPoint{OnlyReasons: asn1.BitString{Bytes: []byte{0x40}, BitLength: 2}}), "some revocation reasons"},
+		{"several issuers", scope(issuingDistributionPoint{Indirect: true}), "indirect CRL"},
 		{"its distribution point", scope(at("http://ca.example/1.crl")), ""},
-		{"another distribution point", scope(at("http://ca.example/2.crl")), "another distribution point"},
-		{"an unreadable scope", []pkix.Extension{{Id: oidScope, Critical: true, Value: []byte{1}}}, "cannot be read"},
+		{"another distribution point", scope(at("http://ca.example/2.crl")), "a different distribution point"},
+		{"an unreadable scope", []pkix.Extension{{Id: oidScope, Critical: true, Value: []byte{1}}}, "unreadable scope"},
 		{"a change to another list", other(true), "critical extension 2.5.29.27"},
 		{"an unknown extension that is not critical", other(false), ""},
 	} {

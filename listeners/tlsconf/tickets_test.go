@@ -41,7 +41,7 @@ func TestResumeAfterRestart(t *testing.T) {
 		restart("damaged file", false, "is damaged")
 		restart("mended file", true, "")
 		path = filepath.Join(dir, "no", "such", "directory")
-		restart("no file", false, "cannot be written")
+		restart("no file", false, "cannot write")
 	}
 }
 

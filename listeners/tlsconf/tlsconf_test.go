@@ -307,7 +307,7 @@ func TestReload(t *testing.T) {
 			later()
 			expect("a broken certificate", "second.example", "")
 		}
-		if n := strings.Count(log.String(), "the old ones stay in force"); n != 1 {
+		if n := strings.Count(log.String(), "keeping the previous files"); n != 1 {
 			t.Errorf("%d lines: %s", n, log.String())
 		}
 		ca.sign("server", "third.example")
@@ -350,12 +350,12 @@ func TestReload(t *testing.T) {
 		for range 61 {
 			later()
 		}
-		expect("the list is out of date", "", "is out of date")
+		expect("the list is out of date", "", "expired at")
 		if err := os.Remove(filepath.Join(dir, "ca.crl")); err != nil {
 			t.Fatal(err)
 		}
 		later()
-		expect("a missing list admits nobody", "", "is out of date")
+		expect("a missing list admits nobody", "", "expired at")
 		if err := s.Reload(); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("Reload: %v", err)
 		}
@@ -380,19 +380,19 @@ func TestNewRefuses(t *testing.T) {
 		o    Options
 		want string
 	}{
-		{"no certificate", Options{}, "needs a certificate"},
+		{"no certificate", Options{}, "requires a certificate"},
 		{"no key", Options{Certificates: []Pair{{CertFile: "x"}}}, "both a certificate file and a key file"},
 		{"a missing file", Options{Certificates: []Pair{{"none.pem", "none.key"}}}, "/none.pem: no such file"},
-		{"another's key", Options{Certificates: []Pair{{file("server.pem"), file("other.key")}}}, "the key does not match the certificate of CN=server"},
-		{"no authorities", Options{Certificates: good, ClientAuth: RequireClientCert}, "needs a CA file"},
-		{"authorities for nothing", Options{Certificates: good, ClientCAFile: "x"}, "makes sense only"},
-		{"old devices with TLS 1.3 alone", Options{Certificates: good, MinVersion: tls.VersionTLS13, OldDevices: true}, "old devices do not know TLS 1.3"},
+		{"another's key", Options{Certificates: []Pair{{file("server.pem"), file("other.key")}}}, "the private key does not match the certificate for CN=server"},
+		{"no authorities", Options{Certificates: good, ClientAuth: RequireClientCert}, "requires a CA file"},
+		{"authorities for nothing", Options{Certificates: good, ClientCAFile: "x"}, "applies only when"},
+		{"old devices with TLS 1.3 alone", Options{Certificates: good, MinVersion: tls.VersionTLS13, OldDevices: true}, "old devices do not support TLS 1.3"},
 		{"an old version", Options{Certificates: good, MinVersion: tls.VersionTLS10}, "use TLS 1.2 or TLS 1.3"},
 		{"missing authorities", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: "none"}, "no such file"},
-		{"a key as authority", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("server.key")}, "holds no certificate"},
+		{"a key as authority", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("server.key")}, "contains no PEM certificate"},
 		{"a broken authority", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("bad.pem")}, "certificate 1: x509"},
 		{"a missing list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: "none"}, "no such file"},
-		{"no list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: file("ca.pem")}, "holds none"},
+		{"no list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: file("ca.pem")}, "contains no CRL"},
 		{"a broken list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: file("bad.der")}, "list 1: x509"},
 		{"a stranger's list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: filepath.Join(elsewhere, "stranger.crl")}, "issuer is not in the CA file"},
 	} {
@@ -425,7 +425,7 @@ func TestRecheck(t *testing.T) {
 		{"another is", RequireClientCert, true, func(ca *authority, serial int64) { ca.revoke("ca.crl", time.Now().Add(time.Hour), serial+1) }, ""},
 		{"its authority is gone", RequireClientCert, true, func(ca *authority, _ int64) {
 			newAuthority(ca.t, ca.dir, "ca").revoke("ca.crl", time.Now().Add(time.Hour)) // of the same name, with another key
-		}, "is not trusted any more"},
+		}, "is no longer trusted"},
 		{"its authority is one of two", RequireClientCert, true, func(ca *authority, _ int64) {
 			old, err := os.ReadFile(filepath.Join(ca.dir, "ca.pem"))
 			if err != nil {
@@ -495,7 +495,7 @@ func TestOldListEndsNothing(t *testing.T) {
 		if err := s.Recheck(&state); err != nil {
 			t.Errorf("who is connected: %v", err)
 		}
-		if _, _, err, _ := shake(t, s.Config(), client); err == nil || !strings.Contains(err.Error(), "out of date") {
+		if _, _, err, _ := shake(t, s.Config(), client); err == nil || !strings.Contains(err.Error(), "expired at") {
 			t.Errorf("who comes now: %v", err)
 		}
 	})

@@ -159,6 +159,6 @@ func TestRules(t *testing.T) {
 		call("POST /rules/try", `{"topic": "t/1", "payload": "{\"temp\": 35}"}`, 200, `"result":"passes"`, "payload.temp = 35")
 		call("POST /rules/try", `{"topic": "t/1", "payload": "{\"temp\": 5}"}`, 200, `"result":"stays"`)
 		call("POST /rules/try", `{"topic": "other"}`, 200, `"result":"other_topic"`)
-		call("POST /rules/try", `{"topic": "t/1", "payload_base64": "?"}`, 200, `"result":"fails"`, "not Base64")
+		call("POST /rules/try", `{"topic": "t/1", "payload_base64": "?"}`, 200, `"result":"fails"`, "not valid Base64")
 	})
 }

@@ -69,7 +69,7 @@ func TestWeakPasswordsAreNamed(t *testing.T) {
 		if _, err := New(&fake{}, Options{Name: "fake", Format: passwd.Format{Hash: hash}, Logger: slog.New(slog.NewTextHandler(&log, nil))}); err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(log.String(), "weak form") != weak || weak && !strings.Contains(log.String(), "source=fake hash="+hash) {
+		if strings.Contains(log.String(), "weak format") != weak || weak && !strings.Contains(log.String(), "source=fake hash="+hash) {
 			t.Errorf("%s: the log is %q", hash, log.String())
 		}
 	}

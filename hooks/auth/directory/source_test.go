@@ -210,7 +210,7 @@ func TestEmptyPassword(t *testing.T) {
 			t.Errorf("%q: %v, %v", password, d, err)
 		}
 	}
-	if strings.Contains(log.String(), "invalid data") {
+	if strings.Contains(log.String(), "invalid user data") {
 		t.Error(log.String())
 	}
 }

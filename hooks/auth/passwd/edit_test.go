@@ -194,12 +194,12 @@ func TestEditRefuses(t *testing.T) {
 		err  error
 		want string
 	}{
-		{"a colon", set(path, "a:b", hash), "has a colon"},
-		{"the end of a line", set(path, "a\nb", hash), "has a colon or the end"},
-		{"a comment", set(path, "#a", hash), "begins like a comment"},
+		{"a colon", set(path, "a:b", hash), "contains a colon"},
+		{"the end of a line", set(path, "a\nb", hash), "contains a colon or a line break"},
+		{"a comment", set(path, "#a", hash), "starts with #, which marks a comment"},
 		{"a long name", set(path, strings.Repeat("a", 65536), hash), "65536 bytes"},
 		{"no hash", set(path, "a", "plain"), "not hashed"},
-		{"a broken file", set(path, "a", hash), ":1: there is no colon between user name and password hash; mend it first"},
+		{"a broken file", set(path, "a", hash), ":1: missing colon between the username and the password hash; fix the file first"},
 		{"a missing directory", set(filepath.Join(dir, "none", "p"), "a", hash), "no such file"},
 		{"a missing file", Delete(filepath.Join(dir, "none"), "a"), "no such file"},
 	} {
@@ -212,7 +212,7 @@ func TestEditRefuses(t *testing.T) {
 	}
 	write(t, path, "")
 	write(t, path+".new", "")
-	if err := set(path, "a", hash); err == nil || !strings.Contains(err.Error(), "being changed by another process") {
+	if err := set(path, "a", hash); err == nil || !strings.Contains(err.Error(), "locked by another process") {
 		t.Errorf("two at a time: %v", err)
 	}
 	if err := os.Remove(path + ".new"); err != nil {

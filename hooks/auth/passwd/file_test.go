@@ -92,9 +92,9 @@ func TestOpenRefuses(t *testing.T) {
 	t.Parallel()
 	good := mustHash(t, "x")
 	for _, tt := range []struct{ name, text, want string }{
-		{"no colon", "# c\n\nalice\n", ":3: there is no colon"},
-		{"no name", ":" + good, ":1: the user name is empty"},
-		{"a blank name", " :" + good, ":1: the user name \" \" is blank"},
+		{"no colon", "# c\n\nalice\n", ":3: missing colon"},
+		{"no name", ":" + good, ":1: the username is empty"},
+		{"a blank name", " :" + good, ":1: the username \" \" is blank"},
 		{"plain text", "alice:" + good + "\nbob:secret\n", `:2: user "bob": the password is not hashed`},
 		{"a user twice", "alice:" + good + "\n\nalice:" + good + "\n", `:3: user "alice" also appears on line 1`},
 		{"no UTF-8", "al\xffice:" + good, ":1: this line is not UTF-8"},
@@ -147,10 +147,10 @@ func TestReload(t *testing.T) {
 			expect(t, f, "alice", "a", true, true)
 			later()
 		}
-		if n := strings.Count(log.String(), "the old one stays in force"); n != 1 || f.Generation() != first {
+		if n := strings.Count(log.String(), "keeping the previous version"); n != 1 || f.Generation() != first {
 			t.Errorf("%d lines, generation %d: %s", n, f.Generation(), log.String())
 		}
-		if err := f.Reload(); err == nil || !strings.Contains(err.Error(), ":1: there is no colon") {
+		if err := f.Reload(); err == nil || !strings.Contains(err.Error(), ":1: missing colon") {
 			t.Errorf("Reload: %v", err)
 		}
 

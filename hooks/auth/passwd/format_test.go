@@ -69,13 +69,13 @@ func TestFormatRefuses(t *testing.T) {
 		want   string
 	}{
 		{"an empty password", Format{Hash: "plain"}, "", "is empty"},
-		{"plain text as auto", Format{}, "secret", "does not say how"},
+		{"plain text as auto", Format{}, "secret", "does not identify its hash algorithm"},
 		{"no digits", Format{Hash: "md5"}, "secret", "not hexadecimal"},
 		{"another digest", Format{Hash: "sha1"}, "3cb4e732631f47e6eb961f34554b7cde", "has 16 bytes"},
 		{"another bcrypt", Format{Hash: "bcrypt"}, "3cb4e732631f47e6eb961f34554b7cde", "bcrypt"},
 		{"a short pbkdf2", Format{Hash: "pbkdf2", Rounds: 1, Digest: "sha1"}, "00", "length is 1"},
-		{"go-auth's, cut", Format{}, "PBKDF2$sha512$1000$MDEy", "4 parts"},
-		{"go-auth's, another digest", Format{}, "PBKDF2$md5$1000$MDEy$MDEy", "pbkdf2 with"},
+		{"go-auth's, cut", Format{}, "PBKDF2$sha512$1000$MDEy", "4 $-separated fields"},
+		{"go-auth's, another digest", Format{}, "PBKDF2$md5$1000$MDEy$MDEy", "unsupported pbkdf2 digest"},
 		{"go-auth's, for hours", Format{}, "PBKDF2$sha256$99999999$MDEyMzQ1Njc4OWFiY2RlZg==$cBg8D2DungRB9k76szThf5ehfyBz991ay6PT8Srwk4M=", "rounds"},
 	} {
 		if _, err := tt.format.Read(tt.stored, ""); err == nil || !strings.Contains(err.Error(), tt.want) {
@@ -88,11 +88,11 @@ func TestFormatRefuses(t *testing.T) {
 		format Format
 		want   string
 	}{
-		{Format{Hash: "crypt"}, "not known"},
-		{Format{Hash: "hmac-sha1"}, "needs its key"},
-		{Format{Hash: "sha1", Key: []byte("k")}, "belongs to"},
+		{Format{Hash: "crypt"}, "unknown password hash"},
+		{Format{Hash: "hmac-sha1"}, "requires a key"},
+		{Format{Hash: "sha1", Key: []byte("k")}, "applies only to"},
 		{Format{Hash: "sha1", Salted: "around"}, "use before or behind"},
-		{Format{Hash: "pbkdf2", Rounds: 1, Digest: "md5"}, "digest of pbkdf2"},
+		{Format{Hash: "pbkdf2", Rounds: 1, Digest: "md5"}, "invalid pbkdf2 digest"},
 		{Format{Hash: "pbkdf2", Digest: "sha1"}, "rounds is 0"},
 	} {
 		if err := tt.format.Check(); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -83,10 +83,10 @@ func TestRefusalsAreExplained(t *testing.T) {
 		code   packets.Code
 		phrase string
 	}{
-		{name: "password", code: packets.ErrBadUsernameOrPassword, phrase: "bad user name or password: give the bridge"},
-		{name: "not authorised", code: packets.ErrNotAuthorized, phrase: "not authorized: let the bridge's user in there"},
-		{name: "nobody there", url: "mqtt://" + nobody, phrase: "refused: nothing listens there"},
-		{name: "no such host", url: "mqtt://nowhere.invalid", phrase: "no machine has this name"},
+		{name: "password", code: packets.ErrBadUsernameOrPassword, phrase: "bad user name or password: configure a username"},
+		{name: "not authorised", code: packets.ErrNotAuthorized, phrase: "not authorized: authorize the bridge's user"},
+		{name: "nobody there", url: "mqtt://" + nobody, phrase: "refused: nothing is listening"},
+		{name: "no such host", url: "mqtt://nowhere.invalid", phrase: "the host name does not resolve"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -113,9 +113,9 @@ func TestRefusalsAreExplained(t *testing.T) {
 func TestWrongSchemeIsExplained(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ scheme, answer, phrase string }{
-		{"mqtts", "no TLS", "speaks no TLS at this port: write mqtt:// or ws://"},
-		{"mqtt", "\x15\x03\x01\x00\x02\x02\x46", "speaks TLS at this port: write mqtts:// or wss://"},
-		{"mqtt", "HTTP/1.1 400 Bad Request\r\n\r\n", "not MQTT: write ws:// or wss://"},
+		{"mqtts", "no TLS", "does not use TLS on this port: use mqtt:// or ws://"},
+		{"mqtt", "\x15\x03\x01\x00\x02\x02\x46", "expects TLS on this port: use mqtts:// or wss://"},
+		{"mqtt", "HTTP/1.1 400 Bad Request\r\n\r\n", "not MQTT: use ws:// or wss://"},
 	} {
 		t.Run(tt.phrase, func(t *testing.T) {
 			t.Parallel()
@@ -162,7 +162,7 @@ func TestOptionsAreChecked(t *testing.T) {
 	}{
 		{"ClientID", func(o *broker.Options) { o.ClientID = "" }},
 		{"URLs", func(o *broker.Options) { o.URLs = nil }},
-		{"write mqtt://", func(o *broker.Options) { o.URLs = []string{"http://a"} }},
+		{"use mqtt://", func(o *broker.Options) { o.URLs = []string{"http://a"} }},
 		{"Topics", func(o *broker.Options) { o.Topics = nil }},
 		{"Version", func(o *broker.Options) { o.Version = 6 }},
 		{"Inflight", func(o *broker.Options) { o.Inflight = 65535 }},

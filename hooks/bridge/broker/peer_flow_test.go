@@ -88,7 +88,7 @@ func TestCapabilities(t *testing.T) {
 	ack.Properties = packets.Properties{ReceiveMaximum: 2, MaximumPacketSize: 100, MaximumQoS: 1}
 	ack.Properties.Set(packets.PropRetainAvailable) // 0: not available
 	c, _ := p.accept(packets.V5, ack)
-	if err := next(t, results); err == nil || !strings.Contains(err.Error(), "takes 100") {
+	if err := next(t, results); err == nil || !strings.Contains(err.Error(), "maximum of 100") {
 		t.Errorf("a packet that is too large: %v", err)
 	}
 	pk := mqtttest.Expect[*packets.Publish](c)

@@ -112,7 +112,7 @@ func TestNames(t *testing.T) {
 	if now, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(now) != len(outer) {
 		t.Errorf("beside the directory: %v, %v", now, err)
 	}
-	for name, want := range map[string]string{"one more": "maximum_names, 9", strings.Repeat("x", 300): "it has 300 characters"} {
+	for name, want := range map[string]string{"one more": "maximum_names (9)", strings.Repeat("x", 300): "300 characters exceed"} {
 		if err := send(t, target, from(name, "")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -238,12 +238,12 @@ func TestNamesRemoved(t *testing.T) {
 func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]file.Options{
-		"directory: write one": {Name: "x"},
-		"name: write one":      {Directory: "d"},
-		"write the directory":  {Directory: "d", Name: "a/${topic}"},
-		"name: column 1":       {Directory: "d", Name: "${x}"},
-		"payload: column 2":    {Directory: "d", Name: "x", Payload: "{a}"},
-		"must not be negative": {Directory: "d", Name: "x", MaximumSize: -1},
+		"directory: a value is required": {Name: "x"},
+		"name: a value is required":      {Directory: "d"},
+		"set the path in directory":      {Directory: "d", Name: "a/${topic}"},
+		"name: column 1":                 {Directory: "d", Name: "${x}"},
+		"payload: column 2":              {Directory: "d", Name: "x", Payload: "{a}"},
+		"must not be negative":           {Directory: "d", Name: "x", MaximumSize: -1},
 	} {
 		if _, err := file.New(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

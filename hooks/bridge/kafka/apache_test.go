@@ -181,7 +181,7 @@ func TestApacheKafka(t *testing.T) {
 
 	t.Run("a missing topic", func(t *testing.T) {
 		target, link := a.open(kafka.Options{Topic: "later"})
-		link.AwaitDown(t, `there is no topic "later": create it`)
+		link.AwaitDown(t, `topic "later" does not exist; create it`)
 		wait := sendLater(t, target, numbered(10)...)
 		creator, _ := a.open(kafka.Options{Topic: "later", CreateTopics: true})
 		send(t, creator, published("x", "x"))

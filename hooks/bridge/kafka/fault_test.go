@@ -75,7 +75,7 @@ func TestMissingTopic(t *testing.T) {
 	t.Parallel()
 	c := cluster(t)
 	target, link := open(t, c, kafka.Options{Topic: "later"})
-	link.AwaitDown(t, `there is no topic "later": create it, or set create_topics`)
+	link.AwaitDown(t, `topic "later" does not exist; create it, or set create_topics`)
 	wait := sendLater(t, target, numbered(10)...)
 	if err := c.CreateTopic("later", 1, nil); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,7 @@ func TestClientNamesMissingTopic(t *testing.T) {
 	good, bad := published("pump", "0"), published("rogue", "x")
 	good.Topic, bad.Topic = "mqtt", "no/such"
 	errs := bridgetest.Send(t, target, bad, good)
-	if errs[1] != nil || errs[0] == nil || !strings.Contains(errs[0].Error(), `there is no topic "no.such"`) {
+	if errs[1] != nil || errs[0] == nil || !strings.Contains(errs[0].Error(), `topic "no.such" does not exist`) {
 		t.Errorf("%v", errs)
 	}
 }
@@ -192,7 +192,7 @@ func TestTooLarge(t *testing.T) {
 	messages[20].Payload = make([]byte, 30_000)
 	messages[40].Payload = make([]byte, 10_000)
 	for i, err := range bridgetest.Send(t, target, messages...) {
-		cure := map[int]string{20: "more than maximum_message_size, 20000", 40: "raise max.message.bytes of the topic"}[i]
+		cure := map[int]string{20: "exceeds maximum_message_size (20000)", 40: "raise the topic's max.message.bytes"}[i]
 		if (err == nil) != (cure == "") || err != nil && !strings.Contains(err.Error(), cure) {
 			t.Errorf("message %d: %v", i, err)
 		}
@@ -260,7 +260,7 @@ func TestAdvertisedAddress(t *testing.T) {
 	target, link := open(t, c, kafka.Options{})
 	link.AwaitUp(t)
 	target.Send(published("pump", "0"), func(err error) { t.Errorf("done with %v", err) })
-	link.AwaitDown(t, fmt.Sprint(port), "does not answer", "advertised.listeners")
+	link.AwaitDown(t, fmt.Sprint(port), "is unreachable", "advertised.listeners")
 }
 
 // TestCloseWhileDown has messages that nobody takes: Close ends in time, frees who waits
@@ -295,20 +295,20 @@ func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	good := kafka.Options{Brokers: []string{"kafka:9092"}, Topic: "mqtt"}
 	for want, change := range map[string]func(*kafka.Options){
-		"brokers: name at least one":              func(o *kafka.Options) { o.Brokers = nil },
-		`brokers: "kafka": write host and port`:   func(o *kafka.Options) { o.Brokers = []string{"kafka"} },
-		"topic: name the topic":                   func(o *kafka.Options) { o.Topic = "" },
-		`topic: "a/b": Kafka takes`:               func(o *kafka.Options) { o.Topic = "a/b" },
-		"topic: column 1: there is no ${device}":  func(o *kafka.Options) { o.Topic = "${device}" },
-		"key: column 1":                           func(o *kafka.Options) { o.Key = "${" },
-		"payload: column 2: no JSON":              func(o *kafka.Options) { o.Payload = "{a}" },
-		"payload: it takes the place of format":   func(o *kafka.Options) { o.Payload, o.Format = "a", kafka.JSON },
-		`format: "avro": write raw, json or`:      func(o *kafka.Options) { o.Format = "avro" },
-		`compression: "brotli": write none, gzip`: func(o *kafka.Options) { o.Compression = "brotli" },
-		"linger: 1h0m0s":                          func(o *kafka.Options) { o.Linger = time.Hour },
-		"maximum_message_size: 10:":               func(o *kafka.Options) { o.MaximumMessageSize = 10 },
-		"username: a login needs one":             func(o *kafka.Options) { o.Password = "x" },
-		`mechanism: "gssapi": write scram`:        func(o *kafka.Options) { o.Username, o.Mechanism = "x", "gssapi" },
+		"brokers: at least one":                                           func(o *kafka.Options) { o.Brokers = nil },
+		`brokers: "kafka" is not a valid address`:                         func(o *kafka.Options) { o.Brokers = []string{"kafka"} },
+		"topic: a Kafka topic is required":                                func(o *kafka.Options) { o.Topic = "" },
+		`topic: "a/b" is not a valid Kafka topic`:                         func(o *kafka.Options) { o.Topic = "a/b" },
+		"topic: column 1: unknown placeholder ${device}":                  func(o *kafka.Options) { o.Topic = "${device}" },
+		"key: column 1":                                                   func(o *kafka.Options) { o.Key = "${" },
+		"payload: column 2: invalid JSON":                                 func(o *kafka.Options) { o.Payload = "{a}" },
+		"payload: set either payload or format":                           func(o *kafka.Options) { o.Payload, o.Format = "a", kafka.JSON },
+		`format: "avro" is not valid; use raw, json or`:                   func(o *kafka.Options) { o.Format = "avro" },
+		`compression: "brotli" is not valid; use none, gzip`:              func(o *kafka.Options) { o.Compression = "brotli" },
+		"linger: 1h0m0s":                                                  func(o *kafka.Options) { o.Linger = time.Hour },
+		"maximum_message_size: 10 is":                                     func(o *kafka.Options) { o.MaximumMessageSize = 10 },
+		"username: a value is required when password or mechanism is set": func(o *kafka.Options) { o.Password = "x" },
+		`mechanism: "gssapi" is not valid; use scram`:                     func(o *kafka.Options) { o.Username, o.Mechanism = "x", "gssapi" },
 	} {
 		o := good
 		change(&o)

@@ -140,7 +140,7 @@ func TestSourceRecords(t *testing.T) {
 		t.Error(got)
 	}
 	r.await(func(s source.Status) bool {
-		return s.Received == 1 && s.Refused == 1 && strings.HasPrefix(s.LastError, "topic in, partition 0, offset 1: it lacks a value")
+		return s.Received == 1 && s.Refused == 1 && strings.HasPrefix(s.LastError, "topic in, partition 0, offset 1: the record is missing a value")
 	})
 
 	r.must(r.producer.ProduceSync(t.Context(), &kgo.Record{Key: []byte("\x02k\n\u0085\uffffé"), Headers: []kgo.RecordHeader{
@@ -168,7 +168,7 @@ func TestSourceResumes(t *testing.T) {
 	r.produce(r.producer, "0")
 	r.start(kafka.ReaderOptions{Topics: []string{"later"}})
 	r.await(func(s source.Status) bool {
-		return !s.Connected && strings.Contains(s.LastError, `there is no topic "later"`)
+		return !s.Connected && strings.Contains(s.LastError, `topic "later" does not exist`)
 	})
 	r.stop()
 
@@ -216,11 +216,11 @@ func (r *reading) expectNoReplayFromAnotherCluster() {
 	r.producer = clientOf(r.t, r.kafka.ListenAddrs())
 	r.produce(r.producer, "old", "older")
 	r.start(kafka.ReaderOptions{})
-	r.await(func(s source.Status) bool { return strings.Contains(s.LastError, "the cluster ID has changed") })
+	r.await(func(s source.Status) bool { return strings.Contains(s.LastError, "the cluster ID changed") })
 	r.produce(r.producer, "new")
 	r.expect("new")
 	r.stop()
-	if log := r.log.String(); strings.Contains(log, "deleted") || !strings.Contains(log, "cannot resume at its stored position") {
+	if log := r.log.String(); strings.Contains(log, "deleted") || !strings.Contains(log, "cannot resume from its stored position") {
 		r.t.Errorf("the log has %s", log)
 	}
 }
@@ -345,9 +345,9 @@ func TestReaderOptionsRefused(t *testing.T) {
 	t.Parallel()
 	there := kafka.Options{Brokers: []string{"kafka:9092"}}
 	for want, o := range map[string]kafka.ReaderOptions{
-		"brokers: name at least one": {Topics: []string{"a"}},
-		"topics: name at least one":  {Connection: there},
-		`topics: "a/#": Kafka's`:     {Connection: there, Topics: []string{"a/#"}},
+		"brokers: at least one":                    {Topics: []string{"a"}},
+		"topics: at least one":                     {Connection: there},
+		`topics: "a/#" is not a valid Kafka topic`: {Connection: there, Topics: []string{"a/#"}},
 	} {
 		if _, err := kafka.NewReader(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("have %v, want %s", err, want)

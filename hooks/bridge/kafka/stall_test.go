@@ -44,7 +44,7 @@ type stallLink struct {
 }
 
 func (l *stallLink) Down(err error) {
-	if strings.Contains(err.Error(), "no answer for a minute") {
+	if strings.Contains(err.Error(), "not acknowledged for a minute") {
 		l.told.Store(true)
 	}
 	l.Link.Down(err)

@@ -92,7 +92,7 @@ func TestAlarm(t *testing.T) {
 	load := bridgetest.Load{Devices: 3, Messages: 10}
 	sent := make(chan []error)
 	go func() { sent <- bridgetest.Send(t, target, load.Published("alarm")...) }()
-	link.AwaitDown(t, "it takes no messages: low on memory")
+	link.AwaitDown(t, "the server is blocking publishers: low on memory")
 	s.control(t, "set_vm_memory_high_watermark", "0.4")
 	<-sent
 	link.AwaitUp(t)
@@ -180,11 +180,11 @@ func TestRefused(t *testing.T) {
 	s.queue(t, "refused", "pump.1.#", nil)
 	target, _ := open(t, s, rabbitmq.Options{Username: "pump", Password: "secret"})
 	bad := map[int]string{
-		10: `no queue takes it (NO_ROUTE): bind one to exchange "amq.topic" for the routing key "pump.2"`,
+		10: `the message is unroutable (NO_ROUTE); bind a queue to exchange "amq.topic" with routing key "pump.2"`,
 		20: "larger than configured max size",
 		30: `access to topic 'other' in exchange 'amq.topic'`,
-		40: "the routing key has 301 bytes",
-		50: "the properties have 200",
+		40: "the routing key of 301 bytes",
+		50: "the properties of 200",
 	}
 	messages := bridgetest.Load{Devices: 1, Messages: 70}.Published("pump/1")
 	messages[10].Topic = "pump/2"
@@ -232,7 +232,7 @@ func TestFullQueue(t *testing.T) {
 	load := bridgetest.Load{Devices: 3, Messages: 20}
 	sent := make(chan []error)
 	go func() { sent <- bridgetest.Send(t, target, load.Published("full")...) }()
-	link.AwaitDown(t, "it refuses messages (basic.nack)")
+	link.AwaitDown(t, "the server is rejecting messages (basic.nack)")
 	wantNumbered(t, s.consume(t, "full"), load)
 	for i, err := range <-sent {
 		if err != nil {
@@ -285,7 +285,7 @@ func TestLogin(t *testing.T) {
 		{"no TLS there", rabbitmq.Options{TLS: secure, Username: "ann", Password: "secret"}, "does not look like a TLS"},
 		{"TLS there", rabbitmq.Options{Addresses: []string{s.secure}}, "rabbitmq: "},
 		{"another's virtual host", rabbitmq.Options{VirtualHost: "other"}, "check virtual_host"},
-		{"no permission", rabbitmq.Options{Username: "reader", Password: "secret"}, `give user "reader" the permission`},
+		{"no permission", rabbitmq.Options{Username: "reader", Password: "secret"}, `grant user "reader" write permission`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -307,14 +307,14 @@ func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	good := rabbitmq.Options{Addresses: []string{"rabbit1:5672"}, Username: "ann"}
 	for want, change := range map[string]func(*rabbitmq.Options){
-		"addresses: name at least one":                   func(o *rabbitmq.Options) { o.Addresses = nil },
-		`addresses: "rabbit": write host and port`:       func(o *rabbitmq.Options) { o.Addresses = []string{"rabbit"} },
-		"username: RabbitMQ asks for a login":            func(o *rabbitmq.Options) { o.Username = "" },
-		"exchange: the name has 256 bytes":               func(o *rabbitmq.Options) { o.Exchange = strings.Repeat("x", 256) },
-		"routing_key: column 1: there is no ${device}":   func(o *rabbitmq.Options) { o.RoutingKey = "${device}" },
-		"payload: column 2: no JSON":                     func(o *rabbitmq.Options) { o.Payload = "{a}" },
-		"payload: it takes the place of format; set one": func(o *rabbitmq.Options) { o.Payload, o.Format = "a", rabbitmq.JSON },
-		`format: "avro": write raw or json`:              func(o *rabbitmq.Options) { o.Format = "avro" },
+		"addresses: at least one":                              func(o *rabbitmq.Options) { o.Addresses = nil },
+		`addresses: "rabbit" is not a valid address`:           func(o *rabbitmq.Options) { o.Addresses = []string{"rabbit"} },
+		"username: RabbitMQ requires authentication":           func(o *rabbitmq.Options) { o.Username = "" },
+		"exchange: the name of 256 bytes":                      func(o *rabbitmq.Options) { o.Exchange = strings.Repeat("x", 256) },
+		"routing_key: column 1: unknown placeholder ${device}": func(o *rabbitmq.Options) { o.RoutingKey = "${device}" },
+		"payload: column 2: invalid JSON":                      func(o *rabbitmq.Options) { o.Payload = "{a}" },
+		"payload: set either payload or format":                func(o *rabbitmq.Options) { o.Payload, o.Format = "a", rabbitmq.JSON },
+		`format: "avro" is not valid; use raw or json`:         func(o *rabbitmq.Options) { o.Format = "avro" },
 	} {
 		o := good
 		change(&o)

@@ -217,9 +217,9 @@ func TestApacheRocketMQ(t *testing.T) {
 		link.AwaitDown(t, "connection refused")
 		link.AwaitDown(t, "User:ann is not found. (code 40100); check access_key and secret_key")
 		a.admin("createUser -u ann -p sesame")
-		link.AwaitDown(t, "allow it, with mqadmin createAcl -s User:ann -r Topic:first -a Pub -d Allow")
+		link.AwaitDown(t, "grant access with mqadmin createAcl -s User:ann -r Topic:first -a Pub -d Allow")
 		a.admin("createAcl -s User:ann -r Topic:* -a Pub -d Allow")
-		link.AwaitDown(t, `there is no topic "first": create it, with mqadmin updateTopic -t first -a +message.type=FIFO`)
+		link.AwaitDown(t, `topic "first" does not exist; create it with mqadmin updateTopic -t first -a +message.type=FIFO`)
 		a.admin("updateTopic -t first -a +message.type=FIFO")
 		link.AwaitUp(t)
 		if err := bridgetest.Send(t, target, bridgetest.Published("a", "a", "x"))[0]; err != nil {

@@ -26,7 +26,7 @@ func TestGoodMessagesPassRefusedOnes(t *testing.T) {
 	for _, r := range refused {
 		reasons.WriteString(r.Reason + "\n")
 	}
-	for _, want := range []string{"(code 41302)", "10 times while the target took another message: rocketmq: the message is illegal", "(code 40016)"} {
+	for _, want := range []string{"(code 41302)", "10 times while the target accepted another message: rocketmq: the message is illegal", "(code 40016)"} {
 		if !strings.Contains(reasons.String(), want) {
 			t.Errorf("%q is none of the reasons:\n%s", want, &reasons)
 		}

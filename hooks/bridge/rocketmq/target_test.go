@@ -150,8 +150,8 @@ func testRefused(t *testing.T, address string, o rocketmq.Options) {
 		2:  "message body cannot be empty (code 41302); set format to json",
 		4:  "raise maxMessageSize",
 		6:  "raise maxUserPropertySize",
-		8:  `there is no topic "a-b": create it`,
-		10: `topic "delay": the topic takes messages of type DELAY only`,
+		8:  `topic "a-b" does not exist; create it`,
+		10: `topic "delay": the topic accepts only messages of type DELAY`,
 	}
 	messages := bridgetest.Load{Devices: 1, Messages: 12}.Published("a")
 	for _, m := range messages {
@@ -174,7 +174,7 @@ func TestTopicLater(t *testing.T) {
 	t.Parallel()
 	s := start(t, false)
 	target, link := open(t, s.address, rocketmq.Options{Topic: "later"})
-	link.AwaitDown(t, `there is no topic "later": create it, with mqadmin updateTopic -t later -a +message.type=FIFO (CODE: 17`)
+	link.AwaitDown(t, `topic "later" does not exist; create it with mqadmin updateTopic -t later -a +message.type=FIFO (CODE: 17`)
 	sent := make(chan []error)
 	load := bridgetest.Load{Devices: 2, Messages: 5}
 	go func() { sent <- bridgetest.Send(t, target, load.Published("a")...) }()
@@ -234,13 +234,13 @@ func TestLogin(t *testing.T) {
 		{"second endpoint", func(o *rocketmq.Options) { o.Endpoints = []string{"127.0.0.1:1", s.address} }, ""},
 		{"nobody there", func(o *rocketmq.Options) { o.Endpoints = []string{"127.0.0.1:1"} }, "connection refused"},
 		{"wrong secret", func(o *rocketmq.Options) { o.SecretKey = "x" }, "check signature failed. (code 40100); check access_key and secret_key"},
-		{"no right", func(o *rocketmq.Options) { o.AccessKey = "reader" }, "allow it, with mqadmin createAcl -s User:reader -r Topic:fifo -a Pub -d Allow"},
+		{"no right", func(o *rocketmq.Options) { o.AccessKey = "reader" }, "grant access with mqadmin createAcl -s User:reader -r Topic:fifo -a Pub -d Allow"},
 		{"unknown authority", func(o *rocketmq.Options) {
 			o.Endpoints, o.TLS = []string{secure.address}, &tls.Config{MinVersion: tls.VersionTLS12}
 		}, "unknown authority"},
 		{"no TLS there", func(o *rocketmq.Options) { o.TLS = secure.tls() }, "rocketmq: "},
-		{"TLS there", func(o *rocketmq.Options) { o.Endpoints = []string{secure.address} }, "speaks no gRPC; check that the port is"},
-		{"another server", func(o *rocketmq.Options) { o.Endpoints = []string{other.Listener.Addr().String()} }, "speaks no gRPC; check that the port is"},
+		{"TLS there", func(o *rocketmq.Options) { o.Endpoints = []string{secure.address} }, "not a gRPC server; check that the port is"},
+		{"another server", func(o *rocketmq.Options) { o.Endpoints = []string{other.Listener.Addr().String()} }, "not a gRPC server; check that the port is"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -275,16 +275,16 @@ func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	good := rocketmq.Options{Endpoints: []string{"rocketmq1:8081"}, Topic: "mqtt"}
 	for want, change := range map[string]func(*rocketmq.Options){
-		"endpoints: name at least one":                   func(o *rocketmq.Options) { o.Endpoints = nil },
-		`endpoints: "rocketmq": write host and port`:     func(o *rocketmq.Options) { o.Endpoints = []string{"rocketmq"} },
-		`endpoints: "rocketmq:x": write host and port`:   func(o *rocketmq.Options) { o.Endpoints = []string{"rocketmq:x"} },
-		"access_key: a login needs both":                 func(o *rocketmq.Options) { o.AccessKey = "a" },
-		"topic: name the topic":                          func(o *rocketmq.Options) { o.Topic = "" },
-		`topic: "a/b": RocketMQ takes up to 127 letters`: func(o *rocketmq.Options) { o.Topic = "a/b" },
-		"tag: column 1: there is no ${device}":           func(o *rocketmq.Options) { o.Tag = "${device}" },
-		"payload: column 2: no JSON":                     func(o *rocketmq.Options) { o.Payload = "{a}" },
-		"payload: it takes the place of format; set one": func(o *rocketmq.Options) { o.Payload, o.Format = "a", rocketmq.JSON },
-		`format: "avro": write raw or json`:              func(o *rocketmq.Options) { o.Format = "avro" },
+		"endpoints: at least one":                                           func(o *rocketmq.Options) { o.Endpoints = nil },
+		`endpoints: "rocketmq" is not a valid address`:                      func(o *rocketmq.Options) { o.Endpoints = []string{"rocketmq"} },
+		`endpoints: "rocketmq:x" is not a valid address`:                    func(o *rocketmq.Options) { o.Endpoints = []string{"rocketmq:x"} },
+		"access_key: authentication requires both":                          func(o *rocketmq.Options) { o.AccessKey = "a" },
+		"topic: a RocketMQ topic is required":                               func(o *rocketmq.Options) { o.Topic = "" },
+		`topic: "a/b" is not a valid RocketMQ topic; use up to 127 letters`: func(o *rocketmq.Options) { o.Topic = "a/b" },
+		"tag: column 1: unknown placeholder ${device}":                      func(o *rocketmq.Options) { o.Tag = "${device}" },
+		"payload: column 2: invalid JSON":                                   func(o *rocketmq.Options) { o.Payload = "{a}" },
+		"payload: set either payload or format":                             func(o *rocketmq.Options) { o.Payload, o.Format = "a", rocketmq.JSON },
+		`format: "avro" is not valid; use raw or json`:                      func(o *rocketmq.Options) { o.Format = "avro" },
 	} {
 		o := good
 		change(&o)

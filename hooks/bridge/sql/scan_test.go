@@ -28,12 +28,12 @@ func TestSplitRow(t *testing.T) {
 func TestStatementsRefused(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"INSERT INTO t VALUES (${topic}, '${payload}')":            "value 2 stands between quotes",
-		"INSERT INTO t VALUES ('it''s', 'at ${topic}')":            "value 1 stands between quotes",
-		"INSERT INTO t VALUES (1) -- ${topic}":                     "value 1 stands between quotes or in a comment",
-		"INSERT INTO t VALUES (${temp})":                           "column 23: there is no ${temp}",
-		"INSERT INTO t VALUES (1)":                                 "it takes nothing from the message",
-		" ":                                                        "write one like INSERT",
+		"INSERT INTO t VALUES (${topic}, '${payload}')":            "placeholder 2 is inside quotes",
+		"INSERT INTO t VALUES ('it''s', 'at ${topic}')":            "placeholder 1 is inside quotes",
+		"INSERT INTO t VALUES (1) -- ${topic}":                     "placeholder 1 is inside quotes or a comment",
+		"INSERT INTO t VALUES (${temp})":                           "column 23: unknown placeholder ${temp}",
+		"INSERT INTO t VALUES (1)":                                 "no placeholders found",
+		" ":                                                        "required, for example INSERT",
 		"INSERT INTO t -- it's\n VALUES (${topic}, /* ' */ ${at})": "",
 		`INSERT INTO "it's" VALUES (${topic}, 'it''s', ${at})`:     "",
 	} {
@@ -45,9 +45,9 @@ func TestStatementsRefused(t *testing.T) {
 		}
 	}
 	for url, want := range map[string]string{
-		"": "write one like", "redis://u:secret@h": "write one like", "postgres://u:secret@h:port/db": "write it like",
+		"": "use a URL such as", "redis://u:secret@h": "use a URL such as", "postgres://u:secret@h:port/db": "use the form",
 		"postgres://u:secret@h/db?sslmode=verify-full&sslrootcert=/none.pem": "open /none.pem: ",
-		"mysql://u:secret@h/db?x=1": `setting "x"`, "mysql://u:secret@h:port": "write it like",
+		"mysql://u:secret@h/db?x=1": `parameter "x"`, "mysql://u:secret@h:port": "use the form",
 	} {
 		_, err := New(Options{URL: url, Statement: "DELETE FROM t WHERE a = ${topic}"})
 		if err == nil || !strings.HasPrefix(err.Error(), "sql: url: ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {

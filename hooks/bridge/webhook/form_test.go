@@ -68,28 +68,28 @@ func TestRequests(t *testing.T) {
 			webhook.Options{URL: "http://receiver/d/${topic[1]}/", Method: "DELETE"},
 			[]string{"a/..", "a", "a/.", "a/..."},
 			[]string{"DELETE /d/.../ []  "},
-			strings.Repeat(`<url: the message leaves a part of the path empty, or makes it "." or "..">`, 3) + ".",
+			strings.Repeat(`<url: a value from the message makes a path segment empty, "." or "..">`, 3) + ".",
 		},
 		{
 			"nor at a server that unescapes the path first",
 			webhook.Options{URL: "http://receiver/d/${payload}", Method: "DELETE"},
 			[]string{"a|../admin", `a|x\..\..\admin`, "a|a..b"},
 			[]string{"DELETE /d/a..b []  "},
-			strings.Repeat(`<url: the message leaves a part of the path empty, or makes it "." or "..">`, 2) + ".",
+			strings.Repeat(`<url: a value from the message makes a path segment empty, "." or "..">`, 2) + ".",
 		},
 		{
 			"the method is chosen",
 			webhook.Options{Method: "${topic}", Body: "${payload}", Headers: []string{"Content-Type: text/csv"}},
 			[]string{"patch|1;2", "CONNECT|x"},
 			[]string{"PATCH / [] text/csv 1;2"},
-			`.<method: the message gives "CONNECT"`,
+			`.<method: the template produced "CONNECT"`,
 		},
 		{
 			"batches end where the address changes",
 			webhook.Options{URL: "http://receiver/${topic}", Body: "${payload.n}", Batch: `{"all":[${bodies}]}`},
 			[]string{`a|{"n":1}`, `a|{"n":2`, `a|{"n":3}`, `b|{"n":4}`, `a|{}`},
 			[]string{`POST /a [] application/json {"all":[1,3]}`, `POST /b [] application/json {"all":[4]}`, `POST /a [] application/json {"all":[null]}`},
-			".<the payload is not JSON: it is cut off after 6 bytes>...",
+			".<the payload is not valid JSON: it is truncated after byte 6>...",
 		},
 		{
 			"lines of JSON",
@@ -154,17 +154,17 @@ func TestResults(t *testing.T) {
 		{
 			"one is refused, one comes again", each,
 			[]string{`200 {"wait":30,"items":[{"s":429},{"s":400,"why":"no\nnumber"},{"s":201}]}`, `200 {"items":[{"s":201}]}`},
-			"[1,2,3][1]", ".<post to http://receiver: the answer about the message is 400: «no number»>.", 30 * time.Second,
+			"[1,2,3][1]", ".<request to http://receiver: the result for this message has status 400: «no number»>.", 30 * time.Second,
 		},
 		{
 			"one is a suspect", each,
 			[]string{`200 {"items":[{"s":201},{"s":500,"why":{"a":1}},{"s":201}]}`},
-			"[1,2,3]", `.<suspect: post to http://receiver: the answer about the message is 500: «{"a":1}»>.`, 0,
+			"[1,2,3]", `.<suspect: request to http://receiver: the result for this message has status 500: «{"a":1}»>.`, 0,
 		},
 		{
 			"a result is missing", each,
 			[]string{`200 {"items":[{"s":201},{"s":201}]}`},
-			"[1,2,3][1]", "<suspect: post to http://receiver: answer.list leads to no list with a result for each of 1 messages", 0,
+			"[1,2,3][1]", "<suspect: request to http://receiver: answer.list does not point to a list with one result per message (expected 1)", 0,
 		},
 		{
 			"the whole answer says no",
@@ -178,7 +178,7 @@ func TestResults(t *testing.T) {
 			"a page repeats the address",
 			webhook.Answer{},
 			[]string{"404 Cannot POST /bot1:" + key},
-			"[1,2,3][1]", "<suspect: post to http://receiver: the answer is 404 Not Found: «Cannot POST /bot1:***»: check url><" + bridge.ErrRecalled.Error(), 0,
+			"[1,2,3][1]", "<suspect: request to http://receiver: the server returned 404 Not Found: «Cannot POST /bot1:***»; check url><" + bridge.ErrRecalled.Error(), 0,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestToken(t *testing.T) {
 				t.Errorf("have %s with %d tokens and %d refusals, want %d and %d", got, given, refused, wantGiven, wantRefused)
 			}
 		}
-		go link.AwaitDown(t, `provider gives no token: the answer is 400 Bad Request, error "invalid_client": check token_url`)
+		go link.AwaitDown(t, `provider did not issue a token: the server returned 400 Bad Request, error "invalid_client"; check token_url`)
 		send(1, 0)
 		<-time.After(time.Hour)
 		send(2, 0)
@@ -244,26 +244,26 @@ func TestFormsRefused(t *testing.T) {
 	t.Parallel()
 	login := &webhook.OAuth{TokenURL: "http://p", ClientID: "a", ClientSecret: "b"}
 	for want, o := range map[string]webhook.Options{
-		"url: messages must not choose the host":                   {URL: "http://h${topic}/a"},
-		"url: column 10: there is no ${x}":                         {URL: "http://h/${x}"},
-		`method: "TRACE": write one of`:                            {Method: "TRACE"},
-		"headers: write each as one line":                          {Headers: []string{"X-${topic}: 1"}},
+		"url: the host must not depend on the message":             {URL: "http://h${topic}/a"},
+		"url: column 10: unknown placeholder ${x}":                 {URL: "http://h/${x}"},
+		`method: "TRACE" is not valid; use one of`:                 {Method: "TRACE"},
+		"headers: specify each header as one quoted line":          {Headers: []string{"X-${topic}: 1"}},
 		"headers: Host is set by the broker":                       {Headers: []string{"host: other"}},
-		"body: column 2: no JSON":                                  {Body: "{a}"},
-		"body: line 2: column 2: no JSON":                          {Body: "{}\n{a}", Format: webhook.JSONLines},
-		"body: write one line with measurement":                    {Body: "m,a=b", Format: webhook.LineProtocol},
-		"body: room: write a tag like":                             {Body: "m,room a=1", Format: webhook.LineProtocol},
-		"body: a=x${qos}: write a field like":                      {Body: "m a=x${qos}", Format: webhook.LineProtocol},
-		`body: there is no format "xml"`:                           {Body: "<a/>", Format: "xml"},
-		"format: it has no effect":                                 {Format: webhook.JSON},
-		"batch: write JSON whose only place":                       {Body: "{}", Batch: `{"a":${bodies}}`},
-		"batch: it is for a body in JSON":                          {Body: "a", Format: webhook.Text, Batch: "[${bodies}]"},
-		"answer.status: there is none":                             {Answer: webhook.Answer{List: "items"}},
-		"answer.status: write a name after":                        {Answer: webhook.Answer{Status: "a..b"}},
-		"attempts: it is for the requests of":                      {Body: "a", Attempts: 3},
-		"oauth.token_url: write":                                   {OAuth: &webhook.OAuth{}},
-		"oauth: write both client_id":                              {OAuth: &webhook.OAuth{TokenURL: "http://p"}},
-		"oauth: header already provides credentials: set only one": {OAuth: login, Header: http.Header{"Authorization": {"x"}}},
+		"body: column 2: invalid JSON":                             {Body: "{a}"},
+		"body: line 2: column 2: invalid JSON":                     {Body: "{}\n{a}", Format: webhook.JSONLines},
+		"body: expected one line with the measurement":             {Body: "m,a=b", Format: webhook.LineProtocol},
+		"body: room: expected a tag such as":                       {Body: "m,room a=1", Format: webhook.LineProtocol},
+		"body: a=x${qos}: expected a field such as":                {Body: "m a=x${qos}", Format: webhook.LineProtocol},
+		`body: unknown format "xml"`:                               {Body: "<a/>", Format: "xml"},
+		"format: this setting requires body":                       {Format: webhook.JSON},
+		"batch: expected JSON with ${bodies}":                      {Body: "{}", Batch: `{"a":${bodies}}`},
+		"batch: this setting applies only to a JSON body":          {Body: "a", Format: webhook.Text, Batch: "[${bodies}]"},
+		"answer.status: the path to each result's status":          {Answer: webhook.Answer{List: "items"}},
+		"answer.status: expected a name after":                     {Answer: webhook.Answer{Status: "a..b"}},
+		"attempts: this setting applies only to webhooks":          {Body: "a", Attempts: 3},
+		"oauth.token_url: expected":                                {OAuth: &webhook.OAuth{}},
+		"oauth: both client_id":                                    {OAuth: &webhook.OAuth{TokenURL: "http://p"}},
+		"oauth: header already provides credentials; set only one": {OAuth: login, Header: http.Header{"Authorization": {"x"}}},
 	} {
 		if o.URL == "" {
 			o.URL = "http://h"

@@ -32,14 +32,14 @@ func TestLine(t *testing.T) {
 		{`m a=${payload}`, "a", "9007199254740992", "m a=9007199254740992"},
 		{`m a=${payload}`, "a", "9007199254740993", "! InfluxDB would round 9007199254740993"},
 		{`m a=${payload}`, "a", "1e999", "! InfluxDB would round"},
-		{`m a=${payload}i`, "a", "1.5", `! "1.5" is no whole number`},
-		{`m a=1 ${payload}`, "a", "1\nm a=2", "! is no whole number"},
+		{`m a=${payload}i`, "a", "1.5", `! "1.5" is not a 64-bit integer`},
+		{`m a=1 ${payload}`, "a", "1\nm a=2", "! is not an integer"},
 		{`m a=${payload.a}`, "a", "{}", "! none of the fields"},
-		{usual, "a", "21.5", "! write one like value=${payload}"},
-		{usual, `a/b\`, `{"a":1}`, "! it has a backslash"},
-		{usual, "a", `{"":1}`, "! leaves a name empty"},
+		{usual, "a", "21.5", "! name the field, for example value=${payload}"},
+		{usual, `a/b\`, `{"a":1}`, "! it contains a backslash"},
+		{usual, "a", `{"":1}`, "! makes a name empty"},
 		{usual, "a", `{"a":[` + strings.Repeat("1,", maxFields) + `1]}`, "! more than 1000 fields"},
-		{"${payload} a=1", "a", "#m", "! would be a comment"},
+		{"${payload} a=1", "a", "#m", "! marks a comment"},
 	} {
 		l, err := parseLine(tt.template)
 		if err != nil {

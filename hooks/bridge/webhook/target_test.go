@@ -141,7 +141,7 @@ func TestAnswers(t *testing.T) {
 		{"an error", first(http.StatusInternalServerError), 0, "..........", 10},
 		{"no such page", first(http.StatusNotFound), 0, "..........", 10},
 		{"away behind a proxy, with one attempt", first(http.StatusBadGateway), 1, "..........", 10},
-		{"an error, with one attempt", always(http.StatusInternalServerError), 1, "1 attempts: the answer is 500", 0},
+		{"an error, with one attempt", always(http.StatusInternalServerError), 1, "(attempts: 1): the server returned 500", 0},
 		{"one is refused", one(http.StatusBadRequest), 0, ".......<", 9},
 		{"one causes an error", one(http.StatusInternalServerError), 1, ".......<", 9},
 		{"the bridge is to find out about it", one(http.StatusInternalServerError), 0, ".......<suspect: ", 7},
@@ -172,7 +172,7 @@ func TestReceiverDown(t *testing.T) {
 	done := make(chan string)
 	go func() { done <- results(t, target, numbered(3)...) }()
 	link.Await(t, func(state error, _ []*packets.Publish) bool {
-		return state != nil && strings.Contains(state.Error(), "401 Unauthorized: check the credentials in header")
+		return state != nil && strings.Contains(state.Error(), "401 Unauthorized; check the credentials in header")
 	})
 	if got := <-done; got != "..." {
 		t.Error(got)
@@ -478,7 +478,7 @@ func TestErrorsHideTheURL(t *testing.T) {
 			if state != nil && strings.Contains(state.Error(), "secret") {
 				t.Errorf("the error is %q", state)
 			}
-			return state != nil && strings.Contains(state.Error(), "post to http://"+host)
+			return state != nil && strings.Contains(state.Error(), "request to http://"+host)
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -32,7 +32,7 @@ func TestDamagedEndOfTheManifestIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if strings.Contains(log.String(), "list of files") {
+	if strings.Contains(log.String(), "end of the store manifest") {
 		t.Errorf("of a store that is well: %s", log.String())
 	}
 	name := filepath.Join(dir, filepath.Base(newest))
@@ -49,7 +49,7 @@ func TestDamagedEndOfTheManifestIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if !strings.Contains(log.String(), "list of files") || !strings.Contains(log.String(), filepath.Base(name)) {
+	if !strings.Contains(log.String(), "end of the store manifest") || !strings.Contains(log.String(), filepath.Base(name)) {
 		t.Errorf("the damaged file is not named: %s", log.String())
 	}
 }

@@ -45,7 +45,7 @@ func TestLocked(t *testing.T) {
 	want := func(t *testing.T, dir string) {
 		t.Helper()
 		_, err := pebble.Open(pebble.Options{Dir: dir})
-		if !errors.Is(err, kv.ErrLocked) || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "stop it or choose") {
+		if !errors.Is(err, kv.ErrLocked) || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "stop that process or choose") {
 			t.Errorf("Open = %v; want ErrLocked with %s and the cure", err, dir)
 		}
 	}
@@ -114,7 +114,7 @@ func TestOpenErrors(t *testing.T) {
 		{"no directory", pebble.Options{}, nil, "Dir is empty"},
 		{"cache size", pebble.Options{Dir: dir, CacheSize: -1}, nil, "CacheSize"},
 		{"memtable size", pebble.Options{Dir: dir, MemTableSize: 1}, nil, "MemTableSize"},
-		{"read-only file system", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syscall.EROFS}}, syscall.EROFS, "mount the file system writable"},
+		{"read-only file system", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syscall.EROFS}}, syscall.EROFS, "mount the file system read-write"},
 		{"no permission", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syscall.EACCES}}, fs.ErrPermission, "write permission"},
 		{"newer format", pebble.Options{Dir: dir, FS: withFile(t, "marker.format-version.000009.999")}, kv.ErrFormat, "newer linnet in format 999"},
 		{"older format", pebble.Options{Dir: dir, FS: withFile(t, "marker.format-version.000009.003")}, kv.ErrFormat, "older release"},

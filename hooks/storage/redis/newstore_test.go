@@ -152,7 +152,7 @@ func TestStoreServerComesBackEmpty(t *testing.T) {
 	retain(store, "lost")
 	s.kill()
 	s.start()
-	becomesLost(t, store, "the server has lost the store's data")
+	becomesLost(t, store, "the Redis server has lost the store's data")
 	if keys, err := s.client.Keys(t.Context(), "*").Result(); err != nil || len(keys) > 0 {
 		t.Errorf("the server has the keys %q, %v; want none", keys, err)
 	}
@@ -181,7 +181,7 @@ func TestStoreServerComesBackOld(t *testing.T) {
 	eventually(t, "a second beat", func() bool { return beat() > saved+2 })
 	s.kill()
 	s.start()
-	becomesLost(t, store, "the server has lost the store's data")
+	becomesLost(t, store, "the Redis server has lost the store's data")
 	eventually(t, "the end of the lease", func() bool { return s.client.Exists(t.Context(), "{linnet}:owner").Val() == 0 })
 	wantRetained(t, s, "old")
 }
@@ -200,7 +200,7 @@ func TestStoreAfterAnotherBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantRetained(t, s)
-	becomesLost(t, store, "has taken it over")
+	becomesLost(t, store, "has taken over the store")
 	wantRetained(t, s)
 }
 

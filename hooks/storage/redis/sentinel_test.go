@@ -12,7 +12,7 @@ import (
 func TestSentinel(t *testing.T) {
 	t.Parallel()
 	_, sentinel, failover := testdb.RedisSentinel(t)
-	for query, cure := range map[string]string{"": "add ?master_name=", "?master_name=other": `knows no master "other"`} {
+	for query, cure := range map[string]string{"": "add ?master_name=", "?master_name=other": `has no master named "other"`} {
 		if _, err := redis.Open(redis.Options{URL: "redis://" + sentinel.Address + query, Owner: "a"}); err == nil || !strings.Contains(err.Error(), cure) {
 			t.Errorf("%q: %v, want %s", query, err, cure)
 		}

@@ -59,7 +59,7 @@ func TestStoreRemovedByServer(t *testing.T) {
 			if err := s.client.Del(t.Context(), test.removed...).Err(); err != nil {
 				t.Fatal(err)
 			}
-			becomesLost(t, store, "the server has lost the store's data")
+			becomesLost(t, store, "the Redis server has lost the store's data")
 			wantRetained(t, s, test.left...)
 		})
 	}

@@ -105,7 +105,7 @@ func TestForcedWhileTheClusterRuns(t *testing.T) {
 	eventually(t, "a machine that has everything", isCurrent)
 	eventually(t, "service that lasts", func() bool { return g.nodes[(leader+2)%3].service.ago(time.Now()) > 0 })
 	g.stop(forced)
-	if err := Force(t.Context(), o, agree); err == nil || !strings.Contains(err.Error(), "a cluster that serves") {
+	if err := Force(t.Context(), o, agree); err == nil || !strings.Contains(err.Error(), "part of a running cluster") {
 		t.Fatalf("force a machine while the others serve: %v", err)
 	}
 
@@ -315,7 +315,7 @@ func TestForceAnAbandonedNode(t *testing.T) {
 func TestSplitBrainErrorsGiveARemedy(t *testing.T) {
 	t.Parallel()
 	for note, reason := range withdrawReasons {
-		for _, want := range []string{"its data directory", "with an empty one", "linnet cluster force"} {
+		for _, want := range []string{"its data directory", "with an empty directory", "linnet cluster force"} {
 			if !strings.Contains(reason.Error(), want) {
 				t.Errorf("%s: %q does not say %q", note, reason, want)
 			}
@@ -401,6 +401,6 @@ func TestForceIsNotSuggestedWithAQuorum(t *testing.T) {
 	g.stop(lost)
 	eventually(t, "the end of service", func() bool {
 		err := Force(t.Context(), g.opts[behind], func(ForcePreview) error { return errCut })
-		return err != nil && strings.Contains(err.Error(), "forms a majority with this machine")
+		return err != nil && strings.Contains(err.Error(), "forms a quorum with this node")
 	})
 }

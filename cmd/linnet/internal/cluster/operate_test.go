@@ -68,8 +68,8 @@ func TestCertificates(t *testing.T) {
 		use func(*Options)
 		why string
 	}{
-		"another authority": {use(peers, "machine"), "of another authority"}, "no machine's name": {use(ours, "client"), "names no machine"},
-		"expired": {use(ours, "old"), "has expired"}, "no certificate": {func(o *Options) { o.TLS = nil }, ""},
+		"another authority": {use(peers, "machine"), "not signed by the CA"}, "no machine's name": {use(ours, "client"), "does not match any cluster node"},
+		"expired": {use(ours, "old"), "expired or"}, "no certificate": {func(o *Options) { o.TLS = nil }, ""},
 	} {
 		o := g.opts[leader]
 		o.Timeout = time.Minute // for the refusal to come
@@ -120,15 +120,15 @@ func TestCertificatesExpire(t *testing.T) {
 	}
 	one, two := (leader+1)%3, (leader+2)%3
 	shown[one].Store(&ended)
-	expect(one, "refuses this machine's certificate, which has expired")
+	expect(one, "rejected this node's certificate as expired")
 	shown[leader].Store(&ended)
-	expect(two, "its certificate has expired")
+	expect(two, "the peer's certificate has expired")
 	shown[two].Store(&ended)
 	g.stop(leader) // the others have a connection still, but none to elect one of them
-	expect(one, "has expired")
+	expect(one, "expired or")
 	g.stop(0, 1, 2)
 	g.start(0, 1, 2)
-	expect(leader, "has expired")
+	expect(leader, "expired or")
 }
 
 // A certificate that was renewed counts without a restart. Until both of its files are there the
@@ -262,7 +262,7 @@ func TestOperate(t *testing.T) {
 	if err := n.Remove(t.Context(), four[leader]); err == nil {
 		t.Error("a leader removes itself")
 	}
-	for node, want := range map[string]string{four[leader]: "leads already", four[3]: ErrNoMachine.Error()} {
+	for node, want := range map[string]string{four[leader]: "already the leader", four[3]: ErrNoMachine.Error()} {
 		if _, err := n.Successor(node); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s is to lead: %v, want %s", node, err, want)
 		}
@@ -274,7 +274,7 @@ func TestOperate(t *testing.T) {
 		return i > 0 && s.Machines[i].Vote && !s.Machines[i].Filling && s.Machines[i].Behind == 0 && s.Leader == four[leader]
 	})
 	byLeader("remove", func() error { return n.Remove(t.Context(), four[follower]) })
-	if err := n.Add(t.Context(), four[follower]); err == nil || !strings.Contains(err.Error(), "move its data directory away") {
+	if err := n.Add(t.Context(), four[follower]); err == nil || !strings.Contains(err.Error(), "move its data directory aside") {
 		t.Errorf("a machine with data is added: %v", err)
 	}
 

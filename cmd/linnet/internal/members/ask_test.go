@@ -149,8 +149,8 @@ func TestClientsOfAllMembers(t *testing.T) {
 	a.answers(t, "GET /api/v1/clients/c%2F..", "status 200", `"member":"c"`)
 	a.answers(t, "GET /api/v1/clients/%2E%2E b", "status 200", `"member":"c"`)
 	a.answers(t, "GET /api/v1/clients/nobody", "status 404")
-	a.answers(t, "DELETE /api/v1/clients/b2", "status 404", "its session is at member b")
-	a.answers(t, "POST /api/v1/clients/b2/subscribe\n"+`{"subscriptions": [{"filter": "t"}]}`, "status 404", "its session is at member b")
+	a.answers(t, "DELETE /api/v1/clients/b2", "status 404", "the session is on member b")
+	a.answers(t, "POST /api/v1/clients/b2/subscribe\n"+`{"subscriptions": [{"filter": "t"}]}`, "status 404", "the session is on member b")
 	a.answers(t, "GET /api/v1/clients?all_members=true&listener=mqtt&sort=client_id&limit=1", `"total":7`)
 	for _, scope := range []rest.Scope{rest.ScopeMetrics, rest.ScopePublish} {
 		if status, _ := a.open(t, a.key(t, scope), "GET /api/v1/clients/b2"); status != http.StatusForbidden {
@@ -176,18 +176,18 @@ func TestWhyAcrossMembers(t *testing.T) {
 	b.client(t, "sub", "orders", "forbidden", "$share/g/jobs")
 	const why = "GET /api/v1/why?client_id=sub&publisher=pub&topic="
 	for _, m := range []*managed{a, b, c} {
-		m.answers(t, why+"orders", `"verdict":"delivered"`, `"member":"b"`, `"publisher_member":"a"`, "may publish", "linked with member b")
+		m.answers(t, why+"orders", `"verdict":"delivered"`, `"member":"b"`, `"publisher_member":"a"`, "is allowed to publish", "linked to member b")
 	}
-	c.answers(t, why+"forbidden", `"verdict":"not_delivered"`, "do not let the publisher")
-	c.answers(t, why+"other", `"verdict":"not_delivered"`, "no subscription")
-	c.answers(t, why+"jobs", `"verdict":"perhaps"`, "shared subscription only")
-	c.answers(t, "GET /api/v1/why?client_id=nobody&topic=orders", `"verdict":"not_delivered"`, "there is no session")
+	c.answers(t, why+"forbidden", `"verdict":"not_delivered"`, "do not allow the publisher")
+	c.answers(t, why+"other", `"verdict":"not_delivered"`, "none of the client's subscriptions")
+	c.answers(t, why+"jobs", `"verdict":"perhaps"`, "only a shared subscription")
+	c.answers(t, "GET /api/v1/why?client_id=nobody&topic=orders", `"verdict":"not_delivered"`, "no session with this client ID")
 
 	b.knows(t, c.entry()) // a and b have no link, and c reaches both
-	c.answers(t, why+"orders", `"verdict":"queued"`, "member a has no link with member b")
-	c.answers(t, why+"orders&qos=0", `"verdict":"not_delivered"`, "keeps no messages of QoS 0")
-	c.answers(t, "GET /api/v1/why?client_id=sub&topic=orders", `"verdict":"delivered"`, "member a has no link with member b")
-	a.answers(t, why+"orders", `"verdict":"perhaps"`, `"partial":[{"member":"b"`, "this answer lacks member b", "has no link")
+	c.answers(t, why+"orders", `"verdict":"queued"`, "member a has no link to member b")
+	c.answers(t, why+"orders&qos=0", `"verdict":"not_delivered"`, "does not queue QoS 0 messages")
+	c.answers(t, "GET /api/v1/why?client_id=sub&topic=orders", `"verdict":"delivered"`, "member a has no link to member b")
+	a.answers(t, why+"orders", `"verdict":"perhaps"`, `"partial":[{"member":"b"`, "this result does not include member b", "has no link")
 }
 
 // seeEvent reads a stream up to a line with all the texts. It reports false if the stream is partial instead.
@@ -276,7 +276,7 @@ func TestEventsAndMessagesOfAllMembers(t *testing.T) {
 func TestAnswerThatHangs(t *testing.T) {
 	t.Parallel()
 	a, _, _ := manage(t)
-	a.answers(t, "GET /metrics b", "status 502", "member b: it does not answer")
+	a.answers(t, "GET /metrics b", "status 502", "member b: no response")
 }
 
 // An answer that breaks off at the other member breaks off here, too.

@@ -290,11 +290,11 @@ func TestWhoGetsIn(t *testing.T) {
 		listed, asks string // the name that a has for b, and b for a
 		want         string
 	}{
-		{"unknown name", nil, nil, "127.0.0.1", "c", "a", `knows no other member "b"`},
-		{"wrong address", nil, nil, "127.0.0.1", "b", "a2", "this address is that of member a"},
-		{"certificate of another host", ca, ca, "c.example", "b", "a", "none of its addresses for member b in the certificate"},
-		{"another authority", ca, foreign, "127.0.0.1", "b", "a", "authority in members.ca_file"},
-		{"certificates on one side", nil, ca, "127.0.0.1", "b", "a", "to both or neither"},
+		{"unknown name", nil, nil, "127.0.0.1", "c", "a", `has no peer named "b"`},
+		{"wrong address", nil, nil, "127.0.0.1", "b", "a2", "this address belongs to member a"},
+		{"certificate of another host", ca, ca, "c.example", "b", "a", "matches none of the addresses that member a has for member b"},
+		{"another authority", ca, foreign, "127.0.0.1", "b", "a", "CA in members.ca_file"},
+		{"certificates on one side", nil, ca, "127.0.0.1", "b", "a", "on both or neither"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -465,14 +465,14 @@ func TestOneMoreAndOneLess(t *testing.T) {
 	c.knows(t, a.entry(), b.entry())
 	serve(t, c)
 	a.knows(t, b.entry(), c.entry())
-	a.awaitProblem(t, "it has no link with b")
+	a.awaitProblem(t, "no link to b")
 	a.await(t, "c to lack only b", func() bool { return slices.Equal(a.State().Members[2].Unlinked, []string{"b"}) })
-	a.awaitProblem(t, "it differs from member a in members")
+	a.awaitProblem(t, "configuration differs from member a in members")
 	b.knows(t, a.entry(), c.entry())
 	linked(t, a, b, c)
 
 	c.server.Close()
-	a.awaitProblem(t, "it is away")
+	a.awaitProblem(t, "unreachable")
 	a.knows(t, b.entry())
 	if s := a.State(); len(s.Members) != 2 || len(a.links()) != 1 {
 		t.Errorf("%+v", s)

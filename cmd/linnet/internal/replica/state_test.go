@@ -37,107 +37,107 @@ func TestClusterProblems(t *testing.T) {
 		{"none", func(*cluster.Status, *cluster.Machine) {}, "follows", 1, nil},
 		{
 			"silent", func(_ *cluster.Status, b *cluster.Machine) { b.Err = errors.New("refused") }, "silent", 0,
-			[]string{"if one more machine is lost", "b:1: it does not answer: start it"},
+			[]string{"the cluster stops serving clients if one more", "b:1: unreachable; start the node"},
 		},
 		{
 			"never heard", func(_ *cluster.Status, b *cluster.Machine) { b.Heard = time.Time{} }, "silent", 0,
-			[]string{"if one more", "b:1: it does not answer: start it"},
+			[]string{"the cluster stops serving clients if one more", "b:1: unreachable; start the node"},
 		},
 		{
 			"filling", func(_ *cluster.Status, b *cluster.Machine) { b.Filling = true }, "joining", 0,
-			[]string{"if one more", "b:1: it is getting what the others have"},
+			[]string{"the cluster stops serving clients if one more", "b:1: catching up"},
 		},
 		{
 			"removed", func(_ *cluster.Status, b *cluster.Machine) { b.Vote = false }, "outside", 0,
-			[]string{"if one more", "b:1: it is not in the cluster: stop it, move"},
+			[]string{"the cluster stops serving clients if one more", "b:1: not part of the cluster; stop the node, move"},
 		},
 		{
 			"removed, and stopped", func(_ *cluster.Status, b *cluster.Machine) { b.Vote, b.Err = false, errors.New("refused") }, "outside", 0,
-			[]string{"if one more", "b:1: it does not answer, and is not in the cluster: start it, see the network between, or remove it from cluster.machines of a:1"},
+			[]string{"the cluster stops serving clients if one more", "b:1: unreachable and not part of the cluster; start the node, check the network, or remove it from cluster.machines on a:1"},
 		},
 		{
 			"of another generation", func(_ *cluster.Status, b *cluster.Machine) { b.Apart = true }, "outside", 0,
-			[]string{"if one more", "b:1: one of the two was forced to go on alone, or both were"},
+			[]string{"the cluster stops serving clients if one more", "b:1: one or both nodes were forced to run alone"},
 		},
 		{
 			"the same, just met", func(_ *cluster.Status, b *cluster.Machine) { b.Apart, b.Settles = true, true }, "outside", 0,
-			[]string{"if one more", "b:1: one of the two was forced to go on alone: wait"},
+			[]string{"the cluster stops serving clients if one more", "b:1: one of the two nodes was forced to run alone; wait"},
 		},
 		{
 			"full disk", func(_ *cluster.Status, b *cluster.Machine) { b.Full = true }, "follows", 0,
-			[]string{"if one more", "b:1: its disk is full"},
+			[]string{"the cluster stops serving clients if one more", "b:1: disk full"},
 		},
 		{
 			"hanging disk", func(_ *cluster.Status, b *cluster.Machine) { b.Hangs = true }, "follows", 0,
-			[]string{"if one more", "b:1: its disk hangs"},
+			[]string{"the cluster stops serving clients if one more", "b:1: disk stalled"},
 		},
 		{
 			"behind", func(_ *cluster.Status, b *cluster.Machine) { b.Lags = time.Minute }, "follows", 0,
-			[]string{"if one more", "b:1: it has stayed behind for 1m0s"},
+			[]string{"the cluster stops serving clients if one more", "b:1: lagging for 1m0s"},
 		},
 		{
 			"unfit", func(_ *cluster.Status, b *cluster.Machine) { b.Unfit = "no users" }, "follows", 0,
-			[]string{"if one more", "b:1: it could not serve if it led, so that it does not count: no users"},
+			[]string{"the cluster stops serving clients if one more", "b:1: could not serve clients as the leader, so it does not count as a spare: no users"},
 		},
 		{"two unfit", func(s *cluster.Status, b *cluster.Machine) {
 			b.Unfit, s.Machines[2].Unfit = "no users", "no users"
-		}, "follows", 0, []string{"if one more", "b:1: it could not", "c:1: it could not"}},
+		}, "follows", 0, []string{"the cluster stops serving clients if one more", "b:1: could not", "c:1: could not"}},
 		{"unfit leader", func(s *cluster.Status, b *cluster.Machine) {
 			s.Leader, b.Unfit = b.Address, "no users"
-		}, "leads", 0, []string{"if one more", "b:1: it serves, but could not after a restart: no users"}},
+		}, "leads", 0, []string{"the cluster stops serving clients if one more", "b:1: serving clients, but would fail after a restart: no users"}},
 		{
 			"certificate for clients", func(_ *cluster.Status, b *cluster.Machine) {
 				b.Clients = time.Now().Add(certificates.ExpiryWarningPeriod / 2)
 			}, "follows", 1,
-			[]string{"b:1: its certificate for clients expires on 2"},
+			[]string{"b:1: the certificate for clients expires on 2"},
 		},
 		{
 			"clock", func(_ *cluster.Status, b *cluster.Machine) { b.Ahead = -3 * time.Second }, "follows", 1,
-			[]string{"b:1: its clock differs by 3s from that of a:1"},
+			[]string{"b:1: clock differs by 3s from a:1"},
 		},
 		{
 			"certificate", func(_ *cluster.Status, b *cluster.Machine) {
 				b.Expires = time.Now().Add(certificates.ExpiryWarningPeriod / 2)
 			}, "follows", 1,
-			[]string{"b:1: its certificate for the other machines expires on 2"},
+			[]string{"b:1: the certificate for cluster connections expires on 2"},
 		},
 		{
 			"ended certificate", func(_ *cluster.Status, b *cluster.Machine) { b.Expires = time.Now().Add(-time.Hour) }, "follows", 0,
-			[]string{"if one more", "b:1: its certificate for the other machines expired on 2"},
+			[]string{"the cluster stops serving clients if one more", "b:1: the certificate for cluster connections expired on 2"},
 		},
 		{
 			"release", func(_ *cluster.Status, b *cluster.Machine) { b.Release = "2" }, "follows", 1,
-			[]string{"b:1: it runs release 2, and a:1 runs 1"},
+			[]string{"b:1: running release 2, but a:1 runs 1"},
 		},
 		{
 			"settings", func(_ *cluster.Status, b *cluster.Machine) { b.Differs = []string{"access", "limits"} }, "follows", 1,
-			[]string{"b:1: its settings differ from those of a:1, make them the same: access, limits"},
+			[]string{"b:1: settings differ from a:1; make these sections identical: access, limits"},
 		},
 		{
 			"not in the configuration", func(_ *cluster.Status, b *cluster.Machine) { b.Listed = false }, "follows", 1,
-			[]string{"b:1: cluster.machines of a:1 does not name it"},
+			[]string{"b:1: not listed in cluster.machines on a:1"},
 		},
 		{"two full disks", func(s *cluster.Status, b *cluster.Machine) {
 			b.Full, s.Machines[2].Full = true, true
-		}, "follows", 0, []string{"too few machines can store", "b:1: its disk is full", "c:1: its disk is full"}},
+		}, "follows", 0, []string{"too few nodes can write to disk", "b:1: disk full", "c:1: disk full"}},
 		{"removed itself", func(s *cluster.Status, b *cluster.Machine) {
 			s.Leader, b.Removed = "", true
-		}, "follows", 1, []string{"a:1 was removed from the cluster, which serves without it: stop it; to take it in again, move"}},
+		}, "follows", 1, []string{"a:1 was removed from the cluster, which is running without it; stop the node; to add the node again, move"}},
 		{"no leader", func(s *cluster.Status, b *cluster.Machine) {
 			s.Leader, b.Err, s.Machines[2].Err = "", errors.New("refused"), errors.New("refused")
-		}, "silent", 0, []string{"no machine leads", "b:1: it does not", "c:1: it does not"}},
+		}, "silent", 0, []string{"the cluster has no leader", "b:1: unreachable", "c:1: unreachable"}},
 		{"no leader among those that answer", func(s *cluster.Status, b *cluster.Machine) {
 			s.Leader, b.Expires = "", time.Now().Add(-time.Hour)
-		}, "follows", 0, []string{"no machine leads, so no client is served, though enough", "b:1: its certificate for the other machines expired on 2"}},
+		}, "follows", 0, []string{"the cluster has a quorum but no leader", "b:1: the certificate for cluster connections expired on 2"}},
 		{"not begun", func(s *cluster.Status, _ *cluster.Machine) {
 			s.Leader = ""
 			for i := range s.Machines {
 				s.Machines[i].Vote, s.Machines[i].Filling = false, true
 			}
-		}, "joining", 0, []string{"the cluster has not begun", "a:1: it is getting", "b:1: it is", "c:1: it is"}},
+		}, "joining", 0, []string{"the cluster has not been bootstrapped", "a:1: catching up", "b:1: catching up", "c:1: catching up"}},
 		{
 			"failed", func(s *cluster.Status, _ *cluster.Machine) { s.Err = errors.New("broken disk") }, "follows", 1,
-			[]string{"a:1 takes no part until it is started again: broken disk"},
+			[]string{"a:1 has left the cluster until it is restarted: broken disk"},
 		},
 	}
 	for _, tt := range tests {
@@ -172,7 +172,7 @@ func TestWatchReserve(t *testing.T) {
 			spare.Store(step.spare)
 			<-time.After(2 * redundancyInterval)
 			synctest.Wait()
-			if got := strings.Count(log.String(), "to spare"); int64(got) != step.lines {
+			if got := strings.Count(log.String(), "another node failure") + strings.Count(log.String(), "redundancy restored"); int64(got) != step.lines {
 				t.Errorf("with %d to spare: %d lines, want %d\n%s", step.spare, got, step.lines, log)
 			}
 		}

@@ -77,8 +77,8 @@ func TestValue(t *testing.T) {
 func TestUnknown(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
-		"client_attrs.group": "${client_attrs.group} stands for nothing, clients have no attributes: use " + Known,
-		"usename":            "${usename} stands for nothing, nothing is called so: use " + Known,
+		"client_attrs.group": "${client_attrs.group} is not supported: clients have no attributes; use " + Known,
+		"usename":            "${usename} is not supported: unknown placeholder; use " + Known,
 	} {
 		if got := Unknown(name, Known).Error(); got != want || Is(name) {
 			t.Errorf("%s, want %s", got, want)

@@ -61,10 +61,10 @@ func TestPlaceholders(t *testing.T) {
 		t.Errorf("%q", args)
 	}
 	for text, want := range map[string]string{
-		"${zone}":                  "${zone} stands for nothing, there are no zones: use",
-		"${topic}":                 "leave the condition out",
-		"c = '${cert_subject}'":    "without quotes",
-		"${username} ${cert_name}": "${cert_name} stands for nothing",
+		"${zone}":                  "${zone} is not supported: Linnet has no zones; use",
+		"${topic}":                 "remove the condition",
+		"c = '${cert_subject}'":    "remove the quotes",
+		"${username} ${cert_name}": "${cert_name} is not supported",
 	} {
 		if _, err := parse(text, true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
