@@ -139,8 +139,8 @@ func logIn(t testing.TB, b *broker) *tab {
 
 func (p *tab) logInAs(name, password string) {
 	p.t.Helper()
-	p.fill("User name", name)
-	p.fill("Password, or API key", password)
+	p.fill("Username", name)
+	p.fill("Password or API key", password)
 	p.click("Log in")
 	p.see("nav", "Overview")
 }

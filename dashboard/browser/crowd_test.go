@@ -90,12 +90,12 @@ var crowdPages = [][2]string{
 	{"#/topics?topic=plant/04/%23", `{"temp":`},
 	{"#/retained", "plant/00/0040"},
 	{"#/try", "Topic filter"},
-	{"#/why?client=device-0007&topic=plant/08/0008", "It would"},
-	{"#/access", "Nobody is banned"},
-	{"#/rules", "stays"},
-	{"#/rule/hot", "Passed "},
-	{"#/history", "Times"},
-	{"#/server", "Free there"},
+	{"#/why?client=device-0007&topic=plant/08/0008", "The message would"},
+	{"#/access", "No bans"},
+	{"#/rules", "no output"},
+	{"#/rule/hot", " passed, "},
+	{"#/history", "Count"},
+	{"#/server", "Free disk space"},
 }
 
 // Every page keeps nobody out and fits its window, among 2,000 clients and behind nginx.
@@ -192,7 +192,7 @@ func TestSlowLine(t *testing.T) {
 			_, err := page.AddScriptToEvaluateOnNewDocument(`new MutationObserver(() => { if (document.forms.length > 0) window.formAt ??= performance.now(); }).observe(document, { childList: true, subtree: true })`).Do(ctx)
 			return err
 		}), chromedp.Navigate(address))
-		d, err := time.ParseDuration(p.until("the form", `field('User name') && Math.round(window.formAt) + 'ms'`))
+		d, err := time.ParseDuration(p.until("the form", `field('Username') && Math.round(window.formAt) + 'ms'`))
 		if err != nil {
 			t.Fatal(err)
 		}

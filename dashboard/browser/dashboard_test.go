@@ -24,13 +24,13 @@ func TestLogin(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	p := openTab(t, b.page)
-	p.fill("Password, or API key", "wrong")
+	p.fill("Password or API key", "wrong")
 	p.click("Log in")
-	p.see("[role=alert]", "wrong")
+	p.see("[role=alert]", "incorrect username or password")
 	p.logInAs("admin", b.secret())
-	p.see("main", "All is well")
+	p.see("main", "Healthy")
 	p.run(chromedp.Reload())
-	p.see("main", "All is well")
+	p.see("main", "Healthy")
 	p.click("Log out")
 	p.see("main", "Password")
 }
@@ -54,16 +54,16 @@ func TestFindSlowClient(t *testing.T) {
 	b := startBroker(t)
 	b.greenhouse()
 	p := logIn(t, b)
-	p.see(".state", slowClient+" is behind")
+	p.see(".state", slowClient+" is falling behind")
 	p.click(slowClient)
 	p.see("h1", slowClient)
 	p.see("main", "10 of 10")
-	p.click("Start the trace")
-	p.see(".trace li", "waits")
-	p.click("Stop the trace")
+	p.click("Start trace")
+	p.see(".trace li", "queued")
+	p.click("Stop trace")
 	p.see("main", "Stopped.")
 	p.open("#/clients")
-	p.click("Waiting")
+	p.click("Queued")
 	p.see("tbody tr:first-child", slowClient)
 	p.fill("Search clients", "pump-3")
 	p.see("main", "3 clients")
@@ -79,15 +79,15 @@ func TestPublishAndSeeItArrive(t *testing.T) {
 	p.see("main", "Waiting for messages")
 	p.fill("Topic", "door/front")
 	p.fill("Message", `{"open":true}`)
-	p.click("Properties of MQTT 5.0")
+	p.click("MQTT 5.0 properties")
 	p.fill("Content type", "application/json")
-	p.fill("User properties, one on a line", "from: somebody")
+	p.fill("User properties (one per line)", "from: somebody")
 	p.click("Publish")
 	p.see(".history", "door/front")
 	p.see("main", "1 subscription matched")
 	p.open("#/topics?topic=door/front")
-	p.see("main", "Nobody. Messages on this topic go to no client.")
-	p.see("main", "No message has come")
+	p.see("main", "No clients subscribe to this topic.")
+	p.see("main", "No messages since you opened")
 	for _, value := range []string{"-3.5", "-7"} {
 		b.api("POST", "publish", `{"topic":"door/front","payload":"`+value+`"}`, nil)
 	}
@@ -109,19 +109,19 @@ func TestDeleteRetained(t *testing.T) {
 	p.open("#/retained")
 	p.see("tbody", "new")
 	p.fill("Topic filter", "old/#")
-	p.click("Find")
+	p.click("Search")
 	p.gone("tbody", "new")
-	p.click("Delete all that match")
+	p.click("Delete all matching")
 	p.see("dialog", "old/1")
 	p.click("Cancel")
 	p.see("tbody", "old/1")
-	p.click("Delete all that match")
+	p.click("Delete all matching")
 	p.see("dialog", "old/1")
 	p.click("Delete")
 	p.see(".notices", "3 retained messages deleted")
-	p.see("main", "No retained message")
+	p.see("main", "No retained messages match")
 	p.fill("Topic filter", "")
-	p.click("Find")
+	p.click("Search")
 	p.see("tbody", "new")
 }
 
@@ -170,17 +170,17 @@ func TestPasswords(t *testing.T) {
 	b := startBroker(t, "--password-file", users)
 	p := logIn(t, b)
 	p.open("#/access")
-	p.click("Add a user")
-	p.fill("Name of the user", "ann")
+	p.click("Add user")
+	p.fill("Username", "ann")
 	p.fill("New password", "abc")
 	p.click("Add")
 	p.until("a refusal", `field('New password').validationMessage.includes('at least 8')`)
 	p.fill("New password", "long enough")
 	p.click("Add")
-	p.click("Change password of ann")
-	p.click("Make one up")
+	p.click("Change password for ann")
+	p.click("Generate")
 	password := p.until("the password", `field('New password').value`)
-	p.click("Change it")
+	p.click("Save")
 	p.see(".notices", "ann can log in with the new password")
 	c, err := client.Dial(t.Context(), client.Options{URL: b.urls[0], ClientID: "a", Username: "ann", Password: []byte(password)})
 	if err != nil {
@@ -196,17 +196,17 @@ func TestWhyItDoesNotArrive(t *testing.T) {
 	b.greenhouse()
 	p := logIn(t, b)
 	p.open("#/why")
-	p.fill("Client that should get it", "pump-1-1")
-	p.fill("Topic of the message", "greenhouse/2/pump/1/set")
-	p.click("Find out")
-	p.see("main", "It would not arrive.")
-	p.click("See and change its subscriptions")
+	p.fill("Subscriber client ID", "pump-1-1")
+	p.fill("Topic", "greenhouse/2/pump/1/set")
+	p.click("Check delivery")
+	p.see("main", "The message would not be delivered.")
+	p.click("Manage subscriptions")
 	p.see("h1", "pump-1-1")
 	p.fill("Topic filter", "greenhouse/2/pump/1/set")
-	p.click("Subscribe it")
+	p.click("Add subscription")
 	p.see("tbody", "greenhouse/2/pump/1/set")
 	p.open("#/why?client=pump-1-1&topic=greenhouse/2/pump/1/set")
-	p.see("main", "It would arrive now.")
+	p.see("main", "The message would be delivered immediately.")
 }
 
 // The rules are asked about the client as it is connected.
@@ -224,17 +224,17 @@ func TestWhichRuleDecides(t *testing.T) {
 	t.Cleanup(func() { _ = c.Close() }) // it may be closed already
 	p := logIn(t, b)
 	p.open("#/why?client=lamp&topic=home/light&publisher=lamp")
-	p.click("See which rule decides")
+	p.click("Test the ACL")
 	p.see("main", "Denied")
 	p.until("the address of the client", `field('Address')?.value.startsWith('127.0.0.1:') && field('Listener')?.value`)
 	p.open("#/access") // by hand, and for another client
-	p.fill("Client identifier", "lamp")
+	p.fill("Client ID", "lamp")
 	p.fill("Topic or filter", "home/light")
-	p.click("Ask the rules")
+	p.click("Check access")
 	p.until("the address of the client", `field('Address')?.value.startsWith('127.0.0.1:')`)
-	p.fill("Client identifier", "nobody")
+	p.fill("Client ID", "nobody")
 	p.fill("Listener", "typed")
-	p.click("Ask the rules")
+	p.click("Check access")
 	p.until("what was typed alone", `field('Address')?.value === '' && field('Listener')?.value === 'typed'`)
 }
 
@@ -248,12 +248,12 @@ func TestReaderMayNotChange(t *testing.T) {
 	p := openTab(t, b.page)
 	p.logInAs("wall", key.Token)
 	for hash, text := range map[string]string{
-		"#/client/historian": "Live trace", "#/retained": "greenhouse/1/climate/light", "#/access": "Nobody is banned",
-		"#/server": "Listeners", "#/topics?topic=greenhouse/1/climate/light": "Who listens", "#/try": "may look but not publish",
+		"#/client/historian": "Live trace", "#/retained": "greenhouse/1/climate/light", "#/access": "No bans",
+		"#/server": "Listeners", "#/topics?topic=greenhouse/1/climate/light": "Messages (newest first)", "#/try": "Publishing requires the publish scope",
 	} {
 		p.open(hash)
 		p.see("main", text)
-		for _, button := range []string{"Disconnect", "Delete session", "Ban", "Ban somebody", "Delete all that match", "Delete", "Read it again", "Back up now", "Publish", "Subscribe it", "Make a key"} {
+		for _, button := range []string{"Disconnect", "Delete session", "Ban", "Add ban", "Delete all matching", "Delete", "Reload configuration", "Back up now", "Publish", "Add subscription", "Create key"} {
 			p.until("no button "+button, fmt.Sprintf(`!named('button', %s)`, quote(button)))
 		}
 	}
@@ -267,7 +267,7 @@ func TestPublisherIsToldWhy(t *testing.T) {
 	b.api("POST", "keys", `{"name":"meter","scopes":["publish"]}`, &key)
 	p := openTab(t, b.page)
 	p.logInAs("meter", key.Token)
-	p.see("main", "needs the scope read")
+	p.see("main", "requires the read or inspect scope")
 	p.click("Publish a message")
 	p.fill("Topic", "a")
 	p.click("Publish")
@@ -348,9 +348,9 @@ func TestBrokerComesBack(t *testing.T) {
 	p.open("#/server")
 	p.see("main", "Listeners")
 	b.stop()
-	p.see("[role=alert]", "does not answer")
+	p.see("[role=alert]", "is unreachable")
 	b.start()
-	p.gone("[role=alert]", "does not answer") // and the login goes on
+	p.gone("[role=alert]", "is unreachable") // and the login goes on
 	p.see("h1", "Server")
 	p.see("main", "ready")
 }
@@ -369,9 +369,9 @@ func TestConnectionHangs(t *testing.T) {
 	}
 	signal(syscall.SIGSTOP)
 	t.Cleanup(func() { signal(syscall.SIGCONT) }) // else it does not end
-	p.see("[role=alert]", "does not answer")
+	p.see("[role=alert]", "is unreachable")
 	signal(syscall.SIGCONT)
-	p.gone("[role=alert]", "does not answer")
+	p.gone("[role=alert]", "is unreachable")
 }
 
 // A login ends while somebody tries things: the page asks for another one, and does
@@ -391,7 +391,7 @@ func TestLoginEndsWhileTrying(t *testing.T) {
 		button.click();
 		return logout.status < 300;
 	}`)
-	p.see("main", "Password, or API key")
+	p.see("main", "Password or API key")
 	p.until("no word about a proxy", `!document.body.innerText.includes('proxy')`)
 }
 
@@ -401,10 +401,10 @@ func TestBackUp(t *testing.T) {
 	p := logIn(t, b)
 	p.open("#/server")
 	p.click("Back up now")
-	p.see(".notices", "The backup "+filepath.Join(b.data, "backups", "dashboard-"))
+	p.see(".notices", "Backup saved to "+filepath.Join(b.data, "backups", "dashboard-"))
 	p.until("a damaged store", `{ const real = fetch; window.fetch = async (url, how) => url === 'api/v1/backup' ? Response.json({ directory: '/b', damaged: 2 }) : real(url, how); return true; }`)
 	p.click("Back up now")
-	p.see(".notices .bad", "The backup /b is incomplete: 2 records")
+	p.see(".notices .bad", "Backup /b is incomplete: 2 records")
 }
 
 // The page of a client that is away says since when.
@@ -439,7 +439,7 @@ func TestBehindProxy(t *testing.T) {
 	p.open("#/topics?topic=greenhouse/1/climate/light")
 	p.see(".history", "battery")
 	b.stop()
-	p.see("[role=alert]", "does not answer")
+	p.see("[role=alert]", "is unreachable")
 }
 
 // The keyboard is enough, and every field and button has a name.

@@ -24,8 +24,8 @@ func TestHistory(t *testing.T) {
 	p.open("#/access")
 	p.until("a row for each", `{ const rows = all('[aria-label="Refused clients"] tbody tr'); return rows.length === 2 && rows.some((r) => /eager[^]*\s30\s/.test(r.innerText)); }`)
 	p.open("#/clients?search=meter")
-	p.click("1 refused client fits this search.")
-	p.see("h1", "History")
+	p.click("1 refused client matches this search.")
+	p.see("h1", "Connection log")
 	p.see("tbody", "meter")
 	p.gone("tbody", "eager")
 	p.click("Changes")
@@ -40,7 +40,7 @@ func TestHistory(t *testing.T) {
 func TestMonthOfFigures(t *testing.T) {
 	t.Parallel()
 	p := logIn(t, startBroker(t))
-	p.until("free space", `/[\d.]+ .iB/.test(all('.tile').find((e) => e.innerText.includes('Free on the disk')).querySelector('strong').innerText)`)
+	p.until("free space", `/[\d.]+ .iB/.test(all('.tile').find((e) => e.innerText.includes('Free disk space')).querySelector('strong').innerText)`)
 	p.until("a month", `{
 		const real = fetch, [first] = (await (await real('api/v1/stats/series')).json()).points, now = Date.now();
 		const month = [700, 699, 698, 2, 1, 0].map((hours) => ({ ...first, at: new Date(now - hours * 3_600_000).toISOString(), seconds: 3600, messages_dropped: 2 }));
@@ -51,6 +51,6 @@ func TestMonthOfFigures(t *testing.T) {
 		return first;
 	}`)
 	p.click("30 days")
-	p.see("main", "12 messages lost in this time")
+	p.see("main", "12 messages dropped in this period")
 	p.until("two lines, and a date", `document.querySelector('.chart path.line').getAttribute('d').split('M').length === 3 && /\d+ [A-Z][a-z]+/.test(document.querySelector('.chart svg').textContent)`)
 }

@@ -20,7 +20,7 @@ func TestKeptAndDelayedMessages(t *testing.T) {
 	p.see(".reading", "40")
 	p.fill("Field", "temp")
 	p.see(".reading", "20")
-	p.click("Delete its past")
+	p.click("Delete history")
 	p.click("Delete")
 	p.see(".detail", "0 messages in this period")
 
@@ -29,5 +29,5 @@ func TestKeptAndDelayedMessages(t *testing.T) {
 	p.click("Delete")
 	p.see("dialog", "It will not be published to pump")
 	p.click("Delete")
-	p.see("main", "No message waits")
+	p.see("main", "No delayed messages are pending")
 }

@@ -74,11 +74,11 @@ func TestLoadingBreaks(t *testing.T) {
 	b := startBroker(t)
 	p := openTab(t, "about:blank")
 	p.run(network.SetBlockedURLs([]string{"*/chart.js"}), chromedp.Navigate(b.page))
-	p.fill("Password, or API key", b.secret())
+	p.fill("Password or API key", b.secret())
 	p.click("Log in")
-	p.see("[role=alert]", "The connection broke")
+	p.see("[role=alert]", "The connection was lost")
 	p.run(network.SetBlockedURLs([]string{}))
-	p.click("Load it again")
+	p.click("Reload page")
 	p.see("nav", "Overview")
 }
 

@@ -45,16 +45,16 @@ func TestManualSearch(t *testing.T) {
 			"queues.policy":             "queues.policy",
 			"linnet_messages_drop":      "messages_dropped_total{reason}",
 			"why are messages dropped?": "Why messages are dropped",
-			"tls":                       "TLS",
-			"password":                  "Passwords",
-			"kafka":                     "To Kafka",
-			"lets encrypt":              "Let's Encrypt",
-			"0x97":                      "0x97 quota exceeded (3)",
+			"tls":                       "TLS and mTLS",
+			"password":                  "Password files",
+			"kafka":                     "Kafka bridge",
+			"lets encrypt":              "Use a Let's Encrypt certificate",
+			"0x97":                      "0x97 Quota exceeded (3)",
 			"flapping":                  "limits.flapping",
-			"the store has failed":      "the store has failed",
-			`time=2026-12-22T09:12:44Z level=ERROR msg="the store has failed" err="write /var/lib/linnet/store: no space left on device"`: "the store has failed",
-			`{"level":"WARN","msg":"the queue of a session is full","client_id":"pump-7","key":"queues.maximum_messages"}`:                "the queue of a session is full",
-			"listen tcp :1883: bind: address already in use":                                                                              "address already in use",
+			"store failed":              "store failed",
+			`time=2026-12-22T09:12:44Z level=ERROR msg="store failed; operations that need it are not acknowledged until it recovers" err="write /var/lib/linnet/store: no space left on device"`: "store failed",
+			`{"level":"WARN","msg":"session queue full; dropping or refusing messages according to queues.policy","client_id":"pump-7","key":"queues.maximum_messages"}`:                          "session queue full",
+			"listen tcp :1883: bind: address already in use": "address already in use",
 		} {
 			p.fill("Search the manual", asked)
 			first := p.until("results for "+asked, `all('#results li a')[0]?.innerText`)
@@ -63,7 +63,7 @@ func TestManualSearch(t *testing.T) {
 			}
 		}
 		p.fill("Search the manual", "")
-		p.see("main", "The manual of Linnet")
+		p.see("main", "Linnet manual")
 	}
 }
 
@@ -129,12 +129,12 @@ func TestManualOnTelephone(t *testing.T) {
 		p.until(page+" within its width", `document.scrollingElement.scrollWidth <= innerWidth`)
 	}
 	p.click("Pages")
-	p.click("Passwords")
-	p.see("h1", "Passwords")
-	p.gone("nav", "Passwords")
+	p.click("Password files")
+	p.see("h1", "Password authentication")
+	p.gone("nav", "Password files")
 	p.click("Pages")
-	p.click("Wrong passwords")
-	p.gone("nav", "Wrong passwords")
+	p.click("Brute-force protection")
+	p.gone("nav", "Brute-force protection")
 }
 
 // Pages of each kind keep nobody out: text, tables, pictures, what was found.

@@ -70,7 +70,7 @@ func TestBehindNginx(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() }) // it is closed already
 		p.open("#/client/" + url.PathEscape(name))
 		p.see("h1", name)
-		p.click("Start the trace")
+		p.click("Start trace")
 		p.see("main", "Waiting for the first packet")
 		p.click("Disconnect")
 		p.see(".trace", "disconnected")

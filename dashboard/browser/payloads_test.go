@@ -39,18 +39,18 @@ func TestPayloads(t *testing.T) {
 	p.click("image")
 	p.until("the image", `all('.picture img')[0]?.naturalWidth === 40`)
 	p.open("#/topics?topic=damaged")
-	p.see(".detail", "cannot be read as an image")
+	p.see(".detail", "cannot be decoded as an image")
 	p.open("#/topics?topic=cbor")
 	p.see(".payload", "{\n  \"n\": 18446744073709551615\n}")
 	p.open("#/topics?topic=unknown")
 	p.see(".payload", "81 a1 61 01")
 	p.fill("Decode as", "cbor")
-	p.see(".detail", "cannot be read as CBOR")
+	p.see(".detail", "cannot be decoded as CBOR")
 	p.fill("Decode as", "msgpack")
 	p.see(".payload", `"a": 1`)
 
 	p.open("#/topics?topic=spBv1.0/%23")
-	p.see(".detail", "No message has come")
+	p.see(".detail", "No messages since you opened")
 	publish("spBv1.0/g/NBIRTH/n", "", "\x12\x0c\x0a\x04temp\x10\x07\x20\x03\x50\x01") // temp, alias 7, Int32, 1
 	publish("spBv1.0/g/NDATA/n", "", "\x12\x04\x10\x07\x50\x02")                      // alias 7, 2
 	p.see(".payload", `"temp": 2`)

@@ -39,29 +39,29 @@ func TestPictures(t *testing.T) {
 		ready               func()
 	}{
 		{"overview", "#/overview", "light", 1280, 800, func() {
-			p.see(".state", slowClient+" is behind")
+			p.see(".state", slowClient+" is falling behind")
 			if *pictures != "" {
 				p.until("half a minute of figures", `document.querySelector('.chart path')?.getAttribute('d').split('L').length > 25`)
 			}
 		}},
 		{"client", "#/client/" + slowClient, "light", 1280, 800, func() {
-			p.click("Start the trace")
+			p.click("Start trace")
 			p.until("a trace", `all('.trace li').length > 8`)
-			p.click("Stop the trace")
+			p.click("Stop trace")
 		}},
 		{"topics", "#/topics?topic=greenhouse/2/climate/temperature", "dark", 1280, 800, func() {
 			p.see("main", "display-entrance")
 			p.until("values", `all('.history li').length > 30 && all('td code').length > 2`)
 		}},
-		{"why", "#/why?client=truck-12&topic=greenhouse/1/climate/light", "light", 1280, 480, func() { p.see("main", "It would not arrive.") }},
+		{"why", "#/why?client=truck-12&topic=greenhouse/1/climate/light", "light", 1280, 480, func() { p.see("main", "The message would not be delivered.") }},
 		{"rules", "#/rules", "light", 1280, 640, func() {
-			p.see(".examples", "passes")
-			p.until("an open message", `{ const e = all('.examples summary').find((e) => e.innerText.includes('passes') && e.innerText.includes('climate')); e?.click(); return Boolean(e); }`)
-			p.click("Try it again")
-			p.see(".outcomes", "hot passes")
+			p.see(".examples", "passed")
+			p.until("an open message", `{ const e = all('.examples summary').find((e) => e.innerText.includes('passed') && e.innerText.includes('climate')); e?.click(); return Boolean(e); }`)
+			p.click("Test this message")
+			p.see(".outcomes", "hot passed")
 		}},
 		{"rule", "#/rule/hot", "light", 1280, 560, func() {
-			p.until("an open message", `{ const e = all('.examples summary').slice(1, 6).find((e) => e.innerText.includes('passes')); e?.click(); return Boolean(e); }`)
+			p.until("an open message", `{ const e = all('.examples summary').slice(1, 6).find((e) => e.innerText.includes('passed')); e?.click(); return Boolean(e); }`)
 		}},
 		{"telephone", "#/overview", "dark", 390, 780, func() { p.see(".state", slowClient) }},
 	} {

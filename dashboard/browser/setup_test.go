@@ -36,7 +36,7 @@ func TestPageOfSetup(t *testing.T) {
 	p := openTab(t, "file://"+page)
 	p.fill("Password", string(password))
 	p.click("Connect")
-	p.see("pre", "No connection. https"+strings.TrimSuffix(strings.TrimPrefix(b.urls[2], "wss"), "mqtt")+"healthz must open here without a warning.")
+	p.see("pre", "Cannot connect. Check that https"+strings.TrimSuffix(strings.TrimPrefix(b.urls[2], "wss"), "mqtt")+"healthz opens in this browser without a certificate warning.")
 	p.run(security.SetIgnoreCertificateErrors(true)) // as after the import of the authority
 	p.click("Connect")
 	p.see("pre", "connected")

@@ -1,14 +1,14 @@
-// The management API. All paths are relative, so that the page works below any
-// path of a proxy.
+// The management API. All paths are relative, so that the dashboard works under any
+// proxy path.
 
 import { setClock } from './format.js';
 
 /** @typedef {Record<string, string | number | boolean | undefined>} Query */
 
-/** An answer that is an error, with the API's words. */
+/** An error response, with the API's message. */
 export class APIError extends Error {
   /**
-   * @param {number} status 0: there was no answer
+   * @param {number} status 0: no response
    * @param {string} text
    */
   constructor(status, text) {
@@ -18,7 +18,7 @@ export class APIError extends Error {
 }
 
 /**
- * What the page hears about the connection: "up", "down", "member-down", "logged-out", or "member" when another one is shown.
+ * Connection events: "up", "down", "member-down", "logged-out", or "member" when another member is selected.
  * @type {EventTarget}
  */
 export const connection = new EventTarget();
@@ -27,8 +27,8 @@ export const connection = new EventTarget();
 const tell = (state) => connection.dispatchEvent(new Event(state));
 
 /**
- * Where several brokers share the load: the member that serves this page, the one that it shows, and the number of
- * changes so far that applied to the former only.
+ * In a scale-out deployment: the member that serves this page, the member that is displayed, and the number of
+ * changes so far that applied only to the serving member.
  */
 export const member = { own: '', shown: '', localChanges: 0 };
 
@@ -51,7 +51,7 @@ function address(path, query) {
   return text ? `${path}?${text}` : path;
 }
 
-/** How long the broker may take to answer what changes nothing, in milliseconds. */
+/** Timeout of GET requests, in milliseconds. */
 const patience = 15_000;
 
 /**
@@ -77,7 +77,7 @@ export async function request(method, url, { body, signal, headers = {} } = {}) 
   } catch (err) {
     if (signal?.aborted) throw err;
     tell('down');
-    throw new APIError(0, 'The broker does not answer.');
+    throw new APIError(0, 'The broker is unreachable.');
   }
   tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
   if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
@@ -87,7 +87,7 @@ export async function request(method, url, { body, signal, headers = {} } = {}) 
 }
 
 /**
- * Whether a proxy says that the broker does not answer: the broker's own errors are JSON.
+ * Whether the response is a proxy's gateway error. The broker's own errors are JSON.
  * @param {Response} response
  */
 const fromProxy = ({ status, headers }) => status >= 502 && status <= 504 && !headers.get('Content-Type')?.includes('json');
@@ -104,8 +104,8 @@ async function detail(response) {
 }
 
 /**
- * Asks the API of the member that is shown.
- * @param {string} path below api/v1
+ * Sends a GET request to the displayed member.
+ * @param {string} path relative to api/v1
  * @param {Query} [query]
  * @param {AbortSignal} [signal]
  */
@@ -114,7 +114,7 @@ export const get = (path, query = {}, signal = undefined) => request('GET', addr
 });
 
 /**
- * Lists subscriptions, the oldest first; where several brokers share the load, those of all. Only the first page is sure to have a total.
+ * Lists the subscriptions of all members, oldest first. Only the first page is guaranteed to have a total.
  * @param {Query} query
  * @param {AbortSignal} [signal]
  * @returns {Promise<{subscriptions: import('./types.js').Subscription[], next?: string, total?: number, partial?: import('./types.js').Omission[]}>}
@@ -122,9 +122,9 @@ export const get = (path, query = {}, signal = undefined) => request('GET', addr
 export const getSubscriptions = (query, signal = undefined) => get('subscriptions', { ...query, sort: 'at', all_members: true }, signal);
 
 /**
- * Changes something.
+ * Sends a modifying request.
  * @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method
- * @param {string} path below api/v1
+ * @param {string} path relative to api/v1
  * @param {{query?: Query, body?: unknown, signal?: AbortSignal, headers?: Record<string, string>}} [options]
  */
 export const send = (method, path, { query = {}, ...rest } = {}) => request(method, address(`api/v1/${path}`, query), rest);
@@ -133,7 +133,7 @@ export const send = (method, path, { query = {}, ...rest } = {}) => request(meth
 export const clientPath = (clientID) => `clients/${encodeURIComponent(clientID)}`;
 
 /**
- * Asks for one client. Two names have no path of their own in a URL.
+ * Fetches one client. The IDs "." and ".." cannot be URL path segments, so they are looked up by search.
  * @param {string} id
  * @param {AbortSignal} signal
  * @returns {Promise<import('./types.js').Client>}
@@ -147,8 +147,8 @@ export async function getClient(id, signal) {
 }
 
 /**
- * Listens to a stream until the signal ends it. "cut" gets the reason why the
- * broker ended it, or why there is none.
+ * Reads an event stream until the signal aborts. The "cut" handler receives the reason
+ * when the broker closes or refuses the stream.
  * @param {string} path
  * @param {Query} query
  * @param {Record<string, (data: any) => void>} handlers by event
@@ -171,8 +171,8 @@ export function listen(path, query, handlers, signal) {
 }
 
 /**
- * Listens as listen does, but only while the page is visible: a browser has few
- * connections to one host, and tabs share them.
+ * Like listen, but only while the page is visible: browsers allow few
+ * connections per host, and tabs share them.
  * @type {typeof listen}
  */
 export function listenWhileVisible(path, query, handlers, signal) {
@@ -187,12 +187,12 @@ export function listenWhileVisible(path, query, handlers, signal) {
 }
 
 /**
- * Calls f now and then again and again, while the page is visible, until the
- * signal ends it. Errors are shown by whoever listens to the connection.
+ * Calls f immediately and then repeatedly while the page is visible, until the
+ * signal aborts. Listeners of the connection events display the errors.
  * @param {number} milliseconds between the end of a call and the next
  * @param {AbortSignal} signal
  * @param {() => Promise<void>} f
- * @returns {() => void} call now
+ * @returns {() => void} triggers a call immediately
  */
 export function every(milliseconds, signal, f) {
   let timer = 0;
@@ -218,7 +218,7 @@ export function every(milliseconds, signal, f) {
       again = false;
       run();
     } else if (!document.hidden) {
-      timer = setTimeout(run, Math.max(milliseconds, 10 * (Date.now() - began))); // a busy broker is asked less
+      timer = setTimeout(run, Math.max(milliseconds, 10 * (Date.now() - began))); // poll a busy broker less often
     }
   };
   document.addEventListener('visibilitychange', () => document.hidden || run(), { signal });

@@ -1,4 +1,4 @@
-// A chart of figures over time.
+// A time series chart.
 
 import { h, put, svg } from './dom.js';
 import { moment } from './format.js';
@@ -36,7 +36,7 @@ export class Chart {
     this.size.observe(this.drawing);
   }
 
-  /** @param {Point[]} points the oldest first */
+  /** @param {Point[]} points oldest first */
   update(points) {
     this.points = points;
     this.draw();
@@ -49,17 +49,17 @@ export class Chart {
     if (!width) return;
     if (!first || !last) {
       put(this.drawing);
-      this.drawing.setAttribute('aria-label', `${this.title}: no figures yet`);
-      this.reading.textContent = 'no figures yet';
+      this.drawing.setAttribute('aria-label', `${this.title}: no data yet`);
+      this.reading.textContent = 'no data yet';
       return;
     }
-    const em = parseFloat(getComputedStyle(this.drawing).fontSize); // everything grows with the text
+    const em = parseFloat(getComputedStyle(this.drawing).fontSize); // scale with the font size
     const [height, left, bottom] = [11 * em, 4.4 * em, 1.5 * em];
     this.drawing.setAttribute('height', String(height));
     const from = Date.parse(first.at);
     const span = Math.max(1, Date.parse(last.at) - from);
     const values = this.points.flatMap((p) => this.lines.map((l) => l.value(p)));
-    const least = 0 - ceiling(-Math.min(0, ...values)); // and not -0, which has a sign
+    const least = 0 - ceiling(-Math.min(0, ...values)); // avoids -0, which is printed with a sign
     const most = ceiling(Math.max(0, ...values)) || (least ? 0 : 1);
     this.x = (/** @type {Point} */ p) => left + (Date.parse(p.at) - from) / span * (width - left - 4);
     const y = (/** @type {number} */ n) => top + (most - n) / (most - least) * (height - top - bottom);
@@ -71,7 +71,7 @@ export class Chart {
       svg('text', { x, y: height - 4, 'text-anchor': anchor }, moment(/** @type {number} */ (at)))));
     const runs = withoutGaps(this.points);
     const paths = this.lines.map((line, i) => {
-      const drawn = runs.map((run) => `M${run.map((p) => `${this.x?.(p).toFixed(1)} ${y(line.value(p)).toFixed(1)}`).join('L')}h0`); // h0 makes a dot of one point
+      const drawn = runs.map((run) => `M${run.map((p) => `${this.x?.(p).toFixed(1)} ${y(line.value(p)).toFixed(1)}`).join('L')}h0`); // h0 draws a single point as a dot
       return [
         i === 0 && svg('path', { class: `area line${i}`, d: drawn.map((d, n) => `${d}V${y(0)}H${this.x?.(runs[n]?.[0] ?? first)}Z`).join('') }),
         svg('path', { class: `line line${i}`, d: drawn.join('') }),
@@ -89,7 +89,7 @@ export class Chart {
   }
 
   /**
-   * Says what the figures were at a place, or are now.
+   * Shows the values at position x, or the latest values if x is negative.
    * @param {number} x
    */
   read(x) {
@@ -107,7 +107,7 @@ export class Chart {
 }
 
 /**
- * Divides points where the broker did not run.
+ * Splits the points at gaps where the broker was not running.
  * @param {Point[]} points
  */
 function withoutGaps(points) {
@@ -124,7 +124,7 @@ function withoutGaps(points) {
 }
 
 /**
- * A round number that is not less.
+ * Rounds up to a round number.
  * @param {number} n
  */
 function ceiling(n) {

@@ -8,31 +8,31 @@ import { send } from './api.js';
 /** @type {Record<string, string>} */
 export const formats = { cbor: 'CBOR', msgpack: 'MessagePack', protobuf: 'Protobuf', sparkplug: 'Sparkplug' };
 
-const mostWaiting = 100; // as many as the API takes at once
-const longest = 1_500_000; // characters of one request: enough for the 1 MiB that the broker decodes
+const mostWaiting = 100; // the API's limit per request
+const longest = 1_500_000; // characters per request: enough for the 1 MiB that the broker decodes
 const pause = 100; // between requests, in milliseconds
-const beforeAllBirths = '1970-01-01T00:00:00Z'; // nobody knows which Sparkplug birth preceded a retained message
+const beforeAllBirths = '1970-01-01T00:00:00Z'; // the Sparkplug birth that preceded a retained message is unknown
 
 /** @type {{asked: {payload_base64: string}, answer: (d: Decoded) => void}[]} */
 const waiting = [];
 let working = false;
 
 /**
- * Whether a payload is no text for people, though it may be valid UTF-8.
+ * Whether a payload is binary, even if it is valid UTF-8.
  * @param {Payload} m
  */
 export const isBinary = (m) => m.payload_base64 !== undefined || /[\u0000-\u0008\u000e-\u001f]/.test(m.payload ?? '');
 
 /**
- * Resolves to what a payload says; to nothing if it has no format, or more come than can be asked about.
+ * Resolves to the decoded payload. The result is empty if the format is unknown or too many payloads are pending.
  * @param {Payload} m
- * @param {string} [format] not given: the broker knows it
+ * @param {string} [format] default: detected by the broker
  * @returns {Promise<Decoded>}
  */
 export function decode(m, format) {
   const base64 = m.payload_base64 ?? btoa(Array.from(new TextEncoder().encode(m.payload), (b) => String.fromCharCode(b)).join(''));
   if (base64 === '') return Promise.resolve({});
-  if (base64.length > longest) return Promise.resolve(format ? { format, error: 'it is longer than 1 MiB' } : {});
+  if (base64.length > longest) return Promise.resolve(format ? { format, error: 'it is larger than 1 MiB' } : {});
   return new Promise((answer) => {
     if (waiting.length === mostWaiting) waiting.shift()?.answer({});
     const at = m.decode_at ?? (m.retain ? beforeAllBirths : undefined);
@@ -49,7 +49,7 @@ async function work() {
     let size = 0;
     const beyond = waiting.findIndex((w) => (size += JSON.stringify(w.asked).length) > longest);
     const some = waiting.splice(0, beyond < 0 ? waiting.length : Math.max(1, beyond));
-    const found = await send('POST', 'payloads/decode', { body: { payloads: some.map((w) => w.asked) } }).catch(() => undefined); // they stay bytes
+    const found = await send('POST', 'payloads/decode', { body: { payloads: some.map((w) => w.asked) } }).catch(() => undefined); // show raw bytes
     some.forEach((w, i) => w.answer(found?.payloads[i] ?? {}));
   }
   working = false;

@@ -1,13 +1,13 @@
-// Questions before something that cannot be undone, and short notices.
+// Confirmation dialogs and brief notifications.
 
 import { member } from './api.js';
 import { h } from './dom.js';
 
 /**
- * Asks, and resolves to whether the answer is yes. Fields in the text must be valid for that.
+ * Shows a dialog, and resolves to whether it was confirmed. Confirming requires valid fields.
  * @param {string} title
  * @param {import('./dom.js').Child} text
- * @param {string} action what the button says
+ * @param {string} action the button label
  * @param {'danger' | 'main'} [kind] of the button
  * @returns {Promise<boolean>}
  */
@@ -30,7 +30,7 @@ export function ask(title, text, action, kind = 'danger') {
 const notices = h('div', { class: 'notices', role: 'status' });
 
 /**
- * Says something for a few seconds.
+ * Shows a notification for a few seconds.
  * @param {string} text
  * @param {'bad'} [kind]
  */
@@ -42,8 +42,8 @@ export function notice(text, kind) {
 }
 
 /**
- * Does something, and says what came of it.
- * @param {() => Promise<string | void>} f returns what to say
+ * Runs an action, and shows its result or error.
+ * @param {() => Promise<string | void>} f returns the success message
  */
 export async function attempt(f) {
   try {

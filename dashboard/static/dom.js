@@ -1,13 +1,13 @@
-// Elements from data. Text always becomes a text node: what clients write about
-// themselves is never markup.
+// Element builders. Strings always become text nodes, so data from clients
+// is never parsed as markup.
 
 /** @typedef {Node | string | number | null | undefined | false} Part */
 /** @typedef {Part | Part[]} Child */
 /** @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => void)>} Attributes */
 
 /**
- * Makes an HTML element. An attribute that is a function listens to the event of
- * its name ("onclick"); false and null leave an attribute out.
+ * Creates an HTML element. A function attribute becomes a listener for the event of
+ * that name ("onclick"). Attributes that are false or null are omitted.
  * @template {keyof HTMLElementTagNameMap} K
  * @param {K} tag
  * @param {Attributes} [attributes]
@@ -19,7 +19,7 @@ export function h(tag, attributes = {}, ...children) {
 }
 
 /**
- * Makes an SVG element.
+ * Creates an SVG element.
  * @template {keyof SVGElementTagNameMap} K
  * @param {K} tag
  * @param {Attributes} [attributes]
@@ -49,7 +49,7 @@ function fill(element, attributes, children) {
 }
 
 /**
- * Puts children in the place of those an element has.
+ * Replaces an element's children.
  * @param {Element} element
  * @param {...Child} children
  */
@@ -73,7 +73,7 @@ function parts(children) {
 }
 
 /**
- * Sets an element's text if it is another, so that a selection survives.
+ * Sets an element's text only if it differs, which preserves the selection.
  * @param {Element} element
  * @param {string} text
  */

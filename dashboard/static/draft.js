@@ -1,4 +1,4 @@
-// What a rule that is being written would make of the messages that come now.
+// Previews a draft rule against live messages.
 
 import { send } from './api.js';
 import { h, put, say } from './dom.js';
@@ -9,23 +9,23 @@ import { messageForm, outcomeList } from './outcome.js';
 /** @typedef {import('./types.js').RuleMessage} RuleMessage */
 /** @typedef {{mistakes: {key: string, message: string}[], outcomes: RuleOutcome[]}} Trial */
 
-const mostMessages = 30; // of up to 16 KiB each, and a request may have 1 MiB
+const mostMessages = 30; // up to 16 KiB each, and requests are limited to 1 MiB
 const listenSeconds = 2;
 
 /** @param {number} milliseconds */
 const pause = (milliseconds) => new Promise((resolve) => { setTimeout(resolve, milliseconds); });
 
 /**
- * Tries a text again and again. The page keeps the messages, so that another text is tried with the
- * same ones, and a rule that remembers sees them in a row.
+ * Evaluates the draft continuously. The page stores the messages, so that an edited draft is tested against
+ * the same messages and a stateful rule sees them in order.
  * @param {() => string} text
  * @param {AbortSignal} signal
  */
 export function tryDraft(text, signal) {
-  const mistakes = h('ul', { class: 'plain-list bad', role: 'status', 'aria-label': 'Mistakes' });
-  const state = h('p', { class: 'quiet' }, 'Asking the broker …');
+  const mistakes = h('ul', { class: 'plain-list bad', role: 'status', 'aria-label': 'Errors' });
+  const state = h('p', { class: 'quiet' }, 'Loading…');
   const list = outcomeList();
-  /** @type {RuleMessage[]} the oldest first */
+  /** @type {RuleMessage[]} oldest first */
   let messages = [];
   let asked = 0;
   let listening = new AbortController();
@@ -34,7 +34,7 @@ export function tryDraft(text, signal) {
   /** @param {object} how @param {AbortSignal} [until] @returns {Promise<Trial>} */
   const trial = (how, until = signal) => send('POST', 'rules/trial', { body: { yaml: text() || ' ', ...how }, signal: until });
 
-  /** Shows what the text makes of the messages there are. */
+  /** Shows the draft's results for the collected messages. */
   async function show() {
     const mine = ++asked;
     const found = await trial({ messages });
@@ -43,21 +43,21 @@ export function tryDraft(text, signal) {
     const about = found.outcomes.filter((o) => o.result !== 'other_topic');
     list.update(about);
     if (found.mistakes.length > 0) {
-      say(state, 'It is tried when it has no mistakes.');
+      say(state, 'Fix the errors to see a preview.');
       return;
     }
     messages = messages.length > 0 ? messages.filter((m) => about.some((o) => o.message.topic === m.topic)) : own(about);
     const many = (/** @type {string} */ result) => count(about.filter((o) => o.result === result).length);
-    say(state, about.length === 0 ? 'Waiting for a message on its topics …'
-      : `Passed ${many('passes')}, stayed ${many('stays')}, failed ${many('fails')} of the last ${counted(messages.length, 'message')}. Open one for its steps; the list then stands still.`);
+    say(state, about.length === 0 ? 'Waiting for a matching message…'
+      : `Last ${counted(messages.length, 'message')}: ${many('passes')} passed, ${many('stays')} without output, ${many('fails')} failed. Expand a message to see its steps and pause the list.`);
   }
 
-  /** Adds those that come within a moment. */
+  /** Collects the messages that arrive in the next few seconds. */
   async function listen() {
     listening = new AbortController();
     const [found] = await Promise.all([
       trial({ listen_seconds: listenSeconds }, AbortSignal.any([signal, listening.signal])),
-      pause(1000 * listenSeconds), // with mistakes the answer comes at once
+      pause(1000 * listenSeconds), // an invalid rule returns immediately
     ]);
     if (list.held()) return;
     const last = Date.parse(messages.at(-1)?.at ?? '') || 0;
@@ -78,16 +78,16 @@ export function tryDraft(text, signal) {
     while (!signal.aborted) await (document.hidden ? pause(1000) : listen().catch(() => pause(listening.signal.aborted ? 0 : 2000)));
   })();
 
-  const typed = messageForm('Add it to the list', async (m) => {
+  const typed = messageForm('Add to preview', async (m) => {
     await add([{ ...m, at: new Date(now()).toISOString() }]);
-    return mistakes.hasChildNodes() || messages.some((kept) => kept.topic === m.topic) ? null : h('p', { class: 'warn' }, 'No filter of the rule matches this topic.');
+    return mistakes.hasChildNodes() || messages.some((kept) => kept.topic === m.topic) ? null : h('p', { class: 'warn' }, 'This topic does not match any of the rule’s filters.');
   });
   return {
     mistakes,
-    element: h('section', { class: 'card beside', 'aria-label': 'Trial' },
-      h('h2', {}, 'What it would do now'), state,
-      h('details', { class: 'typed' }, h('summary', {}, 'Type a message'), typed.element), list.element),
-    /** Says that the text is another. */
+    element: h('section', { class: 'card beside', 'aria-label': 'Preview' },
+      h('h2', {}, 'Live preview'), state,
+      h('details', { class: 'typed' }, h('summary', {}, 'Enter a test message'), typed.element), list.element),
+    /** Call when the draft has changed. */
     changed() {
       clearTimeout(timer);
       timer = setTimeout(() => {
@@ -99,7 +99,7 @@ export function tryDraft(text, signal) {
 }
 
 /**
- * The messages of outcomes, without what came later of them.
+ * The input messages of the outcomes, skipping outcomes that were produced later.
  * @param {RuleOutcome[]} outcomes
  */
 const own = (outcomes) => outcomes.filter((o) => !o.later).map((o) => o.message);

@@ -12,7 +12,7 @@ function entries(list) {
 }
 
 /**
- * A list of facts; calling update shows others.
+ * A list of names and values; update replaces its entries.
  * @param {Fact[]} [list]
  */
 export function facts(list = []) {
@@ -25,13 +25,13 @@ export function facts(list = []) {
 }
 
 /**
- * Whether a session is that of a bridge or a rule, which the configuration decides about.
+ * Whether a session belongs to a bridge or a rule, and is therefore managed by the configuration.
  * @param {string} id
  */
 export const isOwn = (id) => id.startsWith('linnet:bridge:');
 
 /**
- * The name of a client, which leads to its page.
+ * A client ID that links to the client's page.
  * @param {string} id
  * @param {boolean} [connected] is shown as a dot
  */
@@ -43,10 +43,10 @@ export function clientLink(id, connected) {
 }
 
 /**
- * How full something is.
+ * A usage meter.
  * @param {string} name
  * @param {number} value
- * @param {number} most 0: it has no limit
+ * @param {number} most 0: unlimited
  * @param {(n: number) => string} format
  */
 export function gauge(name, value, most, format) {
@@ -57,25 +57,25 @@ export function gauge(name, value, most, format) {
 
 /** @type {Record<string, string>} */
 const lostFor = {
-  queue_full: 'its queue was full', slow_connection: 'QoS 0, its connection was too slow', expired: 'they expired',
-  too_large: 'too large for it, or for the broker', refused: 'it refused them', not_authorized: 'the access rules forbid them', hook: 'a hook refused them',
-  not_retained: 'no memory for another retained message', not_stored: 'the store did not take them',
+  queue_full: 'queue full', slow_connection: 'connection too slow (QoS 0)', expired: 'expired',
+  too_large: 'too large for the client or broker', refused: 'rejected by the client', not_authorized: 'denied by the ACL', hook: 'rejected by a hook',
+  not_retained: 'out of memory for retained messages', not_stored: 'could not be stored',
 };
 
 /**
- * What was lost on the way to a client, and what was refused of its own, by reason.
+ * Messages dropped on the way to a client or rejected from it, by reason.
  * @param {Record<string, number>} lost
  */
 export const whyLost = (lost) => Object.entries(lost).sort(([, a], [, b]) => b - a).map(([reason, n]) => `${count(n)}: ${lostFor[reason] ?? reason}`);
 
 /** @type {Record<string, string>} */
 const reasons = {
-  queue_full: 'the queue was full', refused: 'the target refused them', expired: 'they expired', too_large: 'too large for the target',
-  slow_connection: 'QoS 0, the target was too slow', not_connected: 'QoS 0, while the target was away', not_stored: 'the store did not take them',
+  queue_full: 'queue full', refused: 'rejected by the target', expired: 'expired', too_large: 'too large for the target',
+  slow_connection: 'target too slow (QoS 0)', not_connected: 'target unreachable (QoS 0)', not_stored: 'could not be stored',
 };
 
 /**
- * The messages that targets will never get, by reason.
+ * Messages dropped on the way to a target, by reason.
  * @param {Record<string, number>} dropped
  * @returns {Fact[]}
  */
@@ -83,7 +83,7 @@ export const drops = (dropped) => Object.entries(dropped).filter(([, n]) => n > 
   .map(([reason, n]) => ['Dropped', h('span', { class: 'bad' }, `${count(n)}: ${reasons[reason] ?? reason}`)]);
 
 /**
- * Names the members that an answer lacks.
+ * Lists the members that are missing from a response.
  * @param {import('./types.js').Omission[]} [partial]
  */
-export const lacking = (partial = []) => partial.map((o) => h('p', { class: 'bad' }, `This lacks member ${o.member}: ${visible(o.reason)}.`));
+export const lacking = (partial = []) => partial.map((o) => h('p', { class: 'bad' }, `Results from member ${o.member} are missing: ${visible(o.reason)}.`));

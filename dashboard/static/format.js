@@ -1,4 +1,4 @@
-// Figures, times and what strangers wrote, as text for people.
+// Formatting of numbers, times and untrusted strings.
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
@@ -10,7 +10,7 @@ const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: '
 export const count = (n) => (Math.abs(n) < 1_000_000 ? whole.format(n) : short.format(n));
 
 /**
- * A count with the word for what is counted: "1 message", "3 messages".
+ * A count with its noun: "1 message", "3 messages".
  * @param {number} n
  * @param {string} word
  */
@@ -44,22 +44,22 @@ export function duration(seconds) {
   return `${whole.format(Math.floor(seconds / 86400))} d ${Math.floor((seconds % 86400) / 3600)} h`;
 }
 
-let ahead = 0; // the broker's clock, of this machine's, in milliseconds
+let ahead = 0; // offset of the broker's clock from the browser's, in milliseconds
 
 /**
- * Notes what time it is at the broker: its times are told by its own clock.
- * @param {string | null} date of an answer that has just come
+ * Records the broker's clock offset, because its timestamps use its own clock.
+ * @param {string | null} date the Date header of a fresh response
  */
 export function setClock(date) {
   const off = Date.parse(date ?? '') - Date.now();
-  if (Math.abs(off - ahead) > 2000) ahead = Math.abs(off) > 2000 ? off : 0; // a date has whole seconds
+  if (Math.abs(off - ahead) > 2000) ahead = Math.abs(off) > 2000 ? off : 0; // the header has a resolution of one second
 }
 
-/** What time it is at the broker. */
+/** The current time on the broker's clock. */
 export const now = () => Date.now() + ahead;
 
 /**
- * How long ago a time was.
+ * The time elapsed since a timestamp.
  * @param {string | undefined} time
  */
 export function ago(time) {
@@ -75,7 +75,7 @@ export const date = (time) => (time ? day.format(new Date(time)) : '');
 export const timeOfDay = (time) => clock.format(new Date(time));
 
 /**
- * A time of today, or the day and minute of another.
+ * The time of day for today; otherwise the date, hour and minute.
  * @param {string | number} time
  */
 export function moment(time) {
@@ -83,15 +83,15 @@ export function moment(time) {
   return (at.toDateString() === new Date(now()).toDateString() ? clock : minute).format(at);
 }
 
-// Characters that show nothing, or change what stands beside them: controls, and
-// marks that turn the direction of text.
+// Characters that are invisible or affect adjacent text: control characters and
+// bidirectional marks.
 const hidden = /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 
 const longest = 1200;
 
 /**
- * A name as a stranger wrote it, with hidden characters made visible. Of one that would
- * fill screens it is the beginning.
+ * An untrusted name with invisible characters escaped. Very long names
+ * are truncated.
  * @param {string | undefined} name
  */
 export function visible(name) {
@@ -101,7 +101,7 @@ export function visible(name) {
 }
 
 /**
- * The first characters of a long text.
+ * Truncates a string.
  * @param {string} text
  * @param {number} most
  */

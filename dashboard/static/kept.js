@@ -1,4 +1,4 @@
-// What a history has kept of a topic: the curve of a number, and deleting its past.
+// A topic's message history: a chart of a numeric value, export and deletion.
 
 import { every, get, send } from './api.js';
 import { Chart } from './chart.js';
@@ -9,7 +9,7 @@ import { counted, visible } from './format.js';
 const periods = [['1h', 'Last hour'], ['1d', 'Last day'], ['7d', 'Last week'], ['30d', 'Last 30 days'], ['', 'All']];
 
 /**
- * An element that stays hidden unless a history has messages of the topic.
+ * An element that stays hidden unless a history has messages for the topic.
  * @param {string} topic
  * @param {AbortSignal} signal
  * @param {boolean} admin
@@ -19,23 +19,23 @@ export function keptOf(topic, signal, admin) {
   const field = h('select', { 'aria-label': 'Field', onchange: () => refresh() });
   const state = h('p', { class: 'quiet' });
   const download = h('a', { class: 'button', download: 'history.csv' }, 'Download CSV');
-  const chart = new Chart('Kept values', [{ name: 'value', value: (p) => /** @type {any} */ (p).mean }], (n) => String(Number(n.toPrecision(5))));
+  const chart = new Chart('Value history', [{ name: 'value', value: (p) => /** @type {any} */ (p).mean }], (n) => String(Number(n.toPrecision(5))));
   const remove = async () => {
-    if (!await ask('Delete the past of this topic?', `All messages that were kept of ${visible(topic)} are deleted. This cannot be undone.`, 'Delete')) return;
+    if (!await ask('Delete this topic’s history?', `All messages in the history of ${visible(topic)} will be deleted. This cannot be undone.`, 'Delete')) return;
     await attempt(async () => `${counted((await send('DELETE', 'history', { query: { filter: topic } })).deleted, 'message')} deleted.`);
     refresh();
   };
   const element = h('div', { hidden: true },
-    h('section', { class: 'card' }, h('h2', {}, 'Kept messages'), state,
-      h('div', { class: 'bar' }, period, field, download, admin && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete its past'))),
+    h('section', { class: 'card' }, h('h2', {}, 'Message history'), state,
+      h('div', { class: 'bar' }, period, field, download, admin && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete history'))),
     chart.element);
 
   /** @param {string[]} fields @param {string} chosen */
   function offer(fields, chosen) {
     const all = chosen && !fields.includes(chosen) ? [chosen, ...fields] : fields;
     field.hidden = all.length < 2;
-    if (all.join('\n') === Array.from(field.options, (o) => o.value).join('\n')) return; // it may be open
-    put(field, all.map((value) => h('option', { value }, value === '.' ? 'the payload' : visible(value))));
+    if (all.join('\n') === Array.from(field.options, (o) => o.value).join('\n')) return; // the dropdown may be open
+    put(field, all.map((value) => h('option', { value }, value === '.' ? 'Entire payload' : visible(value))));
     field.value = chosen;
   }
 
@@ -47,7 +47,7 @@ export function keptOf(topic, signal, admin) {
     if (element.hidden && curve.messages === 0 && (await get('history/curve', { topic, to: '1h', points: 2 }, signal)).messages === 0) return;
     element.hidden = false;
     offer(curve.fields, curve.field);
-    state.textContent = `${counted(curve.messages, 'message')} in this period${curve.messages > 0 && curve.points.length === 0 ? ', without a number to draw' : ''}.`;
+    state.textContent = `${counted(curve.messages, 'message')} in this period${curve.messages > 0 && curve.points.length === 0 ? ', with no numeric values to plot' : ''}.`;
     download.href = `api/v1/history?${new URLSearchParams({ filter: topic, from: period.value, format: 'csv' })}`;
     chart.element.hidden = curve.points.length === 0;
     chart.update(curve.points);

@@ -1,4 +1,4 @@
-// Who looks at the page.
+// The login form.
 
 import { APIError, request } from './api.js';
 import { h, put } from './dom.js';
@@ -8,8 +8,8 @@ import { h, put } from './dom.js';
 const patience = 2000;
 
 /**
- * Resolves to who has logged in, and asks if nobody has.
- * @param {() => void} [meanwhile] is called when the form is there
+ * Resolves to the logged-in user, showing the login form if necessary.
+ * @param {() => void} [meanwhile] called once the form is displayed
  * @returns {Promise<Who>}
  */
 export async function askLogin(meanwhile) {
@@ -19,7 +19,7 @@ export async function askLogin(meanwhile) {
     } catch (err) {
       if (!(err instanceof APIError)) throw err;
     }
-    put(document.body, h('main', { class: 'login' }, h('p', { role: 'status' }, 'The broker does not answer. Trying again …')));
+    put(document.body, h('main', { class: 'login' }, h('p', { role: 'status' }, 'The broker is unreachable. Retrying…')));
     await new Promise((resolve) => { setTimeout(resolve, patience); });
   }
 }
@@ -49,9 +49,9 @@ function form(meanwhile) {
     put(document.body, h('main', { class: 'login' },
       h('form', { class: 'card', onsubmit: submit },
         h('h1', {}, 'Linnet'),
-        h('label', {}, 'User name', username), h('label', {}, 'Password, or API key', password), wrong, button,
-        h('p', { class: 'quiet' }, 'The first start of the broker wrote the password of ', h('b', {}, 'admin'),
-          ' to the file ', h('code', {}, 'admin-secret'), ' in its data directory. ', h('a', { href: 'docs/dashboard.html' }, 'Other ways to log in')))));
+        h('label', {}, 'Username', username), h('label', {}, 'Password or API key', password), wrong, button,
+        h('p', { class: 'quiet' }, 'On its first start, the broker saves the password for ', h('b', {}, 'admin'),
+          ' to ', h('code', {}, 'admin-secret'), ' in its data directory. ', h('a', { href: 'docs/dashboard.html' }, 'Other ways to log in')))));
     password.focus();
     meanwhile?.();
   });

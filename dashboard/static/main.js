@@ -1,4 +1,4 @@
-// The frame around the pages: login, navigation, and what the broker is doing.
+// The frame around the pages: login, navigation and connection status.
 
 import { connection, get, member, request, showMember } from './api.js';
 import { h, put, say } from './dom.js';
@@ -22,8 +22,8 @@ import { past } from './pages/history.js';
 import { server } from './pages/server.js';
 
 /**
- * What a page gets: where to draw, the parts of its address, who looks, and a
- * signal that ends with it.
+ * The arguments of a page: its root element, route, permission check, and a
+ * signal that aborts when the page closes.
  * @typedef {object} View
  * @property {HTMLElement} root
  * @property {string[]} rest
@@ -35,28 +35,28 @@ import { server } from './pages/server.js';
 /** @typedef {'inspect' | 'read' | 'publish' | 'admin'} Scope */
 
 /**
- * A page. It is in the navigation unless it is below another one, or what it shows is not there.
- * It needs one of some scopes; not given: to look at what has no payloads. help is where the manual
- * explains what one sees; not given: its page about the dashboard.
+ * A page. It appears in the navigation unless it is a subpage (below) or has nothing to show (useful).
+ * needs lists the scopes that grant access; default: read or inspect. help is the target of the
+ * Help link; default: the manual's dashboard page.
  * @typedef {{title: string, open: (view: View) => void, needs?: Scope[], below?: string, useful?: () => Promise<boolean>, help?: string}} Page
  */
 
 /** @type {Record<string, Page>} */
 const pages = {
   overview: { title: 'Overview', open: overview },
-  clients: { title: 'Clients', open: clients, help: 'operating.html#who-is-there' },
-  client: { title: 'Client', open: client, below: 'clients', help: 'operating.html#who-is-there' },
-  subscriptions: { title: 'Subscriptions', open: subscriptions },
+  clients: { title: 'Clients', open: clients, help: 'operating.html#clients-and-sessions' },
+  client: { title: 'Client', open: client, below: 'clients', help: 'operating.html#clients-and-sessions' },
+  subscriptions: { title: 'Subscriptions', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
   topics: { title: 'Topics', open: topics, needs: ['read'] },
-  retained: { title: 'Retained', open: retained, needs: ['read'] },
-  delayed: { title: 'Delayed', open: delayed, needs: ['read'], help: 'history.html#delayed-messages', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
-  try: { title: 'Try', open: tryOut, needs: ['read', 'publish'] },
-  why: { title: 'Why', open: why, help: 'operating.html#why-did-my-message-not-arrive' },
+  retained: { title: 'Retained', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
+  delayed: { title: 'Delayed', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
+  try: { title: 'Test client', open: tryOut, needs: ['read', 'publish'] },
+  why: { title: 'Diagnose', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
   access: { title: 'Access', open: access, help: 'security.html' },
   bridges: { title: 'Bridges', open: bridges, help: 'bridges.html', useful: async () => (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
   rules: { title: 'Rules', open: rules, needs: ['admin'], help: 'rules.html', useful: async () => who.scopes.includes('admin') },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },
-  history: { title: 'History', open: past },
+  history: { title: 'Connection log', open: past, help: 'operating.html#connection-and-change-logs' },
   server: { title: 'Server', open: server },
 };
 
@@ -67,7 +67,7 @@ current.abort(); // no page is open while nobody is logged in
 
 const links = Object.entries(pages).filter(([, page]) => !page.below).map(([name, page]) => h('a', { href: to([name]), 'data-page': name }, page.title));
 const person = h('span', { class: 'person' });
-const help = h('a', { class: 'help', target: 'linnet-manual' }, 'Help'); // beside the page, which may show a trace
+const help = h('a', { class: 'help', target: 'linnet-manual' }, 'Help'); // a separate tab, so that a running trace continues
 const trouble = h('div', { class: 'trouble', role: 'alert', hidden: true });
 const memberChoice = h('select', { 'aria-label': 'Member', hidden: true, onchange: () => showMember(memberChoice.value) });
 const memberNote = h('p', { class: 'quiet', role: 'status', hidden: true });
@@ -90,12 +90,12 @@ function frame() {
   setTheme(Number(localStorage.getItem('theme') ?? 0));
   const logOut = () => attempt(async () => {
     await request('DELETE', 'login').catch((err) => {
-      if (err.status !== 503) throw err; // the store has not noted it, but the cookie is gone
+      if (err.status !== 503) throw err; // 503: the logout was not stored, but the cookie is deleted
     });
     location.reload();
   });
   put(document.body,
-    h('a', { class: 'skip', href: '#main', onclick: skip }, 'Skip to the content'),
+    h('a', { class: 'skip', href: '#main', onclick: skip }, 'Skip to content'),
     h('header', {},
       h('a', { class: 'brand', href: to(['overview']) }, 'Linnet'),
       memberChoice,
@@ -111,9 +111,9 @@ function skip(event) {
 }
 
 /** @type {ScrollIntoViewOptions} */
-const centred = { block: 'nearest', inline: 'center' };
+const centered = { block: 'nearest', inline: 'center' };
 
-/** Leaves out of the navigation what there is nothing to show of. */
+/** Hides the navigation links of pages that have nothing to show. */
 function choosePages() {
   for (const link of links) {
     const useful = pages[link.dataset['page'] ?? '']?.useful;
@@ -121,14 +121,14 @@ function choosePages() {
     link.hidden = true;
     useful().then((is) => {
       link.hidden = !is;
-      if (link.hasAttribute('aria-current')) link.scrollIntoView(centred);
-    }, () => {}); // who may not ask sees no link
+      if (link.hasAttribute('aria-current')) link.scrollIntoView(centered);
+    }, () => {}); // without permission, the link stays hidden
   }
 }
 
-/** Offers the members to choose from, where several share the load. */
+/** Shows the member selector in a scale-out deployment. */
 async function offerMembers() {
-  const found = await get('members').catch(() => undefined); // who may not ask sees no choice
+  const found = await get('members').catch(() => undefined); // without permission, the selector stays hidden
   if (!found?.member) return;
   if (!member.own) member.own = member.shown = found.member;
   put(memberChoice, found.members.map((/** @type {{name: string}} */ m) => h('option', { value: m.name }, `Member ${m.name}`)));
@@ -136,9 +136,9 @@ async function offerMembers() {
   memberChoice.hidden = false;
 }
 
-/** @param {string} subject that does not answer */
+/** @param {string} subject the unreachable broker or member */
 function complain(subject) {
-  say(trouble, `${subject} does not answer. This page tries again by itself.`);
+  say(trouble, `${subject} is unreachable. Retrying automatically…`);
   trouble.hidden = false;
 }
 
@@ -155,7 +155,7 @@ function open() {
   for (const link of links) {
     if (link.dataset['page'] === (page.below ?? name)) {
       link.setAttribute('aria-current', 'page');
-      link.scrollIntoView(centred);
+      link.scrollIntoView(centered);
     } else {
       link.removeAttribute('aria-current');
     }
@@ -166,16 +166,16 @@ function open() {
   const own = member.shown === member.own;
   memberChoice.value = member.shown;
   memberNote.hidden = own;
-  say(memberNote, own ? '' : `This shows member ${member.shown}. Changes, and all else that needs the scope admin, work only in its own dashboard.`);
+  say(memberNote, own ? '' : `You are viewing member ${member.shown}. To make changes or use other admin features, open that member’s own dashboard.`);
   const may = (/** @type {string} */ scope) => who.scopes.includes(scope) && (own || scope !== 'admin');
   const needs = page.needs ?? ['read', 'inspect'];
   if (needs.some(may)) page.open({ root: main, rest, query, signal: current.signal, may });
-  else put(main, h('h1', {}, page.title), h('p', {}, `Your login may not look at this: that needs the scope ${needs.join(' or ')}. `, may('publish') && h('a', { href: to(['try']) }, 'Publish a message')));
+  else put(main, h('h1', {}, page.title), h('p', {}, `This page requires the ${needs.join(' or ')} scope, which your login does not have. `, may('publish') && h('a', { href: to(['try']) }, 'Publish a message')));
   scrollTo(0, 0);
 }
 
 /**
- * Shows the pages to who has logged in.
+ * Shows the dashboard after login.
  * @param {typeof who} login
  */
 export function enter(login) {

@@ -1,4 +1,4 @@
-// What a rule made of messages, and why.
+// The results of a rule for individual messages.
 
 import { h, put } from './dom.js';
 import { cut, timeOfDay, visible } from './format.js';
@@ -10,7 +10,7 @@ import { to } from './route.js';
 
 /** @type {Record<RuleOutcome['result'], [kind: string, text: string]>} */
 const results = {
-  passes: ['good', 'passes'], stays: ['quiet', 'stays'], fails: ['bad', 'fails'], other_topic: ['quiet', 'other topic'],
+  passes: ['good', 'passed'], stays: ['quiet', 'no output'], fails: ['bad', 'failed'], other_topic: ['quiet', 'other topic'],
 };
 
 /** @param {RuleOutcome} o */
@@ -26,7 +26,7 @@ export const topicLink = (topic) => h('a', { class: 'id', href: to(['topics'], {
 export const messageLine = (m) => h('span', { class: 'one-line' }, h('span', { class: 'id' }, visible(m.topic)), ' ', h('code', {}, visible(brief(m))));
 
 /**
- * What came of a message, and the value of each step.
+ * A rule's output for a message, and the value of each step.
  * @param {RuleOutcome} o
  */
 export function reason({ makes, why, result, steps = [] }) {
@@ -42,22 +42,22 @@ export function reason({ makes, why, result, steps = [] }) {
 }
 
 /**
- * A list of messages, the newest first, each of which opens to its reasons.
+ * A list of messages, newest first. Each expands to show its result.
  * @param {(m: RuleMessage) => void} [load] puts a message into a form
  */
 export function outcomeList(load) {
-  const element = h('ol', { class: 'examples', 'aria-label': 'Last messages' });
+  const element = h('ol', { class: 'examples', 'aria-label': 'Recent messages' });
   /** @type {Map<string, {text: string, item: HTMLElement}>} by message */
   let shown = new Map();
   /** @param {RuleOutcome} o @param {boolean} open */
   const draw = (o, open) => h('li', {}, h('details', { open },
     h('summary', {}, h('time', {}, timeOfDay(o.message.at ?? 0)), verdict(o), messageLine(o.message)),
-    h('div', { class: 'reason' }, reason(o), load && h('button', { type: 'button', onclick: () => load(o.message) }, 'Try it again'))));
+    h('div', { class: 'reason' }, reason(o), load && h('button', { type: 'button', onclick: () => load(o.message) }, 'Test this message'))));
   return {
     element,
-    /** Whether somebody reads one, so that the list should stay. */
+    /** Whether a message is expanded, in which case the list should not update. */
     held: () => element.querySelector('details[open]') !== null,
-    /** @param {RuleOutcome[]} list the oldest first */
+    /** @param {RuleOutcome[]} list oldest first */
     update(list) {
       const before = shown;
       shown = new Map();
@@ -69,19 +69,19 @@ export function outcomeList(load) {
       }
       const items = [...shown.values()].map((s) => s.item);
       for (const old of [...element.children]) if (!items.some((item) => item === old)) old.remove();
-      items.forEach((item, i) => element.children[i] === item || element.insertBefore(item, element.children[i] ?? null)); // the focus stays
+      items.forEach((item, i) => element.children[i] === item || element.insertBefore(item, element.children[i] ?? null)); // preserves focus
     },
   };
 }
 
 /**
  * A form for a message.
- * @param {string} action what its button says
- * @param {(m: RuleMessage) => Promise<import('./dom.js').Child>} ask resolves to what is shown below it
+ * @param {string} action the button label
+ * @param {(m: RuleMessage) => Promise<import('./dom.js').Child>} ask resolves to the result shown below the form
  */
 export function messageForm(action, ask) {
   const input = (/** @type {import('./dom.js').Attributes} */ attributes = {}) => h('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes });
-  /** @type {Partial<RuleMessage>} what a loaded message has besides the fields */
+  /** @type {Partial<RuleMessage>} properties of a loaded message that have no field */
   let rest = {};
   const fields = {
     topic: input({ required: true, placeholder: 'sensors/attic/temp' }),
@@ -105,8 +105,8 @@ export function messageForm(action, ask) {
   }
   const form = h('form', { class: 'stack', onsubmit: submit },
     h('label', {}, 'Topic', fields.topic), h('label', {}, 'Message', fields.payload),
-    h('details', {}, h('summary', {}, 'Who publishes it, and how'), h('div', { class: 'form' },
-      h('label', {}, 'Client', fields.client), h('label', {}, 'User name', fields.username),
+    h('details', {}, h('summary', {}, 'Publisher and options'), h('div', { class: 'form' },
+      h('label', {}, 'Client ID', fields.client), h('label', {}, 'Username', fields.username),
       h('label', { class: 'check' }, 'QoS', fields.qos), h('label', { class: 'check' }, fields.retain, 'Retained'))),
     h('div', {}, h('button', {}, action)));
   return {

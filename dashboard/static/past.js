@@ -1,4 +1,4 @@
-// Lists of what has happened. The broker keeps them over restarts.
+// Lists of past events, which the broker persists across restarts.
 
 import { every, get } from './api.js';
 import { h, say } from './dom.js';
@@ -13,7 +13,7 @@ import { Table } from './table.js';
  * @template R
  * @typedef {object} Kind
  * @property {string} label
- * @property {string} hint what the search looks at
+ * @property {string} hint placeholder of the search field
  * @property {string} empty
  * @property {(row: R) => string} key
  * @property {import('./table.js').Column<R>[]} columns
@@ -23,7 +23,7 @@ import { Table } from './table.js';
 const most = 1000;
 
 /**
- * A list with a search, which shows more when it is asked to.
+ * A searchable list with a "Show more" button.
  * @template R
  * @param {Kind<R>} kind
  * @param {{signal: AbortSignal, rows: number, search?: string, onSearch?: (text: string) => void}} how
@@ -48,16 +48,16 @@ export function pastList(kind, { signal, rows, search = '', onSearch }) {
   const below = h('div', { class: 'pager', hidden: true }, more);
   const refresh = every(5000, signal, async () => {
     const found = await kind.find(field.value, limit + 1, signal);
-    table.update(found.slice(0, limit), field.value ? 'Nothing fits this search.' : kind.empty);
+    table.update(found.slice(0, limit), field.value ? 'No results match this search.' : kind.empty);
     below.hidden = found.length <= limit;
     more.disabled = limit === most - 1;
-    say(more, more.disabled ? 'Search to find earlier ones' : 'Show more');
+    say(more, more.disabled ? 'Search to find older entries' : 'Show more');
   });
   return { field, parts: [table.element, below] };
 }
 
 /**
- * A column with how long ago something was, and its date below the mouse.
+ * A column with a relative time, and the date as its tooltip.
  * @template R
  * @param {string} title
  * @param {(row: R) => string | undefined} time
@@ -69,25 +69,25 @@ const when = (title, time) => ({ title, kind: 'word', text: (r) => ago(time(r)),
 export const reasonText = (r) => visible(r.reason || 'the client disconnected');
 
 /**
- * Clients, each once however often it tries.
+ * A list with one row per client, regardless of the number of attempts.
  * @param {boolean} refused
  * @returns {Kind<Visitor>}
  */
 function visitors(refused) {
   const last = (/** @type {Visitor} */ v) => v.reasons[0];
   return {
-    label: refused ? 'Refused clients' : 'Connections that ended', hint: 'Client, user, address or reason', key: (v) => v.client_id,
-    empty: refused ? 'Nobody was refused.' : 'No connection has ended.',
+    label: refused ? 'Refused clients' : 'Disconnects', hint: 'Client, user, address or reason', key: (v) => v.client_id,
+    empty: refused ? 'No clients have been refused.' : 'No clients have disconnected.',
     columns: [
       { title: 'Client', text: (v) => v.client_id, draw: (v) => clientLink(v.client_id) },
       {
-        title: 'Why', text: (v) => v.reasons.map((r) => `${r.count} ${r.reason}`).join(),
+        title: 'Reason', text: (v) => v.reasons.map((r) => `${r.count} ${r.reason}`).join(),
         draw: (v) => v.reasons.map((r, i) => h('div', { class: i > 0 ? 'quiet' : '' }, reasonText(r), v.reasons.length > 1 && ` (${count(r.count)})`)),
       },
-      { title: 'Times', kind: 'number', text: (v) => count(refused ? v.refusals : v.connections) },
+      { title: 'Count', kind: 'number', text: (v) => count(refused ? v.refusals : v.connections) },
       when('Last', (/** @type {Visitor} */ v) => last(v)?.last),
       { title: 'User', kind: 'word wide', text: (v) => (last(v)?.username ? visible(last(v)?.username) : '–') },
-      { title: 'From', kind: 'word wide', text: (v) => last(v)?.remote ?? '–' },
+      { title: 'Address', kind: 'word wide', text: (v) => last(v)?.remote ?? '–' },
     ],
     find: async (search, limit, signal) => (await get('connections/clients', { search, refused: String(refused), limit }, signal)).clients,
   };
@@ -96,7 +96,7 @@ function visitors(refused) {
 export const [refusals, ends] = [visitors(true), visitors(false)];
 
 /**
- * Those of a short list that have a text in one of their values.
+ * Filters a short list to the rows that contain a string in any value.
  * @template {object} R
  * @param {R[]} list
  * @param {string} search
@@ -105,11 +105,11 @@ const having = (list, search) => list.filter((row) => Object.values(row).join('\
 
 /** @type {Kind<import('./types.js').Alarm>} */
 export const alarms = {
-  label: 'Alarms that ended', hint: 'What was wrong', empty: 'Nothing has gone wrong and been well again.', key: (a) => a.since + a.name + a.subject,
+  label: 'Past alarms', hint: 'Search alarms', empty: 'No past alarms.', key: (a) => a.since + a.name + a.subject,
   columns: [
-    when('Ended', (/** @type {import('./types.js').Alarm} */ a) => a.ended),
-    { title: 'Lasted', kind: 'number wide', text: (a) => duration((Date.parse(a.ended ?? '') - Date.parse(a.since)) / 1000) },
-    { title: 'What was wrong', kind: 'fill', text: (a) => visible(a.subject && !a.text.includes(a.subject) ? `${a.subject}: ${a.text}` : a.text) },
+    when('Cleared', (/** @type {import('./types.js').Alarm} */ a) => a.ended),
+    { title: 'Duration', kind: 'number wide', text: (a) => duration((Date.parse(a.ended ?? '') - Date.parse(a.since)) / 1000) },
+    { title: 'Alarm', kind: 'fill', text: (a) => visible(a.subject && !a.text.includes(a.subject) ? `${a.subject}: ${a.text}` : a.text) },
   ],
   find: async (search, _, signal) => having((await get('alarms', {}, signal)).past, search),
 };
@@ -118,19 +118,19 @@ export const alarms = {
 
 /** @type {Kind<Change>} */
 export const changes = {
-  label: 'Changes', hint: 'Who, what, or whose name', empty: 'Nobody has changed anything by the dashboard or the API.', key: (c) => c.at + c.from + c.path,
+  label: 'Changes', hint: 'User, action or target', empty: 'No changes have been made through the dashboard or the API.', key: (c) => c.at + c.from + c.path,
   columns: [
-    when('When', (/** @type {Change} */ c) => c.at), { title: 'Who', kind: 'word', text: (c) => visible(c.who) },
+    when('Time', (/** @type {Change} */ c) => c.at), { title: 'User', kind: 'word', text: (c) => visible(c.who) },
     {
-      title: 'What', kind: 'fill', text: (c) => c.path,
+      title: 'Action', kind: 'fill', text: (c) => c.path,
       draw: (c) => [
         c.operation ? c.operation.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`) : `${c.method} ${visible(c.path)}`,
-        c.status >= 400 && h('span', { class: 'bad' }, ` (refused, ${c.status})`),
+        c.status >= 400 && h('span', { class: 'bad' }, ` (failed, ${c.status})`),
         Object.entries(c.details ?? {}).map(([name, value]) => h('small', { class: 'detail-line' }, `${name}: `,
           name === 'client_id' ? h('a', { href: to(['client', value]) }, visible(value)) : visible(value.replace(/\s+/g, ' ')))),
       ].flat(),
     },
-    { title: 'From', kind: 'word wide', text: (c) => c.from },
+    { title: 'Address', kind: 'word wide', text: (c) => c.from },
   ],
   find: async (search, limit, signal) => (await get('changes', { search, limit, published: search ? '' : 'false' }, signal)).changes,
 };
@@ -139,10 +139,10 @@ export const changes = {
 
 /** @type {Kind<Stranger>} */
 export const strangers = {
-  label: 'Refused logins', hint: 'Name or address', empty: 'Nobody has failed to log in to the dashboard or the API.', key: (s) => s.at + s.from,
+  label: 'Failed logins', hint: 'User or address', empty: 'No failed logins to the dashboard or the API.', key: (s) => s.at + s.from,
   columns: [
-    when('When', (/** @type {Stranger} */ s) => s.at), { title: 'Name', kind: 'word', text: (s) => visible(s.name ?? '–') },
-    { title: 'From', text: (s) => s.from }, { title: 'Asked for', kind: 'word wide', text: (s) => `${s.method} ${visible(s.path)}` },
+    when('Time', (/** @type {Stranger} */ s) => s.at), { title: 'User', kind: 'word', text: (s) => visible(s.name ?? '–') },
+    { title: 'Address', text: (s) => s.from }, { title: 'Request', kind: 'word wide', text: (s) => `${s.method} ${visible(s.path)}` },
   ],
   find: async (search, limit, signal) => having((await get('logins/refused', { limit: search ? most : limit }, signal)).refused, search),
 };

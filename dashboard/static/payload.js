@@ -1,4 +1,4 @@
-// What a message carries, as JSON, text, an image or bytes.
+// Displays a payload as JSON, text, an image or hex.
 
 import { decode, formats, isBinary } from './decode.js';
 import { h, put, say } from './dom.js';
@@ -18,20 +18,20 @@ function raw({ payload = '', payload_base64: base64 }, most) {
 }
 
 /**
- * How many bytes a payload has.
+ * The size of a payload in bytes.
  * @param {Payload} message
  */
 export function size({ payload = '', payload_base64: base64 }) {
   return base64 === undefined ? new TextEncoder().encode(payload).length : Math.floor(base64.replace(/=+$/, '').length * 3 / 4);
 }
 
-// How images begin: https://mimesniff.spec.whatwg.org/#matching-an-image-type-pattern. SVG is
-// a document, and stays text.
+// Image signatures: https://mimesniff.spec.whatwg.org/#matching-an-image-type-pattern. SVG is
+// a document, and is shown as text.
 const images = { png: /^\x89PNG\r\n\x1a\n/, jpeg: /^\xff\xd8\xff/, gif: /^GIF8[79]a/, webp: /^RIFF....WEBPVP/s };
-const mostPixels = 50_000_000; // a few bytes can announce more than a browser has memory for
+const mostPixels = 50_000_000; // a few bytes can declare more pixels than a browser has memory for
 
 /**
- * What kind of image a payload is, if it is one.
+ * The image format of a payload, if any.
  * @param {Payload} message
  */
 function imageKind({ payload_base64: base64 = '' }) {
@@ -43,7 +43,7 @@ function imageKind({ payload_base64: base64 = '' }) {
 const asked = new WeakMap();
 
 /**
- * What the broker makes of a payload that may have a format; it is asked once.
+ * Has the broker decode a payload that may have a binary format, once per message.
  * @param {Payload} message
  */
 function decoding(message) {
@@ -86,7 +86,7 @@ export function oneLine(message) {
 }
 
 /**
- * JSON in lines, with its numbers as they were written: JavaScript would round them.
+ * Indents JSON without reformatting its numbers, which JavaScript would round.
  * @param {string | undefined} text
  */
 function pretty(text = '') {
@@ -124,15 +124,15 @@ function hex(data, width = 16) {
 
 const longest = 64 * 1024;
 
-/** A payload with a choice of how to read it. */
+/** A payload with a choice of view. */
 export class PayloadView {
   constructor() {
-    /** @type {Payload} the last one that came */
+    /** @type {Payload} the latest message */
     this.wanted = {};
     /** @type {{message: Payload, decoded: Decoded, image?: HTMLImageElement | undefined}} */
     this.shown = { message: this.wanted, decoded: {} };
     this.loading = false;
-    this.mode = 0; // which of the buttons
+    this.mode = 0; // index of the selected button
     this.modes = ['JSON', 'Text', 'Hex'].map((name, mode) => h('button', {
       type: 'button', onclick: () => {
         this.mode = mode;
@@ -144,18 +144,18 @@ export class PayloadView {
         this.mode = 0;
         this.update(this.wanted);
       },
-    }, h('option', { value: '' }, 'Decode as …'), Object.entries(formats).map(([value, name]) => h('option', { value }, name)));
+    }, h('option', { value: '' }, 'Decode as…'), Object.entries(formats).map(([value, name]) => h('option', { value }, name)));
     this.size = h('span', { class: 'quiet' });
     this.wrong = h('p', { class: 'bad', hidden: true });
     this.text = h('pre', { class: 'payload', tabindex: '0' });
     this.picture = h('div', { class: 'picture', hidden: true });
     this.element = h('div', {},
-      h('div', { class: 'bar' }, h('div', { class: 'choice', role: 'group', 'aria-label': 'Read the payload as' }, this.modes), this.format, this.size),
+      h('div', { class: 'bar' }, h('div', { class: 'choice', role: 'group', 'aria-label': 'Payload view' }, this.modes), this.format, this.size),
       this.wrong, this.text, this.picture);
   }
 
   /**
-   * Shows a message as soon as it can be read. Of those that come meanwhile the last one is next.
+   * Shows a message once it is decoded. If more arrive in the meantime, only the latest is shown next.
    * @param {Payload} message
    */
   async update(message) {
@@ -185,7 +185,7 @@ export class PayloadView {
     });
     this.format.hidden = !this.format.value && (understood || !isBinary(message));
     say(this.size, bytes(size(message)) + (image ? `, ${image.naturalWidth} × ${image.naturalHeight}` : ''));
-    say(this.wrong, decoded.error ? `This cannot be read as ${format ?? 'an image'}: ${visible(decoded.error)}.` : '');
+    say(this.wrong, decoded.error ? `The payload cannot be decoded as ${format ?? 'an image'}: ${visible(decoded.error)}.` : '');
     this.wrong.hidden = !decoded.error;
     this.picture.hidden = !image || mode !== 0;
     this.text.hidden = !this.picture.hidden;
@@ -196,8 +196,8 @@ export class PayloadView {
 }
 
 /**
- * Resolves to an image whose size is known, or to why there is none. A browser makes its pixels
- * only when it is shown.
+ * Resolves to a loaded image or an error. The browser does not decode the pixels
+ * until the image is displayed.
  * @param {string} src
  * @returns {Promise<{image?: HTMLImageElement, error?: string}>}
  */
@@ -205,6 +205,6 @@ function load(src) {
   return new Promise((resolve) => {
     const loaded = () => resolve(image.naturalWidth * image.naturalHeight > mostPixels ? { error: `it has more than ${count(mostPixels)} pixels` } : { image });
     /** @type {HTMLImageElement} */
-    const image = h('img', { src, alt: 'The payload', onload: loaded, onerror: () => resolve({ error: 'it is damaged' }) });
+    const image = h('img', { src, alt: 'Payload image', onload: loaded, onerror: () => resolve({ error: 'the data is corrupt' }) });
   });
 }

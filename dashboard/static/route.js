@@ -1,4 +1,4 @@
-// Where one is, in the part of the address behind #: #/client/pump-7?tab=trace.
+// Routing by URL fragment: #/client/pump-7?tab=trace.
 
 /** @typedef {{page: string, rest: string[], query: URLSearchParams}} Route */
 
@@ -14,12 +14,12 @@ function decode(text) {
   try {
     return decodeURIComponent(text);
   } catch {
-    return text; // somebody typed it
+    return text; // typed by hand, not encoded
   }
 }
 
 /**
- * The address of a page.
+ * The URL of a page.
  * @param {string[]} path
  * @param {Record<string, string | number | undefined>} [query]
  */
@@ -36,8 +36,8 @@ export function to(path, query = {}) {
 export const toClient = (clientID) => to(['client', clientID]);
 
 /**
- * Changes the query of the address, without a new entry in the history and
- * without opening the page again.
+ * Changes the URL's query without adding a browser history entry and
+ * without reopening the page.
  * @param {Record<string, string | number | undefined>} query
  */
 export function remember(query) {

@@ -1,4 +1,4 @@
-// Clients that somebody has chosen in a list, and what can be done to all of them.
+// Selection of clients in a list, and bulk actions on them.
 
 import { APIError, clientPath, get, send } from './api.js';
 import { askBan } from './ban.js';
@@ -14,7 +14,7 @@ const atOnce = 3; // a browser has six connections to a host
 
 /**
  * @param {AbortSignal} signal
- * @param {() => void} changed is called when clients were acted on
+ * @param {() => void} changed called after a bulk action
  */
 export function several(signal, changed) {
   /** @type {Set<string>} */
@@ -25,14 +25,14 @@ export function several(signal, changed) {
   let selection = {};
   let total = 0;
 
-  const page = h('input', { type: 'checkbox', 'aria-label': 'Choose all on this page', onchange: () => choose([...boxes.keys()], page.checked) });
+  const page = h('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => choose([...boxes.keys()], page.checked) });
   const state = h('b', { role: 'status' });
   const all = h('button', { type: 'button', class: 'link', onclick: () => attempt(chooseAll) });
-  const element = h('fieldset', { class: 'bar chosen', hidden: true, 'aria-label': 'Chosen clients' }, state, all,
+  const element = h('fieldset', { class: 'bar chosen', hidden: true, 'aria-label': 'Selected clients' }, state, all,
     h('button', { type: 'button', onclick: disconnect }, 'Disconnect'),
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete sessions'),
     h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'),
-    h('button', { type: 'button', class: 'plain', onclick: () => choose([...chosen], false) }, 'Choose none'));
+    h('button', { type: 'button', class: 'plain', onclick: () => choose([...chosen], false) }, 'Clear selection'));
 
   /** @param {string[]} ids @param {boolean} yes */
   function choose(ids, yes) {
@@ -48,11 +48,11 @@ export function several(signal, changed) {
     const here = [...boxes.values()].filter((box) => box.checked).length;
     page.checked = here > 0 && here === boxes.size;
     page.indeterminate = here > 0 && here < boxes.size;
-    if (element.disabled) return; // it shows how far the work is
+    if (element.disabled) return; // the bar is showing progress
     element.hidden = chosen.size === 0;
-    say(state, `${count(chosen.size)} chosen`);
+    say(state, `${count(chosen.size)} selected`);
     all.hidden = total <= chosen.size || total > most;
-    say(all, `Choose all ${count(total)}`);
+    say(all, `Select all ${count(total)}`);
   }
 
   async function chooseAll() {
@@ -71,12 +71,12 @@ export function several(signal, changed) {
   const among = () => h('p', {}, h('span', { class: 'id' }, [...chosen].slice(0, 5).map(visible).join(', ')), chosen.size > 5 && ` and ${count(chosen.size - 5)} more`);
 
   async function disconnect() {
-    if (!await ask(`Disconnect ${them()}?`, [among(), h('p', {}, 'Their Wills are published. They may come back by themselves.')], 'Disconnect')) return;
+    if (!await ask(`Disconnect ${them()}?`, [among(), h('p', {}, 'Their Will messages will be published. The clients may reconnect automatically.')], 'Disconnect')) return;
     await each('disconnected', (id) => send('POST', `${clientPath(id)}/disconnect`, { body: {} }));
   }
 
   async function remove() {
-    if (!await ask(`Delete the sessions of ${them()}?`, [among(), h('p', {}, 'They are disconnected and lose their subscriptions and the messages that wait for them. This cannot be undone.')], 'Delete')) return;
+    if (!await ask(`Delete the sessions of ${them()}?`, [among(), h('p', {}, 'The clients will be disconnected and will lose their subscriptions and queued messages. This cannot be undone.')], 'Delete')) return;
     await each('deleted', (id) => send('DELETE', clientPath(id)));
   }
 
@@ -86,8 +86,8 @@ export function several(signal, changed) {
   }
 
   /**
-   * Acts on each chosen client. After a failure those that are left stay chosen.
-   * @param {string} done what it is called
+   * Acts on each selected client. After a failure, the remaining clients stay selected.
+   * @param {string} done the action's past participle, for the result message
    * @param {(id: string) => Promise<unknown>} act
    */
   async function each(done, act) {
@@ -107,14 +107,14 @@ export function several(signal, changed) {
           away++;
         }
         chosen.delete(id);
-        say(state, `${count(acted + away)} of ${count(wanted)} …`);
+        say(state, `${count(acted + away)} of ${count(wanted)}…`);
       }
     };
     element.disabled = true;
     await attempt(async () => {
       await Promise.all(Array.from({ length: atOnce }, work));
-      const text = `${counted(acted, 'client')} ${done}${away ? `, ${count(away)} had gone already` : ''}.`;
-      if (failure) throw new Error(`${text} It stopped at ${failure}`);
+      const text = `${counted(acted, 'client')} ${done}${away ? `, ${count(away)} already gone` : ''}.`;
+      if (failure) throw new Error(`${text} Stopped at ${failure}`);
       return text;
     });
     element.disabled = false;
@@ -129,15 +129,15 @@ export function several(signal, changed) {
       title: page, kind: 'box', text: () => 'x',
       draw: ({ client_id: id }) => {
         if (isOwn(id)) return null;
-        const box = h('input', { type: 'checkbox', 'aria-label': `Choose ${visible(id)}`, onchange: () => choose([id], box.checked) });
+        const box = h('input', { type: 'checkbox', 'aria-label': `Select ${visible(id)}`, onchange: () => choose([id], box.checked) });
         boxes.set(id, box);
         return box;
       },
     },
     /**
-     * Follows the table.
-     * @param {Client[]} list what it shows
-     * @param {number} matching how many there are on all pages; 0: not known
+     * Synchronizes the selection with the table.
+     * @param {Client[]} list the visible rows
+     * @param {number} matching the total on all pages; 0: unknown
      */
     update(list, matching) {
       const shown = new Set(list.map((c) => c.client_id));
@@ -146,7 +146,7 @@ export function several(signal, changed) {
       draw();
     },
     /**
-     * Begins anew for other clients, so that nobody acts on some that are not listed.
+     * Clears the selection when the filter changes, so that actions never affect unlisted clients.
      * @param {import('./api.js').Query} next
      */
     select(next) {

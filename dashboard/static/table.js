@@ -1,4 +1,4 @@
-// A table of rows that are updated in place, so that focus and selection stay.
+// A table whose rows are updated in place, which preserves focus and selection.
 
 import { h, put } from './dom.js';
 
@@ -6,19 +6,19 @@ import { h, put } from './dom.js';
  * @template R
  * @typedef {object} Column
  * @property {string | Node} title
- * @property {(row: R) => string} text what the cell says; it is drawn again when that changes
+ * @property {(row: R) => string} text the cell's text; the cell is redrawn when it changes
  * @property {(row: R) => import('./dom.js').Child} [draw] the cell, if it is more than its text
- * @property {string} [sort] what the API calls this order
- * @property {'number' | 'wide' | 'fill' | 'box' | 'number wide' | 'fill wide' | 'word' | 'word wide'} [kind] numbers stand to the right; a word stays on one line; a box is to tick; wide columns are left out where there is no room; fill takes the room that others leave
+ * @property {string} [sort] the API's name for this sort order
+ * @property {'number' | 'wide' | 'fill' | 'box' | 'number wide' | 'fill wide' | 'word' | 'word wide'} [kind] number: right-aligned; word: not wrapped; box: a checkbox; wide: hidden on narrow screens; fill: uses the remaining width
  */
 
 /**
  * @template R
  * @typedef {object} Options
  * @property {Column<R>[]} columns
- * @property {(row: R) => string} key tells rows apart
- * @property {string} label for those who do not see it
- * @property {string} [sorted] the order it begins with
+ * @property {(row: R) => string} key identifies a row
+ * @property {string} label for screen readers
+ * @property {string} [sorted] the initial sort order
  * @property {(sort: string) => void} [onSort]
  */
 
@@ -35,7 +35,7 @@ export class Table {
     this.element = h('div', { class: 'table' },
       h('table', { 'aria-label': options.label }, h('thead', {}, h('tr', {}, this.heads)), this.body), this.note);
     this.mark(options.sorted ?? '');
-    // A table that is wider than its box needs the focus, so that the keyboard can scroll it.
+    // A table that is wider than its box must be focusable, so that the keyboard can scroll it.
     const sizes = new ResizeObserver(() => {
       if (this.element.scrollWidth > this.element.clientWidth) this.element.setAttribute('tabindex', '0');
       else this.element.removeAttribute('tabindex');
@@ -57,7 +57,7 @@ export class Table {
   }
 
   /**
-   * Shows which column gives the order.
+   * Marks the sorted column.
    * @param {string} sorted
    */
   mark(sorted) {
@@ -69,7 +69,7 @@ export class Table {
   }
 
   /**
-   * Shows rows, and if there are none, what to do about it.
+   * Shows the rows, or the empty state if there are none.
    * @param {R[]} list
    * @param {...import('./dom.js').Child} empty
    */
@@ -98,7 +98,7 @@ export class Table {
 }
 
 /**
- * Buttons that go through the pages of a listing by their cursors.
+ * Previous and Next buttons for a listing with cursors.
  * @param {(cursor: string) => void} open shows the page of a cursor, "" for the first
  */
 export function pager(open) {
@@ -128,8 +128,8 @@ export function pager(open) {
       current = '';
     },
     /**
-     * Shows what there is before and after the page.
-     * @param {string | undefined} cursor that of the next page
+     * Updates the buttons and the caption.
+     * @param {string | undefined} cursor of the next page
      * @param {string} text
      */
     update(cursor, text) {

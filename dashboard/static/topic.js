@@ -1,5 +1,5 @@
-// One topic, or all that a filter matches: its messages as they come, and who gets
-// them.
+// The detail view of a topic or filter: its live messages and its
+// subscribers.
 
 import { every, getSubscriptions, listenWhileVisible, member, send } from './api.js';
 import { Chart } from './chart.js';
@@ -16,15 +16,15 @@ import { tracer } from './trace.js';
 
 const remembered = 200;
 const perSecond = 20;
-const longestInURL = 8000; // what every server and proxy takes: RFC 9110, 4.1
+const longestInURL = 8000; // the length that every server and proxy should support: RFC 9110, 4.1
 
 /**
- * Says whose messages these are, where several brokers share the load. The stream comes from the one that serves the page.
+ * Describes which members the messages are from. The stream comes from the member that serves the page.
  * @param {string} filter
  */
 function scopeOf(filter) {
-  return /^\$SYS(\/|$)/.test(filter) ? `These are the messages of member ${member.own}: each member shows its $SYS in its own dashboard.`
-    : 'These are the messages of all members.';
+  return /^\$SYS(\/|$)/.test(filter) ? `Showing messages from member ${member.own}. Each member shows its $SYS topics in its own dashboard.`
+    : 'Showing messages from all members.';
 }
 
 /**
@@ -38,7 +38,7 @@ export function watchTopic(filter, signal, may) {
   const chart = new Chart('Value', [{ name: 'value', value: (p) => /** @type {any} */ (p).number }], (n) => String(Number(n.toPrecision(5))));
   chart.element.hidden = true;
   const list = h('ol', { class: 'history', 'aria-label': 'Messages' });
-  const state = h('p', { class: 'quiet', role: 'status' }, 'Waiting for messages …');
+  const state = h('p', { class: 'quiet', role: 'status' }, 'Waiting for messages…');
   const whose = h('p', { class: 'quiet', hidden: true });
   const properties = h('p', { class: 'quiet' });
   const readers = h('div', {}, '…');
@@ -53,7 +53,7 @@ export function watchTopic(filter, signal, may) {
     payload.update(m);
     properties.textContent = [
       timeOfDay(m.at), many && visible(m.topic), `QoS ${m.qos ?? 0}`, m.retain && 'retained', m.publisher && `from ${visible(m.publisher)}`, m.content_type && visible(m.content_type),
-      m.response_topic && `answer to ${visible(m.response_topic)}`, m.message_expiry_interval && `expires in ${m.message_expiry_interval} s`,
+      m.response_topic && `response topic ${visible(m.response_topic)}`, m.message_expiry_interval && `expires in ${m.message_expiry_interval} s`,
       ...(m.user_properties ?? []).map((p) => `${visible(p.key)}: ${visible(p.value)}`),
     ].filter(Boolean).join(' · ');
   }
@@ -70,8 +70,8 @@ export function watchTopic(filter, signal, may) {
       }, h('time', {}, timeOfDay(m.at)), many && h('span', { class: 'id' }, visible(m.topic)), oneLine(m)))));
     const last = messages.at(-1);
     if (last && !chosen) show(last);
-    state.textContent = messages.length === 0 ? 'No message has come since you opened it.'
-      : `${counted(messages.length, 'message')} since you opened it${skipped ? `, and ${count(skipped)} more that were too many to show` : ''}.`;
+    state.textContent = messages.length === 0 ? 'No messages since you opened this topic.'
+      : `${counted(messages.length, 'message')} since you opened this topic${skipped ? `, plus ${count(skipped)} skipped because of the high rate` : ''}.`;
     const numbers = many ? [] : messages.filter((m) => !m.retain).map((m) => ({ at: m.at, number: numberIn(readable(m)) })).filter((p) => p.number !== undefined);
     chart.element.hidden = numbers.length < 2;
     if (numbers.length >= 2) chart.update(/** @type {any} */ (numbers));
@@ -87,7 +87,7 @@ export function watchTopic(filter, signal, may) {
       asked = true;
     },
     cut: ({ reason }) => {
-      state.textContent = filter.length > longestInURL ? 'This topic is too long to be asked for. A filter like +/# shows its messages.' : `The broker ended the stream: ${reason}.`;
+      state.textContent = filter.length > longestInURL ? 'This topic is too long to open directly. Use a filter such as +/# to see its messages.' : `The broker closed the stream: ${reason}.`;
     },
   }, signal);
 
@@ -96,16 +96,16 @@ export function watchTopic(filter, signal, may) {
     whose.hidden = !member.own; // it may not be known yet when the page opens
     say(whose, member.own && scopeOf(filter));
     const others = found.subscriptions.filter((s) => !s.inline);
-    put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'Nobody subscribes to exactly this filter.' : 'Nobody. Messages on this topic go to no client.')
+    put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'No subscriptions use this exact filter.' : 'No clients subscribe to this topic.')
       : h('ul', { class: 'plain-list' }, others.map((s) => h('li', {},
-        clientLink(s.client_id, s.connected), s.member !== undefined && ` at member ${s.member}`, ' by ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' not allowed'),
-        !many && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Does it arrive?')]))),
-    lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'The first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
+        clientLink(s.client_id, s.connected), s.member !== undefined && ` on member ${s.member}`, ' via ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' denied by the ACL'),
+        !many && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Diagnose')]))),
+    lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'Showing the first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
   });
 
   payload.element.hidden = true;
   const clear = async () => {
-    if (!await ask('Delete the retained message?', `New subscribers of ${visible(filter)} get nothing until somebody publishes again. This cannot be undone.`, 'Delete')) return;
+    if (!await ask('Delete the retained message?', `New subscribers of ${visible(filter)} will receive nothing until the next message is published. This cannot be undone.`, 'Delete')) return;
     await attempt(async () => {
       await send('DELETE', 'retained/message', { query: { topic: filter } });
       return 'Deleted.';
@@ -115,18 +115,18 @@ export function watchTopic(filter, signal, may) {
     h('section', { class: 'card' },
       h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties,
       h('div', { class: 'actions' },
-        !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish here'),
-        may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Write a rule'),
+        !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish to this topic'),
+        may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
         !many && may('admin') && h('button', { type: 'button', class: 'danger', onclick: clear }, 'Delete retained message'))),
     chart.element,
     !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin')),
-    h('section', { class: 'card' }, h('h2', {}, 'Who listens'), readers),
-    h('section', { class: 'card' }, h('h2', {}, 'Messages, the newest first'), list),
+    h('section', { class: 'card' }, h('h2', {}, 'Subscribers'), readers),
+    h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)'), list),
     tracer({ topic: filter }, signal, may('admin')));
 }
 
 /**
- * The number that a payload is, or the first one in its JSON; of Sparkplug the first metric.
+ * The payload as a number, or the first number in its JSON. For Sparkplug, the first numeric metric.
  * @param {string | undefined} payload
  * @returns {number | undefined}
  */

@@ -1,4 +1,4 @@
-// Every packet and decision about a client or a topic, as they happen.
+// A live trace of the packets and decisions for a client or a topic.
 
 import { listen } from './api.js';
 import { h, put } from './dom.js';
@@ -31,24 +31,24 @@ const largestFile = 32 << 20; // in characters
 
 /** @type {Record<string, string>} */
 const words = {
-  received: 'from the client', sent: 'to the client', authorized: 'allowed', denied: 'denied', routed: 'given to receivers', queued: 'waits',
-  acknowledged: 'arrived', expired: 'expired', dropped: 'lost', connected: 'connected', disconnected: 'disconnected',
+  received: 'from client', sent: 'to client', authorized: 'allowed', denied: 'denied', routed: 'routed', queued: 'queued',
+  acknowledged: 'acknowledged', expired: 'expired', dropped: 'dropped', connected: 'connected', disconnected: 'disconnected',
 };
 
 const bad = new Set(['denied', 'expired', 'dropped']);
 
 /**
- * A trace that somebody starts and stops.
+ * A trace with a start and stop button.
  * @param {import('./api.js').Query} about what to trace
  * @param {AbortSignal} signal
- * @param {boolean} admin who may see payloads
+ * @param {boolean} admin whether the user may see payloads
  */
 export function tracer(about, signal, admin) {
   const list = h('ol', { class: 'trace', 'aria-label': 'Trace', tabindex: '0' });
-  const state = h('p', { class: 'quiet', role: 'status' }, 'Shows every packet and decision as it happens, for five minutes at most.');
+  const state = h('p', { class: 'quiet', role: 'status' }, 'Shows every packet and decision in real time, for up to five minutes.');
   const lacks = h('div', { role: 'status' });
   const payload = h('input', { type: 'checkbox' });
-  const button = h('button', { type: 'button', onclick: () => (running ? stop('Stopped.') : start()) }, 'Start the trace');
+  const button = h('button', { type: 'button', onclick: () => (running ? stop('Stopped.') : start()) }, 'Start trace');
   /** @type {AbortController | undefined} */
   let running;
   /** @type {Step[]} */
@@ -57,25 +57,25 @@ export function tracer(about, signal, admin) {
   /** @type {string[]} */
   let lines = []; // of the file
   let characters = 0;
-  const save = h('button', { type: 'button', hidden: true, onclick: () => download(about, lines) }, 'Save as a file');
+  const save = h('button', { type: 'button', hidden: true, onclick: () => download(about, lines) }, 'Download');
 
   /** @param {string} why */
   function stop(why) {
     running?.abort();
     running = undefined;
-    button.textContent = 'Start the trace';
+    button.textContent = 'Start trace';
     state.textContent = why;
   }
 
   function start() {
     running = new AbortController();
-    button.textContent = 'Stop the trace';
-    state.textContent = 'Starting …';
+    button.textContent = 'Stop trace';
+    state.textContent = 'Starting…';
     put(list);
     put(lacks);
     [waiting, total, lines, characters, save.hidden] = [[], 0, [], 0, true];
     listen('trace', { ...about, seconds, payload: payload.checked }, {
-      ready: () => { state.textContent = 'Waiting for the first packet …'; },
+      ready: () => { state.textContent = 'Waiting for the first packet…'; },
       step: (/** @type {Step} */ step) => {
         if (waiting.length === 0) requestAnimationFrame(draw);
         if (waiting.length === shown) waiting.shift(); // nothing is drawn while the page is hidden
@@ -84,10 +84,10 @@ export function tracer(about, signal, admin) {
         const text = `${JSON.stringify(step)}\n`;
         lines.push(text);
         characters += text.length;
-        if (characters > largestFile) stop(`Ended: the trace has ${bytes(largestFile)}. “linnet trace” takes longer ones.`);
+        if (characters > largestFile) stop(`Stopped: the trace reached ${bytes(largestFile)}. Use “linnet trace” for longer traces.`);
       },
-      partial: ({ member, reason }) => lacks.append(h('p', { class: 'warn' }, `Partial: member ${member}: ${visible(reason)}.`)),
-      cut: ({ reason }) => stop(`Ended: ${reason}.`),
+      partial: ({ member, reason }) => lacks.append(h('p', { class: 'warn' }, `The trace is incomplete for member ${member}: ${visible(reason)}.`)),
+      cut: ({ reason }) => stop(`Stopped: ${reason}.`),
     }, AbortSignal.any([running.signal, signal]));
   }
 
@@ -96,7 +96,7 @@ export function tracer(about, signal, admin) {
     list.prepend(...waiting.reverse().map((step) => line(step, about['topic'] !== undefined)));
     while (list.children.length > shown) list.lastChild?.remove();
     waiting = [];
-    if (running) state.textContent = total > shown ? `The last ${shown} of ${count(total)} steps, the newest first. The file has all.` : 'The newest first.';
+    if (running) state.textContent = total > shown ? `Showing the last ${shown} of ${count(total)} steps, newest first. The download includes all steps.` : 'Newest first.';
   }
 
   return h('section', { class: 'card' },
@@ -104,7 +104,7 @@ export function tracer(about, signal, admin) {
 }
 
 /**
- * Saves steps, one in a line as JSON, as “linnet trace --json” writes them.
+ * Downloads the steps as JSON Lines, in the format of “linnet trace --json”.
  * @param {import('./api.js').Query} about
  * @param {string[]} lines
  */
@@ -117,13 +117,13 @@ function download(about, lines) {
 
 /**
  * @param {Step} s
- * @param {boolean} named whether steps are of several clients
+ * @param {boolean} named whether the steps are from several clients
  */
 function line(s, named) {
   const details = [
-    s.member && `at ${s.member}`, named && visible(s.client_id), s.qos !== undefined && `QoS ${s.qos}`, s.retain && 'retained', s.dup && 'again', s.packet_id && `#${s.packet_id}`,
-    s.bytes !== undefined && s.packet === 'PUBLISH' && bytes(s.bytes), s.matched !== undefined && `${s.matched} matching`,
-    s.other_members && `more at ${s.other_members.join(', ')}`, s.reason && visible(s.reason),
+    s.member && `on ${s.member}`, named && visible(s.client_id), s.qos !== undefined && `QoS ${s.qos}`, s.retain && 'retained', s.dup && 'duplicate', s.packet_id && `#${s.packet_id}`,
+    s.bytes !== undefined && s.packet === 'PUBLISH' && bytes(s.bytes), s.matched !== undefined && `${s.matched} matched`,
+    s.other_members && `continues on ${s.other_members.join(', ')}`, s.reason && visible(s.reason),
   ];
   return h('li', { class: bad.has(s.step) ? 'bad' : '' },
     h('time', { datetime: s.at }, timeOfDay(s.at)), h('b', {}, words[s.step] ?? s.step), h('span', {}, s.packet ?? ''),

@@ -1,5 +1,5 @@
-// An MQTT client in the broker, for who tries things: a WebSocket of the management
-// API that speaks JSON.
+// The test client: an MQTT client inside the broker, controlled with JSON over a
+// WebSocket of the management API.
 
 import { get } from './api.js';
 import { visible } from './format.js';
@@ -28,11 +28,11 @@ export class Trial {
       const socket = new WebSocket('api/v1/try');
       const ended = () => {
         this.socket = undefined;
-        for (const answer of this.waiting.values()) answer({ id: 0, ok: false, reason_code: 0, reason: 'the connection ended' });
+        for (const answer of this.waiting.values()) answer({ id: 0, ok: false, reason_code: 0, reason: 'the connection was closed' });
         this.waiting.clear();
-        this.onEnd('the connection to the broker ended');
-        // Why a WebSocket failed is not said, but the API tells of a login that has ended.
-        get('health').then(() => reject(new Error('The broker refused the WebSocket. A proxy must pass it on, with the Host header.')), reject);
+        this.onEnd('the connection to the broker was closed');
+        // Browsers do not report why a WebSocket failed, so check whether the login has expired.
+        get('health').then(() => reject(new Error('The WebSocket connection failed. If you use a proxy, it must forward WebSocket connections and the Host header.')), reject);
       };
       socket.onopen = () => resolve(socket);
       socket.onclose = ended;
@@ -50,7 +50,7 @@ export class Trial {
   }
 
   /**
-   * Asks for one thing. A refusal is an error.
+   * Sends one request, and throws if the broker refuses it.
    * @param {object} what
    * @returns {Promise<Answer>}
    */

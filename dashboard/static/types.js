@@ -1,5 +1,5 @@
-// What the management API answers, as far as the page uses it. The whole of it is
-// described by api/v1/openapi.json. Nothing here runs.
+// The management API's response types, limited to the fields that the dashboard uses. See
+// api/v1/openapi.json for the full description. This file contains no code.
 
 /**
  * @typedef {object} Latency
@@ -9,7 +9,7 @@
  */
 
 /**
- * Something that is wrong, or soon will be.
+ * A current or imminent problem.
  * @typedef {object} Alarm
  * @property {string} name
  * @property {string} [subject]
@@ -85,7 +85,7 @@
  * @property {boolean} [denied]
  */
 
-/** @typedef {{member: string, reason: string}} Omission what an answer about all members lacks */
+/** @typedef {{member: string, reason: string}} Omission a member that is missing from a response */
 
 /**
  * @typedef {object} Message
@@ -149,7 +149,7 @@
  */
 
 /**
- * A message as a rule sees it, or is asked about.
+ * An input message of a rule.
  * @typedef {object} RuleMessage
  * @property {string} topic
  * @property {string} [payload]
@@ -162,7 +162,7 @@
  */
 
 /**
- * What a rule makes of a message.
+ * A rule's result for one message.
  * @typedef {object} RuleOutcome
  * @property {string} rule
  * @property {RuleMessage} message
@@ -174,7 +174,7 @@
  */
 
 /**
- * A rule, and what it has decided.
+ * A running rule and its statistics.
  * @typedef {object} Rule
  * @property {string} name
  * @property {string[]} filters
@@ -206,7 +206,7 @@
  */
 
 /**
- * A rule as the configuration file has it.
+ * A rule as written in the configuration file.
  * @typedef {{name: string, enabled: boolean, text: string, etag: string}} WrittenRule
  */
 

@@ -1,4 +1,4 @@
-// Who may do what, which rule decides, who was refused lately, and who is kept out?
+// The Access page: ACL test, refused clients, bans, users and API keys.
 
 import { APIError, every, get, getClient, send } from '../api.js';
 import { askBan } from '../ban.js';
@@ -16,7 +16,7 @@ import { Table } from '../table.js';
 export function access(view) {
   const { root, may } = view;
   put(root, h('h1', {}, 'Access'),
-    may('admin') ? explain(view) : h('p', { class: 'card quiet' }, 'Rules, users and keys are for logins with the scope admin.'),
+    may('admin') ? explain(view) : h('p', { class: 'card quiet' }, 'Testing the ACL and managing users and API keys require the admin scope.'),
     refused(view), bans(view), may('admin') && users(view), may('admin') && keys(view));
 }
 
@@ -24,14 +24,14 @@ export function access(view) {
 function explain({ query, signal }) {
   const input = (/** @type {string} */ name) => h('input', { value: query.get(name) ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const [client, username, topic, remote, listener] = [input('client'), input('username'), input('topic'), input('remote'), input('listener')];
-  const action = h('select', {}, [['connect', 'connect'], ['publish', 'publish to'], ['subscribe', 'subscribe to'], ['receive', 'receive from']].map(([value, text]) => h('option', { value }, text)));
+  const action = h('select', {}, [['connect', 'Connect'], ['publish', 'Publish'], ['subscribe', 'Subscribe'], ['receive', 'Receive']].map(([value, text]) => h('option', { value }, text)));
   action.value = query.get('action') ?? 'publish';
   const answer = h('div', { 'aria-live': 'polite' });
-  /** @type {Map<HTMLInputElement, string>} what fields have from a session, and not from who asks */
+  /** @type {Map<HTMLInputElement, string>} field values that were filled in from a session, not typed */
   const filled = new Map();
-  /** Rules may name the user, address and listener of a client, so what nobody typed is as its session has it. */
+  /** ACL rules can match a client's user, address and listener, so fill empty fields from its session. */
   async function fillIn() {
-    const found = client.value ? await getClient(client.value, signal).catch(() => undefined) : undefined; // without a session the name must do
+    const found = client.value ? await getClient(client.value, signal).catch(() => undefined) : undefined; // without a session, use only the typed values
     for (const [field, value = ''] of new Map([[username, found?.username], [remote, found?.remote], [listener, found?.listener]])) {
       if (field.value !== '' && field.value !== filled.get(field)) continue;
       field.value = value;
@@ -46,10 +46,10 @@ function explain({ query, signal }) {
     remember({ action: asked.action, client: asked.client_id, username: typed(username), topic: asked.topic, remote: typed(remote), listener: typed(listener) });
     try {
       const found = await get('access/explain', asked, signal);
-      const text = { allow: 'Allowed', deny: 'Denied', pass: 'The password decides' }[/** @type {string} */ (found.decision)] ?? found.decision;
+      const text = { allow: 'Allowed', deny: 'Denied', pass: 'Depends on the password' }[/** @type {string} */ (found.decision)] ?? found.decision;
       put(answer, h('div', { class: 'state' }, h('p', { class: found.decision === 'deny' ? 'bad' : 'good' }, `${text}${found.rule ? `: ${visible(found.rule)}` : ''}.`)),
-        found.unlike_members && h('p', { class: 'warn' }, `Clients of member ${found.unlike_members.join(', ')} may get another answer: the access settings there differ, or cannot be compared.`),
-        h('ol', { class: 'findings' }, found.steps.map((/** @type {Step} */ s) => h('li', {}, h('b', { class: 'id' }, visible(s.rule)), h('span', {}, s.text && h('code', {}, visible(s.text)), ' ', visible(s.why)), h('span', {}, s.decision)))));
+        found.unlike_members && h('p', { class: 'warn' }, `Clients on member ${found.unlike_members.join(', ')} may get a different result, because the access settings there differ or cannot be compared.`),
+        h('ol', { class: 'findings' }, found.steps.map((/** @type {Step} */ s) => h('li', {}, h('b', { class: 'id' }, visible(s.rule)), h('span', {}, s.text && h('code', {}, visible(s.text)), ' ', visible(s.why)), h('span', {}, s.decision === 'pass' ? 'skipped' : s.decision)))));
     } catch (err) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
     }
@@ -59,10 +59,10 @@ function explain({ query, signal }) {
     find();
   };
   if (query.get('action')) find();
-  return h('section', { class: 'card' }, h('h2', {}, 'Which rule decides?'),
-    h('p', { class: 'quiet' }, 'User name, address and listener that you leave empty are taken from the session of the client.'),
-    h('form', { class: 'form', onsubmit: submit }, h('label', {}, 'Client identifier', client), h('label', {}, 'User name', username),
-      h('label', {}, 'wants to', action), h('label', {}, 'Topic or filter', topic), h('label', {}, 'Address', remote), h('label', {}, 'Listener', listener), h('button', { class: 'main' }, 'Ask the rules')), answer);
+  return h('section', { class: 'card' }, h('h2', {}, 'Test the ACL'),
+    h('p', { class: 'quiet' }, 'If you leave the username, address or listener empty, it is filled in from the client’s session.'),
+    h('form', { class: 'form', onsubmit: submit }, h('label', {}, 'Client ID', client), h('label', {}, 'Username', username),
+      h('label', {}, 'Action', action), h('label', {}, 'Topic or filter', topic), h('label', {}, 'Address', remote), h('label', {}, 'Listener', listener), h('button', { class: 'main' }, 'Check access')), answer);
 }
 
 /** @param {import('../main.js').View} view */
@@ -76,38 +76,38 @@ function bans({ signal, may }) {
   const lift = (/** @type {Ban} */ b) => attempt(async () => {
     await send('DELETE', 'bans', { query: { client_id: b.client_id, username: b.username, network: b.network } });
     refresh();
-    return 'The ban has ended.';
+    return 'Ban removed.';
   });
   const who = (/** @type {Ban} */ b) => [b.client_id && `client ${visible(b.client_id)}`, b.username && `user ${visible(b.username)}`, b.network && `from ${b.network}`].filter(Boolean).join(', ');
   const table = new Table(/** @type {import('../table.js').Options<Ban>} */ ({
     label: 'Bans', key: who,
     columns: [
-      { title: 'Who', text: who },
-      { title: 'Until', text: (b) => (b.until ? date(b.until) : 'somebody ends it') },
-      { title: 'Reason', kind: 'wide', text: (b) => (b.reason ? visible(b.reason) : b.automatic ? 'by the broker' : '') },
-      { title: '', kind: 'number', text: () => 'x', draw: (b) => may('admin') && h('button', { type: 'button', class: 'plain', 'aria-label': `End the ban of ${who(b)}`, onclick: () => lift(b) }, 'End') },
+      { title: 'Banned', text: who },
+      { title: 'Expires', text: (b) => (b.until ? date(b.until) : 'never') },
+      { title: 'Reason', kind: 'wide', text: (b) => (b.reason ? visible(b.reason) : b.automatic ? 'automatic ban' : '') },
+      { title: 'Actions', kind: 'number', text: () => 'x', draw: (b) => may('admin') && h('button', { type: 'button', class: 'plain', 'aria-label': `Remove ban: ${who(b)}`, onclick: () => lift(b) }, 'Remove') },
     ],
   }));
   const refresh = every(10_000, signal, async () => {
-    table.update((await get('bans', {}, signal)).bans, 'Nobody is banned. A ban keeps out a client, a user or a network.');
+    table.update((await get('bans', {}, signal)).bans, 'No bans. A ban blocks a client ID, a user or a network from connecting.');
   });
   const add = async () => {
-    const kind = h('select', {}, [['client_id', 'A client'], ['username', 'A user'], ['network', 'An address or network']].map(([value, text]) => h('option', { value }, text)));
+    const kind = h('select', {}, [['client_id', 'Client ID'], ['username', 'User'], ['network', 'Address or network']].map(([value, text]) => h('option', { value }, text)));
     const name = h('input', { required: true, autocapitalize: 'none', spellcheck: 'false' });
-    const how = await askBan('Ban somebody', h('label', {}, 'What to ban', kind), h('label', {}, 'Name or address', name));
+    const how = await askBan('Add ban', h('label', {}, 'Ban by', kind), h('label', {}, 'Name or address', name));
     if (!how) return;
     attempt(async () => {
       await send('POST', 'bans', { body: { [kind.value]: name.value, ...how } });
       refresh();
-      return 'Banned.';
+      return 'Ban added.';
     });
   };
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Bans'), may('admin') && h('button', { type: 'button', onclick: add }, 'Ban somebody')), table.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Bans'), may('admin') && h('button', { type: 'button', onclick: add }, 'Add ban')), table.element);
 }
 
-const shortestPassword = 8; // as the API has it
+const shortestPassword = 8; // matches the API's minimum
 
-/** A field for a new password, and a button that makes one up. */
+/** A field for a new password, and a button that generates one. */
 function newPassword() {
   const field = h('input', { type: 'password', required: true, autocomplete: 'new-password', spellcheck: 'false', oninput: check });
   function check() {
@@ -120,16 +120,16 @@ function newPassword() {
     field.select();
     check();
   }
-  return { field, parts: [h('label', {}, 'New password', field), h('div', {}, h('button', { type: 'button', onclick: makeUp }, 'Make one up'))] };
+  return { field, parts: [h('label', {}, 'New password', field), h('div', {}, h('button', { type: 'button', onclick: makeUp }, 'Generate'))] };
 }
 
 /**
- * Offers to end the sessions of a user who is deleted, and says how many it ended.
+ * Offers to delete the sessions of a deleted user, and returns the result message.
  * @param {string} username
  */
 async function endSessions(username) {
   const { total } = await get('clients', { username, sort: 'client_id', limit: 1 });
-  if (!total || !await ask('Delete the sessions, too?', `${counted(total, 'session')} of ${visible(username)} can go on collecting messages, for whoever gets this user name next.`, 'Delete')) return undefined;
+  if (!total || !await ask('Also delete the user’s sessions?', `${counted(total, 'session')} of ${visible(username)} can continue to queue messages, which the next user with this name could receive.`, 'Delete')) return undefined;
   let deleted = 0;
   let cursor = '';
   do {
@@ -144,12 +144,12 @@ async function endSessions(username) {
 function users({ signal }) {
   /** @typedef {{username: string, hash: string, read_only?: boolean, etag?: string}} User */
   /**
-   * Changes a user, unless somebody else has done so since the row was drawn.
+   * Changes a user, unless the user was modified after the row was drawn.
    * @param {'PUT' | 'DELETE'} method @param {User} user @param {string} below @param {unknown} [body]
    */
   const edit = (method, user, below, body) => send(method, `users/${encodeURIComponent(user.username)}${below}`, { body, headers: { 'If-Match': user.etag ?? '*' } }).finally(refresh);
   const remove = async (/** @type {User} */ user) => {
-    if (!await ask('Delete this user?', `${visible(user.username)} is disconnected and cannot log in any more.`, 'Delete')) return;
+    if (!await ask('Delete this user?', `${visible(user.username)} will be disconnected and will no longer be able to log in.`, 'Delete')) return;
     attempt(async () => {
       await edit('DELETE', user, '');
       return await endSessions(user.username) ?? 'Deleted.';
@@ -158,11 +158,11 @@ function users({ signal }) {
   const table = new Table(/** @type {import('../table.js').Options<User>} */ ({
     label: 'Users', key: (u) => u.username,
     columns: [
-      { title: 'User', text: (u) => visible(u.username) }, { title: 'Password stored as', kind: 'wide', text: (u) => u.hash },
-      { title: 'May', kind: 'wide', text: (u) => u.read_only ? 'only read' : 'read and publish' },
+      { title: 'User', text: (u) => visible(u.username) }, { title: 'Password hash', kind: 'wide', text: (u) => u.hash },
+      { title: 'Access', kind: 'wide', text: (u) => u.read_only ? 'read-only' : 'read and publish' },
       {
-        title: '', kind: 'number', text: (u) => u.etag ?? 'x', draw: (u) => [
-          h('button', { type: 'button', class: 'plain', 'aria-label': `Change password of ${u.username}`, onclick: () => change(u) }, 'Change password'),
+        title: 'Actions', kind: 'number', text: (u) => u.etag ?? 'x', draw: (u) => [
+          h('button', { type: 'button', class: 'plain', 'aria-label': `Change password for ${u.username}`, onclick: () => change(u) }, 'Change password'),
           h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${u.username}`, onclick: () => remove(u) }, 'Delete'),
         ],
       },
@@ -170,8 +170,8 @@ function users({ signal }) {
   }));
   const change = async (/** @type {User} */ user) => {
     const password = newPassword();
-    const text = h('div', { class: 'stack' }, h('p', {}, 'Clients that came with the old one are disconnected.'), password.parts);
-    if (!await ask(`Change the password of ${visible(user.username)}`, text, 'Change it', 'main')) return;
+    const text = h('div', { class: 'stack' }, h('p', {}, 'Clients that logged in with the old password will be disconnected.'), password.parts);
+    if (!await ask(`Change the password for ${visible(user.username)}`, text, 'Save', 'main')) return;
     attempt(async () => {
       await edit('PUT', user, '/password', { password: password.field.value });
       return `${visible(user.username)} can log in with the new password.`;
@@ -181,17 +181,17 @@ function users({ signal }) {
     /** @type {HTMLInputElement} */
     const name = h('input', {
       required: true, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false',
-      oninput: () => name.setCustomValidity(table.rows.has(name.value) ? 'There is such a user already.' : ''),
+      oninput: () => name.setCustomValidity(table.rows.has(name.value) ? 'This user already exists.' : ''),
     });
     const password = newPassword();
-    if (!await ask('Add a user', h('div', { class: 'stack' }, h('label', {}, 'Name of the user', name), password.parts), 'Add', 'main')) return;
+    if (!await ask('Add user', h('div', { class: 'stack' }, h('label', {}, 'Username', name), password.parts), 'Add', 'main')) return;
     attempt(async () => {
       await send('POST', 'users', { body: { username: name.value, password: password.field.value } });
       refresh();
-      return `${visible(name.value)} can log in.`;
+      return `User ${visible(name.value)} added.`;
     });
   };
-  const button = h('button', { type: 'button', hidden: true, onclick: add }, 'Add a user');
+  const button = h('button', { type: 'button', hidden: true, onclick: add }, 'Add user');
   /** @type {() => void} */
   const refresh = every(10_000, signal, async () => {
     try {
@@ -199,7 +199,7 @@ function users({ signal }) {
       button.hidden = false;
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 501) throw err;
-      table.update([], h('p', {}, 'The broker has no password file. Make one and start with it:'), h('pre', {}, 'linnet passwd add users alice\nlinnet serve --password-file users'));
+      table.update([], h('p', {}, 'The broker has no password file. Create one, and start the broker with it:'), h('pre', {}, 'linnet passwd add users alice\nlinnet serve --password-file users'));
     }
   });
   return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Users'), button), table.element);
@@ -209,7 +209,7 @@ function users({ signal }) {
 function keys({ signal }) {
   /** @typedef {{id: string, name: string, scopes: string[], created: string, expires?: string, last_used?: string}} Key */
   const revoke = async (/** @type {Key} */ k) => {
-    if (!await ask('Revoke this key?', `Programs and browsers that use ${visible(k.name)} are refused from now on.`, 'Revoke')) return;
+    if (!await ask('Revoke this API key?', `Programs and browsers that use ${visible(k.name)} will lose access.`, 'Revoke')) return;
     attempt(async () => {
       await send('DELETE', `keys/${encodeURIComponent(k.id)}`);
       refresh();
@@ -219,22 +219,22 @@ function keys({ signal }) {
   const table = new Table(/** @type {import('../table.js').Options<Key>} */ ({
     label: 'API keys', key: (k) => k.id,
     columns: [
-      { title: 'Name', text: (k) => visible(k.name) }, { title: 'May', text: (k) => k.scopes.join(', ') }, { title: 'Made', kind: 'wide', text: (k) => date(k.created) },
-      { title: '', kind: 'number', text: () => 'x', draw: (k) => h('button', { type: 'button', class: 'plain', 'aria-label': `Revoke ${k.name}`, onclick: () => revoke(k) }, 'Revoke') },
+      { title: 'Name', text: (k) => visible(k.name) }, { title: 'Scopes', text: (k) => k.scopes.join(', ') }, { title: 'Created', kind: 'wide', text: (k) => date(k.created) },
+      { title: 'Actions', kind: 'number', text: () => 'x', draw: (k) => h('button', { type: 'button', class: 'plain', 'aria-label': `Revoke ${k.name}`, onclick: () => revoke(k) }, 'Revoke') },
     ],
   }));
-  const refresh = every(10_000, signal, async () => table.update((await get('keys', {}, signal)).keys, 'There are no API keys. Programs, and people who may only look, log in with one.'));
-  const name = h('input', { 'aria-label': 'Name of the key', placeholder: 'Name', required: true });
-  const scope = h('select', { 'aria-label': 'What the key may do' }, [['read', 'may look'], ['inspect', 'may look, but not at payloads'], ['metrics', 'may ask for metrics and health'], ['read publish', 'may look and publish'], ['publish', 'may publish'], ['admin', 'may do everything']].map(([value, text]) => h('option', { value }, text)));
+  const refresh = every(10_000, signal, async () => table.update((await get('keys', {}, signal)).keys, 'No API keys. Create one for a program or for a read-only login.'));
+  const name = h('input', { 'aria-label': 'Key name', placeholder: 'Name', required: true });
+  const scope = h('select', { 'aria-label': 'Key permissions' }, [['read', 'Read-only'], ['inspect', 'Read-only, no payloads'], ['metrics', 'Metrics and health'], ['read publish', 'Read and publish'], ['publish', 'Publish only'], ['admin', 'Admin']].map(([value, text]) => h('option', { value }, text)));
   const token = h('p', { role: 'status' });
   const make = (/** @type {Event} */ event) => {
     event.preventDefault();
     attempt(async () => {
       const made = await send('POST', 'keys', { body: { name: name.value, scopes: scope.value.split(' ') } });
-      put(token, 'The key, shown this once: ', h('code', {}, made.token));
+      put(token, 'Copy the key now. It will not be shown again: ', h('code', {}, made.token));
       name.value = '';
       refresh();
     });
   };
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'API keys'), h('form', { class: 'inline', onsubmit: make }, name, scope, h('button', {}, 'Make a key'))), token, table.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'API keys'), h('form', { class: 'inline', onsubmit: make }, name, scope, h('button', {}, 'Create key'))), token, table.element);
 }

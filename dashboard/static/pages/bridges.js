@@ -1,5 +1,5 @@
-// Does each target answer, how much waits and since when, what was dropped, and what
-// helps?
+// The Bridges page: the state, backlog and dropped messages of each bridge, and the
+// dead-letter queues and sources.
 
 import { every, get, send } from '../api.js';
 import { attempt } from '../dialog.js';
@@ -19,7 +19,7 @@ const kinds = { mqtt: 'MQTT broker', kafka: 'Kafka', rabbitmq: 'RabbitMQ', rocke
 /** @param {import('../main.js').View} view */
 export function bridges(view) {
   const { root, signal } = view;
-  const state = h('section', { class: 'state', 'aria-label': 'State' }, 'Asking the broker …');
+  const state = h('section', { class: 'state', 'aria-label': 'Status' }, 'Loading…');
   const list = h('div', { class: 'halves' });
   const aside = h('div');
   const sourceList = sourcesCard();
@@ -54,7 +54,7 @@ export function bridges(view) {
 }
 
 /**
- * What is not as it should be, or that all is.
+ * The status summary: a list of problems, or a line that reports none.
  * @param {Bridge[]} list
  * @param {RefusedCount[]} refused
  * @param {Source[]} sources
@@ -62,15 +62,15 @@ export function bridges(view) {
 function summary(list, refused, sources) {
   const kept = refused.filter((c) => c.messages > 0);
   if (list.length + kept.length + sources.length === 0) {
-    return [h('p', {}, 'There are no bridges. They forward messages to another MQTT broker, to Kafka, RabbitMQ or by HTTP:'), h('pre', {}, 'linnet config doc bridges')];
+    return [h('p', {}, 'No bridges are configured. A bridge forwards messages to another MQTT broker, Kafka, RabbitMQ or an HTTP endpoint. To list the settings, run:'), h('pre', {}, 'linnet config doc bridges')];
   }
   const concerns = list.filter((b) => b.paused || !working(b) || fullness(b) >= 0.5);
   const idle = sources.filter((s) => !s.connected);
-  const answering = list.length === 1 ? ' The target answers.' : ` All ${list.length} targets answer.`;
-  if (concerns.length + kept.length + idle.length === 0) return h('p', { class: 'good' }, `All is well.${list.length > 0 ? answering : ''}`);
+  const answering = list.length === 1 ? ' The target is connected.' : ` All ${list.length} targets are connected.`;
+  if (concerns.length + kept.length + idle.length === 0) return h('p', { class: 'good' }, `Healthy.${list.length > 0 ? answering : ''}`);
   return h('ul', {}, concerns.map((b) => h('li', { class: working(b) || b.paused ? 'warn' : 'bad' }, `${b.name} ${trouble(b)}`)),
-    kept.map((c) => h('li', { class: 'warn' }, `${c.name} has put ${counted(c.messages, 'message')} aside.`)),
-    idle.map((s) => h('li', { class: 'bad' }, `The source ${s.name} takes no records.`)));
+    kept.map((c) => h('li', { class: 'warn' }, `${c.name} has ${counted(c.messages, 'message')} in its dead-letter queue.`)),
+    idle.map((s) => h('li', { class: 'bad' }, `Source ${s.name} is not receiving records.`)));
 }
 
 /** @param {Bridge} b */
@@ -81,11 +81,11 @@ const fullness = (b) => Math.max(b.waiting / b.waiting_maximum, b.waiting_bytes 
 
 /** @param {Bridge} b */
 function trouble(b) {
-  const waits = b.waiting ? `${counted(b.waiting, 'message')} wait${b.waiting === 1 ? 's' : ''}` : 'nothing waits';
+  const waits = b.waiting ? `${counted(b.waiting, 'message')} queued` : 'no messages queued';
   if (b.paused) return `is paused: ${waits}.`;
   if (!b.connected) return `is not connected: ${waits}.`;
-  if (b.refusing) return `has a target that refuses every message: ${waits}.`;
-  return `is behind: its queue is ${Math.round(fullness(b) * 100)} % full.`;
+  if (b.refusing) return `has a target that rejects every message: ${waits}.`;
+  return `is falling behind: its queue is ${Math.round(fullness(b) * 100)}% full.`;
 }
 
 /**
@@ -116,7 +116,7 @@ function card({ may }, name, refresh) {
       });
       tryNow.disabled = false;
     },
-  }, 'Try now');
+  }, 'Retry now');
   /** @type {{at: number, forwarded: number, received: number} | undefined} */
   let before;
   return {
@@ -134,10 +134,10 @@ function card({ may }, name, refresh) {
       dot.className = `dot ${working(b) ? 'on' : 'off'}`;
       list.update([
         ['Target', kinds[b.target] ?? b.target],
-        ['State', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
-        ['Waiting', gauge('Waiting', b.waiting, b.waiting_maximum, count)],
-        b.waiting_bytes > 0 && ['Their size', gauge('Their size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
-        b.waiting > 0 && !!b.oldest && ['The oldest', `came ${ago(b.oldest)}`],
+        ['Status', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
+        ['Queued', gauge('Queued', b.waiting, b.waiting_maximum, count)],
+        b.waiting_bytes > 0 && ['Queue size', gauge('Queue size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
+        b.waiting > 0 && !!b.oldest && ['Oldest message', ago(b.oldest)],
         ['Forwarded', flow('forwarded')],
         (b.target === 'mqtt' || b.received > 0) && ['Received', flow('received')],
         ...drops(b.dropped),
@@ -150,7 +150,7 @@ function card({ may }, name, refresh) {
 
 /** @param {Bridge} b */
 function standing(b) {
-  if (b.connected && b.refusing) return `${b.paused ? 'paused, ' : ''}the target refuses every message`;
+  if (b.connected && b.refusing) return `${b.paused ? 'paused, ' : ''}the target rejects every message`;
   const answers = b.connected ? 'connected' : 'not connected';
   const since = b.since ? ` for ${duration(Math.max(1, Math.floor((now() - Date.parse(b.since)) / 1000)))}` : '';
   return `${b.paused ? 'paused, ' : ''}${answers}${since}`;

@@ -1,5 +1,5 @@
-// One client: what it said when it connected, what it subscribes to, what waits for
-// it, what it sends and gets now, and how to end it.
+// The page of one client: its connection, queue, subscriptions, live trace and
+// previous connections.
 
 import { APIError, clientPath, every, get, getClient, member, send, showMember } from '../api.js';
 import { askBan } from '../ban.js';
@@ -25,7 +25,7 @@ export function client({ root, rest, signal, may }) {
   const subscriptions = subscriptionTable(id, may('admin'));
   const ended = endedTable();
   const reasons = reasonTable();
-  const tally = h('section', { class: 'card', hidden: true }, h('h2', {}, 'Why it went away, or was refused'), reasons.element);
+  const tally = h('section', { class: 'card', hidden: true }, h('h2', {}, 'Disconnect and refusal reasons'), reasons.element);
   const actions = may('admin') ? buttons(id) : null;
   const pages = h('div', { hidden: true },
     h('div', { class: 'halves' },
@@ -36,7 +36,7 @@ export function client({ root, rest, signal, may }) {
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),
     h('h1', { class: 'id' }, visible(id)), state, pages, tally,
-    h('section', { class: 'card' }, h('h2', {}, 'Earlier connections'), ended.element));
+    h('section', { class: 'card' }, h('h2', {}, 'Previous connections'), ended.element));
 
   every(2000, signal, async () => {
     let found;
@@ -45,8 +45,8 @@ export function client({ root, rest, signal, may }) {
     } catch (err) {
       if (!(err instanceof APIError) || ![404, 503].includes(err.status)) throw err;
       pages.hidden = true;
-      put(state, err.status === 503 ? `Not found so far: ${visible(err.message)}. ` : 'There is no session with this client identifier: it was never let in, or its session has ended. ',
-        h('a', { href: to(['clients'], { search: id }) }, 'Look for similar names'));
+      put(state, err.status === 503 ? `Cannot locate this client: ${visible(err.message)}. ` : 'No session has this client ID. Either the client never connected successfully, or its session has ended. ',
+        h('a', { href: to(['clients'], { search: id }) }, 'Search for similar client IDs'));
       return;
     }
     if (found.member && member.own && found.member !== member.shown) {
@@ -54,8 +54,8 @@ export function client({ root, rest, signal, may }) {
       return;
     }
     pages.hidden = false;
-    put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, left ${ago(found.disconnected_at)}`),
-      h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Why does a message not arrive?'), actions);
+    put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, disconnected ${ago(found.disconnected_at)}`),
+      h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), actions);
     about.update(connectionFacts(found));
     queue.update(messageFacts(found));
   });
@@ -64,8 +64,8 @@ export function client({ root, rest, signal, may }) {
       get('subscriptions', { client_id: id, limit: 200 }, signal), get('connections/ended', { client_id: id, limit: 10 }, signal),
       get('connections/clients', { client_id: id }, signal),
     ]);
-    subscriptions.table.update(subs.subscriptions, 'It subscribes to nothing, so it gets no messages.');
-    ended.update(connections.connections, 'None is known.');
+    subscriptions.table.update(subs.subscriptions, 'This client has no subscriptions, so it receives no messages.');
+    ended.update(connections.connections, 'No previous connections recorded.');
     reasons.update(visitors.clients[0]?.reasons ?? []);
     tally.hidden = visitors.clients.length === 0;
   });
@@ -75,26 +75,26 @@ export function client({ root, rest, signal, may }) {
 function connectionFacts(c) {
   return [
     ['User', c.username ? visible(c.username) : 'none'],
-    c.connected && ['Address', `${c.remote}, at listener ${c.listener}`],
+    c.connected && ['Address', `${c.remote} on listener ${c.listener}`],
     ['Protocol', `MQTT ${c.protocol}`],
     c.connected ? ['Connected', date(c.connected_at)] : ['Disconnected', date(c.disconnected_at)],
     c.connected && ['Keep Alive', c.keep_alive ? duration(c.keep_alive) : 'none'],
-    ['Session', c.session_expiry_interval === null ? 'never expires' : c.session_expiry_interval ? `lasts ${duration(c.session_expiry_interval)} after the connection` : 'ends with the connection'],
+    ['Session', c.session_expiry_interval === null ? 'never expires' : c.session_expiry_interval ? `expires ${duration(c.session_expiry_interval)} after disconnect` : 'ends on disconnect'],
     !c.connected && Boolean(c.expires_at) && ['Expires', date(c.expires_at)],
-    ['Acknowledged means', { fsync: 'stored on the disk', os: 'handed to the system', none: 'in memory, stored soon', memory: 'in memory' }[c.durability] ?? c.durability],
+    ['Durability', { fsync: 'synced to disk', os: 'written to the OS, not synced', none: 'in memory, stored asynchronously', memory: 'in memory only' }[c.durability] ?? c.durability],
   ];
 }
 
 /** @param {Client} c @returns {import('../facts.js').Fact[]} */
 function messageFacts(c) {
   return [
-    ['Waiting', gauge('Waiting messages', c.queued, c.queued_maximum, count)],
-    ['Not acknowledged', gauge('Messages sent and not acknowledged', c.inflight, c.inflight_maximum, count)],
-    ['Lost', h('span', { class: c.dropped ? 'bad' : '' }, c.lost ? whyLost(c.lost).join('; ') : '0')],
-    c.connected && ['Takes to acknowledge', c.delivery_seconds ? duration(c.delivery_seconds) : 'nothing measured yet'],
+    ['Queued', gauge('Queued messages', c.queued, c.queued_maximum, count)],
+    ['In flight', gauge('In-flight messages', c.inflight, c.inflight_maximum, count)],
+    ['Dropped', h('span', { class: c.dropped ? 'bad' : '' }, c.lost ? whyLost(c.lost).join('; ') : '0')],
+    c.connected && ['Ack latency', c.delivery_seconds ? duration(c.delivery_seconds) : 'not measured yet'],
     c.connected && ['Sent by the client', `${count(c.messages_received)} messages, ${bytes(c.bytes_received)}`],
     c.connected && ['Sent to the client', `${count(c.messages_sent)} messages, ${bytes(c.bytes_sent)}`],
-    c.pending_bytes > 0 && ['Waits for the network', bytes(c.pending_bytes)],
+    c.pending_bytes > 0 && ['Send buffer', bytes(c.pending_bytes)],
   ];
 }
 
@@ -102,22 +102,22 @@ function messageFacts(c) {
 function buttons(id) {
   const disconnect = () => attempt(async () => {
     await send('POST', `${clientPath(id)}/disconnect`, { body: {} });
-    return 'Disconnected. The client may come back by itself.';
+    return 'Disconnected. The client may reconnect automatically.';
   });
   const remove = async () => {
-    const sure = await ask('Delete this session?', `${visible(id)} is disconnected and loses its subscriptions and the messages that wait for it. This cannot be undone.`, 'Delete the session');
+    const sure = await ask('Delete this session?', `${visible(id)} will be disconnected and will lose its subscriptions and queued messages. This cannot be undone.`, 'Delete session');
     if (!sure) return;
     await attempt(async () => {
       await send('DELETE', clientPath(id));
-      return 'The session is deleted.';
+      return 'Session deleted.';
     });
   };
   const ban = async () => {
-    const how = await askBan('Ban this client?', h('p', {}, `${visible(id)} is disconnected and cannot connect until the ban ends. The page Access lists bans.`));
+    const how = await askBan('Ban this client?', h('p', {}, `${visible(id)} will be disconnected and cannot reconnect until the ban ends. Bans are listed on the Access page.`));
     if (!how) return;
     await attempt(async () => {
       await send('POST', 'bans', { body: { client_id: id, ...how } });
-      return 'The client is banned.';
+      return 'Client banned.';
     });
   };
   return h('span', { class: 'actions' },
@@ -151,18 +151,18 @@ function subscriptionTable(id, admin) {
     { title: 'Since', kind: 'wide', text: (s) => ago(s.at) },
   ];
   if (admin) {
-    columns.push({ title: '', kind: 'number', text: () => 'x', draw: (s) => h('button', { type: 'button', class: 'plain', 'aria-label': `End ${s.filter}`, onclick: () => end(s.filter) }, 'End') });
+    columns.push({ title: 'Actions', kind: 'number', text: () => 'x', draw: (s) => h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe from ${s.filter}`, onclick: () => end(s.filter) }, 'Unsubscribe') });
   }
   const table = new Table({ label: 'Subscriptions', key: (s) => s.filter, columns });
-  return { table, form: admin ? h('form', { class: 'inline', onsubmit: add }, filter, h('button', {}, 'Subscribe it')) : null };
+  return { table, form: admin ? h('form', { class: 'inline', onsubmit: add }, filter, h('button', {}, 'Add subscription')) : null };
 }
 
 function reasonTable() {
   return new Table(/** @type {import('../table.js').Options<import('../types.js').Reason>} */ ({
     label: 'Reasons', key: (r) => `${r.refused} ${r.first}`,
     columns: [
-      { title: 'Why', text: reasonText, draw: (r) => [r.refused && h('b', { class: 'bad' }, 'Refused: '), reasonText(r)] },
-      { title: 'Times', kind: 'number', text: (r) => count(r.count) },
+      { title: 'Reason', text: reasonText, draw: (r) => [r.refused && h('b', { class: 'bad' }, 'Refused: '), reasonText(r)] },
+      { title: 'Count', kind: 'number', text: (r) => count(r.count) },
       { title: 'First', kind: 'word wide', text: (r) => date(r.first) }, { title: 'Last', text: (r) => date(r.last) },
       { title: 'User', kind: 'word wide', text: (r) => (r.username ? visible(r.username) : '–') },
     ],
@@ -171,12 +171,12 @@ function reasonTable() {
 
 function endedTable() {
   return new Table(/** @type {import('../table.js').Options<Ended>} */ ({
-    label: 'Earlier connections', key: (e) => e.at,
+    label: 'Previous connections', key: (e) => e.at,
     columns: [
-      { title: 'Ended', text: (e) => date(e.at) },
-      { title: 'Lasted', kind: 'number', text: (e) => (e.connected_at ? duration((Date.parse(e.at) - Date.parse(e.connected_at)) / 1000) : 'refused') },
-      { title: 'Why', text: (e) => visible(e.reason || 'the client disconnected') },
-      { title: 'From', kind: 'wide', text: (e) => e.remote ?? '' },
+      { title: 'Disconnected', text: (e) => date(e.at) },
+      { title: 'Duration', kind: 'number', text: (e) => (e.connected_at ? duration((Date.parse(e.at) - Date.parse(e.connected_at)) / 1000) : 'refused') },
+      { title: 'Reason', text: (e) => visible(e.reason || 'the client disconnected') },
+      { title: 'Address', kind: 'wide', text: (e) => e.remote ?? '' },
     ],
   }));
 }

@@ -1,4 +1,4 @@
-// Who is connected, who is behind or loses messages, who sends most?
+// The Clients page: a searchable, sortable list of sessions.
 
 import { APIError, every, get } from '../api.js';
 import { h, put } from '../dom.js';
@@ -14,13 +14,13 @@ import { clientsOfOthers } from './members.js';
 const pageSize = 50;
 
 /**
- * A value that leads to all clients that have it.
+ * A value that links to the list of clients with the same value.
  * @param {Record<string, string | undefined>} selection
  * @param {string | undefined} text
  */
 const only = (selection, text) => (text ? h('a', { class: 'same', href: Object.values(selection).every(Boolean) && to(['clients'], selection) }, visible(text)) : '–');
 
-/** @param {string} remote with a port; that of a Unix socket is no address */
+/** @param {string} remote with a port; a Unix socket has no host */
 const hostOf = (remote) => /^\[?(.*?)\]?:\d+$/.exec(remote)?.[1];
 
 /** @type {import('../table.js').Column<Client>[]} */
@@ -30,12 +30,12 @@ const columns = [
   { title: 'Address', kind: 'word wide', text: (c) => c.remote ?? '', draw: (c) => only({ address: hostOf(c.remote ?? '') }, c.remote) },
   { title: 'Listener', kind: 'word wide', text: (c) => c.listener ?? '', draw: (c) => only({ listener: c.listener }, c.listener) },
   { title: 'Since', sort: 'connected_at', kind: 'word wide', text: (c) => ago(c.connected ? c.connected_at : c.disconnected_at) },
-  { title: 'Waiting', sort: 'queued', kind: 'number', text: (c) => count(c.queued) },
+  { title: 'Queued', sort: 'queued', kind: 'number', text: (c) => count(c.queued) },
   {
-    title: 'Lost', sort: 'dropped', kind: 'number', text: (c) => count(c.dropped),
+    title: 'Dropped', sort: 'dropped', kind: 'number', text: (c) => count(c.dropped),
     draw: (c) => [h('span', { title: c.lost ? whyLost(c.lost).join('; ') : '' }, count(c.dropped))],
   },
-  { title: 'Delivery', sort: 'delivery_time', kind: 'number wide', text: (c) => (c.delivery_seconds ? duration(c.delivery_seconds) : '–') },
+  { title: 'Latency', sort: 'delivery_time', kind: 'number wide', text: (c) => (c.delivery_seconds ? duration(c.delivery_seconds) : '–') },
   { title: 'Messages/s', sort: 'rate', kind: 'number wide', text: (c) => (c.rate === undefined ? '–' : rate(c.rate)) },
 ];
 
@@ -76,9 +76,9 @@ export function clients({ root, query, signal, may }) {
     const busiest = await get('stats/clients', { limit: 100 }, signal);
     /** @type {Map<string, number>} */
     const rates = new Map(busiest.clients.map((/** @type {any} */ c) => [c.client.client_id, c.received_rate + c.sent_rate]));
-    if (sort === 'rate' && !narrowed) { // rates are known of the busiest alone
+    if (sort === 'rate' && !narrowed) { // rates are known only for the busiest clients
       show(busiest.clients.map((/** @type {any} */ c) => c.client), rates, busiest.seconds > 0, 0);
-      total.textContent = 'The 100 connected clients with most messages';
+      total.textContent = 'Top 100 connected clients by message rate';
       pages.update('', '');
       return;
     }
@@ -91,29 +91,29 @@ export function clients({ root, query, signal, may }) {
       await showRefused(selected['search'] || selected['username'] || selected['address'] || '');
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 422) throw err;
-      table.update([], visible(err.message)); // an address that is half typed
+      table.update([], visible(err.message)); // a partially typed address
       chosen.update([], 0);
       total.textContent = '';
     }
   });
 
-  /** @param {string} search for a client that is missing, perhaps because it is not let in */
+  /** @param {string} search may be for a client that is missing because it was refused */
   async function showRefused(search) {
     const found = search ? (await get('connections/clients', { search, refused: true, limit: 1 }, signal)).total : 0;
     elsewhere.hidden = found === 0;
-    put(elsewhere, h('a', { href: to(['history', 'refused'], { search }) }, `${counted(found, 'refused client')} fit${found === 1 ? 's' : ''} this search.`));
+    put(elsewhere, h('a', { href: to(['history', 'refused'], { search }) }, `${counted(found, 'refused client')} match${found === 1 ? 'es' : ''} this search.`));
   }
 
   /**
    * @param {Client[]} list
    * @param {Map<string, number>} rates
-   * @param {boolean} known whether rates were counted already
+   * @param {boolean} known whether rates have been measured yet
    * @param {number} matching on all pages; 0: not known
    */
   function show(list, rates, known, matching) {
     for (const c of list) {
       const found = rates.get(c.client_id);
-      // Who is not among the busiest has no messages, if there are fewer than were asked for.
+      // If the list of busiest clients is not full, all other clients are idle.
       if (found !== undefined) c.rate = found;
       else if (known && rates.size < 100) c.rate = 0;
     }
@@ -123,7 +123,7 @@ export function clients({ root, query, signal, may }) {
 }
 
 /**
- * The fields that select clients, by the names that the API has for them.
+ * The filter fields, keyed by their API parameter names.
  * @param {URLSearchParams} query
  * @param {AbortSignal} signal
  * @param {() => void} changed
@@ -138,17 +138,17 @@ function selectors(query, signal, changed) {
   listener.value = named;
   get('node', {}, signal).then((/** @type {{listeners: {id: string, protocol: string}[]}} */ node) => {
     listener.append(...node.listeners.filter((l) => l.id !== named && !['memory', 'http', 'https'].includes(l.protocol)).map((l) => option(l.id)));
-  }, () => {}); // the frame says that the broker does not answer
+  }, () => {}); // the frame reports an unreachable broker
   const connected = h('select', { 'aria-label': 'State', onchange: changed }, option('', 'All states'), option('true', 'Connected'), option('false', 'Offline'));
   connected.value = query.get('connected') ?? '';
   return {
-    search: input('search', 'Search clients', 'Part of a client or user'), username: input('username', 'User', 'User'),
+    search: input('search', 'Search clients', 'Search client ID or user'), username: input('username', 'User', 'User'),
     address: input('address', 'Address or network', 'Address or network'), listener, connected,
   };
 }
 
 /** @param {boolean} selected */
 function nobody(selected) {
-  if (selected) return ['No client fits. Only connected clients have an address and a listener.'];
-  return [h('p', {}, 'No client has connected yet. Try it in a terminal:'), h('pre', {}, "linnet sub -t 'hello/#' -v")];
+  if (selected) return ['No clients match. Only connected clients have an address and a listener.'];
+  return [h('p', {}, 'No clients have connected yet. To connect one, run:'), h('pre', {}, "linnet sub -t 'hello/#' -v")];
 }

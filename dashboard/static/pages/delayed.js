@@ -1,4 +1,4 @@
-// Which messages to $delayed/ wait, and how is one taken back?
+// The Delayed page: lists and deletes pending messages published to $delayed/.
 
 import { every, get, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
@@ -13,7 +13,7 @@ import { pager, Table } from '../table.js';
 /** @param {import('../main.js').View} view */
 export function delayed({ root, query, signal, may }) {
   const filter = h('input', { type: 'search', 'aria-label': 'Topic filter', placeholder: 'Topic filter, such as home/+/light', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
-  const username = h('input', { type: 'search', 'aria-label': 'User name', placeholder: 'User name', value: query.get('username') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const username = h('input', { type: 'search', 'aria-label': 'Username', placeholder: 'Username', value: query.get('username') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const publisher = h('input', { type: 'search', 'aria-label': 'Client ID', placeholder: 'Client ID', value: query.get('publisher') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const selection = () => ({ filter: filter.value, username: username.value, publisher: publisher.value });
   const wrong = h('p', { class: 'bad', role: 'alert' });
@@ -27,7 +27,7 @@ export function delayed({ root, query, signal, may }) {
         remember(selection());
         refresh();
       },
-    }, filter, username, publisher, h('button', {}, 'Find')),
+    }, filter, username, publisher, h('button', {}, 'Search')),
     wrong, table.element, pages.element);
 
   const refresh = every(2000, signal, async () => {
@@ -35,9 +35,9 @@ export function delayed({ root, query, signal, may }) {
     try {
       const found = await get('delayed', { ...wanted, cursor: pages.cursor, limit: 50 }, signal);
       if (JSON.stringify(wanted) !== JSON.stringify(selection())) return;
-      table.update(found.messages, Object.values(wanted).some(Boolean) ? 'No delayed message matches.'
-        : [h('p', {}, 'No message waits. This one is published to hello/world after a minute:'), h('pre', {}, "linnet pub -t '$delayed/60/hello/world' -m hi")]);
-      pages.update(found.next, found.total > 0 ? `${counted(found.total, 'message')} in all` : '');
+      table.update(found.messages, Object.values(wanted).some(Boolean) ? 'No delayed messages match.'
+        : [h('p', {}, 'No delayed messages are pending. To publish a message to hello/world in one minute, run:'), h('pre', {}, "linnet pub -t '$delayed/60/hello/world' -m hi")]);
+      pages.update(found.next, found.total > 0 ? `${counted(found.total, 'message')} in total` : '');
       wrong.textContent = '';
     } catch (err) {
       if (!signal.aborted) wrong.textContent = err instanceof Error ? err.message : String(err);
@@ -64,8 +64,8 @@ function columns(admin, changed) {
     { title: 'Due', kind: 'word', text: (m) => date(m.due) },
     { title: 'Topic', kind: 'word', text: (m) => m.topic, draw: (m) => h('a', { class: 'id', href: to(['topics'], { topic: m.topic }) }, visible(m.topic)) },
     { title: 'Message', kind: 'fill', text: (m) => m.payload ?? m.payload_base64 ?? '', draw: oneLine },
-    { title: 'From', kind: 'word wide', text: (m) => (m.publisher ? visible(m.publisher) : '–') },
+    { title: 'Publisher', kind: 'word wide', text: (m) => (m.publisher ? visible(m.publisher) : '–') },
   ];
-  if (admin) list.push({ title: '', kind: 'number', text: () => 'x', draw: (m) => h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${m.topic}`, onclick: () => remove(m) }, 'Delete') });
+  if (admin) list.push({ title: 'Actions', kind: 'number', text: () => 'x', draw: (m) => h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${m.topic}`, onclick: () => remove(m) }, 'Delete') });
   return list;
 }

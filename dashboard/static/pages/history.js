@@ -1,4 +1,4 @@
-// Who went away or was refused, what was wrong, and who changed what?
+// The Connection log page: disconnects, refused clients, past alarms, changes and failed logins.
 
 import { h, put } from '../dom.js';
 import { alarms, changes, ends, pastList, refusals, strangers } from '../past.js';
@@ -14,8 +14,8 @@ const lists = [
 export function past({ root, rest, query, signal, may }) {
   const offered = lists.filter((l) => !l.admin || may('admin'));
   const kind = offered.find((l) => l.name === rest[0])?.kind ?? ends;
-  const tabs = h('nav', { class: 'tabs', 'aria-label': 'Lists' });
-  /** @param {string} search goes along to another list */
+  const tabs = h('nav', { class: 'tabs', 'aria-label': 'Logs' });
+  /** @param {string} search is carried over to the other tabs */
   const drawTabs = (search) => put(tabs, offered.map((l) => h('a', { href: to(['history', l.name], { search }), 'aria-current': l.kind === kind && 'true' }, l.kind.label)));
   const list = pastList(kind, {
     signal, rows: 50, search: query.get('search') ?? '', onSearch: (search) => {
@@ -24,5 +24,5 @@ export function past({ root, rest, query, signal, may }) {
     },
   });
   drawTabs(list.field.value);
-  put(root, h('h1', {}, 'History'), tabs, h('div', { class: 'bar' }, list.field), list.parts);
+  put(root, h('h1', {}, 'Connection log'), tabs, h('div', { class: 'bar' }, list.field), list.parts);
 }

@@ -1,4 +1,4 @@
-// Which brokers share the load, how much does each carry, and what is wrong between them?
+// The members of a scale-out deployment: their state, load and problems.
 
 import { every, get, member } from '../api.js';
 import { h, put } from '../dom.js';
@@ -10,12 +10,12 @@ import { Table } from '../table.js';
 /** @typedef {{name: string, state: string, intake?: boolean, leaving?: boolean, sessions_left?: number, figures?: Figures, link?: {waiting_messages: number}, problems: string[]}} Member */
 
 /**
- * The card of the members, and their sums; nothing where the broker is no member.
+ * A card that lists the members and their totals. It is hidden if the broker is not a member.
  * @param {import('../main.js').View} view
  */
 export function members({ signal }) {
   const figure = (/** @type {keyof Figures} */ name) => (/** @type {Member} */ m) => (m.figures ? count(m.figures[name]) : '');
-  const state = (/** @type {Member} */ m) => m.state + (m.intake ? ', has the intake' : '') + (m.leaving ? `, leaving: ${counted(m.sessions_left ?? 0, 'session')} left` : '');
+  const state = (/** @type {Member} */ m) => (m.state === 'away' ? 'unreachable' : m.state) + (m.intake ? ', consumes from external systems' : '') + (m.leaving ? `, leaving: ${counted(m.sessions_left ?? 0, 'session')} left` : '');
   const table = new Table(/** @type {import('../table.js').Options<Member>} */ ({
     label: 'Members', key: (m) => m.name,
     columns: [
@@ -25,8 +25,8 @@ export function members({ signal }) {
       { title: 'Subscriptions', kind: 'number wide', text: figure('subscriptions') },
       { title: 'Received', kind: 'number wide', text: figure('messages_received') },
       { title: 'Sent', kind: 'number wide', text: figure('messages_sent') },
-      { title: 'Waiting here', kind: 'number', text: (m) => (m.link ? count(m.link.waiting_messages) : '') },
-      { title: 'What is wrong, and what helps', kind: 'fill', text: (m) => visible(m.problems.join('; ')) },
+      { title: 'Queued here', kind: 'number', text: (m) => (m.link ? count(m.link.waiting_messages) : '') },
+      { title: 'Problems', kind: 'fill', text: (m) => visible(m.problems.join('; ')) },
     ],
   }));
   const note = h('p', { class: 'quiet' });
@@ -35,14 +35,14 @@ export function members({ signal }) {
     const found = await get('members', {}, signal);
     card.hidden = !found.member;
     if (!found.member) return;
-    note.textContent = `The rest of this page is about member ${found.member} alone.`;
-    table.update([...found.members, { name: '(all)', state: '', figures: found.totals, problems: [] }], '');
+    note.textContent = `The rest of this page shows only member ${found.member}.`;
+    table.update([...found.members, { name: '(total)', state: '', figures: found.totals, problems: [] }], '');
   });
   return card;
 }
 
 /**
- * The clients that a search finds at the members which are not shown.
+ * Search results from the members other than the displayed one.
  * @param {() => Record<string, string>} selection
  * @param {AbortSignal} signal
  */
@@ -57,9 +57,9 @@ export function clientsOfOthers(selection, signal) {
     const found = await get('clients', { ...selected, all_members: true, sort: 'client_id', limit: 50 }, signal);
     /** @type {import('../types.js').Client[]} */
     const others = found.clients.filter((/** @type {{member: string}} */ c) => c.member !== member.shown);
-    put(element, h('h2', {}, 'At other members'),
-      others.map((c) => h('p', {}, clientLink(c.client_id, c.connected), ` at member ${c.member}`)),
-      found.next ? h('p', { class: 'quiet' }, `${count(found.total)} clients fit at all members together: narrow the search, or choose a member.`) : others.length === 0 && h('p', { class: 'quiet' }, 'No client fits.'),
+    put(element, h('h2', {}, 'On other members'),
+      others.map((c) => h('p', {}, clientLink(c.client_id, c.connected), ` on member ${c.member}`)),
+      found.next ? h('p', { class: 'quiet' }, `${count(found.total)} clients match across all members. Narrow the search, or select a member.`) : others.length === 0 && h('p', { class: 'quiet' }, 'No clients match.'),
       lacking(found.partial));
     element.hidden = false;
   });

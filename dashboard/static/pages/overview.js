@@ -1,4 +1,4 @@
-// Is it well, how much goes on, is anything lost or waiting, and what changed?
+// The Overview page: health, current statistics and charts.
 
 import { every, get } from '../api.js';
 import { Chart } from '../chart.js';
@@ -24,18 +24,18 @@ const ranges = {
 /** @param {import('../main.js').View} view */
 export function overview(view) {
   const { root, query, signal } = view;
-  const state = h('section', { class: 'state', 'aria-label': 'State' }, 'Asking the broker …');
+  const state = h('section', { class: 'state', 'aria-label': 'Status' }, 'Loading…');
   const figures = tiles();
   const charts = [
     new Chart('Messages per second', [
       { name: 'in', value: (p) => p.messages_received_rate }, { name: 'out', value: (p) => p.messages_sent_rate },
     ], rate),
     new Chart('Connected clients', [{ name: 'clients', value: (p) => p.clients_connected }], count),
-    new Chart('Time to deliver', [
+    new Chart('Delivery latency', [
       { name: 'p99', value: (p) => p.hand_over.p99_seconds }, { name: 'median', value: (p) => p.hand_over.p50_seconds },
     ], duration),
-    new Chart('Messages lost', [{ name: 'lost', value: (p) => p.messages_dropped }], rate),
-    new Chart('Messages waiting', [{ name: 'waiting', value: (p) => p.queued }], count),
+    new Chart('Dropped messages', [{ name: 'dropped', value: (p) => p.messages_dropped }], rate),
+    new Chart('Queued messages', [{ name: 'queued', value: (p) => p.queued }], count),
     new Chart('Memory', [{ name: 'memory', value: (p) => p.memory_bytes / 2 ** 20 }], (n) => `${count(n)} MiB`),
   ];
   let chosen = ranges[query.get('range') ?? ''] ? String(query.get('range')) : '5m';
@@ -57,7 +57,7 @@ export function overview(view) {
   const busy = busiestClients();
   put(root,
     h('h1', {}, 'Overview'), members(view), state, figures.element,
-    h('div', { class: 'bar' }, h('h2', {}, 'Over time'), sum, h('div', { class: 'choice', role: 'group', 'aria-label': 'Range' }, buttons)),
+    h('div', { class: 'bar' }, h('h2', {}, 'Trends'), sum, h('div', { class: 'choice', role: 'group', 'aria-label': 'Time range' }, buttons)),
     h('div', { class: 'charts' }, charts.map((c) => c.element)),
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Busiest topics'), topics.element),
@@ -67,7 +67,7 @@ export function overview(view) {
     const range = ranges[chosen];
     if (!range) return;
     const name = chosen;
-    const settled = points.slice(0, -1); // the last one may be of an hour that goes on
+    const settled = points.slice(0, -1); // the last point may cover an unfinished hour
     const since = settled.at(-1)?.at ?? earlier(await get('stats', {}, signal), range.seconds);
     const series = await get('stats/series', { resolution: range.resolution, since }, signal);
     if (name !== chosen) return;
@@ -75,7 +75,7 @@ export function overview(view) {
     const from = Date.parse(points.at(-1)?.at ?? '') - range.seconds * 1000;
     points = points.filter((p) => Date.parse(p.at) >= from);
     charts.forEach((chart) => chart.update(points));
-    say(sum, `${counted(points.reduce((n, p) => n + p.messages_dropped, 0), 'message')} lost in this time`);
+    say(sum, `${counted(points.reduce((n, p) => n + p.messages_dropped, 0), 'message')} dropped in this period`);
   });
   every(2000, signal, async () => {
     const stats = await get('stats', {}, signal);
@@ -93,50 +93,50 @@ export function overview(view) {
   });
   every(2000, signal, async () => {
     const found = await get('topics/busiest', { limit: 8 }, signal);
-    topics.update(found.topics, found.seconds ? 'No messages come at the moment.' : 'Counting …');
+    topics.update(found.topics, found.seconds ? 'No messages are being published.' : 'Measuring…');
   });
   every(2000, signal, async () => {
     const found = await get('stats/clients', { limit: 8 }, signal);
-    busy.update(found.clients, found.seconds ? 'No client sends or gets messages at the moment.' : 'Counting …');
+    busy.update(found.clients, found.seconds ? 'No clients are sending or receiving messages.' : 'Measuring…');
   });
 }
 
 /**
- * A time so many seconds before the broker answered, by its own clock: that of this
- * machine may be another.
+ * The time a number of seconds before the broker's response. It uses the broker's clock,
+ * which may differ from the browser's.
  * @param {{at: string}} stats
  * @param {number} seconds
  */
 const earlier = (stats, seconds) => new Date(Date.parse(stats.at) - seconds * 1000).toISOString();
 
 /**
- * What is not as it should be, the worst first.
- * @param {string[]} reasons not to send clients here
+ * The status summary, most severe problems first.
+ * @param {string[]} reasons why the broker is not ready
  * @param {Alarm[]} alarms
  * @param {Point[]} minute
- * @param {Client[]} behind those with the longest queues
+ * @param {Client[]} behind the clients with the longest queues
  */
 function concerns(reasons, alarms, minute, behind) {
   /** @type {HTMLElement[]} */
   const list = reasons.map((reason) => h('li', { class: 'bad' }, `Not ready: ${reason}`));
   list.push(...alarms.map((a) => h('li', { class: a.critical ? 'bad' : 'warn' }, `${visible(a.text)}, since ${moment(a.since)}. `, h('small', {}, visible(a.help)),
-    a.name === 'silent_client' && a.subject !== undefined && [' It is ', h('a', { class: 'id', href: toClient(a.subject) }, visible(a.subject)), '.'])));
+    a.name === 'silent_client' && a.subject !== undefined && [' Client: ', h('a', { class: 'id', href: toClient(a.subject) }, visible(a.subject)), '.'])));
   const lost = Math.round(minute.reduce((sum, p) => sum + p.messages_dropped_rate, 0));
   if (lost > 0) {
-    list.push(h('li', { class: 'bad' }, `${counted(lost, 'message')} lost in the last minute. `, h('a', { href: to(['clients'], { sort: 'dropped' }) }, 'Who lost them?')));
+    list.push(h('li', { class: 'bad' }, `${counted(lost, 'message')} dropped in the last minute. `, h('a', { href: to(['clients'], { sort: 'dropped' }) }, 'Show affected clients')));
   }
   for (const c of behind) {
     const full = Math.max(c.queued / c.queued_maximum, c.queued_bytes / c.queued_bytes_maximum);
     const stuck = c.connected && c.inflight >= c.inflight_maximum && c.queued >= 100;
     if (full < 0.2 && !stuck) continue;
     list.push(h('li', { class: 'warn' }, h('a', { class: 'id', href: toClient(c.client_id) }, visible(c.client_id)),
-      ` is behind: ${counted(c.queued, 'message')} wait for it, of ${count(c.queued_maximum)} at most.`));
+      ` is falling behind: ${counted(c.queued, 'message')} queued (limit: ${count(c.queued_maximum)}).`));
   }
   if (list.length > 0) return h('ul', {}, list);
-  return h('p', { class: 'good' }, 'All is well. The broker is ready, and no message was lost in the last minute.');
+  return h('p', { class: 'good' }, 'Healthy. The broker is ready, and no messages were dropped in the last minute.');
 }
 
-/** The figures at the top. */
+/** The statistics tiles at the top. */
 function tiles() {
   /** @type {Record<string, {value: HTMLElement, note: HTMLElement}>} */
   const all = {};
@@ -145,14 +145,14 @@ function tiles() {
     all[name] = parts;
     return h('a', { class: 'card tile', href }, h('span', {}, title), parts.value, parts.note);
   };
-  const element = h('section', { class: 'tiles', 'aria-label': 'Figures of now' },
+  const element = h('section', { class: 'tiles', 'aria-label': 'Current statistics' },
     tile('clients', 'Connected clients', to(['clients'], { connected: 'true' })),
     tile('in', 'Messages in', to(['clients'], { sort: 'rate' })),
     tile('out', 'Messages out', to(['clients'], { sort: 'rate' })),
-    tile('waiting', 'Waiting', to(['clients'], { sort: 'queued' })),
-    tile('lost', 'Lost', to(['clients'], { sort: 'dropped' })),
-    tile('time', 'Time to deliver', to(['clients'], { sort: 'delivery_time' })),
-    tile('disk', 'Free on the disk', to(['server'])),
+    tile('waiting', 'Queued', to(['clients'], { sort: 'queued' })),
+    tile('lost', 'Dropped', to(['clients'], { sort: 'dropped' })),
+    tile('time', 'Delivery latency', to(['clients'], { sort: 'delivery_time' })),
+    tile('disk', 'Free disk space', to(['server'])),
     tile('memory', 'Memory', to(['server'])));
   /** @param {string} name @param {string} value @param {string} note */
   const show = (name, value, note) => {
@@ -169,21 +169,21 @@ function tiles() {
     compare(stats, point) { hourAgo = point && Date.parse(stats.at) - Date.parse(point.at) > 3_000_000 ? point : undefined; },
     /** @param {any} stats @param {any} store */
     room(stats, store) {
-      const size = store.engine === 'none' ? 'there is no store' : `store: ${bytes(store.disk_bytes)}${store.maximum_bytes ? ` of ${bytes(store.maximum_bytes)}` : ''}`;
+      const size = store.engine === 'none' ? 'no store configured' : `store: ${bytes(store.disk_bytes)}${store.maximum_bytes ? ` of ${bytes(store.maximum_bytes)}` : ''}`;
       show('disk', store.disk_free_bytes === undefined ? '–' : bytes(store.disk_free_bytes), size);
       const budget = stats.memory_budget_bytes;
-      show('memory', bytes(stats.memory_bytes), budget ? `${Math.round(100 * stats.held_bytes / budget)} % of the budget of ${bytes(budget)}` : 'no budget is set');
+      show('memory', bytes(stats.memory_bytes), budget ? `${Math.round(100 * stats.held_bytes / budget)}% of the ${bytes(budget)} budget` : 'no budget set');
     },
     /** @param {any} stats @param {Point[]} minute */
     update(stats, minute) {
       const now = minute.at(-1);
       if (!now) return;
-      const before = hourAgo ? `${count(hourAgo.clients_connected)} an hour ago` : `${count(stats.sessions_offline)} offline with a session`;
+      const before = hourAgo ? `${count(hourAgo.clients_connected)} an hour ago` : `${count(stats.sessions_offline)} offline`;
       show('clients', count(stats.clients_connected), before);
       show('in', `${rate(now.messages_received_rate)}/s`, `${bytes(now.bytes_received_rate)}/s`);
       show('out', `${rate(now.messages_sent_rate)}/s`, `${bytes(now.bytes_sent_rate)}/s`);
       show('waiting', count(stats.queued), 'messages in queues');
-      show('lost', count(stats.messages_dropped), `messages in ${duration(stats.uptime_seconds)}`);
+      show('lost', count(stats.messages_dropped), `messages in the last ${duration(stats.uptime_seconds)}`);
       const measured = minute.filter((p) => p.hand_over.samples > 0);
       const slowest = Math.max(0, ...measured.map((p) => p.hand_over.p99_seconds));
       show('time', measured.length ? duration(slowest) : '–', measured.length ? 'p99, worst second of the last minute' : 'no messages in the last minute');
@@ -197,8 +197,8 @@ function busiestTopics() {
     label: 'Busiest topics', key: (t) => t.topic,
     columns: [
       { title: 'Topic', text: (t) => visible(t.topic), draw: (t) => h('a', { class: 'id', href: to(['topics'], { topic: t.topic }) }, visible(t.topic)) },
-      { title: 'In, per s', kind: 'number', text: (t) => rate(t.received_rate) },
-      { title: 'Out, per s', kind: 'number', text: (t) => rate(t.routed_rate) },
+      { title: 'In/s', kind: 'number', text: (t) => rate(t.received_rate) },
+      { title: 'Out/s', kind: 'number', text: (t) => rate(t.routed_rate) },
     ],
   }));
 }
@@ -209,8 +209,8 @@ function busiestClients() {
     label: 'Busiest clients', key: (c) => c.client.client_id,
     columns: [
       { title: 'Client', text: (c) => visible(c.client.client_id), draw: (c) => h('a', { class: 'id', href: toClient(c.client.client_id) }, visible(c.client.client_id)) },
-      { title: 'Sends, per s', kind: 'number', text: (c) => rate(c.received_rate) },
-      { title: 'Gets, per s', kind: 'number', text: (c) => rate(c.sent_rate) },
+      { title: 'Sent/s', kind: 'number', text: (c) => rate(c.received_rate) },
+      { title: 'Received/s', kind: 'number', text: (c) => rate(c.sent_rate) },
     ],
   }));
 }

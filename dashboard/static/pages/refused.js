@@ -1,4 +1,4 @@
-// The messages that targets have refused: why, and what is to become of them.
+// Dead-letter queues: inspect, resend or delete the messages that targets rejected.
 
 import { get, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
@@ -26,14 +26,14 @@ import { pager, Table } from '../table.js';
 const subject = (r) => (r.message ? visible(r.message.topic) : `(${r.event})`);
 
 /**
- * The refused messages of one bridge.
+ * The dead-letter queue of one bridge.
  * @param {import('../main.js').View} view
  * @param {string} name
  * @param {() => void} refresh
  */
 export function refusedCard({ may, signal }, name, refresh) {
   const path = `bridges/${encodeURIComponent(name)}/refused`;
-  const title = `Refused: ${name}`;
+  const title = `Dead-letter queue: ${name}`;
   const amount = h('p', { class: 'quiet' });
   const pages = pager(refresh);
   let kept = 0;
@@ -41,14 +41,14 @@ export function refusedCard({ may, signal }, name, refresh) {
   /** @param {import('../api.js').Query} query */
   const resend = (query) => attempt(async () => {
     const { messages } = await send('POST', `${path}/resend`, { query }).finally(refresh);
-    return `${counted(messages, 'message')} queued again.`;
+    return `${counted(messages, 'message')} requeued.`;
   });
   /**
    * @param {import('../api.js').Query} query
    * @param {string} what
    */
   const remove = async (query, what) => {
-    if (!await ask(`Delete ${what}?`, `The target of ${name} will never get it.`, 'Delete')) return;
+    if (!await ask(`Delete ${what}?`, `Deleted messages will never be delivered to the target of ${name}.`, 'Delete')) return;
     await attempt(async () => `${counted((await send('DELETE', path, { query }).finally(refresh)).messages, 'message')} deleted.`);
   };
 
@@ -69,7 +69,7 @@ export function refusedCard({ may, signal }, name, refresh) {
       h('div', { class: 'bar' }, h('h2', {}, `Message ${r.id}`), may('admin') && [
         h('button', { type: 'button', onclick: closing(() => resend({ id: r.id })) }, 'Resend'),
         h('button', { type: 'button', onclick: closing(() => remove({ id: r.id }, `message ${r.id}`)) }, 'Delete')], close),
-      facts([['Topic', subject(r)], ['Client', visible(r.client_id)], ['Refused', date(r.refused_at)], ['Reason', r.reason]]).element,
+      facts([['Topic', subject(r)], ['Client', visible(r.client_id)], ['Rejected', date(r.refused_at)], ['Reason', r.reason]]).element,
       whole.message && payload.element);
     close.focus();
   });
@@ -79,7 +79,7 @@ export function refusedCard({ may, signal }, name, refresh) {
     label: title, key: (r) => String(r.id),
     columns: [
       { title: 'ID', kind: 'word', text: (r) => String(r.id), draw: (r) => h('button', { type: 'button', onclick: () => show(r) }, `Show ${r.id}`) },
-      { title: 'Refused', kind: 'word wide', text: (r) => ago(r.refused_at) },
+      { title: 'Rejected', kind: 'word wide', text: (r) => ago(r.refused_at) },
       { title: 'Topic', text: (r) => cut(subject(r), 60) },
       { title: 'Payload', kind: 'wide', text: (r) => (r.message ? cut(brief(r.message), 40) : '') },
       { title: 'Reason', text: (r) => cut(r.reason, 160) },
@@ -87,7 +87,7 @@ export function refusedCard({ may, signal }, name, refresh) {
   });
   const all = h('div', { class: 'actions' },
     h('button', { type: 'button', onclick: () => resend({ all: true }) }, 'Resend all'),
-    h('button', { type: 'button', onclick: () => remove({ all: true }, counted(kept, 'refused message')) }, 'Delete all'));
+    h('button', { type: 'button', onclick: () => remove({ all: true }, counted(kept, 'dead-lettered message')) }, 'Delete all'));
   return {
     element: h('section', { class: 'card', 'aria-label': title },
       h('div', { class: 'bar' }, h('h2', {}, title), may('admin') && all), amount, detail, may('read') && [pages.element, table.element]),
@@ -95,11 +95,11 @@ export function refusedCard({ may, signal }, name, refresh) {
     async update(c) {
       kept = c.messages;
       all.hidden = kept === 0;
-      amount.textContent = `${counted(kept, 'message')} kept, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} discarded for lack of room.` : ''}`;
+      amount.textContent = `${counted(kept, 'message')} stored, ${bytes(c.bytes)}.${c.discarded ? ` ${count(c.discarded)} discarded because the queue was full.` : ''}`;
       if (!may('read')) return;
       /** @type {{messages: Refused[], next?: string}} */
       const page = await get(path, { cursor: pages.cursor, limit: 10, preview: true }, signal);
-      table.update(page.messages, 'None here.');
+      table.update(page.messages, 'No messages.');
       pages.update(page.next, '');
     },
   };

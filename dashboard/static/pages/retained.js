@@ -1,4 +1,4 @@
-// Which messages does the broker keep for new subscribers, and how are they deleted?
+// The Retained page: lists and deletes retained messages.
 
 import { every, get, send } from '../api.js';
 import { ask, attempt, notice } from '../dialog.js';
@@ -13,8 +13,8 @@ import { pager, Table } from '../table.js';
 const pageSize = 50;
 
 /**
- * Asks for a page of messages. The broker may have looked at many in vain: its page
- * is empty then, with more to come.
+ * Fetches a page of messages. The broker limits how many it scans per request, so it can
+ * return an empty page with a cursor.
  * @param {import('../api.js').Query} query
  * @param {AbortSignal} [signal]
  * @returns {Promise<{messages: Message[], next?: string}>}
@@ -28,7 +28,7 @@ async function find(query, signal) {
 export function retained({ root, query, signal, may }) {
   const filter = h('input', { type: 'search', 'aria-label': 'Topic filter', placeholder: 'Topic filter, such as home/+/temperature', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const wrong = h('p', { class: 'bad', role: 'alert' });
-  const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear) }, 'Delete all that match');
+  const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear) }, 'Delete all matching');
   const table = new Table({ label: 'Retained messages', key: (/** @type {Message} */ m) => m.topic, columns: columns(may('admin'), () => refresh()) });
   const pages = pager(() => refresh());
   put(root, h('h1', {}, 'Retained messages'),
@@ -39,17 +39,17 @@ export function retained({ root, query, signal, may }) {
         remember({ filter: filter.value });
         refresh();
       },
-    }, filter, h('button', {}, 'Find'), may('admin') && all),
+    }, filter, h('button', {}, 'Search'), may('admin') && all),
     wrong, table.element, pages.element,
-    h('p', { class: 'quiet' }, 'Those that wait to be published later: ', h('a', { href: to(['delayed']) }, 'delayed messages'), '.'));
+    h('p', { class: 'quiet' }, 'For messages that are scheduled to be published later, see ', h('a', { href: to(['delayed']) }, 'delayed messages'), '.'));
 
   const refresh = every(5000, signal, async () => {
     const wanted = filter.value;
     try {
       const found = await find({ filter: wanted || '#', cursor: pages.cursor, limit: pageSize }, signal);
       if (wanted !== filter.value) return;
-      table.update(found.messages, wanted ? 'No retained message has a topic that this filter matches.'
-        : [h('p', {}, 'There are no retained messages. The broker keeps the last message of a topic if it is published with the flag retain:'), h('pre', {}, 'linnet pub -t hello/world -m hi -r')]);
+      table.update(found.messages, wanted ? 'No retained messages match this filter.'
+        : [h('p', {}, 'No retained messages. To create one, publish with the retain flag:'), h('pre', {}, 'linnet pub -t hello/world -m hi -r')]);
       pages.update(found.next, '');
       wrong.textContent = '';
     } catch (err) {
@@ -64,9 +64,9 @@ export function retained({ root, query, signal, may }) {
       notice('There is nothing to delete.');
       return;
     }
-    const sure = await ask(`Delete the retained messages of ${visible(chosen)}?`, [
-      h('p', {}, 'Among them:'), h('ul', {}, found.messages.map((m) => h('li', { class: 'id' }, visible(m.topic)))),
-      h('p', {}, 'Subscribers are told that they are gone. This cannot be undone; ', h('code', {}, 'linnet retained export'), ' saves them before.'),
+    const sure = await ask(`Delete the retained messages that match ${visible(chosen)}?`, [
+      h('p', {}, 'They include:'), h('ul', {}, found.messages.map((m) => h('li', { class: 'id' }, visible(m.topic)))),
+      h('p', {}, 'Subscribers will be notified of the deletion. This cannot be undone. To save the messages first, run ', h('code', {}, 'linnet retained export'), '.'),
     ], 'Delete');
     if (!sure) return;
     let deleted = 0;
@@ -77,12 +77,12 @@ export function retained({ root, query, signal, may }) {
         const done = await send('DELETE', 'retained', { query: { filter: chosen, cursor, limit: 1000 } });
         deleted += done.deleted;
         cursor = done.next ?? '';
-        all.textContent = `Deleted ${deleted} …`;
+        all.textContent = `Deleted ${deleted}…`;
       } while (cursor && !signal.aborted);
       return `${counted(deleted, 'retained message')} deleted.`;
     });
     all.disabled = false;
-    all.textContent = 'Delete all that match';
+    all.textContent = 'Delete all matching';
     pages.reset();
     refresh();
   }
@@ -95,7 +95,7 @@ export function retained({ root, query, signal, may }) {
  */
 function columns(admin, changed) {
   const remove = async (/** @type {string} */ topic) => {
-    if (!await ask('Delete the retained message?', `${visible(topic)} has none then. This cannot be undone.`, 'Delete')) return;
+    if (!await ask('Delete the retained message?', `${visible(topic)} will no longer have a retained message. This cannot be undone.`, 'Delete')) return;
     await attempt(async () => {
       await send('DELETE', 'retained/message', { query: { topic } });
       return 'Deleted.';
@@ -107,9 +107,9 @@ function columns(admin, changed) {
     { title: 'Topic', kind: 'word', text: (m) => m.topic, draw: (m) => h('a', { class: 'id', href: to(['topics'], { topic: m.topic }) }, visible(m.topic)) },
     { title: 'Message', kind: 'fill', text: (m) => m.payload ?? m.payload_base64 ?? '', draw: oneLine },
     { title: 'Size', kind: 'number wide', text: (m) => bytes(size(m)) },
-    { title: 'From', kind: 'word wide', text: (m) => (m.publisher ? visible(m.publisher) : '–') },
+    { title: 'Publisher', kind: 'word wide', text: (m) => (m.publisher ? visible(m.publisher) : '–') },
     { title: 'Expires', kind: 'word wide', text: (m) => (m.expires_at ? date(m.expires_at) : 'never') },
   ];
-  if (admin) list.push({ title: '', kind: 'number', text: () => 'x', draw: (m) => h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${m.topic}`, onclick: () => remove(m.topic) }, 'Delete') });
+  if (admin) list.push({ title: 'Actions', kind: 'number', text: () => 'x', draw: (m) => h('button', { type: 'button', class: 'plain', 'aria-label': `Delete ${m.topic}`, onclick: () => remove(m.topic) }, 'Delete') });
   return list;
 }

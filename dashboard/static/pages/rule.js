@@ -1,4 +1,4 @@
-// One rule as the configuration file has it: written, tried, and only then saved.
+// The rule editor: edits, previews and saves one rule of the configuration file.
 
 import { APIError, get, send } from '../api.js';
 import { ask, notice } from '../dialog.js';
@@ -21,13 +21,13 @@ to:
 /** @param {import('../main.js').View} view */
 export async function rule(view) {
   const { root, rest: [name = ''], signal } = view;
-  const heading = [h('p', {}, h('a', { href: to(['rules']) }, 'Rules')), h('h1', {}, name ? `The rule ${visible(name)}` : 'A new rule')];
+  const heading = [h('p', {}, h('a', { href: to(['rules']) }, 'Rules')), h('h1', {}, name ? `Rule: ${visible(name)}` : 'New rule')];
   put(root, heading);
   try {
     /** @type {WrittenRules} */
     const file = await get('config/rules', {}, signal);
     const written = file.rules.find((r) => r.name === name);
-    put(root, heading, name && !written ? h('p', {}, file.read_only ?? 'The configuration file has no such rule.') : editor(view, file, written));
+    put(root, heading, name && !written ? h('p', {}, file.read_only ?? 'The configuration file has no rule with this name.') : editor(view, file, written));
   } catch (err) {
     if (!signal.aborted) put(root, heading, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
   }
@@ -36,16 +36,16 @@ export async function rule(view) {
 /**
  * @param {import('../main.js').View} view
  * @param {WrittenRules} file
- * @param {WrittenRule | undefined} written undefined: a new one
+ * @param {WrittenRule | undefined} written undefined: a new rule
  */
 function editor({ query, signal }, file, written) {
   const path = written ? `config/rules/${encodeURIComponent(written.name)}` : 'config/rules';
-  const place = `draft ${location.pathname}${path}`; // what is typed outlasts another page, and a login that ends
+  const place = `draft ${location.pathname}${path}`; // the draft survives navigation and an expired login
   /** @type {{text: string, etag: string}} */
   const draft = JSON.parse(sessionStorage.getItem(place) ?? 'null') ?? { text: written?.text ?? example(query.get('filter') ?? 'sensors/+/temp'), etag: written?.etag ?? '' };
   const keep = () => sessionStorage.setItem(place, JSON.stringify(draft));
   const text = h('textarea', {
-    class: 'code', rows: 12, spellcheck: 'false', autocapitalize: 'none', 'aria-label': 'The rule in YAML', oninput: () => {
+    class: 'code', rows: 12, spellcheck: 'false', autocapitalize: 'none', 'aria-label': 'Rule YAML', oninput: () => {
       draft.text = text.value;
       keep();
       trial.changed();
@@ -54,7 +54,7 @@ function editor({ query, signal }, file, written) {
   const trial = tryDraft(() => text.value, signal);
   const wrong = h('div', { role: 'alert' });
 
-  /** @param {string} [done] what to say */
+  /** @param {string} [done] the success message */
   function leave(done) {
     sessionStorage.removeItem(place);
     if (done) notice(done);
@@ -67,10 +67,10 @@ function editor({ query, signal }, file, written) {
     try {
       /** @type {WrittenRule | undefined} */
       const saved = await send(method, path, { body, headers: written ? { 'If-Match': draft.etag } : {} });
-      leave(saved ? `${saved.name} is saved, and ${saved.enabled ? 'on' : 'off'}.` : 'The rule is deleted.');
+      leave(saved ? `Rule ${saved.name} is saved and ${saved.enabled ? 'enabled' : 'disabled'}.` : 'Rule deleted.');
     } catch (err) {
       put(wrong, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
-      if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the error stands there
+      if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
     }
     buttons.disabled = false;
   }
@@ -81,27 +81,27 @@ function editor({ query, signal }, file, written) {
     if (!theirs) return;
     draft.etag = theirs.etag;
     keep();
-    put(wrong, h('p', { class: 'bad' }, 'Somebody has changed this rule since you opened it. Nothing was saved. Take from their text what you need: if you save again, yours replaces it.'), h('pre', {}, theirs.text));
+    put(wrong, h('p', { class: 'bad' }, 'Not saved: someone else changed this rule after you opened it. Copy what you need from their version below. Saving again will overwrite it.'), h('pre', {}, theirs.text));
   }
 
-  /** @param {boolean | undefined} enabled undefined: as the text says */
+  /** @param {boolean | undefined} enabled undefined: as specified in the YAML */
   const save = (enabled) => change(written ? 'PATCH' : 'POST', { text: text.value || ' ', enabled });
   const remove = async () => {
-    if (await ask('Delete this rule?', `Its lines leave ${file.file}, and its targets do not get the messages that wait for them.`, 'Delete')) change('DELETE');
+    if (await ask('Delete this rule?', `The rule will be removed from ${file.file}, and messages queued for its targets will not be delivered.`, 'Delete')) change('DELETE');
   };
   const buttons = h('fieldset', { class: 'actions' },
     !file.read_only && [
-      h('button', { type: 'button', class: 'main', onclick: () => save(written?.enabled ? undefined : true) }, written?.enabled ? 'Save' : 'Save and switch on'),
-      !written?.enabled && h('button', { type: 'button', onclick: () => save(false) }, 'Save, switched off'),
+      h('button', { type: 'button', class: 'main', onclick: () => save(written?.enabled ? undefined : true) }, written?.enabled ? 'Save' : 'Save and enable'),
+      !written?.enabled && h('button', { type: 'button', onclick: () => save(false) }, 'Save as disabled'),
     ],
     h('button', { type: 'button', onclick: () => leave() }, 'Discard'),
     !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete'));
   return h('div', { class: 'split even' },
-    h('section', { class: 'card', 'aria-label': 'Text' },
-      file.read_only ? h('p', { class: 'warn' }, `You can try a rule here, but not save it: ${file.read_only}.`)
-        : h('p', { class: 'quiet' }, 'Nothing changes until you save it to ', h('span', { class: 'id', title: file.file }, file.file?.split(/[\\/]/).at(-1)), '.'),
+    h('section', { class: 'card', 'aria-label': 'Editor' },
+      file.read_only ? h('p', { class: 'warn' }, `You can test a rule here, but not save it: ${file.read_only}.`)
+        : h('p', { class: 'quiet' }, 'Nothing changes until you save the rule to ', h('span', { class: 'id', title: file.file }, file.file?.split(/[\\/]/).at(-1)), '.'),
       text, trial.mistakes, wrong, buttons,
-      h('p', { class: 'quiet hint' }, 'The manual has ', h('a', { href: 'docs/rules.html#recipes', target: 'linnet-manual' }, 'recipes'), ' to paste here, and what ',
-        h('a', { href: 'docs/rules.html#expressions', target: 'linnet-manual' }, 'expressions'), ' can do.')),
+      h('p', { class: 'quiet hint' }, 'See the manual for ', h('a', { href: 'docs/rule-recipes.html', target: 'linnet-manual' }, 'recipes'), ' to paste here and for the ',
+        h('a', { href: 'docs/rule-reference.html#expressions', target: 'linnet-manual' }, 'expression syntax'), '.')),
     trial.element);
 }

@@ -1,5 +1,5 @@
-// Which rules are there, what does each do, what has it made of the last messages, and
-// what would it make of another one?
+// The Rules page: the definition, statistics and recent results of each rule, and a
+// form for testing a message.
 
 import { every, get, send } from '../api.js';
 import { attempt } from '../dialog.js';
@@ -16,18 +16,18 @@ import { to } from '../route.js';
 
 /** @param {import('../main.js').View} view */
 export function rules({ root, signal }) {
-  const state = h('section', { class: 'state', 'aria-label': 'State' }, 'Asking the broker …');
+  const state = h('section', { class: 'state', 'aria-label': 'Status' }, 'Loading…');
   const list = h('div', { class: 'halves' });
-  const trial = messageForm('Ask the rules', async (m) => outcomes((await send('POST', 'rules/try', { body: m })).outcomes));
+  const trial = messageForm('Run test', async (m) => outcomes((await send('POST', 'rules/try', { body: m })).outcomes));
   const all = h('div', { class: 'split', hidden: true }, list,
-    h('section', { class: 'card beside', 'aria-label': 'Try a message' }, h('h2', {}, 'What would they make of this?'),
-      h('p', { class: 'quiet' }, 'Nothing is published, and what rules remember of earlier messages does not count.'), trial.element));
-  put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Rules'), h('a', { class: 'button main', href: to(['rule']) }, 'Write a rule')), state, all);
+    h('section', { class: 'card beside', 'aria-label': 'Test a message' }, h('h2', {}, 'Test a message'),
+      h('p', { class: 'quiet' }, 'Nothing is published, and rule state from earlier messages is ignored.'), trial.element));
+  put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Rules'), h('a', { class: 'button main', href: to(['rule']) }, 'Create rule')), state, all);
   /** @type {Map<string, ReturnType<typeof card>>} */
   const cards = new Map();
   /** @type {import('../types.js').WrittenRules} */
   let file;
-  let fileDue = 0; // the broker reads it each time, so it is asked for less often
+  let fileDue = 0; // the broker reads the file on every request, so poll it less often
   const changed = () => {
     fileDue = 0;
     refresh();
@@ -58,26 +58,26 @@ export function rules({ root, signal }) {
 }
 
 /**
- * What is not as it should be, or that all is.
- * @param {Rule[]} list those that run
- * @param {number} total with those that do not
+ * The status summary: a list of problems, or a line that reports none.
+ * @param {Rule[]} list the running rules
+ * @param {number} total including disabled rules
  */
 function summary(list, total) {
-  if (total === 0) return h('p', {}, 'There are no rules. They look at messages as they come and send on what you want: an alarm, another unit, only what has changed.');
-  if (list.length === 0) return h('p', {}, 'No rule is on.');
+  if (total === 0) return h('p', {}, 'No rules are configured. Rules filter, transform and forward incoming messages, for example to raise an alarm, convert a unit or publish only changes.');
+  if (list.length === 0) return h('p', {}, 'No rules are enabled.');
   const concerns = list.flatMap((r) => trouble(r).map((text) => h('li', { class: 'warn' }, `${r.name} ${text}`)));
   if (concerns.length > 0) return h('ul', {}, concerns);
-  return h('p', { class: 'good' }, `All is well. ${list.length === 1 ? 'The rule works' : `All ${list.length} rules work`}, and nothing waits for long.`);
+  return h('p', { class: 'good' }, `Healthy. ${list.length === 1 ? 'The rule is running' : `All ${list.length} rules are running`} without a significant backlog.`);
 }
 
 /** @param {Rule} r */
 function trouble(r) {
   const list = [];
   const failing = r.recent.filter((o) => o.result === 'fails').length;
-  if (failing > 0) list.push(r.recent.length === 1 ? 'could not work with the last message.' : `could not work with ${failing} of the last ${r.recent.length} messages.`);
-  if (!r.connected && r.last_error) list.push(`has a target that accepts no messages: ${counted(r.waiting, 'message')} wait${r.waiting === 1 ? 's' : ''}.`);
-  else if (r.refusing) list.push('has a target that refuses every message.');
-  else if (r.waiting_maximum && r.waiting >= r.waiting_maximum / 2) list.push(`is behind: its queue is ${Math.round(100 * r.waiting / r.waiting_maximum)} % full.`);
+  if (failing > 0) list.push(r.recent.length === 1 ? 'failed on the last message.' : `failed on ${failing} of the last ${r.recent.length} messages.`);
+  if (!r.connected && r.last_error) list.push(`has a target that is not accepting messages: ${counted(r.waiting, 'message')} queued.`);
+  else if (r.refusing) list.push('has a target that rejects every message.');
+  else if (r.waiting_maximum && r.waiting >= r.waiting_maximum / 2) list.push(`is falling behind: its queue is ${Math.round(100 * r.waiting / r.waiting_maximum)}% full.`);
   return list;
 }
 
@@ -93,7 +93,7 @@ function card(name, load, changed) {
   const failed = failures(load);
   const does = facts();
   const figures = { matched: h('strong'), passed: h('strong'), failed: h('strong') };
-  const speed = h('small', {}, 'looked at');
+  const speed = h('small', {}, 'matched');
   const figure = (/** @type {HTMLElement} */ value, /** @type {string} */ what) => h('div', {}, value, h('small', {}, what));
   const became = facts();
   const recent = examples(load);
@@ -112,21 +112,21 @@ function card(name, load, changed) {
       say(source, written?.text ?? '');
       if (!r) return;
       const text = JSON.stringify([r.filters, r.watch, r.per, r.when, r.value, r.split, r.silence_seconds, r.window_seconds, r.every_seconds, r.to]);
-      if (text !== known) does.update(described(r)); // else what somebody has selected stays
+      if (text !== known) does.update(described(r)); // redrawing would clear the text selection
       known = text;
       const now = { at: performance.now(), matched: r.matched };
       const seconds = before ? (now.at - before.at) / 1000 : 0;
-      if (before && seconds > 0) say(speed, `looked at, ${rate(Math.max(0, now.matched - before.matched) / seconds)}/s`);
+      if (before && seconds > 0) say(speed, `matched, ${rate(Math.max(0, now.matched - before.matched) / seconds)}/s`);
       before = now;
       say(figures.matched, count(r.matched));
       say(figures.passed, count(r.passed));
       say(figures.failed, count(r.failed));
       figures.failed.className = r.failed > 0 ? 'bad' : '';
       became.update([
-        r.waiting > 0 && ['Waiting', gauge('Waiting', r.waiting, r.waiting_maximum, count)],
-        r.waiting > 0 && !!r.oldest && ['The oldest', `came ${ago(r.oldest)}`],
+        r.waiting > 0 && ['Queued', gauge('Queued', r.waiting, r.waiting_maximum, count)],
+        r.waiting > 0 && !!r.oldest && ['Oldest message', ago(r.oldest)],
         !!r.keys && ['Keys in memory', count(r.keys)],
-        !!r.limited && ['Reached a limit', h('span', { class: 'bad' }, counted(r.limited, 'message'))],
+        !!r.limited && ['Limit reached', h('span', { class: 'bad' }, counted(r.limited, 'message'))],
         ...drops(r.dropped),
         (!r.connected || !!r.refusing) && !!r.last_error && ['Last error', h('span', { class: 'bad', title: date(r.last_error_at) }, `${ago(r.last_error_at)}: ${visible(r.last_error)}`)],
       ]);
@@ -149,12 +149,12 @@ function head(name, changed) {
     if (!written) return;
     await attempt(async () => {
       await send('PATCH', `config/rules/${encodeURIComponent(name)}`, { body: { enabled: !written.enabled }, headers: { 'If-Match': written.etag } });
-      return `${name} is ${written.enabled ? 'off' : 'on'}.`;
+      return `Rule ${name} ${written.enabled ? 'disabled' : 'enabled'}.`;
     });
     changed();
   };
   const note = h('span', { class: 'warn' });
-  const toggle = h('button', { type: 'button', class: 'plain switch', role: 'switch', 'aria-label': `On or off: ${name}`, onclick: flip });
+  const toggle = h('button', { type: 'button', class: 'plain switch', role: 'switch', 'aria-label': `Enable ${name}`, onclick: flip });
   const edit = h('a', { class: 'button', href: to(['rule', name]) });
   return {
     element: h('div', { class: 'bar' }, h('h2', {}, name), note, toggle, edit),
@@ -166,15 +166,15 @@ function head(name, changed) {
       say(toggle, on ? 'On' : 'Off');
       toggle.disabled = !changeable || !written;
       edit.hidden = !written;
-      say(edit, changeable ? 'Edit' : 'Try a change');
+      say(edit, changeable ? 'Edit' : 'Test changes');
       edit.setAttribute('aria-label', `${edit.textContent}: ${name}`);
-      say(note, (written ? on !== Boolean(running) : changeable) ? 'The file has changed: reload it on the page Server.' : '');
+      say(note, (written ? on !== Boolean(running) : changeable) ? 'The configuration file has changed. Reload it on the Server page.' : '');
     },
   };
 }
 
 /**
- * The kinds of errors that a rule has met, each with a message that failed so.
+ * A rule's distinct errors, each with a sample message.
  * @param {(m: RuleMessage) => void} load
  */
 function failures(load) {
@@ -185,40 +185,40 @@ function failures(load) {
     /** @param {NonNullable<Rule['failures']>} list */
     update(list) {
       const text = JSON.stringify(list);
-      if (text === known || element.matches(':hover')) return; // a button does not go away below the mouse
+      if (text === known || element.matches(':hover')) return; // do not replace a button under the pointer
       known = text;
       put(element, list.map((f) => h('li', {},
         h('p', {}, h('span', { class: 'bad' }, visible(f.error)), h('small', {}, ` ${counted(f.count, 'time')}, last at ${date(f.at)}`)),
-        h('div', { class: 'failed' }, messageLine(f.message), h('button', { type: 'button', onclick: () => load(f.message) }, 'See its steps')))));
+        h('div', { class: 'failed' }, messageLine(f.message), h('button', { type: 'button', onclick: () => load(f.message) }, 'Show steps')))));
     },
   };
 }
 
 /**
- * What a rule does, in the words of its configuration.
+ * A summary of a rule's configuration.
  * @param {Rule} r
  * @returns {import('../facts.js').Fact[]}
  */
 function described(r) {
   const code = (/** @type {string | undefined} */ text) => h('code', {}, visible(text));
   return [
-    ['Looks at', h('ul', { class: 'plain-list' }, r.filters.map((f) => h('li', {}, topicLink(f))))],
+    ['Topics', h('ul', { class: 'plain-list' }, r.filters.map((f) => h('li', {}, topicLink(f))))],
     !!r.watch?.length && ['Watches', h('ul', { class: 'plain-list' }, r.watch.map((f) => h('li', {}, topicLink(f))))],
-    !!r.window_seconds && ['Sums up', `${duration(r.window_seconds)}${r.every_seconds ? `, every ${duration(r.every_seconds)}` : ''}`],
-    !!r.per && ['Apart for each', code(r.per)],
-    !!r.when && ['When', code(r.when)],
-    !!r.split && ['Each of', code(r.split)],
-    !!r.value && ['Makes', code(r.value)],
-    !!r.silence_seconds && ['After', `${duration(r.silence_seconds)} without a further message`],
-    ['Goes to', h('ul', { class: 'plain-list' }, r.to.map((t) => h('li', {},
+    !!r.window_seconds && ['Window', `${duration(r.window_seconds)}${r.every_seconds ? `, every ${duration(r.every_seconds)}` : ''}`],
+    !!r.per && ['Grouped by', code(r.per)],
+    !!r.when && ['Condition', code(r.when)],
+    !!r.split && ['Split', code(r.split)],
+    !!r.value && ['Value', code(r.value)],
+    !!r.silence_seconds && ['Silence', `${duration(r.silence_seconds)} without a message`],
+    ['Targets', h('ul', { class: 'plain-list' }, r.to.map((t) => h('li', {},
       t.bridge ? [h('a', { href: to(['bridges']) }, t.bridge), t.topic ? ': ' : null, t.topic ? code(t.topic) : null] : code(t.publish),
-      t.retain && h('small', {}, ' retained'), !!t.key && h('small', {}, ' with the key ', code(t.key)),
-      !!t.payload && h('br'), !!t.payload && h('small', {}, 'as '), !!t.payload && code(t.payload))))],
+      t.retain && h('small', {}, ' retained'), !!t.key && h('small', {}, ' with key ', code(t.key)),
+      !!t.payload && h('br'), !!t.payload && h('small', {}, 'payload: '), !!t.payload && code(t.payload))))],
   ];
 }
 
 /**
- * Some of the last messages. While one is open they stay, so that it can be read.
+ * A sample of recent messages. The list pauses while a message is expanded.
  * @param {(m: RuleMessage) => void} load
  */
 function examples(load) {
@@ -228,14 +228,14 @@ function examples(load) {
     element: h('div', { class: 'recent' }, note, list.element),
     /** @param {RuleOutcome[]} recent */
     update(recent) {
-      say(note, recent.length === 0 ? 'No message has come yet.' : list.held() ? 'Some of the last messages. Others are shown when you close this one:' : 'Some of the last messages:');
+      say(note, recent.length === 0 ? 'No messages yet.' : list.held() ? 'Sample of recent messages (paused while one is expanded):' : 'Sample of recent messages:');
       if (!list.held()) list.update(recent);
     },
   };
 }
 
 /**
- * What the rules make of a message, first those that look at its topic.
+ * The results of the rules that match a message's topic, and a count of the other rules.
  * @param {RuleOutcome[]} list
  */
 function outcomes(list) {
@@ -244,6 +244,6 @@ function outcomes(list) {
   return [
     h('ul', { class: 'outcomes' }, about.map((o) => h('li', {},
       h('b', {}, o.rule, ' '), verdict(o), reason(o)))),
-    others > 0 && h('p', { class: 'quiet' }, about.length === 0 ? 'No rule looks at this topic.' : `${counted(others, 'rule')} look${others === 1 ? 's' : ''} at other topics.`),
+    others > 0 && h('p', { class: 'quiet' }, about.length === 0 ? 'No rules match this topic.' : `${counted(others, 'rule')} ${others === 1 ? 'does' : 'do'} not match this topic.`),
   ];
 }

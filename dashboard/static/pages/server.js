@@ -1,4 +1,4 @@
-// Which version and configuration run, where does it listen, and how much room is left?
+// The Server page: version, store, cluster, listeners and configuration.
 
 import { APIError, every, get, request, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
@@ -7,6 +7,9 @@ import { facts, gauge } from '../facts.js';
 import { bytes, count, counted, date, duration, now, visible } from '../format.js';
 import { Table } from '../table.js';
 import { members } from './members.js';
+
+/** @type {Record<string, string>} labels for the API's node states */
+const nodeStates = { leads: 'leader', follows: 'follower', silent: 'unreachable' };
 
 /** @param {import('../main.js').View} view */
 export function server(view) {
@@ -20,19 +23,19 @@ export function server(view) {
 function node({ signal, may }) {
   const list = facts();
   const level = h('select', {
-    'aria-label': 'Level of the log', disabled: !may('admin'), onchange: () => attempt(async () => {
+    'aria-label': 'Log level', disabled: !may('admin'), onchange: () => attempt(async () => {
       await send('PUT', 'log-level', { body: { level: level.value } });
-      return `The log has the level ${level.value} until the next start.`;
+      return `Log level set to ${level.value} until the next restart.`;
     }),
   }, ['debug', 'info', 'warn', 'error'].map((name) => h('option', {}, name)));
   every(5000, signal, async () => {
     const [found, stats, health] = await Promise.all([get('node', {}, signal), get('stats', {}, signal), get('health', {}, signal)]);
     const concerns = [...health.reasons, ...health.warnings];
     list.update([
-      ['State', h('span', { class: !health.ready ? 'bad' : concerns.length > 0 ? 'warn' : 'good' }, concerns.join('; ') || 'ready')],
+      ['Status', h('span', { class: !health.ready ? 'bad' : concerns.length > 0 ? 'warn' : 'good' }, concerns.join('; ') || 'ready')],
       ['Version', [found.version, found.revision && h('span', { class: 'quiet' }, ` ${found.revision.slice(0, 10)}`)]],
-      ['Runs since', `${date(found.started)}, ${duration(stats.uptime_seconds)}`],
-      ['Machine', `${found.hostname}, ${found.platform}, ${found.cpus} processors`],
+      ['Started', `${date(found.started)} (up ${duration(stats.uptime_seconds)})`],
+      ['Host', `${found.hostname}, ${found.platform}, ${counted(found.cpus, 'CPU')}`],
       ['Memory', `${bytes(stats.memory_bytes)}`],
       ['Memory budget', stats.memory_budget_bytes ? gauge('Memory budget', stats.held_bytes, stats.memory_budget_bytes, bytes) : 'none'],
       ['Process', `${found.pid}, ${found.go_version}`],
@@ -46,7 +49,7 @@ function node({ signal, may }) {
     }
   };
   showLevel();
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Broker'), h('label', { class: 'check' }, 'Log', level)), list.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Broker'), h('label', { class: 'check' }, 'Log level', level)), list.element);
 }
 
 /** @param {import('../main.js').View} view */
@@ -55,48 +58,48 @@ function store({ signal, may }) {
   const backup = () => attempt(async () => {
     const name = `dashboard-${new Date().toISOString().slice(0, 19).replace(/[:T]/g, '-')}`;
     const made = await send('POST', 'backup', { body: { name } });
-    if (made.damaged > 0) throw new Error(`The backup ${made.directory} is incomplete: ${counted(made.damaged, 'record')} of the store cannot be read. “linnet store check” lists them when the broker is stopped.`);
-    return `The backup ${made.directory} is made.`;
+    if (made.damaged > 0) throw new Error(`Backup ${made.directory} is incomplete: ${counted(made.damaged, 'record')} in the store could not be read. For details, stop the broker and run “linnet store check”.`);
+    return `Backup saved to ${made.directory}.`;
   });
   const button = h('button', { type: 'button', hidden: true, onclick: backup }, 'Back up now');
   every(5000, signal, async () => {
     const s = await get('store', {}, signal);
     button.hidden = !may('admin') || s.engine === 'none';
-    list.update(s.engine === 'none' ? [['Engine', 'none: nothing outlives the broker']] : [
-      ['State', h('span', { class: s.up && !s.full ? 'good' : 'bad' }, s.full ? 'full: what needs space is refused' : s.up ? 'works' : s.trouble || 'down')],
+    list.update(s.engine === 'none' ? [['Engine', 'none (data is lost on restart)']] : [
+      ['Status', h('span', { class: s.up && !s.full ? 'good' : 'bad' }, s.full ? 'full: operations that need space are refused' : s.up ? 'healthy' : s.trouble || 'down')],
       ['Engine', s.engine],
-      ['On the disk', gauge('Size of the store', s.disk_bytes, s.maximum_bytes ?? 0, bytes)],
-      s.disk_free_bytes !== undefined && ['Free there', `${bytes(s.disk_free_bytes)} of ${bytes(s.disk_total_bytes)}`],
-      ['Survives', s.synced ? 'a crash of the machine' : 'the end of the program'],
+      ['Size on disk', gauge('Store size', s.disk_bytes, s.maximum_bytes ?? 0, bytes)],
+      s.disk_free_bytes !== undefined && ['Free disk space', `${bytes(s.disk_free_bytes)} of ${bytes(s.disk_total_bytes)}`],
+      ['Durability', s.synced ? 'survives a host crash' : 'survives a process crash'],
       ['Written', `${bytes(s.written_bytes)} in ${count(s.commits)} writes`],
-      (s.failed > 0 || s.refused > 0 || s.corruptions > 0) && ['Trouble', h('span', { class: 'bad' }, `${count(s.failed)} failed, ${count(s.refused)} refused, ${count(s.corruptions)} unreadable`)],
+      (s.failed > 0 || s.refused > 0 || s.corruptions > 0) && ['Errors', h('span', { class: 'bad' }, `${count(s.failed)} failed, ${count(s.refused)} refused, ${count(s.corruptions)} unreadable`)],
     ]);
   });
   return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Store'), button), list.element);
 }
 
 /**
- * The machines of the cluster; nothing where the broker is alone.
+ * A card that lists the cluster's nodes. It is hidden for a standalone broker.
  * @param {import('../main.js').View} view
  */
 function machines({ signal, may }) {
   /** @typedef {{address: string, state: string, release?: string, behind_entries: number, free_bytes: number, problems: string[]}} Machine */
   const table = new Table(/** @type {import('../table.js').Options<Machine>} */ ({
-    label: 'Machines', key: (m) => m.address,
+    label: 'Nodes', key: (m) => m.address,
     columns: [
-      { title: 'Machine', text: (m) => m.address, draw: (m) => h('span', { class: 'id' }, m.address) },
-      { title: 'State', text: (m) => m.state, draw: (m) => h('span', { class: m.state === 'leads' || m.state === 'follows' ? 'good' : 'bad' }, m.state) },
-      { title: 'Behind', kind: 'number', text: (m) => count(m.behind_entries) },
-      { title: 'Free', kind: 'number wide', text: (m) => (m.free_bytes ? bytes(m.free_bytes) : '') },
-      { title: 'What is wrong, and what helps', kind: 'fill', text: (m) => visible(m.problems.join('; ')) },
+      { title: 'Node', text: (m) => m.address, draw: (m) => h('span', { class: 'id' }, m.address) },
+      { title: 'State', text: (m) => m.state, draw: (m) => h('span', { class: m.state === 'leads' || m.state === 'follows' ? 'good' : 'bad' }, nodeStates[m.state] ?? m.state) },
+      { title: 'Lag', kind: 'number', text: (m) => count(m.behind_entries) },
+      { title: 'Free disk space', kind: 'number wide', text: (m) => (m.free_bytes ? bytes(m.free_bytes) : '') },
+      { title: 'Problems', kind: 'fill', text: (m) => visible(m.problems.join('; ')) },
     ],
   }));
   const transfer = h('button', {
     type: 'button', hidden: !may('admin'), onclick: async () => {
-      if (!await ask('Have another machine lead?', 'All clients are disconnected. Those that connect again wait until the other machine serves.', 'Hand over')) return;
-      await attempt(async () => `${(await send('POST', 'cluster/transfer')).machine} leads next.`);
+      if (!await ask('Transfer leadership to another node?', 'All clients will be disconnected. New connections wait until the new leader is ready.', 'Transfer')) return;
+      await attempt(async () => `Transferring leadership to ${(await send('POST', 'cluster/transfer')).machine}.`);
     },
-  }, 'Have another one lead');
+  }, 'Transfer leadership');
   const concerns = h('p', { class: 'warn' });
   const card = h('section', { class: 'card', hidden: true }, h('div', { class: 'bar' }, h('h2', {}, 'Cluster'), transfer), concerns, table.element);
   every(5000, signal, async () => {
@@ -118,12 +121,12 @@ function listeners({ signal }) {
     columns: [
       { title: 'Listener', text: (l) => l.id }, { title: 'Protocol', text: (l) => l.protocol }, { title: 'Address', text: (l) => l.address, draw: (l) => h('span', { class: 'id' }, l.address) },
       {
-        title: 'Certificate', text: (l) => (l.certificate_expires ? `${left(l) < 0 ? 'expired' : 'good until'} ${date(l.certificate_expires)}` : 'not encrypted'),
-        draw: (l) => (l.certificate_expires ? h('span', { class: left(l) < 0 ? 'bad' : left(l) < soon ? 'warn' : 'good' }, `${left(l) < 0 ? 'expired' : 'good until'} ${date(l.certificate_expires)}`) : h('span', { class: 'quiet' }, 'not encrypted')),
+        title: 'Certificate', text: (l) => (l.certificate_expires ? `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}` : 'not encrypted'),
+        draw: (l) => (l.certificate_expires ? h('span', { class: left(l) < 0 ? 'bad' : left(l) < soon ? 'warn' : 'good' }, `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}`) : h('span', { class: 'quiet' }, 'not encrypted')),
       },
     ],
   }));
-  every(30_000, signal, async () => table.update((await get('node', {}, signal)).listeners.filter((/** @type {Listener} */ l) => l.protocol !== 'memory'), 'It listens nowhere.'));
+  every(30_000, signal, async () => table.update((await get('node', {}, signal)).listeners.filter((/** @type {Listener} */ l) => l.protocol !== 'memory'), 'No listeners.'));
   return h('section', { class: 'card' }, h('h2', {}, 'Listeners'), table.element);
 }
 
@@ -133,21 +136,21 @@ function configuration({ signal }) {
   const show = async () => { text.textContent = JSON.stringify((await get('config', {}, signal)).config, null, 2); };
   const reload = () => attempt(async () => {
     const done = await send('POST', 'reload');
-    const waiting = done.waiting_for_restart.length > 0 ? ` These wait for a restart: ${done.waiting_for_restart.join(', ')}.` : '';
-    return (done.changed.length > 0 ? `Now in force: ${done.changed.join(', ')}.` : 'Nothing has changed.') + waiting;
+    const waiting = done.waiting_for_restart.length > 0 ? ` These settings require a restart: ${done.waiting_for_restart.join(', ')}.` : '';
+    return (done.changed.length > 0 ? `Applied: ${done.changed.join(', ')}.` : 'No settings changed.') + waiting;
   });
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Configuration'), h('button', { type: 'button', onclick: reload }, 'Read it again')),
-    h('details', { ontoggle: () => text.textContent || attempt(show) }, h('summary', {}, 'What is in force, without secrets'), text));
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Configuration'), h('button', { type: 'button', onclick: reload }, 'Reload configuration')),
+    h('details', { ontoggle: () => text.textContent || attempt(show) }, h('summary', {}, 'Active configuration (secrets hidden)'), text));
 }
 
 function logins() {
   const end = async () => {
-    if (!await ask('Log out everybody?', 'All browsers must log in again, also this one. API keys go on.', 'Log out everybody')) return;
+    if (!await ask('Log out all users?', 'Every browser, including this one, will have to log in again. API keys remain valid.', 'Log out all users')) return;
     await attempt(async () => {
       await request('DELETE', 'login?everybody=true');
       location.reload();
     });
   };
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Logins'), h('button', { type: 'button', class: 'danger', onclick: end }, 'Log out everybody')),
-    h('p', { class: 'quiet' }, 'A login ends after 12 hours without a request, and after 7 days.'));
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Logins'), h('button', { type: 'button', class: 'danger', onclick: end }, 'Log out all users')),
+    h('p', { class: 'quiet' }, 'A login expires after 12 hours of inactivity, or after 7 days at most.'));
 }

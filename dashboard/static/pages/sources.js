@@ -1,4 +1,4 @@
-// Does each source take records, and what came of them?
+// The state and counters of each source.
 
 import { h } from '../dom.js';
 import { ago, count, cut, visible } from '../format.js';
@@ -19,17 +19,17 @@ import { Table } from '../table.js';
  * @property {string} [last_error_at]
  */
 
-/** All sources; it is hidden while there are none. */
+/** A card that lists the sources. It is hidden if there are none. */
 export function sourcesCard() {
   /** @type {Table<Source>} */
   const table = new Table({
     label: 'Sources', key: (s) => s.name,
     columns: [
       { title: 'Source', text: (s) => s.name },
-      { title: 'State', kind: 'word', text: (s) => (s.connected ? 'connected' : s.blocked ? 'blocked' : 'not connected') },
-      { title: 'Behind', kind: 'number wide', text: (s) => (s.kind === 'kafka' ? count(s.behind) : '') },
+      { title: 'Status', kind: 'word', text: (s) => (s.connected ? 'connected' : s.blocked ? 'blocked' : 'not connected') },
+      { title: 'Lag', kind: 'number wide', text: (s) => (s.kind === 'kafka' ? count(s.behind) : '') },
       { title: 'Received', kind: 'number', text: (s) => count(s.received) },
-      { title: 'Refused', kind: 'number wide', text: (s) => count(s.refused) },
+      { title: 'Rejected', kind: 'number wide', text: (s) => count(s.refused) },
       { title: 'Expired', kind: 'number wide', text: (s) => (s.kind === 'kafka' ? count(s.expired) : '') },
       { title: 'Denied', kind: 'number wide', text: (s) => (s.kind === 'http' ? count(s.denied) : '') },
       { title: 'Last error', text: (s) => (s.last_error ? `${ago(s.last_error_at)}: ${cut(visible(s.last_error), 200)}` : '') },

@@ -1,4 +1,4 @@
-// Who subscribes to what?
+// The Subscriptions page.
 
 import { APIError, clientPath, every, getSubscriptions, member, send } from '../api.js';
 import { ask, attempt } from '../dialog.js';
@@ -17,8 +17,8 @@ export function subscriptions({ root, query, signal, may }) {
   const field = (/** @type {string} */ name, /** @type {string} */ label) => h('input', {
     type: 'search', 'aria-label': label, placeholder: label, value: query.get(name) ?? '', autocapitalize: 'none', spellcheck: 'false', oninput: changed,
   });
-  const search = field('search', 'Part of a filter or client');
-  const topic = field('topic', 'That match this topic');
+  const search = field('search', 'Search filter or client ID');
+  const topic = field('topic', 'Matching topic');
   const total = h('span', { class: 'quiet', role: 'status' });
   const table = new Table({ label: 'Subscriptions', key: (/** @type {Subscription} */ s) => `${s.member}\0${s.client_id}\0${s.filter}\0${s.at}`, columns: columns(may, () => refresh()) });
   const pages = pager(() => refresh());
@@ -35,14 +35,14 @@ export function subscriptions({ root, query, signal, may }) {
     const asked = { search: search.value, topic: topic.value };
     try {
       const found = await getSubscriptions({ ...asked, cursor: pages.cursor, limit: pageSize }, signal);
-      table.update(found.subscriptions, asked.search || asked.topic ? 'No subscription fits.'
-        : [h('p', {}, 'Nobody subscribes to anything. Try it in a terminal:'), h('pre', {}, "linnet sub -t 'hello/#' -v")]);
+      table.update(found.subscriptions, asked.search || asked.topic ? 'No subscriptions match.'
+        : [h('p', {}, 'No subscriptions. To create one, run:'), h('pre', {}, "linnet sub -t 'hello/#' -v")]);
       if (found.total !== undefined) say(total, counted(found.total, 'subscription'));
       put(missing, lacking(found.partial));
       pages.update(found.next, '');
     } catch (err) {
       if (!(err instanceof APIError) || err.status !== 422) throw err;
-      table.update([], h('span', { class: 'bad' }, /[+#]/.test(asked.topic) ? 'A topic has no + or #. To find a filter, use the first field.' : visible(err.message)));
+      table.update([], h('span', { class: 'bad' }, /[+#]/.test(asked.topic) ? 'A topic cannot contain + or #. To search for a filter, use the first field.' : visible(err.message)));
       say(total, '');
     }
   });
@@ -54,10 +54,10 @@ export function subscriptions({ root, query, signal, may }) {
  */
 function columns(may, changed) {
   const end = async (/** @type {Subscription} */ s) => {
-    if (!await ask('End this subscription?', `${visible(s.client_id)} gets no more messages by ${visible(s.filter)}, and is not told.`, 'End')) return;
+    if (!await ask('Remove this subscription?', `${visible(s.client_id)} will no longer receive messages through ${visible(s.filter)}, and will not be notified.`, 'Unsubscribe')) return;
     await attempt(async () => {
       await send('POST', `${clientPath(s.client_id)}/unsubscribe`, { body: { filters: [s.filter] } });
-      return 'The subscription has ended.';
+      return 'Subscription removed.';
     });
     changed();
   };
@@ -68,14 +68,14 @@ function columns(may, changed) {
       title: 'Filter', text: (s) => `${s.filter} ${s.denied}`,
       draw: (s) => [
         h('a', { class: 'id', href: may('read') && to(['topics'], { topic: s.filter.replace(/^\$share\/[^/]+\//, '') }) }, visible(s.filter)),
-        s.denied && h('b', { class: 'bad' }, ' not allowed'),
+        s.denied && h('b', { class: 'bad' }, ' denied by the ACL'),
       ],
     },
     {
       title: 'Client', text: (s) => String(s.connected),
       draw: (s) => [
-        s.inline ? h('span', { class: 'quiet' }, 'the broker itself') : clientLink(s.client_id, s.connected),
-        s.member !== undefined && h('span', { class: 'quiet' }, ` at member ${s.member}`),
+        s.inline ? h('span', { class: 'quiet' }, 'broker (internal)') : clientLink(s.client_id, s.connected),
+        s.member !== undefined && h('span', { class: 'quiet' }, ` on member ${s.member}`),
       ],
     },
     { title: 'QoS', kind: 'number wide', text: (s) => String(s.qos) },
@@ -84,7 +84,7 @@ function columns(may, changed) {
   ];
   const mayEnd = (/** @type {Subscription} */ s) => !s.inline && !isOwn(s.client_id) && (s.member ?? '') === member.own;
   if (may('admin')) {
-    list.push({ title: '', kind: 'number', text: (s) => String(mayEnd(s)), draw: (s) => mayEnd(s) && h('button', { type: 'button', class: 'plain', 'aria-label': `End ${visible(s.filter)} of ${visible(s.client_id)}`, onclick: () => end(s) }, 'End') });
+    list.push({ title: 'Actions', kind: 'number', text: (s) => String(mayEnd(s)), draw: (s) => mayEnd(s) && h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe ${visible(s.client_id)} from ${visible(s.filter)}`, onclick: () => end(s) }, 'Unsubscribe') });
   }
   return list;
 }

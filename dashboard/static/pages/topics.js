@@ -1,4 +1,4 @@
-// Which topics are there, what was said last, how much comes, and who listens?
+// The Topics page: the topic tree with last values, message rates and subscriptions.
 
 import { every, get } from '../api.js';
 import { h, put } from '../dom.js';
@@ -9,13 +9,13 @@ import { Table } from '../table.js';
 import { watchTopic } from '../topic.js';
 
 /**
- * A level of the tree: what subscriptions and retained messages know of it, and
- * what came on it lately.
+ * A level of the tree, combining data from subscriptions and retained messages with
+ * recent traffic.
  * @typedef {object} Level
  * @property {string} name
  * @property {string} path
  * @property {number} depth
- * @property {boolean} more there is something below
+ * @property {boolean} more whether the level has children
  * @property {boolean} retained
  * @property {number} subscriptions
  * @property {number} rate
@@ -26,17 +26,17 @@ import { watchTopic } from '../topic.js';
 /** @typedef {{known: any[], busy: any[]}} Branch */
 
 const pageSize = 200;
-const deepest = 24; // levels that open by themselves: each is asked for, and a topic may have thousands
+const deepest = 24; // limit on auto-expanded levels: each needs a request, and a topic can have thousands
 
 /** @param {import('../main.js').View} view */
 export function topics({ root, query, signal, may }) {
-  /** @type {Map<string, Branch>} by prefix, those that are open */
+  /** @type {Map<string, Branch>} the expanded branches, by prefix */
   const open = new Map([['', none()]]);
   let selected = query.get('topic') ?? '';
   openTo(selected);
   const search = h('input', { type: 'search', 'aria-label': 'Topic or filter', placeholder: 'Topic, or a filter such as home/+/temperature', value: selected, autocapitalize: 'none', spellcheck: 'false' });
   const note = h('p', { class: 'quiet', role: 'status' });
-  const detail = h('section', { class: 'detail beside', 'aria-label': 'The chosen topic' });
+  const detail = h('section', { class: 'detail beside', 'aria-label': 'Selected topic' });
   const back = h('button', { type: 'button', class: 'back', onclick: leave }, '← All topics');
   const table = new Table({ label: 'Topics', key: (/** @type {Level} */ l) => l.path, columns: columns() });
   const both = h('div', { class: 'split' }, h('div', {}, table.element, note), detail);
@@ -62,15 +62,15 @@ export function topics({ root, query, signal, may }) {
     watching?.abort();
     watching = new AbortController();
     put(detail, topic ? [back, watchTopic(topic, AbortSignal.any([watching.signal, signal]), may)]
-      : h('p', { class: 'card quiet' }, 'Choose a topic to see its messages as they come, and who listens.'));
+      : h('p', { class: 'card quiet' }, 'Select a topic to see its live messages and subscribers.'));
     both.classList.toggle('opened', topic !== '');
     detail.scrollTop = 0;
     if (!back.checkVisibility()) return;
-    scrollTo(0, 0); // on a telephone the topic takes the place of the tree
+    scrollTo(0, 0); // on a phone, the topic replaces the tree
     back.focus({ preventScroll: true });
   }
 
-  /** Goes back to the tree, where the topic is. */
+  /** Returns to the topic's row in the tree. */
   function leave() {
     const row = table.rows.get(selected.replace(/\/#$/, ''))?.row;
     select('');
@@ -112,16 +112,16 @@ export function topics({ root, query, signal, may }) {
         draw: (l) => {
           const isOpen = open.has(`${l.path}/`);
           const name = h('span', { class: 'branch' },
-            l.more ? h('button', { type: 'button', class: 'plain', 'aria-expanded': String(isOpen), 'aria-label': `${isOpen ? 'Close' : 'Open'} ${visible(l.path)}`, onclick: () => toggle(l) }, isOpen ? '▾' : '▸') : h('span', { class: 'leaf' }),
+            l.more ? h('button', { type: 'button', class: 'plain', 'aria-expanded': String(isOpen), 'aria-label': `${isOpen ? 'Collapse' : 'Expand'} ${visible(l.path)}`, onclick: () => toggle(l) }, isOpen ? '▾' : '▸') : h('span', { class: 'leaf' }),
             h('button', { type: 'button', class: 'link id', 'aria-pressed': String(isChosen(l)), onclick: () => select(l.value || l.retained || !l.more ? l.path : `${l.path}/#`) }, visible(l.name)),
             l.retained && h('abbr', { title: 'has a retained message' }, 'R'));
           name.style.setProperty('--depth', String(Math.min(l.depth, 12)));
           return name;
         },
       },
-      { title: 'Last message', kind: 'fill wide', text: (l) => l.value?.payload ?? l.value?.payload_base64 ?? ` ${l.topics}`, draw: (l) => (l.value ? oneLine({ ...l.value, topic: l.path }) : h('span', { class: 'quiet' }, l.topics ? counted(l.topics, 'busy topic') : '')) },
+      { title: 'Last message', kind: 'fill wide', text: (l) => l.value?.payload ?? l.value?.payload_base64 ?? ` ${l.topics}`, draw: (l) => (l.value ? oneLine({ ...l.value, topic: l.path }) : h('span', { class: 'quiet' }, l.topics ? counted(l.topics, 'active topic') : '')) },
       { title: 'Messages/s', kind: 'number', text: (l) => (l.rate ? rate(l.rate) : '–') },
-      { title: 'Subscribed', kind: 'number wide', text: (l) => { // one of them is this page
+      { title: 'Subscribers', kind: 'number wide', text: (l) => { // exclude this page's own subscription
         const others = l.subscriptions - (l.path === selected ? 1 : 0);
         return others > 0 ? count(others) : '';
       } },
@@ -140,7 +140,7 @@ export function topics({ root, query, signal, may }) {
       }
     };
     add('', 0);
-    table.update(rows, h('p', {}, 'There are no topics yet. Publish something:'), h('pre', {}, 'linnet pub -t hello/world -m hi -r'));
+    table.update(rows, h('p', {}, 'No topics yet. To publish a message, run:'), h('pre', {}, 'linnet pub -t hello/world -m hi -r'));
   }
 
   const refresh = every(2000, signal, async () => {
@@ -158,8 +158,8 @@ export function topics({ root, query, signal, may }) {
     }));
     draw();
     note.textContent = [
-      sampled > 1 && `One of ${sampled} messages is looked at, so values may be older and rates are estimates.`,
-      cut > 0 && `Some levels are left out: the first ${pageSize} and the ${pageSize} busiest of each are shown. Type a topic to open it.`,
+      sampled > 1 && `Sampling 1 in ${sampled} messages, so values may be stale and rates are estimates.`,
+      cut > 0 && `Some topics are hidden: each branch shows its first ${pageSize} and its ${pageSize} busiest entries. Enter a topic to open it.`,
     ].filter(Boolean).join(' ');
   });
   select(selected);
@@ -169,7 +169,7 @@ export function topics({ root, query, signal, may }) {
 const none = () => ({ known: [], busy: [] });
 
 /**
- * Joins what is known of the levels of a branch, by name.
+ * Merges the known and the active levels of a branch by name.
  * @param {Branch} branch
  * @param {number} depth
  * @returns {Level[]}

@@ -1,4 +1,4 @@
-// Publish a message, see what comes, and who got it.
+// The Test client page: subscribe, publish, and see which subscriptions matched.
 
 import { getSubscriptions } from '../api.js';
 import { attempt } from '../dialog.js';
@@ -14,7 +14,7 @@ import { Trial } from '../trial.js';
 const remembered = 10;
 const shown = 100;
 
-/** @returns {Message[]} what was published before, the last one first */
+/** @returns {Message[]} previously published messages, newest first */
 function history() {
   try {
     return JSON.parse(sessionStorage.getItem('published') ?? '[]');
@@ -27,18 +27,18 @@ function history() {
 export function tryOut({ root, query, signal, may }) {
   const received = receiver();
   const trial = new Trial(received.add, (reason) => {
-    if (!signal.aborted) received.end(`Ended: ${reason}.`);
+    if (!signal.aborted) received.end(`Disconnected: ${reason}.`);
   });
   signal.addEventListener('abort', () => trial.close(), { once: true });
-  put(root, h('h1', {}, 'Try it'),
+  put(root, h('h1', {}, 'Test client'),
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Subscribe'), subscriber(query.get('filter') ?? query.get('topic') ?? '#', trial, received), received.element),
-      may('publish') ? publisher(query.get('topic') ?? '', trial, may('read')) : h('section', { class: 'card' }, h('h2', {}, 'Publish'), h('p', { class: 'quiet' }, 'Your login may look but not publish: that needs the scope publish.'))));
+      may('publish') ? publisher(query.get('topic') ?? '', trial, may('read')) : h('section', { class: 'card' }, h('h2', {}, 'Publish'), h('p', { class: 'quiet' }, 'Your login is read-only. Publishing requires the publish scope.'))));
 }
 
-/** What came, and what is subscribed. */
+/** The received messages and active subscriptions. */
 function receiver() {
-  const state = h('p', { class: 'quiet', role: 'status' }, 'Nothing is subscribed yet.');
+  const state = h('p', { class: 'quiet', role: 'status' }, 'No subscriptions yet.');
   const filters = h('ul', { class: 'plain-list', 'aria-label': 'Subscriptions' });
   const list = h('ol', { class: 'history', 'aria-label': 'Received messages' });
   const payload = new PayloadView();
@@ -50,7 +50,7 @@ function receiver() {
     list.prepend(...waiting.reverse());
     waiting = [];
     while (list.children.length > shown) list.lastChild?.remove();
-    state.textContent = `${counted(total, 'message')} so far${total > shown ? `, the last ${shown} are shown at most` : ''}.`;
+    state.textContent = `${counted(total, 'message')} received${total > shown ? `; up to ${shown} of the latest are shown` : ''}.`;
   }
   return {
     element: h('div', {}, filters, state, list, payload.element),
@@ -78,15 +78,15 @@ function receiver() {
 }
 
 /**
- * A form with all that a subscription can have.
- * @param {string} first the filter
+ * A form with all subscription options.
+ * @param {string} first the initial filter
  * @param {Trial} trial
  * @param {ReturnType<typeof receiver>} received
  */
 function subscriber(first, trial, received) {
   const filter = h('input', { value: first, required: true, autocapitalize: 'none', spellcheck: 'false' });
   const qos = h('select', {}, [0, 1, 2].map((n) => h('option', { value: n }, String(n))));
-  const handling = h('select', {}, ['send them', 'send them if it is new', 'do not send them'].map((text, n) => h('option', { value: n }, text)));
+  const handling = h('select', {}, ['Always send', 'Send if subscription is new', 'Do not send'].map((text, n) => h('option', { value: n }, text)));
   const noLocal = h('input', { type: 'checkbox' });
   const asPublished = h('input', { type: 'checkbox' });
   const submit = (/** @type {Event} */ event) => {
@@ -94,27 +94,27 @@ function subscriber(first, trial, received) {
     const wanted = filter.value;
     attempt(async () => {
       const done = await trial.ask({ subscribe: { filter: wanted, qos: Number(qos.value), retain_handling: Number(handling.value), no_local: noLocal.checked, retain_as_published: asPublished.checked } });
-      const end = h('button', { type: 'button', class: 'plain', 'aria-label': `End ${wanted}`, onclick: () => attempt(async () => {
+      const end = h('button', { type: 'button', class: 'plain', 'aria-label': `Unsubscribe from ${wanted}`, onclick: () => attempt(async () => {
         await trial.ask({ unsubscribe: wanted });
         entry.remove();
-      }) }, 'End');
+      }) }, 'Unsubscribe');
       const entry = h('li', { 'data-filter': wanted }, h('span', { class: 'id' }, visible(wanted)), ` ${done.reason}`, end);
       for (const old of received.filters.children) if (old instanceof HTMLElement && old.dataset['filter'] === wanted) old.remove();
       received.filters.append(entry);
-      received.say('Subscribed. Waiting for messages …');
+      received.say('Subscribed. Waiting for messages…');
     });
   };
   return h('form', { class: 'stack', onsubmit: submit }, h('label', {}, 'Topic filter', filter),
     h('div', { class: 'bar' }, h('label', { class: 'check' }, 'QoS', qos), h('button', { class: 'main' }, 'Subscribe')),
-    h('details', {}, h('summary', {}, 'Options of MQTT 5.0'), h('div', { class: 'form' },
-      h('label', {}, 'Retained messages', handling), h('label', { class: 'check' }, noLocal, 'Not what I publish here'), h('label', { class: 'check' }, asPublished, 'Keep the flag retain'))));
+    h('details', {}, h('summary', {}, 'MQTT 5.0 options'), h('div', { class: 'form' },
+      h('label', {}, 'Retained messages', handling), h('label', { class: 'check' }, noLocal, 'No Local'), h('label', { class: 'check' }, asPublished, 'Retain As Published'))));
 }
 
 /**
- * A form with all that a message can have.
- * @param {string} first the topic
+ * A form with all message properties.
+ * @param {string} first the initial topic
  * @param {Trial} trial
- * @param {boolean} looks whether the login may see who got it
+ * @param {boolean} looks whether the login may see the matching subscriptions
  */
 function publisher(first, trial, looks) {
   const last = history()[0];
@@ -184,17 +184,17 @@ function publisher(first, trial, looks) {
     put(outcome, h('p', {}, published));
     if (!looks) return;
     const { total = 0, ...found } = await getSubscriptions({ topic: m.topic, limit: 10 });
-    put(outcome, h('p', {}, `${published} `, total ? `${counted(total, 'subscription')} matched.` : 'Nobody subscribes to this topic.'),
+    put(outcome, h('p', {}, `${published} `, total ? `${counted(total, 'subscription')} matched.` : 'No subscriptions match this topic.'),
       h('ul', { class: 'plain-list' }, found.subscriptions.filter((s) => !s.inline).map((s) => h('li', {},
         h('a', { class: 'id', href: toClient(s.client_id) }, visible(s.client_id)), ' · ',
-        h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Does it arrive?')))),
-      lacking(found.partial), total > 10 && h('p', { class: 'quiet' }, `The first 10 of ${count(total)}.`));
+        h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Diagnose')))),
+      lacking(found.partial), total > 10 && h('p', { class: 'quiet' }, `Showing the first 10 of ${count(total)}.`));
   }
 
   function showEarlier() {
     const list = history();
-    put(earlier, list.length > 0 && [h('h2', {}, 'Published before'), h('ul', { class: 'history' }, list.map((m) => h('li', {},
-      h('button', { type: 'button', class: 'plain', title: 'Fill the form with it', onclick: () => load(m) }, h('span', { class: 'id' }, visible(m.topic)), oneLine(m)))))]);
+    put(earlier, list.length > 0 && [h('h2', {}, 'Recently published'), h('ul', { class: 'history' }, list.map((m) => h('li', {},
+      h('button', { type: 'button', class: 'plain', title: 'Load into the form', onclick: () => load(m) }, h('span', { class: 'id' }, visible(m.topic)), oneLine(m)))))]);
   }
 
   if (last) load(last);
@@ -204,9 +204,9 @@ function publisher(first, trial, looks) {
     h('form', { class: 'stack', onsubmit: submit },
       h('label', {}, 'Topic', fields.topic), h('label', {}, 'Message', fields.payload),
       h('div', { class: 'bar' }, h('label', { class: 'check' }, 'QoS', fields.qos), h('label', { class: 'check' }, fields.retain, 'Retain'), h('button', { class: 'main' }, 'Publish')),
-      h('details', {}, h('summary', {}, 'Properties of MQTT 5.0'), h('div', { class: 'form' },
-        h('label', {}, 'Expires after, s', fields.expiry), h('label', {}, 'Content type', fields.contentType),
+      h('details', {}, h('summary', {}, 'MQTT 5.0 properties'), h('div', { class: 'form' },
+        h('label', {}, 'Message expiry (seconds)', fields.expiry), h('label', {}, 'Content type', fields.contentType),
         h('label', {}, 'Response topic', fields.responseTopic), h('label', {}, 'Correlation data', fields.correlation),
-        h('label', {}, 'User properties, one on a line', fields.user), h('label', { class: 'check' }, fields.format, 'Says that it is text')))),
+        h('label', {}, 'User properties (one per line)', fields.user), h('label', { class: 'check' }, fields.format, 'Payload is UTF-8')))),
     outcome, earlier);
 }

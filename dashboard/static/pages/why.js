@@ -1,4 +1,4 @@
-// Would a message reach a client, and if not, what is in the way?
+// The Diagnose page: checks whether a message would reach a client, and why not.
 
 import { get } from '../api.js';
 import { h, put } from '../dom.js';
@@ -9,16 +9,16 @@ import { remember, to, toClient } from '../route.js';
 
 /** @type {Record<string, [string, string]>} */
 const verdicts = {
-  delivered: ['good', 'It would arrive now.'],
-  queued: ['warn', 'It would wait in the queue and arrive later.'],
-  perhaps: ['warn', 'It may arrive: a shared subscription gives each message to one member.'],
-  partial: ['warn', 'It may arrive: the client may be at a member that does not answer.'],
-  not_delivered: ['bad', 'It would not arrive.'],
+  delivered: ['good', 'The message would be delivered immediately.'],
+  queued: ['warn', 'The message would be queued and delivered later.'],
+  perhaps: ['warn', 'The message may be delivered: a shared subscription sends each message to only one of its subscribers.'],
+  partial: ['warn', 'The message may be delivered: the client may be on an unreachable member.'],
+  not_delivered: ['bad', 'The message would not be delivered.'],
 };
 
 /** @type {Record<string, string>} */
 const names = {
-  publisher: 'Publisher', session: 'Session', subscription: 'Subscription', shared: 'Shared subscription', connection: 'Connection', window: 'Window',
+  publisher: 'Publisher', session: 'Session', subscription: 'Subscription', shared: 'Shared subscription', connection: 'Connection', window: 'In-flight window',
   queue: 'Queue', size: 'Size', link: 'Link', stalled: 'Link', member: 'Member',
 };
 
@@ -47,22 +47,22 @@ export function why({ root, query, signal, may }) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
     }
   }
-  put(root, h('h1', {}, 'Why does it not arrive?'),
+  put(root, h('h1', {}, 'Diagnose delivery'),
     h('form', {
       class: 'card form', onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
         find();
       },
     },
-    h('label', {}, 'Client that should get it', client), h('label', {}, 'Topic of the message', topic),
-    h('label', {}, 'Client that publishes it', publisher), h('label', {}, 'QoS', qos), h('button', { class: 'main' }, 'Find out')),
+    h('label', {}, 'Subscriber client ID', client), h('label', {}, 'Topic', topic),
+    h('label', {}, 'Publisher client ID', publisher), h('label', {}, 'QoS', qos), h('button', { class: 'main' }, 'Check delivery')),
     answer);
   if (client.value && topic.value) find();
   else (client.value ? topic : client).focus();
 }
 
 /**
- * Where the obstacle can be removed.
+ * A link to the page where a failed check can be fixed.
  * @param {Finding} finding
  * @param {{client: string, topic: string, publisher: string}} asked
  * @param {boolean} admin
@@ -71,9 +71,9 @@ function mend({ check, text }, asked, admin) {
   const rules = text.includes('access rules');
   if (rules && admin) {
     const [client, action] = check === 'publisher' ? [asked.publisher, 'publish'] : [asked.client, 'receive'];
-    return h('a', { href: to(['access'], { client, topic: asked.topic, action }) }, 'See which rule decides');
+    return h('a', { href: to(['access'], { client, topic: asked.topic, action }) }, 'Test the ACL');
   }
-  if (check === 'link' || check === 'member') return h('a', { href: to(['server']) }, 'See the members');
-  if (check === 'session') return h('a', { href: to(['clients'], { search: asked.client }) }, 'Look for similar client identifiers');
-  return h('a', { href: toClient(asked.client) }, check === 'subscription' ? 'See and change its subscriptions' : 'See the client');
+  if (check === 'link' || check === 'member') return h('a', { href: to(['server']) }, 'View members');
+  if (check === 'session') return h('a', { href: to(['clients'], { search: asked.client }) }, 'Search for similar client IDs');
+  return h('a', { href: toClient(asked.client) }, check === 'subscription' ? 'Manage subscriptions' : 'View client');
 }

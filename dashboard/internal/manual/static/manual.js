@@ -1,15 +1,15 @@
-// The search of the manual. A script and no module, and with an index that is one, too,
-// so that it also works where the pages are opened as files.
+// The manual's search. This file and the index are classic scripts, not modules,
+// so that search also works from file: URLs.
 
 'use strict';
 
 {
   /**
-   * What search.js lists: address, title, title of the page, text.
+   * An entry of search.js: URL, title, page title, text.
    * @typedef {[string, string, string, string]} Entry
    */
 
-  // The theme that was chosen in the dashboard, as its main.js keeps it.
+  // Apply the theme that the dashboard's main.js stored.
   document.documentElement.style.colorScheme = ['', 'light', 'dark'][Number(localStorage.getItem('theme'))] ?? '';
 
   const mostShown = 30;
@@ -18,8 +18,8 @@
   let entries = [];
 
   /**
-   * The words to look for. Short ones are in every text, and count only where there are no others.
-   * The manual leaves out how the names of all metrics begin.
+   * The search terms. Short words match everywhere, so they are used only if there are no longer ones.
+   * The manual omits the linnet_ prefix of metric names.
    * @param {string} asked
    */
   function wordsOf(asked) {
@@ -30,7 +30,7 @@
   }
 
   /**
-   * How well an entry fits: by the letters of the words that it has, those in its title most.
+   * Scores an entry by the length of the matching words. Matches in the title weigh most.
    * @param {{entry: Entry, title: string, text: string}} of
    * @param {string} asked
    * @param {string[]} words
@@ -40,7 +40,7 @@
     let titled = 0;
     for (const word of words) {
       const at = title.indexOf(word);
-      if (at >= 0) titled += /[\p{L}\p{N}]/u.test(title[at - 1] ?? '') ? word.length : 2 * word.length; // the begin of a word
+      if (at >= 0) titled += /[\p{L}\p{N}]/u.test(title[at - 1] ?? '') ? word.length : 2 * word.length; // the start of a word
       if (at >= 0 || text.includes(word)) rank += 2 * word.length;
     }
     if (rank === 0) return 0;
@@ -48,13 +48,13 @@
     if (title === asked) rank += asked.length;
     if (text.includes(asked)) rank += asked.length / 2;
     if (titled > 0 && !entry[0].includes('#')) rank += 2 * titled; // a page as a whole
-    // A line of a log, with more around the message.
+    // A pasted log line that contains the message.
     if (title.length > 8 && title.includes(' ') && asked.includes(title)) rank += 100 * title.length;
     return rank - title.length / 100;
   }
 
   /**
-   * Finds what fits best, and what fits nearly as well.
+   * Returns the best match and those that score close to it.
    * @param {string} asked
    */
   function find(asked) {
@@ -75,7 +75,7 @@
   }
 
   /**
-   * Marks words in a text.
+   * Highlights words in a string.
    * @param {string} text
    * @param {string[]} words
    */
@@ -85,7 +85,7 @@
   }
 
   /**
-   * The part of a text that has the first of the words.
+   * The excerpt around the first matching word.
    * @param {string} text
    * @param {string[]} words
    */
@@ -106,7 +106,7 @@
   }
 
   /**
-   * Puts what is found in the place of the page, while there is something to look for.
+   * Replaces the page with the results while the search field is not empty.
    * @param {HTMLInputElement} field
    * @param {HTMLElement} results
    * @param {HTMLElement} main
@@ -118,13 +118,13 @@
     main.hidden = !results.hidden;
     if (results.hidden) return;
     const found = find(asked);
-    const count = element('p', found.length === 0 ? 'Nothing has these words.' : found.length === mostShown ? `The best ${mostShown}` : `${found.length} found`);
+    const count = element('p', found.length === 0 ? 'No results.' : found.length === mostShown ? `Top ${mostShown} results` : `${found.length} result${found.length === 1 ? '' : 's'}`);
     count.setAttribute('role', 'status');
     results.replaceChildren(count, element('ol', ...found.map((entry) => result(entry, words))));
   }
 
   /**
-   * Has the list of pages show where one is, and on a telephone closes it when a page is chosen.
+   * Scrolls the navigation to the current page. On a phone, closes it when a page is selected.
    * @param {HTMLElement} nav
    */
   function orient(nav) {
@@ -151,7 +151,7 @@
     const show = () => search(field, results, main);
     show();
     field.addEventListener('input', show);
-    // Who comes back from a result finds the others.
+    // Save the query in the URL, so that the Back button returns to the results.
     results.addEventListener('click', () => history.replaceState(null, '', `?q=${encodeURIComponent(field.value)}`));
 
     addEventListener('keydown', (event) => {
