@@ -1,10 +1,10 @@
-# Three brokers that keep one store, here on one machine, to try it:
+# A three-node high-availability cluster on a single host, for evaluation:
 #
 #   docker compose -f cluster.yaml run --rm certificates
 #   docker compose -f cluster.yaml up -d
 #
-# Clients may use any of the ports 1883, 1884 and 1885. For three machines give each
-# one of the services, and its address a name that the others can reach: see
+# Clients can connect to port 1883, 1884 or 1885. To use three hosts, run one service
+# on each, and set its address to a name that the other nodes can reach. See
 # docs/cluster.md.
 name: linnet-cluster
 
@@ -17,13 +17,13 @@ x-machine: &machine
   stop_grace_period: 15s
 
 x-cluster: &cluster
-  # To try it. The ports are published to this machine only.
+  # For evaluation only. The ports are published only on localhost.
   LINNET_ACCESS_ANONYMOUS: everybody
   LINNET_CLUSTER_MACHINES: linnet-a:7401,linnet-b:7401,linnet-c:7401
   LINNET_CLUSTER_CA_FILE: /certificates/ca.pem
 
 services:
-  # Makes what the machines know each other by, once.
+  # Run once to generate the certificates that the nodes use to authenticate each other.
   certificates:
     <<: *machine
     profiles: [certificates]

@@ -1,9 +1,9 @@
-# One broker for users with a password. In the folder of this file:
+# A single broker with password authentication. Run in this file's directory:
 #
 #   docker compose run --rm linnet passwd add /data/users alice
 #   docker compose up -d
 #
-# Other settings are environment variables, too: see docs/deploying.md.
+# Other settings can also be set as environment variables; see docs/deploying.md.
 name: linnet
 
 services:

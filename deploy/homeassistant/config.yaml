@@ -1,17 +1,17 @@
 # https://developers.home-assistant.io/docs/apps/configuration
 name: Linnet
 slug: linnet
-description: MQTT broker with a dashboard, for the users of Home Assistant
+description: MQTT broker with a dashboard that authenticates Home Assistant users
 url: https://github.com/linnetmq/linnet
-# The tag of the image that Home Assistant pulls, as soon as this is on the main branch.
+# The image tag. Home Assistant pulls it as soon as this file is on the main branch.
 version: 0.3.0
 image: ghcr.io/linnetmq/linnet-homeassistant
 arch: [aarch64, amd64]
 startup: system
 init: false
-# Seconds for a shutdown.
+# Shutdown timeout, in seconds.
 timeout: 30
-# A copy of a store that is being written may not open.
+# A copy of the store taken during writes may be unreadable.
 backup: cold
 watchdog: tcp://[HOST]:1883
 auth_api: true

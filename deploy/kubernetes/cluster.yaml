@@ -1,13 +1,13 @@
-# Three brokers that keep one store, each on a node of its own with a volume of its
-# own: see docs/cluster.md. First make what they know each other by:
+# A three-node high-availability cluster. Each pod runs on a different Kubernetes node and
+# has its own volume; see docs/cluster.md. First, generate the node certificates:
 #
 #   linnet certs --dir machines --machine linnet-0.linnet-headless,linnet-1.linnet-headless,linnet-2.linnet-headless
-#   mv machines/ca.key .   # keep it elsewhere
+#   mv machines/ca.key .   # store the CA key elsewhere
 #   kubectl create secret generic linnet-machines --from-file machines
 #   kubectl apply -f deploy/kubernetes/cluster.yaml
 #
-# They admit clients of their own pods only until there are access rules: see
-# docs/deploying.md. The settings that all have are environment variables in the
+# Until you configure authentication or an ACL, each broker accepts only clients in its own
+# pod; see docs/deploying.md. Settings shared by all nodes are environment variables in the
 # ConfigMap.
 apiVersion: v1
 kind: ConfigMap
@@ -43,7 +43,7 @@ metadata:
     app.kubernetes.io/name: linnet
 spec:
   clusterIP: None
-  # They must find each other before one of them can lead.
+  # The nodes must resolve each other before they can elect a leader.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: linnet
@@ -73,11 +73,11 @@ metadata:
 spec:
   serviceName: linnet-headless
   replicas: 3
-  # They begin when all are there.
+  # The cluster bootstraps only when all nodes are running.
   podManagementPolicy: Parallel
-  # In an update a machine that comes back gets what it missed before the next one ends.
-  # Some releases of Kubernetes ignore this (kubernetes#119234): then clients may wait
-  # for the machine to catch up.
+  # During a rolling update, let each restarted node catch up before the next one is stopped.
+  # Some Kubernetes releases ignore this (kubernetes#119234). Clients may then have to wait
+  # until the node has caught up.
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -113,7 +113,7 @@ spec:
             - configMapRef:
                 name: linnet
           env:
-            # Commands and probes in the pod find the broker by it, too.
+            # Commands and probes in the pod also use this variable to find the broker.
             - name: LINNET_DATA_DIR
               value: /data/linnet
             - name: POD_NAME
@@ -145,9 +145,9 @@ spec:
             periodSeconds: 2
             failureThreshold: 60
             timeoutSeconds: 5
-          # Not ready is a machine that reaches none that leads: its WebSocket listener is
-          # silent then. /readyz would take all three out of the Service when the store is
-          # full, and clients could not come for the messages that fill it.
+          # A node that cannot reach a leader is not ready, and its WebSocket listener does not
+          # respond. /readyz would remove all three pods from the Service when the store is
+          # full, which would keep clients from draining it.
           readinessProbe:
             exec:
               command: [/usr/bin/linnet, healthcheck, "http://127.0.0.1:8083/healthz"]

@@ -1,7 +1,7 @@
 # kubectl apply -f deploy/kubernetes/linnet.yaml
 #
-# One broker with its data on a volume. It admits clients of its own pod only
-# until there are access rules: see docs/deploying.md. The settings of the broker
+# A single broker with its data on a volume. Until you configure authentication or an ACL,
+# it accepts only clients in its own pod; see docs/deploying.md. The broker's settings
 # are environment variables in the ConfigMap.
 apiVersion: v1
 kind: ConfigMap
@@ -80,7 +80,7 @@ spec:
             - configMapRef:
                 name: linnet
           env:
-            # Commands and probes in the pod find the broker by it, too.
+            # Commands and probes in the pod also use this variable to find the broker.
             - name: LINNET_DATA_DIR
               value: /data/linnet
           ports:

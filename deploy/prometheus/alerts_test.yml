@@ -40,68 +40,68 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: Messages take long through Linnet on a
-              description: "One message in a hundred takes longer than 1.98s to a connected receiver. Look at the CPU, at linnet_hook_duration_seconds, and at `linnet clients --slow`."
+              summary: Delivery latency is high for Linnet on a
+              description: "The 99th percentile is 1.98s for connected subscribers. Check CPU usage, linnet_hook_duration_seconds and `linnet clients --slow`."
       - {eval_time: 30m, alertname: LinnetLosesCount, exp_alerts: []}
       - eval_time: 80m
         alertname: LinnetLosesCount
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: Linnet on a does not know what became of messages
-              description: "3k deliveries are in no counter. That is a bug of Linnet: please report it, with the whole metrics page."
+              summary: Linnet on a cannot account for some deliveries
+              description: "3k deliveries are missing from the counters. This is a bug in Linnet. Please report it, and include the full metrics output."
       - {eval_time: 10m, alertname: LinnetStoreTakesNothing, exp_alerts: []}
       - eval_time: 14m
         alertname: LinnetStoreTakesNothing
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: The store of Linnet on a takes nothing
-              description: "It has failed, hangs or is full: messages that must be kept are refused or wait. The log and `/readyz` say why; make room on its disk, or see the system's log."
+              summary: The store of Linnet on a is not accepting writes
+              description: "The store has failed, is stalled or is full. Messages that must be persisted are refused or delayed. The log and `/readyz` report the cause. Free up disk space, or check the system log."
       - {eval_time: 10m, alertname: LinnetDown, exp_alerts: []}
       - eval_time: 25m
         alertname: LinnetDown
         exp_alerts:
           - exp_labels: {severity: critical, job: linnet, instance: a}
             exp_annotations:
-              summary: Linnet on a does not answer
-              description: The metrics page has not answered for a minute. Look whether the process runs, and at its log.
+              summary: Linnet on a is unreachable
+              description: The metrics endpoint has not responded for one minute. Check that the process is running, and check its log.
       - eval_time: 20m
         alertname: LinnetDropsMessages
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, reason: queue_full}
             exp_annotations:
-              summary: "Linnet on a drops messages: queue_full"
-              description: "6k in ten minutes. `linnet sessions --sort dropped` names the clients that lost most, and `linnet sessions show` has their reasons. Those of sessions that have ended are lost_by_deleted_clients in `linnet stats`."
+              summary: "Linnet on a is dropping messages: queue_full"
+              description: "6k messages were dropped in 10 minutes. `linnet sessions --sort dropped` lists the most affected clients, and `linnet sessions show` shows the reasons. Drops for sessions that have ended are counted in lost_by_deleted_clients in `linnet stats --json`."
       - {eval_time: 10m, alertname: LinnetConnectionsFall, exp_alerts: []}
       - eval_time: 20m
         alertname: LinnetConnectionsFall
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: Half of the clients of Linnet on a are gone
-              description: 100 are left of those of the last quarter of an hour. Look at linnet_connections_closed_total by reason.
+              summary: Half of the clients of Linnet on a have disconnected
+              description: 100 clients are connected, less than half of the peak in the last 15 minutes. Check linnet_connections_closed_total by reason.
       - eval_time: 20m
         alertname: LinnetRefusesLogins
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: Linnet on a refuses many clients or requests
-              description: 20 a second. A wrong password in many devices, or somebody guesses.
+              summary: Linnet on a is refusing many clients or requests
+              description: 20 refusals per second. Many devices may have an incorrect password, or someone may be guessing passwords.
       - eval_time: 10m
         alertname: LinnetPanics
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: A hook or the server on a panicked
-              description: The log has the stack. One connection was lost, the others go on.
+              description: The log contains the stack trace. One connection was closed; the others are not affected.
       - eval_time: 10m
         alertname: LinnetFewOpenFiles
         exp_alerts:
           - exp_labels: {severity: critical, job: linnet, instance: a}
             exp_annotations:
-              summary: Linnet on a is running out of open files
-              description: "Every connection is an open file. Raise the limit: LimitNOFILE= in systemd, ulimit -Hn elsewhere."
+              summary: Linnet on a is running out of file descriptors
+              description: "Each connection uses a file descriptor. Raise the limit with LimitNOFILE= in systemd, or with ulimit -Hn elsewhere."
 
   - interval: 1m
     name: a bridge whose target is away, and one that drops messages
@@ -119,16 +119,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, bridge: factory, target: kafka}
             exp_annotations:
-              summary: Bridge factory of Linnet on a does not forward
-              description: "Its target is away or too slow, and messages wait. `linnet bridges` says why, and how many."
+              summary: Bridge factory of Linnet on a is not forwarding messages
+              description: "The target is unreachable or too slow, and messages are queued. `linnet bridges` shows the cause and the backlog."
       - {eval_time: 4m, alertname: LinnetBridgeDropsMessages, exp_alerts: []}
       - eval_time: 10m
         alertname: LinnetBridgeDropsMessages
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, bridge: house, reason: queue_full}
             exp_annotations:
-              summary: "Bridge house of Linnet on a drops messages: queue_full"
-              description: "100 in ten minutes. `linnet bridges` has the last error."
+              summary: "Bridge house of Linnet on a is dropping messages: queue_full"
+              description: "100 messages were dropped in 10 minutes. `linnet bridges` shows the last error."
 
   - interval: 1m
     name: three machines, seen through two of them; one ends, one has a wrong clock and a full disk
@@ -168,38 +168,38 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, machine: "b:7401"}
             exp_annotations:
-              summary: "The cluster of Linnet lacks machine b:7401"
-              description: "It does not answer, or does not have everything yet. If one more of three is lost nobody serves. `linnet cluster status` says what helps."
+              summary: "The Linnet cluster is missing node b:7401"
+              description: "The node is unreachable or still catching up. A three-node cluster loses quorum if one more node fails. Run `linnet cluster status` for the remedy."
       - {eval_time: 5m, alertname: LinnetClusterStaysBehind, exp_alerts: []}
       - eval_time: 15m
         alertname: LinnetClusterStaysBehind
         exp_alerts:
           - exp_labels: {severity: critical, machine: "b:7401"}
             exp_annotations:
-              summary: "Machine b:7401 of Linnet's cluster stays behind"
-              description: "It answers, but does not get what the others have, and does not count. `linnet cluster status` says what helps."
+              summary: "Node b:7401 of the Linnet cluster is lagging"
+              description: "The node is reachable but is not catching up with the others, so it provides no redundancy. Run `linnet cluster status` for the remedy."
       - eval_time: 15m
         alertname: LinnetClusterClocksDiffer
         exp_alerts:
           - exp_labels: {severity: warning, machine: "b:7401"}
             exp_annotations:
-              summary: "The clock of machine b:7401 differs from that of the one that leads"
-              description: "By 1m 30s. Certificates and tokens go by the clock of the machine that leads: let NTP set both."
+              summary: "The clock of node b:7401 differs from the leader's clock"
+              description: "The offset is 1m 30s. Certificates and tokens are validated against the leader's clock. Synchronize both nodes with NTP."
       - eval_time: 15m
         alertname: LinnetClusterDiskFills
         exp_alerts:
           - exp_labels: {severity: critical, machine: "a:7401"}
             exp_annotations:
-              summary: "The disk of machine a:7401 of Linnet's cluster is nearly full"
-              description: "1MiB are left. A machine without space stays behind, and does not count."
+              summary: "The disk of node a:7401 of the Linnet cluster is nearly full"
+              description: "1MiB is free. A node that runs out of space falls behind and provides no redundancy."
       - {eval_time: 5m, alertname: LinnetClusterDiskHangs, exp_alerts: []}
       - eval_time: 15m
         alertname: LinnetClusterDiskHangs
         exp_alerts:
           - exp_labels: {severity: critical, machine: "c:7401"}
             exp_annotations:
-              summary: "The disk of machine c:7401 of Linnet's cluster hangs"
-              description: "Writes do not return, and the machine does not count. See its system's log, and repair or replace the disk."
+              summary: "The disk of node c:7401 of the Linnet cluster is stalled"
+              description: "Writes are not completing, so the node provides no redundancy. Check its system log, and repair or replace the disk."
 
   - interval: 1m
     name: queues that grow for an hour
@@ -213,8 +213,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: Queues of Linnet on a grow
-              description: "100 messages a second more wait. `linnet sessions --sort queued` names the longest queues."
+              summary: Queues of Linnet on a are growing
+              description: "100 messages per second are being added to the backlog. `linnet sessions --sort queued` lists the longest queues."
   - interval: 1m
     name: a burst of refused messages, and alarms
     input_series:
@@ -230,8 +230,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, reason: not_authorized}
             exp_annotations:
-              summary: "Linnet on a drops messages: not_authorized"
-              description: "22k in ten minutes. `linnet sessions --sort dropped` names the clients that lost most, and `linnet sessions show` has their reasons. Those of sessions that have ended are lost_by_deleted_clients in `linnet stats`."
+              summary: "Linnet on a is dropping messages: not_authorized"
+              description: "22k messages were dropped in 10 minutes. `linnet sessions --sort dropped` lists the most affected clients, and `linnet sessions show` shows the reasons. Drops for sessions that have ended are counted in lost_by_deleted_clients in `linnet stats --json`."
       - {eval_time: 30m, alertname: LinnetDropsMessages, exp_alerts: []}
       - {eval_time: 5m, alertname: LinnetAlarm, exp_alerts: []}
       - eval_time: 2m
@@ -239,8 +239,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, alarm: memory_budget}
             exp_annotations:
-              summary: "Linnet on a turns clients or messages away: memory_budget"
-              description: "`linnet alarms` says what is wrong, since when, and what helps."
+              summary: "Linnet on a is refusing clients or messages: memory_budget"
+              description: "Run `linnet alarms` to see the problem, when it started, and the remedy."
 
   - interval: 1m
     name: member b restarts, member c stays away until its queue overflows
@@ -261,8 +261,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, member: c}
             exp_annotations:
-              summary: Linnet on a has no link with member c
-              description: "Messages for it wait there until `members.queue` is full, and its sessions cannot be reached from there. `linnet members status` says what helps."
+              summary: Linnet on a cannot reach member c
+              description: "Messages for the unreachable member are queued until `members.queue` is full, and its sessions are unavailable from this instance. Run `linnet members status` for the remedy."
       - {eval_time: 21m, alertname: LinnetMemberIsAway, exp_alerts: []}
       - {eval_time: 14m, alertname: LinnetMemberLosesMessages, exp_alerts: []}
       - eval_time: 16m
@@ -270,8 +270,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, member: c}
             exp_annotations:
-              summary: Linnet on a drops messages for member c
-              description: "500 in ten minutes. It was away or too slow. Bring it back, or give `members.queue` and the disk more room."
+              summary: Linnet on a is dropping messages for member c
+              description: "500 messages were dropped in 10 minutes because the member was unreachable or too slow. Restore the member, or increase `members.queue` and the available disk space."
       - {eval_time: 30m, alertname: LinnetMemberLosesMessages, exp_alerts: []}
       - {eval_time: 18m, alertname: LinnetAlarm, exp_alerts: []}
       - {eval_time: 18m, alertname: LinnetCriticalAlarm, exp_alerts: []}

@@ -128,7 +128,7 @@ func TestHomeAssistant(t *testing.T) {
 		s.run(`podman load -qi "` + release + `"/*_homeassistant_$ARCH.tar
 			podman run -d --replace --name app --network hassio --hostname local-linnet --add-host supervisor:10.89.6.1 -e SUPERVISOR_TOKEN=token \
 				-v ./data:/data -v ./config:/config -v ./ssl:/ssl:ro -p 1883:1883 -p 8883:8883 -p 8081:8081 ` + image + "-homeassistant")
-		s.await("podman healthcheck run app; podman logs app 2>&1 | grep 'know the broker'")
+		s.await("podman healthcheck run app; podman logs app 2>&1 | grep 'broker registered with home assistant'")
 	}
 	start("$OLD")
 	s.leave(alice)

@@ -131,7 +131,7 @@ func (k kubernetes) empty() {
 func TestHelm(t *testing.T) {
 	k := newKubernetes(t)
 	notes := k.run(`helm install linnet "$OLD"/linnet-*.tgz`)
-	_, ask, _ := strings.Cut(notes, "The password of the user linnet:")
+	_, ask, _ := strings.Cut(notes, "To get the password of user linnet, run:")
 	ask, _, _ = strings.Cut(strings.TrimSpace(ask), "\n")
 	login := "-u linnet -P " + k.run(ask) + " -h "
 	k.restart(0)
@@ -158,7 +158,7 @@ func TestHelm(t *testing.T) {
 	}
 	k.run("podman exec linnet-1 linnet cluster status --wait 2m; podman kill linnet-0")
 	k.find(login + address(2))
-	k.fails(upgrade+"--set replicas=1", "three machines run")
+	k.fails(upgrade+"--set replicas=1", "cannot scale a three-node cluster")
 	k.run("helm uninstall linnet")
 	k.empty()
 }
@@ -189,7 +189,7 @@ func TestManifests(t *testing.T) {
 	// A machine that lacks the users does not pass for ready.
 	k.run("kubectl set env statefulset/linnet LINNET_ACCESS_PASSWORD_FILE=/machines/nobody")
 	k.startPod(0)
-	k.run(`[ "$(podman wait linnet-0)" = 1 ]; podman logs linnet-0`, "could not serve if it led", "/machines/nobody")
+	k.run(`[ "$(podman wait linnet-0)" = 1 ]; podman logs linnet-0`, "would be unable to serve clients as the leader", "/machines/nobody")
 
 	k.run("kubectl delete -f cluster.yaml; kubectl delete secret linnet-machines")
 	k.empty()

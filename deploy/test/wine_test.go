@@ -25,14 +25,14 @@ func TestWindowsService(t *testing.T) {
 	in.run(`mkdir /wine; wine reg add 'HKLM\System\CurrentControlSet\Control' /v ServicesPipeTimeout /d 60000 /f
 		wineserver -k; wineserver -w; wineserver -p; wine wineboot`)
 
-	in.run("wine /old/linnet.exe service install", "runs, and starts with Windows")
+	in.run("wine /old/linnet.exe service install", "is running and will start with Windows")
 	in.run(`echo s3cret >/password; wine /old/linnet.exe setup --dir 'C:\ProgramData\Linnet' --host localhost --user alice --password-file /password`, "Restart-Service")
 	in.run("wine net stop linnet; wine net start linnet")
 	s.leave(alice)
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
 
 	in.run("cp " + home + "/linnet.yaml /good; echo 'quues: {}' >>" + home + "/linnet.yaml")
-	in.fails("wine /new/linnet.exe service install", "nothing is installed", "quues")
+	in.fails("wine /new/linnet.exe service install", "nothing was installed", "quues")
 	in.run("cmp /old/linnet.exe " + program + "; cp /good " + home + "/linnet.yaml")
 	in.run("wine /new/linnet.exe service install; cmp /new/linnet.exe " + program)
 	s.find(alice)
@@ -44,7 +44,7 @@ func TestWindowsService(t *testing.T) {
 
 	in.run("mv " + home + "/users /users")
 	in.fails("wine /new/linnet.exe service install", "linnet.log")
-	in.run("tail -n 1 "+home+"/linnet.log", "the service has ended", "users")
+	in.run("tail -n 1 "+home+"/linnet.log", "service stopped", "users")
 
 	in.run("wine /new/linnet.exe service remove; test ! -e \"$(dirname " + program + ")\"")
 	in.fails("wine /new/linnet.exe service remove", "not installed")

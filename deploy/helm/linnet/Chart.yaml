@@ -1,7 +1,7 @@
 apiVersion: v2
 name: linnet
-description: MQTT broker, on one machine or on three that keep one store
-# scripts/dist.sh writes the version of the release into both.
+description: MQTT broker, as a single node or a three-node high-availability cluster
+# scripts/dist.sh sets both fields to the release version.
 version: 0.0.0
 appVersion: latest
 kubeVersion: ">=1.27.0-0"

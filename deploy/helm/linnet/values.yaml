@@ -1,50 +1,50 @@
-# 1, or 3 for machines that keep one store and of which any one may be lost.
+# 1 for a single broker, or 3 for a high-availability cluster that tolerates the loss of any one node.
 replicas: 1
 
 image:
   repository: ghcr.io/linnetmq/linnet
-  # The chart's appVersion if empty.
+  # Default: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 auth:
-  # Names with passwords. An empty password is generated, and stays at upgrades. null removes a user.
+  # Usernames and passwords. An empty password is generated and preserved across upgrades. null removes a user.
   users:
     linnet: ""
-  # In place of these: a Secret whose key "users" is a file of "linnet passwd".
+  # Alternative to users: a Secret whose "users" key contains a password file created by "linnet passwd".
   existingSecret: ""
 
 tls:
-  # A Secret with tls.crt and tls.key. It opens the ports 8883 and, for WebSocket, 8084.
+  # A Secret with tls.crt and tls.key. Enables TLS on port 8883, and WebSocket over TLS on port 8084.
   existingSecret: ""
 
 cluster:
-  # In place of generated certificates, which are valid for ten years: a Secret with ca.crt, tls.crt
-  # and tls.key. The certificate is for servers and clients, and names POD.RELEASE-headless of all pods.
+  # Replaces the generated node certificates, which are valid for ten years: a Secret with ca.crt, tls.crt and
+  # tls.key. The certificate must allow server and client authentication, and list POD.RELEASE-headless for every pod.
   existingSecret: ""
 
-# linnet.yaml, on top of what the chart writes there. A change restarts the pods.
-# "listeners" replaces the chart's list. With three machines, keep a ws listener without proxy_protocol
-# in it for the readiness probe: otherwise a full cluster drops out of its Service.
+# Settings for linnet.yaml, merged over those that the chart generates. A change restarts the pods.
+# "listeners" replaces the chart's list. In a cluster, include a ws listener without proxy_protocol for the
+# readiness probe. Otherwise, all pods are removed from the Service when the store is full.
 config: {}
 
 service:
   type: ClusterIP
   annotations: {}
-  # For NodePort and LoadBalancer. Local lets a single broker see the addresses of clients.
+  # For NodePort and LoadBalancer. With Local, a single broker sees the clients' IP addresses.
   externalTrafficPolicy: ""
-  # For listeners of config, such as {name: admin, port: 8081}.
+  # Ports for listeners that you add in config, such as {name: admin, port: 8081}.
   extraPorts: []
 
 persistence:
   size: 10Gi
-  # The default class if empty.
+  # Default: the default storage class.
   storageClass: ""
-  # Delete has "helm uninstall" delete the data, too.
+  # With Delete, "helm uninstall" also deletes the data.
   whenDeleted: Retain
 
-# The broker reads its limit of memory, and collects garbage in time.
+# The broker detects its memory limit and adjusts garbage collection to it.
 resources:
   requests:
     cpu: 100m
@@ -52,7 +52,7 @@ resources:
   limits:
     memory: 1Gi
 
-# These are written into the pod as they are.
+# These values are passed to the pod unchanged.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
@@ -60,7 +60,7 @@ podAnnotations: {}
 podLabels: {}
 nodeSelector: {}
 tolerations: []
-# If empty, three machines run on three nodes.
+# If empty, the three pods of a cluster are scheduled on different Kubernetes nodes.
 affinity: {}
 podSecurityContext:
   runAsNonRoot: true

@@ -1,22 +1,22 @@
 configuration:
   logins:
     name: Logins
-    description: Users for devices, besides those of Home Assistant.
+    description: Additional MQTT users for devices. Home Assistant users can also log in.
   certfile:
     name: Certificate file
-    description: In the folder ssl. The ports for TLS open when it and the key are there.
+    description: A file in the ssl folder. The TLS ports are enabled if both the certificate and the private key exist.
   keyfile:
     name: Private key file
-    description: In the folder ssl.
+    description: A file in the ssl folder.
   dashboard_password:
     name: Dashboard password
-    description: For the user admin, at least 8 characters. Also give the dashboard a port under Network.
+    description: The password of the admin user, at least 8 characters. You must also assign a port to the dashboard under Network.
   log_level:
     name: Log level
-    description: With debug, the log shows what every client does.
+    description: The debug level logs the activity of every client.
 network:
   1883/tcp: MQTT
   1884/tcp: MQTT over WebSocket
-  8883/tcp: MQTT with TLS
+  8883/tcp: MQTT over TLS
   8884/tcp: MQTT over WebSocket with TLS
   8081/tcp: Dashboard

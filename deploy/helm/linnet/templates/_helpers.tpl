@@ -1,4 +1,4 @@
-{{/* Short enough for the label that Kubernetes makes of a StatefulSet's name and a hash. */}}
+{{/* Short enough for the label that Kubernetes builds from a StatefulSet's name and a hash. */}}
 {{- define "linnet.name" -}}
 {{- ternary .Release.Name (printf "%s-linnet" .Release.Name) (contains "linnet" .Release.Name) | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
@@ -14,12 +14,12 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
-{{/* Not empty if there are several machines. */}}
+{{/* Non-empty for a cluster. */}}
 {{- define "linnet.clustered" -}}
 {{- if gt (int .Values.replicas) 1 }}yes{{ end -}}
 {{- end -}}
 
-{{/* The names of the pods in DNS, with spaces between. */}}
+{{/* The pods' DNS names, separated by spaces. */}}
 {{- define "linnet.hosts" -}}
 {{- $name := include "linnet.name" . -}}
 {{- range $i := until (int .Values.replicas) }}{{ if $i }} {{ end }}{{ $name }}-{{ $i }}.{{ $name }}-headless{{ end -}}
@@ -43,9 +43,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{/*
-What the readiness probe of three machines asks. The WebSocket listener is silent on a machine that
-reaches no leader. /readyz also fails on all three while the store is full, so that clients cannot
-fetch the messages that fill it: it is used only if config.listeners has no such listener.
+The URL of a cluster's readiness probe. The WebSocket listener does not respond on a node that cannot
+reach a leader. /readyz also fails on all three nodes while the store is full, which would keep clients
+from draining it, so /readyz is used only if config.listeners has no suitable WebSocket listener.
 */}}
 {{- define "linnet.readiness" -}}
 {{- $url := "http://127.0.0.1:8081/readyz" -}}

@@ -9,7 +9,7 @@ data:
   {{- with (lookup "v1" "Secret" .Release.Namespace $name).data }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
-  {{- /* The authority's key is not kept: nobody can add a machine. */}}
+  {{- /* The CA key is discarded, so no one can issue a certificate for another node. */}}
   {{- $ca := genCA "Linnet machines" 3650 }}
   {{- $own := genSignedCert "Linnet machine" nil (splitList " " (include "linnet.hosts" .) | toJson | fromJsonArray) 3650 $ca }}
   ca.crt: {{ $ca.Cert | b64enc }}

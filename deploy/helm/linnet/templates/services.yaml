@@ -30,7 +30,7 @@ metadata:
   labels: {{- include "linnet.labels" . | nindent 4 }}
 spec:
   clusterIP: None
-  # Machines must find each other before one of them can lead.
+  # The nodes must resolve each other before they can elect a leader.
   publishNotReadyAddresses: true
   selector: {{- include "linnet.selector" . | nindent 4 }}
   ports:

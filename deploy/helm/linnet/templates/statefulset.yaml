@@ -1,7 +1,7 @@
 {{- $name := include "linnet.name" . }}
 {{- $clustered := include "linnet.clustered" . }}
 {{- if and (not $clustered) (gt (int (dig "spec" "replicas" 1 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name))) 1) }}
-{{- fail "three machines run, and one of them cannot go on alone: keep replicas=3, for example by --reuse-values" }}
+{{- fail "cannot scale a three-node cluster down to one node; keep replicas=3, for example with --reuse-values" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -11,10 +11,10 @@ metadata:
 spec:
   serviceName: {{ $name }}-headless
   replicas: {{ .Values.replicas }}
-  # Three machines begin when all are there. It cannot be changed when one becomes three.
+  # A cluster bootstraps only when all nodes are running. This field cannot be changed when scaling from 1 to 3.
   podManagementPolicy: Parallel
   {{- if $clustered }}
-  # In an update, a machine that comes back gets what it missed before the next one ends.
+  # During a rolling update, let each restarted node catch up before the next one is stopped.
   # Some Kubernetes releases ignore this with Parallel (kubernetes#119234). Clients may then
   # have to wait until the node has caught up.
   minReadySeconds: 30
@@ -58,7 +58,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [serve]
           env:
-            # Commands and probes in the pod find the broker by it, too.
+            # Commands and probes in the pod also use this variable to find the broker.
             - {name: LINNET_DATA_DIR, value: /data/linnet}
             - {name: LINNET_CONFIG, value: /config/linnet.yaml}
             {{- if $clustered }}
@@ -83,7 +83,7 @@ spec:
             exec:
               command: [/usr/bin/linnet, healthcheck]
             periodSeconds: 2
-            # A large store on a slow disk takes minutes.
+            # Opening a large store on a slow disk can take minutes.
             failureThreshold: 300
             timeoutSeconds: 5
           readinessProbe:

@@ -13,7 +13,7 @@ data:
   {{- $old := get $before (printf "password-%s" $user) | b64dec }}
   {{- $password := $given | default $old | default (randAlphaNum 24) }}
   {{- $line := htpasswd $user $password }}
-  {{- /* Another hash would disconnect the user's clients. */}}
+  {{- /* Reuse the existing hash, because a new one would disconnect the user's clients. */}}
   {{- if eq $password $old }}
   {{-   range get $before "users" | b64dec | splitList "\n" }}{{ if hasPrefix (printf "%s:" $user) . }}{{ $line = . }}{{ end }}{{ end }}
   {{- end }}
