@@ -57,7 +57,7 @@ func (b *build) deb(w io.Writer) error {
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "linnet", Arch: b.debian, Platform: "linux", Version: b.version, VersionSchema: "semver", Release: "1", MTime: b.time,
 		Section: "net", Priority: "optional", Maintainer: b.maintainer, Homepage: b.homepage(),
-		Description: "MQTT broker for MQTT 3.1, 3.1.1 and 5.0\nOver TCP, TLS, WebSocket and Unix sockets; one program, also to publish,\nto subscribe and to measure.",
+		Description: "MQTT broker for MQTT 3.1, 3.1.1 and 5.0\nSupports TCP, TLS, WebSocket, QUIC and Unix sockets. A single binary that\nincludes publish, subscribe and benchmark clients.",
 		Overridables: nfpm.Overridables{
 			Depends:    []string{"adduser"},
 			Recommends: []string{"ca-certificates"},

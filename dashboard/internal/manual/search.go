@@ -62,7 +62,7 @@ func (s *site) indexRow(p *page, section *searchEntry, row ast.Node, source []by
 	}
 	var id string
 	if p.source == optionsPage {
-		if section[1] != "At the top" {
+		if section[1] != "Top-level settings" {
 			name = section[1] + "." + name
 		}
 		id = name
