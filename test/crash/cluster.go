@@ -86,9 +86,9 @@ func (c *Cluster) prepare() error {
 		}}
 		m.onLog = func(message string) {
 			switch message {
-			case "this machine leads the cluster":
+			case "this node is the cluster leader":
 				c.leader.Store(int32(i))
-			case "this machine has what the cluster has":
+			case "this node has caught up with the cluster":
 				m.blank.Store(false)
 			}
 		}

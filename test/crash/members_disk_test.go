@@ -26,7 +26,7 @@ func membersWithFullDisks(t *testing.T) {
 	for _, p := range m.nodes() {
 		mountSmall(t, p.Dir)
 		p.onLog = func(message string) {
-			if strings.HasPrefix(message, "store is full") {
+			if strings.HasPrefix(message, "store full") {
 				refusals.Add(1)
 			}
 		}

@@ -121,7 +121,7 @@ func expectSaid(t *testing.T, log string) {
 		}
 	}
 	for i, line := range said {
-		if !strings.Contains(line, "read-only file system") || !strings.Contains(line, "mount the file system writable") {
+		if !strings.Contains(line, "read-only file system") || !strings.Contains(line, "mount the file system read-write") {
 			t.Errorf("line %d does not tell the cause and the cure: %s", i, line)
 		}
 	}

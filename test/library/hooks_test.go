@@ -44,7 +44,7 @@ func TestZeroHooksWorkOrNameTheirConstructor(t *testing.T) {
 		refusal string
 	}{
 		{new(auth.Hook), "auth.New"},
-		{auth.AllowHook{}, "give a pointer"},
+		{auth.AllowHook{}, "pass a pointer"},
 		{new(bridge.Bridge), "New"},
 		{new(debug.Hook), ""},
 		{new(emqx.Hook), ""},
@@ -90,7 +90,7 @@ func TestConstructors(t *testing.T) {
 		made(auth.New(auth.Options{Data: []byte(`users: {ann: {password: secret}}`)})),
 	}
 	for _, hook := range hooks {
-		if err := mqtt.New(nil).AddHook(hook, &struct{}{}); err == nil || !strings.Contains(err.Error(), "from New") {
+		if err := mqtt.New(nil).AddHook(hook, &struct{}{}); err == nil || !strings.Contains(err.Error(), "configured by New") {
 			t.Errorf("%T with a configuration: %v", hook, err)
 		}
 	}
