@@ -36,8 +36,9 @@ type drainResult struct {
 }
 
 func (d *drainBench) measureAll(ctx context.Context, out io.Writer, only string) error {
-	if _, err := fmt.Fprintf(out, "%d messages that wait, a second, median of %d rounds; CPU time of the broker for each\n%-11s %19s %19s %13s  %s\n",
-		d.n, d.rounds, "", "bridge", "MQTT subscriber", "plain client", "bridge / the slower"); err != nil {
+	if _, err := fmt.Fprintf(out, "%d queued messages: rate and broker CPU time per message, median of %d rounds\n"+
+		"%-11s %19s %19s %13s  %s\n",
+		d.n, d.rounds, "", "bridge", "MQTT subscriber", "plain client", "bridge / slower of the two"); err != nil {
 		return err
 	}
 	for _, t := range targets {
@@ -217,7 +218,7 @@ func (b *broker) awaitBridge(ctx context.Context, wanted func(*rest.Bridge) bool
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("it stays like this: %s", text), err)
+			return errors.Join(fmt.Errorf("the bridge did not reach the expected state: %s", text), err)
 		case <-time.After(max(10*time.Millisecond, time.Since(began)/50)): // polling adds to the broker's CPU time
 		}
 	}

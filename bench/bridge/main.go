@@ -31,16 +31,16 @@ import (
 func main() {
 	linnet := flag.String("linnet", "./linnet", "`program`")
 	mosquitto := flag.String("mosquitto", "/usr/sbin/mosquitto", "`program`")
-	n := flag.Int("n", 300_000, "`messages` of 64 bytes and QoS 1")
-	only := flag.String("to", "", "measure only bridges to mqtt, or to kafka; with -drain to some of kafka,postgresql,mysql,mqtt,http,file,rabbitmq")
-	drain := flag.Bool("drain", false, "compare how fast queues are emptied")
+	n := flag.Int("n", 300_000, "number of `messages` (64 bytes, QoS 1)")
+	only := flag.String("to", "", "measure only bridges to this target: mqtt or kafka; with -drain, a list from kafka,postgresql,mysql,mqtt,http,file,rabbitmq")
+	drain := flag.Bool("drain", false, "compare how fast queues are drained")
 	d := new(drainBench)
-	flag.IntVar(&d.rounds, "rounds", 3, "with -drain: how often")
-	flag.StringVar(&d.kafka, "kafka", "", "with -drain: `address` of a Kafka with the topic bench, in place of one that keeps nothing")
-	flag.StringVar(&d.rabbitmq, "rabbitmq", "", "with -drain: `address` of a RabbitMQ with the user guest")
+	flag.IntVar(&d.rounds, "rounds", 3, "with -drain: number of rounds")
+	flag.StringVar(&d.kafka, "kafka", "", "with -drain: `address` of a Kafka broker with the topic bench (default: a mock that discards messages)")
+	flag.StringVar(&d.rabbitmq, "rabbitmq", "", "with -drain: `address` of a RabbitMQ server that accepts the user guest")
 	flag.StringVar(&d.profiles, "profiles", "", "with -drain: `directory` for CPU profiles of the broker")
-	role := flag.String("role", "", "for this program's own use: be publishers, mqtt, kafka or http")
-	port := flag.Int("port", 0, "for this program's own use")
+	role := flag.String("role", "", "internal: run as publishers, mqtt, kafka or http")
+	port := flag.Int("port", 0, "internal: port for -role")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
@@ -98,11 +98,11 @@ bridges: [{name: other, filters: [bench/#], kafka: {brokers: ["127.0.0.1:%d"], t
 
 func measureAll(ctx context.Context, out io.Writer, all []bridgeSetup, only string, n int) error {
 	for _, offline := range []bool{false, true} {
-		what := "messages that are forwarded at once"
+		what := "messages forwarded immediately"
 		if offline {
-			what = "messages that have waited for the other side"
+			what = "messages queued while the target was down"
 		}
-		if _, err := fmt.Fprintf(out, "%d %s\n%-20s %10s  CPU time each: %10s %10s %10s\n", n, what, "", "", "broker", "other side", "publishers"); err != nil {
+		if _, err := fmt.Fprintf(out, "%d %s\n%-20s %10s  CPU time/msg:  %10s %10s %10s\n", n, what, "", "", "broker", "target", "publishers"); err != nil {
 			return err
 		}
 		for _, b := range all {

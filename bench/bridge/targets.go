@@ -238,7 +238,7 @@ func startFile(context.Context, *drainBench) (*remoteSystem, error) {
 func startRabbitMQ(_ context.Context, d *drainBench) (*remoteSystem, error) {
 	const queue = "linnet-bench"
 	if d.rabbitmq == "" {
-		return nil, errors.New("name a server with -rabbitmq")
+		return nil, errors.New("-rabbitmq is required")
 	}
 	conn, err := amqp.Dial("amqp://guest:guest@" + d.rabbitmq)
 	if err != nil {
@@ -265,7 +265,7 @@ func startRabbitMQ(_ context.Context, d *drainBench) (*remoteSystem, error) {
 		}
 		for _, c := range confirmations {
 			if !c.Wait() {
-				return errors.New("a message was refused")
+				return errors.New("RabbitMQ rejected a message")
 			}
 		}
 		return nil

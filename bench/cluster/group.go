@@ -42,7 +42,7 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 	}
 	certs := exec.CommandContext(ctx, g.program, "certs", "--dir", g.dir, "--machine", "127.0.0.1") //nolint:gosec // the program that the user names
 	if out, err := certs.CombinedOutput(); err != nil {
-		return fmt.Errorf("make certificates: %w: %s", err, out)
+		return fmt.Errorf("generate certificates: %w: %s", err, out)
 	}
 	for i := range n {
 		file := filepath.Join(g.dir, fmt.Sprint(i, ".yaml"))

@@ -33,12 +33,12 @@ type options struct {
 
 func main() {
 	var o options
-	flag.IntVar(&o.rounds, "rounds", 5, "rounds, of which the median counts")
-	flag.IntVar(&o.queues, "queues", 10, "queues of 100,000 messages for each in a round")
+	flag.IntVar(&o.rounds, "rounds", 5, "number of rounds; the median is reported")
+	flag.IntVar(&o.queues, "queues", 10, "number of 100,000-message queues per setup in each round")
 	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
 	flag.Parse()
 	if flag.NArg() == 0 || o.rounds < 1 || o.queues < 1 {
-		fmt.Fprintln(os.Stderr, "cluster: want the path of linnet, at least one round and one queue")
+		fmt.Fprintln(os.Stderr, "cluster: the path of linnet is required, and -rounds and -queues must be at least 1")
 		os.Exit(2)
 	}
 	if err := o.compare(context.Background(), os.Stdout, flag.Args()); err != nil {
@@ -56,12 +56,12 @@ func (o options) compare(ctx context.Context, out io.Writer, programs []string) 
 				return err
 			}
 			ratios[i] = append(ratios[i], three[0]/one[0])
-			printLine(out, "%s: us for a message: one broker %.2f, the leader %.2f, the others %.2f", program, one[0], three[0], three[1:])
+			printLine(out, "%s: us per message: single broker %.2f, leader %.2f, followers %.2f", program, one[0], three[0], three[1:])
 		}
 	}
 	for i, r := range ratios {
 		slices.Sort(r)
-		printLine(out, "%s: the leader takes %.2f times as much (%.2f to %.2f); wanted: at most 1.5", programs[i], r[len(r)/2], r[0], r[len(r)-1])
+		printLine(out, "%s: the leader uses %.2f times the CPU time of a single broker (%.2f to %.2f); target: at most 1.5", programs[i], r[len(r)/2], r[0], r[len(r)-1])
 	}
 	return nil
 }

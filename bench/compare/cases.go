@@ -316,7 +316,7 @@ func selectCases(all []testCase, list string) ([]testCase, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("no pattern or case is called %q", want)
+			return nil, fmt.Errorf("unknown pattern or case %q", want)
 		}
 	}
 	i := -1

@@ -37,7 +37,7 @@ func (r *report) charts() map[string]*chart {
 		}
 	}
 	all := map[string]*chart{
-		"throughput.svg": r.chart("Messages per second, of the best", "%.2f", false, of(rate)).relative(),
+		"throughput.svg": r.chart("Messages per second, relative to the fastest broker", "%.2f", false, of(rate)).relative(),
 		"cpu.svg":        r.chart("CPU time of the broker per message, us", "%.2f", true, of(cpu)),
 		"latency.svg": r.chart("Latency at a fixed rate, us", "%.0f", true, func(c *testCase) []column {
 			if c.Config.Pattern == "latency" {

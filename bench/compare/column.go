@@ -134,5 +134,5 @@ func columnNamed(name string) column {
 			return c
 		}
 	}
-	panic("no column is called " + name)
+	panic("unknown column " + name)
 }

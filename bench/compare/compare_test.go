@@ -106,7 +106,7 @@ func TestVerdict(t *testing.T) {
 		{"just enough", target{Column: rate, Factor: 1.6}, verdict{"msg/s: at least 1.6 x", "2000", "1250 (two)", "1.60", true, true}, false},
 		{"less is better", target{Column: cpu, Factor: 0.7}, verdict{"broker CPU us/msg: at most 0.7 x", "1.00", "1.50 (two)", "0.67", true, true}, false},
 		{"too much", target{Column: cpu, Factor: 0.5}, verdict{"broker CPU us/msg: at most 0.5 x", "1.00", "1.50 (two)", "0.67", true, false}, false},
-		{"own figure", target{Column: rate, Factor: 0.9, Case: "base"}, verdict{"msg/s: at least 0.9 x", "2000", "2200 (own figure without)", "0.91", true, true}, false},
+		{"own figure", target{Column: rate, Factor: 0.9, Case: "base"}, verdict{"msg/s: at least 0.9 x", "2000", "2200 (own baseline)", "0.91", true, true}, false},
 		{"own figure of nobody", target{Column: rate, Factor: 0.9, Case: "nothing"}, verdict{"msg/s: at least 0.9 x", "2000", "-", "-", false, false}, false},
 		{"limit", target{Column: cpu, Limit: 1}, verdict{"broker CPU us/msg: at most 1.00", "1.00", "-", "-", true, true}, false},
 		{"beyond the limit", target{Column: cpu, Limit: 0.9}, verdict{"broker CPU us/msg: at most 0.90", "1.00", "-", "-", true, false}, false},
@@ -312,10 +312,10 @@ func TestWrongUsage(t *testing.T) {
 		"-runs 0":             "at least one run",
 		"x":                   "no arguments",
 		"-bin x":              "name=path",
-		"-cases nothing":      "no pattern or case",
-		"-brokers nobody":     `no broker is called "nobody"`,
+		"-cases nothing":      "unknown pattern or case",
+		"-brokers nobody":     `unknown broker "nobody"`,
 		"-file " + missing:    "no such file",
-		"-brokers nanomq-not": "no broker",
+		"-brokers nanomq-not": "unknown broker",
 	} {
 		err := run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), says) {

@@ -41,7 +41,7 @@ func (b binaries) String() string { return "" }
 func (b binaries) Set(s string) error {
 	name, path, ok := strings.Cut(s, "=")
 	if !ok {
-		return errors.New("want name=path")
+		return errors.New("use name=path")
 	}
 	b[name] = path
 	return nil
@@ -60,22 +60,22 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	o := options{bins: binaries{}}
 	fs := flag.NewFlagSet("compare", flag.ContinueOnError)
 	fs.SetOutput(stderr)
-	fs.StringVar(&o.brokers, "brokers", "", "names of brokers, comma-separated; default: all whose binary is found")
-	fs.StringVar(&o.file, "file", "", "JSON file with more brokers, in the form of bench/compare/brokers.json")
-	fs.Var(o.bins, "bin", "binary of a broker and its variants, as name=path; may be repeated")
-	fs.StringVar(&o.cases, "cases", "", "patterns or beginnings of case names, separated by semicolons; default: all")
-	fs.StringVar(&o.out, "out", "docs/benchmarks", "folder for the page, its plots and the results")
-	fs.StringVar(&o.stresser, "stresser", "", "path of mqtt-stresser, a load generator of others, to be run as well")
-	fs.IntVar(&o.runs, "runs", 3, "runs of each case with each broker")
-	fs.BoolVar(&o.resume, "resume", false, "keep what the folder's results.json has, and measure only what is missing there")
-	fs.BoolVar(&o.page, "page", false, "measure nothing, write the page of what results.json has")
-	fs.DurationVar(&o.duration, "duration", 2*time.Second, "time of one measurement")
-	fs.DurationVar(&o.idle, "idle", 30*time.Second, "rest of idle connections before their memory is measured")
+	fs.StringVar(&o.brokers, "brokers", "", "comma-separated broker names (default: all brokers whose binary is found)")
+	fs.StringVar(&o.file, "file", "", "JSON file with additional brokers, in the format of bench/compare/brokers.json")
+	fs.Var(o.bins, "bin", "binary of a broker and its variants, as name=path (repeatable)")
+	fs.StringVar(&o.cases, "cases", "", "patterns or case name prefixes, separated by semicolons (default: all)")
+	fs.StringVar(&o.out, "out", "docs/benchmarks", "output directory for the page, its plots and the results")
+	fs.StringVar(&o.stresser, "stresser", "", "path of mqtt-stresser, a third-party load generator, to run as well")
+	fs.IntVar(&o.runs, "runs", 3, "number of runs per case and broker")
+	fs.BoolVar(&o.resume, "resume", false, "keep the existing results in results.json, and measure only the missing ones")
+	fs.BoolVar(&o.page, "page", false, "regenerate the page from results.json without measuring")
+	fs.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement")
+	fs.DurationVar(&o.idle, "idle", 30*time.Second, "how long connections stay idle before memory is measured")
 	if err := fs.Parse(args); err != nil {
 		return o, err
 	}
 	if fs.NArg() > 0 || o.runs < 1 || o.duration <= 0 || o.idle < 0 {
-		return o, errors.New("want no arguments, at least one run and a duration above 0")
+		return o, errors.New("expected no arguments, at least one run and a positive duration")
 	}
 	return o, nil
 }
@@ -156,14 +156,14 @@ func (o *options) contenders(ctx context.Context, brokers []broker, dir string, 
 			if named != nil || b.Build != "" {
 				return nil, fmt.Errorf("broker %s: %w", b.Name, err)
 			}
-			printf(stderr, "without %s: %v\n", b.Name, err)
+			printf(stderr, "skipping %s: %v\n", b.Name, err)
 			continue
 		}
 		field = append(field, contender{b, files, bin})
 	}
 	for _, name := range named {
 		if !slices.ContainsFunc(field, func(c contender) bool { return c.Name == name }) {
-			return nil, fmt.Errorf("no broker is called %q", name)
+			return nil, fmt.Errorf("unknown broker %q", name)
 		}
 	}
 	return field, nil

@@ -77,7 +77,7 @@ var (
 func readStresser(out string, res *loadgen.Result) error {
 	totals, rates := stresserTotals.FindAllStringSubmatch(out, -1), stresserRates.FindAllStringSubmatch(out, -1)
 	if len(totals) != 2 || len(rates) != 6 {
-		return fmt.Errorf("its summary is not understood")
+		return fmt.Errorf("cannot parse the summary")
 	}
 	res.Published, _ = strconv.ParseInt(totals[0][2], 10, 64) // digits
 	res.Received, _ = strconv.ParseInt(totals[1][2], 10, 64)  // likewise

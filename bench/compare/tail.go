@@ -115,7 +115,7 @@ func (d disturbance) beside(ctx context.Context, i *instance, cfg loadgen.Config
 	stop()
 	running.Wait()
 	if failed != nil {
-		return nil, errors.Join(err, fmt.Errorf("beside the measurement: %w", failed))
+		return nil, errors.Join(err, fmt.Errorf("background load: %w", failed))
 	}
 	return res, err
 }

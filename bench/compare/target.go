@@ -33,7 +33,7 @@ func (r *report) reference(c *testCase, t target, col column) (value float64, na
 			broker = r.own(c)
 		}
 		v, _ := r.median(broker, t.Case, col)
-		return v, "own figure without"
+		return v, "own baseline"
 	}
 	for _, b := range r.brokersFor(c) {
 		if b.isOurs() {

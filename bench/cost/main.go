@@ -31,8 +31,8 @@ import (
 var workloads = []struct{ name, bench string }{
 	{"2,000,000 messages, QoS 0", "p2p -count 200000"},
 	{"300,000 messages, QoS 1", "p2p -count 30000 -qos 1"},
-	{"messages that 4 clients lose", "fanout -count 100000 -size 256 -publishers 1 -subscribers 1 -deaf 4"},
-	{"5,000 clients come and go", "connect -clients 5000"},
+	{"messages dropped for 4 clients", "fanout -count 100000 -size 256 -publishers 1 -subscribers 1 -deaf 4"},
+	{"5,000 connects, disconnects", "connect -clients 5000"},
 }
 
 // broker is an executable and the address of its management API.
@@ -40,8 +40,8 @@ type broker struct{ program, admin string }
 
 func main() {
 	linnet := flag.String("linnet", "./linnet", "`program`")
-	before := flag.String("before", "", "`program` to compare with (default: the same, without the management API)")
-	rounds := flag.Int("rounds", 5, "runs of each, of which the median counts")
+	before := flag.String("before", "", "`program` to compare with (default: the same one, without the management API)")
+	rounds := flag.Int("rounds", 5, "number of runs per workload; the median is reported")
 	flag.Parse()
 	brokers := [2]broker{{*linnet, "off"}, {*linnet, "127.0.0.1:0"}}
 	if *before != "" {
@@ -107,7 +107,7 @@ func run(ctx context.Context, b broker, client, bench string) (usage *syscall.Ru
 	if _, err = p.AwaitReady(ctx); err == nil {
 		out, failed := exec.CommandContext(ctx, client, append(strings.Fields("bench "+bench), "tcp://"+address)...).CombinedOutput() //nolint:gosec // the executable that the user names
 		if failed != nil {
-			err = fmt.Errorf("%w: %s; the broker said: %s", failed, out, p.Log())
+			err = fmt.Errorf("%w: %s; broker log: %s", failed, out, p.Log())
 		}
 	}
 	err = errors.Join(err, p.Stop(syscall.SIGTERM, time.Minute))

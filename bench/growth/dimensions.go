@@ -27,7 +27,7 @@ type dimension struct {
 
 var dimensions = []dimension{
 	{"users", 3000, file("access: {ledger_file: %s}\n", "users:\n", "  user%d: {password: secret, acl: {\"own/%[1]d/#\": 3}}\n"), nil},
-	{"access rules of a client", 10000, file("access: {acl_file: %s, anonymous: everybody}\n", "allow clientid * 3 t\n", "allow clientid c 3 own/%d/#\n"), publish("own/%d/t")},
+	{"ACL rules of a client", 10000, file("access: {acl_file: %s, anonymous: everybody}\n", "allow clientid * 3 t\n", "allow clientid c 3 own/%d/#\n"), publish("own/%d/t")},
 	{"rules", 100, list("rules", "{name: r%d, filters: [never/%[1]d], when: payload.a > 1, to: [{publish: other}]}"), nil},
 	{"bridges", 100, list("bridges", "{name: b%d, filters: [never/%[1]d], file: {directory: DIR}}"), nil},
 	{"webhooks", 100, func(dir string, n int) (string, error) {
@@ -50,7 +50,7 @@ var dimensions = []dimension{
 		}
 		return publish("own/%d")(socket, n)
 	}},
-	{"members of a group, away", 500, nil, func(socket string, n int) error {
+	{"offline shared subscribers", 500, nil, func(socket string, n int) error {
 		if err := clients(durable, "$share/g/own/#", false)(socket, n); err != nil {
 			return err
 		}

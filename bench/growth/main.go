@@ -26,7 +26,7 @@ import (
 
 func main() {
 	linnet := flag.String("linnet", "./linnet", "`program`")
-	only := flag.String("only", "", "measure only what has this `text` in its name")
+	only := flag.String("only", "", "measure only dimensions whose name contains this `string`")
 	flag.Parse()
 	if err := measureAll(context.Background(), os.Stdout, *linnet, *only); err != nil {
 		slog.New(slog.NewTextHandler(os.Stderr, nil)).Error("growth", "err", err)
@@ -46,7 +46,7 @@ func measureAll(ctx context.Context, to io.Writer, linnet, only string) error {
 		return err
 	}
 	const columns = "%-26s%8v%11v%11v%7v%12v%12v%7v\n"
-	if _, err := fmt.Fprintf(to, columns, "", "number", "processor", "ten times", "ratio", "memory", "ten times", "ratio"); err != nil {
+	if _, err := fmt.Fprintf(to, columns, "", "number", "CPU time", "ten times", "ratio", "memory", "ten times", "ratio"); err != nil {
 		return err
 	}
 	for i := range dimensions {

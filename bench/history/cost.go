@@ -31,7 +31,7 @@ const (
 
 // measureCost alternates between brokers with and without a history, each in its own process.
 func measureCost(ctx context.Context, out io.Writer, t traffic) error {
-	printLine(out, "processor time for a message of QoS 1, from %d publishers with %d in flight each:", t.publishers, t.window)
+	printLine(out, "CPU time per QoS 1 message, from %d publishers with %d in flight each:", t.publishers, t.window)
 	var ratios []float64
 	for range rounds {
 		without, err := costOf(ctx, "without", t)

@@ -22,9 +22,9 @@ import (
 )
 
 func main() {
-	sent := flag.Int("sent", 200_000, "messages of each run that measures processor time")
-	kept := flag.Int("kept", 10_000_000, "messages of the large history")
-	broker := flag.String("broker", "", "be the broker of a run, with or without history, until standard input ends")
+	sent := flag.Int("sent", 200_000, "number of messages in each run that measures CPU time")
+	kept := flag.Int("kept", 10_000_000, "number of messages in the large history")
+	broker := flag.String("broker", "", "internal: run as the broker, with or without history, until standard input is closed")
 	flag.Parse()
 	if err := run(context.Background(), os.Stdout, *broker, *sent, *kept); err != nil {
 		fmt.Fprintln(os.Stderr, "history:", err)

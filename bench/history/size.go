@@ -52,7 +52,7 @@ func measureSize(ctx context.Context, out io.Writer, dir string, messages int) e
 	for s.MessageHistories()[0].Bytes > bytes/2 && time.Since(began) < time.Minute {
 		<-time.After(time.Millisecond)
 	}
-	printLine(out, "cut to %d MiB: %v", s.MessageHistories()[0].Bytes>>20, since(began))
+	printLine(out, "trimmed to %d MiB: %v", s.MessageHistories()[0].Bytes>>20, since(began))
 	return s.Close()
 }
 
@@ -129,7 +129,7 @@ func readBeside(ctx context.Context, out io.Writer, s *mqtt.Server) error {
 	})
 	beside, err := timePublisher(s, over.Load)
 	wg.Wait()
-	printLine(out, "acknowledgements alone: %s; beside that reader: %s", alone, beside)
+	printLine(out, "acknowledgment latency alone: %s; during that read: %s", alone, beside)
 	return errors.Join(err, unread)
 }
 

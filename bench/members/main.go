@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	rounds  = flag.Int("rounds", 3, "runs of each load; the median counts")
-	period  = flag.Duration("period", time.Second, "how long one run takes")
-	only    = flag.Int("load", -1, "run only the load in this row, counted from 0")
-	profile = flag.String("profile", "", "keep the members' processor and mutex profiles, of the last load, in this `folder`")
-	role    = flag.String("broker", "", "be one of the brokers (the benchmark starts them)")
+	rounds  = flag.Int("rounds", 3, "number of runs per load; the median is reported")
+	period  = flag.Duration("period", time.Second, "duration of each run")
+	only    = flag.Int("load", -1, "run only the load in this row, starting at 0")
+	profile = flag.String("profile", "", "write the members' CPU and mutex profiles for the last load to this `directory`")
+	role    = flag.String("broker", "", "internal: run as one of the brokers")
 )
 
 var loads = []load{
@@ -66,7 +66,7 @@ func (c cost) cores(n float64) float64 { return n * c.linkRate() * c.atMember(n,
 
 func report(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "us a message\tone broker\tpublisher's member\tsubscriber's\tmore\tgrowth: 3\t5\t9 members\ta link is full at: 1000/s\tcores in each of 3\t5\t9")
+	_, _ = fmt.Fprintln(w, "us per message\tsingle broker\tpublisher's member\tsubscriber's\toverhead\tscaling: 3\t5\t9 members\tlink saturates at: 1000/s\tcores per member with 3\t5\t9")
 	for i, l := range loads {
 		if *only >= 0 && i != *only {
 			continue

@@ -47,9 +47,9 @@ var scenarios = []scenario{
 
 func main() {
 	linnet := flag.String("linnet", "./linnet", "`program`")
-	n := flag.Int("n", 300_000, "`messages` in a round")
+	n := flag.Int("n", 300_000, "number of `messages` per round")
 	rounds := flag.Int("rounds", 5, "`number` of rounds")
-	only := flag.String("only", "", "measure only what has this `text` in its name, beside no rule")
+	only := flag.String("only", "", "measure only scenarios whose name contains this `string`, and the baseline without rules")
 	flag.Parse()
 	chosen := slices.DeleteFunc(scenarios, func(s scenario) bool { return s.rules > 0 && !strings.Contains(s.name, *only) })
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
