@@ -23,9 +23,9 @@ func tcpAddr(text string) net.Addr {
 func TestWayIn(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ from, to, want string }{
-		{"192.168.1.5:4711", "192.168.1.5:1883", "this machine is localhost for its own clients"},
-		{"192.168.1.6:4711", "192.168.1.5:1883", "add users: linnet passwd add"},
-		{"127.0.0.1:4711", "127.0.0.1:1883", "add users: linnet passwd add"}, // a proxy's client
+		{"192.168.1.5:4711", "192.168.1.5:1883", "local clients must connect to localhost"},
+		{"192.168.1.6:4711", "192.168.1.5:1883", "create users with linnet passwd add"},
+		{"127.0.0.1:4711", "127.0.0.1:1883", "create users with linnet passwd add"}, // a proxy's client
 	} {
 		if got := accessHint(between{from: tt.from, to: tt.to}); !strings.Contains(got, tt.want) {
 			t.Errorf("from %s to %s: %q, want %q", tt.from, tt.to, got, tt.want)

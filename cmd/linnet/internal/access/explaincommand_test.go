@@ -31,7 +31,7 @@ func TestExplainClientIDs(t *testing.T) {
 	if err := os.WriteFile(file, []byte("access: {client_ids: '%u:*'}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for client, want := range map[string]string{"joe:1": "allow: access.anonymous", "": "allow: access.anonymous", "boiler-1": `deny: the client identifier is not the client's: by client_ids it has to begin with "joe:"`} {
+	for client, want := range map[string]string{"joe:1": "allow: access.anonymous", "": "allow: access.anonymous", "boiler-1": `deny: the client ID is not allowed: client_ids requires a client ID that starts with "joe:"`} {
 		var out strings.Builder
 		f := explainFlags{configFile: file, ip: "::1", action: "connect", client: client, username: "joe"}
 		if err := f.run(&out); (err == nil) != strings.HasPrefix(want, "allow") || !strings.HasPrefix(out.String(), want) {

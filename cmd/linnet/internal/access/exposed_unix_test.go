@@ -43,7 +43,7 @@ func TestExposedFiles(t *testing.T) {
 	}
 	defer a.Close()
 	for name, want := range map[string]bool{"users": true, "ledger": true, "group": false} {
-		if got := strings.Contains(log.String(), "with users\" file="+filepath.Join(dir, name)); got != want {
+		if got := strings.Contains(log.String(), "world-readable\" file="+filepath.Join(dir, name)); got != want {
 			t.Errorf("%s is in the log: %t, want %t: %s", name, got, want, &log)
 		}
 	}

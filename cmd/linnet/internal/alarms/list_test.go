@@ -48,7 +48,7 @@ func TestAlarmsBeginAndEnd(t *testing.T) {
 				t.Errorf("step %d: %q have ended, want %q", i, past, step.past)
 			}
 		}
-		if begins, ends := strings.Count(log.String(), `"msg":"alarm"`), strings.Count(log.String(), `"msg":"alarm ended"`); begins != 3 || ends != 2 {
+		if begins, ends := strings.Count(log.String(), `"msg":"alarm"`), strings.Count(log.String(), `"msg":"alarm cleared"`); begins != 3 || ends != 2 {
 			t.Errorf("the log tells of %d that began and %d that ended: %s", begins, ends, &log)
 		}
 	})

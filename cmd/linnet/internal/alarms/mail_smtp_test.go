@@ -186,7 +186,7 @@ func TestMailTLSAndLogin(t *testing.T) {
 		{name: "STARTTLS without a login", address: "mail.example:25", server: s{plain: "STARTTLS"}, noLogin: true, events: "TLS, " + sent},
 		{name: "465 and PLAIN", address: "mail.example:465", server: s{implicitTLS: true, secure: "AUTH PLAIN"}, events: "TLS, " + plain},
 		{name: "465 and LOGIN", address: "mail.example:465", server: s{implicitTLS: true, secure: "AUTH XOAUTH2 LOGIN"}, events: "TLS, LOGIN ann secret, " + sent},
-		{name: "wrong password", address: "mail.example:587", server: s{plain: offers, secure: "AUTH PLAIN"}, password: "x", events: "TLS, PLAIN ann x", err: "log in at the mail server: 535"},
+		{name: "wrong password", address: "mail.example:587", server: s{plain: offers, secure: "AUTH PLAIN"}, password: "x", events: "TLS, PLAIN ann x", err: "log in to the mail server: 535"},
 		{name: "no mechanism", address: "mail.example:587", server: s{plain: offers, secure: "AUTH XOAUTH2"}, events: "TLS", err: `it offers "XOAUTH2"`},
 
 		{name: "STARTTLS and an unknown CA", address: "mail.example:587", server: s{plain: offers, certificate: selfSigned}, err: untrusted},
@@ -275,7 +275,7 @@ func TestMailServerHangs(t *testing.T) {
 						}
 						if accepted := step == "QUIT"; accepted != (err == nil) {
 							t.Errorf("got the error %v", err)
-						} else if !accepted && ending == "timeout" && !strings.Contains(err.Error(), "did not answer within 30s") {
+						} else if !accepted && ending == "timeout" && !strings.Contains(err.Error(), "did not respond within 30s") {
 							t.Errorf("the error does not name the cause: %v", err)
 						}
 						wantHint := ending == "timeout" && !s.implicitTLS && (step == "greeting" || step == "EHLO")

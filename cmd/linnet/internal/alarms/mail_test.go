@@ -186,7 +186,7 @@ func TestMail(t *testing.T) {
 	}
 	body, err := io.ReadAll(mail.Body)
 	text := strings.ReplaceAll(string(body), "=\r\n", "")
-	for _, want := range []string{"What helps: mend it", "Well again since", "after 1h0m0s: a client is silent (\"x\\r\\n.\\r\\n\")"} {
+	for _, want := range []string{"Suggested action: mend it", "Resolved at", "after 1h0m0s: a client is silent (\"x\\r\\n.\\r\\n\")"} {
 		if err != nil || !strings.Contains(text, want) {
 			t.Errorf("%q is not in the mail: %v\n%s", want, err, text)
 		}

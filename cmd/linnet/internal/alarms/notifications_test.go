@@ -202,7 +202,7 @@ func TestWebhook(t *testing.T) {
 	if err := errors.Join(send("/right"), json.Unmarshal(<-bodies, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(got.Text, "it says &lt;!here&gt;\nWhat helps: look") || got.Broker != "box" || got.Alarms[0].Subject != "@channel" {
+	if !strings.Contains(got.Text, "it says &lt;!here&gt;\nSuggested action: look") || got.Broker != "box" || got.Alarms[0].Subject != "@channel" {
 		t.Errorf("%+v", got)
 	}
 	if err := send("/hush"); err == nil || !strings.Contains(err.Error(), "404") || strings.Contains(err.Error(), "hush") {

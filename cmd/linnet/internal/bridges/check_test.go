@@ -28,7 +28,7 @@ rules:
 	}
 	for _, want := range []string{
 		"f:3:36: webhooks[0].secret_file: read secret: ",
-		"f:6:36: bridges[1].kafka: read secret: ",
+		"f:6:86: bridges[1].kafka: read secret: ",
 		"f:8:43: rules[0].to[0].bridge: k: read secret: ",
 	} {
 		if !strings.Contains(have.Error(), want) {

@@ -48,15 +48,15 @@ rules:
 		}{
 			{rest.RuleTrial{}, "t/a 1 stays"},
 			{rest.RuleTrial{Name: "off"}, "t/b 2 passes => out 2\nt/a 1 stays"},
-			{rest.RuleTrial{Name: "none"}, `: there is no rule "none": write its name as in the configuration`},
+			{rest.RuleTrial{Name: "none"}, `: unknown rule "none"; use the name from the configuration`},
 			{rest.RuleTrial{Rule: map[string]any{"filters": []string{"t/+"}, "window": "1m", "value": "window.sum(payload)"}}, "t/b 2 stays\nt/a 1 stays\nt/b 2 passes => 2\nt/a 1 passes => 1"},
 			{rest.RuleTrial{YAML: "filters: [t/a]\nwhen: held(payload > 5, '5m')", Messages: one}, "t/a 7 stays\nt/a 7 passes => 7"},
 			{rest.RuleTrial{YAML: "- {filters: [t/a], value: payload - latest('limit')}\n- {filters: [x]}", Messages: one}, "t/a 7 passes => 2\nt/a 7 other_topic"},
 			{rest.RuleTrial{YAML: "rules: [{filters: [b], value: uint8(bytes)}]", Messages: []rest.RuleMessage{{Topic: "b", Base64: "/w=="}}}, "b \ufffd passes => 255"},
 			{rest.RuleTrial{YAML: "{filters: [t], when: 'payload >'}"}, "when: column 9: unexpected token EOF"},
-			{rest.RuleTrial{YAML: "{filters: [t], value: \"lookup('devices', 1)\"}"}, "value: there is no table devices: add it to tables, like [{name: devices, file: devices.csv}]"},
-			{rest.RuleTrial{YAML: "{filters: [t], window: 5m, every: 2m}"}, "every: it must be a whole number of seconds that divides the window into 1 to 60 equal parts, like 1m for 5m"},
-			{rest.RuleTrial{YAML: "[{filters: [t]}, {name: b}]"}, "rules[1].filters: the rule looks at nothing: write topic filters like [sensors/#]"},
+			{rest.RuleTrial{YAML: "{filters: [t], value: \"lookup('devices', 1)\"}"}, "value: unknown table devices; add it to tables, for example [{name: devices, file: devices.csv}]"},
+			{rest.RuleTrial{YAML: "{filters: [t], window: 5m, every: 2m}"}, "every: must be a whole number of seconds that divides the window into 1 to 60 equal parts, for example 1m for a 5m window"},
+			{rest.RuleTrial{YAML: "[{filters: [t]}, {name: b}]"}, "rules[1].filters: at least one topic filter is required, for example [sensors/#]"},
 		} {
 			if got := brief(set.Trial(t.Context(), tt.asked)); got != tt.want {
 				t.Errorf("%+v\nhave %s\nwant %s", tt.asked, got, tt.want)

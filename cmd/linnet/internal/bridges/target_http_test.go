@@ -284,7 +284,7 @@ func TestHTTPPage(t *testing.T) {
 		}, "not valid UTF-8"},
 		{"inventory", (*standIn).inventory, []string{`devices/a?b/state|{"on":true}`, "devices/c/state|cbor:\xa1\x62on\xf4", "devices/d/state|cbor:\xa1"}, []string{
 			`PUT /devices/a%3Fb/state {"on": true}`, `PUT /devices/c/state {"on": false}`,
-		}, "decode the payload"},
+		}, "decode payload"},
 	}
 	if blocks := yamlBlocks.FindAllString(readPage(t, "bridge-http.md"), -1); len(blocks) != len(recipes) {
 		t.Errorf("the page has %d configurations, want %d", len(blocks), len(recipes))

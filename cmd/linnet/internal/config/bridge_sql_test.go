@@ -10,10 +10,10 @@ func TestBridgesToSQLAndFiles(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, target, want string }{
 		{"all of SQL", `sql: {url_file: u, statement: 'DELETE FROM t WHERE a = ${topic}', batch_size: 5, timeout: 5s}`, ""},
-		{"no URL", `sql: {statement: x}`, "sql.url: there is none"},
-		{"no statement", `sql: {url: x}`, "sql.statement: there is none"},
+		{"no URL", `sql: {statement: x}`, "sql.url: url or url_file is required"},
+		{"no statement", `sql: {url: x}`, "sql.statement: a statement is required"},
 		{"all of files", `file: {directory: d, name: '${topic[1]}', payload: '{"t": ${payload}}', maximum_size: 1GiB, maximum_age: 1h, maximum_files: 5, maximum_names: 5}`, ""},
-		{"no directory", `file: {name: x}`, "file.directory: there is none"},
+		{"no directory", `file: {name: x}`, "file.directory: a directory is required"},
 	} {
 		c, err := Parse("f", []byte("bridges: [{name: a, filters: [s/#], "+tt.target+"}]"))
 		if err == nil {

@@ -26,92 +26,92 @@ func TestValidateNamesTheError(t *testing.T) {
 		want   string // "" if there is no mistake
 	}{
 		{"defaults", func(*Config) {}, ""},
-		{"no listener", func(c *Config) { c.Listeners = nil }, "listeners: there is no listener for clients"},
-		{"only statistics", func(c *Config) { c.Listeners = []Listener{NewListener("http", HTTP, "")} }, "listeners: there is no listener for clients"},
-		{"no data directory", func(c *Config) { c.DataDir = "" }, "data_dir: the name is empty"},
-		{"log level", func(c *Config) { c.Log.Level = "loud" }, `log.level: "loud" is not allowed: use debug, info, warn or error`},
-		{"log format", func(c *Config) { c.Log.Format = "xml" }, `log.format: "xml" is not allowed: use text or json`},
-		{"a log file without a name", func(c *Config) { c.Log.Output = "both" }, "log.output: both needs a file"},
-		{"a log file without use", func(c *Config) { c.Log.Output, c.Log.File = "stderr", "f" }, "log.file: nothing is written to it"},
-		{"the API at the address of a tcp listener", func(c *Config) { c.Admin.Address = c.Listeners[0].Address }, "admin.address: 0.0.0.0:1883 is the address of listeners[0], which speaks tcp"},
+		{"no listener", func(c *Config) { c.Listeners = nil }, "listeners: no client listener is configured"},
+		{"only statistics", func(c *Config) { c.Listeners = []Listener{NewListener("http", HTTP, "")} }, "listeners: no client listener is configured"},
+		{"no data directory", func(c *Config) { c.DataDir = "" }, "data_dir: a directory is required"},
+		{"log level", func(c *Config) { c.Log.Level = "loud" }, `log.level: "loud" is not valid; use debug, info, warn or error`},
+		{"log format", func(c *Config) { c.Log.Format = "xml" }, `log.format: "xml" is not valid; use text or json`},
+		{"a log file without a name", func(c *Config) { c.Log.Output = "both" }, "log.output: both requires log.file"},
+		{"a log file without use", func(c *Config) { c.Log.Output, c.Log.File = "stderr", "f" }, "log.file: has no effect if log.output is stderr"},
+		{"the API at the address of a tcp listener", func(c *Config) { c.Admin.Address = c.Listeners[0].Address }, "admin.address: 0.0.0.0:1883 is already used by listeners[0], whose protocol is tcp"},
 		{"the API at the address of a ws listener", func(c *Config) { c.Admin.Address = c.Listeners[1].Address }, ""},
 		{"the API with TLS at the address of a ws listener", func(c *Config) {
 			c.Admin.Address, c.Admin.TLS = c.Listeners[1].Address, Certificates{CertFile: "c", KeyFile: "k", MinimumVersion: "1.2"}
-		}, "admin.tls: 0.0.0.0:8083 is the address of a ws listener, which speaks no TLS"},
+		}, "admin.tls: 0.0.0.0:8083 is shared with a ws listener, which does not use TLS"},
 		{"administrators", admins("ann", "long enough", "bob", "long enough"), ""},
-		{"an administrator without a name", admins("", "long enough"), "admin.users[0].name: there is none"},
-		{"an administrator with a colon", admins("a:b", "long enough"), "admin.users[0].name: a name cannot have a colon"},
+		{"an administrator without a name", admins("", "long enough"), "admin.users[0].name: a name is required"},
+		{"an administrator with a colon", admins("a:b", "long enough"), "admin.users[0].name: HTTP basic authentication does not allow a colon"},
 		{"a password of the administrator", admins("admin", "long enough"), ""},
-		{"an administrator twice", admins("ann", "long enough", "ann", "long enough"), `admin.users[1].name: "ann" is the name of admin.users[0] already`},
-		{"an administrator without a password", admins("ann", ""), "admin.users[0].password: there is none"},
-		{"timeout", func(c *Config) { c.ShutdownTimeout = -1 }, `shutdown_timeout: "-1ns" is not allowed`},
-		{"address", first(func(l *Listener) { l.Address = "1883" }), `listeners[0].address: "1883" is not allowed: use host:port`},
-		{"an address in the cluster", func(c *Config) { c.Cluster.Address = "a.example" }, `cluster.address: "a.example" is not allowed: use host:port`},
-		{"port", first(func(l *Listener) { l.Address = ":99999" }), "listeners[0].address: port"},
+		{"an administrator twice", admins("ann", "long enough", "ann", "long enough"), `admin.users[1].name: the name "ann" is already used by admin.users[0]`},
+		{"an administrator without a password", admins("ann", ""), "admin.users[0].password: password or password_file is required"},
+		{"timeout", func(c *Config) { c.ShutdownTimeout = -1 }, `shutdown_timeout: "-1ns" is not valid`},
+		{"address", first(func(l *Listener) { l.Address = "1883" }), `listeners[0].address: "1883" is not valid; use host:port`},
+		{"an address in the cluster", func(c *Config) { c.Cluster.Address = "a.example" }, `cluster.address: "a.example" is not valid; use host:port`},
+		{"port", first(func(l *Listener) { l.Address = ":99999" }), "listeners[0].address: invalid port"},
 		{"unix", func(c *Config) { c.Put(NewListener("unix", Unix, "s.sock")) }, ""},
-		{"unix without a path", func(c *Config) { c.Put(NewListener("unix", Unix, "")) }, "listeners[2].address: there is none"},
-		{"an ID twice", func(c *Config) { c.Listeners[1].ID = "mqtt" }, "listeners[1].id: mqtt is the name of listeners[0] already"},
-		{"two listeners at one address", func(c *Config) { c.Listeners[1].Address = "127.0.0.1:1883" }, "listeners[1].address: 127.0.0.1:1883 is where listeners[0] listens already (0.0.0.0:1883)"},
+		{"unix without a path", func(c *Config) { c.Put(NewListener("unix", Unix, "")) }, "listeners[2].address: the path of the socket is required"},
+		{"an ID twice", func(c *Config) { c.Listeners[1].ID = "mqtt" }, "listeners[1].id: the name mqtt is already used by listeners[0]"},
+		{"two listeners at one address", func(c *Config) { c.Listeners[1].Address = "127.0.0.1:1883" }, "listeners[1].address: 127.0.0.1:1883 conflicts with listeners[0] (0.0.0.0:1883)"},
 		{"two listeners with a free port", func(c *Config) { c.Listeners[0].Address, c.Listeners[1].Address = ":0", ":0" }, ""},
 		{"two hosts", func(c *Config) { c.Listeners[0].Address, c.Listeners[1].Address = "127.0.0.1:1883", "[::1]:1883" }, ""},
 		{"TLS", tls(func(*Certificates) {}), ""},
-		{"TLS without a certificate", tls(func(c *Certificates) { c.CertFile = "" }), "listeners[0].tls.cert_file: TLS needs"},
-		{"TLS without a key", tls(func(c *Certificates) { c.KeyFile = "" }), "listeners[0].tls.key_file: TLS needs"},
-		{"identity alone", tls(func(c *Certificates) { c.Identity = CommonName }), "listeners[0].tls.identity: it has no effect without verify_client"},
-		{"a further certificate alone", tls(func(c *Certificates) { c.Others = []CertificatePair{{CertFile: "a"}} }), "listeners[0].tls.certificates[0]: a certificate needs both"},
-		{"verify without CA", tls(func(c *Certificates) { c.VerifyClient = Required }), "listeners[0].tls.client_ca_file: verifying"},
-		{"CA without verify", tls(func(c *Certificates) { c.CAFile = "a" }), "listeners[0].tls.client_ca_file: it has no effect"},
-		{"certificates without TLS", first(func(l *Listener) { l.TLS.CertFile = "c" }), "listeners[0].tls: certificates have no effect with the protocol tcp"},
-		{"path without WebSocket", first(func(l *Listener) { l.Path = "/x" }), "listeners[0].path: it has no effect with the protocol tcp"},
-		{"origins without WebSocket", first(func(l *Listener) { l.Origins = []string{"*"} }), "listeners[0].origins: it has no effect"},
-		{"mode without unix", first(func(l *Listener) { l.UnixMode = "0600" }), "listeners[0].unix_mode: it has no effect"},
+		{"TLS without a certificate", tls(func(c *Certificates) { c.CertFile = "" }), "listeners[0].tls.cert_file: TLS requires"},
+		{"TLS without a key", tls(func(c *Certificates) { c.KeyFile = "" }), "listeners[0].tls.key_file: TLS requires"},
+		{"identity alone", tls(func(c *Certificates) { c.Identity = CommonName }), "listeners[0].tls.identity: has no effect unless verify_client is set"},
+		{"a further certificate alone", tls(func(c *Certificates) { c.Others = []CertificatePair{{CertFile: "a"}} }), "listeners[0].tls.certificates[0]: cert_file and key_file must be set together"},
+		{"verify without CA", tls(func(c *Certificates) { c.VerifyClient = Required }), "listeners[0].tls.client_ca_file: verify_client requires"},
+		{"CA without verify", tls(func(c *Certificates) { c.CAFile = "a" }), "listeners[0].tls.client_ca_file: has no effect"},
+		{"certificates without TLS", first(func(l *Listener) { l.TLS.CertFile = "c" }), "listeners[0].tls: TLS settings have no effect with the protocol tcp"},
+		{"path without WebSocket", first(func(l *Listener) { l.Path = "/x" }), "listeners[0].path: has no effect with the protocol tcp"},
+		{"origins without WebSocket", first(func(l *Listener) { l.Origins = []string{"*"} }), "listeners[0].origins: has no effect"},
+		{"mode without unix", first(func(l *Listener) { l.UnixMode = "0600" }), "listeners[0].unix_mode: has no effect"},
 		{"connections of statistics", func(c *Config) {
 			l := NewListener("http", HTTP, "")
 			l.Connections = 1
 			c.Listeners = append(c.Listeners, l)
-		}, "listeners[2].maximum_connections: it has no effect"},
-		{"a setting of another service", func(c *Config) { c.Access.HTTP.URL, c.Access.HTTP.Wildcards = Secret{text: "http://x"}, true }, "access.http.wildcards: it has no effect without format: go-auth or emqx"},
-		{"burst alone", func(c *Config) { c.Limits.Bytes.Burst = 1 }, "limits.byte_rate.burst: it has no effect without per_second"},
-		{"a burst of a listener alone", first(func(l *Listener) { l.Messages.Burst = 1 }), "listeners[0].message_rate.burst: it has no effect without per_second"},
+		}, "listeners[2].maximum_connections: has no effect"},
+		{"a setting of another service", func(c *Config) { c.Access.HTTP.URL, c.Access.HTTP.Wildcards = Secret{text: "http://x"}, true }, "access.http.wildcards: has no effect unless format is go-auth or emqx"},
+		{"burst alone", func(c *Config) { c.Limits.Bytes.Burst = 1 }, "limits.byte_rate.burst: has no effect unless per_second is set"},
+		{"a burst of a listener alone", first(func(l *Listener) { l.Messages.Burst = 1 }), "listeners[0].message_rate.burst: has no effect unless per_second is set"},
 		{"a rate of statistics", func(c *Config) {
 			l := NewListener("http", HTTP, "")
 			l.Connects.PerSecond = 1
 			c.Put(l)
-		}, "listeners[2].connect_rate: it has no effect"},
+		}, "listeners[2].connect_rate: has no effect"},
 		{"rules of statistics", func(c *Config) {
 			l := NewListener("http", HTTP, "")
 			l.ACLFile = "acl"
 			c.Put(l)
-		}, "listeners[2].acl_file: it has no effect"},
+		}, "listeners[2].acl_file: has no effect"},
 		{"users at a page", func(c *Config) {
 			l := NewListener("h", HTTP, "")
 			l.Address, l.PasswordFile = "127.0.0.1:1", "users"
 			c.Listeners = append(c.Listeners, l)
-		}, "listeners[2].password_file: it has no effect"},
+		}, "listeners[2].password_file: has no effect"},
 		{"packet size of a page", func(c *Config) {
 			l := NewListener("h", HTTP, "")
 			l.Address, l.PacketSize = "127.0.0.1:1", 100
 			c.Listeners = append(c.Listeners, l)
-		}, "listeners[2].maximum_packet_size: it has no effect"},
-		{"larger packets", func(c *Config) { c.Listeners[1].PacketSize = 32 << 20 }, "listeners[1].maximum_packet_size: it is larger than capabilities.maximum_packet_size"},
+		}, "listeners[2].maximum_packet_size: has no effect"},
+		{"larger packets", func(c *Config) { c.Listeners[1].PacketSize = 32 << 20 }, "listeners[1].maximum_packet_size: must not exceed capabilities.maximum_packet_size"},
 		{"anonymous statistics", func(c *Config) {
 			l := NewListener("http", HTTP, "")
 			l.Anonymous = Nobody
 			c.Put(l)
-		}, "listeners[2].anonymous: it has no effect"},
-		{"Redis without a place", func(c *Config) { c.Store.Engine = Redis }, "store.redis_url: engine redis needs it"},
-		{"a place without Redis", func(c *Config) { c.Store.RedisURL.text = "redis://h" }, "store.redis_url: it has no effect with engine pebble"},
-		{"a rule without a filter", func(c *Config) { c.Store.Topics = []TopicDurability{{Durability: OS}} }, "store.topics[0].filter: there is none"},
+		}, "listeners[2].anonymous: has no effect"},
+		{"Redis without a place", func(c *Config) { c.Store.Engine = Redis }, "store.redis_url: the redis engine requires"},
+		{"a place without Redis", func(c *Config) { c.Store.RedisURL.text = "redis://h" }, "store.redis_url: applies only to the redis engine, not to pebble"},
+		{"a rule without a filter", func(c *Config) { c.Store.Topics = []TopicDurability{{Durability: OS}} }, "store.topics[0].filter: a topic filter is required"},
 		{
 			"too many watched topics", func(c *Config) { c.Metrics.Topics = slices.Repeat([]string{"a/#"}, 101) },
-			"metrics.topics: 101 filters: at most 100 can be watched",
+			"metrics.topics: 101 filters are listed; the maximum is 100",
 		},
 		{"durability of statistics", func(c *Config) {
 			l := NewListener("http", HTTP, "")
 			l.Durability = OS
 			c.Put(l)
-		}, "listeners[2].durability: it has no effect"},
-		{"proxies that nobody asks for", first(func(l *Listener) { l.ProxyTrusted = []string{"10.0.0.0/8"} }), "listeners[0].proxy_trusted: it has no effect"},
+		}, "listeners[2].durability: has no effect"},
+		{"proxies that nobody asks for", first(func(l *Listener) { l.ProxyTrusted = []string{"10.0.0.0/8"} }), "listeners[0].proxy_trusted: has no effect"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -129,9 +129,9 @@ func TestValidateNamesTheError(t *testing.T) {
 func TestValidateKnowsThePlace(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
-		{"the key", "listeners:\n  - protocol: tcp\n    path: /x\n", "f:3:11: listeners[0].path: it has no effect"},
-		{"the nearest one around", "listeners:\n  - protocol: tls\n    address: :1\n", "f:2:5: listeners[0].tls.cert_file: TLS needs"},
-		{"a default", "log: {output: file}", "f:1:15: log.output: file needs a file"},
+		{"the key", "listeners:\n  - protocol: tcp\n    path: /x\n", "f:3:11: listeners[0].path: has no effect"},
+		{"the nearest one around", "listeners:\n  - protocol: tls\n    address: :1\n", "f:2:5: listeners[0].tls.cert_file: TLS requires"},
+		{"a default", "log: {output: file}", "f:1:15: log.output: file requires log.file"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -189,8 +189,8 @@ func TestAdminCredentials(t *testing.T) {
 	}{
 		{Secret{text: "long enough"}, "long enough"},
 		{Secret{file: filepath.Join(dir, "long")}, "long enough"},
-		{Secret{text: "1234567"}, "admin.users[0]: the password has fewer than 8 characters, which can be guessed: use a longer one, or loopback: true"},
-		{Secret{file: filepath.Join(dir, "short")}, "admin.users[0]: the password has fewer than 8 characters, which can be guessed: use a longer one, or loopback: true"},
+		{Secret{text: "1234567"}, "admin.users[0]: the password is shorter than 8 characters and easy to guess; use a longer one, or set loopback: true"},
+		{Secret{file: filepath.Join(dir, "short")}, "admin.users[0]: the password is shorter than 8 characters and easy to guess; use a longer one, or set loopback: true"},
 		{Secret{file: dir}, "admin.users[0]: read secret: read " + dir + ": is a directory"},
 	} {
 		a := Admin{Users: []AdminUser{{Name: "ann", Password: tt.password}}}

@@ -36,7 +36,7 @@ func TestContentsOfReference(t *testing.T) {
 	for _, want := range []string{
 		"| [listeners\\[N\\].tls](#listenersntls) | `cert_file`, `key_file`, ",
 		"\n## listeners[N].tls\n",
-		"| [At the top](#at-the-top) | `data_dir`, ",
+		"| [Top-level settings](#top-level-settings) | `data_dir`, ",
 		"See [cluster.md](cluster.md).",
 	} {
 		if !strings.Contains(page, want) {

@@ -22,26 +22,26 @@ func TestMembersAreValidated(t *testing.T) {
 	proxied := "listeners: [{protocol: tcp, proxy_protocol: true, %s}]"
 	for text, want := range map[string]string{
 		twoMembers:                                   "",
-		changed("name: a, o", "o"):                   "members.name: there is none",
-		changed("name: a, o", "name: c, o"):          "members.address: there is none",
-		changed("name: b", "name: a"):                "a is listed already",
-		changed("name: b", "name: B_"):               "small letters",
-		changed(":2", ":1"):                          "is an address of member a",
-		changed("127.0.0.1:2", "b.example:2"):        "no loopback address",
-		changed("others", "listen: ':1', others"):    "no loopback address",
-		changed("others", "ca_file: ca, others"):     "name all three",
-		"members: {name: a, address: 'localhost:1'}": "there is no other member",
+		changed("name: a, o", "o"):                   "members.name: the name of this member is required",
+		changed("name: a, o", "name: c, o"):          "members.address: the host and port",
+		changed("name: b", "name: a"):                "a is listed twice",
+		changed("name: b", "name: B_"):               "lowercase letters",
+		changed(":2", ":1"):                          "is already used by member a",
+		changed("127.0.0.1:2", "b.example:2"):        "not a loopback address",
+		changed("others", "listen: ':1', others"):    "not a loopback address",
+		changed("others", "ca_file: ca, others"):     "must be set together",
+		"members: {name: a, address: 'localhost:1'}": "at least one other member is required",
 
-		twoMembers + "store: {engine: none}":             "use another engine",
-		twoMembers + "cluster: {address: '127.0.0.1:1'}": "the cluster has this port",
+		twoMembers + "store: {engine: none}":             "use an engine other than none",
+		twoMembers + "cluster: {address: '127.0.0.1:1'}": "already used by cluster.address",
 
-		twoMembers + "bridges: [{name: x, mqtt: {addresses: ['mqtt://h'], topics: [{filter: t, direction: both}]}}]": "would come back",
-		twoMembers + "bridges: [{name: x, mqtt: {addresses: ['mqtt://h'], topics: [{filter: t, direction: in}]}}]":   "client_id: there is none",
+		twoMembers + "bridges: [{name: x, mqtt: {addresses: ['mqtt://h'], topics: [{filter: t, direction: both}]}}]": "would return through another",
+		twoMembers + "bridges: [{name: x, mqtt: {addresses: ['mqtt://h'], topics: [{filter: t, direction: in}]}}]":   "client_id: client_id is required",
 
 		fmt.Sprintf(proxied, "proxy_trusted: [10.0.0.0/8], tls: {identity: common_name}"):               "",
-		fmt.Sprintf(proxied, "tls: {identity: common_name}"):                                            "everybody could claim",
+		fmt.Sprintf(proxied, "tls: {identity: common_name}"):                                            "any client could claim",
 		fmt.Sprintf(proxied, "proxy_trusted: [10.0.0.0/8], tls: {identity: "+SANDNS+"}"):                "only the common name",
-		fmt.Sprintf(proxied, "proxy_trusted: [10.0.0.0/8], tls: {identity: common_name, cert_file: c}"): "the proxy ends TLS",
+		fmt.Sprintf(proxied, "proxy_trusted: [10.0.0.0/8], tls: {identity: common_name, cert_file: c}"): "the proxy terminates TLS",
 	} {
 		if _, err := validated(text); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s\n%v, want %q", text, err, want)

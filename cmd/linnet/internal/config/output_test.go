@@ -159,10 +159,10 @@ func TestReference(t *testing.T) {
 			t.Errorf("%s: %v, %v", key, found, err)
 		}
 	}
-	if _, err := Lookup("log.levell"); err == nil || err.Error() != "there is no key log.levell: did you mean log.level?" {
+	if _, err := Lookup("log.levell"); err == nil || err.Error() != "unknown setting log.levell; did you mean log.level?" {
 		t.Errorf("%v", err)
 	}
-	if _, err := Lookup("zzzzzzzzzzzzzzzz"); err == nil || !strings.Contains(err.Error(), "linnet config doc lists all") {
+	if _, err := Lookup("zzzzzzzzzzzzzzzz"); err == nil || !strings.Contains(err.Error(), "run linnet config doc to list all") {
 		t.Errorf("%v", err)
 	}
 }

@@ -109,16 +109,16 @@ func TestRulesThatAreNotChanged(t *testing.T) {
 		edit       ruleEdit
 		want       string
 	}{
-		{"a list in brackets", "rules: [{name: a}]", adding("name: n"), "behind a dash"},
-		{"a file in braces", "{sys: {}}", adding("name: n"), "behind a dash"},
+		{"a list in brackets", "rules: [{name: a}]", adding("name: n"), "below it with a dash"},
+		{"a file in braces", "{sys: {}}", adding("name: n"), "below it with a dash"},
 		{"UTF-16", "\xff\xfe#\x00", adding("name: n"), "save it as UTF-8"},
-		{"no keys", "rules:\n- {}\n", switching(0, false), "no keys"},
-		{"no rule", "", adding("# nothing"), "not one rule"},
-		{"two rules", "", adding("- name: a\n- name: b"), "not one rule"},
-		{"no YAML", "", adding("name: [a"), "not YAML"},
+		{"no keys", "rules:\n- {}\n", switching(0, false), "the rule is empty"},
+		{"no rule", "", adding("# nothing"), "expected a single rule"},
+		{"two rules", "", adding("- name: a\n- name: b"), "expected a single rule"},
+		{"no YAML", "", adding("name: [a"), "invalid YAML"},
 		{"another key of the file", "", adding("name: a\ndata_dir: there"), "rules[0].data_dir"},
-		{"a line end of Unicode", "", adding("name: a\u2028data_dir: there"), "not one rule"},
-		{"a value from elsewhere", anchored, replacing(0, "name: *d"), "not YAML"},
+		{"a line end of Unicode", "", adding("name: a\u2028data_dir: there"), "expected a single rule"},
+		{"a value from elsewhere", anchored, replacing(0, "name: *d"), "invalid YAML"},
 		{"an anchor of another key", anchored, replacing(0, "name: &d there"), "more than one rule"},
 	} {
 		if have, err := edited(tt.file, tt.edit); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -122,7 +122,7 @@ func Number[T integer](p *T, def, lo, hi T) *Scalar {
 // Size holds a number of bytes from least to most.
 func Size[T integer](p *T, def, lo, hi T) *Scalar {
 	return &Scalar{
-		typeName: "size", want: "a size " + sizeRange(int64(lo), int64(hi)) + ", such as 64KiB or 1MiB",
+		typeName: "size", want: describeSize(int64(lo), int64(hi)),
 		def: formatSize(int64(def)),
 		read: func(text string) error {
 			n, err := ParseSize(text)
@@ -137,12 +137,16 @@ func Size[T integer](p *T, def, lo, hi T) *Scalar {
 	}
 }
 
-// sizeRange describes the bounds of a size. It omits an upper bound that is only the limit of the type.
-func sizeRange(lo, hi int64) string {
-	if hi == math.MaxInt64 {
-		return "of at least " + formatSize(lo)
+// describeSize describes the sizes from lo to hi. It omits an upper bound that is only the limit of the type.
+func describeSize(lo, hi int64) string {
+	example := ", such as 64KiB or 1MiB"
+	if lo > 64<<10 {
+		example = ", such as 512MiB or 2GiB"
 	}
-	return "from " + formatSize(lo) + " to " + formatSize(hi)
+	if hi == math.MaxInt64 {
+		return "a size of at least " + formatSize(lo) + example
+	}
+	return "a size from " + formatSize(lo) + " to " + formatSize(hi) + example
 }
 
 // Duration holds a time span from least to most, in whole steps.

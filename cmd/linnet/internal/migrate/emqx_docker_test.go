@@ -48,7 +48,7 @@ func TestEMQXInDocker(t *testing.T) {
 			files: map[string]string{"compose.yml": service + "image: emqx\n    volumes: [data:/opt/emqx/data]\n    environment: [EMQX_ALLOW_ANONYMOUS=false, EMQX_LOG__FILE__LEVEL=$LEVEL]"},
 			want: []string{
 				"listeners[0].anonymous = nobody", "listeners[1].anonymous = nobody", "where EMQX saves dashboard changes. All listeners are disabled.",
-				"EMQX_ALLOW_ANONYMOUS has no effect", "are empty: LEVEL",
+				"EMQX_ALLOW_ANONYMOUS has no effect", "treated as empty: LEVEL",
 			},
 		},
 		{
@@ -60,18 +60,18 @@ func TestEMQXInDocker(t *testing.T) {
 		{
 			name:  "the defaults of EMQX 6",
 			files: map[string]string{"compose.yml": service + data + "image: emqx/emqx-enterprise:6.2.1\n    ports: [1883-1884:1883-1884, 8883:8883]", "data/configs/cluster.hocon": ""},
-			want:  []string{"access.order.otherwise = deny", "listeners[0].address = 0.0.0.0:1883", "the listener ssl:default is left out"},
+			want:  []string{"access.order.otherwise = deny", "listeners[0].address = 0.0.0.0:1883", "listener ssl:default is not imported"},
 		},
 		{
 			name:  "an image with files of its own",
 			files: map[string]string{"compose.yml": service + data + "image: my/emqx\n    build: .", "data/configs/cluster.hocon": ""},
-			want:  []string{"listeners[0].anonymous = nobody", "which is not the default file", "the authorizer file"},
+			want:  []string{"listeners[0].anonymous = nobody", "which is not a default file", "file authorizer"},
 		},
 		{
 			name:    "variables alone",
 			named:   []string{},
 			environ: []string{"EMQX_NODE__DATA_DIR=DIR/empty", "EMQX_MQTT__MAX_INFLIGHT=3", "EMQX_MQTT__UPGRADE_QOS=true", "EMQX_LISTENER__TCP__EXTERNAL=1"},
-			want:    []string{"capabilities.maximum_inflight = 3", "listeners[0].anonymous = everybody", "EMQX_MQTT__UPGRADE_QOS", "EMQX_LISTENER__TCP__EXTERNAL is a setting of EMQX 4"},
+			want:    []string{"capabilities.maximum_inflight = 3", "listeners[0].anonymous = everybody", "EMQX_MQTT__UPGRADE_QOS", "EMQX_LISTENER__TCP__EXTERNAL is an EMQX 4 setting"},
 		},
 		{
 			name: "copies from the container",
@@ -82,9 +82,9 @@ func TestEMQXInDocker(t *testing.T) {
 			named: []string{"etc/emqx.conf", "emqx.env"},
 			want:  []string{"capabilities.maximum_inflight = 4", "limits.topic_levels = 3", "listeners[0].anonymous = everybody"},
 		},
-		{name: "nothing", named: []string{}, want: []string{"there is nothing to import"}},
+		{name: "nothing", named: []string{}, want: []string{"nothing to import"}},
 		{name: "EMQX 4", files: map[string]string{"compose.yml": service + "image: emqx/emqx:4.4.19"}, want: []string{"is for EMQX 4"}},
-		{name: "no EMQX", files: map[string]string{"compose.yml": service + "image: redis"}, want: []string{"no service has an image like emqx/emqx"}},
+		{name: "no EMQX", files: map[string]string{"compose.yml": service + "image: redis"}, want: []string{"no service uses an EMQX image such as emqx/emqx"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -153,7 +153,7 @@ func TestEMQXSettings(t *testing.T) {
 		}},
 		{"Redis without is_superuser", installation{
 			conf: `authentication = [{mechanism = password_based, backend = redis, server = "r:6379", cmd = "HMGET u:${username} password_hash"}]`,
-		}, []string{"although cmd does not read that field"}},
+		}, []string{"even though cmd does not read that field"}},
 		{"files and variables in their order", installation{
 			conf: "node {name = \"e@host\", data_dir = var}\nmqtt {max_inflight = 3, max_topic_levels = 3}\ninclude \"more.conf\"",
 			files: map[string]string{
@@ -172,10 +172,10 @@ func TestEMQXSettings(t *testing.T) {
 		{"the depth of chains", installation{
 			conf:  "listeners {ssl.default.ssl_options {verify = verify_peer, depth = 1}, wss.default.ssl_options {verify = verify_peer, depth = 10}}",
 			files: map[string]string{"etc/certs/cert.pem": ""},
-		}, []string{"has no equivalent: ssl:default also admits clients with longer chains"}},
+		}, []string{"has no equivalent. Listener ssl:default also accepts longer certificate chains"}},
 		{"a rule by address, and WebSockets", installation{
 			files: map[string]string{"etc/acl.conf": `{deny, {'or', [{ipaddrs, ["::1", "10.0.0.1"]}]}, all, ["#"]}.`},
-		}, []string{"acl.conf:1 depends on the client's address, but behind a proxy Linnet sees the proxy's at ws:default"}},
+		}, []string{"acl.conf:1 depends on the client's address, but behind a proxy, Linnet sees the proxy's address on ws:default"}},
 		{"a ban by address, and WebSockets", installation{exported: true}, []string{"the ban of "}},
 		{"a question with the address, and WebSockets", installation{
 			conf: `authorization.sources = [{type = mysql, server = m, query = "SELECT * FROM acl WHERE ip = ${peerhost}"}]`,
@@ -190,10 +190,10 @@ func TestEMQXSettings(t *testing.T) {
 			files: map[string]string{"etc/certs/cert.pem": ""},
 		}, []string{
 			"listeners[0].id = tcp:mine", "listeners[1].protocol = quic", "listeners[1].tls.verify_client = required", "listeners[2].id = coap:udp:u", "listeners[2].anonymous = everybody",
-			"listeners[3].address = 127.0.0.1:5684", "listener coap:dtls:d: nobody is admitted", "the gateway for stomp",
+			"listeners[3].address = 127.0.0.1:5684", "listener coap:dtls:d: all clients are refused", "the stomp gateway",
 		}},
 		{"CoAP with logins of its own", installation{conf: "gateway.coap {authentication {mechanism = jwt}, listeners.udp.u.bind = 5683}"}, []string{
-			"listeners[2].anonymous = nobody", "listener coap:udp:u: nobody is admitted",
+			"listeners[2].anonymous = nobody", "listener coap:udp:u: all clients are refused",
 		}},
 		{"zones and rates", installation{
 			conf: `zones.small.mqtt.max_packet_size = 64KB, listeners.tcp.z {bind = 1884, zone = small, messages_rate = "120/m", bytes_rate = "1MB/s"}`,
@@ -214,19 +214,19 @@ func TestEMQXSettings(t *testing.T) {
 			listeners.tcp.default.enable_authn = false
 			authentication = [{mechanism = password_based, backend = postgresql, ` + pg + `, query = "SELECT ${username}"}]
 			authorization.sources = [{type = postgresql, ` + pg + `, query = "SELECT ${username}"}, {type = file}]`,
-		}, []string{"access.order.rights = acl_file, postgresql", "access.order.otherwise = deny", "emqx.conf:4: the authorizer postgresql: only a part"}},
+		}, []string{"access.order.rights = acl_file, postgresql", "access.order.otherwise = deny", "emqx.conf:4: postgresql authorizer: only partially imported"}},
 		{"what clients expect", installation{
 			conf: `
 			rewrite = [{action = publish, source_topic = "a/#", re = "^a/(.+)$", dest_topic = "b/$1"}, {action = all, source_topic = c, re = c, dest_topic = d}]
 			auto_subscribe.topics = [{topic = "c/${clientid}", qos = 1, nl = 1}]
 			delayed.max_delayed_messages = 7, mqtt.exclusive_subscription = true`,
-		}, []string{"delayed.maximum_messages = 7", "capabilities.exclusive_subscription_available = true", "deny these subscriptions for d", "emqx.rewrite[0].filter = c", "emqx.rewrite[1].to = b/$1", "emqx.subscriptions[0].filter = c/${clientid}", "emqx.subscriptions[0].no_local = true"}},
+		}, []string{"delayed.maximum_messages = 7", "capabilities.exclusive_subscription_available = true", "ACL rules for these subscriptions in terms of d", "emqx.rewrite[0].filter = c", "emqx.rewrite[1].to = b/$1", "emqx.subscriptions[0].filter = c/${clientid}", "emqx.subscriptions[0].no_local = true"}},
 		{"no limits", installation{conf: "mqtt {max_mqueue_len = 0, max_topic_levels = 0, shared_subscription_strategy = local}"}, []string{
 			"queues.maximum_messages = 2147483647", "limits.topic_levels = none", "sessions.shared_strategy = random",
 		}},
 		{"a service whose certificate is not checked", installation{
 			conf: `authentication = [{mechanism = password_based, backend = http, url = "https://h", request_timeout = 20s}]`,
-		}, []string{"Linnet always checks this server's certificate", "access.http.timeout = 20s"}},
+		}, []string{"Linnet always verifies this server's certificate", "access.http.timeout = 20s"}},
 		{"actions and sources without a rule", installation{
 			conf: `
 			connectors {mqtt.c.server = "c:1", kafka_producer.k.bootstrap_hosts = "k:9092", http.h.url = "http://h"}
@@ -236,9 +236,9 @@ func TestEMQXSettings(t *testing.T) {
 			sources.mqtt.down {connector = c, parameters {topic = "cmd/#", local {topic = "from/${topic}", payload = "${payload}"}}}
 			sources.mqtt.whole {connector = c, parameters {topic = "x", local.topic = y}}`,
 		}, []string{
-			"bridges[0].http.headers = content-type: application/json", "has a placeholder in its URL path", "actions.http.b sends the whole message as JSON",
+			"bridges[0].http.headers = content-type: application/json", "has a placeholder in its URL path", "actions.http.b sends the entire message as JSON",
 			"rules[1].split = emqx(`SELECT * FROM \"k/#\"`, {action: \"kafka\", payload: \"${payload}\", \"properties.from\": \"${topic}\"})",
-			"bridges[2].mqtt.topics[0].local_prefix = from/", "sources.mqtt.whole works without a rule, but is not imported",
+			"bridges[2].mqtt.topics[0].local_prefix = from/", "sources.mqtt.whole is active without a rule, but is not imported",
 		}},
 		{"rules and bridges", installation{
 			conf: `
@@ -258,7 +258,7 @@ func TestEMQXSettings(t *testing.T) {
 			"rules[0].split = emqx(`SELECT payload.t AS t, clientid FROM \"s/+\" WHERE t > 3`, {action: \"http\", payload: \"${clientid} ${t}\"})",
 			"bridges[0].http.url = http://web/d", "bridges[0].http.body = ${payload}", "bridges[1].sql.statement = INSERT INTO r VALUES (${payload[0]})",
 			"rules[2].to[0].within = hot/#", "bridges[2].mqtt.addresses = mqtts://cloud:8883", "bridges[2].mqtt.topics[0].local_prefix = in/",
-			"rules[3].filters = up/#", "rules[3].to[0].bridge = old", "emqx.conf:9: the rule c is left out: rules read messages", "emqx.conf:10: the rule d is left out: influxdb:i",
+			"rules[3].filters = up/#", "rules[3].to[0].bridge = old", "emqx.conf:9: rule c is not imported: rules process messages", "emqx.conf:10: rule d is not imported: influxdb:i",
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -274,11 +274,11 @@ func TestEMQXInvalidInput(t *testing.T) {
 	for conf, want := range map[string]string{
 		"allow_anonymous = false":                  "is for EMQX 4",
 		"listener.tcp.external = 0.0.0.0:1883":     "is for EMQX 4",
-		"\nauthorization.no_match = dney":          `emqx.conf:2: "dney" is not allowed: use allow or deny`,
-		"listeners.tcp.default.enable_authn = yes": `emqx.conf:1: "yes" is not allowed`,
-		"mqtt.max_packet_size = 1XB":               `emqx.conf:1: "1XB" is not allowed: use something like 1MB`,
+		"\nauthorization.no_match = dney":          `emqx.conf:2: "dney" is not valid; use allow or deny`,
+		"listeners.tcp.default.enable_authn = yes": `emqx.conf:1: "yes" is not valid`,
+		"mqtt.max_packet_size = 1XB":               `emqx.conf:1: "1XB" is not valid; use a value such as 1MB`,
 		`listeners {tcp.default.enable = false, ws.default.enable = false, ssl.default.ssl_options.certfile = absent.pem}`: "absent.pem",
-		`include "auth.conf"`: "emqx.conf:1: the included file auth.conf is not there",
+		`include "auth.conf"`: "emqx.conf:1: included file auth.conf not found",
 		"\x1f\x8b":            "read export ",
 	} {
 		if _, err := (installation{conf: conf}).run(t); err == nil || !strings.Contains(err.Error(), want) {

@@ -85,25 +85,25 @@ func TestImportHMQRefuses(t *testing.T) {
 		{"another case", `{"PORT": "1883"}`, `did you mean "port"?`},
 		{"a slip inside tlsInfo", "{\n\"tlsInfo\": {\n\"verfy\": true}}", `hmq.json:3: unknown key "tlsInfo.verfy"; did you mean "verify"?`},
 		{"a strange key", `{"frobnicate": {}}`, `unknown key "frobnicate"; known keys: workerNum, port,`},
-		{"a key twice", `{"port": "1", "port": "2"}`, `key "port" comes twice`},
-		{"a port out of range", `{"port": "65536"}`, `key "port" is "65536", want a port number`},
-		{"a port in words", `{"port": "mqtt"}`, `want a port number`},
-		{"half a port", `{"port": 18.83}`, `want a port number`},
-		{"no port", `{"port": null}`, `want a port number`},
-		{"host is a number", `{"host": 1}`, `key "host" is 1, want a string`},
-		{"wsTLS in words", `{"wsTLS": "yes"}`, `key "wsTLS" is "yes", want true or false`},
-		{"a path without a slash", `{"wsPort": "1", "wsPath": "ws"}`, `key "wsPath" is "ws", want a path like "/ws"`},
-		{"workers in words", `{"workerNum": "many"}`, "want a number of workers"},
-		{"negative workers", `{"workerNum": -1}`, "want a number of workers"},
-		{"TLS without a pair", `{"tlsPort": "8883"}`, "need tlsInfo with certFile and keyFile"},
-		{"wss without a pair", `{"wsPort": "1888", "wsTLS": true}`, "need tlsInfo with certFile and keyFile"},
-		{"verify without a CA", `{"tlsPort": "8883", "tlsInfo": {"verify": true, "certFile": "c", "keyFile": "k"}}`, "needs tlsInfo.caFile"},
-		{"tlsInfo is no object", `{"tlsInfo": "cert.pem"}`, "want an object"},
-		{"a list", `[]`, "want an object"},
-		{"nothing at all", ``, "ends too early"},
+		{"a key twice", `{"port": "1", "port": "2"}`, `duplicate key "port"`},
+		{"a port out of range", `{"port": "65536"}`, `key "port" is "65536", expected a port number`},
+		{"a port in words", `{"port": "mqtt"}`, `expected a port number`},
+		{"half a port", `{"port": 18.83}`, `expected a port number`},
+		{"no port", `{"port": null}`, `expected a port number`},
+		{"host is a number", `{"host": 1}`, `key "host" is 1, expected a string`},
+		{"wsTLS in words", `{"wsTLS": "yes"}`, `key "wsTLS" is "yes", expected true or false`},
+		{"a path without a slash", `{"wsPort": "1", "wsPath": "ws"}`, `key "wsPath" is "ws", expected a path such as "/ws"`},
+		{"workers in words", `{"workerNum": "many"}`, "expected a number of workers"},
+		{"negative workers", `{"workerNum": -1}`, "expected a number of workers"},
+		{"TLS without a pair", `{"tlsPort": "8883"}`, "require tlsInfo with certFile and keyFile"},
+		{"wss without a pair", `{"wsPort": "1888", "wsTLS": true}`, "require tlsInfo with certFile and keyFile"},
+		{"verify without a CA", `{"tlsPort": "8883", "tlsInfo": {"verify": true, "certFile": "c", "keyFile": "k"}}`, "requires tlsInfo.caFile"},
+		{"tlsInfo is no object", `{"tlsInfo": "cert.pem"}`, "expected a JSON object"},
+		{"a list", `[]`, "expected a JSON object"},
+		{"nothing at all", ``, "unexpected end of JSON input"},
 		{"half an object", "{\n\"port\": \"1883\",\n", "hmq.json:2: "},
 		{"a trailing comma", `{"port": "1883",}`, "hmq.json:1: "},
-		{"something behind", `{} {}`, "behind the closing }"},
+		{"something behind", `{} {}`, "after the closing }"},
 		{"YAML", "port: 1883\n", "hmq.json:1: "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -143,7 +143,7 @@ func FuzzImportHMQ(f *testing.F) {
 		im := newImporter(HMQ, "f")
 		if im.hmqDirect(text) == nil {
 			if err := im.Config.Validate(); err != nil {
-				t.Errorf("accepted %q, but it is not valid: %v", text, err)
+				t.Errorf("accepted %q, but invalid URL: %v", text, err)
 			}
 		}
 	})

@@ -35,7 +35,7 @@ func TestLoad(t *testing.T) {
 	if c, err = Load(theirs, []string{"LINNET_LISTENERS_0_ADDRESS=:1"}); err != nil || len(c.Listeners) != 1 || c.Listeners[0].Address != ":1" {
 		t.Errorf("a file of hmq: %v, %+v", err, c)
 	}
-	if _, err = Load(file("both", "log: {level: loud}"), []string{"LINNET_SYS_INTERVAL=x"}); err == nil || !strings.HasPrefix(err.Error(), "2 mistakes") {
+	if _, err = Load(file("both", "log: {level: loud}"), []string{"LINNET_SYS_INTERVAL=x"}); err == nil || !strings.HasPrefix(err.Error(), "2 errors") {
 		t.Errorf("mistakes in file and environment: %v", err)
 	}
 }
@@ -43,9 +43,9 @@ func TestLoad(t *testing.T) {
 // Files that are not ours, and cannot be run as they are, are known by their keys.
 func TestLoadNamesTheImport(t *testing.T) {
 	t.Parallel()
-	const want = "2 mistakes in the configuration:\n" +
-		"  f: this looks like a file of comqtt: linnet config import comqtt f prints the equivalent\n" +
-		"  f:1:1: mqtt: there is no such key: write listeners: "
+	const want = "2 errors in the configuration:\n" +
+		"  f: this looks like a configuration file for comqtt; convert it with linnet config import comqtt f\n" +
+		"  f:1:1: mqtt: unknown setting; use listeners: "
 	if _, err := parse("f", []byte("mqtt:\n  tcp: :1883\n"), nil); err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("have\n%s\nwant\n%s", err, want)
 	}

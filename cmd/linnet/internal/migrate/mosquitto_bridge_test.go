@@ -109,13 +109,13 @@ func TestMosquittoBridgeAddresses(t *testing.T) {
 		t.Errorf("%s is at %s", b.Name, got)
 	}
 	for text, want := range map[string]string{
-		"address h\n":                              "behind a line that begins with connection",
-		"connection c\naddress h:0\ntopic t\n":     `"h:0" is not allowed`,
-		"connection c\naddress h\naddress i\n":     "write all addresses into one",
-		"connection c\naddress h\ntopic t up\n":    `"up" is not allowed`,
-		"connection c\naddress h\ntopic t out 3\n": `"3" is not allowed`,
-		"connection c\naddress h\n":                "mqtt.topics: nothing is shared",
-		"connection c\ntopic t\n":                  "mqtt.addresses: there are none",
+		"address h\n":                              "after a connection line",
+		"connection c\naddress h:0\ntopic t\n":     `"h:0" is not valid`,
+		"connection c\naddress h\naddress i\n":     "list all addresses on one line",
+		"connection c\naddress h\ntopic t up\n":    `"up" is not valid`,
+		"connection c\naddress h\ntopic t out 3\n": `"3" is not valid`,
+		"connection c\naddress h\n":                "mqtt.topics: at least one topic is required",
+		"connection c\ntopic t\n":                  "mqtt.addresses: at least one address is required",
 		"connection c\nbridge_cafil x\n":           "did you mean bridge_cafile",
 	} {
 		if _, err := Import(Mosquitto, "f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
@@ -135,7 +135,7 @@ func TestMosquittoBridgeQueue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Join(cfg.Imported.Unstored, " "); !strings.Contains(got, "let its bridges connect before you stop it") {
+	if got := strings.Join(cfg.Imported.Unstored, " "); !strings.Contains(got, "Let its bridges connect and deliver them before you stop it") {
 		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -20,10 +20,10 @@ func TestDataDirOfMosquitto(t *testing.T) {
 	}{
 		{"at first", nil, false, ""},
 		{"afterwards", []string{"DB/linnet/store/"}, false, ""},
-		{"after an upgrade", []string{"linnet-data/store/"}, true, "move them: mv HERE/linnet-data DB/linnet. "},
-		{"after another start elsewhere", []string{"linnet-data/store/", "linnet-data/mosquitto.done", "DB/linnet/store/"}, true, "move them: mv DB/linnet DB/linnet.old && mv HERE/linnet-data DB/linnet. "},
-		{"beside another broker's", []string{"linnet-data/store/", "DB/linnet/store/"}, false, "are not used"},
-		{"with a store elsewhere", []string{"linnet-data/admin-secret"}, true, "the data stay in "},
+		{"after an upgrade", []string{"linnet-data/store/"}, true, "move it: mv HERE/linnet-data DB/linnet. "},
+		{"after another start elsewhere", []string{"linnet-data/store/", "linnet-data/mosquitto.done", "DB/linnet/store/"}, true, "move it: mv DB/linnet DB/linnet.old && mv HERE/linnet-data DB/linnet. "},
+		{"beside another broker's", []string{"linnet-data/store/", "DB/linnet/store/"}, false, "is ignored"},
+		{"with a store elsewhere", []string{"linnet-data/admin-secret"}, true, "using the existing data directory "},
 		{"after a start that failed", []string{"linnet-data/lock"}, false, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -36,10 +36,10 @@ func TestGoAuthFiles(t *testing.T) {
 	t.Parallel()
 	for rules, remedy := range map[string]string{
 		"pattern read news\r\n\r\nuser ann\r\ntopic deny a/b\r\ntopic a/#\r\ntopic subscribe\r\n": "",
-		"# all\ntopic read news\n":        "line 2 (use pattern in place of topic",
-		"user ann\ntopic subscribe a/#\n": "line 2 (use read in place of subscribe",
-		"user ann\npattern deny secret\n": "line 2 (use a line topic deny below each user",
-		"topic deny secret\nuser ann\n":   "line 1 (use a line topic deny below each user",
+		"# all\ntopic read news\n":        "line 2 (use pattern instead of topic",
+		"user ann\ntopic subscribe a/#\n": "line 2 (use read instead of subscribe",
+		"user ann\npattern deny secret\n": "line 2 (use a topic deny line under each user",
+		"topic deny secret\nuser ann\n":   "line 1 (use a topic deny line under each user",
 	} {
 		file := filepath.Join(t.TempDir(), "acl")
 		if err := os.WriteFile(file, []byte(rules), 0o600); err != nil {

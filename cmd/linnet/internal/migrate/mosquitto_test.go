@@ -70,11 +70,11 @@ func TestMosquittoListeners(t *testing.T) {
 		{"a prefix for identifiers", "clientid_prefixes secure-\nlistener 1883\npassword_file p\n", []string{"tcp :1883 nobody"}, ""},
 		{"a prefix with a placeholder", "clientid_prefixes %u-\nlistener 1883\npassword_file p\n", []string{"tcp 127.0.0.1:1883 shut"}, "clientid_prefixes %u-"},
 		{"user names for identifiers", "listener 1883\npassword_file p\nuse_username_as_clientid true\n", []string{"tcp :1883 nobody"}, ""},
-		{"and a prefix", "clientid_prefixes a\nlistener 1883\npassword_file p\nuse_username_as_clientid true\n", []string{"tcp 127.0.0.1:1883 shut"}, "use_username_as_clientid beside clientid_prefixes"},
+		{"and a prefix", "clientid_prefixes a\nlistener 1883\npassword_file p\nuse_username_as_clientid true\n", []string{"tcp 127.0.0.1:1883 shut"}, "use_username_as_clientid combined with clientid_prefixes"},
 		{
 			"user names that nobody proves", "per_listener_settings true\nlistener 1883\nallow_anonymous true\nuse_username_as_clientid true\nlistener 1884\npassword_file p\n",
 			[]string{"tcp 127.0.0.1:1883 shut", "tcp :1884 nobody p"},
-			"use_username_as_clientid where nobody has to log in",
+			"use_username_as_clientid without authentication",
 		},
 		{"a mount point", "listener 1883\nmount_point site1/\nlistener 1884\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut", "tcp :1884 everybody"}, "mount_point site1/"},
 		{"a plugin", "plugin /usr/lib/mosquitto_dynamic_security.so\nplugin_opt_config_file x\nlistener 1883\nallow_anonymous false\n", []string{"tcp 127.0.0.1:1883 shut"}, "plugin /usr"},
@@ -84,10 +84,10 @@ func TestMosquittoListeners(t *testing.T) {
 		{"a whole subject", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_subject_as_username true\n", []string{"tls 127.0.0.1:8883 shut"}, "use_subject_as_username"},
 		{"not a whole subject", "listener 8883\n" + pair + "use_subject_as_username false\nallow_anonymous true\n", []string{"tls :8883 everybody"}, ""},
 		{"certificates without TLS", "listener 1883\nrequire_certificate true\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut"}, "require_certificate"},
-		{"certificates at a Unix socket", "listener 0 /s\n" + pair + "allow_anonymous true\n", []string{"unix /s shut"}, "certfile c"},
-		{"two that are shut at one port", "listener 1883 10.0.0.1\nlistener 1883 10.0.0.2\nallow_anonymous true\nclientid_prefixes *\n", []string{"tcp 127.0.0.1:1883 shut"}, "listener 1883 10.0.0.2: it is left out"},
+		{"certificates on a Unix socket", "listener 0 /s\n" + pair + "allow_anonymous true\n", []string{"unix /s shut"}, "certfile c"},
+		{"two that are shut at one port", "listener 1883 10.0.0.1\nlistener 1883 10.0.0.2\nallow_anonymous true\nclientid_prefixes *\n", []string{"tcp 127.0.0.1:1883 shut"}, "listener 1883 10.0.0.2: not imported"},
 		{"a bridge", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_cafile x\n", []string{"tcp 127.0.0.1:1883 loopback"}, ""},
-		{"a bridge with a key", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_identity x\nbridge_psk 1\n", []string{"tcp 127.0.0.1:1883 loopback"}, "connection cloud: nothing is bridged, since there is no equivalent of bridge_identity, bridge_psk"},
+		{"a bridge with a key", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_identity x\nbridge_psk 1\n", []string{"tcp 127.0.0.1:1883 loopback"}, "connection cloud: the bridge is not imported, because Linnet has no equivalent of bridge_identity, bridge_psk"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -101,7 +101,7 @@ func TestMosquittoListeners(t *testing.T) {
 			if got := strings.Join(cfg.Imported.Missing, "\n"); !strings.Contains(got, tt.missing) || (got == "") != (tt.missing == "") {
 				t.Errorf("missing %q, want %q", got, tt.missing)
 			}
-			if file := cfg.File(); tt.missing != "" && !strings.Contains(file, "# MISSING, and it matters:") {
+			if file := cfg.File(); tt.missing != "" && !strings.Contains(file, "# ACTION REQUIRED, important settings were not imported:") {
 				t.Errorf("the file does not tell:\n%s", file)
 			}
 		})
@@ -176,15 +176,15 @@ func TestMosquittoAboveTheListener(t *testing.T) {
 	t.Parallel()
 	const each = "per_listener_settings true\n"
 	for _, tt := range []struct{ name, text, warning, mistake string }{
-		{"users", each + "password_file p\nlistener 1884\n", "listener 1884: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: with per_listener_settings, what stands above the line listener (line 2) is for", ""},
+		{"users", each + "password_file p\nlistener 1884\n", "listener 1884: all clients are refused, as in Mosquitto, because it has neither password_file nor allow_anonymous true: with per_listener_settings, settings before the listener line (line 2) apply to", ""},
 		{"everybody", each + "allow_anonymous true\nlistener 1884\n", "(line 2)", ""},
-		{"nothing", "listener 1884\n", "listener 1884: nobody is admitted, as in Mosquitto, since it has neither password_file nor allow_anonymous true: add one of them", ""},
+		{"nothing", "listener 1884\n", "listener 1884: all clients are refused, as in Mosquitto, because it has neither password_file nor allow_anonymous true: add one of these settings", ""},
 		{"users below", each + "listener 1884\npassword_file p\n", "", ""},
-		{"users of the default listener", each + "port 1884\npassword_file p\n", "listener 1884: clients without a user name are refused, though Mosquitto 2.0 admits them", ""},
-		{"users of this machine", "allow_anonymous false\npassword_file p\n", "listener 1883 127.0.0.1: clients without a user name are refused, though", ""},
+		{"users of the default listener", each + "port 1884\npassword_file p\n", "listener 1884: clients without a user name are refused, although Mosquitto 2.0 allows them", ""},
+		{"users of this machine", "allow_anonymous false\npassword_file p\n", "listener 1883 127.0.0.1: clients without a user name are refused, although", ""},
 		{"users of all", "password_file p\nlistener 1884\n", "", ""},
-		{"at the default port", each + "password_file p\nlistener 1883\n", "", "f:3:1: listener: the default listener is at this port"},
-		{"a limit at the default port", "max_connections 5\nlistener 1883\nallow_anonymous true\n", "", "f:2:1: listener: the default listener is at this port"},
+		{"at the default port", each + "password_file p\nlistener 1883\n", "", "f:3:1: listener: the default listener already uses this port"},
+		{"a limit at the default port", "max_connections 5\nlistener 1883\nallow_anonymous true\n", "", "f:2:1: listener: the default listener already uses this port"},
 		{"another address", "bind_address 127.0.0.1\nlistener 1883 127.0.0.2\nallow_anonymous true\n", "", ""},
 	} {
 		c, err := Import(Mosquitto, "f", []byte(tt.text))

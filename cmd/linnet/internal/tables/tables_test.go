@@ -58,12 +58,12 @@ func TestFiles(t *testing.T) {
 		{"an object", `{"6": 1, "7": "cellar"}`, "", `"cellar"`},
 		{"a list", `[{"n": 18446744073709551615, "id": 7}]`, "id", `{"n": 18446744073709551615, "id": 7}`},
 		{"no such row", "id\n8\n", "", ""},
-		{"a key twice", "id\n7\n7\n", "", "line 3: the key 7 comes twice"},
-		{"no such column", "id,a\n", "name", "there is no column name for the key, only id, a"},
+		{"a key twice", "id\n7\n7\n", "", "line 3: duplicate key 7"},
+		{"no such column", "id,a\n", "name", "unknown key column name; the columns are id, a"},
 		{"a field too many", "id,a\n7,b,c\n", "", "record on line 2: wrong number of fields"},
 		{"Windows-1252", "id,a\n7,K\xfcche\n", "", "UTF-8"},
-		{"cut off", "[\n{\"id\": 7", "", "line 2: it is no JSON"},
-		{"empty", "", "", "it is empty"},
+		{"cut off", "[\n{\"id\": 7", "", "line 2: invalid JSON"},
+		{"empty", "", "", "the file is empty"},
 	} {
 		path := filepath.Join(t.TempDir(), "table")
 		write(t, path, tt.text)
@@ -92,13 +92,13 @@ func TestSpreadsheets(t *testing.T) {
 		{text: ",,\n,id,room\n,7,attic\n", want: attic},
 		{text: "id;room\n7;attic\n8;a, b, c\n", want: attic},
 		{text: "id\n7\na|b\n", want: `{"id":7}`},
-		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic, warning: "line 1 is taken for a title, and line 3"},
+		{text: "Device list,\n,\nid,room\n7,attic\n", want: attic, warning: "line 1 is treated as a title and line 3"},
 		{text: "Devices, 2026\n\nid;room\n7;attic\n", want: attic, warning: "title"},
-		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", want: `{"Devices":7,"today":"attic"}`, warning: "delete any lines above the names"},
+		{text: "Devices,today,\nid,room,floor\n7,attic,top\n", want: `{"Devices":7,"today":"attic"}`, warning: "delete any lines above the header row"},
 		{text: "id,room,\n7,attic,x\n", want: attic, warning: "column 3 has values but no name"},
 		{text: "id,\n7,30\n", want: `{"id":7}`, warning: "column 2 has values but no name"},
 		{text: "id,room,room\n7,cellar,attic\n", want: attic, warning: "columns 2 and 3 are both named room"},
-		{text: "id,room\n7,attic\n,hall\n", want: attic, warning: "line 3 is left out"},
+		{text: "id,room\n7,attic\n,hall\n", want: attic, warning: "line 3 is skipped"},
 
 		{text: "id,limit\n7,30.50\n8,1.5\n", want: limit("30.50")},
 		{text: "id,limit\n7,1.800\n", want: limit("1.800")},
@@ -108,23 +108,23 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id;limit\n7;1.234,5\n", want: limit("1234.5")},
 		{text: "id,limit\n7,\"-1,234.5\"\n", want: limit("-1234.5")},
 		{text: "id,limit\n7,192.168.100.200\n", want: limit(`"192.168.100.200"`)},
-		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as a whole number"},
-		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as a whole number"},
-		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as a whole number"},
-		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as a whole number"},
-		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
+		{text: "id;limit\n7;1.800\n8;30,5\n", want: limit("1800"), warning: "line 2, column limit: 1.800 is read as an integer"},
+		{text: "id;limit\n7;1,800\n8;30.5\n", want: limit("1800"), warning: "1,800 is read as an integer"},
+		{text: "id,limit\n7,\"1,800\"\n8,30.5\n", want: limit("1800"), warning: "1,800 is read as an integer"},
+		{text: "id;limit;a\n7;1.800;2,5\n", want: `{"id":7,"limit":1800,"a":2.5}`, warning: "1.800 is read as an integer"},
+		{text: "id;limit\n7;1.800\n8;900\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
 		{text: "id\tlimit\ta\n7\t1.800\t2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`},
-		{text: "id;limit;a\n7;1.800;2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`, warning: "1.800 is read as a fraction, but"},
+		{text: "id;limit;a\n7;1.800;2.5\n", want: `{"id":7,"limit":1.800,"a":2.5}`, warning: "1.800 is read as a decimal number, but"},
 		{text: "id,limit\n7,\"1,800\"\n", want: limit(`"1,800"`), warning: "is read as a string"},
 		{text: "id\tlimit\n7\t30,5\n", want: limit(`"30,5"`), warning: "set decimal_mark"},
 		{text: "id,limit\n7,\"1,2\"\n8,3\n", want: limit(`"1,2"`), warning: "1,2 is read as a string"},
-		{text: "id,limit,a\n7,1.800,\"2,5\"\n", want: `{"id":7,"limit":1.800,"a":"2,5"}`, warning: "1.800 is read as a fraction, but"},
-		{text: "id\tlimit\n6\t30,5\n7\t1.800\n8\t2.5\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
-		{text: "id;limit\n5;1\n6;n/a\n7;1.800\n", want: limit("1.800"), warning: "1.800 is read as a fraction, but"},
+		{text: "id,limit,a\n7,1.800,\"2,5\"\n", want: `{"id":7,"limit":1.800,"a":"2,5"}`, warning: "1.800 is read as a decimal number, but"},
+		{text: "id\tlimit\n6\t30,5\n7\t1.800\n8\t2.5\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
+		{text: "id;limit\n5;1\n6;n/a\n7;1.800\n", want: limit("1.800"), warning: "1.800 is read as a decimal number, but"},
 		{text: "id;limit\n7;1 800\n8;900\n", want: limit(`"1 800"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,#DIV/0!\n8,1\n9,2\n", want: limit(`"#DIV/0!"`), warning: "other cells are numbers"},
 		{text: "id,limit\n7,007\n8,100\n9,200\n", want: limit(`"007"`)},
-		{text: "id,limit\n7,1\n3.56938E+14,2\n", want: limit("1"), warning: "may have rounded it"},
+		{text: "id,limit\n7,1\n3.56938E+14,2\n", want: limit("1"), warning: "might have rounded it"},
 		{text: "id,firmware\n7,1.10\n", want: `{"id":7,"firmware":1.10}`, warning: "add the column to string_columns"},
 		{text: "id,limit\n7,1.10\n", table: config.Table{StringColumns: []string{"limit"}}, want: limit(`"1.10"`)},
 		{text: "id;limit\n7;1.800\n8;1.234.567\n", table: config.Table{DecimalMark: "comma"}, want: limit("1800")},
@@ -132,9 +132,9 @@ func TestSpreadsheets(t *testing.T) {
 		{text: "id\tlimit\n7\t30,5\n", table: config.Table{DecimalMark: "comma"}, want: limit("30.5")},
 
 		{text: `[{"id":7,"room":"attic"}]`, want: attic},
-		{text: `[{"alarm":"x","id":7}]`, warning: "first field, alarm, and not by id"},
-		{text: `[{"id":7,"room":"attic"},{"room":"hall","id":8}]`, want: attic, warning: "row 2 is found by its first field, room"},
-		{text: `{"devices":[{"id":7}]}`, warning: "the list devices is one row"},
+		{text: `[{"alarm":"x","id":7}]`, warning: "first field, alarm, not by id"},
+		{text: `[{"id":7,"room":"attic"},{"room":"hall","id":8}]`, want: attic, warning: "row 2 is keyed by its first field, room"},
+		{text: `{"devices":[{"id":7}]}`, warning: "the list devices is read as a single row"},
 	} {
 		tt.table.File = filepath.Join(t.TempDir(), "table")
 		write(t, tt.table.File, tt.text)
@@ -157,7 +157,7 @@ func TestSeparatorsAgree(t *testing.T) {
 				got := newRows()
 				err := readCSV(got, []byte("id"+separator+"limit\n"+body), &config.Table{})
 				if err != nil || string(got.byKey["a"]) != `{"id":"a","limit":1800}` || string(got.byKey["b"]) != `{"id":"b","limit":30.5}` ||
-					len(got.warnings) != 1 || !strings.Contains(got.warnings[0], cells[0]+" is read as a whole number") {
+					len(got.warnings) != 1 || !strings.Contains(got.warnings[0], cells[0]+" is read as an integer") {
 					t.Errorf("%q: %v, %s, %q", body, err, got.byKey, got.warnings)
 				}
 			}
@@ -180,9 +180,9 @@ func TestFilesThatAreNoTables(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{"list.yaml", "- id: a\n  room: attic\n", "YAML"},
-		{"comment.json", "// devices\n[{\"id\": 7}]", "it is not JSON"},
-		{"book.xlsx", "PK\x03\x04\x00", "save it as CSV"},
-		{"other.csv", "id,room\n", "there is no column firmware for string_columns, only id, room"},
+		{"comment.json", "// devices\n[{\"id\": 7}]", "invalid JSON: the file must start with"},
+		{"book.xlsx", "PK\x03\x04\x00", "save the file as CSV"},
+		{"other.csv", "id,room\n", "string_columns: unknown column firmware; the columns are id, room"},
 	} {
 		c := config.Table{File: filepath.Join(t.TempDir(), tt.name), StringColumns: []string{"firmware"}}
 		write(t, c.File, tt.text)

@@ -51,15 +51,15 @@ func TestDocument(t *testing.T) {
 		{"a variable as it stands", "a = [1]", "0.0.0.0:1883 #", "{a=[0.0.0.0:1883 #]}"},
 		{"a variable with an object", "a = [{b = 1}]", `{c = "2"}`, "{a=[{b=1 c=2}]}"},
 
-		{"missing include", "\ninclude \"none.conf\"", "", "f:2: the included file none.conf is not there"},
-		{"endless include", `include "loop.conf"`, "", "loop.conf:1: there are too many includes"},
-		{"open quote", "a = 1\nb = \"secret", "", "f:2: a quote is not closed"},
-		{"open brace", "a {\nb = 1", "", "f:2: a } is missing"},
-		{"open bracket", "a = [1,", "", "f:1: a value is missing"},
+		{"missing include", "\ninclude \"none.conf\"", "", "f:2: included file none.conf not found"},
+		{"endless include", `include "loop.conf"`, "", "loop.conf:1: too many includes"},
+		{"open quote", "a = 1\nb = \"secret", "", "f:2: unterminated quote"},
+		{"open brace", "a {\nb = 1", "", "f:2: missing }"},
+		{"open bracket", "a = [1,", "", "f:1: missing value"},
 		{"address without quotes", "a = 0.0.0.0:1883", "", "f:1: expected key = value"},
-		{"unknown substitution", "a = ${b}", "", "f:1: ${b} is neither a key nor a variable"},
-		{"circle", "a = ${b}\nb = ${a}", "", "is neither a key nor a variable"},
-		{"doubling", doubling, "", "substitutions make too much"},
+		{"unknown substitution", "a = ${b}", "", "f:1: ${b} is neither a setting nor an environment variable"},
+		{"circle", "a = ${b}\nb = ${a}", "", "is neither a setting nor an environment variable"},
+		{"doubling", doubling, "", "substitutions make this value too large"},
 		{"deep", "a = " + strings.Repeat("[", 1000), "", "f:1: values are nested too deeply"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

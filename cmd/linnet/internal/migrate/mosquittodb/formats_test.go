@@ -133,15 +133,15 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 		data []byte
 		want string
 	}{
-		{"empty", nil, "it is no mosquitto.db"},
-		{"another file", []byte("listener 1883 and so on, much longer"), "it is no mosquitto.db"},
+		{"empty", nil, "not a mosquitto.db file"},
+		{"another file", []byte("listener 1883 and so on, much longer"), "not a mosquitto.db file"},
 		{"SQLite", []byte("SQLite format 3\x00 and so on, much longer"), "persist-sqlite"},
-		{"newer", database(7, binary.LittleEndian), "its format is version 7, this release reads versions 3 to 6"},
-		{"older", database(2, binary.LittleEndian), "its format is version 2"},
-		{"cut in a chunk", whole[:60], "damaged at byte 47 of 60: a chunk has 60 bytes, and the file only 5 more"},
-		{"cut in a head", whole[:50], "damaged at byte 47 of 50: the file ends within the head of a chunk"},
-		{"a length too large", append(whole[:47:47], "\x00\x00\x00\x04\xFF\xFF\xFF\xFF12345678"...), "a chunk has 4294967295 bytes, and the file only 8 more"},
-		{"contents too short", append(whole[:47:47], "\x00\x00\x00\x04\x00\x00\x00\x021234"...), "damaged at byte 47 of 59: a chunk of kind 4 and 2 bytes: it is shorter than its contents say"},
+		{"newer", database(7, binary.LittleEndian), "unsupported format version 7; this release reads versions 3 to 6"},
+		{"older", database(2, binary.LittleEndian), "unsupported format version 2"},
+		{"cut in a chunk", whole[:60], "corrupt at byte 47 of 60: a chunk has 60 bytes, but only 5 remain"},
+		{"cut in a head", whole[:50], "corrupt at byte 47 of 50: unexpected end of file in a chunk header"},
+		{"a length too large", append(whole[:47:47], "\x00\x00\x00\x04\xFF\xFF\xFF\xFF12345678"...), "a chunk has 4294967295 bytes, but only 8 remain"},
+		{"contents too short", append(whole[:47:47], "\x00\x00\x00\x04\x00\x00\x00\x021234"...), "corrupt at byte 47 of 59: chunk of type 4 with 2 bytes: the chunk is truncated"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
