@@ -350,14 +350,14 @@ func noneOr(p *int) *Scalar {
 func (r *Rate) keys(what, unset string) Keys {
 	return Keys{
 		{"per_second", restart, or(Number(&r.PerSecond, 0, 1, math.MaxInt32), &r.PerSecond, unset).defaulting(unset), what + " per second, on average."},
-		{"burst", restart, or(Number(&r.Burst, 0, 1, math.MaxInt32), &r.Burst, "second").defaulting("second"), "Maximum burst after an idle period. With second, the burst equals per_second."},
+		{"burst", restart, or(Number(&r.Burst, 0, 1, math.MaxInt32), &r.Burst, "second").defaulting("second"), "Maximum burst after an idle period. The value \"second\" sets it to per_second."},
 	}
 }
 
 func (r *Rate) sizes(unset string) Keys {
 	return Keys{
 		{"per_second", restart, or(Size(&r.PerSecond, 0, 1, math.MaxInt64), &r.PerSecond, unset).defaulting(unset), "Bytes per second, on average."},
-		{"burst", restart, or(Size(&r.Burst, 0, 1, math.MaxInt64), &r.Burst, "second").defaulting("second"), "Maximum burst after an idle period. With second, the burst equals per_second."},
+		{"burst", restart, or(Size(&r.Burst, 0, 1, math.MaxInt64), &r.Burst, "second").defaulting("second"), "Maximum burst after an idle period. The value \"second\" sets it to per_second."},
 	}
 }
 

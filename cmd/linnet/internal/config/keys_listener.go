@@ -14,12 +14,12 @@ import (
 
 func (l *Listener) keys() Keys {
 	return Keys{
-		{"id", restart, AnyText(&l.ID, "", "a unique name"), "Name used in logs and metrics. Default: derived from the protocol; the first tcp listener is named mqtt."},
+		{"id", restart, AnyText(&l.ID, "", "a unique name"), "Name that identifies the listener in logs, metrics and stored sessions. Default: derived from the protocol; the first tcp listener is named mqtt."},
 		{
 			"protocol", restart, Choice(&l.Protocol, TCP, protocolNames()...),
 			"Protocol of the listener. tcp, tls, ws, wss, unix and quic carry MQTT over TCP, TLS, WebSocket, a Unix socket or QUIC (see docs/quic.md). coap " +
-				"and coaps carry CoAP, unencrypted or over DTLS (see docs/coap.md). http serves statistics as JSON, and its status 200 can be used as " +
-				"a health check. sources accepts HTTP requests from other services (see docs/sources.md).",
+				"and coaps carry CoAP, unencrypted or over DTLS (see docs/coap.md). An http listener serves statistics as JSON, and its status 200 can be used as " +
+				"a health check. A sources listener accepts HTTP requests from other services (see docs/sources.md).",
 		},
 		{
 			"address", restart, AnyText(&l.Address, "", "host:port, or a path for protocol unix"),
