@@ -133,8 +133,9 @@ sparkplug: ## run the tester of the Eclipse Sparkplug TCK: make sparkplug DIR=ch
 conformance: ## write docs/dev/conformance.md from the tags in the tests
 	$(GO) run ./test/conformance/gen
 
-config-docs: ## write the generated parts of docs/ about the configuration
+config-docs: ## write the generated parts of docs/ about the configuration and the commands
 	$(GO) run ./cmd/linnet/internal/config/gen
+	$(GO) run ./cmd/linnet/internal/commanddocs
 
 site: ## write the manual as a web site to bin/site, for any web server
 	rm -rf bin/site
@@ -152,7 +153,7 @@ tidy: ## fail if a go.mod file is not tidy
 	$(GO) mod tidy -C tools/dist -diff
 
 generated: conformance config-docs ## fail if a generated file is out of date
-	git diff --exit-code -- docs/dev/conformance.md docs/configuration-reference.md docs/linnet.schema.json cmd/linnet/internal/config/testdata/default.yaml
+	git diff --exit-code -- docs/dev/conformance.md docs/commands.md docs/configuration-reference.md docs/linnet.schema.json cmd/linnet/internal/config/testdata/default.yaml
 
 deb: ## build the Debian package
 	scripts/deb.sh

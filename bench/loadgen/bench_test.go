@@ -336,7 +336,7 @@ func TestNothingAcknowledged(t *testing.T) {
 		name    string
 		hangsUp bool
 		want    string
-	}{{"silence", false, ""}, {"end of the connections", true, "the connection ended"}} {
+	}{{"silence", false, ""}, {"end of the connections", true, "connection closed"}} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			res, code, _ := run(t, "offline", "-publishers", "3", "-count", "9", "-patience", "200ms", muteBroker(t, tt.hangsUp))
@@ -373,29 +373,29 @@ func TestUsage(t *testing.T) {
 	unix := filepath.Join(t.TempDir(), "nobody")
 	tests := []struct{ name, args, says string }{
 		{"nothing", "", "usage"},
-		{"unknown pattern", "p3p", `no pattern is called "p3p"`},
+		{"unknown pattern", "p3p", `unknown pattern "p3p"`},
 		{"unknown flag", "p2p -speed 3", "not defined: -speed"},
 		{"two URLs", "p2p tcp://127.0.0.1:1 tcp://127.0.0.1:2", "too many arguments"},
-		{"version", "p2p -version 6", "want 3, 4 or 5"},
-		{"QoS", "p2p -qos 3", "want 0, 1 or 2"},
+		{"version", "p2p -version 6", "use 3, 4 or 5"},
+		{"QoS", "p2p -qos 3", "use 0, 1 or 2"},
 		{"size", "p2p -size 15", "at least 16"},
-		{"group", "p2p -group P-224", "no key-exchange group"},
+		{"group", "p2p -group P-224", "unknown key-exchange group"},
 		{"negative bystanders", "p2p -bystanders -1", "must not be negative"},
 		{"deaf where nobody hears", "pub -deaf 1", "not for pub"},
 		{"negative rate", "p2p -rate -1", "must not be negative"},
-		{"negative clients", "p2p -clients -1", "want a number of connections"},
-		{"in flight", "p2p -inflight 70000", "want 1 to 65535"},
+		{"negative clients", "p2p -clients -1", "invalid -clients -1"},
+		{"in flight", "p2p -inflight 70000", "use 1 to 65535"},
 		{"window", "p2p -window -1", "at least 1"},
 		{"topic for all pairs", "p2p -topic a/b", "needs %i"},
 		{"scheme", "p2p http://127.0.0.1", `scheme "http"`},
-		{"no host", "p2p tcp://:1883", "names no host"},
+		{"no host", "p2p tcp://:1883", "the host is missing"},
 		{"remote", "p2p tcp://192.0.2.1:1883", "--allow-remote"},
 		{"remote by ws", "p2p ws://192.0.2.1:1883", "--allow-remote"},
 		{"source", "p2p -source 127.0.0.x", "source address"},
 		{"process", "p2p -pid 2000000000", "broker process"},
 		{"gmqtt remote", "gmqtt-pub -h 192.0.2.1", "--allow-remote"},
-		{"gmqtt QoS", "gmqtt-sub -qos 3", "want 0, 1 or 2"},
-		{"gmqtt clients", "gmqtt-connect -c 0", "numbers of clients"},
+		{"gmqtt QoS", "gmqtt-sub -qos 3", "use 0, 1 or 2"},
+		{"gmqtt clients", "gmqtt-connect -c 0", "the number of clients"},
 		{"gmqtt interval", "gmqtt-pub -i -1", "must not be negative"},
 		{"gmqtt argument", "gmqtt-pub x", "too many arguments"},
 		{"gmqtt flag", "gmqtt-connect -qos 1", "not defined: -qos"},

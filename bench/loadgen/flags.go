@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/internal/duration"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -42,7 +44,8 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.StringVar(&c.Topic, "topic", "", "topic template; %i is replaced by a number (default bench/"+s.name+"/%i)")
 	fs.IntVar(&o.qos, "qos", 0, "QoS of messages and subscriptions")
 	fs.BoolVar(&c.Durable, "durable", false, "give subscribers durable sessions and report acknowledgment latency; implies at least QoS 1 (p2p, fanout, fanin, wildcard, latency)")
-	fs.IntVar(&c.Size, "size", max(s.size, stampSize), "payload size in bytes, at least 16")
+	c.Size = max(s.size, stampSize)
+	fs.Var((*bytesize.Flag)(&c.Size), "size", "payload `size`, such as 256 or 64KiB; at least 16 bytes")
 	fs.IntVar(&o.clients, "clients", 0, "number of clients: sets the larger of -publishers and -subscribers, or the number of pairs")
 	fs.IntVar(&c.Publishers, "publishers", s.publishers, "number of publishing connections")
 	fs.IntVar(&c.Subscribers, "subscribers", s.subscribers, "number of subscribing connections")
@@ -54,12 +57,12 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.IntVar(&c.Brisk, "brisk", 0, "number of extra subscribers that read at full speed, as a baseline for -deaf and -slow (p2p, fanout, latency)")
 	fs.Float64Var(&c.Rate, "rate", s.rate, "total messages or connections per second; 0 for unlimited")
 	fs.Int64Var(&c.Count, "count", s.count, "messages per publisher (retained, offline: in total; wave: queued per device); 0 to run for -duration")
-	fs.DurationVar(&c.Duration, "duration", 0, "how long to measure (default 10s without -count)")
-	fs.DurationVar(&c.Warmup, "warmup", 0, "warm-up time before the measurement starts")
+	durationVar(fs, &c.Duration, "duration", 0, "`duration` of the measurement (default 10s without -count)")
+	durationVar(fs, &c.Warmup, "warmup", 0, "warm-up `duration` before the measurement starts")
 	fs.IntVar(&c.Window, "window", 0, "maximum undelivered messages per subscriber (default about 1 MiB, at most 4096)")
 	fs.IntVar(&c.Inflight, "inflight", 128, "maximum unacknowledged QoS 1 and 2 messages per publisher")
-	fs.DurationVar(&c.IdleTimeout, "patience", 10*time.Second, "abort if nothing is received for this long")
-	fs.DurationVar(&c.Idle, "idle", 30*time.Second, "how long connections stay idle before memory is measured (connect with -pid)")
+	durationVar(fs, &c.IdleTimeout, "patience", 10*time.Second, "abort if nothing is received for this `duration`")
+	durationVar(fs, &c.Idle, "idle", 30*time.Second, "`duration` for which connections stay idle before memory is measured (connect with -pid)")
 	if s.name == "wave" {
 		fs.BoolVar(&c.Resume, "resume", false, "resume TLS sessions when devices reconnect")
 		fs.StringVar(&o.restart, "restart", "", `command that restarts the broker before the wave, such as "systemctl restart linnet"; runs without a shell`)
@@ -68,6 +71,12 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.IntVar(&c.PID, "pid", 0, "process ID of the broker, to report its CPU time and memory")
 	fs.BoolVar(&o.json, "json", false, "print the result as JSON")
 	return fs
+}
+
+// durationVar defines a duration flag that also accepts days.
+func durationVar(fs *flag.FlagSet, p *time.Duration, name string, value time.Duration, usage string) {
+	*p = value
+	fs.Var((*duration.Flag)(p), name, usage)
 }
 
 // apply moves the options into the Config.

@@ -88,8 +88,9 @@ var importRules = []importRule{
 	// The binary: each package imports only those below it.
 	{packages: "cmd/linnet", may: []string{"cmd/linnet/internal/commands"}},
 	{packages: "cmd/linnet/internal/listcommands", may: []string{"cmd/linnet/internal/commands", "test/released"}},
+	{packages: "cmd/linnet/internal/commanddocs", may: []string{"cmd/linnet/internal/commands", "cmd/linnet/internal/config", "bench/loadgen"}, modules: []string{"github.com/spf13"}},
 	{packages: "cmd/linnet/internal/manpage", may: []string{"cmd/linnet/internal/commands"}, modules: []string{"github.com/spf13"}},
-	{packages: "cmd/linnet/internal/commands", may: []string{"cmd/linnet/internal/*", "bench/loadgen", "rest"}, modules: []string{"github.com/spf13/cobra"}},
+	{packages: "cmd/linnet/internal/commands", may: []string{"cmd/linnet/internal/*", "bench/loadgen", "rest"}, modules: []string{"github.com/spf13"}},
 	{packages: "cmd/linnet/internal/homeassistant", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/serve", "hooks/auth/passwd", "internal/retry", "internal/wholefile"}, modules: []string{"github.com/spf13/cobra"}},
 	{packages: "cmd/linnet/internal/winservice", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/logfile", "cmd/linnet/internal/migrate", "cmd/linnet/internal/serve", "internal/retry"}, modules: []string{"github.com/spf13/cobra", "golang.org/x/sys"}},
 	{packages: "cmd/linnet/internal/serve", may: append([]string{"listeners/tlsconf", "cmd/linnet/internal/access", "cmd/linnet/internal/alarms", "cmd/linnet/internal/bridges", "cmd/linnet/internal/certificates", "cmd/linnet/internal/cli", "cmd/linnet/internal/cluster", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/logfile", "cmd/linnet/internal/members", "cmd/linnet/internal/migrate", "cmd/linnet/internal/replica", "cmd/linnet/internal/stores", "dashboard", "hooks/emqx", "hooks/limits", "hooks/otel", "hooks/otel/otlphttp", "hooks/storage/kv", "internal/loopback", "internal/wholefile", "internal/payload", "internal/pemfile", "listeners", "metrics", "rest", "hooks/sparkplug", "listeners/coap", "listeners/quic"}, core...), modules: []string{"github.com/KimMachineGun/automemlimit", "github.com/prometheus/client_golang/prometheus", "github.com/spf13", "go.opentelemetry.io/otel", "golang.org/x/sys"}},
@@ -101,9 +102,9 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/tables", may: []string{"cmd/linnet/internal/config", "internal/filewatch", "internal/mysqlurl", "internal/pgurl", "internal/retry", "internal/textfile"}, modules: []string{"github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/access", may: append([]string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate", "hooks/auth", "hooks/auth/*", "hooks/limits", "hooks/notices", "internal/loopback", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners", "rest", "rest/adapt"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/redis/go-redis/v9", "github.com/spf13/cobra", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/certificates", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "hooks/auth/tlsid", "internal/wholefile", "listeners/tlsconf", "mqtt", "rest"}, modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/spf13/cobra"}},
-	{packages: "cmd/linnet/internal/stores", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
-	{packages: "cmd/linnet/internal/manage", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
-	{packages: "cmd/linnet/internal/pubsub", may: []string{"cmd/linnet/internal/cli", "internal/client", "internal/payload", "internal/pemfile", "internal/retry", "internal/textfile", "mqtt", "packets", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
+	{packages: "cmd/linnet/internal/stores", may: []string{"internal/bytesize", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
+	{packages: "cmd/linnet/internal/manage", may: []string{"internal/bytesize", "internal/retry", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
+	{packages: "cmd/linnet/internal/pubsub", may: []string{"internal/duration", "cmd/linnet/internal/cli", "internal/client", "internal/payload", "internal/pemfile", "internal/retry", "internal/textfile", "mqtt", "packets", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{packages: "cmd/linnet/internal/migrate", may: []string{"cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/hocon", "hooks/auth", "hooks/auth/passwd", "hooks/limits", "internal/emqxsql", "internal/erlang", "internal/loopback", "internal/origin", "internal/suggest", "internal/textfile", "topics"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v4"}},
 	{packages: "cmd/linnet/internal/migrate/hocon", may: []string{"internal/textfile"}},
 	{packages: "cmd/linnet/internal/migrate/mosquittodb", may: core},
@@ -112,7 +113,7 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/config/gen", may: []string{"cmd/linnet/internal/config"}},
 	{packages: "cmd/linnet/internal/config", may: []string{"internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
 	{packages: "cmd/linnet/internal/cluster", may: []string{"hooks/storage/kv", "hooks/storage/pebble", "internal/loopback", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners/tlsconf"}, modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/yamux", "github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
-	{packages: "cmd/linnet/internal/cli", may: []string{"internal/suggest", "internal/textfile"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
+	{packages: "cmd/linnet/internal/cli", may: []string{"internal/bytesize", "internal/duration", "internal/suggest", "internal/textfile"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 
 	// Foundations.
 	{packages: "docs"},
@@ -122,6 +123,7 @@ var importRules = []importRule{
 	{packages: "internal/client", may: []string{"internal/hosts", "packets", "topics"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "internal/clientcert"},
 	{packages: "internal/workerpool"},
+	{packages: "internal/bytesize"},
 	{packages: "internal/duration"},
 	{packages: "internal/erlang"},
 	{packages: "internal/datagram", may: []string{"internal/hangup", "internal/ratelimit"}, modules: []string{"golang.org/x/net"}},
@@ -150,7 +152,7 @@ var importRules = []importRule{
 
 	// Tests, benchmarks and development tools.
 	{packages: "bench/internal/rawclient", may: []string{"internal/client", "packets"}},
-	{packages: "bench/loadgen", may: []string{"packets", "internal/bare", "internal/yield"}, modules: []string{"github.com/HdrHistogram/hdrhistogram-go"}},
+	{packages: "bench/loadgen", may: []string{"internal/bytesize", "internal/duration", "packets", "internal/bare", "internal/yield"}, modules: []string{"github.com/HdrHistogram/hdrhistogram-go"}},
 	{packages: "bench/testbroker", may: []string{"packets", "mqtt", "listeners", "hooks/auth", "hooks/storage", "hooks/storage/pebble"}},
 	{packages: "bench/compare", may: []string{"test/brokerproc", "bench/loadgen", "internal/client", "packets", "test/testcert", "test/testport"}},
 	{packages: "bench/bridge", may: append([]string{"test/brokerproc", "bench/internal/rawclient", "internal/mysqlurl", "listeners", "hooks/auth", "rest", "test/testdb", "test/testport"}, core...), modules: []string{"github.com/jackc/pgx/v5/pgconn", "github.com/rabbitmq/amqp091-go", "github.com/twmb/franz-go"}},

@@ -181,7 +181,11 @@ func FlagError(cmd *cobra.Command, err error) error {
 	}
 	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		f := wrong.GetFlag()
-		return Usagef("flag --%s: invalid value %q; use %s", f.Name, wrong.GetValue(), cmp.Or(expectedValues[f.Value.Type()], wrong.Unwrap().Error()))
+		advice := wrong.Unwrap().Error() // Linnet's own flag types explain themselves
+		if _, parsing := errors.AsType[*strconv.NumError](wrong.Unwrap()); parsing && expectedValues[f.Value.Type()] != "" {
+			advice = "use " + expectedValues[f.Value.Type()]
+		}
+		return Usagef("flag --%s: invalid value %q; %s", f.Name, wrong.GetValue(), advice)
 	}
 	return WrongUsage(err)
 }
@@ -194,7 +198,7 @@ func NeedsValue(f *pflag.Flag) error {
 
 // expectedValues describes the values of each pflag type.
 var expectedValues = map[string]string{
-	"int": "an integer", "int64": "an integer", "uint": "a non-negative integer", "bool": "true or false", "duration": "a duration such as 30s, 1h30m or 7d",
+	"int": "an integer", "int64": "an integer", "uint": "a non-negative integer", "bool": "true or false", "uint8": "an integer from 0 to 255",
 }
 
 func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) string {

@@ -23,6 +23,9 @@ func newBench(std cli.Streams) *cobra.Command {
 			if code := loadgen.Main(ctx, args, std.Out, std.Err); code != cli.ExitOK {
 				return cli.ExitCode(code)
 			}
+			if isHelp(args[0]) {
+				cli.Eprintf(std.Err, "\nExamples:\n%s\n", cmd.Example)
+			}
 			return nil
 		},
 	}

@@ -3,9 +3,9 @@ package commands
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -72,27 +72,9 @@ func newRoot(std cli.Streams) *cobra.Command {
 	root.AddCommand(winservice.Commands(std)...)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
-	usual := root.UsageFunc()
-	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		if cmd != root {
-			return usual(cmd)
-		}
-		_, err := fmt.Fprint(cmd.OutOrStdout(), rootUsage(root, server))
-		return err
-	})
+	addHelp(root, server)
+	addCompletions(root)
 	return root
-}
-
-// rootUsage lists the commands, and the flags of plain "linnet".
-func rootUsage(root, server *cobra.Command) string {
-	var b strings.Builder
-	b.WriteString("Usage:\n  linnet [flags]\n  linnet <command> [flags]\n\nCommands:\n")
-	for _, cmd := range root.Commands() {
-		if cmd.IsAvailableCommand() {
-			fmt.Fprintf(&b, "  %-13s %s\n", cmd.Name(), cmd.Short)
-		}
-	}
-	return b.String() + serve.Usage(server)
 }
 
 // prepareArgs translates what users type into what cobra reads: "serve" where
@@ -105,6 +87,8 @@ func prepareArgs(root *cobra.Command, args []string) ([]string, error) {
 		return []string{"help"}, nil
 	case args[0] == "--version" || args[0] == "-version":
 		return []string{"version"}, nil
+	case isCompletion(args[0]) && len(args) > 1 && strings.HasPrefix(args[1], "-"):
+		return slices.Insert(slices.Clone(args), 1, "serve"), nil
 	case strings.HasPrefix(args[0], "-"):
 		args = append([]string{"serve"}, args...)
 	}
@@ -128,6 +112,10 @@ func prepareArgs(root *cobra.Command, args []string) ([]string, error) {
 		rest, err = pubsub.JoinProperties(cmd.Flags(), rest)
 	}
 	return append([]string{args[0]}, rest...), err
+}
+
+func isCompletion(arg string) bool {
+	return arg == cobra.ShellCompRequestCmd || arg == cobra.ShellCompNoDescRequestCmd
 }
 
 func isHelp(arg string) bool { return arg == "-h" || arg == "--help" || arg == "-help" }

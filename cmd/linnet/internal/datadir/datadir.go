@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
@@ -76,4 +77,17 @@ func Holder(name string) string {
 
 // Close releases the directory. The file stays: removing it would let two
 // processes lock two files of the same name.
-func (d *Dir) Close() error { return d.lock.Close() }
+func (d *Dir) Close() error {
+	_ = d.lock.Truncate(0) // only MayBeInUse depends on it
+	return d.lock.Close()
+}
+
+// reopenTime is how long a broker may leave its directory closed during a restart or an upgrade.
+const reopenTime = 2 * time.Second
+
+// MayBeInUse reports whether a process has a directory open, or has closed it so recently that it may be
+// restarting. It is also true after a crash. It does not try the lock, which could make a starting broker fail.
+func MayBeInUse(path string) bool {
+	info, err := os.Stat(filepath.Join(path, "lock"))
+	return err == nil && (info.Size() > 0 || time.Since(info.ModTime()).Abs() < reopenTime)
+}

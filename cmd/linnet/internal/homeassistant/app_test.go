@@ -181,13 +181,13 @@ func TestApp(t *testing.T) {
 func TestInvalidInput(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ options, file, want string }{
-		{`{"logins": [{"username": "addons", "password": "x"}]}`, "", `user "addons": the app needs this name`},
+		{`{"logins": [{"username": "addons", "password": "x"}]}`, "", `user "addons": this name is reserved`},
 		{`{"logins": [{"username": "a:b", "password": "x"}]}`, "", `option logins, user "a:b"`},
 		{`{"logins": [{"username": "a", "password": ""}]}`, "", "the password is empty"},
-		{`{"logins": [{"username": "a", "password": "x", "password_pre_hashed": true}]}`, "", "is no hash"},
+		{`{"logins": [{"username": "a", "password": "x", "password_pre_hashed": true}]}`, "", "is not a hash"},
 		{`{"logins": [{"username": "a", "password": "x"}, {"username": "a", "password": "y"}]}`, "", "twice"},
 		{`{"dashboard_password": "short"}`, "", "dashboard_password: use at least 8"},
-		{`{`, "", "read the options"},
+		{`{`, "", "read the app options"},
 		{`{}`, "queues: {maximum: 1}", "linnet.yaml:1"},
 	} {
 		a, _ := newApp(t)

@@ -160,7 +160,7 @@ func TestLinesAreNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, err := f.Write([]byte("two..\n"))
-	if n != 6 || err == nil || !strings.Contains(err.Error(), "put log file away") {
+	if n != 6 || err == nil || !strings.Contains(err.Error(), "rotate log file") {
 		t.Errorf("%d, %v", n, err)
 	}
 	if have, want := contents(t, name), []string{"one..\ntwo..\n"}; !slices.Equal(have, want) {

@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -21,6 +23,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -40,7 +43,8 @@ type apiFlags struct {
 	json                    bool
 }
 
-func (f *apiFlags) register(flags *pflag.FlagSet) {
+func (f *apiFlags) register(to *pflag.FlagSet) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.StringVar(&f.url, "api", "", "`URL` of the management API (default: $LINNET_API, or the URL recorded in the data directory)")
 	flags.StringVar(&f.key, "api-key", "", "API `key` (default: $LINNET_API_KEY, or the admin secret in the data directory)")
 	flags.StringVar(&f.keyFile, "api-key-file", "", "read the API key from the first line of this `file`")
@@ -48,21 +52,28 @@ func (f *apiFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.data, "data", config.FindData(), "the broker's data `directory`, used to find the API URL and the admin secret")
 	flags.StringVar(&f.member, "member", "", "`name` of another member to query (read-only requests)")
 	flags.BoolVar(&f.json, "json", false, "print JSON; lists have one entry per line")
+	flags.VisitAll(func(flag *pflag.Flag) { flag.Annotations = map[string][]string{cli.APIFlag: nil} })
+	to.AddFlagSet(flags)
 }
 
-// client finds the API: flags win over the environment, and that over the data
-// directory.
+// client finds the API: flags override the environment, which overrides the data directory.
+//
+// If none of them has a URL, an API key is sent to the default address, since its user may have no access to the
+// data directory. The admin secret is not: the directory's broker is not there, and another program may be.
 func (f *apiFlags) client() (*apiClient, error) {
 	c, pinned := &apiClient{base: cmp.Or(f.url, os.Getenv("LINNET_API")), member: f.member}, ""
 	if c.base == "" {
 		text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile))
-		switch {
-		case err == nil:
+		switch c.dataDir = f.data; {
+		case len(text) > 0: // the file is empty for a moment while it is written
 			c.base, pinned = strings.TrimSpace(string(text)), filepath.Join(f.data, datadir.CertificateFile)
-		case errors.Is(err, fs.ErrNotExist):
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return nil, fmt.Errorf("cannot find the management API: %w", err)
+		case f.hasKey():
 			c.base = "http://" + config.DefaultAdmin
 		default:
-			return nil, fmt.Errorf("cannot find the management API: %w", err)
+			c.unresolved = f
+			return c, f.credentials(c)
 		}
 	}
 	c.base = strings.TrimSuffix(c.base, "/")
@@ -76,6 +87,48 @@ func (f *apiFlags) client() (*apiClient, error) {
 	return c, f.credentials(c)
 }
 
+// hasKey reports whether an API key is used instead of the admin secret.
+func (f *apiFlags) hasKey() bool {
+	return f.keyFile != "" || f.key != "" || os.Getenv("LINNET_API_KEY") != ""
+}
+
+// announceTimeout is how long a request waits for a running broker to record its URL, which is missing while it
+// starts, restarts or changes its role in a cluster.
+const announceTimeout = 5 * time.Second
+
+// resolve looks for the URL of the API again, if it is not known.
+func (c *apiClient) resolve(ctx context.Context) error {
+	for end := time.Now().Add(announceTimeout); c.unresolved != nil; {
+		next, err := c.unresolved.client()
+		switch {
+		case err != nil:
+			return err
+		case next.unresolved == nil:
+			c.base, c.secret, c.http, c.unresolved = next.base, next.secret, next.http, nil
+		case !datadir.MayBeInUse(c.dataDir):
+			return fmt.Errorf("no broker is running with the data directory %s; %s", c.dataDir, noBrokerRemedy)
+		case time.Now().After(end) || !retry.Wait(ctx.Done(), restartPollInterval):
+			return fmt.Errorf("no management API is recorded in the data directory %s: the broker is stopped or still starting, "+
+				"or its API is disabled; check its log, or pass --api", c.dataDir)
+		}
+	}
+	return nil
+}
+
+const noBrokerRemedy = "start one, or pass --data or --api"
+
+// unreachable explains a request that got no response.
+func (c *apiClient) unreachable(err error) error {
+	dial, ok := errors.AsType[*net.OpError](err)
+	switch {
+	case !ok || !errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w; check that the broker is running and that this is its management API", err)
+	case c.dataDir != "":
+		return fmt.Errorf("no broker is running with the data directory %s (%w); %s", c.dataDir, dial, noBrokerRemedy)
+	}
+	return fmt.Errorf("no broker is running at %s (%w); start one, or check --api and LINNET_API", c.base, dial.Err)
+}
+
 // refresh returns the client for a restarted broker. An API that was found through the data directory may now
 // be on another port, and a node that joins a cluster gets the cluster's secret.
 func (f *apiFlags) refresh(c *apiClient) *apiClient {
@@ -83,6 +136,8 @@ func (f *apiFlags) refresh(c *apiClient) *apiClient {
 	if f.url == "" && os.Getenv("LINNET_API") == "" {
 		if text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile)); err == nil {
 			next.base = strings.TrimSpace(string(text))
+		} else if next.secret != "" { // the broker has given up its address
+			next.unresolved = f
 		}
 	}
 	if next.secret != "" {
@@ -123,6 +178,8 @@ type apiClient struct {
 	base, key, secret string
 	member            string // "": the one at base
 	http              *http.Client
+	dataDir           string    // where the URL was looked for; "" if the user gave one
+	unresolved        *apiFlags // not nil while dataDir has no URL; see resolve
 
 	changedMember string // the only member that a change has applied to; "": there was no such change
 	memberNotice  string // replaces the default notice about that; %s is the member
@@ -171,6 +228,9 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 // open sends a request and returns the body of a successful response, which the
 // caller closes.
 func (c *apiClient) open(ctx context.Context, method, path string, query url.Values, body io.Reader, kind string) (io.ReadCloser, error) {
+	if err := c.resolve(ctx); err != nil {
+		return nil, err
+	}
 	target := c.base + "/api/v1" + path
 	if len(query) > 0 {
 		target += "?" + query.Encode()
@@ -192,7 +252,7 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 	}
 	resp, err := c.http.Do(r)
 	if err != nil {
-		return nil, fmt.Errorf("%w; check that the broker is running and that this is its management API", err)
+		return nil, c.unreachable(err)
 	}
 	if member := resp.Header.Get(rest.MemberOnlyHeader); member != "" {
 		c.changedMember = member

@@ -31,10 +31,12 @@ func newBackup(std cli.Streams) *cobra.Command {
 				return cli.Usagef("backup: %s is a path; pass a name, and the broker creates that directory under %q in its data directory", in.Name, datadir.BackupDir)
 			}
 			var created rest.Backup
-			if err := api.call(ctx, http.MethodPost, "/backup", nil, in, &created); err != nil {
+			progress := std.StartProgress("backing up the store")
+			err := api.call(ctx, http.MethodPost, "/backup", nil, in, &created)
+			if progress.Stop(); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(std.Out, "backup %s: %d records, %d damaged\n", created.Directory, created.Records, created.Damaged)
+			_, err = fmt.Fprintf(std.Out, "backup %s: %d records, %d damaged\n", created.Directory, created.Records, created.Damaged)
 			if err == nil && created.Damaged > 0 {
 				return fmt.Errorf(`backup %s was written, but the store has damaged records; stop the broker and run "linnet store check" to list them`, created.Directory)
 			}

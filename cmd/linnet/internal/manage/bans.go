@@ -66,9 +66,6 @@ func newAddBan() *cobra.Command {
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
-			if duration < 0 {
-				return cli.Usagef("flag --for: %s is negative; use a duration such as 24h or 7d", duration)
-			}
 			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Reason: reason}
 			if duration > 0 {
 				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
@@ -80,7 +77,7 @@ func newAddBan() *cobra.Command {
 			return nil
 		})
 	f.criteria(cmd)
-	cmd.Flags().DurationVar(&duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")
+	cli.DurationVar(cmd.Flags(), &duration, "for", 0, "`duration` of the ban, such as 24h or 7d (default: until it is removed)")
 	cmd.Flags().StringVar(&reason, "reason", "", "`text` to record with the ban, for operators")
 	return cmd
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 // busiestTopics is what the API answers about the busiest topics.
@@ -67,7 +68,7 @@ func (l *busiestTopics) print(t *table) error {
 		if err := json.Unmarshal(raw, &b); err != nil {
 			return err
 		}
-		if err := t.row(raw, b.Topic, rateText(b.ReceivedRate), rateText(b.RoutedRate), bytesText(int64(b.ReceivedBytes))); err != nil {
+		if err := t.row(raw, b.Topic, rateText(b.ReceivedRate), rateText(b.RoutedRate), bytesize.Format(int64(b.ReceivedBytes))); err != nil {
 			return err
 		}
 	}

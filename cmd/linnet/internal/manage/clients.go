@@ -197,7 +197,7 @@ func newDeleteSession(std cli.Streams) *cobra.Command {
 			}
 			api.memberNotice = "this deletes sessions only on member %s; run it on the other members too" // "linnet sessions" lists the sessions of all members
 			deleted, err := api.deleteAll(ctx, "/clients", query)
-			return errors.Join(err, std.Print(fmt.Sprintf("%d sessions deleted\n", deleted)))
+			return errors.Join(err, std.Print(plural(deleted, "session")+" deleted\n"))
 		})
 	f.selectors(cmd)
 	cmd.Flags().BoolVar(&offline, "offline", false, "only offline sessions")

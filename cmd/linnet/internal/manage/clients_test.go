@@ -43,7 +43,7 @@ func TestListsSayThatThereIsMore(t *testing.T) {
 		more  bool
 	}{"2": {2, true}, "3": {3, false}, "0": {3, false}} {
 		out, told, err := sessions(t, "--limit", limit)
-		if err != nil || strings.Count(out, "\n") != want.lines || strings.Contains(told, "--limit 0 prints all") != want.more {
+		if err != nil || strings.Count(out, "\n") != want.lines || strings.Contains(told, "use --limit 0 to print all") != want.more {
 			t.Errorf("limit %s: %v, %s%s", limit, err, out, told)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -44,7 +45,7 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 			}
 			return err
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this `duration` for all nodes to participate, such as 2m")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 0, "wait up to this `duration` for all nodes to participate, such as 2m")
 	return cmd
 }
 
@@ -86,7 +87,7 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	t := newTable(std.Out, false, "MACHINE", "STATE", "RELEASE", "BEHIND", "FREE", "HEARD", "PROBLEMS")
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		if err := t.row(nil, m.Address, m.State, m.Release, strconv.FormatUint(m.Behind, 10), bytesText(int64(m.Free)), since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {
+		if err := t.row(nil, m.Address, m.State, m.Release, strconv.FormatUint(m.Behind, 10), bytesize.Format(int64(m.Free)), since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,6 +60,12 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 		},
 	}
 	f.register(cmd.Flags())
+	switch _, operands, _ := strings.Cut(use, " "); {
+	case strings.HasPrefix(operands, "CLIENT"):
+		completeClientIDs(cmd, f, 1)
+	case operands == "[CLIENT...]":
+		completeClientIDs(cmd, f, maxArgs)
+	}
 	return cmd
 }
 

@@ -76,7 +76,7 @@ func newDeleteDelayed(std cli.Streams) *cobra.Command {
 			q := from.query(url.Values{})
 			set(q, "filter", filter)
 			deleted, err := api.deleteAll(ctx, "/delayed", q)
-			return errors.Join(err, std.Print(fmt.Sprintf("%d delayed messages deleted\n", deleted)))
+			return errors.Join(err, std.Print(plural(deleted, "delayed message")+" deleted\n"))
 		})
 	cmd.Flags().StringVar(&filter, "filter", "", "delete all messages whose destination topic matches this `filter`")
 	from.add(cmd)

@@ -53,7 +53,7 @@ func newHealthcheck() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVarP(&url, "url", "L", "mqtt://127.0.0.1:1883", "`URL` of the broker or of its HTTP health endpoint")
-	cmd.Flags().DurationVar(&timeout, "timeout", 5*time.Second, "how long to wait for a response")
+	cli.DurationVar(cmd.Flags(), &timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	server.register(cmd.Flags())
 	return cmd
 }

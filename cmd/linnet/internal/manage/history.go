@@ -130,7 +130,7 @@ func newChanges(std cli.Streams) *cobra.Command {
 			return t.flush()
 		})
 	f.add(cmd, "name, address, request or details")
-	cmd.Flags().DurationVar(&since, "since", 0, "only changes within this `duration`, such as 24h or 7d")
+	cli.DurationVar(cmd.Flags(), &since, "since", 0, "only changes within this `duration`, such as 24h or 7d")
 	cmd.Flags().BoolVar(&published, "published", false, "list the requests that published messages instead")
 	return cmd
 }

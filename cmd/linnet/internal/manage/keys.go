@@ -64,7 +64,7 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			return err
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish or admin")
-	cmd.Flags().DurationVar(&duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
+	cli.DurationVar(cmd.Flags(), &duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
 	return cmd
 }
 

@@ -42,7 +42,7 @@ func newMembersStatus(std cli.Streams) *cobra.Command {
 			}
 			return err
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 0, "wait up to this `duration` for all members to be linked, such as 2m")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 0, "wait up to this `duration` for all members to be linked, such as 2m")
 	return cmd
 }
 

@@ -47,7 +47,7 @@ func newMembersLeave(std cli.Streams) *cobra.Command {
 			return std.Print(fmt.Sprintf("member %[1]s has no durable sessions left, and the other members have received all messages queued for them\n"+
 				"next: stop it, remove %[1]s from members.others on all other members, and run \"linnet reload\" on each\n", printable(s.Member)))
 		})
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "maximum `duration` to wait for the move to finish")
+	cli.DurationVar(cmd.Flags(), &wait, "wait", 10*time.Minute, "maximum `duration` to wait for the move to finish")
 	return cmd
 }
 
@@ -157,7 +157,7 @@ func warnAboutUnmoved(ctx context.Context, std cli.Streams, api *apiClient) {
 }
 
 // plural formats a count with its noun.
-func plural(n int, noun string) string {
+func plural[N int | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

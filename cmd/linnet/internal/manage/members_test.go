@@ -46,11 +46,11 @@ func TestLeaveEndsWellOnlyWhenNothingIsLeft(t *testing.T) {
 		want       string // in the error; "": there is none
 	}{
 		{"all has moved", "1m", []string{before, sessions, waiting, sent, done}, ""},
-		{"a restart", "1m", []string{sessions, before}, "has restarted"},
+		{"a restart", "1m", []string{sessions, before}, "the member restarted"},
 		{"no report yet", "0s", []string{before}, "run this command again"},
-		{"sessions", "0s", []string{sessions}, "2 durable sessions; member b is leaving, too"},
+		{"sessions", "0s", []string{sessions}, "2 durable sessions; member b is also leaving"},
 		{"waiting messages", "0s", []string{waiting}, "3 messages for member b; member b: it is away"},
-		{"an unanswered message", "0s", []string{sent}, "1 message for member b; no link has a problem"},
+		{"an unanswered message", "0s", []string{sent}, "1 message for member b; all links are healthy"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -2,10 +2,13 @@ package manage
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // historyEntry is an entry of /histories.
@@ -35,7 +40,7 @@ func newMessageHistory(std cli.Streams) *cobra.Command {
 				if filters == "" {
 					filters = "(not configured)"
 				}
-				return []string{h.Name, digits(h.Messages), bytesText(h.Bytes), ago(h.Oldest), filters}
+				return []string{h.Name, digits(h.Messages), bytesize.Format(h.Bytes), ago(h.Oldest), filters}
 			})
 		})
 	cmd.AddCommand(newExportHistory(std), newDeleteHistory(std))
@@ -57,7 +62,11 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printExport(std.Out, body)
+			lines, err := printExport(std, body)
+			if err == nil && (lines == 0 || csv && lines == 1) {
+				explainEmptyHistory(ctx, std, api, cmp.Or(query.Get("filter"), "#"))
+			}
+			return err
 		})
 	cmd.Flags().StringVar(&since, "since", "", "start `time`, such as 1h, 7d or 2026-12-21T10:00:00Z")
 	cmd.Flags().StringVar(&until, "until", "", "end `time` (exclusive), in the same formats as --since")
@@ -66,14 +75,38 @@ func newExportHistory(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-// printExport copies an answer of unknown length, and closes it.
-func printExport(to io.Writer, body io.ReadCloser) error {
-	defer func() { _ = body.Close() }() // read-only, so the error does not matter
-	out := bufio.NewWriterSize(to, 64<<10)
-	if _, err := io.Copy(out, body); err != nil {
-		return fmt.Errorf("the export is incomplete: %w", err)
+// explainEmptyHistory tells the user if an export is empty because no history records its topics.
+func explainEmptyHistory(ctx context.Context, std cli.Streams, api *apiClient, filter string) {
+	var list struct{ Histories []historyEntry }
+	if api.call(ctx, http.MethodGet, "/histories", nil, nil, &list) != nil {
+		return // the export itself has succeeded
 	}
-	return out.Flush()
+	for _, h := range list.Histories {
+		if slices.ContainsFunc(h.Filters, func(recorded string) bool { return topics.Overlaps(recorded, filter) }) {
+			return
+		}
+	}
+	cli.Eprintf(std.Err, "linnet: no message history records %q; see \"linnet history\" and \"linnet config doc history\"\n", filter)
+}
+
+// printExport copies a response of unknown length to standard output, and closes it. It returns the number of lines.
+func printExport(std cli.Streams, body io.ReadCloser) (lines int64, err error) {
+	defer func() { _ = body.Close() }() // read-only, so the error does not matter
+	progress := std.StartProgress("exporting")
+	defer progress.Stop()
+	out := bufio.NewWriterSize(progress.Out, 64<<10)
+	if _, err := io.Copy(out, io.TeeReader(progress.CountReads(body), (*lineCounter)(&lines))); err != nil {
+		return lines, fmt.Errorf("the export is incomplete: %w", err)
+	}
+	return lines, out.Flush()
+}
+
+type lineCounter int64
+
+// Write counts the lines that end in b.
+func (c *lineCounter) Write(b []byte) (int, error) {
+	*c += lineCounter(bytes.Count(b, []byte{'\n'}))
+	return len(b), nil
 }
 
 func newDeleteHistory(std cli.Streams) *cobra.Command {
@@ -91,7 +124,7 @@ func newDeleteHistory(std cli.Streams) *cobra.Command {
 			if err := api.call(ctx, http.MethodDelete, "/history", filterQuery(args), nil, &done); err != nil {
 				return err
 			}
-			return std.Print(fmt.Sprintf("%d messages deleted\n", done.Deleted))
+			return std.Print(plural(done.Deleted, "message") + " deleted\n")
 		})
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -42,7 +43,7 @@ func countRefused(ctx context.Context, api *apiClient, t *table) error {
 		return err
 	}
 	_, _, err := addRows(t, body, "bridges", func(c *rest.RefusedCount) []string {
-		return []string{c.Name, digits(c.Messages), bytesText(c.Bytes), digits(c.Discarded)}
+		return []string{c.Name, digits(c.Messages), bytesize.Format(c.Bytes), digits(c.Discarded)}
 	})
 	if err != nil {
 		return err

@@ -100,7 +100,7 @@ func newDeleteRetained(std cli.Streams) *cobra.Command {
 				}
 			}
 			deleted, err := api.deleteAll(ctx, "/retained", filterQuery(args))
-			return errors.Join(err, std.Print(fmt.Sprintf("%d retained messages deleted\n", deleted)))
+			return errors.Join(err, std.Print(plural(deleted, "retained message")+" deleted\n"))
 		})
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd
@@ -113,14 +113,20 @@ func newExport(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printExport(std.Out, body)
+			_, err = printExport(std, body)
+			return err
 		})
 }
 
 func newImport(std cli.Streams) *cobra.Command {
 	return apiCommand("import", "Import retained messages from an export on standard input, and publish them", "", &apiFlags{}, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			body, err := api.open(ctx, http.MethodPost, "/retained/import", nil, std.In, "application/x-ndjson")
+			progress := &cli.Progress{Streams: std}
+			if _, typed := std.Terminal(); !typed { // the status line would overwrite the input
+				progress = std.StartProgress("importing")
+				defer progress.Stop()
+			}
+			body, err := api.open(ctx, http.MethodPost, "/retained/import", nil, progress.CountReads(std.In), "application/x-ndjson")
 			if err != nil {
 				return err
 			}
@@ -129,7 +135,6 @@ func newImport(std cli.Streams) *cobra.Command {
 			if err := json.NewDecoder(body).Decode(&done); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(std.Out, "%d messages stored\n", done.Stored)
-			return err
+			return progress.Print(plural(done.Stored, "message") + " stored\n")
 		})
 }

@@ -54,7 +54,7 @@ func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 	flags.StringVarP(&m.Username, "username", "u", "", "user `name` of the publishing client")
 	flags.Uint8VarP(&m.QoS, "qos", "q", 0, "`QoS` of the message")
 	flags.BoolVarP(&m.Retain, "retain", "r", false, "set the retain flag")
-	flags.DurationVar(&t.listen, "listen", 0, "`duration` to wait for new messages, at most 8s")
+	cli.DurationVar(flags, &t.listen, "listen", 0, "`duration` to wait for new messages, at most 8s")
 	flags.BoolVar(&t.steps, "steps", true, "show the value of each step")
 	ask := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -64,8 +64,8 @@ func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 			return cli.Usagef("rules try: --hex requires two hexadecimal digits per byte and cannot be used with --message")
 		case m.Topic == "" && t.hex+m.Payload != "":
 			return cli.Usagef("rules try: a message requires --topic")
-		case t.listen < 0 || t.listen > maxListen:
-			return cli.Usagef("rules try: --listen must be between 0 and %s", maxListen)
+		case t.listen > maxListen:
+			return cli.Usagef("rules try: --listen must be at most %s", maxListen)
 		case t.file != "" && m.Topic != "":
 			return t.run(cmd.Context(), nil)
 		}

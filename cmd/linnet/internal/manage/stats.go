@@ -2,6 +2,7 @@ package manage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 // showObject prints the fields of a JSON object, one on each line.
@@ -72,21 +74,117 @@ func formatValue(v any) string {
 }
 
 func newStats(std cli.Streams) *cobra.Command {
-	f, all := &apiFlags{}, false
-	cmd := apiCommand("stats", "Show the statistics of a running broker", "", f, 0, 0,
+	f, allMembers, all := &apiFlags{}, false, false
+	cmd := apiCommand("stats", "Show the statistics of a running broker",
+		"Show a summary of the statistics of a running broker. Totals cover the time since\n"+
+			"the broker started. Use --all or --json for every counter.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			query := url.Values{}
-			if all {
+			if allMembers {
 				query.Set("all_members", "true")
 			}
 			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodGet, "/stats", query, nil, &raw); err != nil {
+			err := api.call(ctx, http.MethodGet, "/stats", query, nil, &raw)
+			switch {
+			case err != nil:
 				return err
+			case all || f.json:
+				err = showObject(std.Out, f.json, raw)
+			default:
+				err = showStatsSummary(std, raw)
 			}
 			lacks := map[string]error{}
 			addOmissions(lacks, raw)
-			return errors.Join(showObject(std.Out, f.json, raw), errors.Join(slices.Collect(maps.Values(lacks))...))
+			return errors.Join(err, errors.Join(slices.Collect(maps.Values(lacks))...))
 		})
-	cmd.Flags().BoolVar(&all, "all-members", false, "show totals across all members")
+	cmd.Flags().BoolVar(&all, "all", false, "print every counter instead of a summary")
+	cmd.Flags().BoolVar(&allMembers, "all-members", false, "show totals across all members")
 	return cmd
+}
+
+// statsSummary is the part of /stats that the summary shows.
+type statsSummary struct {
+	Version          string           `json:"version"`
+	UptimeSeconds    int64            `json:"uptime_seconds"`
+	Members          []string         `json:"members"`
+	ClientsConnected int64            `json:"clients_connected"`
+	ClientsMaximum   int64            `json:"clients_maximum"`
+	SessionsOffline  int64            `json:"sessions_offline"`
+	Subscriptions    int64            `json:"subscriptions"`
+	Retained         int64            `json:"retained"`
+	RetainedBytes    int64            `json:"retained_bytes"`
+	MessagesReceived int64            `json:"messages_received"`
+	MessagesSent     int64            `json:"messages_sent"`
+	MessagesDropped  int64            `json:"messages_dropped"`
+	Dropped          map[string]int64 `json:"dropped"`
+	Refused          map[string]int64 `json:"refused"`
+	BytesReceived    int64            `json:"bytes_received"`
+	BytesSent        int64            `json:"bytes_sent"`
+	Inflight         int64            `json:"inflight"`
+	Queued           int64            `json:"queued"`
+	QueuedBytes      int64            `json:"queued_bytes"`
+	HeldBytes        int64            `json:"held_bytes"`
+	BudgetBytes      int64            `json:"memory_budget_bytes"`
+	MemoryBytes      int64            `json:"memory_bytes"`
+	Panics           int64            `json:"panics"`
+}
+
+func showStatsSummary(std cli.Streams, raw json.RawMessage) error {
+	var s statsSummary
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return err
+	}
+	var b strings.Builder
+	line := func(name, text string) {
+		if text != "" {
+			fmt.Fprintf(&b, "%-13s  %s\n", name, printable(text))
+		}
+	}
+	size := bytesize.Format
+	line("version", s.Version)
+	line("uptime", uptimeText(s.UptimeSeconds))
+	line("members", strings.Join(s.Members, ", "))
+	line("clients", fmt.Sprintf("%d connected (peak %d), %s", s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session")))
+	line("subscriptions", digits(s.Subscriptions))
+	line("retained", fmt.Sprintf("%s (%s)", plural(s.Retained, "message"), size(s.RetainedBytes)))
+	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped))
+	delete(s.Dropped, "not_connected") // not part of MessagesDropped
+	line("dropped", byReason(s.Dropped))
+	line("refused", byReason(s.Refused))
+	line("backlog", fmt.Sprintf("%d queued (%s in memory), %d in flight", s.Queued, size(s.QueuedBytes), s.Inflight))
+	line("traffic", fmt.Sprintf("%s received, %s sent", size(s.BytesReceived), size(s.BytesSent)))
+	line("memory", size(s.MemoryBytes))
+	if s.BudgetBytes > 0 {
+		line("memory budget", fmt.Sprintf("%s of %s used", size(s.HeldBytes), size(s.BudgetBytes)))
+	}
+	if s.Panics > 0 {
+		line("panics", digits(s.Panics))
+	}
+	return std.Print(b.String())
+}
+
+// byReason lists the counts that are not zero, largest first.
+func byReason(counts map[string]int64) string {
+	reasons := slices.Sorted(maps.Keys(counts))
+	slices.SortStableFunc(reasons, func(a, b string) int { return cmp.Compare(counts[b], counts[a]) })
+	var parts []string
+	for _, reason := range reasons {
+		if counts[reason] > 0 {
+			parts = append(parts, digits(counts[reason])+" "+reason)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// uptimeText formats a number of seconds with its two largest units.
+func uptimeText(seconds int64) string {
+	switch minutes, hours := seconds/60, seconds/3600; {
+	case hours >= 24:
+		return fmt.Sprintf("%dd %dh", hours/24, hours%24)
+	case hours > 0:
+		return fmt.Sprintf("%dh %dm", hours, minutes%60)
+	case minutes > 0:
+		return fmt.Sprintf("%dm %ds", minutes, seconds%60)
+	}
+	return fmt.Sprintf("%ds", seconds)
 }

@@ -37,6 +37,7 @@ func newSubscriptions(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringVar(&topic, "topic", "", "only subscriptions that match this `topic`")
 	limitFlag(cmd, &limit)
 	cmd.AddCommand(newSubscribeFor(std), newUnsubscribeFor(std))
+	completeClientIDs(cmd, f, 0, "client")
 	return cmd
 }
 

@@ -112,18 +112,4 @@ func ago(t *time.Time) string {
 	}
 }
 
-// bytesText is a size with a unit.
-func bytesText(n int64) string {
-	f, units := float64(n), []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	i := 0
-	for f >= 1024 && i < len(units)-1 {
-		f /= 1024
-		i++
-	}
-	if i == 0 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	return strconv.FormatFloat(f, 'f', 1, 64) + " " + units[i]
-}
-
 func digits[N int | int64 | byte](n N) string { return strconv.FormatInt(int64(n), 10) }

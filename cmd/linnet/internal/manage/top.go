@@ -31,7 +31,7 @@ func newTop(std cli.Streams) *cobra.Command {
 			}
 			return v.print(ctx, std.Out, every, rounds)
 		})
-	cmd.Flags().DurationVar(&every, "every", time.Second, "`duration` between updates")
+	cli.DurationVar(cmd.Flags(), &every, "every", time.Second, "`duration` between updates")
 	cmd.Flags().IntVar(&rounds, "rounds", 0, "exit after this `number` of updates; 0 for no limit")
 	return cmd
 }

@@ -52,10 +52,10 @@ func TestTop(t *testing.T) {
 		out, told   []string
 		err         string
 	}{
-		{"latency of few messages", "--rounds 1", nil, 1, []string{"7 connected", "handed over: half in 1ms, 99 % in 2ms"}, nil, ""},
-		{"restart", "--rounds 4", []int{2, 3}, 2, []string{"7 connected", "the broker does not answer, trying again"}, nil, ""},
-		{"restart in JSON", "--rounds 4 --json", []int{2, 3}, 2, []string{`"clients_connected":7`}, []string{"the broker does not answer, trying again"}, ""},
-		{"nobody there", "--rounds 4", []int{1}, 0, nil, nil, "is the broker running"},
+		{"latency of few messages", "--rounds 1", nil, 1, []string{"7 connected", "delivery: p50 1ms, p99 2ms"}, nil, ""},
+		{"restart", "--rounds 4", []int{2, 3}, 2, []string{"7 connected", "the broker is not responding, retrying"}, nil, ""},
+		{"restart in JSON", "--rounds 4 --json", []int{2, 3}, 2, []string{`"clients_connected":7`}, []string{"the broker is not responding, retrying"}, ""},
+		{"nobody there", "--rounds 4", []int{1}, 0, nil, nil, "check that the broker is running"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 // The sort orders of clients in top, by the key that selects them.
@@ -166,9 +167,9 @@ func (v *topView) round(ctx context.Context) (string, error) {
 	fmt.Fprintf(&b, "linnet top  %s  %s  (q to quit)\n\n", time.Now().Format(time.TimeOnly), v.api.base)
 	fmt.Fprintf(&b, "clients   %d connected, %d offline, %d subscriptions, %d retained\n", p.ClientsConnected, p.SessionsOffline, p.Subscriptions, p.Retained)
 	fmt.Fprintf(&b, "messages  %.0f/s in, %.0f/s out, %.0f/s dropped\n", p.MessagesReceived, p.MessagesSent, p.MessagesDropped)
-	fmt.Fprintf(&b, "traffic   %s/s in, %s/s out\n", bytesText(int64(p.BytesReceived)), bytesText(int64(p.BytesSent)))
+	fmt.Fprintf(&b, "traffic   %s/s in, %s/s out\n", bytesize.Format(int64(p.BytesReceived)), bytesize.Format(int64(p.BytesSent)))
 	fmt.Fprintf(&b, "latency   delivery: %s (sampled)\n          acknowledgment: %s\n", p.HandOver.text(), p.Acknowledgement.text())
-	fmt.Fprintf(&b, "backlog   %d queued (%s), %d in flight; memory %s\n\n", p.Queued, bytesText(p.QueuedBytes), p.Inflight, bytesText(p.MemoryBytes))
+	fmt.Fprintf(&b, "backlog   %d queued (%s), %d in flight; memory %s\n\n", p.Queued, bytesize.Format(p.QueuedBytes), p.Inflight, bytesize.Format(p.MemoryBytes))
 	if err := v.topics(&b, &busiest); err != nil {
 		return "", err
 	}

@@ -51,8 +51,9 @@ func newTrace(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringVarP(&user, "username", "u", "", "trace the clients of this `user`")
 	cmd.Flags().StringVar(&ip, "ip", "", "trace the clients from this IP `address`")
 	cmd.Flags().StringVarP(&topic, "topic", "t", "", "trace the messages that match this topic `filter`")
-	cmd.Flags().DurationVar(&duration, "for", time.Minute, "`duration` of the trace, at most 1h")
+	cli.DurationVar(cmd.Flags(), &duration, "for", time.Minute, "`duration` of the trace, at most 1h")
 	cmd.Flags().BoolVar(&payload, "payload", false, "show payloads")
+	completeClientIDs(cmd, f, 0, "client")
 	return cmd
 }
 

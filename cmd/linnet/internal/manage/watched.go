@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -67,7 +68,7 @@ type watchedEntry struct {
 func (w *watchedEntry) cells() []string {
 	return []string{
 		w.Filter, rateText(w.ReceivedRate), rateText(w.ReceivedMinuteRate), rateText(w.RoutedRate), rateText(w.RoutedMinuteRate),
-		digits(allQoS(w.Received)), bytesText(w.ReceivedBytes), digits(allQoS(w.Routed)), bytesText(w.RoutedBytes),
+		digits(allQoS(w.Received)), bytesize.Format(w.ReceivedBytes), digits(allQoS(w.Routed)), bytesize.Format(w.RoutedBytes),
 		digits(w.Unmatched), digits(w.Refused), digits(w.Dropped), digits(w.QueueFull), digits(w.Lost),
 	}
 }

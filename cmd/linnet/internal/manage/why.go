@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 func newWhy(std cli.Streams) *cobra.Command {
@@ -37,7 +38,8 @@ func newWhy(std cli.Streams) *cobra.Command {
 	cmd.Flags().StringVar(&topic, "topic", "", "`topic` of the message")
 	cmd.Flags().StringVar(&publisher, "publisher", "", "`ID` of the publishing client, to check its permissions too")
 	cmd.Flags().IntVarP(&qos, "qos", "q", 1, "`QoS` of the message")
-	cmd.Flags().IntVar(&size, "size", 0, "payload `size`, such as 512 or 64KiB")
+	cmd.Flags().Var((*bytesize.Flag)(&size), "size", "payload `size`, such as 512 or 64KiB")
+	completeClientIDs(cmd, f, 0, "client", "publisher")
 	return cmd
 }
 

@@ -55,6 +55,9 @@ func writeSubcommands(b *strings.Builder, parent *cobra.Command) {
 			text = cmd.Short + "."
 		}
 		fmt.Fprintf(b, ".SS %s\n%s\n", escape(parent.CommandPath()+" "+cmd.Use), paragraphs(text))
+		if cmd.HasExample() {
+			fmt.Fprintf(b, ".PP\n.nf\n%s\n.fi\n", escape(cmd.Example))
+		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if !f.Hidden && f.Name != "help" {
 				b.WriteString(flag(f))

@@ -52,12 +52,12 @@ func TestSessionExpiry(t *testing.T) {
 		{"-i x -c", forever, ""},
 		{"-i x -c -x 60", 60, ""},
 		{"-i x -x -1", forever, ""},
-		{"-x -1", 0, "needs -i"},
+		{"-x -1", 0, "requires -i"},
 		{"-x 60", 60, ""},
 		{"-i x -x -2", 0, "use -1 to 4294967295"},
 		{"-i x -c -x -1 -V 311", 0, ""},
-		{"-i x -x -1 -V 311", 0, "needs MQTT 5"},
-		{"-i x -x 0 -V 311", 0, "needs MQTT 5"},
+		{"-i x -x -1 -V 311", 0, "requires MQTT 5"},
+		{"-i x -x 0 -V 311", 0, "requires MQTT 5"},
 	} {
 		o, err := parseOptions(t, tt.args)
 		if (err != nil) != (tt.err != "") || err != nil && !strings.Contains(err.Error(), tt.err) {

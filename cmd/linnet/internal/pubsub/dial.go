@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/listeners/quic"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // dial connects, and on failure suggests flags that may help.
@@ -18,8 +20,8 @@ func dial(ctx context.Context, o client.Options) (*client.Client, error) {
 	if err == nil {
 		return c, nil
 	}
-	if remedy := remedyFor(err); remedy != "" {
-		err = fmt.Errorf("%w: %s", err, remedy)
+	if remedy := cmp.Or(remedyFor(err), remedyForRefusal(err, &o)); remedy != "" {
+		err = fmt.Errorf("%w; %s", err, remedy)
 	}
 	return nil, err
 }
@@ -39,4 +41,29 @@ func remedyFor(err error) string {
 		return "use the broker's MQTT port, usually --port 1883, or connect over WebSocket with --url ws://HOST:PORT/mqtt"
 	}
 	return ""
+}
+
+// remedyForRefusal suggests what to do about a CONNACK that denies access. Brokers do not reveal the exact reason.
+func remedyForRefusal(err error, o *client.Options) string {
+	target, _ := client.ParseURL(o.URL) // an invalid URL gets no CONNACK
+	anonymous := !o.UsernameFlag && !target.HasUser
+	switch wrong, denied := errors.Is(err, packets.ErrBadUsernameOrPassword), errors.Is(err, packets.ErrNotAuthorized); {
+	case wrong && anonymous:
+		return "the broker requires credentials, so pass a user name with -u and a password with -P"
+	case wrong:
+		return "check the user name (-u) and the password (-P)"
+	case denied && anonymous:
+		return "pass credentials with -u and -P, or, if the broker has no users yet, run linnet setup on its host"
+	case denied:
+		return "check the credentials and the broker's log, or, if the broker has no users yet, run linnet setup on its host"
+	}
+	return ""
+}
+
+// withACLHint adds a hint to an error if the broker has denied a publish or a subscription.
+func withACLHint(err error) error {
+	if errors.Is(err, packets.ErrNotAuthorized) {
+		return fmt.Errorf("%w; check this client's permissions with linnet acl explain", err)
+	}
+	return err
 }

@@ -70,11 +70,11 @@ func TestFormatOnTerminal(t *testing.T) {
 func TestFormatRefused(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ format, want string }{
-		{"a@", `a single "@" at the end`},
-		{"me@ home", "@  is unknown"},
-		{"@E", "@E is unknown; known are"},
-		{"%z", "%z is unknown; known are"},
-		{`\z`, `\z is unknown; known are`},
+		{"a@", `ends in a single "@"`},
+		{"me@ home", "unknown placeholder @ ;"},
+		{"@E", "unknown placeholder @E; use"},
+		{"%z", "unknown placeholder %z; use"},
+		{`\z`, `unknown placeholder \z; use`},
 	} {
 		if _, err := parseFormat(tt.format); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: error %v, want %q", tt.format, err, tt.want)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/duration"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -38,9 +39,7 @@ func (s *seconds) Set(text string) error {
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		text += "s"
 	}
-	d, err := time.ParseDuration(text)
-	*s = seconds(d)
-	return err
+	return (*duration.Flag)(s).Set(text)
 }
 
 // String formats the value as a duration.
@@ -94,7 +93,7 @@ func (f *pubFlags) run(ctx context.Context, flags *pflag.FlagSet, std cli.Stream
 	f.debugf(std.Err, "connected")
 	err = f.send(ctx, c, pk, std)
 	if err != nil {
-		return errors.Join(err, c.Close())
+		return errors.Join(withACLHint(err), c.Close())
 	}
 	if f.qos > 0 {
 		f.debugf(std.Err, "the broker has acknowledged every message")

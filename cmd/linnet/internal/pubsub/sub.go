@@ -59,7 +59,7 @@ func NewSub(std cli.Streams) *cobra.Command {
 	flags.StringArrayVarP(&f.unsubscribe, "unsubscribe", "U", nil, "topic `filter` to unsubscribe from first, when resuming a session")
 	flags.StringVar(&f.since, "since", "", "first replay message history from a `time` such as 1h, 7d or 2026-12-21T10:00:00Z; a plain number replays that many messages per topic")
 	flags.IntVarP(&f.count, "count", "C", 0, "exit after this `number` of messages")
-	flags.IntVarP(&f.seconds, "timeout", "W", 0, "exit after this many `seconds`")
+	cli.SecondsVarP(flags, &f.seconds, "timeout", "W", 0, "exit after this many `seconds`, or after a duration such as 5m")
 	flags.StringVarP(&f.format, "format", "F", "", "output `format`; see the placeholders above")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "print the topic before the message")
 	flags.BoolVarP(&f.noNewline, "no-eol", "N", false, "do not print a newline after each message")
@@ -168,7 +168,7 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 		}
 	}
 	if refusals == len(codes) {
-		return fmt.Errorf("the broker refused every subscription: %w", codes[0])
+		return withACLHint(fmt.Errorf("the broker refused every subscription: %w", codes[0]))
 	}
 	return nil
 }

@@ -57,6 +57,7 @@ func (s *subscriber) run(ctx, interrupted context.Context) error {
 		case <-s.printer.done:
 			return errors.Join(s.printer.err(), disconnect(c))
 		case <-ctx.Done():
+			s.explainEmptyReplay()
 			return errors.Join(s.timeoutError(interrupted), disconnect(c))
 		case <-c.Done():
 		}
@@ -112,6 +113,14 @@ func (s *subscriber) reconnect(ctx context.Context, lost error) (*client.Client,
 			cli.Eprintf(s.errOut, "linnet: reconnected\n")
 		}
 		return c, nil
+	}
+}
+
+// explainEmptyReplay gives a hint if --since has produced nothing. MQTT does not tell a subscriber whether a
+// history records its topics.
+func (s *subscriber) explainEmptyReplay() {
+	if s.since != "" && !s.quiet && s.printer.printed.Load() == 0 {
+		cli.Eprintf(s.errOut, "linnet: no messages were replayed; run \"linnet history\" to check that a message history records these topics\n")
 	}
 }
 

@@ -106,12 +106,12 @@ func TestSubConnectsAgain(t *testing.T) {
 		out, err    string // err: a part of the error, "" for none
 		told        string
 	}{
-		{"restart", "-C 2", restart, "one\ntwo\n", "", "server shutting down; connecting again in 250ms"},
+		{"restart", "-C 2", restart, "one\ntwo\n", "", "server shutting down; reconnecting in 250ms"},
 		{"quiet", "-C 2 --quiet", restart, "one\ntwo\n", "", ""},
 		{"enough with the last message", "-C 1", restart, "one\n", "", ""},
-		{"too few in time", "-C 9 -W 6", restart, "one\ntwo\nthree\n", "6 seconds are over, and 3 of 9 messages have come", "connected again"},
-		{"no count", "-W 6", restart, "one\ntwo\nthree\n", "", "connected again"},
-		{"cut before SUBACK", "-C 2 -W 30 -c -i x", unfinished, "one\ntwo\n", "", "connected again"},
+		{"too few in time", "-C 9 -W 6", restart, "one\ntwo\nthree\n", "6 seconds with 3 of 9 messages received", "reconnected"},
+		{"no count", "-W 6", restart, "one\ntwo\nthree\n", "", "reconnected"},
+		{"cut before SUBACK", "-C 2 -W 30 -c -i x", unfinished, "one\ntwo\n", "", "reconnected"},
 		{"taken over", "-C 2", []visit{{messages: []string{"one"}, goodbye: packets.ErrSessionTakenOver}}, "one\n", "session taken over", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -24,7 +25,8 @@ type summary struct {
 	try          []string // commands
 	access       string
 	open         []string // listeners that allow anonymous clients
-	users        bool     // only known users may connect
+	users        string   // the authentication backends, if only known users may connect
+	unusedFile   string   // a configuration file in the working directory that was not loaded
 	local        bool     // only local clients may connect
 	admin        string   // the management API, "" if it is off
 	remoteHints  []string // commands that allow remote clients
@@ -70,7 +72,22 @@ func summarize(cfg *config.Config, srv *mqtt.Server) summary {
 		}
 	}
 	s.describeAccess(cfg)
+	s.unusedFile = unusedConfigFile(cfg)
 	return s
+}
+
+// unusedConfigFile returns the name of a configuration file in the working directory, if the broker was started
+// without one. Such a file is never loaded implicitly, but users of other servers may expect that.
+func unusedConfigFile(cfg *config.Config) string {
+	if cfg.FileName != "" || cfg.Imported != nil {
+		return ""
+	}
+	for _, name := range []string{"linnet.yaml", "linnet.yml"} {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() {
+			return name
+		}
+	}
+	return ""
 }
 
 // acceptsLocalTools reports whether "linnet pub" and "linnet sub" can use a listener without a proxy or
@@ -110,8 +127,8 @@ func (s *summary) describeAccess(cfg *config.Config) {
 		if cfg.HasCertificateUsers() {
 			known = append(known, "certificates")
 		}
-		s.access = "users from " + strings.Join(known, " and ")
-		s.users = true
+		s.users = strings.Join(known, " and ")
+		s.access = "authenticated users only (from: " + s.users + ")"
 	case all:
 		s.access = "ANYONE, without authentication"
 	case len(s.open) > 0:
@@ -177,8 +194,12 @@ func (s *summary) block() string {
 		}
 	}
 	commands("Try it in two other terminals", s.try)
-	commands("To allow browsers on localhost (only if no HTTP proxy on this host forwards remote clients)", s.browserHints)
-	commands("To allow remote clients and browsers, create a password file and start with it, or allow anonymous access", s.remoteHints)
+	if s.unusedFile != "" { // the file probably has what the other hints would suggest
+		commands("WARNING: "+s.unusedFile+" exists in this directory but is not in use. To load it, restart with", []string{"linnet -c " + s.unusedFile})
+	} else {
+		commands("To allow browsers on localhost (only if no HTTP proxy on this host forwards remote clients)", s.browserHints)
+		commands("To allow remote clients and browsers, create a password file and start with it, or allow anonymous access", s.remoteHints)
+	}
 	b.WriteString("\nPress Ctrl-C to stop.\n\n")
 	return cli.AsStarted(b.String())
 }
@@ -205,8 +226,8 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	case len(s.open) > 0:
 		log.Warn("anonymous clients are allowed from any address", "listeners", s.open)
 	case shown: // it is in the block
-	case s.users:
-		log.Info("authentication is required", "files", s.access)
+	case s.users != "":
+		log.Info("authentication is required", "files", s.users)
 	case s.local:
 		ways := []any{"let_others_in", s.remoteHints}
 		if s.browserHints != nil {
@@ -215,6 +236,9 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 		log.Info("only localhost clients are allowed", ways...)
 	default:
 		log.Warn("no clients are allowed to connect", "key", "access.anonymous")
+	}
+	if s.unusedFile != "" && (!shown || log.file != nil) {
+		log.Warn("configuration file exists but is not in use", "file", s.unusedFile, "example", "linnet -c "+s.unusedFile)
 	}
 	if cfg.Workers > 0 {
 		log.Info("the worker setting has no effect", "workers", cfg.Workers)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"syscall"
 	"time"
 
@@ -133,6 +134,9 @@ func (b *broker) addListeners() error {
 		l, err := b.newListener(wanted)
 		if err == nil {
 			err = b.AddListener(l)
+		}
+		if cause := errors.Unwrap(err); cause != nil && strings.HasPrefix(cause.Error(), "listener "+wanted.ID+": ") {
+			err = cause // name the listener only once
 		}
 		if errors.Is(err, syscall.EADDRINUSE) && b.config.IsOptional(wanted) {
 			b.log.Warn("websocket listener disabled because its address is in use; choose another with --wsport", "address", wanted.Address, "err", err)

@@ -165,7 +165,7 @@ func TestFollowerNotifiesSystemd(t *testing.T) {
 	go func() {
 		ended <- runBroker(ctx, func() (*config.Config, error) { return cfg, nil }, cli.Streams{Err: io.Discard})
 	}()
-	for i, want := range []string{"READY=1\nSTATUS=handing clients on to the machine that leads", "WATCHDOG=1", "WATCHDOG=1"} {
+	for i, want := range []string{"READY=1\nSTATUS=proxying clients to the leader", "WATCHDOG=1", "WATCHDOG=1"} {
 		if got := told(t, conn); got != want {
 			t.Errorf("%d: %q, want %q", i, got, want)
 		}

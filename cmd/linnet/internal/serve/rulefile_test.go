@@ -85,7 +85,7 @@ func TestRulesThatAreNotSaved(t *testing.T) {
 	}{
 		"rules[1].when":         {text: coldRule + "when: paylod > 1", bad: true},
 		"rules[1].name":         {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
-		"there is no bridge":    {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
+		"unknown bridge":        {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
 		"is read-only":          {first: func(_ *ruleFile, name string) { _ = os.Chmod(name, 0o444) }},
 		"not in force (log.":    {first: writing(fileWithRule + "log: {level: debug}\n")},
 		"not YAML":              {first: writing(fileWithRule + "log: {")},

@@ -81,7 +81,7 @@ func findStall(ts *testscript.TestScript) error {
 	defer processesMu.Unlock()
 	for name, p := range processes[ts] {
 		for line := range strings.Lines(p.err.String()) {
-			if strings.Contains(line, "a machine of the cluster does not answer") && strings.Contains(line, "timeout") ||
+			if strings.Contains(line, "cluster node unreachable") && strings.Contains(line, "timeout") ||
 				strings.Contains(line, "leads the cluster no more") && !strings.Contains(line, "handed over") {
 				ts.Logf("%s has logged a stall: %s", name, line)
 				return nil

@@ -18,8 +18,8 @@ var flagGroups = []struct {
 	names []string
 }{
 	{"Broker Options", []string{
-		"worker", "port", "host", "wsport", "wspath", "tls-port", "wss-port", "cert", "key", "ca", "unix", "http", "admin",
-		"allow-anonymous", "password-file", "acl-file", "data", "cluster", "cluster-peers", "member", "member-peers", "durability", "shutdown-timeout", "config",
+		"config", "port", "host", "wsport", "wspath", "tls-port", "wss-port", "cert", "key", "ca", "unix", "http", "admin",
+		"allow-anonymous", "password-file", "acl-file", "data", "cluster", "cluster-peers", "member", "member-peers", "durability", "shutdown-timeout",
 	}},
 	{"Logging Options", []string{"debug", "log-level", "log-format", "log-file", "log-enable"}},
 	{"Common Options", []string{"help"}},
@@ -46,7 +46,7 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	f.register(cmd.Flags())
 	cmd.Flags().BoolP("help", "h", false, "print this help")
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
-		_, err := fmt.Fprint(cmd.OutOrStdout(), "Usage:\n  linnet [serve] [flags]\n", Usage(cmd))
+		_, err := fmt.Fprint(cmd.OutOrStdout(), "Usage:\n  linnet [serve] [flags]\n\nExamples:\n", cmd.Example, "\n", Usage(cmd))
 		return err
 	})
 	return cmd
@@ -61,7 +61,7 @@ func Usage(cmd *cobra.Command) string {
 		for _, name := range group.names {
 			set.AddFlag(cmd.Flags().Lookup(name))
 		}
-		fmt.Fprintf(&b, "\n%s:\n%s", group.title, set.FlagUsages())
+		fmt.Fprintf(&b, "\n%s:\n%s", group.title, cli.FlagUsages(set))
 	}
 	return b.String()
 }

@@ -41,6 +41,7 @@ type serveFlags struct {
 func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.IntVarP(&f.workers, "worker", "w", 1024, "`number` of workers; accepted for compatibility with hmq, and ignored")
+	flags.Lookup("worker").Hidden = true
 	flags.StringVarP(&f.port, "port", "p", "1883", "`port` or host:port for MQTT; off to disable")
 	flags.StringVar(&f.host, "host", config.DefaultHost, "`host` name or address to listen on, for all ports")
 	flags.StringVar(&f.wsPort, "wsport", "8083", "`port` or host:port for MQTT over WebSocket (-ws); off to disable")
@@ -62,7 +63,7 @@ func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all cluster nodes")
 	flags.StringVar(&f.member, "member", "", "member `name` of this broker, or name=host:port; see docs/members.md")
 	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`, with one entry per node")
-	flags.DurationVar(&f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
+	cli.DurationVar(flags, &f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
 	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file`: Linnet's YAML, mosquitto.conf or hmq's JSON (default: $LINNET_CONFIG)")
 	flags.BoolVarP(&f.debug, "debug", "d", false, "enable debug logging, which includes all client activity")
 	flags.StringVar(&f.logLevel, "log-level", "info", "log `level`: debug, info, warn or error")

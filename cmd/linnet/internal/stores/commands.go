@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 // storeCommand holds the state that the store commands share.
@@ -28,6 +29,8 @@ type storeCommand struct {
 	hold func(data string) (io.Closer, error)
 	data string
 	json bool
+
+	progress *cli.Progress // of the running subcommand
 }
 
 // NewCommand returns the command and its subcommands. hold creates a data directory if it is missing,
@@ -43,8 +46,50 @@ func NewCommand(std cli.Streams, hold func(data string) (io.Closer, error)) *cob
 		RunE: cli.NameCommand,
 	}
 	cmd.PersistentFlags().StringVar(&s.data, "data", config.FindData(), "the broker's data `directory`")
-	cmd.AddCommand(s.newCheck(), s.newStats(), s.newDump(), s.newCompact(), s.newBackup(), s.newRestore(), s.newSalvage(), s.newImport())
+	cmd.AddCommand(
+		s.withProgress(s.newCheck(), "checking the store"), s.withProgress(s.newStats(), "reading the store"),
+		s.withProgress(s.newDump(), "reading the store"), s.withProgress(s.newCompact(), "compacting the store"),
+		s.withProgress(s.newBackup(), "backing up the store"), s.withProgress(s.newRestore(), "restoring the store"),
+		s.withProgress(s.newSalvage(), "salvaging the store"), s.withProgress(s.newImport(), "importing"),
+	)
 	return cmd
+}
+
+// withProgress makes a subcommand show its progress while it runs.
+func (s *storeCommand) withProgress(cmd *cobra.Command, activity string) *cobra.Command {
+	run, std := cmd.RunE, s.std
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s.progress = std.StartProgress(activity)
+		defer s.progress.Stop()
+		s.std = s.progress.Streams
+		return run(cmd, args)
+	}
+	return cmd
+}
+
+// counted returns a store whose reads count as progress.
+func (s *storeCommand) counted(store kv.KV) kv.KV { return countingKV{store, s.progress} }
+
+// countedDir is like counted, for a store that is opened later.
+func (s *storeCommand) countedDir(open storage.OpenDir) storage.OpenDir {
+	return func(dir string) (kv.KV, error) {
+		store, err := open(dir)
+		return engineOf(s.counted(store), err)
+	}
+}
+
+// countingKV counts the records that Range visits.
+type countingKV struct {
+	kv.KV
+	progress *cli.Progress
+}
+
+// Range implements kv.KV.
+func (c countingKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) bool) error {
+	return c.KV.Range(from, to, reverse, func(k, v []byte) bool {
+		c.progress.Records.Add(1)
+		return fn(k, v)
+	})
 }
 
 // withStore returns a RunE function that finds the store and calls do with it.
@@ -79,7 +124,7 @@ func (s *storeCommand) newCheck() *cobra.Command {
 
 func (s *storeCommand) check(store offlineStore) error {
 	return store.use(func(opened kv.KV) error {
-		found, err := storage.Check(opened, store.dir, func(p *storage.Problem) { cli.Eprintf(s.std.Err, "%v\n", p) })
+		found, err := storage.Check(s.counted(opened), store.dir, func(p *storage.Problem) { cli.Eprintf(s.std.Err, "%v\n", p) })
 		if err != nil {
 			return store.withRemedy(err)
 		}
@@ -119,7 +164,7 @@ type storeStats struct {
 
 func (s *storeCommand) stats(store offlineStore) error {
 	return store.use(func(opened kv.KV) error {
-		found, err := storage.Check(opened, store.dir, func(*storage.Problem) {})
+		found, err := storage.Check(s.counted(opened), store.dir, func(*storage.Problem) {})
 		if err != nil {
 			return store.withRemedy(err)
 		}
@@ -179,7 +224,7 @@ func (s *storeCommand) dump(store offlineStore) error {
 		encoder := json.NewEncoder(cli.PlainJSON(out))
 		damaged := 0
 		var failed error
-		err := storage.Records(opened, store.dir, func(key, _ []byte, r *storage.Record, err error) bool {
+		err := storage.Records(s.counted(opened), store.dir, func(key, _ []byte, r *storage.Record, err error) bool {
 			if err != nil {
 				damaged++
 				cli.Eprintf(s.std.Err, "%s record, key %q: %v\n", r.Kind, key, err)
@@ -207,18 +252,24 @@ func (s *storeCommand) newCompact() *cobra.Command {
 	}
 }
 
+// compact measures the closed store: an open one also counts files that it is about to delete.
 func (s *storeCommand) compact(store offlineStore) error {
+	before, err := store.size()
+	if err != nil {
+		return err
+	}
 	opened, err := storage.New(func() (kv.KV, error) { return store.open(store.dir) }, storage.Options{Name: store.dir})
 	if err != nil {
 		return store.withRemedy(err)
 	}
-	before := opened.Stats().Engine.DiskBytes
-	err = opened.Compact()
-	after := opened.Stats().Engine.DiskBytes
-	if err = errors.Join(err, opened.Close()); err != nil {
+	if err = errors.Join(opened.Compact(), opened.Close()); err != nil {
 		return store.withRemedy(err)
 	}
-	_, err = fmt.Fprintf(s.std.Out, "store %s: %d bytes on the disk, %d before\n", store.dir, after, before)
+	after, err := store.size()
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.std.Out, "store %s: %s on disk, %s before\n", store.dir, bytesize.Format(after), bytesize.Format(before))
 	return err
 }
 
@@ -239,7 +290,7 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 		if !ok {
 			return fmt.Errorf("a %s store cannot be copied while it is open; copy %s manually", store.name, store.dir)
 		}
-		m, err := storage.Backup(source, dir, store.name, store.inspect(context.Background()))
+		m, err := storage.Backup(source, dir, store.name, s.countedDir(store.inspect(context.Background())))
 		if err != nil {
 			return store.withRemedy(err)
 		}
@@ -274,7 +325,7 @@ func (s *storeCommand) restore(dir string) error {
 		return err
 	}
 	defer release()
-	if m, err = storage.Restore(dir, target, eng.inspect(context.Background())); err != nil {
+	if m, err = storage.Restore(dir, target, s.countedDir(eng.inspect(context.Background()))); err != nil {
 		return err
 	}
 	if err := (offlineStore{eng, target}).deleteLogins(); err != nil {
@@ -334,7 +385,7 @@ func (s *storeCommand) salvage(store offlineStore, data string) error {
 	if err != nil {
 		return errors.Join(err, from.Close(), cleanUp())
 	}
-	copied, err := storage.Salvage(from, to, store.dir, func(p *storage.Problem) { lose(p.Error()) })
+	copied, err := storage.Salvage(s.counted(from), to, store.dir, func(p *storage.Problem) { lose(p.Error()) })
 	if err = errors.Join(err, to.Close(), from.Close(), cleanUp()); err != nil {
 		return err
 	}

@@ -83,6 +83,27 @@ func findStore(data string) (offlineStore, error) {
 	return offlineStore{found, dir}, err
 }
 
+// size returns the total size of the store's files.
+func (s offlineStore) size() (total int64, err error) {
+	err = fs.WalkDir(os.DirFS(s.dir), ".", func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			total += info.Size()
+		}
+		if errors.Is(err, fs.ErrNotExist) { // deleted by a running broker, which opening the store then reports
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("store %s: %w", s.dir, err)
+	}
+	return total, nil
+}
+
 // use opens the engine, calls do and closes it.
 func (s offlineStore) use(do func(kv.KV) error) error {
 	opened, err := s.open(s.dir)

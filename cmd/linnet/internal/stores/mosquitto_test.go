@@ -120,7 +120,7 @@ func TestMosquittoDBThatCannotBeRead(t *testing.T) {
 func TestMosquittoDBForAnotherStore(t *testing.T) {
 	t.Parallel()
 	cfg := takingOver(t)
-	if log := used(t, cfg, nil); !strings.Contains(log, "took over what Mosquitto had stored") {
+	if log := used(t, cfg, nil); !strings.Contains(log, "imported Mosquitto data") {
 		t.Errorf("the first start says %q", log)
 	}
 	if err := os.RemoveAll(filepath.Join(cfg.DataDir, dirName)); err != nil {
@@ -164,7 +164,7 @@ func TestMosquittoDBBehindALink(t *testing.T) {
 	if err := os.Symlink(disk, filepath.Join(cfg.DataDir, dirName)); err != nil {
 		t.Skip(err) // Windows asks for a privilege
 	}
-	if log := used(t, cfg, nil); !strings.Contains(log, "took over what Mosquitto had stored") {
+	if log := used(t, cfg, nil); !strings.Contains(log, "imported Mosquitto data") {
 		t.Errorf("the log is %q", log)
 	}
 	if _, err := findEngine(disk); err != nil {

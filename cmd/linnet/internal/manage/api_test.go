@@ -1,0 +1,97 @@
+package manage
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+)
+
+// stoppedBroker returns flags for a data directory that has an admin secret but no URL.
+func stoppedBroker(t *testing.T) *apiFlags {
+	t.Helper()
+	t.Setenv("LINNET_API", "")
+	t.Setenv("LINNET_API_KEY", "")
+	f := &apiFlags{data: t.TempDir()}
+	if _, _, err := datadir.Secret(f.data); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// noRequests is a transport that fails the test instead of connecting anywhere.
+type noRequests struct{ t *testing.T }
+
+func (n noRequests) RoundTrip(r *http.Request) (*http.Response, error) {
+	n.t.Errorf("a request was sent to %s", r.URL)
+	return nil, io.EOF
+}
+
+func TestSecretIsSentOnlyToTheRecordedURL(t *testing.T) {
+	f := stoppedBroker(t)
+	fresh, err := f.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	polling := f.refresh(&apiClient{base: "http://broker.invalid", secret: "s", dataDir: f.data}) // as top, after the broker stopped
+	for _, c := range []*apiClient{fresh, polling} {
+		c.http = &http.Client{Transport: noRequests{t}}
+		if err := c.call(t.Context(), http.MethodGet, "/stats", nil, nil, nil); err == nil || !strings.Contains(err.Error(), "no broker is running") {
+			t.Errorf("error %v", err)
+		}
+	}
+}
+
+func TestAPIKeyDefaultsToTheUsualAddress(t *testing.T) {
+	f := stoppedBroker(t)
+	f.key = "k"
+	if c, err := f.client(); err != nil || c.base != "http://"+config.DefaultAdmin || c.secret != "" {
+		t.Errorf("%+v, %v", c, err)
+	}
+}
+
+func TestWaitsForARunningBrokersURL(t *testing.T) {
+	f := stoppedBroker(t)
+	dir, err := datadir.Open(f.data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = dir.Close() })
+	synctest.Test(t, func(t *testing.T) {
+		c, err := f.client()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.resolve(t.Context()); err == nil || !strings.Contains(err.Error(), "its API is disabled") {
+			t.Errorf("error %v", err)
+		}
+		time.AfterFunc(time.Second, func() {
+			if err := os.WriteFile(filepath.Join(f.data, datadir.URLFile), []byte("http://broker.invalid\n"), 0o600); err != nil {
+				t.Error(err)
+			}
+		})
+		if err := c.resolve(t.Context()); err != nil || c.base != "http://broker.invalid" || c.http == nil {
+			t.Errorf("%q, %v", c.base, err)
+		}
+	})
+}
+
+func TestCompletionOmitsUnsafeClientIDs(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"clients":[{"client_id":"a-1"},{"client_id":"a b"},{"client_id":"a$(x)"},{"client_id":"a\nb"},{"client_id":"ba"}]}`)
+	}))
+	defer server.Close()
+	if got := clientIDs(context.Background(), &apiFlags{url: server.URL, key: "k"}, "a"); len(got) != 1 || got[0] != "a-1" {
+		t.Errorf("%q", got)
+	}
+}
