@@ -191,7 +191,7 @@ func addMethod(set *hookSet, hook any, name, method string) error {
 	}
 	for _, e := range events {
 		if strings.EqualFold(e.name, method) {
-			return fmt.Errorf("add hook %s: unknown event %s; did you mean %s %s", name, method, e.name, e.want)
+			return fmt.Errorf("add hook %s: unknown event %s; the correct spelling is %s %s", name, method, e.name, e.want)
 		}
 	}
 	return fmt.Errorf("add hook %s: unknown event %s; valid events: %s", name, method, eventNames())

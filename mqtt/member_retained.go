@@ -34,7 +34,7 @@ func (l *link) retain(pub *publication, pk *packets.Publish, version linkproto.V
 	if !s.memory.mayRetain(msg) {
 		s.stats.drop(DropNotRetained, nil)
 		if s.limitedWarnings.allows() {
-			s.log.Warn("message from another member not retained: memory budget exhausted", "member", l.name, "topic", msg.Topic)
+			s.log.Warn("message from another member not retained: not enough memory in the budget", "member", l.name, "topic", msg.Topic)
 		}
 		return 0, 0
 	}

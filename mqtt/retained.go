@@ -40,7 +40,7 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 		}
 		s.stats.drop(DropNotRetained, c.session.Load())
 		if s.limitedInfo.allows() {
-			s.log.Info("message not retained: memory budget exhausted", "client_id", c.clientID, "topic", pk.Topic)
+			s.log.Info("message not retained: not enough memory in the budget", "client_id", c.clientID, "topic", pk.Topic)
 		}
 		return to, nil
 	}

@@ -45,7 +45,7 @@ const (
 	maximumBulkBody    = 64 << 20
 )
 
-const publishRules = "Hooks apply, but the ACL does not. As for MQTT clients, topics under $SYS are reserved for the broker, and packets are limited " +
+const publishRules = "Hooks apply, but the ACL does not. As with MQTT clients, topics under $SYS are reserved for the broker, and packets are limited " +
 	"to capabilities.maximum_packet_size."
 
 // publishAPI implements the operations for publishing.

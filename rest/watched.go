@@ -16,9 +16,9 @@ type watchedView struct {
 	Filter          string    `json:"filter"`
 	Since           time.Time `json:"since"`
 	Received        [3]int64  `json:"received" doc:"Messages on matching topics, by QoS, excluding refused messages."`
-	ReceivedBytes   int64     `json:"received_bytes" doc:"The total payload size."`
+	ReceivedBytes   int64     `json:"received_bytes" doc:"The total payload size of the received messages."`
 	Routed          [3]int64  `json:"routed" doc:"Deliveries started by the received messages, by QoS. A delivery is one message for one subscriber."`
-	RoutedBytes     int64     `json:"routed_bytes" doc:"The total payload size."`
+	RoutedBytes     int64     `json:"routed_bytes" doc:"The total payload size of the deliveries."`
 	Unmatched       int64     `json:"unmatched" doc:"Messages that no subscription matched."`
 	Refused         int64     `json:"refused" doc:"Messages refused by the ACL, hooks or limits."`
 	Dropped         int64     `json:"dropped" doc:"Deliveries dropped immediately: those withheld from the subscriber, and QoS 0 messages for a subscriber that is offline or not reading."`

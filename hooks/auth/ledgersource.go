@@ -295,9 +295,9 @@ func (a *ledgerACL) evaluate(r *Request) ruleResult {
 		switch relate(filter, r) {
 		case covers:
 			if allows {
-				return ruleResult{mqtt.Allow, narrower, "its most specific filter for the topic allows it"}
+				return ruleResult{mqtt.Allow, narrower, "allowed by the most specific matching filter"}
 			}
-			return ruleResult{mqtt.Deny, false, "its most specific filter for the topic does not allow it"}
+			return ruleResult{mqtt.Deny, false, "not allowed by the most specific matching filter"}
 		case overlaps:
 			if narrower = narrower || !allows; narrower {
 				why = "denies part of the filter; those messages will not be delivered"

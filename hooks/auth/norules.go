@@ -23,7 +23,7 @@ func WithoutRules(action Action, topic string) Verdict {
 func (p Private) WithoutRules(action Action, topic string) Verdict {
 	rel := p.relate(&Request{Action: action, Topic: topic})
 	if rel == covers {
-		return Verdict{Decision: mqtt.Deny, Rule: "no ACL rules are configured, and presence events require one", NoRules: true}
+		return Verdict{Decision: mqtt.Deny, Rule: "the default for presence events, which require an ACL rule (none is configured)", NoRules: true}
 	}
 	return Verdict{Decision: mqtt.Allow, Rule: "no ACL rules are configured", NoRules: true, Narrower: rel == overlaps}
 }

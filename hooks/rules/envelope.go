@@ -40,7 +40,7 @@ const routeProperty = "linnet-route"
 func isRoute(u packets.UserProperty) bool { return u.Key == routeProperty }
 
 var (
-	errEnvelopePayload = errors.New("envelope: either payload or payload_base64 is required")
+	errEnvelopePayload = errors.New("envelope: exactly one of payload and payload_base64 is required")
 	errEnvelopeRange   = errors.New("envelope: qos must be 0, 1 or 2, and payload_format_indicator must be 0 or 1")
 )
 

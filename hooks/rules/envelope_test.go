@@ -22,7 +22,7 @@ func TestEnvelope(t *testing.T) {
 		`{payload: "", properties: {user: [["linnet-route", "fake"]]}}`: `a/b "" 1 false  []`,
 		`{topic: "a/#", payload: 1}`:                                    "envelope: ",
 		`{topic: "$SYS/a", payload: 1}`:                                 "$SYS/a",
-		`{topic: "a"}`:                                                  "envelope: either payload or payload_base64",
+		`{topic: "a"}`:                                                  "envelope: exactly one of payload and payload_base64",
 		`{payload: 1, qos: 3}`:                                          "envelope: qos must be 0, 1 or 2",
 		`{payload: 1, retained: true}`:                                  "envelope: the result must be an object",
 		"emqx(`SELECT * FROM \"#\"`, {action: `republish`, topic: `${topic}/c`, qos: `2`})[0]": `a/b/c "\xff" 2 true  []`,

@@ -186,7 +186,7 @@ func TestFailures(t *testing.T) {
 		o    rules.Options
 		want string
 	}{
-		{rules.Options{When: "payload.humidity > 30"}, "when: column 18: payload.humidity is missing: check payload.humidity != nil, or"},
+		{rules.Options{When: "payload.humidity > 30"}, "when: column 18: payload.humidity is missing: check payload.humidity != nil first, or"},
 		{rules.Options{When: "payload.temp"}, "payload.temp: the result is not true or false"},
 		{rules.Options{Value: "payload.humidity"}, "payload.humidity: the result is nil: the message does not contain the referenced field"},
 		{rules.Options{Value: "payload.temp / 0"}, "check for a division by zero"},

@@ -130,7 +130,7 @@ func TestErrors(t *testing.T) {
 		{``, "payload", "", "unexpected end of SQL"},
 		{`SELECT * FROM "a" WHERE (`, "payload", "", "unexpected end of SQL"},
 		{`FOREACH payload.list FROM "a"`, "payload", "", "FOREACH is not supported"},
-		{`SELECT jq('.', payload) AS a FROM "a"`, "payload", "", "the function jq is not supported with this number of arguments (2)"},
+		{`SELECT jq('.', payload) AS a FROM "a"`, "payload", "", "the function jq is not supported, or not with this number of arguments (2)"},
 		{`SELECT peerhost FROM "a"`, "payload", "", "the field peerhost is not available"},
 		{`SELECT * FROM "a"`, "payload", "${id}", "the field id is not available"},
 		{`SELECT qos + 1 FROM "a"`, "payload", "", "a computed field has no name"},

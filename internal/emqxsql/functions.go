@@ -61,7 +61,7 @@ func (p *parser) call(name string, arguments []*node) *node {
 			p.fail("regex_match: %w", err)
 		}
 	} else if n.function == nil {
-		p.fail("the function %s is not supported with this number of arguments (%d); see rules.md for Linnet's functions", name, len(arguments))
+		p.fail("the function %s is not supported, or not with this number of arguments (%d); see rule-reference.md for Linnet's functions", name, len(arguments))
 	}
 	return n
 }

@@ -15,7 +15,7 @@ var ErrPassword = errors.New("found @ after the host; in a password, encode @ as
 
 // ErrSyntax is the error for a URL that cannot be read. It gives no details, which might
 // reveal the password.
-var ErrSyntax = errors.New("invalid URL")
+var ErrSyntax = errors.New("invalid syntax")
 
 // Parse reads a URL like scheme://user:password@a:1,b/path. It returns the URL with only its
 // first host, and all addresses, adding port to those without one; no addresses if the URL

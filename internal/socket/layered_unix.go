@@ -92,7 +92,7 @@ func (t *layeredTransport) OnPendingWrite(f func()) { t.onPendingWrite = f }
 // deadline is checked. Otherwise only the Feeder ends the reading of a socket that always has data.
 const maxEmptyReads = 16
 
-var errNoPayload = errors.New("nothing came through the layers")
+var errNoPayload = errors.New("no application data received")
 
 func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
 	emptyReads := 0

@@ -354,7 +354,7 @@ func TestOpenErrors(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]redis.Options{
 		"Owner is empty":          {URL: "redis://localhost"},
-		"URL: invalid URL":        {URL: "http://user:secret@localhost", Owner: "a"},
+		"URL: invalid syntax":     {URL: "http://user:secret@localhost", Owner: "a"},
 		"Prefix contains a brace": {URL: "redis://localhost", Owner: "a", Prefix: "a}b"},
 	} {
 		_, err := redis.Open(o)

@@ -472,7 +472,7 @@ func TestOneMoreAndOneLess(t *testing.T) {
 	linked(t, a, b, c)
 
 	c.server.Close()
-	a.awaitProblem(t, "unreachable")
+	a.awaitProblem(t, "start the member, or remove it from members.others")
 	a.knows(t, b.entry())
 	if s := a.State(); len(s.Members) != 2 || len(a.links()) != 1 {
 		t.Errorf("%+v", s)
