@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,10 +20,11 @@ import (
 //
 //	allow|deny  clientid|username|ip  value|*  1|2|3  topic[,topic...]
 //
-// Here 1 is publish, 2 subscribe and 3 both. The value for ip (or ipaddr) is an address, a network such as
-// 10.0.0.0/8, or localhost. A topic is a filter in which %c stands for the ClientID and %u for the user name.
-// The user name "" (two quotes) matches clients without one. Blank lines and lines that begin with '#', ';',
-// '//' or '*' are ignored.
+// Here 1 is publish, 2 subscribe and 3 both; the words publish, subscribe and all may be used instead. A
+// topic that contains a space is written in double quotes. The value for ip (or ipaddr) is an address, a
+// network such as 10.0.0.0/8, or localhost. A topic is a filter in which %c stands for the ClientID and %u
+// for the user name. The user name "" (two quotes) matches clients without one. Blank lines and lines that
+// begin with '#', ';', '//' or '*' are ignored.
 //
 // The first line that matches in type, value, direction and topic decides. If none does, the next source is
 // consulted, and the request is denied if there is none.
@@ -278,9 +280,13 @@ func isComment(line string) bool {
 }
 
 func parseACLLine(line string) (*aclRule, error) {
+	if line[0] == '{' || line[0] == '%' {
+		return nil, errors.New("this looks like a line of an EMQX acl.conf; in that format, all comments must start with %, and the file cannot contain five-column rules")
+	}
 	fields := strings.Fields(line)
-	if len(fields) != 5 {
-		return nil, fmt.Errorf("expected 5 columns, got %d; the columns are allow|deny, clientid|username|ip, a value or *, 1|2|3, and comma-separated topics without spaces", len(fields))
+	filters := topicColumn(line, fields)
+	if filters == nil {
+		return nil, fmt.Errorf("expected 5 columns, got %d; the columns are allow|deny, clientid|username|ip, a value or *, 1|2|3, and comma-separated topics; put a topic that contains a space in double quotes", len(fields))
 	}
 	rule := &aclRule{kind: strings.ToLower(fields[1]), value: fields[2]}
 	switch strings.ToLower(fields[0]) {
@@ -293,17 +299,17 @@ func parseACLLine(line string) (*aclRule, error) {
 	if err := rule.parseValue(); err != nil {
 		return nil, err
 	}
-	switch fields[3] {
-	case "1":
+	switch strings.ToLower(fields[3]) {
+	case "1", "publish":
 		rule.access = WriteOnly
-	case "2":
+	case "2", "subscribe":
 		rule.access = ReadOnly
-	case "3":
+	case "3", "all", "publish,subscribe", "subscribe,publish":
 		rule.access = ReadWrite
 	default:
-		return nil, fmt.Errorf("invalid access %q; use 1 (publish), 2 (subscribe) or 3 (both)", fields[3])
+		return nil, fmt.Errorf("invalid access %q; use 1 (publish), 2 (subscribe) or 3 (both), or the word publish, subscribe or all", fields[3])
 	}
-	for topic := range strings.SplitSeq(fields[4], ",") {
+	for _, topic := range filters {
 		p, err := parsePattern(topic)
 		if err != nil {
 			return nil, err
@@ -311,6 +317,31 @@ func parseACLLine(line string) (*aclRule, error) {
 		rule.topics = append(rule.topics, p)
 	}
 	return rule, nil
+}
+
+// listedTopic is an element of the last column, with or without quotes.
+const listedTopic = `"[^"]+"|[^",\s]+`
+
+var (
+	topicElement = regexp.MustCompile(listedTopic)
+	quotedTopics = regexp.MustCompile(`^(?:\S+\s+){4}((?:` + listedTopic + `)(?:,(?:` + listedTopic + `))*)$`)
+)
+
+// topicColumn returns the topics of a line that has the given fields, or nil if it does not have five columns.
+// Quotes are syntax only in a column that contains a space. Otherwise they are part of the topic, as in hmq.
+func topicColumn(line string, fields []string) []string {
+	if len(fields) == 5 {
+		return strings.Split(fields[4], ",")
+	}
+	column := quotedTopics.FindStringSubmatch(line)
+	if column == nil {
+		return nil
+	}
+	filters := topicElement.FindAllString(column[1], -1)
+	for i := range filters {
+		filters[i] = strings.Trim(filters[i], `"`)
+	}
+	return filters
 }
 
 func (a *aclRule) parseValue() error {
