@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/bytesize"
 )
 
 // errNotAllowed says that a string is not what Scalar.want describes.
@@ -133,7 +135,7 @@ func Size[T integer](p *T, def, lo, hi T) *Scalar {
 			return nil
 		},
 		write:  func() string { return formatSize(int64(*p)) },
-		schema: schema{"type": []string{"string", "integer"}, "pattern": sizePattern},
+		schema: schema{"type": []string{"string", "integer"}, "pattern": bytesize.Pattern},
 	}
 }
 

@@ -23,14 +23,14 @@ listeners:
     address: 0.0.0.0:8083
     path: /mqtt
   # All settings of one listener:
-  #   # Name used in logs and metrics. Default: derived from the protocol; the first tcp listener is named
-  #   # mqtt. Allowed: a unique name.
+  #   # Name that identifies the listener in logs, metrics and stored sessions. Default: derived from the
+  #   # protocol; the first tcp listener is named mqtt. Allowed: a unique name.
   # - id: ""
   #   # Protocol of the listener. tcp, tls, ws, wss, unix and quic carry MQTT over TCP, TLS, WebSocket, a Unix
   #   # socket or QUIC (see docs/quic.md). coap and coaps carry CoAP, unencrypted or over DTLS (see
-  #   # docs/coap.md). http serves statistics as JSON, and its status 200 can be used as a health check.
-  #   # sources accepts HTTP requests from other services (see docs/sources.md). Allowed: tcp, tls, ws, wss,
-  #   # unix, quic, coap, coaps, http or sources.
+  #   # docs/coap.md). An http listener serves statistics as JSON, and its status 200 can be used as a health
+  #   # check. A sources listener accepts HTTP requests from other services (see docs/sources.md). Allowed:
+  #   # tcp, tls, ws, wss, unix, quic, coap, coaps, http or sources.
   #   protocol: tcp
   #   # Host and port to listen on, or the path of a Unix socket. Omit the host (:1883) to listen on all
   #   # interfaces, and use port 0 to pick a free port. Default: 0.0.0.0:1883 for tcp, 0.0.0.0:8883 for tls,
@@ -95,7 +95,7 @@ listeners:
   #   connect_rate:
   #     # CONNECTs per second, on average. Allowed: an integer from 1 to 2147483647, or default.
   #     per_second: default
-  #     # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: an integer
+  #     # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: an integer
   #     # from 1 to 2147483647, or second.
   #     burst: second
   #   # Rate limit for the messages that each client of this listener publishes. Defaults to
@@ -103,14 +103,14 @@ listeners:
   #   message_rate:
   #     # Messages per second, on average. Allowed: an integer from 1 to 2147483647, or default.
   #     per_second: default
-  #     # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: an integer
+  #     # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: an integer
   #     # from 1 to 2147483647, or second.
   #     burst: second
   #   # Rate limit for the bytes that each client of this listener sends. Defaults to limits.byte_rate.
   #   byte_rate:
   #     # Bytes per second, on average. Allowed: a size of at least 1B, such as 64KiB or 1MiB, or default.
   #     per_second: default
-  #     # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: a size of at
+  #     # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: a size of at
   #     # least 1B, such as 64KiB or 1MiB, or second.
   #     burst: second
   #   # Permissions of the socket file (unix only). Default: determined by the process's umask. Allowed:
@@ -612,14 +612,14 @@ limits:
   connect_rate:
     # CONNECTs per second, on average. Allowed: an integer from 1 to 2147483647, or none.
     per_second: none
-    # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: an integer from 1
+    # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: an integer from 1
     # to 2147483647, or second.
     burst: second
   # Rate limit for the messages that each client publishes.
   message_rate:
     # Messages per second, on average. Allowed: an integer from 1 to 2147483647, or none.
     per_second: none
-    # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: an integer from 1
+    # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: an integer from 1
     # to 2147483647, or second.
     burst: second
   # Rate limit for the bytes that each client sends. If publish_too_fast is throttle, all bytes are counted;
@@ -627,7 +627,7 @@ limits:
   byte_rate:
     # Bytes per second, on average. Allowed: a size of at least 1B, such as 64KiB or 1MiB, or none.
     per_second: none
-    # Maximum burst after an idle period. With second, the burst equals per_second. Allowed: a size of at
+    # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: a size of at
     # least 1B, such as 64KiB or 1MiB, or second.
     burst: second
   # Action when a client exceeds message_rate or byte_rate. throttle: read from the client more slowly, so
