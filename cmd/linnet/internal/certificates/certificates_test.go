@@ -23,9 +23,9 @@ func TestServerTLSErrors(t *testing.T) {
 		files config.Certificates
 		want  string
 	}{
-		{"the wrong key", config.Certificates{CertFile: own, KeyFile: other}, "the key does not match the certificate"},
+		{"the wrong key", config.Certificates{CertFile: own, KeyFile: other}, "the private key does not match the certificate"},
 		{"no authorities", config.Certificates{CertFile: own, KeyFile: key, CAFile: filepath.Join(dir, "none"), VerifyClient: config.Required}, "no such file"},
-		{"a key as authority", config.Certificates{CertFile: own, KeyFile: key, CAFile: key, VerifyClient: config.Required}, "holds no certificate"},
+		{"a key as authority", config.Certificates{CertFile: own, KeyFile: key, CAFile: key, VerifyClient: config.Required}, "contains no PEM certificate"},
 	} {
 		l := &config.Listener{ID: "l", Protocol: config.TLS, TLS: tt.files}
 		if _, err := Load(l, nil, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -103,6 +103,7 @@ var wrongCommands = []slip{
 	{"--persistence data", "use --data DIRECTORY"},
 	{"--daemon", "service manager"},
 	{"--durability sync", "use fsync, os or none"},
+	{"--shutdown-timeout -1s", "use a duration such as 30s"},
 	{"--shutdown-timeout 10", "use a duration such as 30s"},
 	{"-w many", "use an integer"},
 	{"\u2013p 1884", "retype it with -"},

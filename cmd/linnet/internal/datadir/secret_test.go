@@ -33,8 +33,8 @@ func TestAdminSecret(t *testing.T) {
 	for _, tt := range []struct {
 		name, text, want string
 	}{
-		{"short", "secret\n", "at least 16"},
-		{"empty", "", "has 0 characters"},
+		{"short", "secret\n", "minimum 16"},
+		{"empty", "", "(0 characters"},
 	} {
 		if err := os.WriteFile(path, []byte(tt.text), 0o600); err != nil {
 			t.Fatal(err)

@@ -146,7 +146,7 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage) error {
 	line("members", strings.Join(s.Members, ", "))
 	line("clients", fmt.Sprintf("%d connected (peak %d), %s", s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session")))
 	line("subscriptions", digits(s.Subscriptions))
-	line("retained", fmt.Sprintf("%s (%s)", plural(s.Retained, "message"), size(s.RetainedBytes)))
+	line("retained", fmt.Sprintf("%s (%s), including $SYS topics", plural(s.Retained, "message"), size(s.RetainedBytes)))
 	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped))
 	delete(s.Dropped, "not_connected") // not part of MessagesDropped
 	line("dropped", byReason(s.Dropped))

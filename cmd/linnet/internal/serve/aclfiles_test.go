@@ -105,7 +105,7 @@ func TestWarnsOfListenersWithoutRules(t *testing.T) {
 			cfg.Listeners[i].Address = "127.0.0.1:0"
 		}
 		_, log := serveConfig(t, cfg)
-		if got := strings.Contains(log.String(), "no ACL rules are configured"); got != want {
+		if got := strings.Contains(log.String(), "no ACL rules configured"); got != want {
 			t.Errorf("%s: warned %t, want %t", listeners, got, want)
 		}
 	}

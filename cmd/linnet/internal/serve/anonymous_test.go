@@ -79,7 +79,7 @@ func TestOnlyLocalClientsAreAdmitted(t *testing.T) {
 		}
 	}
 	t.Cleanup(func() {
-		if !strings.Contains(log.String(), `client_id=c username="" remote=203.0.113.7:5000 listener=proxied err="not authorized: without credentials only clients of this machine`) {
+		if !strings.Contains(log.String(), `client_id=c username="" remote=203.0.113.7:5000 listener=proxied err="not authorized: anonymous access is allowed from localhost only`) {
 			t.Errorf("the log does not tell why: %s", log)
 		}
 	})
@@ -115,7 +115,7 @@ func TestForeignPagesAreRefused(t *testing.T) {
 	cfg.Listeners = []config.Listener{l, trusted}
 	addresses, log := serveConfig(t, cfg)
 	t.Cleanup(func() {
-		if !strings.Contains(log.String(), "set proxy_trusted: [127.0.0.0/8, ::1/128]; to let others in, add users: linnet passwd add FILE USER") {
+		if !strings.Contains(log.String(), "set proxy_trusted: [127.0.0.0/8, ::1/128]; to allow remote clients, create users with linnet passwd add FILE USER") {
 			t.Errorf("the log does not tell the cures: %s", log)
 		}
 	})

@@ -24,7 +24,7 @@ func TestNewBrokerLeavesNothingOpen(t *testing.T) {
 		{"protocol", config.Listener{ID: "x", Protocol: "stomp", Address: ":0"}, `protocol "stomp"`},
 		{"trusted proxy", config.Listener{ID: "x", Protocol: config.TCP, Address: ":0", ProxyTrusted: []string{"all"}}, `trusted proxy "all"`},
 		{"origin", config.Listener{ID: "x", Protocol: config.WebSocket, Address: ":0", Origins: []string{"example.com"}}, "WebsocketOrigins"},
-		{"the same ID", config.Listener{ID: "good", Protocol: config.TCP, Address: ":0"}, "exists already"},
+		{"the same ID", config.Listener{ID: "good", Protocol: config.TCP, Address: ":0"}, "already exists"},
 		{"authorities", config.Listener{ID: "x", Protocol: config.TLS, Address: ":0", TLS: config.Certificates{CertFile: "none", KeyFile: "none"}}, "/none: no such file"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -97,8 +97,8 @@ func TestPortIsTaken(t *testing.T) {
 		from *config.Imported
 		want string
 	}{
-		{nil, "choose another address, as with linnet -p PORT"},
-		{&config.Imported{Broker: "mosquitto"}, "it may be mosquitto"},
+		{nil, "choose another address, for example with linnet -p PORT"},
+		{&config.Imported{Broker: "mosquitto"}, "mosquitto may still be running"},
 	} {
 		cfg := config.Default()
 		cfg.Imported = tt.from

@@ -234,9 +234,9 @@ func TestDatabaseOutageIsReported(t *testing.T) {
 		<-time.After(10 * time.Millisecond)
 	}
 	for what, text := range map[string]string{
-		"access source postgresql is away since": fmt.Sprint(b.access.Alarms()),
-		`source=postgresql`:                      log.String(),
-		"server unavailable":                     fmt.Sprint(e, err),
+		"authentication backend postgresql has been unreachable since": fmt.Sprint(b.access.Alarms()),
+		`source=postgresql`:  log.String(),
+		"server unavailable": fmt.Sprint(e, err),
 	} {
 		if !strings.Contains(text, what) {
 			t.Errorf("%q is not in %s", what, text)

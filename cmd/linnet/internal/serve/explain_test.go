@@ -53,7 +53,7 @@ listeners:
 		want string // decision and rule, or a part of the error
 	}{
 		{"a rule of the file", files, rest.AccessQuestion{Action: "publish", Topic: "to/c", ClientID: "c"}, "allow acl:2"},
-		{"no rule", files, rest.AccessQuestion{Action: "publish", Topic: "to/d", ClientID: "c"}, "deny no rule fits"},
+		{"no rule", files, rest.AccessQuestion{Action: "publish", Topic: "to/d", ClientID: "c"}, "deny no ACL rule matches"},
 		{"a ban", files, rest.AccessQuestion{Action: "connect", ClientID: "bad"}, "deny the client is banned"},
 		{"nobody knows it", files, rest.AccessQuestion{Action: "connect", ClientID: "c"}, "deny access.anonymous"},
 		{"local", none, rest.AccessQuestion{Action: "connect", Remote: "127.0.0.1:1"}, "allow access.anonymous"},
@@ -62,14 +62,14 @@ listeners:
 		{"a WebSocket that a proxy may pass on", none, rest.AccessQuestion{Action: "connect", Remote: "127.0.0.1", Listener: "web"}, "deny access.anonymous"},
 		{"a WebSocket where proxies name their clients", none, rest.AccessQuestion{Action: "connect", Remote: "::1", Listener: "vouched"}, "allow access.anonymous"},
 		{"denied where a proxy may pass on", denies, rest.AccessQuestion{Action: "publish", Topic: "secret", Remote: "127.0.0.1", Listener: "web"}, "deny denies:1"},
-		{"another user's identifier", bound, rest.AccessQuestion{Action: "connect", ClientID: "c", Username: "joe", Listener: "unix"}, `deny the client identifier is not the client's: client_ids requires the client ID "joe"`},
+		{"another user's identifier", bound, rest.AccessQuestion{Action: "connect", ClientID: "c", Username: "joe", Listener: "unix"}, `deny the client ID is not allowed: client_ids requires the client ID "joe"`},
 		{"the user's own identifier", bound, rest.AccessQuestion{Action: "connect", ClientID: "joe", Username: "joe", Listener: "unix"}, "allow access.anonymous"},
 		{"from elsewhere", none, rest.AccessQuestion{Action: "connect", Remote: "192.0.2.7"}, "deny access.anonymous"},
 		{"without rules", none, rest.AccessQuestion{Action: "subscribe", Topic: "#"}, "allow no ACL rules are configured"},
-		{"no topic", none, rest.AccessQuestion{Action: "subscribe"}, "they need it"},
+		{"no topic", none, rest.AccessQuestion{Action: "subscribe"}, "a topic is required"},
 		{"a wrong filter", none, rest.AccessQuestion{Action: "subscribe", Topic: "#/a"}, "filter"},
-		{"no address", none, rest.AccessQuestion{Action: "connect", Remote: "here"}, "write an address"},
-		{"no listener", none, rest.AccessQuestion{Action: "connect", Listener: "none"}, "no such listener"},
+		{"no address", none, rest.AccessQuestion{Action: "connect", Remote: "here"}, "use an IP address"},
+		{"no listener", none, rest.AccessQuestion{Action: "connect", Listener: "none"}, "unknown listener"},
 		{"no action", none, rest.AccessQuestion{Action: "fly"}, "use connect"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -75,7 +75,7 @@ func TestSessionsOfDeletedUsers(t *testing.T) {
 			}
 			login(t, address, "joe-3", "joe", "secret") // its session ends with the connection
 			with(t, path, "ann")
-			if line := log.await(t, "users no longer exist"); !strings.Contains(line, "users=[joe] sessions=2") {
+			if line := log.await(t, "sessions of deleted users"); !strings.Contains(line, "users=[joe] sessions=2") {
 				t.Error(line)
 			}
 			if _, stays := b.Session("joe-1"); !stays {

@@ -19,7 +19,7 @@ import (
 // trial.write; "rules" there has what is given here. Ports are replaced by free ones.
 var mosquittoCases = []struct{ name, conf, rules, told string }{
 	{name: "nothing", conf: ""},
-	{name: "a listener alone", conf: "listener 1883", told: "nobody is admitted"},
+	{name: "a listener alone", conf: "listener 1883", told: "all clients are refused"},
 	{name: "everybody", conf: "listener 1883\nallow_anonymous true"},
 	{name: "everybody, in the old words", conf: "port 1883\nallow_anonymous true"},
 	{name: "users", conf: "listener 1883\nallow_anonymous false\npassword_file DIR/users"},
@@ -42,7 +42,7 @@ var mosquittoCases = []struct{ name, conf, rules, told string }{
 	{name: "everybody within, users without", conf: "per_listener_settings true\nlistener 1883\nallow_anonymous true\nlistener 1884\nallow_anonymous false\npassword_file DIR/users"},
 	{name: "users for each", conf: "per_listener_settings true\nlistener 1883\npassword_file DIR/users\nlistener 1884\npassword_file DIR/others\nallow_anonymous true"},
 	{name: "rules for one listener", conf: "per_listener_settings true\nlistener 1883\nallow_anonymous true\nacl_file DIR/rules\nlistener 1884\nallow_anonymous true", rules: "topic read a/#"},
-	{name: "everybody above the listener", conf: "per_listener_settings true\nallow_anonymous true\nlistener 1884", told: "is for the default listener"},
+	{name: "everybody above the listener", conf: "per_listener_settings true\nallow_anonymous true\nlistener 1884", told: "apply to the default listener"},
 	{name: "WebSocket", conf: "password_file DIR/users\nlistener 1883\nlistener 9001\nprotocol websockets"},
 	{name: "a Unix socket and certificates", conf: "allow_anonymous true\nlistener 0 DIR/socket\nlistener 8883\ncafile DIR/ca.pem\ncertfile DIR/cert.pem\nkeyfile DIR/key.pem\nrequire_certificate true\nuse_identity_as_username true"},
 	{name: "a Unix socket and users", conf: "listener 0 DIR/socket\nlistener 1883\npassword_file DIR/users"},
@@ -51,7 +51,7 @@ var mosquittoCases = []struct{ name, conf, rules, told string }{
 	{name: "a plugin for one listener", conf: "per_listener_settings true\nlistener 1883\nallow_anonymous true\nlistener 1884\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynsec.json", told: "plugin mosquitto_dynamic_security.so"},
 	{name: "a limit and a prefix", conf: "clientid_prefixes case\nlistener 1883\nallow_anonymous true\nmax_connections 100"},
 	{name: "another prefix", conf: "clientid_prefixes other\nlistener 1883\nallow_anonymous true"},
-	{name: "user names for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true", told: "clients whose identifier is not their user name are refused"},
+	{name: "user names for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true", told: "refuses clients whose client ID differs from their user name"},
 }
 
 // Who gets into Mosquitto, and what he may do there, is the same here, or the import says why

@@ -83,17 +83,17 @@ func TestRulesThatAreNotSaved(t *testing.T) {
 		environ []string
 		first   func(f *ruleFile, name string)
 	}{
-		"rules[1].when":         {text: coldRule + "when: paylod > 1", bad: true},
-		"rules[1].name":         {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
-		"unknown bridge":        {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
-		"is read-only":          {first: func(_ *ruleFile, name string) { _ = os.Chmod(name, 0o444) }},
-		"not in force (log.":    {first: writing(fileWithRule + "log: {level: debug}\n")},
-		"not YAML":              {first: writing(fileWithRule + "log: {")},
-		"environment variables": {environ: []string{"LINNET_RULES_0_WHEN=true"}},
-		"no certificate":        {first: func(f *ruleFile, _ string) { f.reloader.appliers = []applier{refuses} }},
-		"of a cluster":          {first: func(f *ruleFile, _ string) { f.reloader.current.Cluster.Address = "a:7401" }},
-		"no configuration file": {first: func(f *ruleFile, _ string) { f.reloader.current.FileName = "" }},
-		"a file of mosquitto":   {first: func(f *ruleFile, _ string) { f.reloader.current.Imported = &config.Imported{Broker: "mosquitto"} }},
+		"rules[1].when":           {text: coldRule + "when: paylod > 1", bad: true},
+		"rules[1].name":           {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
+		"unknown bridge":          {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
+		"is read-only":            {first: func(_ *ruleFile, name string) { _ = os.Chmod(name, 0o444) }},
+		"not applied yet (log.":   {first: writing(fileWithRule + "log: {level: debug}\n")},
+		"invalid YAML":            {first: writing(fileWithRule + "log: {")},
+		"environment variables":   {environ: []string{"LINNET_RULES_0_WHEN=true"}},
+		"no certificate":          {first: func(f *ruleFile, _ string) { f.reloader.appliers = []applier{refuses} }},
+		"each cluster node":       {first: func(f *ruleFile, _ string) { f.reloader.current.Cluster.Address = "a:7401" }},
+		"no configuration file":   {first: func(f *ruleFile, _ string) { f.reloader.current.FileName = "" }},
+		"the format of mosquitto": {first: func(f *ruleFile, _ string) { f.reloader.current.Imported = &config.Imported{Broker: "mosquitto"} }},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

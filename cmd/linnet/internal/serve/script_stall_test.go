@@ -82,7 +82,7 @@ func findStall(ts *testscript.TestScript) error {
 	for name, p := range processes[ts] {
 		for line := range strings.Lines(p.err.String()) {
 			if strings.Contains(line, "cluster node unreachable") && strings.Contains(line, "timeout") ||
-				strings.Contains(line, "leads the cluster no more") && !strings.Contains(line, "handed over") {
+				strings.Contains(line, "no longer the cluster leader") && !strings.Contains(line, "leadership transferred") {
 				ts.Logf("%s has logged a stall: %s", name, line)
 				return nil
 			}

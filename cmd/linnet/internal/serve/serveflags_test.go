@@ -207,21 +207,21 @@ func TestComqttFlags(t *testing.T) {
 func TestFlagErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ args, want string }{
-		{"-p 65536", "flag --port: port"},
-		{"-p a:b:c", "write a port or host:port"},
-		{"-ws mqtt", "flag --wsport: port"},
-		{"-http x", "flag --http: port"},
+		{"-p 65536", "flag --port: invalid port"},
+		{"-p a:b:c", "use a port or host:port"},
+		{"-ws mqtt", "flag --wsport: invalid port"},
+		{"-http x", "flag --http: invalid port"},
 		{"--tls-port 8883", "both --cert and --key"},
 		{"--wss-port 8084", "both --cert and --key"},
-		{"--shutdown-timeout -1s", "shutdown_timeout: \"-1s\" is not allowed"},
+		{"--shutdown-timeout 2d", "shutdown_timeout: \"2d\" is not valid"},
 		{"--data=", "data_dir: "},
-		{"-c testdata/hmq.json -ws off -p off --tls-port off", "no listener for clients"},
-		{"-c testdata/tcp.json -wsp /x", "--wspath needs --wsport"},
-		{"-storage-way 4", "0 for no store, 1 for bolt, 2 for badger, 3 for redis"},
-		{"-redis localhost:6379", "need -storage-way 3"},
-		{"-storage-way 1 -redis-db 1", "need -storage-way 3"},
-		{"-auth-way 1", "the keys below access"},
-		{"-auth-ds 2", "databases"},
+		{"-c testdata/hmq.json -ws off -p off --tls-port off", "no client listener is configured"},
+		{"-c testdata/tcp.json -wsp /x", "--wspath requires --wsport"},
+		{"-storage-way 4", "0 for no store, 1 for bolt, 2 for badger or 3 for redis"},
+		{"-redis localhost:6379", "require -storage-way 3"},
+		{"-storage-way 1 -redis-db 1", "require -storage-way 3"},
+		{"-auth-way 1", "in the access section"},
+		{"-auth-ds 2", "database authentication"},
 	} {
 		t.Run(tt.args, func(t *testing.T) {
 			t.Parallel()

@@ -128,7 +128,7 @@ func TestStoreInUse(t *testing.T) {
 		if code := cmd.ProcessState.ExitCode(); code != cli.ExitFailed {
 			t.Errorf("%v: exit code %d", args, code)
 		}
-		if want := "another linnet process uses " + dir; !strings.Contains(complaint.String(), want) || out.Len() > 0 {
+		if want := dir + " is in use by this or another linnet process"; !strings.Contains(complaint.String(), want) || out.Len() > 0 {
 			t.Errorf("%v says %q", args, complaint.String())
 		}
 	}

@@ -46,11 +46,11 @@ func TestWrongPorts(t *testing.T) {
 		{"ws", config.TCP, "this port is for MQTT", config.WebSocket},
 		{"ws", config.TLS, "this port is for MQTT over TLS", ""},
 		{"ws", config.WebSockets, "this port is for WebSocket over TLS", ""},
-		{"mqtts", config.TCP, "speaks no TLS", config.TLS},
-		{"mqtts", config.WebSocket, "speaks no TLS", ""},
-		{"wss", config.TCP, "speaks no TLS", config.TLS},
-		{"wss", config.WebSocket, "speaks no TLS", ""},
-		{"wss", config.HTTP, "speaks no TLS", ""},
+		{"mqtts", config.TCP, "does not use TLS", config.TLS},
+		{"mqtts", config.WebSocket, "does not use TLS", ""},
+		{"wss", config.TCP, "does not use TLS", config.TLS},
+		{"wss", config.WebSocket, "does not use TLS", ""},
+		{"wss", config.HTTP, "does not use TLS", ""},
 	} {
 		_, err := client.Dial(t.Context(), client.Options{URL: tt.scheme + "://" + addresses[tt.at], TLS: &tls.Config{InsecureSkipVerify: true}})
 		if err == nil || !strings.Contains(err.Error(), tt.said) {
@@ -58,7 +58,7 @@ func TestWrongPorts(t *testing.T) {
 		}
 		if tt.right != "" {
 			_, port, _ := net.SplitHostPort(addresses[tt.right]) // of a listener
-			lines = append(lines, "is at port "+port)
+			lines = append(lines, "is on port "+port)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestHangingDisk(t *testing.T) {
 			t.Errorf("after a second: %q", trouble)
 		}
 		<-time.After(time.Minute)
-		if trouble := WriteProblems(store); len(trouble) != 1 || !strings.Contains(trouble[0], "a write has taken 1m1s") {
+		if trouble := WriteProblems(store); len(trouble) != 1 || !strings.Contains(trouble[0], "a write has been pending for 1m1s") {
 			t.Errorf("after a minute: %q", trouble)
 		}
 		close(d.write)

@@ -59,8 +59,8 @@ func used(t *testing.T, cfg *config.Config, write func(mqtt.StoreTx)) string {
 func TestMosquittoDBForAUsedStore(t *testing.T) {
 	t.Parallel()
 	const (
-		empty  = "the data of Mosquitto is not imported"
-		filled = "if its data was taken over earlier, all is well"
+		empty  = "skipping the Mosquitto import because this store was already in use"
+		filled = "if the data was not imported earlier, stop the broker"
 	)
 	file := filepath.Join(t.TempDir(), "mosquitto.db")
 	if err := os.WriteFile(file, []byte(emptyMosquittoDB), 0o600); err != nil {
@@ -85,7 +85,7 @@ func TestMosquittoDBForAUsedStore(t *testing.T) {
 		{inUse, retain, empty},
 		{inUse, nil, filled},
 		{inUse, nil, ""},
-		{imported, nil, "let its bridges connect before you stop it"},
+		{imported, nil, "Let its bridges connect and deliver them before you stop it"},
 		{imported, nil, ""},
 	} {
 		if log := used(t, step.cfg, step.write); !strings.Contains(log, step.want) || step.want == "" && log != "" {
@@ -126,7 +126,7 @@ func TestMosquittoDBForAnotherStore(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(cfg.DataDir, dirName)); err != nil {
 		t.Fatal(err)
 	}
-	if log := used(t, cfg, nil); strings.Contains(log, "took over") || !strings.Contains(log, importMark) {
+	if log := used(t, cfg, nil); strings.Contains(log, "imported Mosquitto data") || !strings.Contains(log, importMark) {
 		t.Errorf("the start with a new store says %q", log)
 	}
 	if log := used(t, cfg, nil); log != "" {
@@ -151,7 +151,7 @@ func TestMosquittoDBForASalvagedStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.Store.MosquittoDB = file
-	if log := used(t, cfg, nil); !strings.Contains(log, "this store was in use before") {
+	if log := used(t, cfg, nil); !strings.Contains(log, "this store was already in use") {
 		t.Errorf("the log is %q", log)
 	}
 }

@@ -52,7 +52,7 @@ func TestStoreOfAnotherEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.Store.Engine = config.Pebble
-	if _, err := Open(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "is of bolt, not of pebble: set store.engine to bolt") {
+	if _, err := Open(cfg, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "uses the bolt engine, not pebble; set store.engine to bolt") {
 		t.Errorf("%v", err)
 	}
 }
