@@ -83,7 +83,7 @@ listeners:
 					check(strings.ReplaceAll(id, "USER", username), may)
 				}
 			}
-			if why := `client_ids requires a client ID that starts with \"joe:\" ; change it in the client`; tt.clientIDs == "%u:*" && !strings.Contains(log.String(), why) {
+			if why := `client_ids requires a client ID that starts with \"joe:\"; change it in the client`; tt.clientIDs == "%u:*" && !strings.Contains(log.String(), why) {
 				t.Errorf("the log does not name the cure: %s", log)
 			}
 		})
