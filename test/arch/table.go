@@ -111,7 +111,7 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/datadir", may: []string{"cmd/linnet/internal/cli", "internal/loopback", "internal/wholefile"}},
 	{packages: "cmd/linnet/internal/logfile"},
 	{packages: "cmd/linnet/internal/config/gen", may: []string{"cmd/linnet/internal/config"}},
-	{packages: "cmd/linnet/internal/config", may: []string{"internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
+	{packages: "cmd/linnet/internal/config", may: []string{"internal/bytesize", "internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
 	{packages: "cmd/linnet/internal/cluster", may: []string{"hooks/storage/kv", "hooks/storage/pebble", "internal/loopback", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners/tlsconf"}, modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/yamux", "github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
 	{packages: "cmd/linnet/internal/cli", may: []string{"internal/bytesize", "internal/duration", "internal/suggest", "internal/textfile"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 
