@@ -162,7 +162,7 @@ func TestExamples(t *testing.T) {
 		"hooks": func(t *testing.T, start func(...string) *program) {
 			p := start()
 			if c := dialTCP(t, p, "nobody"); !c.Connack.Code.Failed() {
-				t.Error("a client without a user name was admitted")
+				t.Error("a client without a username was admitted")
 			}
 			conn, err := net.Dial("tcp", p.addr)
 			pk := mqtttest.Connect("c")

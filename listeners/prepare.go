@@ -112,7 +112,7 @@ func withDeadline(conn net.Conn, timeout time.Duration, f func() error) error {
 }
 
 // serverTLS returns a copy of user's config that is fit for a listener: TLS 1.2
-// at least, and alpn as the protocol name when user names none. For HTTP
+// at least, and alpn as the protocol name when usernames none. For HTTP
 // ("http/1.1") it also ensures that HTTP/2, which cannot carry a WebSocket
 // here, is not negotiated.
 func serverTLS(user *tls.Config, alpn string) (*tls.Config, error) {

@@ -103,7 +103,7 @@ func TestWebsocketOrigin(t *testing.T) {
 		{"other page to 127.0.0.1", "127.0.0.1:1883", []string{"http://localhost.example.com"}, nil, false},
 		{"suffix", "example.com", []string{"https://notexample.com"}, nil, false},
 		{"subdomain", "example.com", []string{"https://a.example.com"}, nil, false},
-		{"user name", "example.com", []string{"https://example.com@evil.com"}, nil, false},
+		{"username", "example.com", []string{"https://example.com@evil.com"}, nil, false},
 		{"null", "localhost", []string{"null"}, nil, false},
 		{"null listed", "localhost", []string{"null"}, []string{"null"}, true},
 		{"empty", "localhost", []string{""}, nil, false},

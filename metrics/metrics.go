@@ -2,7 +2,7 @@
 // reads the server's counters on each scrape, so there is no extra cost per
 // message, and an http.Handler that adds the Go runtime and process metrics. All
 // names begin with linnet_ and use base units; no label holds a client
-// identifier, a user name or a topic, except for the few filters that an
+// identifier, a username or a topic, except for the few filters that an
 // operator watches. It depends on package mqtt and the Prometheus client
 // library; where the page is served is up to the program.
 package metrics

@@ -109,7 +109,7 @@ type SessionQuery struct {
 	// SessionsAnyOrder.
 	Offset int
 	Order  SessionOrder
-	// Search selects ClientIDs and user names that contain it, ignoring case.
+	// Search selects ClientIDs and usernames that contain it, ignoring case.
 	Search string
 	// Username and Listener, if not empty, select exact matches.
 	Username string
@@ -258,7 +258,7 @@ func comesFrom(c *Client, network netip.Prefix) bool {
 	return err == nil && network.Contains(remote.Addr().Unmap().WithZone(""))
 }
 
-// owner returns the user name that owns the session, or "" if it has no owner.
+// owner returns the username that owns the session, or "" if it has no owner.
 func (s *session) owner() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -77,7 +77,7 @@ type Client struct {
 // ID returns the ClientID.
 func (c *Client) ID() string { return c.clientID }
 
-// Username returns the user name of the CONNECT, "" if it had none.
+// Username returns the username of the CONNECT, "" if it had none.
 func (c *Client) Username() string { return c.username }
 
 // RemoteAddr returns the client's address, as reported by the PROXY protocol if the listener uses it, or

@@ -13,7 +13,7 @@ import (
 
 // Collected is the metadata that a Collector receives with each message.
 type Collected struct {
-	// ClientID and Username identify the publisher, and are "" for the server itself. The user name of a
+	// ClientID and Username identify the publisher, and are "" for the server itself. The username of a
 	// retained message is not known.
 	ClientID, Username string
 	// At is when the server received the message, to the microsecond. It is unique among the messages of a
@@ -37,7 +37,7 @@ type Collected struct {
 //
 //	'p' (published) or 'i' (Collector.Add), QoS, RETAIN: one byte each
 //	time in nanoseconds since 1970: 16 hexadecimal digits
-//	user name
+//	username
 //
 // This way, queues, the store and the connection need no special support for it.
 const collectedHeaderSize = 3 + 16
@@ -69,7 +69,7 @@ func appendCollected(dst []byte, about *Collected) []byte {
 // maximumStringSize is the maximum length of an MQTT string, in bytes.
 const maximumStringSize = 1<<16 - 1
 
-// sanitizeString makes s a valid MQTT string of at most limit bytes. A hook may have set the user name to
+// sanitizeString makes s a valid MQTT string of at most limit bytes. A hook may have set the username to
 // anything.
 func sanitizeString(s string, limit int) string {
 	if strings.IndexByte(s, 0) >= 0 {

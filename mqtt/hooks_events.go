@@ -144,7 +144,7 @@ type OnSysInfoTick interface{ OnSysInfoTick(stats *Stats) }
 
 // OnConnect may reject a valid CONNECT before authentication. If the error is a packets.Code, it is sent in
 // the CONNACK; any other error is sent as 0x83. The hook may set the packet's Username, which then becomes
-// the client's user name.
+// the client's username.
 type OnConnect interface {
 	OnConnect(c *Client, pk *packets.Connect) error
 }

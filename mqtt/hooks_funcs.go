@@ -26,7 +26,7 @@ type HookFuncs struct {
 	OnClose func(c *Client, err error)
 	// OnStop is called last when the server stops.
 	OnStop func()
-	// OnLogin checks the user name and password of a CONNECT, which are empty if it has none. False rejects
+	// OnLogin checks the username and password of a CONNECT, which are empty if it has none. False rejects
 	// the client with 0x86, regardless of other hooks and their order. True accepts it, unless another hook
 	// denies it.
 	//

@@ -116,7 +116,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 			return err
 		}
 	}
-	if c.username != pk.Username { // a hook may set the user name, for example from the certificate
+	if c.username != pk.Username { // a hook may set the username, for example from the certificate
 		c.username = pk.Username
 		c.hookCache.Store(nil)
 		set = c.hooks()

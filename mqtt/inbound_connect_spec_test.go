@@ -141,7 +141,7 @@ func illFormed(v packets.Version) []rawConnect {
 		{name: "will qos without will", flags: 0x0a, payload: text("c")},                                            // [MQTT-3.1.2-11]
 		{name: "will retain without will", flags: 0x22, payload: text("c")},                                         // [MQTT-3.1.2-13]
 		{name: "will qos 3", flags: 0x1e, payload: slices.Concat(text("c"), willText(v, "w", "x"))},                 // [MQTT-3.1.2-12]
-		{name: "user name without its flag", flags: 2, payload: slices.Concat(text("c"), text("u"))},                // [MQTT-3.1.2-16]
+		{name: "username without its flag", flags: 2, payload: slices.Concat(text("c"), text("u"))},                 // [MQTT-3.1.2-16]
 		{name: "password without its flag", flags: 0x82, payload: slices.Concat(text("c"), text("u"), text("p"))},   // [MQTT-3.1.2-18]
 		{name: "no client identifier", flags: 2},                                                                    // [MQTT-3.1.3-3]
 		{name: "client identifier is cut short", flags: 2, payload: []byte{0, 5, 'a'}},                              // [MQTT-3.1.3-3]
@@ -149,16 +149,16 @@ func illFormed(v packets.Version) []rawConnect {
 		{name: "client identifier has a surrogate", flags: 2, payload: text("a\xed\xa0\x80")},                       // [MQTT-1.5.4-1]
 		{name: "client identifier has U+0000", flags: 2, payload: text("a\x00")},                                    // [MQTT-1.5.4-2]
 		{name: "will topic is no UTF-8", flags: 6, payload: slices.Concat(text("c"), willText(v, "\xc0\x80", "x"))}, // [MQTT-3.1.3-11]
-		{name: "user name is no UTF-8", flags: 0x82, payload: slices.Concat(text("c"), text("\xff"))},               // [MQTT-3.1.3-12]
+		{name: "username is no UTF-8", flags: 0x82, payload: slices.Concat(text("c"), text("\xff"))},                // [MQTT-3.1.3-12]
 		{name: "bytes after the end", flags: 2, payload: append(text("c"), 0)},                                      // [MQTT-3.1.4-1]
 	}
 	if v != packets.V31 { // which lets the length overrule the flags
 		list = append(list,
-			rawConnect{name: "user name is missing", flags: 0x82, payload: text("c")},                          // [MQTT-3.1.2-17]
+			rawConnect{name: "username is missing", flags: 0x82, payload: text("c")},                           // [MQTT-3.1.2-17]
 			rawConnect{name: "password is missing", flags: 0xc2, payload: slices.Concat(text("c"), text("u"))}) // [MQTT-3.1.2-19]
 	}
 	if v != packets.V5 {
-		list = append(list, rawConnect{name: "password without user name", flags: 0x42, payload: slices.Concat(text("c"), text("p"))}) // [MQTT311-3.1.2-22]
+		list = append(list, rawConnect{name: "password without username", flags: 0x42, payload: slices.Concat(text("c"), text("p"))}) // [MQTT311-3.1.2-22]
 	}
 	return list
 }

@@ -395,7 +395,7 @@ func TestClientConnectsToADrainingSession(t *testing.T) {
 	}
 }
 
-// A client without a user name makes the provisional session, and then the owner of the older session resumes that.
+// A client without a username makes the provisional session, and then the owner of the older session resumes that.
 func TestMergeIgnoresChangesByAnAnonymousClient(t *testing.T) {
 	for name, clean := range map[string]bool{"UNSUBSCRIBE": false, "Clean Start": true} {
 		t.Run(name, func(t *testing.T) {

@@ -65,7 +65,7 @@ func (s migratingSession) BecomeTarget(source *migration.SessionInfo) {
 }
 
 // assignOwner makes a user the owner of a session that has none, as the user's CONNECT would. A client that
-// is connected without a user name gets no more messages and is disconnected. It reports whether the session
+// is connected without a username gets no more messages and is disconnected. It reports whether the session
 // may receive that user's subscriptions and messages. Those of an anonymous client may go to any session.
 func (s migratingSession) assignOwner(user string) bool {
 	if user == "" {

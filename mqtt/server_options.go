@@ -72,7 +72,7 @@ type Options struct {
 	// RoundRobin.
 	SharedStrategy ShareStrategy
 
-	// SessionsOpenToAnyUser lets a client resume a session that was created under another user name. By
+	// SessionsOpenToAnyUser lets a client resume a session that was created under another username. By
 	// default it is rejected with 0x87.
 	SessionsOpenToAnyUser bool
 
@@ -214,7 +214,7 @@ type Capabilities struct {
 	MaximumDelayedMessages int
 	MaximumDelayedBytes    int64
 	// MaximumDelayedMessagesPerPublisher and MaximumDelayedBytesPerPublisher limit the delayed messages per
-	// user name or, for clients without one, per ClientID; 0 means no limit.
+	// username or, for clients without one, per ClientID; 0 means no limit.
 	MaximumDelayedMessagesPerPublisher int
 	MaximumDelayedBytesPerPublisher    int64
 	// MaximumHistoryTopics limits the topics in one request for the last messages of each topic, which needs

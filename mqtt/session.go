@@ -32,7 +32,7 @@ type session struct {
 	server   *Server
 	key      uint64 // identifies the session in the topic index
 	clientID string
-	username string // its owner, "" until a connection has a user name; attach changes it, also holding the registry's lock
+	username string // its owner, "" until a connection has a username; attach changes it, also holding the registry's lock
 
 	// online mirrors client for lock-free readers. It is set by startSending, after the CONNACK.
 	online atomic.Pointer[Client]

@@ -20,7 +20,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.client, s.connectedAt = c, clock.Microseconds(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
-		s.hookCache.Store(nil) // OnlyFor may depend on the user name
+		s.hookCache.Store(nil) // OnlyFor may depend on the username
 	}
 	s.setOnline(nil) // new messages are queued until startSending
 	s.version = c.version

@@ -69,7 +69,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	if existing != nil && existing.isEnding() {
 		existing = nil
 	}
-	// A session created without a user name has no owner. The first user to resume it becomes the owner.
+	// A session created without a username has no owner. The first user to resume it becomes the owner.
 	if existing != nil && existing.username != "" && existing.username != c.username && !s.options.SessionsOpenToAnyUser {
 		a.holder = existing.current()
 		return a, protocolErrorf(packets.ErrNotAuthorized, "the session with this client ID belongs to another user; delete the session, or allow any user to resume it")

@@ -252,7 +252,7 @@ func TestSessionBelongsToItsUser(t *testing.T) {
 	})
 }
 
-// A session that began without a user name is nobody's: the first user who comes
+// A session that began without a username is nobody's: the first user who comes
 // for it has it from then on, after a restart too.
 func TestSessionWithoutOwnerGoesToItsFirstUser(t *testing.T) {
 	inVersions(t, versions4, func(t *testing.T, v packets.Version) {

@@ -72,7 +72,7 @@ func Connect(clientID string) *packets.Connect {
 	return &packets.Connect{Version: packets.V5, ClientID: clientID, CleanStart: true}
 }
 
-// Login is Connect with a user name and a password.
+// Login is Connect with a username and a password.
 func Login(clientID, username, password string) *packets.Connect {
 	pk := Connect(clientID)
 	pk.Username, pk.Password = username, []byte(password)

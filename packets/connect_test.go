@@ -22,7 +22,7 @@ func TestConnectWire(t *testing.T) {
 		{"v3.1.1 will", V311, "\x10\x13\x00\x04MQTT\x04\x34\x00\x00\x00\x01c\x00\x01t\x00\x01m", &Connect{
 			Version: V311, ClientID: "c", WillFlag: true, Will: Will{Topic: "t", Payload: []byte("m"), QoS: 2, Retain: true},
 		}},
-		{"v5 password without user name", V5, "\x10\x10\x00\x04MQTT\x05\x40\x00\x00\x00\x00\x00\x00\x01p", &Connect{
+		{"v5 password without username", V5, "\x10\x10\x00\x04MQTT\x05\x40\x00\x00\x00\x00\x00\x00\x01p", &Connect{
 			Version: V5, Password: []byte("p"), PasswordFlag: true,
 		}},
 		{"v5 properties", V5, "\x10\x37\x00\x04MQTT\x05\x00\x00\x00\x2a" +
@@ -76,11 +76,11 @@ func TestConnectDecodeRefuses(t *testing.T) {
 		{"will topic empty", V311, 0x10, head311 + "\x04\x00\x00\x00\x00\x00\x00\x00\x00", ErrProtocolError},            // [MQTT-4.7.3-1]
 		{"will topic with wildcard", V311, 0x10, head311 + "\x04\x00\x00\x00\x00\x00\x01#\x00\x00", ErrMalformedPacket}, // [MQTT-3.3.2-2]
 		{"will topic not UTF-8", V311, 0x10, head311 + "\x04\x00\x00\x00\x00\x00\x01\xff\x00\x00", ErrMalformedPacket},  // [MQTT-3.1.3-11]
-		{"user name missing", V311, 0x10, head311 + "\x80\x00\x00\x00\x00", ErrMalformedPacket},                         // [MQTT-3.1.2-17]
+		{"username missing", V311, 0x10, head311 + "\x80\x00\x00\x00\x00", ErrMalformedPacket},                          // [MQTT-3.1.2-17]
 		{"password missing", V5, 0x10, head5 + "\x40\x00\x00\x00\x00\x00", ErrMalformedPacket},                          // [MQTT-3.1.2-19]
-		{"user name without flag", V311, 0x10, head311 + "\x00\x00\x00\x00\x00\x00\x01u", ErrMalformedPacket},           // [MQTT-3.1.2-16]
+		{"username without flag", V311, 0x10, head311 + "\x00\x00\x00\x00\x00\x00\x01u", ErrMalformedPacket},            // [MQTT-3.1.2-16]
 		{"password without flag", V311, 0x10, head311 + "\x80\x00\x00\x00\x00\x00\x01u\x00\x01p", ErrMalformedPacket},   // [MQTT-3.1.2-18]
-		{"user name not UTF-8", V311, 0x10, head311 + "\x80\x00\x00\x00\x00\x00\x01\xff", ErrMalformedPacket},           // [MQTT-3.1.3-12]
+		{"username not UTF-8", V311, 0x10, head311 + "\x80\x00\x00\x00\x00\x00\x01\xff", ErrMalformedPacket},            // [MQTT-3.1.3-12]
 		{"client ID not UTF-8", V311, 0x10, head311 + "\x00\x00\x00\x00\x01\xff", ErrMalformedPacket},                   // [MQTT-3.1.3-4]
 		{"client ID with NUL", V311, 0x10, head311 + "\x00\x00\x00\x00\x01\x00", ErrMalformedPacket},                    // [MQTT-1.5.4-2]
 		{"trailing byte", V5, 0x10, head5 + "\x00\x00\x00\x00\x00\x00\x00", ErrMalformedPacket},

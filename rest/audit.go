@@ -145,7 +145,7 @@ func keyName(token string) string {
 	return "key " + id[:min(len(id), 2*keyIDBytes)]
 }
 
-// redactSecret hides a key or secret that was sent as the user name, as by "curl -u KEY:". This keeps it out
+// redactSecret hides a key or secret that was sent as the username, as by "curl -u KEY:". This keeps it out
 // of the audit log, the store and its backups.
 func redactSecret(name string) string {
 	switch text := strings.TrimSpace(name); {

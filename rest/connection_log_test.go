@@ -71,6 +71,6 @@ func TestEndedConnectionFieldsAreTruncated(t *testing.T) {
 		t.Fatalf("%d connections of that name", len(list))
 	}
 	if e := list[0]; !strings.HasPrefix(e.Reason, "bad authentication method") || len(e.Reason)+len(e.ClientID)+len(e.Username) > 4000 {
-		t.Errorf("kept are %d bytes of the name, %d of the user name, and %.40s... of %d", len(e.ClientID), len(e.Username), e.Reason, len(e.Reason))
+		t.Errorf("kept are %d bytes of the name, %d of the username, and %.40s... of %d", len(e.ClientID), len(e.Username), e.Reason, len(e.Reason))
 	}
 }

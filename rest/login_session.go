@@ -19,7 +19,7 @@ type Login struct {
 	keys *Keys
 }
 
-// Name is the user name, or the name of the API key.
+// Name is the username, or the name of the API key.
 func (l *Login) Name() string { return l.who.name }
 
 // May reports whether the login has a scope.
@@ -29,7 +29,7 @@ func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
 // revoked or expires.
 func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
-// ErrWrongLogin is returned by LogIn for a wrong user name, password or API key.
+// ErrWrongLogin is returned by LogIn for a wrong username, password or API key.
 var ErrWrongLogin = errors.New("incorrect username or password")
 
 // ThrottledError is the error of LogIn after too many failures.
@@ -42,7 +42,7 @@ func (e *ThrottledError) Error() string {
 	return fmt.Sprintf("too many login attempts for this username from this address; try again in %d s", retryAfter(e.Wait))
 }
 
-// LogIn checks a user name and password, or an API key in place of the password. Failures count against
+// LogIn checks a username and password, or an API key in place of the password. Failures count against
 // the address that r comes from, as in requests with basic auth, and the outcome is written to the audit
 // log.
 func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, error) {

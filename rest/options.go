@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// AdminUser is the user name that belongs to Options.Secret.
+// AdminUser is the username that belongs to Options.Secret.
 const AdminUser = "admin"
 
 // Options configure a Handler. Server and Logger are required, and so is at least one of Secret, Users and

@@ -89,7 +89,7 @@ type RuleProperty struct {
 type RuleOutput struct {
 	Bridge  string `json:"bridge,omitempty" doc:"The destination bridge. Omitted if the message is published on this broker."`
 	Topic   string `json:"topic"`
-	Payload string `json:"payload"`
+	Payload string `json:"payload" doc:"The payload as text, or in hexadecimal with the prefix 0x if it is not UTF-8."`
 	QoS     byte   `json:"qos,omitempty"`
 	Retain  bool   `json:"retain,omitempty"`
 }

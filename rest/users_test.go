@@ -27,7 +27,7 @@ func (m *memoryUsers) Set(name, _ string) (replaced bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if name == "a:b" {
-		return false, errors.New("a user name has no colon")
+		return false, errors.New("a username has no colon")
 	}
 	if slices.Contains(m.names, name) {
 		return true, nil

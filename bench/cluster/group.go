@@ -40,7 +40,7 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 	if err != nil {
 		return err
 	}
-	certs := exec.CommandContext(ctx, g.program, "certs", "--dir", g.dir, "--machine", "127.0.0.1") //nolint:gosec // the program that the user names
+	certs := exec.CommandContext(ctx, g.program, "certs", "--dir", g.dir, "--machine", "127.0.0.1") //nolint:gosec // the program that the usernames
 	if out, err := certs.CombinedOutput(); err != nil {
 		return fmt.Errorf("generate certificates: %w: %s", err, out)
 	}

@@ -105,7 +105,7 @@ func run(ctx context.Context, b broker, client, bench string) (usage *syscall.Ru
 		return nil, err
 	}
 	if _, err = p.AwaitReady(ctx); err == nil {
-		out, failed := exec.CommandContext(ctx, client, append(strings.Fields("bench "+bench), "tcp://"+address)...).CombinedOutput() //nolint:gosec // the executable that the user names
+		out, failed := exec.CommandContext(ctx, client, append(strings.Fields("bench "+bench), "tcp://"+address)...).CombinedOutput() //nolint:gosec // the executable that the usernames
 		if failed != nil {
 			err = fmt.Errorf("%w: %s; broker log: %s", failed, out, p.Log())
 		}

@@ -39,7 +39,7 @@ type handler interface {
 type identity struct {
 	clientID string
 	durable  bool // resume the session, and keep it for an hour
-	user     int  // replaces %i in the user name and the password
+	user     int  // replaces %i in the username and the password
 }
 
 // connect dials and completes CONNECT.

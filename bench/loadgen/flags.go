@@ -39,7 +39,7 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.TextVar((*group)(&c.Group), "group", group(0), "offer only this TLS key-exchange group: X25519, P-256, P-384, P-521 or X25519MLKEM768 (default: several)")
 	fs.StringVar(&o.sources, "source", "", "local addresses to connect from, used round-robin, such as 127.0.0.1,127.0.0.2")
 	fs.IntVar(&o.version, "version", 4, "MQTT version: 3 (3.1), 4 (3.1.1) or 5")
-	fs.StringVar(&c.Username, "username", "", "user name; in the wave pattern, %i is replaced by the device number")
+	fs.StringVar(&c.Username, "username", "", "username; in the wave pattern, %i is replaced by the device number")
 	fs.StringVar(&c.Password, "password", "", "password; %i is replaced as in -username")
 	fs.StringVar(&c.Topic, "topic", "", "topic template; %i is replaced by a number (default bench/"+s.name+"/%i)")
 	fs.IntVar(&o.qos, "qos", 0, "QoS of messages and subscriptions")

@@ -53,7 +53,7 @@ func (g *gmqttProgram) flags(f *gmqttFlags, stderr io.Writer) *flag.FlagSet {
 	fs.SetOutput(stderr)
 	fs.StringVar(&f.host, "h", "localhost", "host")
 	fs.StringVar(&f.port, "p", ":1883", "port, with or without the colon")
-	fs.StringVar(&f.user, "u", "", "user name")
+	fs.StringVar(&f.user, "u", "", "username")
 	fs.StringVar(&f.password, "pwd", "", "password")
 	fs.IntVar(&f.clients, "c", 1000, "number of clients")
 	fs.IntVar(&f.connectInterval, "ci", 100, "milliseconds between connection attempts")

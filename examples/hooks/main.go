@@ -1,5 +1,5 @@
 // Command hooks is a broker with a custom hook: it admits any client that gives
-// a user name, confines it to the topics under that name, converts all payloads
+// a username, confines it to the topics under that name, converts all payloads
 // to upper case and reports what happens.
 package main
 

@@ -23,7 +23,7 @@ import (
 // Here 1 is publish, 2 subscribe and 3 both; the words publish, subscribe and all may be used instead. A
 // topic that contains a space is written in double quotes. The value for ip (or ipaddr) is an address, a
 // network such as 10.0.0.0/8, or localhost. A topic is a filter in which %c stands for the ClientID and %u
-// for the user name. The user name "" (two quotes) matches clients without one. Blank lines and lines that
+// for the username. The username "" (two quotes) matches clients without one. Blank lines and lines that
 // begin with '#', ';', '//' or '*' are ignored.
 //
 // The first line that matches in type, value, direction and topic decides. If none does, the next source is
@@ -134,7 +134,7 @@ type aclRule struct {
 	kind        string
 	value       string
 	anybody     bool   // matches any value
-	unnamed     bool   // matches clients without a user name
+	unnamed     bool   // matches clients without a username
 	mosquitto   bool   // comes from a Mosquitto acl_file
 	warning     string // a warning that its position in the file is misleading; "" if none
 	network     netip.Prefix

@@ -8,7 +8,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// who is a requester: client ID, user name, address.
+// who is a requester: client ID, username, address.
 type who struct{ client, user, ip string }
 
 func request(t testing.TB, w who, action auth.Action, topic string) *auth.Request {
@@ -95,7 +95,7 @@ func TestACLExampleLineByLine(t *testing.T) {
 		{"all denied", who{"dev1", "bob", far}, sub, "news", mqtt.Deny, "acl.conf:10"},
 		{"a client called #", who{"#", "", far}, pub, "toCloud/x", mqtt.Deny, "acl.conf:10"},
 		{"a client called +", who{"+", "", far}, pub, "toCloud/x", mqtt.Deny, "acl.conf:10"},
-		{"no user name is nobody's", who{"dev1", "", far}, pub, "toCloud/", mqtt.Deny, "acl.conf:10"},
+		{"no username is nobody's", who{"dev1", "", far}, pub, "toCloud/", mqtt.Deny, "acl.conf:10"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -148,7 +148,7 @@ func TestACLRules(t *testing.T) {
 		{"a client ID called $SYS", "allow ip * 2 %c/#", who{"$SYS", "u", ""}, sub, "$SYS/#", mqtt.Pass},
 		{"substituted once", "allow ip * 1 x/%c", who{"%u", "secret", ""}, pub, "x/secret", mqtt.Pass},
 		{"substituted as it is", "allow ip * 1 x/%c", who{"%u", "secret", ""}, pub, "x/%u", mqtt.Allow},
-		{"* is everybody, also without a user name", "allow username * 1 a", who{"c", "", ""}, pub, "a", mqtt.Allow},
+		{"* is everybody, also without a username", "allow username * 1 a", who{"c", "", ""}, pub, "a", mqtt.Allow},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

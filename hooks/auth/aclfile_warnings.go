@@ -12,7 +12,7 @@ const quotes = "\"'`“”„‘’«»"
 
 func isQuoted(text string) bool { return strings.Trim(text, quotes) != text }
 
-// literalName returns a warning for a client ID or user name that looks like unsupported syntax, or "". Such
+// literalName returns a warning for a client ID or username that looks like unsupported syntax, or "". Such
 // a name is legal, so the line is not rejected.
 func literalName(name string) string {
 	var advice string
@@ -31,7 +31,7 @@ func literalName(name string) string {
 	return fmt.Sprintf("applies only to the literal name %s: %s", name, advice)
 }
 
-// literalTopic is like literalName, for a topic. placeholders is the advice on how to write the user name and
+// literalTopic is like literalName, for a topic. placeholders is the advice on how to write the username and
 // client ID.
 func literalTopic(topic, placeholders string) string {
 	var advice string

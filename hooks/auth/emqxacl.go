@@ -87,7 +87,7 @@ func (a *aclRule) parseTerm(term any) (err error) {
 	return errors.Join(e.parseAction(rest[1]), e.parseTopics(rest[2]))
 }
 
-// emqxNames maps EMQX's keywords for the user name and the client ID to rule types.
+// emqxNames maps EMQX's keywords for the username and the client ID to rule types.
 var emqxNames = map[erlang.Atom]string{"user": byUsername, "username": byUsername, "client": byClientID, "clientid": byClientID}
 
 // indexBy records which client the rule applies to, for subject and byAddress.

@@ -78,7 +78,7 @@ func rulesIn(t *testing.T, d *testdb.Server, lines []string) (*directory.Source,
 	return postgresql.New(postgresql.Options{URL: d.URL(), Users: users, Rights: fmt.Sprintf(rights, t.Name())})
 }
 
-// names are the clients of the attacks, and their user names.
+// names are the clients of the attacks, and their usernames.
 var names = map[string]string{
 	"c": "", "boss": "", "boss2": "", "far": "", "near": "", "plain": "joe", "j": "joe", "a": "ann",
 	"#": "#", "+": "+", "a/b": "a/b", "+/x": "+/x", "$SYS": "$SYS", "$share": "$share",

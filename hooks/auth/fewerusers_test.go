@@ -174,7 +174,7 @@ type admitting struct {
 	one, other string // its sources
 }
 
-// admitted are the logins that succeed, each a line with user name and password.
+// admitted are the logins that succeed, each a line with username and password.
 func (b *admitting) admitted(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder

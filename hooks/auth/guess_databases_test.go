@@ -100,7 +100,7 @@ func TestEMQXTables(t *testing.T) {
 	})
 }
 
-// A token that is sent as user name is in no log and not in the client's name, whether it
+// A token that is sent as username is in no log and not in the client's name, whether it
 // counts or not.
 func TestTokenIsNotShown(t *testing.T) {
 	t.Parallel()

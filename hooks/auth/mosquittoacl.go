@@ -15,11 +15,11 @@ import (
 // A Mosquitto acl_file has these lines, as described in mosquitto.conf(5):
 //
 //	topic [read|write|readwrite|deny] filter
-//	user name
+//	username
 //	pattern [read|write|readwrite|deny] filter
 //
 // A topic line applies to the user of the preceding user line or, if there is none, to clients without a user
-// name. A pattern applies to all clients; in it %c stands for the ClientID and %u for the user name. If
+// name. A pattern applies to all clients; in it %c stands for the ClientID and %u for the username. If
 // either contains a wildcard, no pattern allows that client anything, not even one without %c and %u.
 
 // mosquittoAccess maps the access keywords to their meaning; readwrite is the default.

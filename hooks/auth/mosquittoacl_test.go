@@ -11,7 +11,7 @@ import (
 
 // An acl_file of Mosquitto's. The answers below are those of Mosquitto 2.0; of
 // subscriptions, what it delivers.
-const mosquittoRules = "\ufeff# clients without a user name\r\n" + `topic read $SYS/#
+const mosquittoRules = "\ufeff# clients without a username\r\n" + `topic read $SYS/#
 topic public/#
 topic deny public/closed
   pattern write up/%c

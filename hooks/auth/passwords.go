@@ -51,7 +51,7 @@ func (p *passwords) Recheck(r *Request) (mqtt.Decision, string, error) {
 	return mqtt.Pass, "", nil
 }
 
-// CheckUser reports whether the user is in the list. The hook alone knows about clients without a user name.
+// CheckUser reports whether the user is in the list. The hook alone knows about clients without a username.
 func (p *passwords) CheckUser(_ context.Context, r *Request) (bool, error) {
 	if r.Username == "" {
 		return false, errors.ErrUnsupported

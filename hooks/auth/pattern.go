@@ -8,7 +8,7 @@ import (
 )
 
 // pattern is a Topic Filter of a rule, in which %c stands for the ClientID and
-// %u for the user name of the requester.
+// %u for the username of the requester.
 type pattern struct {
 	text             string
 	client, username bool // whether it contains %c, %u

@@ -10,7 +10,7 @@ import (
 
 // Rights holds one user's permissions, as a database or a token states them. They are either Filters, of
 // which the most specific decides as in a Ledger, or Rules, of which the first match decides. In both, %c
-// stands for the ClientID and %u for the user name, as in an ACL file.
+// stands for the ClientID and %u for the username, as in an ACL file.
 type Rights struct {
 	Filters Filters
 	Rules   []Right

@@ -42,7 +42,7 @@ func TestRights(t *testing.T) {
 		{"beyond it", specific, Subscribe, "#", mqtt.Pass, true},
 		{"its own", specific, Subscribe, "own/dev/#", mqtt.Allow, false},
 		{"another's", specific, Subscribe, "own/+/#", mqtt.Pass, true},
-		{"by the user name", specific, Publish, "own/joe", mqtt.Allow, false},
+		{"by the username", specific, Publish, "own/joe", mqtt.Allow, false},
 		{"this very filter", ordered, Subscribe, "#", mqtt.Deny, false},
 		{"another wide one", ordered, Subscribe, "+/#", mqtt.Allow, true},
 		{"the first that fits", ordered, Receive, "plan/secret", mqtt.Deny, false},

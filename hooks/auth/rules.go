@@ -13,7 +13,7 @@ type rule interface {
 	evaluate(r *Request) ruleResult
 	// location returns where the rule is, and its text.
 	location() (where, text string)
-	// subject returns the one ClientID, or else the one user name, that the rule applies to. Both are empty
+	// subject returns the one ClientID, or else the one username, that the rule applies to. Both are empty
 	// if it may apply to several.
 	subject() (clientID, username string)
 	// byAddress reports whether the rule applies to some addresses only.
@@ -47,7 +47,7 @@ func evaluateRule(rule rule, r *Request) ruleResult {
 	return a
 }
 
-// rules is an immutable, ordered list of rules. It is indexed by client ID and user name, so that thousands
+// rules is an immutable, ordered list of rules. It is indexed by client ID and username, so that thousands
 // of rules for others cost a client nothing, and by topic where one client has many.
 type rules[R rule] struct {
 	all        []R

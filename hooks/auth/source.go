@@ -22,10 +22,10 @@ type Authenticator interface {
 	Authenticate(ctx context.Context, r *Request) (d mqtt.Decision, rule string, err error)
 }
 
-// Identifier is a Source that identifies clients by something other than the user name they send, such as a
+// Identifier is a Source that identifies clients by something other than the username they send, such as a
 // token.
 type Identifier interface {
-	// Identify may set the user name in pk, which applies from then on. It is called before any Source is
+	// Identify may set the username in pk, which applies from then on. It is called before any Source is
 	// consulted, and after hooks that were added earlier.
 	Identify(cl *mqtt.Client, pk *packets.Connect)
 }

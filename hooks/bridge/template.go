@@ -18,7 +18,7 @@ import (
 //	${topic}             the topic
 //	${topic[1]}          one topic level, counted from 0
 //	${client_id}         the publisher's client ID
-//	${username}          the publisher's user name
+//	${username}          the publisher's username
 //	${payload}           the payload
 //	${payload.a.b[0]}    a value in a JSON payload; numbers are copied verbatim
 //	${payload["PM2.5"]}  the same, for a name with any characters

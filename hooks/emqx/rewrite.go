@@ -65,7 +65,7 @@ func (*Rewriter) ID() string { return "emqx-rewrite" }
 func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes() }
 
 // apply returns the new topic. It returns "", which is neither a valid topic nor a valid filter, if the
-// client identifier or user name would put a wildcard into it.
+// client identifier or username would put a wildcard into it.
 func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 	if c.Inline() {
 		return topic

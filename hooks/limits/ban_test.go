@@ -24,8 +24,8 @@ func TestFindBan(t *testing.T) {
 	}{
 		{"client ID", limits.Ban{ClientID: "c"}, "c", "u", "10.1.2.3", true},
 		{"another client ID", limits.Ban{ClientID: "c"}, "cc", "u", "10.1.2.3", false},
-		{"user name", limits.Ban{Username: "u"}, "c", "u", "10.1.2.3", true},
-		{"no user name", limits.Ban{Username: "u"}, "c", "", "10.1.2.3", false},
+		{"username", limits.Ban{Username: "u"}, "c", "u", "10.1.2.3", true},
+		{"no username", limits.Ban{Username: "u"}, "c", "", "10.1.2.3", false},
 		{"address", limits.Ban{Network: "10.1.2.3"}, "c", "u", "10.1.2.3", true},
 		{"address in IPv6 clothes", limits.Ban{Network: "10.1.2.3"}, "c", "u", "::ffff:10.1.2.3", true},
 		{"network", limits.Ban{Network: "10.1.0.0/16"}, "c", "u", "10.1.2.3", true},

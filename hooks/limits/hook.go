@@ -127,7 +127,7 @@ func (h *Hook) Bans() *Bans { return h.options.Bans }
 // over a connection limit.
 func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	c := h.connection(cl)
-	c.user = pk.Username // an earlier hook may have set the user name
+	c.user = pk.Username // an earlier hook may have set the username
 	if ban, banned := h.options.Bans.Find(cl.ID(), pk.Username, c.addr); banned {
 		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
 	}

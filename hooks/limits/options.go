@@ -26,7 +26,7 @@ const (
 // Options configures a Hook. A zero value means no limit.
 type Options struct {
 	// ConnectionsPerUser, PerAddress and PerListener bound connections. An IPv6
-	// address is counted by its /64. Clients without a user name or without an
+	// address is counted by its /64. Clients without a username or without an
 	// address are not counted there. Refused with 0x97; 3.x: return code 3.
 	ConnectionsPerUser, ConnectionsPerAddress, ConnectionsPerListener int
 	// ListenerConnections overrides ConnectionsPerListener for individual listeners, by ID.
@@ -70,7 +70,7 @@ type Options struct {
 type Rates struct{ Connects, Messages, Bytes Rate }
 
 // Flapping temporarily bans a client that connects more than Count times within
-// Window. The ban covers its ClientID together with its user name and address, if
+// Window. The ban covers its ClientID together with its username and address, if
 // it has them, so that nobody can get someone else banned. Such bans do not
 // survive a restart.
 type Flapping struct {

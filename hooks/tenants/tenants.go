@@ -7,8 +7,8 @@
 // Everything but the client sees the full names: ACL rules, hooks, the management API, bridges, and the
 // program's own Publish and SubscribeFunc. So the program receives from all tenants at +/sensors/#.
 //
-// Client identifiers are not namespaced: a session belongs to the user name that created it, and another user
-// who sends that identifier is rejected. So give the clients of different tenants different user names.
+// Client identifiers are not namespaced: a session belongs to the username that created it, and another user
+// who sends that identifier is rejected. So give the clients of different tenants different usernames.
 // Otherwise a client is rejected while another tenant's client is connected with its identifier, and deletes
 // the session that such a client has left behind.
 //
@@ -100,7 +100,7 @@ func (h *Hook) OnSessionEstablish(c *mqtt.Client, pk *packets.Connect) {
 	}
 }
 
-// claimSession keeps a client from another tenant's session where user names do not. Otherwise
+// claimSession keeps a client from another tenant's session where usernames do not. Otherwise
 // it would end that tenant's connection and receive its in-flight messages, for which
 // OnDeliveryCheck is not called.
 func (h *Hook) claimSession(c *mqtt.Client, p prefix) error {

@@ -190,7 +190,7 @@ func TestASessionThatChangesItsTenant(t *testing.T) {
 	expect(t, c)
 }
 
-// Where the tenant does not follow from the user name, the server's owner of a session is no help.
+// Where the tenant does not follow from the username, the server's owner of a session is no help.
 func TestTenantsWithTheSameUserAndClientID(t *testing.T) {
 	t.Parallel()
 	for _, user := range []string{"admin", ""} {

@@ -100,17 +100,23 @@ func (f *Flow) wait(ctx context.Context) (result, error) {
 // Subscribe subscribes and returns the server's codes, one per subscription in
 // their order; a failure code is not an error.
 func (c *Client) Subscribe(ctx context.Context, props packets.Properties, subs ...packets.Subscription) ([]packets.Code, error) {
+	codes, _, err := c.SubscribeWithReason(ctx, props, subs...)
+	return codes, err
+}
+
+// SubscribeWithReason is like Subscribe, but also returns the Reason String of the SUBACK, if any.
+func (c *Client) SubscribeWithReason(ctx context.Context, props packets.Properties, subs ...packets.Subscription) ([]packets.Code, string, error) {
 	f, err := c.start(ctx, packets.TypeSuback, false, func(id uint16) packets.Packet {
 		return &packets.Subscribe{PacketID: id, Subscriptions: subs, Properties: props}
 	})
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	r, err := f.wait(ctx)
 	if err == nil && len(r.codes) != len(subs) {
 		err = fmt.Errorf("SUBACK with %d codes for %d subscriptions", len(r.codes), len(subs))
 	}
-	return r.codes, err
+	return r.codes, r.reason, err
 }
 
 // Unsubscribe removes subscriptions and returns the server's codes, which only v5 servers send.

@@ -35,7 +35,7 @@ var schemes = map[string]struct{ name, port string }{
 
 // ParseURL understands mqtt:// and tcp://, mqtts://, tls:// and ssl://, ws://
 // and wss:// with the path /mqtt unless another is given, quic://, and unix:///path.
-// User name and password may precede the host.
+// Username and password may precede the host.
 func ParseURL(raw string) (Target, error) {
 	if start, _, _ := strings.Cut(raw, ":"); raw != "" && start != "unix" && schemes[start].name == "" && !strings.Contains(raw, "://") {
 		return Target{}, fmt.Errorf("URL %q has no scheme; use mqtt://%s, or the scheme mqtts, ws or wss", redact(raw), redact(raw))

@@ -16,7 +16,7 @@ import (
 // Backend is a store of users. It is called from many goroutines at once.
 type Backend interface {
 	// Key returns the client attributes that the answer depends on, such as its
-	// user name; "" if the client does not supply them, so there is nothing to look
+	// username; "" if the client does not supply them, so there is nothing to look
 	// up.
 	Key(r *auth.Request) string
 	// Lookup returns what is known of a client's user, nil if there is no such user.

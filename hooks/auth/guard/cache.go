@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/internal/boundedmap"
 )
 
-// mac is the HMAC of a user name and a password. Without the key, which exists only in this process, they
+// mac is the HMAC of a username and a password. Without the key, which exists only in this process, they
 // cannot be recovered from it, and it cannot be forged.
 type mac [sha256.Size]byte
 

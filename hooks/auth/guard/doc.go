@@ -3,7 +3,7 @@
 //
 //   - A verified password is cached as a keyed MAC until the source changes, so that a reconnecting client
 //     costs microseconds.
-//   - Wrong passwords are counted per address and per user name. After too many, a login is rejected before
+//   - Wrong passwords are counted per address and per username. After too many, a login is rejected before
 //     anything is looked up or hashed. If a user has logged in from an address before, that pair has its own
 //     count: others can neither lock it out nor be locked out by it.
 //   - Only a few passwords are hashed at a time. The others wait, and addresses are served round-robin.

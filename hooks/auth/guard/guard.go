@@ -64,7 +64,7 @@ type Options struct {
 	// rejections that pass through Login.
 	Source Source
 	// Account returns Source's name for the user that a client claims to be;
-	// default its user name. If listeners have their own user lists, it
+	// default its username. If listeners have their own user lists, it
 	// distinguishes them.
 	Account func(cl *mqtt.Client, username string) string
 
@@ -82,7 +82,7 @@ type Options struct {
 	Wait time.Duration
 
 	// PerAddress is how many failures an address may have (for IPv6: its /64); default 50 and 5 a second.
-	// PerUser counts for a user name, from any address; default 20 and one in 2 s. PerPair replaces both if
+	// PerUser counts for a username, from any address; default 20 and one in 2 s. PerPair replaces both if
 	// the user has logged in from that address before; default 10 and one in 2 s. The last two also limit
 	// checks against the Source's cached passwords. For databases and HTTP services, that limit is always the
 	// default of PerUser.
@@ -112,7 +112,7 @@ type Stats struct {
 	Waiting    int    // logins that are currently waiting for a hashing slot
 }
 
-// Guard is a hook that authenticates by user name and password, or, through
+// Guard is a hook that authenticates by username and password, or, through
 // Login, protects a chain of other sources that do.
 type Guard struct {
 	o       Options
@@ -184,7 +184,7 @@ func (g *Guard) Stats() Stats {
 	}
 }
 
-// OnConnectAuthenticate accepts or rejects any client that sends a user name, using only the Source. The
+// OnConnectAuthenticate accepts or rejects any client that sends a username, using only the Source. The
 // reason code is 0x86 for a wrong password, 0x97 for too many failures, and 0x89 if the login cannot wait for
 // a hashing slot any longer. It blocks the client's goroutine.
 func (g *Guard) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {

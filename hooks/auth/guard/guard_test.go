@@ -281,7 +281,7 @@ func TestGuessesAtOnceAreCounted(t *testing.T) {
 	})
 }
 
-// TestEqualLoginsAreHashedOnce has a fleet that shares one user name connect.
+// TestEqualLoginsAreHashedOnce has a fleet that shares one username connect.
 func TestEqualLoginsAreHashedOnce(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -18,7 +18,7 @@ type login struct {
 }
 
 // loginOf returns the login that a CONNECT belongs to. A password without a
-// user name counts against the ClientID, set apart by a zero byte, which user
+// username counts against the ClientID, set apart by a zero byte, which user
 // names cannot contain.
 func (g *Guard) loginOf(cl *mqtt.Client, pk *packets.Connect) login {
 	user := "\x00" + cl.ID()
@@ -28,7 +28,7 @@ func (g *Guard) loginOf(cl *mqtt.Client, pk *packets.Connect) login {
 	return login{user, ratelimit.SourcePrefix(cl.RemoteIP())}
 }
 
-// Login guards ask, which authenticates a client that sends a user name or a password, using a chain that may
+// Login guards ask, which authenticates a client that sends a username or a password, using a chain that may
 // or may not include Verify. After too many failures the client is rejected without calling ask. A rejection
 // by ask counts as a failure and is delayed. If there is a Source, every rejection costs one verification by
 // it, whichever source rejected the client, so that timing does not reveal which source knows the user. If

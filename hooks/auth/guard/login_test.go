@@ -167,7 +167,7 @@ func TestGuessingAllAtOnce(t *testing.T) {
 	})
 }
 
-// TestPasswordOfAClientID is one that comes without a user name.
+// TestPasswordOfAClientID is one that comes without a username.
 func TestPasswordOfAClientID(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

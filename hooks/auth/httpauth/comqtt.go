@@ -15,7 +15,7 @@ import (
 // comqtt implements the protocol of the comqtt broker.
 type comqtt struct{ *service }
 
-// Key returns the user name, or the ClientID.
+// Key returns the username, or the ClientID.
 func (c *comqtt) Key(r *auth.Request) string {
 	if c.o.ByClientID {
 		return r.ClientID

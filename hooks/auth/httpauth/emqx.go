@@ -122,8 +122,8 @@ type emqx struct {
 	names []string // placeholders in use
 }
 
-// Key returns the user name, the ClientID and the certificate fields that are sent. The service is also
-// queried for a client without a user name.
+// Key returns the username, the ClientID and the certificate fields that are sent. The service is also
+// queried for a client without a username.
 func (e *emqx) Key(r *auth.Request) string {
 	if r.ClientID == "" {
 		return ""

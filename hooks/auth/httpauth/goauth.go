@@ -39,7 +39,7 @@ const (
 
 type goAuth struct{ *service }
 
-// Key returns the user name and the ClientID, both of which are sent in requests.
+// Key returns the username and the ClientID, both of which are sent in requests.
 func (g *goAuth) Key(r *auth.Request) string {
 	if r.Username == "" {
 		return ""

@@ -24,7 +24,7 @@ type Options struct {
 	Get, Form, Put bool
 	// Header is sent with each request.
 	Header http.Header
-	// ByClientID identifies users by their ClientID instead of a user name.
+	// ByClientID identifies users by their ClientID instead of a username.
 	ByClientID bool
 
 	// GoAuth, if not nil, selects the protocol of mosquitto-go-auth.

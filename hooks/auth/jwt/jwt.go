@@ -44,14 +44,14 @@ type Options struct {
 	// Algorithms lists the allowed algorithms; default HS256 with a Secret, and otherwise RS256 and ES256.
 	Algorithms []string
 
-	// InUsername reads the token from the user name instead of the password.
+	// InUsername reads the token from the username instead of the password.
 	InUsername bool
 	// Issuer and Audience must match the token's, unless they are empty.
 	Issuer, Audience string
 	// Claims must have these values, in which %c stands for the ClientID and %u for
-	// the user name that the client gives.
+	// the username that the client gives.
 	Claims map[string]string
-	// User is the claim that becomes the client's user name; default sub. With None the
+	// User is the claim that becomes the client's username; default sub. With None the
 	// client keeps the name that it gives, unless that is the token.
 	User string
 	// Rights is the claim that holds the client's permissions; default acl. None leaves authorization to
@@ -142,7 +142,7 @@ type grant struct {
 
 // Identify verifies the token of a client that connects, and makes its subject the user
 // name before hooks, logs and the management API can see another name or the token
-// itself. Hooks that rely on user names may need to call it before auth.Hook does; a
+// itself. Hooks that rely on usernames may need to call it before auth.Hook does; a
 // second call changes nothing.
 func (s *Source) Identify(cl *mqtt.Client, pk *packets.Connect) {
 	if cl.Value(s) != nil {

@@ -1,4 +1,4 @@
-// Package passwd reads and writes password files: a user name, a colon and the hash of a
+// Package passwd reads and writes password files: a username, a colon and the hash of a
 // password on each line, and ":read-only" after it for users who may not publish, which
 // auth.FromPasswords enforces. It reads what Linnet, Mosquitto, htpasswd (bcrypt) and
 // passlib write, verifies passwords against it, and watches the file for changes while the

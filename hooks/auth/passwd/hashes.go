@@ -1,6 +1,6 @@
 package passwd
 
-// Hashes returns the encoded hashes of a file by user name, as SetAll takes them.
+// Hashes returns the encoded hashes of a file by username, as SetAll takes them.
 func Hashes(path string) (map[string]string, error) {
 	text, err := readFile(path)
 	if err != nil {

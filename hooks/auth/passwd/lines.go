@@ -93,14 +93,14 @@ func parseLine(line string) (*record, error) {
 	return &record{Entry: Entry{Username: username, Kind: h.kind(), ReadOnly: reads}, hash: h, encoded: encoded}, nil
 }
 
-// parseLogin parses the text after a user name.
+// parseLogin parses the text after a username.
 func parseLogin(encoded string) (h hash, reads bool, err error) {
 	encoded, reads = strings.CutSuffix(encoded, readOnly)
 	h, err = parseHash(encoded)
 	return h, reads, err
 }
 
-// ValidUsername reports why a user name cannot be used in a password file: it
+// ValidUsername reports why a username cannot be used in a password file: it
 // would be read as something else, or MQTT could not carry it.
 func ValidUsername(name string) error {
 	switch {

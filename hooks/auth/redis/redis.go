@@ -30,7 +30,7 @@ type Options struct {
 	// Rights is the key prefix of the hashes with each user's permissions, <Rights>:<user>; default
 	// comqtt-acl, or mqtt_acl with the EMQX layout.
 	Rights string
-	// ByClientID identifies users by their ClientID instead of a user name.
+	// ByClientID identifies users by their ClientID instead of a username.
 	ByClientID bool
 	// Authorities are the CAs that verify the server's certificate for rediss://; nil
 	// means the system's.
@@ -102,7 +102,7 @@ func (b *backend) useAllServers() {
 	})
 }
 
-// Key returns the user name, or the ClientID.
+// Key returns the username, or the ClientID.
 func (b *backend) Key(r *auth.Request) string {
 	if b.byClientID {
 		return r.ClientID

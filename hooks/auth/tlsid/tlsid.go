@@ -1,5 +1,5 @@
 // Package tlsid authenticates clients by their TLS client certificate (mTLS). The certificate's common name,
-// or a subject alternative name, becomes the user name, on which ACL rules and session ownership are based.
+// or a subject alternative name, becomes the username, on which ACL rules and session ownership are based.
 // It trusts nothing that TLS has not verified, and leaves clients without a certificate to other hooks. It
 // depends on package mqtt and no other hook.
 package tlsid
@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Field is the part of a certificate that is the user name.
+// Field is the part of a certificate that is the username.
 type Field string
 
 // The supported fields. Of several alternative names of one kind, the first is used.
@@ -28,11 +28,11 @@ const (
 
 // Options configures a Hook; the zero value is fine.
 type Options struct {
-	// Field selects the user name; default CommonName.
+	// Field selects the username; default CommonName.
 	Field Field
 	// Prefix is prepended to the name, to distinguish such users from others.
 	Prefix string
-	// IgnoreUsername ignores the user name in a CONNECT. Otherwise a name that
+	// IgnoreUsername ignores the username in a CONNECT. Otherwise a name that
 	// differs from the certificate's is refused.
 	IgnoreUsername bool
 }
@@ -55,7 +55,7 @@ func New(o Options) (*Hook, error) {
 // ID returns the hook's ID.
 func (*Hook) ID() string { return "tls-identity" }
 
-// OnConnect sets the client's user name from its certificate. A certificate without a name is rejected with
+// OnConnect sets the client's username from its certificate. A certificate without a name is rejected with
 // 0x87, and so is a CONNECT that names another user, unless IgnoreUsername is set.
 func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	cert := clientcert.Of(cl.Conn())
@@ -89,7 +89,7 @@ func (h *Hook) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt
 	return mqtt.Allow, nil
 }
 
-// name returns the user name in a certificate.
+// name returns the username in a certificate.
 func (h *Hook) name(cert *x509.Certificate) (string, error) {
 	var name string
 	switch h.o.Field {

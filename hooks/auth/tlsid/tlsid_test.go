@@ -61,7 +61,7 @@ func start(t *testing.T, auth tls.ClientAuthType, websocket bool, hooks ...any) 
 	return s, l.Address(), ca
 }
 
-// watcher tells the user names of clients that were admitted.
+// watcher tells the usernames of clients that were admitted.
 type watcher chan string
 
 func (w watcher) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) { w <- cl.Username() }

@@ -76,7 +76,7 @@ type entry struct {
 // entryOverhead estimates the memory of a pending message apart from its record: the entry and its login.
 const entryOverhead = 1 << 10
 
-// owner identifies whose limits a message counts against: its publisher's user name or, without one, its
+// owner identifies whose limits a message counts against: its publisher's username or, without one, its
 // ClientID. It is zero for the program's own messages.
 type owner struct{ username, clientID string }
 

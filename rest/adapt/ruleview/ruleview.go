@@ -137,12 +137,17 @@ func Message(w *rest.RuleMessage, at time.Time) (m *bridge.Message, err error) {
 	return m, nil
 }
 
-// Readable returns a payload as text.
-func Readable(payload []byte) string { return strings.ToValidUTF8(string(payload), "\ufffd") }
+// Readable returns a rule's output as text, or in hexadecimal, such as 0x0100d7, if it is not UTF-8.
+func Readable(payload []byte) string {
+	if !utf8.Valid(payload) {
+		return fmt.Sprintf("%#x", payload)
+	}
+	return string(payload)
+}
 
 func shown(m *bridge.Message) rest.RuleMessage {
 	out := rest.RuleMessage{
-		Topic: m.Topic, Payload: Readable(m.Payload), ContentType: m.Properties.ContentType, ClientID: m.ClientID, Username: m.Username,
+		Topic: m.Topic, Payload: strings.ToValidUTF8(string(m.Payload), "\ufffd"), ContentType: m.Properties.ContentType, ClientID: m.ClientID, Username: m.Username,
 		QoS: m.QoS, Retain: m.Retain, At: m.At,
 	}
 	if user := m.Properties.User[:min(len(m.Properties.User), mostShown)]; len(user) > 0 {

@@ -24,7 +24,7 @@ type Anonymous struct {
 // anonymousRules holds the anonymous access rule of each listener.
 type anonymousRules struct {
 	listeners map[string]string
-	users     bool // a backend or certificate defines users, so a user name must be authenticated
+	users     bool // a backend or certificate defines users, so a username must be authenticated
 }
 
 // NewAnonymous creates the hook for the listeners of a configuration.
@@ -126,7 +126,7 @@ type anonymousSource struct{ *Anonymous }
 func (s *anonymousSource) Name() string { return "access.anonymous" }
 
 // Authenticate admits clients by the rule of their listener. Where files know
-// users, a user name that none of them admitted is refused.
+// users, a username that none of them admitted is refused.
 func (s *anonymousSource) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decision, string, error) {
 	return s.Recheck(r)
 }
@@ -158,7 +158,7 @@ func (s *anonymousSource) Foretell(r *auth.Request) (step auth.Step, byPassword 
 	step = auth.Step{Rule: s.Name(), Decision: mqtt.Deny}
 	switch rule := rules.listeners[r.Listener]; {
 	case rules.users && r.Username != "":
-		step.Decision, step.Why = mqtt.Pass, "the client sent a user name that no authentication backend accepts"
+		step.Decision, step.Why = mqtt.Pass, "the client sent a username that no authentication backend accepts"
 	case rule == config.Everybody:
 		step.Decision, step.Why = mqtt.Allow, "this listener allows anonymous clients"
 	case rule == config.Loopback && r.Remote.Local:

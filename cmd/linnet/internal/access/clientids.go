@@ -22,7 +22,7 @@ func clientIDsOf(cfg *config.Config) clientIDs {
 	return all
 }
 
-// addClientIDs adds the hook. It must follow the hooks that set the user name.
+// addClientIDs adds the hook. It must follow the hooks that set the username.
 func (a *Access) addClientIDs() error { return a.server.AddHook(clientIDsOf(a.config), nil) }
 
 // ID names the hook.
@@ -49,7 +49,7 @@ func (all clientIDs) denialReason(clientID, username, listener string) string {
 		return ""
 	}
 	if username == "" && strings.Contains(allowed, "%u") {
-		return "client_ids requires a user name, but the client sent none; configure the client to log in"
+		return "client_ids requires a username, but the client sent none; configure the client to log in"
 	}
 	text, begins := strings.CutSuffix(allowed, "*")
 	text = strings.ReplaceAll(text, "%u", username)

@@ -7,7 +7,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// identities sets the user name from the client certificate, as configured for each listener.
+// identities sets the username from the client certificate, as configured for each listener.
 type identities map[string]*tlsid.Hook // by listener
 
 // identityFields maps the values used in the configuration to fields.
@@ -15,7 +15,7 @@ var identityFields = map[string]tlsid.Field{
 	config.CommonName: tlsid.CommonName, config.SANDNS: tlsid.DNSName, config.SANEmail: tlsid.Email, config.SANURI: tlsid.URI,
 }
 
-// addIdentities adds the hook if a listener needs it. It must precede the hooks that use the user name.
+// addIdentities adds the hook if a listener needs it. It must precede the hooks that use the username.
 func (a *Access) addIdentities() error {
 	all := identities{}
 	for i := range a.config.Listeners {
@@ -54,7 +54,7 @@ func (all identities) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect
 	return mqtt.Pass, nil
 }
 
-// ignoreUsers is a hook with the set of listeners that ignore user names and passwords.
+// ignoreUsers is a hook with the set of listeners that ignore usernames and passwords.
 type ignoreUsers map[string]bool
 
 func (a *Access) ignoreUsersListeners() ignoreUsers {
@@ -67,7 +67,7 @@ func (a *Access) ignoreUsersListeners() ignoreUsers {
 	return all
 }
 
-// addIgnoreUsers adds the hook if a listener needs it. It must precede the hooks that use the user name.
+// addIgnoreUsers adds the hook if a listener needs it. It must precede the hooks that use the username.
 func (a *Access) addIgnoreUsers() error {
 	all := a.ignoreUsersListeners()
 	if len(all) == 0 {

@@ -27,7 +27,7 @@ func NewPasswdCommand(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "passwd",
 		Short: "Manage the users in a password file",
-		Long: "Manage a password file, which has one user name and password hash per line. Files\n" +
+		Long: "Manage a password file, which has one username and password hash per line. Files\n" +
 			"created by mosquitto_passwd are supported. A running broker picks up changes within\n" +
 			"two seconds and disconnects clients whose user was deleted or whose password changed.\n" +
 			"Members do not share users, so update the file on each member.\n\n" +
@@ -52,7 +52,7 @@ func newPasswdAdd(std cli.Streams) *cobra.Command {
 		Long: "Add a user, or change the password of an existing user. A user added with --read-only\n" +
 			"can subscribe to any topic that the ACL allows but cannot publish. The restriction\n" +
 			"applies until the user is deleted.",
-		Args: cli.Exactly("a file", "a user name"),
+		Args: cli.Exactly("a file", "a username"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := passwd.ValidUsername(args[1]); err != nil {
 				return cli.WrongUsage(err)
@@ -93,7 +93,7 @@ func newPasswdDelete(std cli.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete file user",
 		Short: "Delete a user",
-		Args:  cli.Exactly("a file", "a user name"),
+		Args:  cli.Exactly("a file", "a username"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := passwd.Delete(args[0], args[1]); err != nil {
 				return err
@@ -110,7 +110,7 @@ func newPasswdVerify(std cli.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify file user",
 		Short: "Verify a password (exit code 0 if correct, otherwise 1)",
-		Args:  cli.Exactly("a file", "a user name"),
+		Args:  cli.Exactly("a file", "a username"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			file, err := passwd.Open(args[0], nil)
 			if err != nil {

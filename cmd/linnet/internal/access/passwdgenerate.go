@@ -16,12 +16,12 @@ func newPasswdGenerate(std cli.Streams) *cobra.Command {
 		Use:   "generate file [user...]",
 		Short: "Generate random passwords for devices and print them",
 		Long: "Generate a random 130-bit password for each user and print one user:password line\n" +
-			"per user. If no user names are given, they are read from standard input, one per line.\n\n" +
+			"per user. If no usernames are given, they are read from standard input, one per line.\n\n" +
 			"Because these passwords cannot be guessed, the file stores a fast hash that takes about\n" +
 			"0.1 ms to verify, so thousands of devices can log in at once. The hash is compatible\nwith Mosquitto.",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return cli.Usagef("%s: a file is required, followed by user names as arguments or on standard input", cmd.CommandPath())
+				return cli.Usagef("%s: a file is required, followed by usernames as arguments or on standard input", cmd.CommandPath())
 			}
 			return nil
 		},
@@ -41,7 +41,7 @@ func usersOf(std cli.Streams, names []string) ([]string, error) {
 		return names, nil
 	}
 	if _, ok := std.Terminal(); ok {
-		return nil, cli.Usagef("user names are required, as arguments or on standard input")
+		return nil, cli.Usagef("usernames are required, as arguments or on standard input")
 	}
 	lines := bufio.NewScanner(std.In)
 	for lines.Scan() {
@@ -50,10 +50,10 @@ func usersOf(std cli.Streams, names []string) ([]string, error) {
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("read user names from standard input: %w", err)
+		return nil, fmt.Errorf("read usernames from standard input: %w", err)
 	}
 	if len(names) == 0 {
-		return nil, cli.Usagef("no user names on standard input")
+		return nil, cli.Usagef("no usernames on standard input")
 	}
 	return names, nil
 }

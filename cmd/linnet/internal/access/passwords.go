@@ -52,7 +52,7 @@ func openPasswords(cfg *config.Config, remembered *verified.Passwords, lost func
 	return p, err
 }
 
-// account identifies a user of a file: by user name for the general file, by
+// account identifies a user of a file: by username for the general file, by
 // name and path for others. Neither contains a zero byte.
 func (p *passwords) account(u *userFile, username string) string {
 	if u == p.general {
@@ -66,7 +66,7 @@ func (p *passwords) accountOf(cl *mqtt.Client, username string) string {
 	return p.account(p.of(cl.Listener()), username)
 }
 
-// find is the file of an account, nil where a listener has none, and the user name.
+// find is the file of an account, nil where a listener has none, and the username.
 func (p *passwords) find(account string) (*userFile, string) {
 	path, username, own := strings.Cut(account, "\x00")
 	if !own {
@@ -195,7 +195,7 @@ func (p *passwords) Authorize(_ context.Context, r *auth.Request) (auth.Verdict,
 	return auth.OfReader(u.path, r.Action, u.file.ReadOnly(r.Username)), nil
 }
 
-// Foretell is a dry run of Authenticate for a user name, ignoring the password.
+// Foretell is a dry run of Authenticate for a username, ignoring the password.
 func (p *passwords) Foretell(r *auth.Request) (s auth.Step, byPassword bool) {
 	u := p.of(r.Listener)
 	if u == nil {
@@ -204,7 +204,7 @@ func (p *passwords) Foretell(r *auth.Request) (s auth.Step, byPassword bool) {
 	s.Rule = u.path
 	switch {
 	case r.Username == "":
-		s.Why = "the client sent no user name"
+		s.Why = "the client sent no username"
 	case u.file.Knows(r.Username):
 		s.Why = "the user exists; the result depends on the password"
 		return s, true

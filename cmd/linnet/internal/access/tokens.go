@@ -35,10 +35,10 @@ func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 	return source, nil
 }
 
-// tokenNames gives clients the user names of their tokens.
+// tokenNames gives clients the usernames of their tokens.
 type tokenNames struct{ tokens *jwt.Source }
 
-// addTokenNames adds the hook, if tokens are accepted, before those that go by user names.
+// addTokenNames adds the hook, if tokens are accepted, before those that go by usernames.
 func (a *Access) addTokenNames() error {
 	if a.tokens == nil {
 		return nil

@@ -124,7 +124,7 @@ func explainCertificate(err error) error {
 	return err
 }
 
-// logIn uses the strongest mechanism that the server offers, if there is a user name. The session has TLS or
+// logIn uses the strongest mechanism that the server offers, if there is a username. The session has TLS or
 // is local, so the mechanism may be one that sends the password itself.
 func (m *mailer) logIn(session *smtp.Client, host string) error {
 	if m.config.Username == "" {

@@ -39,7 +39,7 @@ var wrongCommands = []slip{
 	{"passwd", "requires a subcommand: add"},
 	{"store", "requires a subcommand: backup"},
 	{"help publish", "use linnet pub"},
-	{"passwd add alice", "missing argument; expected a file and a user name"},
+	{"passwd add alice", "missing argument; expected a file and a username"},
 	{"passwd add users alice secret", `unexpected argument "secret"`},
 	{"passwd add users alice -p secret", "prompts for the password"},
 	{"check linnet.yaml", "linnet config check FILE"},

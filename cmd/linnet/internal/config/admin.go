@@ -25,7 +25,7 @@ type AdminUser struct {
 // MinPasswordLength is the minimum length of an administrator's password.
 const MinPasswordLength = 8
 
-// Credentials returns the user names with their passwords, in two sets: users who may log in from anywhere,
+// Credentials returns the usernames with their passwords, in two sets: users who may log in from anywhere,
 // and users who may log in from localhost only.
 func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	all, local = map[string]string{}, map[string]string{}
@@ -124,7 +124,7 @@ func LoginNameProblem(name string) string {
 	case name == "":
 		return "a name is required"
 	case strings.Contains(name, ":"):
-		return "HTTP basic authentication does not allow a colon in a user name; choose another name"
+		return "HTTP basic authentication does not allow a colon in a username; choose another name"
 	}
 	return ""
 }

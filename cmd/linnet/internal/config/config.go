@@ -71,7 +71,7 @@ type Access struct {
 	Order             Order
 }
 
-// DefinesUsers reports whether files, databases or certificates define users, so that a user name must be
+// DefinesUsers reports whether files, databases or certificates define users, so that a username must be
 // authenticated.
 func (c *Config) DefinesUsers() bool {
 	if slices.Contains(c.Access.Order.Users, None) {
@@ -91,7 +91,7 @@ func (c *Config) UserFiles() []string {
 	return slices.DeleteFunc(files, func(f string) bool { return f == "" })
 }
 
-// HasCertificateUsers reports whether a listener takes user names from client certificates.
+// HasCertificateUsers reports whether a listener takes usernames from client certificates.
 func (c *Config) HasCertificateUsers() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.Identity != "" })
 }

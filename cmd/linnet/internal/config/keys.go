@@ -46,7 +46,7 @@ func (c *Config) keys() Keys {
 			{"tls", reload, Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, the API uses HTTPS. Without them, it is unencrypted."},
 			{
 				"users", restart, ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil }),
-				"Administrators who log in with a user name and password and have full access. The user admin can have a password here in addition to the secret " +
+				"Administrators who log in with a username and password and have full access. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
 		}), "The management API."},
@@ -121,7 +121,7 @@ func (c *Config) keys() Keys {
 }
 
 func (u *AdminUser) keys() Keys {
-	name := Key{"name", restart, AnyText(&u.Name, "", "a string without a colon"), "User name."}
+	name := Key{"name", restart, AnyText(&u.Name, "", "a string without a colon"), "Username."}
 	return append(append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("Password, at least %d characters long.", MinPasswordLength))...), Key{
 		"loopback", restart, Boolean(&u.Loopback, false),
 		"Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password length does not apply.",
@@ -134,11 +134,11 @@ func (a *Access) keys() Keys {
 			"anonymous", reload, Choice(&a.Anonymous, "", Everybody, Loopback, Nobody),
 			"Which clients can connect without credentials: everybody (from any address), loopback (from localhost only) or nobody. Default: loopback if no " +
 				"authentication is configured, otherwise nobody. Authentication is configured if there is a password_file (here or on a listener), a " +
-				"ledger_file, a database or a certificate identity; without any of these, a client that sends a user name is still anonymous. A " +
+				"ledger_file, a database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
 				"listener can override this setting. After a change, clients that are no longer allowed are disconnected.",
 		},
-		{"password_file", restart, File(&a.PasswordFile, ""), "File of user names and password hashes, in Linnet's or Mosquitto's format. A client that " +
-			"sends a user name must also send the matching password. " + reloadedDoc},
+		{"password_file", restart, File(&a.PasswordFile, ""), "File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that " +
+			"sends a username must also send the matching password. " + reloadedDoc},
 		{"acl_file", restart, File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -149,8 +149,8 @@ func (a *Access) keys() Keys {
 		},
 		{
 			"client_ids", restart, Checked(&a.ClientIDs, "", clientIDsWant, validClientIDs),
-			"Pattern that client IDs must match. %u stands for the user name, and a trailing * matches any characters. For example, %u requires the client ID " +
-				"to equal the user name, and %u:* requires it to start with the user name and a colon, which prevents one user from taking over " +
+			"Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters. For example, %u requires the client ID " +
+				"to equal the username, and %u:* requires it to start with the username and a colon, which prevents one user from taking over " +
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
 				"any client ID is allowed. See docs/security.md.",
 		},
@@ -200,7 +200,7 @@ func (n *Notices) keys() Keys {
 		{"enabled", restart, Boolean(&n.Enabled, false), "Publish presence events."},
 		{"qos", restart, Number(&n.QoS, 0, 0, 2), "QoS of presence events."},
 		{"retain", restart, Boolean(&n.Retain, false), "Retain the latest presence event of each client."},
-		{"username", restart, Boolean(&n.Username, false), "Include the user name."},
+		{"username", restart, Boolean(&n.Username, false), "Include the username."},
 		{"remote", restart, Boolean(&n.Remote, false), "Include the client's address."},
 		{"reason", restart, Boolean(&n.Reason, false), "Include the reason for the disconnect."},
 	}
@@ -309,7 +309,7 @@ func (l *Limits) keys() Keys {
 			"maximum_client_writes_pending", restart, Size(&l.MaximumClientWritesPending, 4<<20, 1<<10, math.MaxInt32),
 			"Maximum number of bytes buffered for a slow connection. Above half of this limit, QoS 1 and 2 messages stay in the queue. Above the limit, QoS 0 messages are dropped.",
 		},
-		{"connections_per_user", restart, noneOr(&l.ConnectionsPerUser), "Maximum number of concurrent connections per user name. Additional connections " +
+		{"connections_per_user", restart, noneOr(&l.ConnectionsPerUser), "Maximum number of concurrent connections per username. Additional connections " +
 			"are refused with reason code 0x97 (return code 3 in MQTT 3.x)."},
 		{"connections_per_address", restart, noneOr(&l.ConnectionsPerAddress), "Maximum number of concurrent connections per IP address (per /64 network " +
 			"for IPv6). Additional connections are refused with reason code 0x97 (return code 3 in MQTT 3.x). The same number, but at least 64, " +
@@ -335,7 +335,7 @@ func (l *Limits) keys() Keys {
 				"the ACL to control which topics a client can receive.",
 		},
 		{"flapping", restart, Group(l.Flapping.keys()), "Flapping detection: temporarily ban clients that connect too often. A ban applies to the " +
-			"combination of client ID, user name and IP address."},
+			"combination of client ID, username and IP address."},
 		{"read_buffer_size", restart, Size(&l.ReadBufferSize, 256<<10, 512, 1<<30), "Maximum number of bytes read from a connection at a time."},
 		{"write_buffer_size", restart, Size(&l.WriteBufferSize, 256<<10, 512, 1<<30), "Number of bytes buffered for a client during a batch before they are written."},
 	}
@@ -371,7 +371,7 @@ func (f *Flapping) keys() Keys {
 
 func (s *Sessions) keys() Keys {
 	return Keys{
-		{"open_to_any_user", restart, Boolean(&s.OpenToAnyUser, false), "Allow a client to resume a session that was created under a different user name."},
+		{"open_to_any_user", restart, Boolean(&s.OpenToAnyUser, false), "Allow a client to resume a session that was created under a different username."},
 		{
 			"shared_strategy", restart, Choice(&s.SharedStrategy, "round_robin", "round_robin", "random", "sticky", "hash_client", "hash_topic"),
 			"Load-balancing strategy that selects which subscriber of a shared subscription receives a message.",

@@ -22,7 +22,7 @@ func (m *Mail) keys() Keys {
 		},
 		{"from", restart, Checked(&m.From, "", "an email address such as linnet@example.com", validMail), "Sender address."},
 		{"to", restart, Words(&m.To, "email addresses such as admin@example.com", validMail), "Recipient addresses."},
-		{"username", restart, AnyText(&m.Username, "", "a string"), "SMTP user name. Default: no authentication."},
+		{"username", restart, AnyText(&m.Username, "", "a string"), "SMTP username. Default: no authentication."},
 	}, secret("password", &m.Password, "SMTP password.")...)
 }
 

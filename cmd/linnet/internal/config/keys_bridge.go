@@ -138,7 +138,7 @@ func ValidBridgeName(text string) error {
 	return nil
 }
 
-// hasLogin reports whether an address contains a user name or password.
+// hasLogin reports whether an address contains a username or password.
 func hasLogin(address string) bool {
 	u, err := url.Parse(address)
 	return err == nil && u.User != nil
@@ -196,7 +196,7 @@ func (v *validation) bridgeAddresses(path string, all []string, example string) 
 	}
 }
 
-// bridgePassword refuses a password without a user name.
+// bridgePassword refuses a password without a username.
 func (v *validation) bridgePassword(path, username string, password Secret) {
 	if username == "" && password.Given() {
 		v.add(path+".password", "has no effect unless username is set")

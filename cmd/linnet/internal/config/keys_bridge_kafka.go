@@ -38,7 +38,7 @@ func (k *BridgeKafka) keys() Keys {
 		"Record value", "raw is the payload as published, with metadata in headers; json is the webhook JSON format; comqtt is the JSON format of comqtt.", "raw", "json", "comqtt",
 	), Keys{
 		{"create_topics", reload, Boolean(&k.CreateTopics, false), "Ask Kafka to create missing topics."},
-		{"username", reload, AnyText(&k.Username, "", "a string"), "SASL user name. Default: no authentication."},
+		{"username", reload, AnyText(&k.Username, "", "a string"), "SASL username. Default: no authentication."},
 	}, secret("password", &k.Password, "Password for username."), Keys{
 		{"mechanism", reload, Choice(&k.Mechanism, "scram-sha-512", "scram-sha-512", "scram-sha-256", "plain", "aws-msk-iam"), "SASL mechanism. It must be enabled for this user in Kafka."},
 		{"compression", reload, Choice(&k.Compression, "none", "none", "gzip", "snappy", "lz4", "zstd"), "Compression codec for records. Some services and consumers " +

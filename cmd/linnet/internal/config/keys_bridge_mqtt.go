@@ -59,7 +59,7 @@ func (m *BridgeMQTT) keys() Keys {
 			"Topics to bridge. The first entry that matches a message applies.",
 		},
 		{"client_id", reload, AnyText(&m.ClientID, "", "a string"), "Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the bridge name."},
-		{"username", reload, AnyText(&m.Username, "", "a string"), "User name on the remote broker."},
+		{"username", reload, AnyText(&m.Username, "", "a string"), "Username on the remote broker."},
 	}
 	ks = append(ks, secret("password", &m.Password, "Password for username.")...)
 	ks = append(ks, Keys{

@@ -37,7 +37,7 @@ func (r *BridgeRabbitMQ) keys() Keys {
 	}, r.BridgePayload.keys(
 		"Message body", "raw is the payload as published, with metadata in headers; json is the webhook JSON format.", "raw", "json",
 	), Keys{
-		{"username", reload, AnyText(&r.Username, "", "a string"), "RabbitMQ user name. Default: authenticate with the client certificate in tls."},
+		{"username", reload, AnyText(&r.Username, "", "a string"), "RabbitMQ username. Default: authenticate with the client certificate in tls."},
 	}, secret("password", &r.Password, "Password for username."), r.BridgeEncryption.keys())
 }
 

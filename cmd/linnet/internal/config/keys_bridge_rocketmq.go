@@ -37,7 +37,7 @@ func (r *BridgeRocketMQ) keys() Keys {
 	}, r.BridgePayload.keys(
 		"Message body", "raw is the payload as published, with metadata in properties; json is the webhook JSON format.", "raw", "json",
 	), Keys{
-		{"access_key", reload, AnyText(&r.AccessKey, "", "a string"), "RocketMQ access key (user name). Default: no authentication."},
+		{"access_key", reload, AnyText(&r.AccessKey, "", "a string"), "RocketMQ access key (username). Default: no authentication."},
 	}, secret("secret_key", &r.SecretKey, "Password for username."), r.BridgeEncryption.keys())
 }
 

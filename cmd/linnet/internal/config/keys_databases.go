@@ -100,8 +100,8 @@ func (t *Tokens) keys() Keys {
 		{"issuer", restart, AnyText(&t.Issuer, "", "a string"), "Required value of the iss claim."},
 		{"audience", restart, AnyText(&t.Audience, "", "a string"), "Value that the aud claim must contain."},
 		{"claims", restart, Words(&t.Claims, "claims such as client_id=%c", pairLike("client_id=%c")), "Required values of other claims. %c stands for the client " +
-			"ID and %u for the user name that the client sends."},
-		{"user_claim", restart, AnyText(&t.User, "sub", "a string, or none"), "Claim that is used as the user name, regardless of the name that the client " +
+			"ID and %u for the username that the client sends."},
+		{"user_claim", restart, AnyText(&t.User, "sub", "a string, or none"), "Claim that is used as the username, regardless of the name that the client " +
 			"sends. With none, the client can send any name."},
 		{"rights_claim", restart, AnyText(&t.Rights, "acl", "a string, or none"), "Claim that contains the client's permissions. With none, acl_file and the other backends decide."},
 		{"lenient_times", restart, Boolean(&t.LenientTimes, false), "Accept quoted numbers in the exp and nbf claims, and ignore iat, as EMQX does."},
@@ -205,8 +205,8 @@ func (r *RedisUsers) keys() Keys {
 		{"users_key", restart, AnyText(&r.Users, comqttUsers, "a string"), "Name of the Redis hash that has one field per user, containing JSON with password " +
 			"and allow. With layout: emqx, this is the key prefix of the per-user hashes and defaults to mqtt_user."},
 		{"rights_key", restart, AnyText(&r.Rights, comqttRights, "a string"), "Key prefix of the hashes that contain permissions. The full key is the prefix, " +
-			"a colon and the user name, and its fields are topic filters. With layout: emqx, the default is mqtt_acl."},
-		{"by_client_id", restart, Boolean(&r.ByClientID, false), "Look up users by client ID instead of user name."},
+			"a colon and the username, and its fields are topic filters. With layout: emqx, the default is mqtt_acl."},
+		{"by_client_id", restart, Boolean(&r.ByClientID, false), "Look up users by client ID instead of username."},
 		{"ca_file", restart, File(&r.CAFile, ""), "PEM file of CA certificates used to verify a rediss:// server. Default: the system's CAs."},
 	}...), r.passwordKeys()...)
 }
@@ -233,7 +233,7 @@ func (h *HTTPUsers) keys() Keys {
 			"rights_parameters", restart, Words(&h.RightsParameters, "parameters such as topic=${topic}, or none", pairOrNone),
 			"With format: emqx, the parameters sent to rights_url. Default: the same as parameters.",
 		},
-		{"by_client_id", restart, Boolean(&h.ByClientID, false), "Look up users by client ID instead of user name."},
+		{"by_client_id", restart, Boolean(&h.ByClientID, false), "Look up users by client ID instead of username."},
 		{"ca_file", restart, File(&h.CAFile, ""), "PEM file of CA certificates used to verify the service. Default: the system's CAs."},
 	}...)
 	return append(append(ks, header(&h.Header)...), h.timingKeys()...)

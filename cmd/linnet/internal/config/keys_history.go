@@ -53,7 +53,7 @@ func (d *Delayed) keys() Keys {
 		{
 			"maximum_messages_per_publisher", restart,
 			or(Number(&d.MaximumMessagesPerPublisher, 0, 1, 100_000_000), &d.MaximumMessagesPerPublisher, "none").defaulting("none"),
-			"Maximum number of pending delayed messages per user. Clients without a user name are counted by client ID.",
+			"Maximum number of pending delayed messages per user. Clients without a username are counted by client ID.",
 		},
 		{
 			"maximum_bytes_per_publisher", restart,

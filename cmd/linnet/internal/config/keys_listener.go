@@ -32,11 +32,11 @@ func (l *Listener) keys() Keys {
 		},
 		{
 			"ignore_users", restart, Boolean(&l.IgnoreUsers, false),
-			"Ignore user names and passwords on this listener. All clients are treated as anonymous, so the anonymous setting decides whether they can connect.",
+			"Ignore usernames and passwords on this listener. All clients are treated as anonymous, so the anonymous setting decides whether they can connect.",
 		},
 		{
 			"password_file", restart, File(&l.PasswordFile, ""),
-			"Password file for this listener, used instead of access.password_file. A user name identifies the same user on all listeners. " + reloadedDoc,
+			"Password file for this listener, used instead of access.password_file. A username identifies the same user on all listeners. " + reloadedDoc,
 		},
 		{
 			"acl_file", restart, File(&l.ACLFile, ""),
@@ -98,12 +98,12 @@ func (c *Certificates) keys() Keys {
 		`Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that do not use ALPN are always accepted. Default: mqtt.`,
 	}, Key{
 		"identity", restart, Choice(&c.Identity, "", CommonName, SANDNS, SANEmail, SANURI),
-		"Field of the client certificate that authenticates the client and becomes its user name: the common name, or the first subject alternative name of " +
-			"the given type. A CONNECT with a different user name is refused unless ignore_username is set. Behind a proxy that terminates TLS, " +
+		"Field of the client certificate that authenticates the client and becomes its username: the common name, or the first subject alternative name of " +
+			"the given type. A CONNECT with a different username is refused unless ignore_username is set. Behind a proxy that terminates TLS, " +
 			"the name comes from the PROXY header (see docs/proxy.md). Default: certificates are not used to identify users.",
 	}, Key{
 		"ignore_username", restart, Boolean(&c.IgnoreUsername, false),
-		"Ignore the user name and password in CONNECT when identity is set.",
+		"Ignore the username and password in CONNECT when identity is set.",
 	}, Key{
 		"ticket_keys_in_memory", restart, Boolean(&c.TicketsInMemory, false),
 		"Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients then cannot resume TLS sessions after a " +

@@ -75,7 +75,7 @@ func (k *SourceKafka) keys() Keys {
 			"maximum_wait", reload, or(Duration(&k.MaximumWait, 30*time.Second, time.Second, day, 1), &k.MaximumWait, "off"),
 			"Maximum total time that the source pauses for connected subscribers with full queues. After that, queues.policy applies to them.",
 		},
-		{"username", reload, AnyText(&k.Username, "", "a string"), "SASL user name. Default: no authentication."},
+		{"username", reload, AnyText(&k.Username, "", "a string"), "SASL username. Default: no authentication."},
 	}, secret("password", &k.Password, "Password for username."), Keys{
 		{"mechanism", reload, Choice(&k.Mechanism, "scram-sha-512", "scram-sha-512", "scram-sha-256", "plain"), "SASL mechanism. It must be enabled for this user in Kafka."},
 	}, k.BridgeEncryption.keys())
@@ -83,7 +83,7 @@ func (k *SourceKafka) keys() Keys {
 
 func (h *SourceHTTP) keys() Keys {
 	return slices.Concat(secret("header", &h.Header, "Header that every request must include, such as Authorization: Bearer TOKEN."), Keys{
-		{"username", reload, AnyText(&h.Username, "", "a string"), "User name that every request must send with HTTP basic authentication."},
+		{"username", reload, AnyText(&h.Username, "", "a string"), "Username that every request must send with HTTP basic authentication."},
 	}, secret("password", &h.Password, "Password for username."), Keys{
 		{"signature", reload, Group(h.Signature.keys()), "HMAC-SHA256 signature that every request must include."},
 		{"id", reload, AnyText(&h.ID, "", "a string such as ${header.X-Request-ID}"), "Template for a request ID used for deduplication. A request whose ID was " +

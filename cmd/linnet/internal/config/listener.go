@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// The rules for clients that send no user name.
+// The rules for clients that send no username.
 const (
 	Everybody = "everybody"
 	Loopback  = "loopback"
@@ -52,7 +52,7 @@ type Certificates struct {
 	ChainFile         string            // intermediate certificates, if CertFile does not include them
 	CAFile            string            // CAs for client certificates
 	VerifyClient      string            // Optional, Required, "": they are not asked
-	Identity          string            // which part of their certificate is the user name; "": none
+	Identity          string            // which part of their certificate is the username; "": none
 	IgnoreUsername    bool              // of a CONNECT; else one that is not Identity is refused
 	CRLFile           string            // of revoked certificates
 	MinimumVersion    string            // "1.2", "1.3"
@@ -64,7 +64,7 @@ type Certificates struct {
 // CertificatePair is a certificate and its key.
 type CertificatePair struct{ CertFile, KeyFile string }
 
-// Whether clients present a certificate, and which part of it is their user name.
+// Whether clients present a certificate, and which part of it is their username.
 const (
 	Optional = "optional"
 	Required = "required"

@@ -164,7 +164,7 @@ func (v *validation) listener(path string, l *Listener) {
 	v.rejectInapplicable(path+".acl_file", l.ACLFile != "" && !l.ForClients(), l, "client protocols")
 	v.rejectInapplicable(path+".client_ids", l.ClientIDs != "" && !l.ForClients(), l, "client protocols")
 	if l.IgnoreUsers && strings.Contains(v.c.ClientIDsAt(l), "%u") {
-		v.add(path+".ignore_users", "client_ids would refuse every client, because user names are ignored on this listener; set client_ids on the listener, for example to *")
+		v.add(path+".ignore_users", "client_ids would refuse every client, because usernames are ignored on this listener; set client_ids on the listener, for example to *")
 	}
 	v.rejectInapplicable(path+".durability", l.Durability != "" && !l.ForClients(), l, "client protocols")
 	v.rates(path, l.Connects, l.Messages, l.Bytes)

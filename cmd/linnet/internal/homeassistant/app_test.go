@@ -185,7 +185,7 @@ func TestInvalidInput(t *testing.T) {
 		{`{"logins": [{"username": "a:b", "password": "x"}]}`, "", `option logins, user "a:b"`},
 		{`{"logins": [{"username": "a", "password": ""}]}`, "", "the password is empty"},
 		{`{"logins": [{"username": "a", "password": "x", "password_pre_hashed": true}]}`, "", "is not a hash"},
-		{`{"logins": [{"username": "a", "password": "x"}, {"username": "a", "password": "y"}]}`, "", "duplicate user name"},
+		{`{"logins": [{"username": "a", "password": "x"}, {"username": "a", "password": "y"}]}`, "", "duplicate username"},
 		{`{"dashboard_password": "short"}`, "", "dashboard_password: use at least 8"},
 		{`{`, "", "read the app options"},
 		{`{}`, "queues: {maximum: 1}", "linnet.yaml:1"},

@@ -28,7 +28,7 @@ const (
 // the dashboard, and stay.
 type accounts struct {
 	Own    map[string]secret `json:"own"`    // of coreUser and appsUser
-	Logins []string          `json:"logins"` // the user names in the options at the last start
+	Logins []string          `json:"logins"` // the usernames in the options at the last start
 }
 
 // secret is a generated password. It never changes, because Home Assistant and other apps store it.
@@ -99,7 +99,7 @@ func hashLogins(logins []login) (map[string]string, error) {
 	for _, l := range logins {
 		hash, err := l.hash()
 		if _, twice := hashes[l.Username]; twice {
-			err = errors.New("duplicate user name")
+			err = errors.New("duplicate username")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("option logins, user %q: %w", l.Username, err)

@@ -22,9 +22,9 @@ func newAlarms(std cli.Streams) *cobra.Command {
 			if err := api.call(ctx, http.MethodGet, "/alarms", nil, nil, &body); err != nil {
 				return err
 			}
-			key, cells, columns := "alarms", alarmCells, []string{"ALARM", "OF", "SINCE", "WHAT IS WRONG, AND WHAT HELPS"}
+			key, cells, columns := "alarms", alarmCells, []string{"ALARM", "SUBJECT", "SINCE", "DESCRIPTION"}
 			if past {
-				key, cells, columns = "past", pastAlarmCells, []string{"ALARM", "OF", "ENDED", "LASTED", "WHAT WAS WRONG"}
+				key, cells, columns = "past", pastAlarmCells, []string{"ALARM", "SUBJECT", "CLEARED", "DURATION", "DESCRIPTION"}
 			}
 			t := newTable(std.Out, f.json, columns...)
 			n, _, err := addRows(t, body, key, cells)

@@ -30,7 +30,7 @@ func newListBridges(std cli.Streams, use, short string) *cobra.Command {
 	return apiCommand(use, short, "List bridges to other systems. For each bridge, show its connection state, the\n"+
 		"number and age of queued messages, the forwarded, received and dropped counts,\nand the last error.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			t := newTable(std.Out, f.json, "BRIDGE", "TARGET", "STATE", "WAITING", "OLDEST", "FORWARDED", "RECEIVED", "DROPPED", "LAST ERROR")
+			t := newTable(std.Out, f.json, "BRIDGE", "TARGET", "STATE", "QUEUED", "OLDEST", "FORWARDED", "RECEIVED", "DROPPED", "LAST ERROR")
 			return printList(ctx, api, "/bridges", t, bridgeCells)
 		})
 }

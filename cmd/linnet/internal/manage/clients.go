@@ -60,7 +60,7 @@ func (f *clientFlags) selection(cmd *cobra.Command) {
 
 // selectors are the flags that select clients.
 func (f *clientFlags) selectors(cmd *cobra.Command) {
-	cmd.Flags().StringVarP(&f.search, "search", "s", "", "only clients whose client ID or user name contains this `text`")
+	cmd.Flags().StringVarP(&f.search, "search", "s", "", "only clients whose client ID or username contains this `text`")
 	cmd.Flags().StringVarP(&f.username, "username", "u", "", "only clients of this `user`")
 	cmd.Flags().StringVar(&f.listener, "listener", "", "only clients that connected through this `listener`")
 }

@@ -84,7 +84,7 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	if !s.Clustered {
 		return std.Print("this broker is not part of a cluster\n")
 	}
-	t := newTable(std.Out, false, "MACHINE", "STATE", "RELEASE", "BEHIND", "FREE", "HEARD", "PROBLEMS")
+	t := newTable(std.Out, false, "NODE", "STATE", "RELEASE", "BEHIND", "FREE", "LAST SEEN", "PROBLEMS")
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		if err := t.row(nil, m.Address, m.State, m.Release, strconv.FormatUint(m.Behind, 10), bytesize.Format(int64(m.Free)), since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {

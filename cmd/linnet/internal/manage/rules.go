@@ -39,7 +39,7 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			t := newTable(std.Out, f.json, "RULE", "MATCHED", "PASSED", "FAILED", "FORWARDED", "WAITING", "KEYS", "LIMITED", "FAILURE")
+			t := newTable(std.Out, f.json, "RULE", "MATCHED", "PASSED", "FAILED", "FORWARDED", "QUEUED", "KEYS", "LIMITED", "FAILURE")
 			for i := range list {
 				r := &list[i]
 				err := t.row(r, r.Name, digits(r.Matched), digits(r.Passed), digits(r.Failed), digits(r.Forwarded), digits(r.Waiting),

@@ -150,7 +150,7 @@ func (c *apiClient) lastMessages(ctx context.Context, filters []string, listen i
 }
 
 func (t *ruleTrial) show(outcomes []rest.RuleOutcome) error {
-	table := newTable(t.std.Out, t.json, "RULE", "MESSAGE", "RESULT", "MAKES", "WHY")
+	table := newTable(t.std.Out, t.json, "RULE", "MESSAGE", "RESULT", "OUTPUT", "WHY")
 	for i := range outcomes {
 		o := &outcomes[i]
 		makes := make([]string, len(o.Makes))

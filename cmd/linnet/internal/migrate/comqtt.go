@@ -112,7 +112,7 @@ func (im *importer) lacksACL(path string) bool {
 // comqttEngines lists the store engines in the order of comqtt's storage-way numbers.
 var comqttEngines = []string{config.None, config.Bolt, config.Badger, config.Redis}
 
-// redisURL builds the URL of a Redis server. Without a password, the user name is ignored.
+// redisURL builds the URL of a Redis server. Without a password, the username is ignored.
 func redisURL(address, username, password string, db int64) config.Secret {
 	u := url.URL{Scheme: "redis", Host: address, Path: "/" + strconv.FormatInt(db, 10)}
 	if password != "" {

@@ -200,7 +200,7 @@ func (im *importer) comqttSQL(s *config.SQLUsers, f *comqttAuthFile, address, pa
 	return nil
 }
 
-// comqttModes warns about a combination that comqtt's own samples get wrong: authentication by user name with
+// comqttModes warns about a combination that comqtt's own samples get wrong: authentication by username with
 // authorization by client identifier.
 func (im *importer) comqttModes(f *comqttAuthFile, path string, sharedKey bool) {
 	if f.secret != "" || f.redis.password != "" {
@@ -211,7 +211,7 @@ func (im *importer) comqttModes(f *comqttAuthFile, path string, sharedKey bool) 
 	case sharedKey:
 		im.skipMinor("acl-mode %d: passwords and permissions are both looked up by the name that auth-mode selects.", f.aclMode)
 	default:
-		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode is %d. If the column contains user names, as in comqtt's samples, use ${username} here.", f.aclMode, f.authMode)
+		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode is %d. If the column contains usernames, as in comqtt's samples, use ${username} here.", f.aclMode, f.authMode)
 	}
 }
 

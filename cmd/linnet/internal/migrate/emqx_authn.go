@@ -17,7 +17,7 @@ import (
 type emqxAuthn struct {
 	any              bool        // EMQX has at least one authenticator
 	order            []string    // the configuration keys of our backends, in order
-	usernameOptional bool        // one of them may accept a client without a user name
+	usernameOptional bool        // one of them may accept a client without a username
 	byClientID       *hocon.Node // set if the built-in database identifies users by client ID
 	superusers       []string    // of the built-in database
 

@@ -264,7 +264,7 @@ func (im *emqxImporter) listenerAccess(l *emqxListener) {
 	}
 }
 
-// identity imports the settings that derive a client's user name or client ID from its certificate or from
+// identity imports the settings that derive a client's username or client ID from its certificate or from
 // each other.
 func (im *emqxImporter) identity(l *emqxListener) {
 	name, id := im.mqtt(l.zone, "peer_cert_as_username"), im.mqtt(l.zone, "peer_cert_as_clientid")
@@ -294,7 +294,7 @@ func (im *emqxImporter) identity(l *emqxListener) {
 
 func (im *emqxImporter) bindClientIDs(l *emqxListener, why *hocon.Node) {
 	l.ClientIDs = "%u"
-	im.skipImportant("%s is only partially imported: on listener %s, Linnet refuses clients whose user name and client ID differ.", describeSetting(why), l.ID)
+	im.skipImportant("%s is only partially imported: on listener %s, Linnet refuses clients whose username and client ID differ.", describeSetting(why), l.ID)
 }
 
 // setAnonymous decides whether a listener allows anonymous clients.
@@ -318,7 +318,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 		im.authn.open = append(im.authn.open, l.ID)
 		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.HasCertificateUsers()) {
 			l.IgnoreUsers, l.ClientIDs = true, ""
-			im.note(l.path+".ignore_users", "User names are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
+			im.note(l.path+".ignore_users", "Usernames are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
 		}
 	}
 }

@@ -165,7 +165,7 @@ func TestEMQXSettings(t *testing.T) {
 			"capabilities.maximum_qos = 1", "queues.maximum_messages = 2", "capabilities.maximum_inflight = 3", "limits.topic_levels = 4",
 			"limits.connect_timeout = 1m", "listeners[0].address = [::1]:1", "listeners[1].id = ", "emqx.node = e@host",
 		}},
-		{"certificates as user names", installation{
+		{"certificates as usernames", installation{
 			conf:  "mqtt.peer_cert_as_username = cn\nlisteners.ssl.default.ssl_options {verify = verify_peer, fail_if_no_peer_cert = true, versions = [tlsv1.3]}",
 			files: map[string]string{"etc/certs/cert.pem": ""},
 		}, []string{"listeners[1].tls.verify_client = required", "listeners[1].tls.identity = common_name", "listeners[1].tls.minimum_version = 1.3", "listeners[0].ignore_users = true"}},

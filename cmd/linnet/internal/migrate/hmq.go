@@ -18,8 +18,8 @@ func (im *importer) hmq(text []byte) error {
 	im.Config.Access.Anonymous = config.Everybody
 	im.note("access.anonymous", "hmq does not require passwords. Linnet's default is loopback, which allows only clients on localhost.")
 	if h.wantsACL() {
-		im.note("access.acl_file", "Unlike in hmq, an ACL rule applies only to its own direction, %%c and %%u stand for the client ID and user name in all "+
-			"rule types, and a filter does not match deeper topics than it specifies. User names are not authenticated unless access.password_file is set.")
+		im.note("access.acl_file", "Unlike in hmq, an ACL rule applies only to its own direction, %%c and %%u stand for the client ID and username in all "+
+			"rule types, and a filter does not match deeper topics than it specifies. Usernames are not authenticated unless access.password_file is set.")
 	}
 	im.Config.Notices.Enabled = true
 	if h.workers > 0 {

@@ -35,7 +35,7 @@ func (m *mosquittoFile) importGoAuth() {
 		m.security.restrictions = append(m.security.restrictions, restriction("go-auth.so combined with password_file or acl_file", useDatabase))
 	}
 	if m.options["use_clientid_as_username"] == "true" {
-		m.im.skipImportant("auth_opt_use_clientid_as_username: Linnet authenticates clients by user name, so each client must send its client ID as its user name.")
+		m.im.skipImportant("auth_opt_use_clientid_as_username: Linnet authenticates clients by username, so each client must send its client ID as its username.")
 	}
 	a := &m.im.Config.Access
 	for backend := range strings.SplitSeq(strings.ReplaceAll(m.options["backends"], " ", ""), ",") {

@@ -59,11 +59,11 @@ auth_opt_pg_aclquery A $1 $2
 		{"superusers are not registered", "", "auth_opt_pg_register user, acl", open, without, ""},
 		{"users are not registered", "", "auth_opt_pg_register acl", shut, "", "auth_opt_pg_register acl"},
 		{"rights are not registered", "", "auth_opt_pg_register user,superuser", shut, "", "auth_opt_pg_register user,superuser"},
-		{"clients without a user name", "", "allow_anonymous true", open, with, ""},
+		{"clients without a username", "", "allow_anonymous true", open, with, ""},
 		{"such of this listener", "", "listener_allow_anonymous true", open, with, ""},
 		{"users in a file, too", "", "password_file p", shut, with, "go-auth.so combined with password_file or acl_file"},
 		{"rights in a file, too", "", "acl_file a", shut, with, "go-auth.so combined with password_file or acl_file"},
-		{"client identifiers as user names", "", "auth_opt_use_clientid_as_username true", open, with, "auth_opt_use_clientid_as_username"},
+		{"client identifiers as usernames", "", "auth_opt_use_clientid_as_username true", open, with, "auth_opt_use_clientid_as_username"},
 		{
 			"of one listener", "per_listener_settings true\nlistener 1884\npassword_file p\nlistener 1885\nallow_anonymous true", "",
 			[]string{"tcp :1884 nobody p", "tcp :1885 everybody without names", "tcp 127.0.0.1:1883 shut"},

@@ -67,7 +67,7 @@ func (m *mosquittoFile) securityOf(l *mosquittoListener) mosquittoSecurity {
 	}
 	s.restrictions = slices.Concat(l.restrictions, s.restrictions)
 	s.anonymous = cmp.Or(l.security.anonymous, s.anonymous)
-	if m.goAuth { // go-auth rejects clients without a user name, regardless of allow_anonymous
+	if m.goAuth { // go-auth rejects clients without a username, regardless of allow_anonymous
 		s.anonymous = config.Nobody
 	}
 	if l.usernameAsClientID && m.prefix != "" {
@@ -114,8 +114,8 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	}
 	if l.usernameAsClientID && what == "" {
 		out.ClientIDs = "%u"
-		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their user name, whereas Mosquitto replaces "+
-			"the ID. Set the client ID to the user name in each client.", name)
+		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their username, whereas Mosquitto replaces "+
+			"the ID. Set the client ID to the username in each client.", name)
 	}
 	if out.Secure() {
 		out.TLS = m.certificates(l)
@@ -135,7 +135,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 		m.im.closeListener(out, path, name, what)
 	case rule != config.Nobody || m.goAuth:
 	case !m.reachable, s.anonymous == "" && m.perListener && l == m.defaultListener: // contrary to its manual
-		m.im.warn("listener %s: clients without a user name are refused, although Mosquitto 2.0 allows them on its default listener. To allow them, set allow_anonymous true.", name)
+		m.im.warn("listener %s: clients without a username are refused, although Mosquitto 2.0 allows them on its default listener. To allow them, set allow_anonymous true.", name)
 	case s.passwordFile == "" && l.tls.Identity == "":
 		m.warnNoAccess(name)
 	}
@@ -215,15 +215,15 @@ func (m *mosquittoFile) hoistAnonymous() {
 				continue
 			}
 			l.IgnoreUsers = true
-			m.im.note(path+".ignore_users", "Mosquitto does not check passwords on this listener. User names are ignored so that clients cannot impersonate "+
+			m.im.note(path+".ignore_users", "Mosquitto does not check passwords on this listener. Usernames are ignored so that clients cannot impersonate "+
 				"the users of other listeners.")
 		}
 		if l.ACLFile != "" && !c.DefinesUsers() {
-			m.im.note(path+".acl_file", "User names are not authenticated unless access.password_file is set.")
+			m.im.note(path+".acl_file", "Usernames are not authenticated unless access.password_file is set.")
 		}
 	}
 	if c.Access.ACLFile != "" && !c.DefinesUsers() {
-		m.im.note("access.acl_file", "User names are not authenticated unless access.password_file is set.")
+		m.im.note("access.acl_file", "Usernames are not authenticated unless access.password_file is set.")
 	}
 }
 
@@ -233,7 +233,7 @@ func (m *mosquittoFile) noteAnonymous(path, rule string) {
 	case rule == config.Everybody:
 		m.im.note(path+".anonymous", "Mosquitto allows all clients here. Linnet's default is loopback, which allows only clients on localhost.")
 	case rule == config.Nobody && m.goAuth:
-		m.im.note(path+".anonymous", "go-auth.so refuses clients without a user name, regardless of allow_anonymous.")
+		m.im.note(path+".anonymous", "go-auth.so refuses clients without a username, regardless of allow_anonymous.")
 	case rule == config.Nobody:
 		m.im.note(path+".anonymous", "Mosquitto 2 refuses all clients unless allow_anonymous or an authentication method is configured.")
 	}

@@ -164,7 +164,7 @@ func (f *connectFlags) will(o *client.Options, flags *pflag.FlagSet) error {
 	return applyProperties(f.properties, "will", &o.Will.Properties, o.Version)
 }
 
-// target sets the URL and the TLS configuration, checks that a password has a user name, and returns the
+// target sets the URL and the TLS configuration, checks that a password has a username, and returns the
 // URL's topic.
 func (f *connectFlags) target(o *client.Options) (topic string, err error) {
 	if err := cli.CheckHostFlag(f.host); err != nil {

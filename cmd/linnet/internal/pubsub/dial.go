@@ -49,9 +49,9 @@ func remedyForRefusal(err error, o *client.Options) string {
 	anonymous := !o.UsernameFlag && !target.HasUser
 	switch wrong, denied := errors.Is(err, packets.ErrBadUsernameOrPassword), errors.Is(err, packets.ErrNotAuthorized); {
 	case wrong && anonymous:
-		return "the broker requires credentials, so pass a user name with -u and a password with -P"
+		return "the broker requires credentials, so pass a username with -u and a password with -P"
 	case wrong:
-		return "check the user name (-u) and the password (-P)"
+		return "check the username (-u) and the password (-P)"
 	case denied && anonymous:
 		return "pass credentials with -u and -P, or, if the broker has no users yet, run linnet setup on its host"
 	case denied:

@@ -151,7 +151,7 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 	for i, filter := range f.filters {
 		subs[i] = packets.Subscription{Filter: f.prefix + filter, QoS: byte(f.qos), RetainAsPublished: f.retainAsPublished}
 	}
-	codes, err := c.Subscribe(ctx, props, subs...)
+	codes, reason, err := c.SubscribeWithReason(ctx, props, subs...)
 	if err != nil {
 		return fmt.Errorf("subscribe: %w", err)
 	}
@@ -166,6 +166,9 @@ func (f *subFlags) subscribe(ctx context.Context, c *client.Client, props packet
 		if !code.Failed() {
 			f.debugf(errOut, "subscribed to %q with QoS %d", f.filters[i], code)
 		}
+	}
+	if refusals > 0 && reason != "" && !f.quiet {
+		cli.Eprintf(errOut, "linnet: reason from the broker: %q\n", reason)
 	}
 	if refusals == len(codes) {
 		return withACLHint(fmt.Errorf("the broker refused every subscription: %w", codes[0]))

@@ -128,7 +128,7 @@ func (s *subscriber) explainEmptyReplay() {
 // interrupted the command, or enough messages arrived.
 func (s *subscriber) timeoutError(interrupted context.Context) error {
 	if n := s.printer.printed.Load(); interrupted.Err() == nil && n < int64(s.count) {
-		return fmt.Errorf("timed out after %d seconds with %d of %d messages received", s.seconds, n, s.count)
+		return fmt.Errorf("timed out after %ds with %d of %d messages received", s.seconds, n, s.count)
 	}
 	return nil
 }

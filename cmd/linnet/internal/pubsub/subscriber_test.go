@@ -109,7 +109,7 @@ func TestSubConnectsAgain(t *testing.T) {
 		{"restart", "-C 2", restart, "one\ntwo\n", "", "server shutting down; reconnecting in 250ms"},
 		{"quiet", "-C 2 --quiet", restart, "one\ntwo\n", "", ""},
 		{"enough with the last message", "-C 1", restart, "one\n", "", ""},
-		{"too few in time", "-C 9 -W 6", restart, "one\ntwo\nthree\n", "6 seconds with 3 of 9 messages received", "reconnected"},
+		{"too few in time", "-C 9 -W 6", restart, "one\ntwo\nthree\n", "6s with 3 of 9 messages received", "reconnected"},
 		{"no count", "-W 6", restart, "one\ntwo\nthree\n", "", "reconnected"},
 		{"cut before SUBACK", "-C 2 -W 30 -c -i x", unfinished, "one\ntwo\n", "", "reconnected"},
 		{"taken over", "-C 2", []visit{{messages: []string{"one"}, goodbye: packets.ErrSessionTakenOver}}, "one\n", "session taken over", ""},

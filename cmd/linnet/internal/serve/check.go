@@ -159,11 +159,11 @@ func (c *checker) webhooks(cfg *config.Config) {
 	}
 }
 
-// names warns about ACLs for user names that nothing authenticates.
+// names warns about ACLs for usernames that nothing authenticates.
 func (c *checker) names(cfg *config.Config) {
 	warn := func(key, file string) {
 		if file != "" && !cfg.DefinesUsers() {
-			c.warn(key, "user names are not authenticated, so any client can claim the permissions of a user in this file; add access.password_file or another authentication backend")
+			c.warn(key, "usernames are not authenticated, so any client can claim the permissions of a user in this file; add access.password_file or another authentication backend")
 		}
 	}
 	warn("access.acl_file", cfg.Access.ACLFile)

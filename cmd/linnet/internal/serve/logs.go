@@ -48,7 +48,7 @@ func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {
 		out = io.MultiWriter(l.file, stderr)
 	}
 	l.text = cfg.Format == "text" || cfg.Format == "" && cli.IsTerminal(out)
-	opts := withReadableDurations(cli.LogOptions(&l.level))
+	opts := cli.LogOptions(&l.level)
 	switch {
 	case cfg.Output == "off":
 		l.text = cfg.Format != "json" && cli.IsTerminal(stderr)
@@ -91,15 +91,3 @@ func (l *logs) Close() error {
 
 // Manage adds the logger and its level to the API's options.
 func (l *logs) Manage(o *rest.Options) { o.Logger, o.LogLevel = l.Logger, &l.level }
-
-// withReadableDurations makes JSON logs write durations as text logs do, "1.5s", rather than in nanoseconds.
-func withReadableDurations(opts *slog.HandlerOptions) *slog.HandlerOptions {
-	replace := opts.ReplaceAttr
-	opts.ReplaceAttr = func(groups []string, a slog.Attr) slog.Attr {
-		if a.Value.Kind() == slog.KindDuration {
-			return slog.String(a.Key, a.Value.Duration().String())
-		}
-		return replace(groups, a)
-	}
-	return opts
-}

@@ -51,7 +51,7 @@ var mosquittoCases = []struct{ name, conf, rules, told string }{
 	{name: "a plugin for one listener", conf: "per_listener_settings true\nlistener 1883\nallow_anonymous true\nlistener 1884\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynsec.json", told: "plugin mosquitto_dynamic_security.so"},
 	{name: "a limit and a prefix", conf: "clientid_prefixes case\nlistener 1883\nallow_anonymous true\nmax_connections 100"},
 	{name: "another prefix", conf: "clientid_prefixes other\nlistener 1883\nallow_anonymous true"},
-	{name: "user names for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true", told: "refuses clients whose client ID differs from their user name"},
+	{name: "usernames for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true", told: "refuses clients whose client ID differs from their username"},
 }
 
 // Who gets into Mosquitto, and what he may do there, is the same here, or the import says why

@@ -111,7 +111,7 @@ func (tr *trial) run(t *testing.T) (theirs, ours []allowed, found bool) {
 	return theirs, tr.askLinnet(t, cfg), true
 }
 
-// forgetNames has clients give no user name where everybody is admitted and Linnet
+// forgetNames has clients give no username where everybody is admitted and Linnet
 // ignores it. They may do what Mosquitto allows to them without one.
 func (tr *trial) forgetNames(cfg *config.Config) {
 	for i := range cfg.Listeners {

@@ -32,7 +32,7 @@ type visitor struct {
 	url         string
 	certificate string // the name of its file, "" for none
 	id          string
-	login       []string // user name and password, as far as it gives them
+	login       []string // username and password, as far as it gives them
 	filters     []string
 	will        string // its topic
 }

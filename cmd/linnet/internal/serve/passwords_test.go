@@ -49,7 +49,7 @@ func TestLostUsersAreDisconnected(t *testing.T) {
 }
 
 // A listener's own users count for its clients, in place of the general ones; who
-// has no such file refuses user names.
+// has no such file refuses usernames.
 func TestListenersHaveUsersOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

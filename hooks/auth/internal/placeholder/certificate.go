@@ -12,7 +12,7 @@ import (
 )
 
 // commonName returns the common name of the client's certificate. One that is not a valid
-// user name counts as missing.
+// username counts as missing.
 func commonName(r *auth.Request) string {
 	if r.Certificate == nil {
 		return ""

@@ -27,7 +27,7 @@ var (
 )
 
 // parse turns placeholders into parameters. In a query without placeholders, the database's native parameters
-// are the user name and the access.
+// are the username and the access.
 func parse(text string, numbered bool) (*query, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the query is empty")

@@ -41,10 +41,10 @@ listeners:
   #   # Which clients can connect to this listener without credentials. Default: the value of
   #   # access.anonymous. Allowed: everybody, loopback or nobody.
   #   anonymous: ""
-  #   # Ignore user names and passwords on this listener. All clients are treated as anonymous, so the
+  #   # Ignore usernames and passwords on this listener. All clients are treated as anonymous, so the
   #   # anonymous setting decides whether they can connect.
   #   ignore_users: false
-  #   # Password file for this listener, used instead of access.password_file. A user name identifies the same
+  #   # Password file for this listener, used instead of access.password_file. A username identifies the same
   #   # user on all listeners. The file is reloaded automatically within seconds of a change, and on a
   #   # configuration reload. Changing its path requires a restart.
   #   password_file: ""
@@ -137,13 +137,13 @@ listeners:
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
   #     # do not use ALPN are always accepted. Default: mqtt. Allowed: protocol names of 1 to 255 bytes, or *.
   #     alpn: []
-  #     # Field of the client certificate that authenticates the client and becomes its user name: the common
-  #     # name, or the first subject alternative name of the given type. A CONNECT with a different user name
+  #     # Field of the client certificate that authenticates the client and becomes its username: the common
+  #     # name, or the first subject alternative name of the given type. A CONNECT with a different username
   #     # is refused unless ignore_username is set. Behind a proxy that terminates TLS, the name comes from
   #     # the PROXY header (see docs/proxy.md). Default: certificates are not used to identify users. Allowed:
   #     # common_name, san_dns, san_email or san_uri.
   #     identity: ""
-  #     # Ignore the user name and password in CONNECT when identity is set.
+  #     # Ignore the username and password in CONNECT when identity is set.
   #     ignore_username: false
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
   #     # then cannot resume TLS sessions after a restart or failover. See docs/reconnects.md.
@@ -163,11 +163,11 @@ access:
   # Which clients can connect without credentials: everybody (from any address), loopback (from localhost
   # only) or nobody. Default: loopback if no authentication is configured, otherwise nobody. Authentication is
   # configured if there is a password_file (here or on a listener), a ledger_file, a database or a certificate
-  # identity; without any of these, a client that sends a user name is still anonymous. A listener can
+  # identity; without any of these, a client that sends a username is still anonymous. A listener can
   # override this setting. After a change, clients that are no longer allowed are disconnected. Allowed:
   # everybody, loopback or nobody.
   #anonymous: ""
-  # File of user names and password hashes, in Linnet's or Mosquitto's format. A client that sends a user name
+  # File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that sends a username
   # must also send the matching password. The file is reloaded automatically within seconds of a change, and
   # on a configuration reload. Changing its path requires a restart.
   #password_file: ""
@@ -179,8 +179,8 @@ access:
   # client receives only the allowed topics. If false, the subscription is refused. With a Mosquitto acl_file,
   # a subscription to any topic is accepted, and the file is checked when each message is delivered.
   partial_subscriptions: false
-  # Pattern that client IDs must match. %u stands for the user name, and a trailing * matches any characters.
-  # For example, %u requires the client ID to equal the user name, and %u:* requires it to start with the user
+  # Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters.
+  # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the user
   # name and a colon, which prevents one user from taking over another user's client ID. IDs assigned by the
   # broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID is
   # allowed. See docs/security.md. Allowed: a pattern such as %u:*, with * only at the end.
@@ -318,7 +318,7 @@ access:
     # Key prefix of the hashes that contain permissions. The full key is the prefix, a colon and the user
     # name, and its fields are topic filters. With layout: emqx, the default is mqtt_acl.
     rights_key: comqtt-acl
-    # Look up users by client ID instead of user name.
+    # Look up users by client ID instead of username.
     by_client_id: false
     # PEM file of CA certificates used to verify a rediss:// server. Default: the system's CAs.
     #ca_file: ""
@@ -383,7 +383,7 @@ access:
     # With format: emqx, the parameters sent to rights_url. Default: the same as parameters. Allowed:
     # parameters such as topic=${topic}, or none.
     #rights_parameters: []
-    # Look up users by client ID instead of user name.
+    # Look up users by client ID instead of username.
     by_client_id: false
     # PEM file of CA certificates used to verify the service. Default: the system's CAs.
     #ca_file: ""
@@ -425,10 +425,10 @@ access:
     #issuer: ""
     # Value that the aud claim must contain.
     #audience: ""
-    # Required values of other claims. %c stands for the client ID and %u for the user name that the client
+    # Required values of other claims. %c stands for the client ID and %u for the username that the client
     # sends. Allowed: claims such as client_id=%c.
     #claims: []
-    # Claim that is used as the user name, regardless of the name that the client sends. With none, the client
+    # Claim that is used as the username, regardless of the name that the client sends. With none, the client
     # can send any name. Allowed: a string, or none.
     user_claim: sub
     # Claim that contains the client's permissions. With none, acl_file and the other backends decide.
@@ -477,12 +477,12 @@ admin:
       # - cert_file: ""
       #   # PEM file with the private key for the certificate.
       #   key_file: ""
-  # Administrators who log in with a user name and password and have full access. The user admin can have a
+  # Administrators who log in with a username and password and have full access. The user admin can have a
   # password here in addition to the secret in data_dir. For applications, use API keys, which can have
   # limited permissions: see linnet keys.
   #users:
     # All settings of one user:
-    #   # User name. Allowed: a string without a colon.
+    #   # Username. Allowed: a string without a colon.
     # - name: ""
     #   # Password, at least 8 characters long. The value is never logged or displayed. Allowed: a string; set
     #   # either password or password_file, not both.
@@ -595,7 +595,7 @@ limits:
   # stay in the queue. Above the limit, QoS 0 messages are dropped. Allowed: a size from 1KiB to 2147483647B,
   # such as 64KiB or 1MiB.
   maximum_client_writes_pending: 4MiB
-  # Maximum number of concurrent connections per user name. Additional connections are refused with reason
+  # Maximum number of concurrent connections per username. Additional connections are refused with reason
   # code 0x97 (return code 3 in MQTT 3.x). Allowed: an integer from 1 to 2147483647, or none.
   connections_per_user: none
   # Maximum number of concurrent connections per IP address (per /64 network for IPv6). Additional connections
@@ -646,7 +646,7 @@ limits:
   # filters such as #, without $share.
   #refused_filters: []
   # Flapping detection: temporarily ban clients that connect too often. A ban applies to the combination of
-  # client ID, user name and IP address.
+  # client ID, username and IP address.
   flapping:
     # Maximum number of times that a client can connect within the window. Allowed: an integer from 1 to
     # 2147483647, or off.
@@ -665,7 +665,7 @@ limits:
 
 # Behavior of sessions and shared subscriptions.
 sessions:
-  # Allow a client to resume a session that was created under a different user name.
+  # Allow a client to resume a session that was created under a different username.
   open_to_any_user: false
   # Load-balancing strategy that selects which subscriber of a shared subscription receives a message.
   # Allowed: round_robin, random, sticky, hash_client or hash_topic.
@@ -774,7 +774,7 @@ delayed:
   # Maximum total size of pending delayed messages. Additional messages are refused. Allowed: a size from 1KiB
   # to 1048576GiB, such as 64KiB or 1MiB.
   maximum_bytes: 64MiB
-  # Maximum number of pending delayed messages per user. Clients without a user name are counted by client ID.
+  # Maximum number of pending delayed messages per user. Clients without a username are counted by client ID.
   # Allowed: an integer from 1 to 100000000, or none.
   maximum_messages_per_publisher: none
   # Maximum total size of pending delayed messages per user. Allowed: a size from 1KiB to 1048576GiB, such as
@@ -848,7 +848,7 @@ notices:
   qos: 0
   # Retain the latest presence event of each client.
   retain: false
-  # Include the user name.
+  # Include the username.
   username: false
   # Include the client's address.
   remote: false
@@ -1012,7 +1012,7 @@ sparkplug: false
   #     # Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the
   #     # bridge name.
   #     client_id: ""
-  #     # User name on the remote broker.
+  #     # Username on the remote broker.
   #     username: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # password or password_file, not both.
@@ -1104,7 +1104,7 @@ sparkplug: false
   #     payload: ""
   #     # Ask Kafka to create missing topics.
   #     create_topics: false
-  #     # SASL user name. Default: no authentication.
+  #     # SASL username. Default: no authentication.
   #     username: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # password or password_file, not both.
@@ -1163,7 +1163,7 @@ sparkplug: false
   #     # Message body as a template with placeholders. Use it instead of format. Allowed: a string such as
   #     # {"temp": ${payload.temp}}.
   #     payload: ""
-  #     # RabbitMQ user name. Default: authenticate with the client certificate in tls.
+  #     # RabbitMQ username. Default: authenticate with the client certificate in tls.
   #     username: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # password or password_file, not both.
@@ -1214,7 +1214,7 @@ sparkplug: false
   #     # Message body as a template with placeholders. Use it instead of format. Allowed: a string such as
   #     # {"temp": ${payload.temp}}.
   #     payload: ""
-  #     # RocketMQ access key (user name). Default: no authentication.
+  #     # RocketMQ access key (username). Default: no authentication.
   #     access_key: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # secret_key or secret_key_file, not both.
@@ -1512,7 +1512,7 @@ sparkplug: false
   #     # Maximum total time that the source pauses for connected subscribers with full queues. After that,
   #     # queues.policy applies to them. Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m, or off.
   #     maximum_wait: 30s
-  #     # SASL user name. Default: no authentication.
+  #     # SASL username. Default: no authentication.
   #     username: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # password or password_file, not both.
@@ -1548,7 +1548,7 @@ sparkplug: false
   #     header: ""
   #     # File that contains the value of header on a single line.
   #     header_file: ""
-  #     # User name that every request must send with HTTP basic authentication.
+  #     # Username that every request must send with HTTP basic authentication.
   #     username: ""
   #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
   #     # password or password_file, not both.
@@ -1588,7 +1588,7 @@ alarms:
     #from: ""
     # Recipient addresses. Allowed: email addresses such as admin@example.com.
     #to: []
-    # SMTP user name. Default: no authentication.
+    # SMTP username. Default: no authentication.
     #username: ""
     # SMTP password. The value is never logged or displayed. Allowed: a string; set either password or
     # password_file, not both.

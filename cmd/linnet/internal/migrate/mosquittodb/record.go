@@ -30,7 +30,7 @@ type message struct {
 	expires    time.Time // zero: never
 }
 
-// client is a session. Its user name is not read: Mosquitto before 2.0.16 writes that of
+// client is a session. Its username is not read: Mosquitto before 2.0.16 writes that of
 // another client for those without one.
 type client struct {
 	clientID       string
@@ -126,7 +126,7 @@ func (c *chunk) message(format uint32) *message {
 	if format < 5 {
 		m.origin = c.text(c.uint16())
 		if format == 4 {
-			c.skip(int(c.uint16())) // the user name
+			c.skip(int(c.uint16())) // the username
 			c.skip(2)               // the port
 		}
 		c.skip(4) // packet identifiers
