@@ -163,9 +163,9 @@ access:
   # Which clients can connect without credentials: everybody (from any address), loopback (from localhost
   # only) or nobody. Default: loopback if no authentication is configured, otherwise nobody. Authentication is
   # configured if there is a password_file (here or on a listener), a ledger_file, a database or a certificate
-  # identity; without any of these, a client that sends a username is still anonymous. A listener can
-  # override this setting. After a change, clients that are no longer allowed are disconnected. Allowed:
-  # everybody, loopback or nobody.
+  # identity; without any of these, a client that sends a username is still anonymous. A listener can override
+  # this setting. After a change, clients that are no longer allowed are disconnected. Allowed: everybody,
+  # loopback or nobody.
   #anonymous: ""
   # File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that sends a username
   # must also send the matching password. The file is reloaded automatically within seconds of a change, and
@@ -180,10 +180,10 @@ access:
   # a subscription to any topic is accepted, and the file is checked when each message is delivered.
   partial_subscriptions: false
   # Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters.
-  # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the user
-  # name and a colon, which prevents one user from taking over another user's client ID. IDs assigned by the
-  # broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID is
-  # allowed. See docs/security.md. Allowed: a pattern such as %u:*, with * only at the end.
+  # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the
+  # username and a colon, which prevents one user from taking over another user's client ID. IDs assigned by
+  # the broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID
+  # is allowed. See docs/security.md. Allowed: a pattern such as %u:*, with * only at the end.
   #client_ids: ""
   # Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is checked
   # after password_file and acl_file. The file is reloaded automatically within seconds of a change, and on a
@@ -315,8 +315,8 @@ access:
     # Name of the Redis hash that has one field per user, containing JSON with password and allow. With
     # layout: emqx, this is the key prefix of the per-user hashes and defaults to mqtt_user.
     users_key: comqtt-auth
-    # Key prefix of the hashes that contain permissions. The full key is the prefix, a colon and the user
-    # name, and its fields are topic filters. With layout: emqx, the default is mqtt_acl.
+    # Key prefix of the hashes that contain permissions. The full key is the prefix, a colon and the username,
+    # and its fields are topic filters. With layout: emqx, the default is mqtt_acl.
     rights_key: comqtt-acl
     # Look up users by client ID instead of username.
     by_client_id: false
@@ -595,8 +595,8 @@ limits:
   # stay in the queue. Above the limit, QoS 0 messages are dropped. Allowed: a size from 1KiB to 2147483647B,
   # such as 64KiB or 1MiB.
   maximum_client_writes_pending: 4MiB
-  # Maximum number of concurrent connections per username. Additional connections are refused with reason
-  # code 0x97 (return code 3 in MQTT 3.x). Allowed: an integer from 1 to 2147483647, or none.
+  # Maximum number of concurrent connections per username. Additional connections are refused with reason code
+  # 0x97 (return code 3 in MQTT 3.x). Allowed: an integer from 1 to 2147483647, or none.
   connections_per_user: none
   # Maximum number of concurrent connections per IP address (per /64 network for IPv6). Additional connections
   # are refused with reason code 0x97 (return code 3 in MQTT 3.x). The same number, but at least 64, can also
