@@ -156,7 +156,7 @@ func (a *admin) listen(cfg *config.Config, b *broker) error {
 		b.log.Warn("management api is reachable from the network without encryption", "address", address, "key", "admin.tls")
 	}
 	if err != nil { // for example on a full disk; clients are still served
-		b.log.Warn("cannot record the management api url in the data directory; pass --api to commands", "url", a.url, "err", errors.Join(err, datadir.Forget(cfg.DataDir)))
+		b.log.Warn("commands cannot locate the management api through the data directory; pass --api", "url", a.url, "err", errors.Join(err, datadir.Forget(cfg.DataDir)))
 	}
 	return nil
 }
