@@ -167,7 +167,7 @@ func TestWrongOptions(t *testing.T) {
 	_, event := emqx.New(emqx.Options{Events: []string{"gone"}})
 	_, filter := emqx.New(emqx.Options{Subscriptions: []packets.Subscription{{Filter: "#/a"}}})
 	_, match := emqx.NewRewriter([]emqx.Rewrite{{Filter: "old", Match: "("}})
-	for want, err := range map[string]error{`node "a/b"`: node, `event "gone"`: event, `subscription "#/a"`: filter, `rewrite "old"`: match} {
+	for want, err := range map[string]error{`node name "a/b"`: node, `event "gone"`: event, `subscription "#/a"`: filter, `rewrite "old"`: match} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v, want one about %s", err, want)
 		}

@@ -387,8 +387,8 @@ func BenchmarkPublish(b *testing.B) {
 // Hooks that were not made by their constructors are refused.
 func TestZeroHooksAreRefused(t *testing.T) {
 	t.Parallel()
-	for _, hook := range []any{new(bridge.Bridge), new(rules.Hook)} {
-		if err := mqtt.New(nil).AddHook(hook, nil); err == nil || !strings.Contains(err.Error(), "create the hook with New") {
+	for want, hook := range map[string]any{"create the bridge with New": new(bridge.Bridge), "create the hook with New": new(rules.Hook)} {
+		if err := mqtt.New(nil).AddHook(hook, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("AddHook of a zero %T: %v", hook, err)
 		}
 	}

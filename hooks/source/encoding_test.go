@@ -33,7 +33,7 @@ func TestCompressedBodies(t *testing.T) {
 		{"identity", `{"t":1}`, "200"},
 		{"br", "x", "415 unsupported Content-Encoding"},
 		{"gzip, gzip", small, "415 "},
-		{"gzip", `{"t":1}`, "400 the body is not valid gzip"},
+		{"gzip", `{"t":1}`, "400 Content-Encoding is gzip, but the body is not valid gzip"},
 		{"gzip", small[:len(small)-1], "400 "},
 		{"gzip", gzipped(t, strings.Repeat("x", 101)), "413 the decompressed body exceeds maximum_size (100 bytes)"},
 	} {

@@ -122,13 +122,13 @@ func TestLogins(t *testing.T) {
 		{basic, []string{"Authorization: Basic Ym9iOnNlY3JldA=="}, "username or password"},
 		{signed, []string{fmt.Sprintf("X-Sig: sha256=%X", sum("body"))}, ""},
 		{signed, []string{"X-Sig: " + base64.StdEncoding.EncodeToString(sum("body"))}, ""},
-		{signed, []string{fmt.Sprintf("X-Sig: %x", sum("other"))}, "the signature in X-Sig is wrong"},
-		{signed, []string{"X-Sig: sha256="}, "the signature in X-Sig is wrong"},
+		{signed, []string{fmt.Sprintf("X-Sig: %x", sum("other"))}, "the signature in X-Sig is invalid"},
+		{signed, []string{"X-Sig: sha256="}, "the signature in X-Sig is invalid"},
 		{signed, nil, "X-Sig is missing"},
 		{both, []string{login}, "X-Sig is missing"},
 		{dated, at(now-299, now-299), ""},
 		{dated, at(now-301, now-301), "a timestamp within five minutes"},
-		{dated, at(now, now-301), "the signature in X-Sig is wrong"},
+		{dated, at(now, now-301), "the signature in X-Sig is invalid"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _, c := receiving(t, nil, source.Options{Topic: "a"}, tt.o)
@@ -225,7 +225,7 @@ func TestIdentifiersAreLimited(t *testing.T) {
 			}
 		}
 		run("11", 1, "")
-		run("223311", 3, "limit of 2 stored request IDs")
+		run("223311", 3, "today's limit of 2 stored request IDs")
 		run("44", 2, "")
 		<-time.After(24 * time.Hour)
 		run("1255", 1, "")

@@ -20,8 +20,9 @@ var units = map[string]int64{
 	"T": 1e12, "TB": 1e12, "Ti": 1 << 40, "TiB": 1 << 40,
 }
 
-// Pattern is the regular expression for a size.
-const Pattern = `^[0-9]+( ?B)?$|^[0-9]+(\.[0-9]+)? ?(k|[KMGT]i?)B?$`
+// Pattern is the regular expression for a size. It is part of the JSON Schema, so alternatives may be added but
+// not changed.
+const Pattern = `^[0-9]+(B|kB|MB|GB|KiB|MiB|GiB)?$|^[0-9]+ B$|^[0-9]+(\.[0-9]+)? ?(k|[KMGT]i?)B?$`
 
 var syntax = regexp.MustCompile(Pattern)
 

@@ -102,7 +102,7 @@ func TestLogLines(t *testing.T) {
 			source, err := os.ReadFile(path)
 			for line := range missing {
 				for _, level := range []string{"Info", "Warn", "Error"} {
-					if strings.Contains(string(source), "."+level+`("`+line) {
+					if call := "." + level + "("; strings.Contains(string(source), call+`"`+line) || strings.Contains(string(source), call+"`"+line) {
 						delete(missing, line)
 					}
 				}

@@ -107,11 +107,15 @@ func (d *describer) itself(name string, s *schema) {
 		kinds = []any{s.Type}
 	}
 	for _, kind := range kinds {
-		fact := fmt.Sprint(name, " ", kind)
-		if form := s.Format + s.Pattern; kind == "string" && form != "" {
-			fact += " " + form
+		fact, form := fmt.Sprint(name, " ", kind), s.Format+s.Pattern
+		if kind != "string" || form == "" {
+			d.facts.add(fact)
+			continue
 		}
-		d.facts.add(fact)
+		// Each anchored alternative of a pattern is a separate fact, so that adding one is not a change.
+		for alternative := range strings.SplitSeq(strings.ReplaceAll(form, "$|^", "$\n^"), "\n") {
+			d.facts.add(fact + " " + alternative)
+		}
 	}
 	if s.Const != nil {
 		d.facts.add(name + " may be " + text(s.Const))
