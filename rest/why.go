@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -121,9 +122,9 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 		at = " on member " + d.member
 	}
 	if info.Connected {
-		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at)
+		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at+queueNote(info.ClientID))
 	} else {
-		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format("2006-01-02 15:04:05 MST"), at)
+		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format("2006-01-02 15:04:05 MST"), at+queueNote(info.ClientID))
 		d.queued = true
 	}
 	if info.Dropped > 0 {
@@ -137,6 +138,19 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 		qos = max(1, qos)
 	}
 	d.checkQueue(&info, qos)
+}
+
+// queueNote explains that a delivery to the session of a bridge or rule says nothing about its target. It
+// returns "" for other sessions.
+func queueNote(clientID string) string {
+	name, ok := strings.CutPrefix(clientID, mqtt.CollectorPrefix+"bridge:")
+	switch {
+	case !ok:
+		return ""
+	case strings.HasPrefix(name, "rule:"):
+		return ". This session is a rule's queue; run linnet rules to see the state of its targets"
+	}
+	return ". This session is a bridge's queue; run linnet bridges to see the state of its target"
 }
 
 // formatReasons lists why messages were dropped, the most frequent reason first.
@@ -156,6 +170,8 @@ func (d *diagnosis) checkPublisher() {
 	}
 	allowed, err := d.server.MayPublish(d.in.Publisher, d.in.Topic)
 	switch {
+	case errors.Is(err, mqtt.ErrNoSession):
+		d.addFinding("publisher", true, "not checked: no session has the client ID %q", d.in.Publisher)
 	case err != nil:
 		d.addFinding("publisher", true, "cannot determine the publisher's permissions: %v", err)
 	case allowed:

@@ -70,7 +70,7 @@ func TestWhy(t *testing.T) {
 		{"client_id=c&topic=elsewhere", "not_delivered", "none of the client's subscriptions"},
 		{"client_id=c&topic=mine&publisher=c", "not_delivered", "No Local"},
 		{"client_id=c&topic=mine&publisher=other", "delivered", "is allowed to publish"},
-		{"client_id=c&topic=plain&publisher=nobody", "delivered", "cannot determine"},
+		{"client_id=c&topic=plain&publisher=nobody", "delivered", `not checked: no session has the client ID "nobody"`},
 		{"client_id=c&topic=shared", "perhaps", "one subscriber"},
 		{"client_id=off&topic=plain", "queued", "offline since"},
 		{"client_id=off&topic=plain&qos=0", "not_delivered", "QoS 0 messages are not queued"},

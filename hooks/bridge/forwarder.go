@@ -37,6 +37,7 @@ type forwarder struct {
 	window  int
 	hops    int          // see Options.Hops
 	broker  brokerTarget // the target if it is a broker, else nil
+	opened  atomic.Bool  // the target's Open has returned
 	refused RefusedOptions
 
 	inbox        *inbox // at most a window of messages, and as many of QoS 0
@@ -349,7 +350,11 @@ func notify(c chan<- struct{}) {
 
 // Up reports that the remote system is reachable.
 func (c *forwarder) Up() {
-	if !c.stalled.Load() && c.bridge.stats.target.Up() {
+	switch {
+	case c.stalled.Load() || !c.bridge.stats.target.Up():
+	case c.broker == nil && !c.opened.Load(): // a target without a connection reports Up before its first request
+		c.bridge.log.Info("forwarding started")
+	default:
 		c.bridge.log.Info("target reachable")
 	}
 }

@@ -154,6 +154,7 @@ func (b *Bridge) startForwarder(o *Options) error {
 	if err := o.Target.Open(c); err != nil {
 		return fmt.Errorf("bridge %q: %w", o.Name, err)
 	}
+	c.opened.Store(true)
 	b.mu.Lock()
 	b.forwarder = c
 	b.mu.Unlock()

@@ -216,7 +216,7 @@ func (g *Guard) decide(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, err
 
 // The guard's own rejections.
 var (
-	errWrong   = &packets.Error{Code: packets.ErrBadUsernameOrPassword, Detail: "the credentials were not accepted"}
+	errWrong   = &packets.Error{Code: packets.ErrBadUsernameOrPassword}
 	errLimited = &packets.Error{Code: packets.ErrQuotaExceeded, Detail: "too many failed logins"}
 	errBusy    = &packets.Error{Code: packets.ErrServerBusy, Detail: "too many concurrent logins are waiting for password verification"}
 )

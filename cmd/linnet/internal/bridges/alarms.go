@@ -14,7 +14,7 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
 				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s is unreachable: %s", s.Name, quote.Omit(s.LastError)),
-				Help: "messages are being queued; run linnet bridges try " + s.Name + " to reconnect immediately and see the error",
+				Help: "run linnet bridges try " + s.Name + " to reconnect immediately and see the error. Messages are queued until the target is reachable",
 			})
 		}
 	}
@@ -55,8 +55,8 @@ func (rs *Rules) Alarms() (all []rest.Alarm) {
 		}
 		if s := r.hook.Status(); !s.Connected && s.LastError != "" && s.Waiting > 0 {
 			all = append(all, rest.Alarm{
-				Name: "rule_target", Subject: r.name, Text: fmt.Sprintf("a target of rule %s is not accepting messages: %d are queued", r.name, s.Waiting),
-				Help: "linnet rules shows the cause",
+				Name: "rule_target", Subject: r.name, Text: fmt.Sprintf("a target of rule %s is not accepting messages (%d queued)", r.name, s.Waiting),
+				Help: "run linnet rules to see the cause",
 			})
 		}
 	}

@@ -49,7 +49,11 @@ func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 			return nil, err
 		}
 	}
-	return webhook.New(o)
+	t, err := webhook.New(o)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err) // without the package's name, which is not a setting of a bridge
+	}
+	return t, nil
 }
 
 func oauthOf(c *config.BridgeOAuth) (o *webhook.OAuth, err error) {

@@ -34,6 +34,8 @@ func (c *Config) Warnings() (all []string) {
 		at := c.positions[path]
 		var text string
 		switch {
+		case isURLTemplate(path) && slices.ContainsFunc(values, variableReference.MatchString):
+			return // reported as an unknown placeholder
 		case (isPath || isSecret || slices.Contains(connectionKeys, k.Name)) && slices.ContainsFunc(values, variableReference.MatchString):
 			text = "${...} is used literally; " + variableAdvice(at, path)
 			if c.hasKey(path + "_file") {
@@ -54,6 +56,11 @@ func (c *Config) Warnings() (all []string) {
 		all = append(all, Problem{At: at.String(), Key: path, Text: text}.Error())
 	})
 	return all
+}
+
+// isURLTemplate reports whether a path is that of the HTTP URL of a bridge.
+func isURLTemplate(path string) bool {
+	return strings.HasSuffix(path, ".http.url") && strings.HasPrefix(path, "bridges[")
 }
 
 func hasTrailingSpace(value string) bool { return strings.TrimRight(value, trailingSpace) != value }

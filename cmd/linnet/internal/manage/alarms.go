@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +48,18 @@ func alarmCells(a *rest.Alarm) []string {
 	if a.Critical {
 		name += " (critical)"
 	}
-	return []string{name, a.Subject, ago(&a.Since), a.Text + ": " + a.Help}
+	return []string{name, a.Subject, ago(&a.Since), joinSentences(a.Text, a.Help)}
+}
+
+// joinSentences appends help to text as a new sentence. The name of the command stays in lower case.
+func joinSentences(text, help string) string {
+	if help == "" {
+		return text
+	}
+	if first, size := utf8.DecodeRuneInString(help); !strings.HasPrefix(help, "linnet ") {
+		help = string(unicode.ToUpper(first)) + help[size:]
+	}
+	return strings.TrimSuffix(text, ".") + ". " + help
 }
 
 func pastAlarmCells(a *rest.Alarm) []string {

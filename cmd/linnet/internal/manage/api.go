@@ -164,6 +164,13 @@ func (f *apiFlags) credentials(c *apiClient) error {
 	path := filepath.Join(f.data, datadir.SecretFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if f.url != "" || os.Getenv("LINNET_API") != "" {
+			source := "--api"
+			if f.url == "" {
+				source = "LINNET_API"
+			}
+			return fmt.Errorf("%s requires credentials; pass --api-key or --api-key-file, or pass the broker's data directory with --data", source)
+		}
 		return fmt.Errorf("no broker is running with the data directory %s; start one, pass its data directory with --data, or pass --api and --api-key for a remote broker", f.data)
 	}
 	if err != nil {

@@ -144,7 +144,8 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage) error {
 	line("version", s.Version)
 	line("uptime", uptimeText(s.UptimeSeconds))
 	line("members", strings.Join(s.Members, ", "))
-	line("clients", fmt.Sprintf("%d connected (peak %d), %s", s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session")))
+	line("clients", fmt.Sprintf("%d connected (peak %d), %s; includes bridges and rules",
+		s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session")))
 	line("subscriptions", digits(s.Subscriptions))
 	line("retained", fmt.Sprintf("%s (%s), including $SYS topics", plural(s.Retained, "message"), size(s.RetainedBytes)))
 	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped))

@@ -32,6 +32,9 @@ func newTrace(std cli.Streams) *cobra.Command {
 			if client == "" && user == "" && ip == "" && topic == "" {
 				return cli.Usagef("specify what to trace with --client, --username, --ip or --topic")
 			}
+			if duration > time.Hour {
+				return cli.Usagef("flag --for: a trace can run for at most 1h")
+			}
 			q := url.Values{"seconds": {strconv.Itoa(int(duration / time.Second))}}
 			set(q, "client_id", client)
 			set(q, "username", user)

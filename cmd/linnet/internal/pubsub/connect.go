@@ -52,7 +52,7 @@ func (f *connectFlags) register(flags *pflag.FlagSet) {
 	flags.StringVarP(&f.version, "protocol-version", "V", "5", "MQTT `version`: 5, 311 or 31 (or mqttv5, mqttv311, mqttv31)")
 	cli.SecondsVarP(flags, &f.keepAlive, "keepalive", "k", 60, "keep-alive interval, in `seconds` or as a duration; 0 to disable")
 	flags.BoolVarP(&f.keepSession, "disable-clean-session", "c", false, "use a durable session: resume it, and keep it after disconnecting")
-	cli.SecondsVarP(flags, &f.expiry, "session-expiry-interval", "x", -1, "session expiry interval (MQTT 5), in `seconds` or as a duration such as 7d; -1 for never; without this flag, never with -c and otherwise 0")
+	cli.SecondsVarP(flags, &f.expiry, "session-expiry-interval", "x", -1, "session expiry interval (MQTT 5), in `seconds` or as a duration such as 7d; -1 never expires; the default applies with -c, and is 0 without it")
 	flags.StringVar(&f.willTopic, "will-topic", "", "`topic` of the Will Message")
 	flags.StringVar(&f.willPayload, "will-payload", "", "`payload` of the Will Message")
 	flags.IntVar(&f.willQoS, "will-qos", 0, "`QoS` of the Will Message")

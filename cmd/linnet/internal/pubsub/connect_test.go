@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // parseOptions returns what flags mean for the connection.
@@ -20,6 +21,16 @@ func parseOptions(t *testing.T, args string) (client.Options, error) {
 	}
 	o, _, err := f.options(flags)
 	return o, err
+}
+
+func TestNotAuthorizedHintMentionsClientID(t *testing.T) {
+	t.Parallel()
+	hint := remedyForRefusal(packets.ErrNotAuthorized, &client.Options{URL: "mqtt://alice@localhost"})
+	for _, want := range []string{"client ID does not belong to another user", "linnet connections --refused"} {
+		if !strings.Contains(hint, want) {
+			t.Errorf("have %q, want %q in it", hint, want)
+		}
+	}
 }
 
 func TestWhereTLSIsUsed(t *testing.T) {

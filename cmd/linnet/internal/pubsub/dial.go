@@ -55,7 +55,8 @@ func remedyForRefusal(err error, o *client.Options) string {
 	case denied && anonymous:
 		return "pass credentials with -u and -P, or, if the broker has no users yet, run linnet setup on its host"
 	case denied:
-		return "check the credentials and the broker's log, or, if the broker has no users yet, run linnet setup on its host"
+		return "check the credentials, and that the client ID does not belong to another user; " +
+			"on the broker's host, run linnet connections --refused for the reason, or linnet setup if it has no users yet"
 	}
 	return ""
 }

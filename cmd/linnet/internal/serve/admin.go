@@ -210,12 +210,12 @@ func (a *admin) Close() error {
 // line returns the banner line about the API. A new secret is shown only this once, and only on a terminal,
 // never in a log.
 func (a *admin) line(dataDir string, terminal bool) string {
-	secret := "secret"
+	secret := "password"
 	switch {
 	case a.secretIsNew && terminal:
-		secret = "new secret " + a.secret
+		secret = "new password " + a.secret
 	case a.secretIsNew:
-		secret = "new secret"
+		secret = "new password"
 	}
 	return a.url + "   (user admin, " + secret + " in " + filepath.Join(dataDir, datadir.SecretFile) + ")"
 }
