@@ -46,7 +46,7 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	fs.BoolVar(&c.Durable, "durable", false, "give subscribers durable sessions and report acknowledgment latency; implies at least QoS 1 (p2p, fanout, fanin, wildcard, latency)")
 	c.Size = max(s.size, stampSize)
 	fs.Var((*bytesize.Flag)(&c.Size), "size", "payload `size`, such as 256 or 64KiB; at least 16 bytes")
-	fs.IntVar(&o.clients, "clients", 0, "number of clients: sets the larger of -publishers and -subscribers, or the number of pairs")
+	fs.IntVar(&o.clients, "clients", 0, "number of clients: publishers in fanin, subscribers in fanout, or pairs in p2p")
 	fs.IntVar(&c.Publishers, "publishers", s.publishers, "number of publishing connections")
 	fs.IntVar(&c.Subscribers, "subscribers", s.subscribers, "number of subscribing connections")
 	fs.IntVar(&c.Filters, "filters", s.filters, "total number of subscriptions (sub, wildcard, connect)")

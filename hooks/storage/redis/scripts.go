@@ -124,7 +124,7 @@ func encode(dst []byte, b *kv.Batch) []byte {
 // errLost is for a broker that knows of sessions and messages which the server does not
 // have.
 var errLost = fmt.Errorf("%w: the Redis server has lost the store's data, which happens on a restart with appendonly no, or when memory is full with "+
-	"maxmemory-policy allkeys-...", kv.ErrFenced)
+	"an allkeys maxmemory-policy", kv.ErrFenced)
 
 // lockedError names the store's current owner and its last heartbeat.
 type lockedError struct{ beat, owner string }

@@ -55,7 +55,7 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&f.dir, "dir", "certs", "output `directory`, created if it does not exist")
 	flags.StringSliceVar(&f.hosts, "host", nil, "host `name` or IP address that clients use to reach the server (default localhost, 127.0.0.1, ::1)")
-	flags.StringSliceVar(&f.clients, "client", nil, "user `name` to issue a client certificate for; an existing server certificate is kept unless --host is set")
+	flags.StringSliceVar(&f.clients, "client", nil, "issue a client certificate for this user `name`; if a server certificate exists, none is generated unless --host is set")
 	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` name or address of a cluster node or member, as its peers reach it")
 	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
 	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")

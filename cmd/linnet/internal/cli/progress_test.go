@@ -46,22 +46,22 @@ func TestProgressOnTerminal(t *testing.T) {
 		var s screen
 		p := Streams{Out: &s, Err: &s}.startProgress("checking", func(io.Writer) bool { return true })
 		p.Records.Add(7)
-		time.Sleep(progressDelay - time.Millisecond)
+		time.Sleep(progressDelay - time.Millisecond) //nolint:forbidigo // fake time
 		s.expect(t, "")
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond) //nolint:forbidigo // fake time
 		s.expect(t, "checking: 7 records, 2s")
 
 		Eprintf(p.Err, "damaged\n")
 		if _, err := io.Copy(io.Discard, p.CountReads(strings.NewReader("abc"))); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // fake time
 		s.expect(t, "damaged\nchecking: 7 records, 3 B, 3s")
 
 		_, _ = fmt.Fprint(p.Out, "half a ")
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // fake time
 		_, _ = fmt.Fprint(p.Out, "line\n")
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // fake time
 		p.Stop()
 		s.expect(t, "damaged\nhalf a line\n")
 	})
@@ -73,7 +73,7 @@ func TestNoProgressWithoutTerminal(t *testing.T) {
 		var s screen
 		p := Streams{Out: &s, Err: &s}.StartProgress("checking")
 		defer p.Stop()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) //nolint:forbidigo // fake time
 		s.expect(t, "")
 	})
 }

@@ -48,7 +48,7 @@ On Windows, 'linnet service install' and 'linnet service remove' also manage the
 ## Management API flags
 
 Commands that work with a running broker use its [management API](rest.md). On the broker's host, they find the API's URL and the admin
-secret in the data directory. For a remote broker, pass '--api' and an API key. With an API key but no URL from any of these places,
+secret in the data directory. For a remote broker, pass '--api' and an API key. If you pass an API key and no URL is found,
 they use 'http://` + config.DefaultAdmin + `'.
 
 `

@@ -31,7 +31,7 @@ func newHealthcheck() *cobra.Command {
 		Long: "Connect to a broker and wait for its response. Any response to CONNECT counts as\n" +
 			"healthy, including a refusal. With an http or https URL, the status must be 200.\n\n" +
 			"Without an address, the command checks the management API of the local broker,\n" +
-			"which it finds through the data directory, or else mqtt://127.0.0.1:1883.\n" +
+			"whose URL is in the data directory. If there is none, it checks mqtt://127.0.0.1:1883.\n" +
 			"Set LINNET_DATA_DIR to select the data directory. The default is linnet-data in\n" +
 			"the current directory, or else the data directory of an installed broker.",
 		Args: cli.AtMostOne,

@@ -31,7 +31,7 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand(use, short, "Show matched, passed, failed, forwarded and queued messages for each rule, the\n"+
 		"number of keys it holds state for, the number of messages that hit one of its\n"+
-		"limits, and the first error. Target problems follow the table, along with each\n"+
+		"limits, and the first error. Below the table are any target problems, and each\n"+
 		"kind of error and the last message that caused it.\n\n"+
 		`Use "linnet bridges refused rule:NAME" to list a rule's dead-lettered messages.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {

@@ -62,7 +62,7 @@ func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.cluster, "cluster", "", "cluster address of this node, as `host:port`; see docs/cluster.md")
 	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all cluster nodes")
 	flags.StringVar(&f.member, "member", "", "member `name` of this broker, or name=host:port; see docs/members.md")
-	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`, with one entry per node")
+	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`; for a member that is a cluster, repeat its name for each node")
 	cli.DurationVar(flags, &f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
 	flags.StringVarP(&f.configFile, "config", "c", "", "configuration `file`: Linnet's YAML, mosquitto.conf or hmq's JSON (default: $LINNET_CONFIG)")
 	flags.BoolVarP(&f.debug, "debug", "d", false, "enable debug logging, which includes all client activity")
