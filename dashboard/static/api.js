@@ -52,7 +52,7 @@ function address(path, query) {
 }
 
 /** Timeout of GET requests, in milliseconds. */
-const patience = 15_000;
+const readTimeout = 15_000;
 
 /**
  * @param {string} method
@@ -61,7 +61,7 @@ const patience = 15_000;
  */
 export async function request(method, url, { body, signal, headers = {} } = {}) {
   const ends = signal ? [signal] : [];
-  if (method === 'GET') ends.push(AbortSignal.timeout(patience));
+  if (method === 'GET') ends.push(AbortSignal.timeout(readTimeout));
   /** @type {Response} */
   let response;
   let answer;

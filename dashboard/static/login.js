@@ -5,7 +5,7 @@ import { h, put } from './dom.js';
 
 /** @typedef {{name: string, scopes: string[]}} Who */
 
-const patience = 2000;
+const retryDelay = 2000;
 
 /**
  * Resolves to the logged-in user, showing the login form if necessary.
@@ -20,7 +20,7 @@ export async function askLogin(meanwhile) {
       if (!(err instanceof APIError)) throw err;
     }
     put(document.body, h('main', { class: 'login' }, h('p', { role: 'status' }, 'The broker is unreachable. Retrying…')));
-    await new Promise((resolve) => { setTimeout(resolve, patience); });
+    await new Promise((resolve) => { setTimeout(resolve, retryDelay); });
   }
 }
 

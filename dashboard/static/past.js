@@ -7,7 +7,7 @@ import { ago, count, date, duration, visible } from './format.js';
 import { to } from './route.js';
 import { Table } from './table.js';
 
-/** @typedef {import('./types.js').Visitor} Visitor */
+/** @typedef {import('./types.js').ConnectionSummary} ConnectionSummary */
 
 /**
  * @template R
@@ -71,10 +71,10 @@ export const reasonText = (r) => visible(r.reason || 'the client disconnected');
 /**
  * A list with one row per client, regardless of the number of attempts.
  * @param {boolean} refused
- * @returns {Kind<Visitor>}
+ * @returns {Kind<ConnectionSummary>}
  */
-function visitors(refused) {
-  const last = (/** @type {Visitor} */ v) => v.reasons[0];
+function connectionSummaries(refused) {
+  const last = (/** @type {ConnectionSummary} */ v) => v.reasons[0];
   return {
     label: refused ? 'Refused clients' : 'Disconnects', hint: 'Client, user, address or reason', key: (v) => v.client_id,
     empty: refused ? 'No clients have been refused.' : 'No clients have disconnected.',
@@ -85,7 +85,7 @@ function visitors(refused) {
         draw: (v) => v.reasons.map((r, i) => h('div', { class: i > 0 ? 'quiet' : '' }, reasonText(r), v.reasons.length > 1 && ` (${count(r.count)})`)),
       },
       { title: 'Count', kind: 'number', text: (v) => count(refused ? v.refusals : v.connections) },
-      when('Last', (/** @type {Visitor} */ v) => last(v)?.last),
+      when('Last', (/** @type {ConnectionSummary} */ v) => last(v)?.last),
       { title: 'User', kind: 'word wide', text: (v) => (last(v)?.username ? visible(last(v)?.username) : '–') },
       { title: 'Address', kind: 'word wide', text: (v) => last(v)?.remote ?? '–' },
     ],
@@ -93,7 +93,7 @@ function visitors(refused) {
   };
 }
 
-export const [refusals, ends] = [visitors(true), visitors(false)];
+export const [refusals, ends] = [connectionSummaries(true), connectionSummaries(false)];
 
 /**
  * Filters a short list to the rows that contain a string in any value.
@@ -135,13 +135,13 @@ export const changes = {
   find: async (search, limit, signal) => (await get('changes', { search, limit, published: search ? '' : 'false' }, signal)).changes,
 };
 
-/** @typedef {{at: string, name?: string, from: string, method: string, path: string, status: number}} Stranger */
+/** @typedef {{at: string, name?: string, from: string, method: string, path: string, status: number}} FailedLogin */
 
-/** @type {Kind<Stranger>} */
-export const strangers = {
+/** @type {Kind<FailedLogin>} */
+export const failedLogins = {
   label: 'Failed logins', hint: 'User or address', empty: 'No failed logins to the dashboard or the API.', key: (s) => s.at + s.from,
   columns: [
-    when('Time', (/** @type {Stranger} */ s) => s.at), { title: 'User', kind: 'word', text: (s) => visible(s.name ?? '–') },
+    when('Time', (/** @type {FailedLogin} */ s) => s.at), { title: 'User', kind: 'word', text: (s) => visible(s.name ?? '–') },
     { title: 'Address', text: (s) => s.from }, { title: 'Request', kind: 'word wide', text: (s) => `${s.method} ${visible(s.path)}` },
   ],
   find: async (search, limit, signal) => having((await get('logins/refused', { limit: search ? most : limit }, signal)).refused, search),

@@ -124,7 +124,7 @@
  * @typedef {{refused: boolean, reason?: string, count: number, first: string, last: string, username?: string, remote?: string}} Reason
  */
 
-/** @typedef {{client_id: string, connections: number, refusals: number, reasons: Reason[]}} Visitor */
+/** @typedef {{client_id: string, connections: number, refusals: number, reasons: Reason[]}} ConnectionSummary */
 
 /**
  * A bridge to another system.

@@ -60,14 +60,14 @@ export function client({ root, rest, signal, may }) {
     queue.update(messageFacts(found));
   });
   every(5000, signal, async () => {
-    const [subs, connections, visitors] = await Promise.all([
+    const [subs, connections, connectionSummaries] = await Promise.all([
       get('subscriptions', { client_id: id, limit: 200 }, signal), get('connections/ended', { client_id: id, limit: 10 }, signal),
       get('connections/clients', { client_id: id }, signal),
     ]);
     subscriptions.table.update(subs.subscriptions, 'This client has no subscriptions, so it receives no messages.');
     ended.update(connections.connections, 'No previous connections recorded.');
-    reasons.update(visitors.clients[0]?.reasons ?? []);
-    tally.hidden = visitors.clients.length === 0;
+    reasons.update(connectionSummaries.clients[0]?.reasons ?? []);
+    tally.hidden = connectionSummaries.clients.length === 0;
   });
 }
 

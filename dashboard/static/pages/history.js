@@ -1,13 +1,13 @@
 // The Connection log page: disconnects, refused clients, past alarms, changes and failed logins.
 
 import { h, put } from '../dom.js';
-import { alarms, changes, ends, pastList, refusals, strangers } from '../past.js';
+import { alarms, changes, ends, pastList, refusals, failedLogins } from '../past.js';
 import { remember, to } from '../route.js';
 
 /** @type {{name: string, kind: import('../past.js').Kind<any>, admin?: boolean}[]} */
 const lists = [
   { name: 'connections', kind: ends }, { name: 'refused', kind: refusals }, { name: 'alarms', kind: alarms },
-  { name: 'changes', kind: changes, admin: true }, { name: 'logins', kind: strangers, admin: true },
+  { name: 'changes', kind: changes, admin: true }, { name: 'logins', kind: failedLogins, admin: true },
 ];
 
 /** @param {import('../main.js').View} view */
