@@ -48,7 +48,9 @@ func lingering(t *testing.T, seed uint64, mode string) {
 		x.gatherer.collector.Remove()
 	}
 	_ = x.server.DeleteSession(mqtt.CollectorPrefix + "gatherer") // also that of an earlier server
-	advance(10 * time.Minute)
+	// After a failed commit, shared bodies are left to the store's garbage collection. While they were still
+	// referenced, its interval has grown to the maximum of one hour.
+	advance(time.Hour + 10*time.Minute)
 	x.check()
 	for _, kind := range "sqmwuid" {
 		if n := x.disk.count(t, byte(kind)); n != 0 {
