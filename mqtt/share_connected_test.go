@@ -66,7 +66,7 @@ func TestConnectedMembers(t *testing.T) {
 	}
 }
 
-// BenchmarkSharePickMostlyOffline has one member connected, and many that are away.
+// BenchmarkSharePickMostlyOffline has one connected subscriber and many offline ones.
 func BenchmarkSharePickMostlyOffline(b *testing.B) {
 	for _, away := range []int{10, 500, 5000} {
 		b.Run(fmt.Sprint("away=", away), func(b *testing.B) {

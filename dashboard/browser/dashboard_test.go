@@ -350,7 +350,7 @@ func TestBrokerComesBack(t *testing.T) {
 	b.stop()
 	p.see("[role=alert]", "is unreachable")
 	b.start()
-	p.gone("[role=alert]", "is unreachable") // and the login goes on
+	p.gone("[role=alert]", "is unreachable") // and the user stays logged in
 	p.see("h1", "Server")
 	p.see("main", "ready")
 }

@@ -161,7 +161,7 @@ func TestSourceRecords(t *testing.T) {
 	r.expect("committed", "last")
 }
 
-// TestSourceResumes has things happen to a topic while its source is away.
+// TestSourceResumes changes a topic while its source is stopped.
 func TestSourceResumes(t *testing.T) {
 	t.Parallel()
 	r := newReading(t, bridgetest.NewDisk().Options(t))

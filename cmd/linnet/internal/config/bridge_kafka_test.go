@@ -15,7 +15,7 @@ func TestBridgesToOthers(t *testing.T) {
 		},
 		{"a payload", `kafka: {brokers: ['k:9092'], payload: '{"t":${payload.temp}}'}`, ""},
 		{"no port", `kafka: {brokers: [k]}`, `"k" is not valid; use addresses such as kafka1:9092`},
-		{"a port that is no number", `kafka: {brokers: ['k:kafka']}`, `"k:kafka" is not valid; use addresses such as kafka1:9092`},
+		{"non-numeric port", `kafka: {brokers: ['k:kafka']}`, `"k:kafka" is not valid; use addresses such as kafka1:9092`},
 		{"port 0", `rabbitmq: {addresses: ['r:0'], username: u}`, `"r:0" is not valid; use addresses such as rabbit1:5672`},
 		{"no brokers", `kafka: {topic: a}`, "kafka.brokers: at least one address is required"},
 		{"payload and format", `kafka: {brokers: ['k:9092'], payload: x, format: json}`, "kafka.payload: set either payload or format"},
