@@ -29,7 +29,7 @@ func commit(t *testing.T, c *kv.Committer, key string) {
 	}
 }
 
-// Those who wait for each answer share syncs, though they come one after the other.
+// Submitters that wait for each result share syncs, even though they arrive one after the other.
 func TestCommitDelay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -58,9 +58,8 @@ func TestCommitDelay(t *testing.T) {
 	})
 }
 
-// Nobody waits for company that does not come longer than a sync takes, and for none at
-// all when he was alone before.
-func TestCommitterWaitsInVainOnce(t *testing.T) {
+// After a burst, two lone commits are delayed by at most the duration of a sync, and later ones not at all.
+func TestCommitDelayEndsAfterABurst(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		disk time.Duration
@@ -73,6 +72,8 @@ func TestCommitterWaitsInVainOnce(t *testing.T) {
 			var carried []int
 			c := start(t, once(slowDisk(tc.disk, &carried)), kv.Options{})
 			var wg sync.WaitGroup
+			wg.Go(func() { commit(t, c, "first") })
+			synctest.Wait() // the disk is busy, so the others all go into the next sync
 			for i := range 20 {
 				wg.Go(func() { commit(t, c, fmt.Sprint(i)) })
 			}
