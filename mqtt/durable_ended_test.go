@@ -288,14 +288,17 @@ func TestManyMovesWhileTheStoreIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("ends", sharedT, 1)
+		sc.offline("stays", "own", 1)
 		const n = 10_500
 		for i := range n {
 			if err := sc.Publish("t", fmt.Append(nil, "m", i), false, 1); err != nil {
 				t.Fatal(err)
 			}
 		}
-		synctest.Wait() // nobody looks for another member any more: messages might come before the SUBACK
-		sc.offline("stays", sharedT, 1)
+		// It joins while offline, because a connected subscriber would get the messages at once.
+		if _, err := sc.SubscribeClient("stays", []packets.Subscription{{Filter: sharedT, QoS: 1}}, 0); err != nil {
+			t.Fatal(err)
+		}
 		advance(time.Second)
 		sc.fail(kv.ErrNoSpace)
 		sc.endSession("ends")
