@@ -40,8 +40,9 @@ func TestRules(t *testing.T) {
 	const attack = `<img src=x onerror=window.hacked=1>`
 	b := startBroker(t, "--config", configured(t, greenhouseRules))
 	p := logIn(t, b)
+	p.until("no clients but two rules", `/^Connected clients\s+0\s+plus 2 internal/.test(all('.tile')[0]?.innerText)`)
 	p.click("Rules")
-	p.see(".state", "Healthy. All 2 rules are running")
+	p.see(".state", "Healthy. Both rules are running")
 	p.see(".card", "payload.value > 22")
 	p.see(".card", "No messages yet")
 	b.api("POST", "publish", `{"topic":"greenhouse/`+attack+`/climate/temperature","payload":"{\"value\":31}"}`, nil)

@@ -30,7 +30,7 @@ export function overview(view) {
     new Chart('Messages per second', [
       { name: 'in', value: (p) => p.messages_received_rate }, { name: 'out', value: (p) => p.messages_sent_rate },
     ], rate),
-    new Chart('Connected clients', [{ name: 'clients', value: (p) => p.clients_connected }], count),
+    new Chart('Clients, including internal', [{ name: 'clients', value: (p) => p.clients_connected }], count),
     new Chart('Delivery latency', [
       { name: 'p99', value: (p) => p.hand_over.p99_seconds }, { name: 'median', value: (p) => p.hand_over.p50_seconds },
     ], duration),
@@ -87,6 +87,7 @@ export function overview(view) {
     const behind = stats.queued > 0 ? (await get('clients', { sort: 'queued', limit: 3 }, signal)).clients : [];
     put(state, concerns(health.reasons, alarms.alarms, recent.points, behind));
   });
+  every(10_000, signal, async () => figures.exclude(await countInternal(signal))); // less often, since it scans all sessions
   every(60_000, signal, async () => {
     const stats = await get('stats', {}, signal);
     figures.compare(stats, (await get('stats/series', { resolution: '1m', since: earlier(stats, 3660) }, signal)).points[0]);
@@ -99,6 +100,26 @@ export function overview(view) {
     const found = await get('stats/clients', { limit: 8 }, signal);
     busy.update(found.clients, found.seconds ? 'No clients are sending or receiving messages.' : 'Measuring…');
   });
+}
+
+/**
+ * How much the broker's own sessions, such as bridges and rules, add to clients_connected and sessions_offline.
+ * @param {AbortSignal} signal
+ */
+async function countInternal(signal) {
+  const internal = { connected: 0, offline: 0 };
+  let cursor = '';
+  do {
+    /** @type {{clients: Client[], next?: string}} */
+    const page = await get('clients', { search: 'linnet:', limit: 1000, cursor }, signal);
+    for (const c of page.clients) {
+      if (!c.client_id.startsWith('linnet:')) continue; // the search also matches usernames and substrings
+      if (!c.connected) internal.offline++;
+      else if (!c.client_id.startsWith('linnet:member:')) internal.connected++; // clients_connected omits links between members
+    }
+    cursor = page.next ?? '';
+  } while (cursor);
+  return internal;
 }
 
 /**
@@ -163,8 +184,22 @@ function tiles() {
   };
   /** @type {Point | undefined} */
   let hourAgo;
+  let internal = { connected: 0, offline: 0 };
+  /** @type {{clients_connected: number, sessions_offline: number} | undefined} */
+  let totals;
+  function showClients() {
+    if (!totals) return;
+    const before = hourAgo ? `${count(hourAgo.clients_connected)}${internal.connected ? ' in total' : ''} an hour ago`
+      : `${count(Math.max(0, totals.sessions_offline - internal.offline))} offline`;
+    show('clients', count(Math.max(0, totals.clients_connected - internal.connected)), internal.connected ? `plus ${count(internal.connected)} internal · ${before}` : before);
+  }
   return {
     element,
+    /** @param {typeof internal} counts */
+    exclude(counts) {
+      internal = counts;
+      showClients();
+    },
     /** @param {{at: string}} stats @param {Point | undefined} point */
     compare(stats, point) { hourAgo = point && Date.parse(stats.at) - Date.parse(point.at) > 3_000_000 ? point : undefined; },
     /** @param {any} stats @param {any} store */
@@ -178,8 +213,8 @@ function tiles() {
     update(stats, minute) {
       const now = minute.at(-1);
       if (!now) return;
-      const before = hourAgo ? `${count(hourAgo.clients_connected)} an hour ago` : `${count(stats.sessions_offline)} offline`;
-      show('clients', count(stats.clients_connected), before);
+      totals = stats;
+      showClients();
       show('in', `${rate(now.messages_received_rate)}/s`, `${bytes(now.bytes_received_rate)}/s`);
       show('out', `${rate(now.messages_sent_rate)}/s`, `${bytes(now.bytes_sent_rate)}/s`);
       show('waiting', count(stats.queued), 'messages in queues');

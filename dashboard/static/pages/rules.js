@@ -67,7 +67,7 @@ function summary(list, total) {
   if (list.length === 0) return h('p', {}, 'No rules are enabled.');
   const concerns = list.flatMap((r) => trouble(r).map((text) => h('li', { class: 'warn' }, `${r.name} ${text}`)));
   if (concerns.length > 0) return h('ul', {}, concerns);
-  return h('p', { class: 'good' }, `Healthy. ${list.length === 1 ? 'The rule is running' : `All ${list.length} rules are running`} without a significant backlog.`);
+  return h('p', { class: 'good' }, `Healthy. ${list.length === 1 ? 'The rule is running' : `${list.length === 2 ? 'Both' : `All ${list.length}`} rules are running`} without a significant backlog.`);
 }
 
 /** @param {Rule} r */

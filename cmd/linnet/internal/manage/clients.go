@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // clientEntry is a client as the API describes it.
@@ -111,10 +112,16 @@ func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams,
 	return printPages(ctx, api, std, pages{"/clients", "clients", query, f.limit}, newTable(std.Out, f.json, columns...), cells)
 }
 
+// isInternal reports whether the session belongs to the broker itself. No client can connect with such an ID.
+func (c *clientEntry) isInternal() bool { return strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix) }
+
 func (c *clientEntry) cells() []string {
 	state, since := "offline", c.DisconnectedAt
 	if c.Connected {
 		state, since = "connected", c.ConnectedAt
+	}
+	if c.isInternal() {
+		state += " (internal)"
 	}
 	return []string{
 		c.ClientID, c.Username, state, ago(since), c.Protocol, c.Remote, digits(c.Subscriptions), digits(c.Queued),

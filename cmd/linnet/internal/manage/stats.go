@@ -18,6 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/internal/bytesize"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // showObject prints the fields of a JSON object, one on each line.
@@ -91,7 +92,7 @@ func newStats(std cli.Streams) *cobra.Command {
 			case all || f.json:
 				err = showObject(std.Out, f.json, raw)
 			default:
-				err = showStatsSummary(std, raw)
+				err = showStatsSummary(std, raw, countInternal(ctx, api, query))
 			}
 			lacks := map[string]error{}
 			addOmissions(lacks, raw)
@@ -129,7 +130,41 @@ type statsSummary struct {
 	Panics           int64            `json:"panics"`
 }
 
-func showStatsSummary(std cli.Streams, raw json.RawMessage) error {
+// internalCounts is how much the broker's own sessions add to clients_connected and sessions_offline.
+type internalCounts struct{ connected, offline int64 }
+
+// countInternal counts the broker's own sessions on the members that the query of /stats selects. It returns
+// nil if they cannot be listed, which must not prevent the summary.
+func countInternal(ctx context.Context, api *apiClient, statsQuery url.Values) *internalCounts {
+	query := maps.Clone(statsQuery)
+	query.Set("search", mqtt.CollectorPrefix)
+	query.Set("limit", digits(pageSize))
+	var n internalCounts
+	for {
+		var page struct {
+			Clients []clientEntry `json:"clients"`
+			Next    string        `json:"next"`
+		}
+		if api.call(ctx, http.MethodGet, "/clients", query, nil, &page) != nil {
+			return nil
+		}
+		for i := range page.Clients {
+			switch c := &page.Clients[i]; {
+			case !c.isInternal(): // the search also matches usernames and substrings
+			case !c.Connected:
+				n.offline++
+			case !strings.HasPrefix(c.ClientID, mqtt.MemberPrefix): // clients_connected omits links between members
+				n.connected++
+			}
+		}
+		if page.Next == "" {
+			return &n
+		}
+		query.Set("cursor", page.Next)
+	}
+}
+
+func showStatsSummary(std cli.Streams, raw json.RawMessage, internal *internalCounts) error {
 	var s statsSummary
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return err
@@ -144,8 +179,17 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage) error {
 	line("version", s.Version)
 	line("uptime", uptimeText(s.UptimeSeconds))
 	line("members", strings.Join(s.Members, ", "))
-	line("clients", fmt.Sprintf("%d connected (peak %d), %s; includes bridges and rules",
-		s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session")))
+	clients := fmt.Sprintf("%d connected (peak %d), %s", s.ClientsConnected, s.ClientsMaximum, plural(s.SessionsOffline, "offline session"))
+	switch {
+	case internal == nil:
+		line("clients", clients+"; includes bridges and rules")
+	case *internal == internalCounts{}:
+		line("clients", clients)
+	default: // the counts come from two requests, so a difference can be negative
+		line("clients", fmt.Sprintf("%d connected (peak %d including internal), %s", max(0, s.ClientsConnected-internal.connected),
+			s.ClientsMaximum, plural(max(0, s.SessionsOffline-internal.offline), "offline session")))
+		line("internal", fmt.Sprintf("%d connected, %d offline (the broker's own sessions, such as bridges and rules)", internal.connected, internal.offline))
+	}
 	line("subscriptions", digits(s.Subscriptions))
 	line("retained", fmt.Sprintf("%s (%s), including $SYS topics", plural(s.Retained, "message"), size(s.RetainedBytes)))
 	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped))
