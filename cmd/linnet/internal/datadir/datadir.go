@@ -32,6 +32,10 @@ func Open(path string) (*Dir, error) {
 	}
 	name := filepath.Join(path, "lock")
 	lock, err := lockFile(name)
+	for i := 0; i < lockRetries && errors.Is(err, ErrLocked); i++ {
+		time.Sleep(lockRetryInterval)
+		lock, err = lockFile(name)
+	}
 	if errors.Is(err, ErrLocked) {
 		return nil, &inUseError{path, Holder(name)}
 	}
@@ -39,8 +43,19 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("cannot lock data directory %s: %w; make it writable for this user, or choose another with --data", path, cli.PlainPath(err))
 	}
 	_ = writePID(lock) // may fail on a full disk; others then report "another process"
+	_ = Forget(path)   // left by a crash; Announce reports a file that cannot be removed
 	return &Dir{path, lock}, nil
 }
+
+// Open retries the lock because Unlocked holds it for a moment.
+const (
+	lockRetries       = 20
+	lockRetryInterval = 10 * time.Millisecond
+)
+
+// Unlocked reports whether it is certain that no process has a directory open. It is false if the lock file
+// is missing or cannot be tested.
+func Unlocked(path string) bool { return canLockShared(filepath.Join(path, "lock")) }
 
 // inUseError says who uses a data directory.
 type inUseError struct{ path, holder string }
@@ -86,7 +101,7 @@ func (d *Dir) Close() error {
 const reopenTime = 2 * time.Second
 
 // MayBeInUse reports whether a process has a directory open, or has closed it so recently that it may be
-// restarting. It is also true after a crash. It does not try the lock, which could make a starting broker fail.
+// restarting. It is also true after a crash. It does not try the lock, so it is safe to poll.
 func MayBeInUse(path string) bool {
 	info, err := os.Stat(filepath.Join(path, "lock"))
 	return err == nil && (info.Size() > 0 || time.Since(info.ModTime()).Abs() < reopenTime)

@@ -27,6 +27,16 @@ func lockFile(name string) (*os.File, error) {
 	return nil, err
 }
 
+// canLockShared reports whether a file exists and is not locked by lockFile.
+func canLockShared(name string) bool {
+	file, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // releases the lock; read-only, so the error does not matter
+	return syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == nil
+}
+
 // OwnedByUs refuses a credentials file planted by another user, who would know
 // them. That can happen in a directory that others may write to, or once owned.
 func OwnedByUs(path string) error {

@@ -27,5 +27,21 @@ func lockFile(name string) (*os.File, error) {
 	return os.NewFile(uintptr(handle), name), nil
 }
 
+// canLockShared reports whether a file exists and is not locked by lockFile. Opening a file without
+// FILE_SHARE_WRITE fails while it is open for writing.
+func canLockShared(name string) bool {
+	path, err := syscall.UTF16PtrFromString(name)
+	if err != nil {
+		return false
+	}
+	handle, err := syscall.CreateFile(path, syscall.GENERIC_READ,
+		syscall.FILE_SHARE_READ, nil, syscall.OPEN_EXISTING, syscall.FILE_ATTRIBUTE_NORMAL, 0)
+	if err != nil {
+		return false
+	}
+	_ = syscall.CloseHandle(handle) // read-only, so the error does not matter
+	return true
+}
+
 // OwnedByUs accepts every file: the directory's access list decides.
 func OwnedByUs(string) error { return nil }

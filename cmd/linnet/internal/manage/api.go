@@ -106,7 +106,7 @@ func (c *apiClient) resolve(ctx context.Context) error {
 		case next.unresolved == nil:
 			c.base, c.secret, c.http, c.unresolved = next.base, next.secret, next.http, nil
 		case !datadir.MayBeInUse(c.dataDir):
-			return fmt.Errorf("no broker is running with the data directory %s; %s", c.dataDir, noBrokerRemedy)
+			return c.noBroker()
 		case time.Now().After(end) || !retry.Wait(ctx.Done(), restartPollInterval):
 			return fmt.Errorf("no management API is recorded in the data directory %s: the broker is stopped or still starting, "+
 				"or its API is disabled; check its log, or pass --api", c.dataDir)
@@ -116,6 +116,10 @@ func (c *apiClient) resolve(ctx context.Context) error {
 }
 
 const noBrokerRemedy = "start one, or pass --data or --api"
+
+func (c *apiClient) noBroker() error {
+	return fmt.Errorf("no broker is running with the data directory %s; %s", c.dataDir, noBrokerRemedy)
+}
 
 // unreachable explains a request that got no response.
 func (c *apiClient) unreachable(err error) error {
@@ -237,6 +241,10 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 func (c *apiClient) open(ctx context.Context, method, path string, query url.Values, body io.Reader, kind string) (io.ReadCloser, error) {
 	if err := c.resolve(ctx); err != nil {
 		return nil, err
+	}
+	// A crash leaves the URL in the data directory, and another program may now listen there.
+	if c.secret != "" && c.dataDir != "" && datadir.Unlocked(c.dataDir) {
+		return nil, c.noBroker()
 	}
 	target := c.base + "/api/v1" + path
 	if len(query) > 0 {

@@ -2,12 +2,14 @@ package manage
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +50,46 @@ func TestSecretIsSentOnlyToTheRecordedURL(t *testing.T) {
 		if err := c.call(t.Context(), http.MethodGet, "/stats", nil, nil, nil); err == nil || !strings.Contains(err.Error(), "no broker is running") {
 			t.Errorf("error %v", err)
 		}
+	}
+}
+
+func TestSecretIsNotSentAfterACrash(t *testing.T) {
+	f := stoppedBroker(t)
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
+	defer server.Close()
+	dir, err := datadir.Open(f.data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := datadir.Announce(f.data, server.Listener.Addr().String(), ""); err != nil {
+		t.Fatal(err)
+	}
+	call := func() error {
+		c, err := f.client()
+		if err != nil {
+			return err
+		}
+		return c.call(t.Context(), http.MethodGet, "/stats", nil, nil, nil)
+	}
+	if err := errors.Join(call(), dir.Close()); err != nil { // like a crash, Close releases the lock and leaves the URL
+		t.Fatal(err)
+	}
+	if err := call(); err == nil || !strings.Contains(err.Error(), "no broker is running") || requests.Load() != 1 {
+		t.Errorf("error %v after %d requests", err, requests.Load())
+	}
+	f.url = server.URL
+	if err := call(); err != nil {
+		t.Errorf("with --api: %v", err)
+	}
+
+	// The next process that locks the directory must not make the stale URL look valid.
+	if dir, err = datadir.Open(f.data); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = dir.Close() }()
+	if _, err := os.Stat(filepath.Join(f.data, datadir.URLFile)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the stale URL was not removed: %v", err)
 	}
 }
 
