@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -27,9 +28,15 @@ const (
 		"- The *Applied on* column shows whether a change takes effect on a [reload](configuration.md#reload) or requires a restart.\n"
 )
 
-// WriteDocs writes the page with all keys and the JSON Schema.
-func WriteDocs(dir string) error {
-	for name, text := range map[string]string{docsPage: Markdown(), docsSchema: Schema()} {
+// WriteDocs writes the page with all keys and the JSON Schema. dir must contain the pages that it links to.
+func WriteDocs(dir string) error { return writeDocs(dir, os.DirFS(dir)) }
+
+func writeDocs(dir string, linked fs.FS) error {
+	page, err := withTitles(Markdown(), linked)
+	if err != nil {
+		return fmt.Errorf("write documentation: %w", err)
+	}
+	for name, text := range map[string]string{docsPage: page, docsSchema: Schema()} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return fmt.Errorf("write documentation: %w", err)
 		}

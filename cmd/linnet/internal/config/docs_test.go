@@ -11,7 +11,7 @@ import (
 func TestDocsAreCurrent(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := WriteDocs(dir); err != nil {
+	if err := writeDocs(dir, os.DirFS("../../../../docs")); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{docsPage, docsSchema} {

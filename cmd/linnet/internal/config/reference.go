@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"io/fs"
 	"regexp"
 	"strings"
 )
@@ -130,6 +131,27 @@ var pages = regexp.MustCompile(`docs/([\w-]+\.md)`)
 // escape keeps a string from being taken for Markdown, and makes links of the pages it names.
 func escape(text string) string {
 	return pages.ReplaceAllString(strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "<", "&lt;").Replace(text), "[$1]($1)")
+}
+
+// fileLinks matches the links that escape creates.
+var fileLinks = regexp.MustCompile(`\[[\w-]+\.md\]\(`)
+
+// withTitles replaces file names in link text with the titles of those pages, which it reads from docs.
+func withTitles(page string, docs fs.FS) (string, error) {
+	for _, link := range fileLinks.FindAllString(page, -1) {
+		name := strings.Trim(link, "[](")
+		text, err := fs.ReadFile(docs, name)
+		if err != nil {
+			return "", err
+		}
+		line, _, _ := strings.Cut(string(text), "\n")
+		title, ok := strings.CutPrefix(strings.TrimSpace(line), "# ")
+		if !ok {
+			return "", fmt.Errorf("%s does not start with a title", name)
+		}
+		page = strings.ReplaceAll(page, link, "["+title+"](")
+	}
+	return page, nil
 }
 
 // Lookup lists a key and those below it; "" means all. The numbers of lists may
