@@ -25,7 +25,7 @@ export function keptOf(topic, signal, admin) {
     await attempt(async () => `${counted((await send('DELETE', 'history', { query: { filter: topic } })).deleted, 'message')} deleted.`);
     refresh();
   };
-  const element = h('div', { hidden: true },
+  const element = h('div', { class: 'cards', hidden: true },
     h('section', { class: 'card' }, h('h2', {}, 'Message history'), state,
       h('div', { class: 'bar' }, period, field, download, admin && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete history'))),
     chart.element);

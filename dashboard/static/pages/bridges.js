@@ -66,7 +66,7 @@ function summary(list, refused, sources) {
   }
   const concerns = list.filter((b) => b.paused || !working(b) || fullness(b) >= 0.5);
   const idle = sources.filter((s) => !s.connected);
-  const answering = list.length === 1 ? ' The target is connected.' : ` All ${list.length} targets are connected.`;
+  const answering = list.length === 1 ? ' The target is connected.' : ` ${list.length === 2 ? 'Both' : `All ${list.length}`} targets are connected.`;
   if (concerns.length + kept.length + idle.length === 0) return h('p', { class: 'good' }, `Healthy.${list.length > 0 ? answering : ''}`);
   return h('ul', {}, concerns.map((b) => h('li', { class: working(b) || b.paused ? 'warn' : 'bad' }, `${b.name} ${trouble(b)}`)),
     kept.map((c) => h('li', { class: 'warn' }, `${c.name} has ${counted(c.messages, 'message')} in its dead-letter queue.`)),

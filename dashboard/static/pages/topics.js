@@ -159,7 +159,7 @@ export function topics({ root, query, signal, may }) {
     draw();
     note.textContent = [
       sampled > 1 && `Sampling 1 in ${sampled} messages, so values may be stale and rates are estimates.`,
-      cut > 0 && `Some topics are hidden: each branch shows its first ${pageSize} and its ${pageSize} busiest entries. Enter a topic to open it.`,
+      cut > 0 && `Some topics are not shown. Each branch lists only the first ${pageSize} topics and the ${pageSize} busiest. To open another topic, enter its name above.`,
     ].filter(Boolean).join(' ');
   });
   select(selected);
