@@ -47,15 +47,23 @@ func Open(path string) (*Dir, error) {
 	return &Dir{path, lock}, nil
 }
 
-// Open retries the lock because Unlocked holds it for a moment.
+// Open retries the lock because Crashed holds it for a moment.
 const (
 	lockRetries       = 20
 	lockRetryInterval = 10 * time.Millisecond
 )
 
-// Unlocked reports whether it is certain that no process has a directory open. It is false if the lock file
-// is missing or cannot be tested.
-func Unlocked(path string) bool { return canLockShared(filepath.Join(path, "lock")) }
+// Crashed reports whether the last process that opened a directory has exited without closing it. It is false
+// between the two instances of a restart or an upgrade, and if the lock cannot be tested.
+func Crashed(path string) bool {
+	lock, err := lockShared(filepath.Join(path, "lock"))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = lock.Close() }() // read-only, so the error does not matter
+	info, err := lock.Stat()
+	return err == nil && info.Size() > 0
+}
 
 // inUseError says who uses a data directory.
 type inUseError struct{ path, holder string }
@@ -93,7 +101,7 @@ func Holder(name string) string {
 // Close releases the directory. The file stays: removing it would let two
 // processes lock two files of the same name.
 func (d *Dir) Close() error {
-	_ = d.lock.Truncate(0) // only MayBeInUse depends on it
+	_ = d.lock.Truncate(0) // for MayBeInUse and Crashed
 	return d.lock.Close()
 }
 

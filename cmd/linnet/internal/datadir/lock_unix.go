@@ -27,14 +27,16 @@ func lockFile(name string) (*os.File, error) {
 	return nil, err
 }
 
-// canLockShared reports whether a file exists and is not locked by lockFile.
-func canLockShared(name string) bool {
+// lockShared opens a file for reading, unless lockFile has locked it. lockFile fails until it is closed.
+func lockShared(name string) (*os.File, error) {
 	file, err := os.Open(name)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	defer func() { _ = file.Close() }() // releases the lock; read-only, so the error does not matter
-	return syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == nil
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }
 
 // OwnedByUs refuses a credentials file planted by another user, who would know

@@ -27,20 +27,19 @@ func lockFile(name string) (*os.File, error) {
 	return os.NewFile(uintptr(handle), name), nil
 }
 
-// canLockShared reports whether a file exists and is not locked by lockFile. Opening a file without
+// lockShared opens a file for reading, unless lockFile has locked it: opening a file without
 // FILE_SHARE_WRITE fails while it is open for writing.
-func canLockShared(name string) bool {
+func lockShared(name string) (*os.File, error) {
 	path, err := syscall.UTF16PtrFromString(name)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	handle, err := syscall.CreateFile(path, syscall.GENERIC_READ,
 		syscall.FILE_SHARE_READ, nil, syscall.OPEN_EXISTING, syscall.FILE_ATTRIBUTE_NORMAL, 0)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	_ = syscall.CloseHandle(handle) // read-only, so the error does not matter
-	return true
+	return os.NewFile(uintptr(handle), name), nil
 }
 
 // OwnedByUs accepts every file: the directory's access list decides.

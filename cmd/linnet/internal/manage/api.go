@@ -243,7 +243,7 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 		return nil, err
 	}
 	// A crash leaves the URL in the data directory, and another program may now listen there.
-	if c.secret != "" && c.dataDir != "" && datadir.Unlocked(c.dataDir) {
+	if c.secret != "" && c.dataDir != "" && datadir.Crashed(c.dataDir) {
 		return nil, c.noBroker()
 	}
 	target := c.base + "/api/v1" + path

@@ -72,10 +72,13 @@ func TestSecretIsNotSentAfterACrash(t *testing.T) {
 		}
 		return c.call(t.Context(), http.MethodGet, "/stats", nil, nil, nil)
 	}
-	if err := errors.Join(call(), dir.Close()); err != nil { // like a crash, Close releases the lock and leaves the URL
+	if err := errors.Join(call(), dir.Close(), call()); err != nil { // a restart also closes the directory for a moment
 		t.Fatal(err)
 	}
-	if err := call(); err == nil || !strings.Contains(err.Error(), "no broker is running") || requests.Load() != 1 {
+	if err := os.WriteFile(filepath.Join(f.data, "lock"), []byte("1\n"), 0o600); err != nil { // a crash leaves the process ID
+		t.Fatal(err)
+	}
+	if err := call(); err == nil || !strings.Contains(err.Error(), "no broker is running") || requests.Load() != 2 {
 		t.Errorf("error %v after %d requests", err, requests.Load())
 	}
 	f.url = server.URL
