@@ -327,8 +327,12 @@ func (u *inflight) finish(err error) {
 // refuse counts and logs a message that the target does not accept, and dead-letters it.
 func (c *forwarder) refuse(a *pendingDeadLetter) {
 	if refused, isNews := c.bridge.stats.target.Refuse(a.ack); isNews {
-		c.bridge.log.Warn("target rejected message; message dead-lettered",
-			"topic", a.Message.Topic, "client_id", a.Message.ClientID, "refused", refused, "err", a.ack)
+		log := c.bridge.log.With("topic", a.Message.Topic, "client_id", a.Message.ClientID, "refused", refused, "err", a.ack)
+		if isMalformed(a.ack) {
+			log.Warn("cannot convert message for target; message dead-lettered")
+		} else {
+			log.Warn("target rejected message; message dead-lettered")
+		}
 	}
 	c.deadLetter(a)
 }

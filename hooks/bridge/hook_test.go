@@ -239,6 +239,18 @@ func TestBridgeBypassesACLAndCannotBeTakenOver(t *testing.T) {
 	})
 }
 
+// The log does not blame the target for a message that never reached it.
+func TestMalformedMessageIsLogged(t *testing.T) {
+	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
+		to, log := &target{refuse: bridge.Malformed(errors.New("not JSON"))}, new(bytes.Buffer)
+		b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: to, Logger: slog.New(slog.NewTextHandler(log, nil))})
+		dial(t, mqtttest.NewServerWith(t, options, b), "device").Publish("t", "x", 1, false)
+		if got := len(to.topics()); got != 1 || !strings.Contains(log.String(), "cannot convert message") || strings.Contains(log.String(), "rejected") {
+			t.Errorf("%d malformed messages are in the log as\n%s", got, log)
+		}
+	})
+}
+
 func TestPauseAndRefusal(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
 		to, log := &target{refuse: errors.New("no such table")}, new(bytes.Buffer)

@@ -98,7 +98,7 @@ func (s *Sender) explain(a *response) error {
 
 // remedies suggests a fix for some status codes.
 var remedies = map[int]string{
-	0:                            "; start the endpoint, or correct url", // no response
+	0:                            "; check that the service is running and that the url setting is correct", // no response
 	http.StatusUnauthorized:      "; check the credentials in header and secret",
 	http.StatusForbidden:         "; check the credentials in header and secret",
 	http.StatusNotFound:          "; check url",
