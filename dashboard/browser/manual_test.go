@@ -118,8 +118,8 @@ func TestManualByKeyboard(t *testing.T) {
 	p.see("#results", "queues.policy")
 }
 
-// On a telephone no page scrolls sideways, only tables and code within it.
-func TestManualOnTelephone(t *testing.T) {
+// On a phone no page scrolls sideways, only tables and code within it.
+func TestManualOnPhone(t *testing.T) {
 	t.Parallel()
 	p := openTab(t, site(t)+"index.html")
 	pages := strings.Fields(p.until("the navigation", `[...document.querySelectorAll('nav a')].map((a) => a.href).join(' ')`))

@@ -63,7 +63,7 @@ func TestPictures(t *testing.T) {
 		{"rule", "#/rule/hot", "light", 1280, 560, func() {
 			p.until("an open message", `{ const e = all('.examples summary').slice(1, 6).find((e) => e.innerText.includes('passed')); e?.click(); return Boolean(e); }`)
 		}},
-		{"telephone", "#/overview", "dark", 390, 780, func() { p.see(".state", slowClient) }},
+		{"phone", "#/overview", "dark", 390, 780, func() { p.see(".state", slowClient) }},
 	} {
 		scheme := emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: picture.scheme}})
 		p.run(chromedp.EmulateViewport(picture.width, picture.height), scheme)

@@ -101,6 +101,12 @@ export function visible(name) {
 }
 
 /**
+ * An alarm's text, preceded by its subject unless the text names it.
+ * @param {import('./types.js').Alarm} alarm
+ */
+export const alarmText = ({ subject, text }) => visible(subject && !text.includes(subject) ? `${subject}: ${text}` : text);
+
+/**
  * Truncates a string.
  * @param {string} text
  * @param {number} most

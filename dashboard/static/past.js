@@ -3,7 +3,7 @@
 import { every, get } from './api.js';
 import { h, say } from './dom.js';
 import { clientLink } from './facts.js';
-import { ago, count, date, duration, visible } from './format.js';
+import { ago, alarmText, count, date, duration, visible } from './format.js';
 import { to } from './route.js';
 import { Table } from './table.js';
 
@@ -109,7 +109,7 @@ export const alarms = {
   columns: [
     when('Cleared', (/** @type {import('./types.js').Alarm} */ a) => a.ended),
     { title: 'Duration', kind: 'number wide', text: (a) => duration((Date.parse(a.ended ?? '') - Date.parse(a.since)) / 1000) },
-    { title: 'Alarm', kind: 'fill', text: (a) => visible(a.subject && !a.text.includes(a.subject) ? `${a.subject}: ${a.text}` : a.text) },
+    { title: 'Alarm', kind: 'fill', text: alarmText },
   ],
   find: async (search, _, signal) => having((await get('alarms', {}, signal)).past, search),
 };

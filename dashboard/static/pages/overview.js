@@ -3,7 +3,7 @@
 import { every, get } from '../api.js';
 import { Chart } from '../chart.js';
 import { h, put, say } from '../dom.js';
-import { bytes, count, counted, duration, moment, rate, visible } from '../format.js';
+import { alarmText, bytes, count, counted, duration, moment, rate, visible } from '../format.js';
 import { remember, to, toClient } from '../route.js';
 import { Table } from '../table.js';
 import { members } from './members.js';
@@ -140,7 +140,7 @@ const earlier = (stats, seconds) => new Date(Date.parse(stats.at) - seconds * 10
 function concerns(reasons, alarms, minute, behind) {
   /** @type {HTMLElement[]} */
   const list = reasons.map((reason) => h('li', { class: 'bad' }, `Not ready: ${reason}`));
-  list.push(...alarms.map((a) => h('li', { class: a.critical ? 'bad' : 'warn' }, `${visible(a.text)}, since ${moment(a.since)}. `, h('small', {}, visible(a.help)),
+  list.push(...alarms.map((a) => h('li', { class: a.critical ? 'bad' : 'warn' }, `${a.name === 'silent_client' ? visible(a.text) : alarmText(a)}. `, h('small', {}, `Active since ${moment(a.since)}${a.help ? `; ${visible(a.help)}` : ''}.`),
     a.name === 'silent_client' && a.subject !== undefined && [' Client: ', h('a', { class: 'id', href: toClient(a.subject) }, visible(a.subject)), '.'])));
   const lost = Math.round(minute.reduce((sum, p) => sum + p.messages_dropped_rate, 0));
   if (lost > 0) {

@@ -32,7 +32,7 @@ function node({ signal, may }) {
     const [found, stats, health] = await Promise.all([get('node', {}, signal), get('stats', {}, signal), get('health', {}, signal)]);
     const concerns = [...health.reasons, ...health.warnings];
     list.update([
-      ['Status', h('span', { class: !health.ready ? 'bad' : concerns.length > 0 ? 'warn' : 'good' }, concerns.join('; ') || 'ready')],
+      ['Status', h('span', { class: !health.ready ? 'bad' : concerns.length > 0 ? 'warn' : 'good' }, concerns.length > 0 ? concerns.map((text) => h('div', {}, text)) : 'ready')],
       ['Version', [found.version, found.revision && h('span', { class: 'quiet' }, ` ${found.revision.slice(0, 10)}`)]],
       ['Started', `${date(found.started)} (up ${duration(stats.uptime_seconds)})`],
       ['Host', `${found.hostname}, ${found.platform}, ${counted(found.cpus, 'CPU')}`],
@@ -91,7 +91,7 @@ function machines({ signal, may }) {
       { title: 'State', text: (m) => m.state, draw: (m) => h('span', { class: m.state === 'leads' || m.state === 'follows' ? 'good' : 'bad' }, nodeStates[m.state] ?? m.state) },
       { title: 'Lag', kind: 'number', text: (m) => count(m.behind_entries) },
       { title: 'Free disk space', kind: 'number wide', text: (m) => (m.free_bytes ? bytes(m.free_bytes) : '') },
-      { title: 'Problems', kind: 'fill', text: (m) => visible(m.problems.join('; ')) },
+      { title: 'Problems', kind: 'fill', text: (m) => m.problems.map(visible).join('; ') },
     ],
   }));
   const transfer = h('button', {
