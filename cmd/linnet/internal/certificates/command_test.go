@@ -13,7 +13,7 @@ import (
 )
 
 // What Apple's devices want of a server's certificate: https://support.apple.com/103769
-func TestServerForTelephones(t *testing.T) {
+func TestServerForPhones(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := CreateForServer(cli.Streams{Out: io.Discard}, dir, []string{"192.0.2.7", "box.local"}); err != nil {

@@ -42,7 +42,7 @@ type clientEntry struct {
 }
 
 // clientColumns are the headings for clientEntry.cells.
-var clientColumns = []string{"CLIENT", "USER", "STATE", "SINCE", "MQTT", "REMOTE", "SUBS", "QUEUED", "INFLIGHT", "IN", "OUT", "DROPPED", "DELIVERY", "WHY DROPPED"}
+var clientColumns = []string{"CLIENT", "USER", "STATE", "SINCE", "MQTT", "REMOTE", "SUBS", "QUEUED", "INFLIGHT", "IN", "OUT", "DROPPED", "LATENCY", "DROP REASON"}
 
 // clientFlags select and order clients.
 type clientFlags struct {

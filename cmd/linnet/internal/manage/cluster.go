@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -80,14 +81,21 @@ func allParticipate(s *rest.ClusterState) bool {
 	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
 }
 
+// nodeStates has the standard terms for the states that the API names differently.
+var nodeStates = map[string]string{"leads": "leader", "follows": "follower", "silent": "unreachable"}
+
 func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	if !s.Clustered {
 		return std.Print("this broker is not part of a cluster\n")
 	}
-	t := newTable(std.Out, false, "NODE", "STATE", "RELEASE", "BEHIND", "FREE", "LAST SEEN", "PROBLEMS")
+	t := newTable(std.Out, false, "NODE", "STATE", "VERSION", "LAG (ENTRIES)", "FREE DISK", "LAST SEEN", "PROBLEMS")
 	for i := range s.Machines {
 		m := &s.Machines[i]
-		if err := t.row(nil, m.Address, m.State, m.Release, strconv.FormatUint(m.Behind, 10), bytesize.Format(int64(m.Free)), since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {
+		state, free := cmp.Or(nodeStates[m.State], m.State), bytesize.Format(int64(m.Free))
+		if m.Heard.IsZero() {
+			free = "-" // unknown, since the node has never reported
+		}
+		if err := t.row(nil, m.Address, state, m.Release, strconv.FormatUint(m.Behind, 10), free, since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {
 			return err
 		}
 	}

@@ -1,13 +1,35 @@
 package manage
 
 import (
+	"regexp"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Between two restarts of an upgrade something is to be said of machines, and all must take part.
-func TestHowTheClusterIs(t *testing.T) {
+func TestClusterTable(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	err := showCluster(cli.Streams{Out: &out}, &rest.ClusterState{Clustered: true, Machines: []rest.ClusterMachine{
+		{Address: "a:1", State: "leads", Release: "1.0", Heard: time.Now(), Free: 1 << 30},
+		{Address: "b:1", State: "joining", Release: "1.0", Heard: time.Now(), Behind: 7},
+		{Address: "c:1", State: "silent", Release: "1.0"},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`a:1 +leader +1.0 +0 +1(\.0)? GiB `, `b:1 +joining +1.0 +7 +0 B `, `c:1 +unreachable +1.0 +0 +- `} {
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("no row matches %q in\n%s", want, &out)
+		}
+	}
+}
+
+// During a rolling upgrade, nodes may report problems although all of them participate.
+func TestClusterHealth(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		change      func(s *rest.ClusterState, b *rest.ClusterMachine)

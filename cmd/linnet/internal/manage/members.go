@@ -108,7 +108,7 @@ func showMembers(std cli.Streams, s *rest.MembersState) error {
 	if s.Member == "" {
 		return std.Print("this broker is not configured as a member\n")
 	}
-	t := newTable(std.Out, false, "MEMBER", "STATE", "RELEASE", "CLIENTS", "SUBSCRIPTIONS", "RECEIVED", "SENT", "QUEUED", "INGEST")
+	t := newTable(std.Out, false, "MEMBER", "STATE", "VERSION", "CLIENTS", "SUBSCRIPTIONS", "RECEIVED", "SENT", "QUEUED", "INGEST")
 	var problems strings.Builder
 	for i := range s.Members {
 		m := &s.Members[i]

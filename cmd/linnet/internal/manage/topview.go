@@ -227,7 +227,7 @@ func (v *topView) clients(ctx context.Context, b *strings.Builder) error {
 		return err
 	}
 	fmt.Fprintf(b, "sessions: %s  (m busiest, s slowest, u queues, d dropped)\n", title)
-	t := v.table(b, "CLIENT", "USER", "STATE", "IN/S", "OUT/S", "QUEUED", "INFLIGHT", "DROPPED", "SUBS", "DELIVERY", "SINCE", "REMOTE")
+	t := v.table(b, "CLIENT", "USER", "STATE", "IN/S", "OUT/S", "QUEUED", "INFLIGHT", "DROPPED", "SUBS", "LATENCY", "SINCE", "REMOTE")
 	for i := range list {
 		c := &list[i]
 		cells, rate := c.cells(), rates[c.ClientID]

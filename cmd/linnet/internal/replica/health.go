@@ -62,7 +62,7 @@ func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop fun
 			if bare := s.Spare == 0; bare != warned {
 				warned = bare
 				if bare {
-					log.Warn("cluster cannot tolerate another node failure", "problems", clusterWarnings(s))
+					log.Warn("cluster cannot tolerate another node failure", "problems", strings.Join(clusterWarnings(s), ". "))
 				} else {
 					log.Info("cluster redundancy restored", "spare", s.Spare)
 				}

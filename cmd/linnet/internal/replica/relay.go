@@ -77,8 +77,8 @@ type relayedAddr struct{ net.Addr }
 // who asks a follower to restart, for example, does not mean the leader.
 func (m *Replica) RejectRelayed(ctx context.Context) error {
 	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
-		return fmt.Errorf(`this request would act on the cluster leader %s, not on the node that received it; run "systemctl restart linnet" on that node, `+
-			"or send the request to the leader", m.conf.Address)
+		return fmt.Errorf(`a follower cannot perform this request; restart the follower with "systemctl restart linnet", `+
+			"or run the command on the leader (node %s)", m.conf.Address)
 	}
 	return nil
 }

@@ -165,8 +165,11 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 			return nil, nil, fmt.Errorf("this node would be unable to serve clients as the leader: %w", err)
 		}
 	}
-	leader, _ := m.Leader()
-	log.Info("proxying clients to the cluster leader", "leader", leader)
+	if leader, _ := m.Leader(); leader != "" {
+		log.Info("proxying clients to the cluster leader", "leader", leader)
+	} else {
+		log.Info("proxying clients to the cluster leader as soon as one is known")
+	}
 	if err := p.signalReady(); err != nil {
 		log.Warn("cannot signal readiness", "err", err)
 	}
