@@ -33,7 +33,7 @@ func Open(path string) (*Dir, error) {
 	name := filepath.Join(path, "lock")
 	lock, err := lockFile(name)
 	for i := 0; i < lockRetries && errors.Is(err, ErrLocked); i++ {
-		time.Sleep(lockRetryInterval)
+		time.Sleep(lockRetryInterval) //nolint:forbidigo // a file lock cannot be awaited with a timeout
 		lock, err = lockFile(name)
 	}
 	if errors.Is(err, ErrLocked) {
