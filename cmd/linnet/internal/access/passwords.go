@@ -131,7 +131,10 @@ func (p *passwords) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decis
 		return mqtt.Pass, "", nil
 	}
 	account := p.account(u, r.Username)
-	u.file.Generation() // poll the file first, so that an earlier change does not invalidate this login
+	u.file.Generation()            // poll the file first, so that an earlier change does not invalidate this login
+	if !u.file.Knows(r.Username) { // the guard may know the user from the user database
+		return mqtt.Pass, "", nil
+	}
 	q := p.beginCheck(account)
 	d, err := p.guard.Verify(r.Client, r.Packet)
 	p.endCheck(account, q, d, r.Secret)

@@ -12,10 +12,13 @@ type userFile struct {
 	managed rest.UserFile // as the management API changes it
 }
 
-// users is the general password file, nil if there is none.
+// users is the general password file or else the user database, nil if there is neither.
 func (a *Access) users() rest.UserFile {
-	if a.passwords == nil || a.passwords.general == nil {
-		return nil
+	switch {
+	case a.passwords != nil && a.passwords.general != nil:
+		return a.passwords.general.managed
+	case a.userDB != nil:
+		return builtInUsers{a.userDB.DB}
 	}
-	return a.passwords.general.managed
+	return nil
 }

@@ -58,6 +58,7 @@ type Access struct {
 	PasswordFile string
 	ACLFile      string
 	LedgerFile   string
+	UserDatabase bool   // the built-in one is enabled
 	ClientIDs    string // pattern of the client IDs that a user may have; "" allows all
 	// PartialSubscriptions grants filters even if a client may receive only part of what they match.
 	PartialSubscriptions bool
@@ -77,7 +78,7 @@ func (c *Config) DefinesUsers() bool {
 	if slices.Contains(c.Access.Order.Users, None) {
 		return c.HasCertificateUsers()
 	}
-	return len(c.UserFiles()) > 0 || len(c.Access.Databases()) > 0 || c.HasCertificateUsers()
+	return len(c.UserFiles()) > 0 || c.Access.UserDatabase || len(c.Access.Databases()) > 0 || c.HasCertificateUsers()
 }
 
 // UserFiles returns the files that define users, without duplicates.

@@ -134,11 +134,14 @@ func (a *Access) keys() Keys {
 			"anonymous", reload, Choice(&a.Anonymous, "", Everybody, Loopback, Nobody),
 			"Which clients can connect without credentials: everybody (from any address), loopback (from localhost only) or nobody. Default: loopback if no " +
 				"authentication is configured, otherwise nobody. Authentication is configured if there is a password_file (here or on a listener), a " +
-				"ledger_file, a database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
+				"ledger_file, user_database, an external database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
 				"listener can override this setting. After a change, clients that are no longer allowed are disconnected.",
 		},
 		{"password_file", restart, File(&a.PasswordFile, ""), "File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that " +
 			"sends a username must also send the matching password. " + reloadedDoc},
+		{UserDatabase, restart, Boolean(&a.UserDatabase, false), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
+			"store and is changed at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default allows is " +
+			"then denied, also for users of other backends. See docs/users.md."},
 		{"acl_file", restart, File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{

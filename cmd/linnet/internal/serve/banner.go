@@ -124,6 +124,9 @@ func (s *summary) describeAccess(cfg *config.Config) {
 	switch {
 	case cfg.DefinesUsers() && len(s.open) == 0 && !local:
 		known := append(cfg.UserFiles(), cfg.Access.Databases()...)
+		if cfg.Access.UserDatabase {
+			known = append(known, "the user database")
+		}
 		if cfg.HasCertificateUsers() {
 			known = append(known, "certificates")
 		}

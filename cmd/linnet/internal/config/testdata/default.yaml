@@ -162,15 +162,19 @@ listeners:
 access:
   # Which clients can connect without credentials: everybody (from any address), loopback (from localhost
   # only) or nobody. Default: loopback if no authentication is configured, otherwise nobody. Authentication is
-  # configured if there is a password_file (here or on a listener), a ledger_file, a database or a certificate
-  # identity; without any of these, a client that sends a username is still anonymous. A listener can override
-  # this setting. After a change, clients that are no longer allowed are disconnected. Allowed: everybody,
-  # loopback or nobody.
+  # configured if there is a password_file (here or on a listener), a ledger_file, user_database, an external
+  # database or a certificate identity; without any of these, a client that sends a username is still
+  # anonymous. A listener can override this setting. After a change, clients that are no longer allowed are
+  # disconnected. Allowed: everybody, loopback or nobody.
   #anonymous: ""
   # File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that sends a username
   # must also send the matching password. The file is reloaded automatically within seconds of a change, and
   # on a configuration reload. Changing its path requires a restart.
   #password_file: ""
+  # Enable the built-in database of users, groups, roles and ACL rules, which is in the store and is changed
+  # at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default
+  # allows is then denied, also for users of other backends. See docs/users.md.
+  user_database: false
   # ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. The
   # file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its
   # path requires a restart.
@@ -192,10 +196,11 @@ access:
   # Order in which the authentication and authorization backends are checked. See docs/security.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
-    # Allowed: jwt, password_file, ledger_file, postgresql, mysql, redis, http or none.
+    # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http or none.
     #users: []
     # Backends used for authorization, in order, after any permissions returned at login. Backends that are
-    # not listed are skipped. Default: all. Allowed: acl_file, ledger_file, postgresql, mysql, redis or http.
+    # not listed are skipped. Default: all. Allowed: user_database, acl_file, ledger_file, postgresql, mysql,
+    # redis or http.
     #rights: []
     # Result of a PUBLISH or SUBSCRIBE that no backend allows or denies. Allowed: deny or allow.
     otherwise: deny

@@ -1,0 +1,63 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// builtInUsers lets the management API's routes for names and passwords work on the user database.
+type builtInUsers struct{ db *userdb.DB }
+
+// List returns all users.
+func (d builtInUsers) List() (users []rest.User, _ error) {
+	for u, err := range d.db.Users(context.Background(), userdb.Query{}) {
+		if err != nil {
+			return nil, err
+		}
+		kind, _, _ := strings.Cut(strings.TrimPrefix(u.PasswordHash, "$"), "$")
+		users = append(users, rest.User{Username: u.Name, Hash: kind, ReadOnly: u.ReadOnly, ETag: strconv.Quote(strconv.FormatUint(u.Version, 10))})
+	}
+	return users, nil
+}
+
+// Set adds a user or changes a user's password.
+func (d builtInUsers) Set(username, password string) (replaced bool, err error) {
+	hash, err := passwd.Hash(passwd.Argon2id, []byte(password))
+	if err != nil {
+		return false, err
+	}
+	err = d.update(func(tx *userdb.Tx) error {
+		u, err := tx.User(username)
+		if replaced = err == nil; errors.Is(err, userdb.ErrNotFound) {
+			u = &userdb.User{Name: username}
+		} else if err != nil {
+			return err
+		}
+		u.PasswordHash = hash
+		return tx.Put(u)
+	})
+	return replaced, err
+}
+
+// Delete removes a user.
+func (d builtInUsers) Delete(username string) (found bool, err error) {
+	err = d.update(func(tx *userdb.Tx) error { return tx.Delete(userdb.KindUser, username) })
+	if errors.Is(err, userdb.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// update returns when a change applies to the connected clients.
+func (d builtInUsers) update(f func(*userdb.Tx) error) error {
+	if err := d.db.Update(context.Background(), f); err != nil {
+		return err
+	}
+	return d.db.Applied(context.Background())
+}
