@@ -81,6 +81,10 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		c.b, users = b, users+c.user+":"+passwordHash+"\n"
 	}
 	text := configuration + "  " + ctl.emqx + "\n" + ctl.config + "\n"
+	if ctl.userDatabase {
+		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true", 1)
+		b.storeUsers()
+	}
 	if ctl.late != nil {
 		text += fmt.Sprintf("store: {engine: redis, redis_url: %q}\n", b.startRedis())
 	}
