@@ -22,11 +22,11 @@ func heapMiB() float64 {
 }
 
 // BenchmarkScale imports users into a store on disk, and then opens and changes the database. With LINNET_LONG, it
-// also runs with a million users.
+// also runs with up to a million users.
 func BenchmarkScale(b *testing.B) {
 	sizes := []int{100}
 	if os.Getenv("LINNET_LONG") != "" {
-		sizes = append(sizes, 1_000_000)
+		sizes = append(sizes, 300_000, 1_000_000)
 	}
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -22,7 +22,8 @@ type Progress struct{ Created, Replaced Counts }
 type importRun struct {
 	flush    func() error
 	progress Progress
-	failed   error // of a batch; the import cannot continue
+	failed   error      // of a batch; the import cannot continue
+	users    *keyFilter // nil until the first batch has been written
 
 	// Guarded by DB.writeSlot.
 	staged   bool            // a batch has been written
@@ -46,9 +47,18 @@ func (db *DB) Import(ctx context.Context, progress func(Progress), f func(*Tx) e
 		return Progress{}, err
 	}
 	run, tx := &importRun{updated: map[string]bool{}}, db.newTx(0)
-	tx.run, tx.base = run, db.stored
+	tx.run = run
+	tx.base = func(key string) ([]byte, error) {
+		if run.users.lacks(key) {
+			return nil, nil
+		}
+		return db.stored(key)
+	}
 	run.flush = func() error {
 		run.failed = db.writing(ctx, tx.stage)
+		if run.failed == nil && run.users == nil {
+			run.users, run.failed = db.filterUsers(ctx)
+		}
 		if run.failed == nil && progress != nil {
 			progress(run.progress)
 		}
@@ -117,6 +127,7 @@ func (run *importRun) observe(db *DB, update *Tx) error {
 func (tx *Tx) checkImport() error {
 	run := tx.run
 	for key := range run.updated {
+		run.users.add(key)
 		if tx.changes[key] != nil {
 			run.conflict = key
 		}
@@ -146,6 +157,7 @@ func (tx *Tx) stage() error {
 	notes := make([]mqtt.Note, 0, 2*len(tx.changes)+1)
 	for _, key := range slices.Sorted(maps.Keys(tx.changes)) {
 		c := tx.changes[key]
+		tx.run.users.add(key)
 		if version, _ := header(c.previous); c.previous != nil && version != tx.version {
 			notes = append(notes, mqtt.Note{Key: undoPrefix + key, Value: c.previous})
 		}

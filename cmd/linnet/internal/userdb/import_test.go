@@ -81,6 +81,26 @@ func TestImportIsAllOrNothing(t *testing.T) {
 	}
 }
 
+// The filter of an import must know the users from before it, from its own batches, and from updates.
+func TestLongImportFindsExistingUsers(t *testing.T) {
+	t.Parallel()
+	db := newDB(t, &Role{Name: "device"}, &User{Name: "before"})
+	_, err := db.Import(t.Context(), func(Progress) {
+		if _, err := db.User("meanwhile"); err != nil {
+			put(t, db, &User{Name: "meanwhile"})
+		}
+	}, func(tx *Tx) error {
+		must(t, devices(tx, 2*batchObjects))
+		for _, name := range []string{"before", "meanwhile", device(0), device(2*batchObjects - 1)} {
+			if err := tx.Create(&User{Name: name}); !errors.Is(err, ErrExists) {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		return nil
+	})
+	must(t, err)
+}
+
 func TestExportCanBeImported(t *testing.T) {
 	t.Parallel()
 	from := newDB(t, &Role{Name: "r", Rules: []Rule{deny(All, "a")}, DenyWildcards: true}, &Group{Name: "g", Roles: []Link{{"r", -1}}},
