@@ -144,8 +144,16 @@ func TestReconnectStorm(t *testing.T) {
 	users, clients := pick(10, 1000), pick(500, 10_000)
 	address, g := broker(t, users)
 	first := warmUp(t, address, users)
+	// A user's logins beyond the burst of Options.PerPair are hashed instead of looked up in the cache.
+	const burst = 10
+	inProgress := make([]chan struct{}, users)
+	for i := range inProgress {
+		inProgress[i] = make(chan struct{}, burst)
+	}
 	start := time.Now()
 	each(clients, 200, func(i int) {
+		inProgress[i%users] <- struct{}{}
+		defer func() { <-inProgress[i%users] }()
 		conn, code, err := connect(t.Context(), address, home, user(i%users), user(i%users))
 		if err != nil || code != 0 {
 			t.Errorf("client %d: code %d, %v", i, code, err)
