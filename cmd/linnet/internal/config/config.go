@@ -259,14 +259,16 @@ type Store struct {
 	MosquittoDB string
 }
 
-// Cluster configures the replication of the store to other nodes. It is off without an Address.
+// Cluster configures the replication of the store to other nodes. It is off without an Address or Join.
 type Cluster struct {
-	Address  string // host:port at which the others reach it
-	Listen   string // "": Address
-	Machines []string
-	CertFile string // "": none, for nodes that share one host
-	KeyFile  string
-	CAFile   string
+	Address   string // host:port at which the others reach it
+	Listen    string // "": Address
+	Machines  []string
+	Join      []string // of an edge node: where to find the data nodes
+	AllowJoin bool
+	CertFile  string // "": none, for nodes that share one host
+	KeyFile   string
+	CAFile    string
 }
 
 // TopicDurability is the durability of messages whose topic matches a filter.

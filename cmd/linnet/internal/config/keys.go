@@ -180,24 +180,6 @@ var errClientIDs = errors.New("invalid client ID pattern")
 // reloadedDoc is the documentation shared by files that are reloaded automatically.
 const reloadedDoc = "The file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its path requires a restart."
 
-func (c *Cluster) keys() Keys {
-	return Keys{
-		{
-			"address", restart, Checked(&c.Address, "", "host:port", validHostPort),
-			"Host and port at which the other nodes reach this node. It also identifies the node in the cluster. Default: clustering is disabled.",
-		},
-		{"listen", restart, Checked(&c.Listen, "", "host:port", validHostPort), "Address on which this node listens for the other nodes. Default: the value " +
-			"of address, or its port on all interfaces if it contains a host name."},
-		{"machines", restart, Words(&c.Machines, "addresses such as a.example:7401", validHostPort), "Addresses of all nodes in the cluster. Use the same list on every node."},
-		{
-			"cert_file", restart, File(&c.CertFile, ""),
-			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. Without a certificate, only loopback addresses are allowed.`,
-		},
-		{"key_file", restart, File(&c.KeyFile, ""), "Private key file for the certificate."},
-		{"ca_file", restart, File(&c.CAFile, ""), "Certificate file of the CA that signed the certificates of all nodes."},
-	}
-}
-
 func (n *Notices) keys() Keys {
 	return Keys{
 		{"enabled", restart, Boolean(&n.Enabled, false), "Publish presence events."},

@@ -196,6 +196,11 @@ func (c *checker) files(cfg *config.Config) {
 			c.fail("cluster", err)
 		}
 	}
+	if cfg.Cluster.IsEdge() {
+		if _, err := replica.EdgeOptions(cfg); err != nil {
+			c.fail("cluster", err)
+		}
+	}
 	if _, err := members.Identity(&cfg.Members); err != nil {
 		c.fail("members", err)
 	}
