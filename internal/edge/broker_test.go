@@ -152,7 +152,7 @@ type pausable struct {
 }
 
 func (p *pausable) options(timing edge.Timing) edgetest.Options {
-	return edgetest.Options{Timing: timing, Wrap: func(c net.Conn) net.Conn { p.Conn = c; return p }}
+	return edgetest.Options{UplinkOptions: edge.UplinkOptions{Timing: timing}, Wrap: func(c net.Conn) net.Conn { p.Conn = c; return p }}
 }
 
 func (p *pausable) pause() (resume func()) {
@@ -287,7 +287,7 @@ func TestPanicEndsOnlyItsClient(t *testing.T) {
 // Idle streams are trimmed, and work afterward. A lone message is not delayed.
 func TestQuietLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := linked(t, edgetest.Options{Timing: edge.DefaultTiming})
+		s, _ := linked(t, edgetest.Options{UplinkOptions: edge.UplinkOptions{Timing: edge.DefaultTiming}})
 		sub, pub := dial(t, s, "sub"), dial(t, s, "pub")
 		sub.Subscribe("t", 0)
 		for range 3 {
@@ -308,7 +308,7 @@ func TestClientThatTheLeaderDoesNotAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := edgetest.Pipe(t)
 		stopping := make(chan struct{})
-		up := edge.NewUplink(near, nil, edge.Timing{})
+		up := edge.NewUplink(near, edge.UplinkOptions{})
 		defer up.Close()
 		down := edge.NewDownlink(far, edge.DownlinkOptions{
 			Stopping: stopping, Accept: func(listener string, _ net.Conn) error { return errors.New("no listener " + listener) },

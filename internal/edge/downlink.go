@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/hangup"
+	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -27,18 +28,21 @@ type DownlinkOptions struct {
 	// Stopping is closed when the broker accepts no more clients. New streams are then left unanswered, so that the
 	// edge carries them to the next broker. It may be nil.
 	Stopping <-chan struct{}
+	// Hashers is how many password hashes the edge computes at a time for this link. With 0 the leader computes them.
+	Hashers int
 }
 
 // Downlink is the leader's end of a link.
 type Downlink struct {
-	options DownlinkOptions
-	w       *writer
-	wg      sync.WaitGroup
-	clients atomic.Int64
-	guard   stallGuard
-	err     error // why the link has ended; set before done is closed
-	lost    int   // the clients that it had then
-	done    chan struct{}
+	options   DownlinkOptions
+	w         *writer
+	wg        sync.WaitGroup
+	clients   atomic.Int64
+	guard     stallGuard
+	hashSlots *ratelimit.Queue // nil without Hashers
+	err       error            // why the link has ended; set before done is closed
+	lost      int              // the clients that it had then
+	done      chan struct{}
 
 	// Owned by the current reader.
 	streams []*Stream // by number
@@ -49,6 +53,9 @@ type Downlink struct {
 // NewDownlink starts serving a connection to an edge. The caller must call Close.
 func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
 	l := &Downlink{options: o, w: newWriter(conn, o.Timing), done: make(chan struct{})}
+	if o.Hashers > 0 {
+		l.hashSlots = ratelimit.NewQueue(o.Hashers)
+	}
 	l.guard.replace = l.startReader
 	l.wg.Go(l.w.run)
 	l.startReader(nil)

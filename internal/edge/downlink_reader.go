@@ -180,6 +180,8 @@ func (r *reader) handle(f *frame) error {
 		s.push(r, nil, io.EOF)
 	case kindSync:
 		s.recordSync(f.number())
+	case kindMatch:
+		s.recordMatch(f.body)
 	case kindMoved:
 		s.move(string(f.body))
 	default: // a heartbeat, or a frame of a later release

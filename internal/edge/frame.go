@@ -32,6 +32,7 @@ const (
 	kindClose     kind = 5 // both ways: the last frame of the stream; from the leader, a closeMode and the reason for a refusal
 	kindSync      kind = 6 // both ways: a request with a sequence number, and its answer
 	kindMoved     kind = 7 // to the leader; the client's new address
+	kindMatch     kind = 8 // both ways: a request to compare a password, and its answer; see passwords.go
 )
 
 // endReason says why a client's input has ended.

@@ -49,7 +49,7 @@ func (discarding) Trim()                                      {}
 // Whatever the other end sends, both ends of a link shut down cleanly.
 func FuzzFrames(f *testing.F) {
 	open := appendFrame(nil, 0, kindOpen, []byte(`{"listener":"l","tls":true,"remote":{"network":"udp","text":"192.0.2.1:5"}}`))
-	for k := range kindMoved + 2 {
+	for k := range kindMatch + 2 {
 		f.Add(appendFrame(nil, 0, k, []byte{2, 0, 0, 1}))
 		f.Add(appendFrame(open[:len(open):len(open)], 0, k, []byte("192.0.2.2:6")))
 	}
@@ -73,7 +73,7 @@ func FuzzFrames(f *testing.F) {
 			down.Close()
 
 			near, far = net.Pipe()
-			up := NewUplink(near, nil, Timing{})
+			up := NewUplink(near, UplinkOptions{})
 			client, conn := net.Pipe()
 			defer client.Close()
 			wg.Go(func() { up.Carry(t.Context(), "l", conn) })

@@ -38,6 +38,7 @@ type Stream struct {
 	rare     *rareState
 	blocking bool // Serve waits for the next input
 	closed   bool
+	match    matchResult // the answer to MatchPassword
 }
 
 // sharedInfo is the part of a connection's description that most clients have in common.
@@ -398,6 +399,13 @@ func (s *Stream) RemoteAddr() net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return conninfo.Address{Net: s.shared.Value().network, Text: s.remote}.Addr()
+}
+
+// HungUp is for package hangup.
+func (s *Stream) HungUp() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.end != nil || s.closed
 }
 
 // Elsewhere is for package loopback.

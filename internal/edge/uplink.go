@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,14 +24,25 @@ type RefusedError string
 // Error returns the reason.
 func (e RefusedError) Error() string { return string(e) }
 
+// UplinkOptions configure the edge's end of a link.
+type UplinkOptions struct {
+	Timing Timing
+	// Pollers hold the idle clients. If it is nil, each client keeps a goroutine.
+	Pollers *Pollers
+	// MatchPassword compares a password with an encoded hash, or returns an error if it does not know the kind of
+	// hash. It may be nil.
+	MatchPassword func(encoded string, password []byte) (bool, error)
+}
+
 // Uplink is the edge's end of a link.
 type Uplink struct {
-	w       *writer
-	pollers *Pollers
-	wg      sync.WaitGroup
-	done    chan struct{}
-	err     error // why the link has ended; set before done is closed
-	count   atomic.Int64
+	w             *writer
+	pollers       *Pollers
+	matchPassword func(encoded string, password []byte) (bool, error)
+	wg            sync.WaitGroup
+	done          chan struct{}
+	err           error // why the link has ended; set before done is closed
+	count         atomic.Int64
 
 	// stalled is when the link began or last continued after a pause, as a time.Duration since began.
 	stalled atomic.Int64
@@ -42,10 +54,9 @@ type Uplink struct {
 	ended   bool
 }
 
-// NewUplink starts using a connection to the leader. Idle clients wait in pollers; if that is nil, each keeps a
-// goroutine. The caller must call Close.
-func NewUplink(conn net.Conn, pollers *Pollers, t Timing) *Uplink {
-	l := &Uplink{w: newWriter(conn, t), pollers: pollers, done: make(chan struct{}), began: time.Now()}
+// NewUplink starts using a connection to the leader. The caller must call Close.
+func NewUplink(conn net.Conn, o UplinkOptions) *Uplink {
+	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, matchPassword: o.MatchPassword, done: make(chan struct{}), began: time.Now()}
 	l.wg.Go(l.w.run)
 	l.wg.Go(func() { l.end(l.read()) })
 	return l
@@ -203,6 +214,9 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 	case kindCredit:
 		l.w.grant(&c.out, f.number())
 		c.resolve(nil)
+	case kindMatch:
+		body := bytes.Clone(f.body)
+		l.wg.Go(func() { l.match(c, body) })
 	case kindSync:
 		c.requestSync(f.number())
 	case kindClose:

@@ -124,7 +124,7 @@ var importRules = []importRule{
 	{packages: "internal/client", may: []string{"internal/hosts", "packets", "topics"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "internal/clientcert"},
 	{packages: "internal/conninfo", may: []string{"internal/clientcert", "internal/loopback"}},
-	{packages: "internal/edge", may: []string{"internal/buffer", "internal/conninfo", "internal/hangup", "internal/loopback", "internal/socket", "packets"}},
+	{packages: "internal/edge", may: []string{"internal/buffer", "internal/conninfo", "internal/hangup", "internal/loopback", "internal/ratelimit", "internal/socket", "packets"}},
 	{packages: "internal/workerpool"},
 	{packages: "internal/bytesize"},
 	{packages: "internal/duration"},

@@ -22,8 +22,7 @@ type Link struct {
 
 // Options are optional.
 type Options struct {
-	Timing  edge.Timing
-	Pollers *edge.Pollers
+	edge.UplinkOptions
 	// Wrap replaces the edge's end of the link's connection.
 	Wrap func(net.Conn) net.Conn
 }
@@ -36,8 +35,8 @@ func Connect(t testing.TB, s *mqtt.Server, o Options) *Link {
 		near = o.Wrap(near)
 	}
 	l := &Link{
-		Up:   edge.NewUplink(near, o.Pollers, o.Timing),
-		Down: edge.NewDownlink(far, edge.DownlinkOptions{Timing: o.Timing, Accept: s.EstablishConnection}),
+		Up:   edge.NewUplink(near, o.UplinkOptions),
+		Down: edge.NewDownlink(far, edge.DownlinkOptions{Timing: o.Timing, Accept: s.EstablishConnection, Hashers: 1}),
 	}
 	t.Cleanup(func() {
 		l.Down.Close()

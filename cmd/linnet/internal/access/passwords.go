@@ -89,6 +89,15 @@ func (p *passwords) Verify(account string, password []byte) (ok, known bool, err
 	return u.file.Verify(username, password)
 }
 
+// HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
+func (p *passwords) HashFor(account string) (encoded string, known bool) {
+	u, username := p.find(account)
+	if u == nil {
+		return "", false
+	}
+	return u.file.HashFor(username)
+}
+
 // Knows reports whether there is such an account.
 func (p *passwords) Knows(account string) bool {
 	u, username := p.find(account)

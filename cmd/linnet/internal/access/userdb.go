@@ -85,6 +85,14 @@ func (s *accounts) Verify(account string, password []byte) (ok, known bool, err 
 	return s.source(account).Verify(account, password)
 }
 
+// HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
+func (s *accounts) HashFor(account string) (encoded string, known bool) {
+	if userdb.IsAccount(account) {
+		return s.database.HashFor(account)
+	}
+	return s.files.HashFor(account)
+}
+
 // Knows reports whether there is such an account.
 func (s *accounts) Knows(account string) bool { return s.source(account).Knows(account) }
 

@@ -71,7 +71,7 @@ func dialLink(ctx context.Context, dial dialer, leader, name string) (net.Conn, 
 // Links returns the listener for the links of other nodes. Each must be answered with AcceptLink.
 func (n *Node) Links() net.Listener { return n.port.queues[kindLink] }
 
-// AcceptLink completes the handshake of a connection from Links. One link uses one of the leader's cores, and more
+// AcceptLink completes the handshake of a connection from Links, and returns the node's hello with Links set. One link uses one of the leader's cores, and more
 // links only make the batches smaller, so the other nodes together get about as many as there are cores.
 func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
@@ -86,6 +86,7 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 	if hello.Node == n.opts.Address { // only for clients that were waiting here during the election
 		answer.Links = 1
 	}
+	hello.Links = min(answer.Links, maxLinks)
 	if err := writeHello(conn, answer); err != nil {
 		return hello, err
 	}

@@ -104,7 +104,11 @@ func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *s
 		_ = conn.Close()
 		return
 	}
-	link := edge.NewDownlink(conn, edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping()})
+	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping()}
+	if hello.Node != m.conf.Address {
+		o.Hashers = max(hello.Cores/2/hello.Links, 1) // half of the node's cores, as on a single broker
+	}
+	link := edge.NewDownlink(conn, o)
 	defer link.Close()
 	defer m.downlinks.add(link)()
 	defer context.AfterFunc(ctx, link.Close)()

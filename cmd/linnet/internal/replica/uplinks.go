@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/internal/edge"
 	"github.com/linnetmq/linnet/internal/retry"
 )
@@ -80,7 +81,7 @@ func (u *uplinks) use(node string, first net.Conn) {
 	}
 	var links []*edge.Uplink
 	for conn := first; conn != nil; conn = u.dialAnother(ctx, node, len(links) < wanted) {
-		link := edge.NewUplink(conn, u.pollers, edge.DefaultTiming)
+		link := edge.NewUplink(conn, edge.UplinkOptions{Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword})
 		links = append(links, link)
 		u.set(slices.Clone(links), nil)
 		u.wg.Go(func() {
@@ -95,6 +96,12 @@ func (u *uplinks) use(node string, first net.Conn) {
 	}
 	<-ctx.Done()
 	u.set(nil, nil)
+}
+
+// matchPassword computes a hash for the leader.
+func matchPassword(encoded string, password []byte) (bool, error) {
+	stored, err := new(passwd.Format).Read(encoded, "")
+	return err == nil && stored.Matches(password), err
 }
 
 // dialAnother returns one more link to a leader, or nil if none is needed or that fails.

@@ -130,10 +130,7 @@ func (Passwords) Generation() uint64 { return 0 }
 
 // Verify hashes a password. For an unknown account it uses another user's hash, so that it takes as long.
 func (p Passwords) Verify(account string, password []byte) (ok, known bool, err error) {
-	hash, err := p.hash(account)
-	if known = hash != ""; !known && err == nil {
-		hash, err = p.similarHash(account[min(len(account), len(accountPrefix)+digestLength):])
-	}
+	hash, known, err := p.hashFor(account)
 	if hash == "" {
 		return false, false, err
 	}
@@ -142,6 +139,23 @@ func (p Passwords) Verify(account string, password []byte) (ok, known bool, err 
 		return false, known, err
 	}
 	return stored.Matches(password) && known, known, nil
+}
+
+// HashFor returns the hash that Verify would compute, or "" if only Verify can tell the result.
+func (p Passwords) HashFor(account string) (encoded string, known bool) {
+	encoded, known, err := p.hashFor(account)
+	if err != nil {
+		return "", false
+	}
+	return encoded, known
+}
+
+func (p Passwords) hashFor(account string) (hash string, known bool, err error) {
+	hash, err = p.hash(account)
+	if known = hash != ""; !known && err == nil {
+		hash, err = p.similarHash(account[min(len(account), len(accountPrefix)+digestLength):])
+	}
+	return hash, known, err
 }
 
 // similarHash returns the hash of a user whose name follows the given one, or else of one of the first users. It
