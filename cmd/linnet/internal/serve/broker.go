@@ -189,7 +189,7 @@ func (b *broker) newListener(l *config.Listener) (mqtt.Listener, error) {
 }
 
 func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
-	c, err := listenerSettings(b.config, l, b.sockets)
+	c, err := commonListenerConfig(b.config, l, b.sockets)
 	if err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// listenerSettings returns the settings of a listener that are the same on every node, apart from TLS.
-func listenerSettings(cfg *config.Config, l *config.Listener, sockets *listeners.Sockets) (c *listeners.Config, err error) {
+// commonListenerConfig returns the settings of a listener that are the same on every node, apart from TLS.
+func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *listeners.Sockets) (c *listeners.Config, err error) {
 	c = &listeners.Config{
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
 		Sockets:          sockets,
@@ -56,7 +56,7 @@ func newMQTTListener(l *config.Listener, c *listeners.Config) (mqtt.Listener, er
 func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) *replica.Listeners {
 	var h handshakes
 	create := func(l *config.Listener, healthy func(context.Context) bool) (mqtt.Listener, error) {
-		c, err := listenerSettings(cfg, l, sockets)
+		c, err := commonListenerConfig(cfg, l, sockets)
 		if err != nil {
 			return nil, err
 		}
