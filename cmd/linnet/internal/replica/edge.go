@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Edge is this process's membership in a cluster as an edge node, which serves clients and stores nothing. It outlives
@@ -117,6 +118,9 @@ func (s *Serving) Drain(ctx context.Context, within time.Duration) {
 		}
 	}
 }
+
+// Listeners returns the bound listeners.
+func (s *Serving) Listeners() []mqtt.Listener { return s.binding.open }
 
 // Clients returns the number of MQTT clients.
 func (s *Serving) Clients() int { return s.edge.links.clients() }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 )
@@ -24,10 +25,14 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 	if err := in.sockets.Trim(); err != nil {
 		log.Warn("cannot close unused sockets", "err", err)
 	}
-	for i := range cfg.Listeners {
-		l := &cfg.Listeners[i]
-		log.Info("listener configured", "listener", l.ID, "protocol", l.Protocol, "address", l.Address)
+	var urls []string
+	for _, l := range serving.Listeners() {
+		if c := cfg.Listener(l.ID()); c != nil {
+			url, _, _ := urlOf(c, l)
+			urls = append(urls, url)
+		}
 	}
+	log.Info("ready", "version", cli.Release(), "urls", urls)
 	log.Info("running as an edge node; clients are served once the cluster leader is found", "join", cfg.Cluster.Join)
 	in.notifyReady(log)
 	service := notifyFollowing(in.systemd, func() { serving.Clients() }, log)
