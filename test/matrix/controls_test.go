@@ -34,10 +34,13 @@ type control struct {
 	exhaustRate bool
 	// userDatabase puts the users and their rules into the built-in user database instead of files.
 	userDatabase bool
+	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
+	edge bool
 }
 
 var controls = []control{
 	{name: "allow"},
+	{name: "edge node", edge: true},
 	{name: "deny", write: refuses, read: refuses, early: revokePermissions},
 	{name: "permission revoked", write: refuses, read: refuses, apply: revokePermissions},
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},

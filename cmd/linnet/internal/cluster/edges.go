@@ -22,7 +22,10 @@ const (
 
 // Load is how busy a node is.
 type Load struct {
-	Clients int `json:"clients"` // connections that it has accepted
+	Clients int     `json:"clients"`          // connections that it has accepted
+	CPU     float64 `json:"cpu,omitempty"`    // cores in use, as a recent average
+	Cores   int     `json:"cores,omitempty"`  // cores that it may use; 0 if it does not report its load
+	Memory  uint64  `json:"memory,omitempty"` // bytes that it holds from the operating system
 }
 
 // EdgeStatus is the status of an edge node.

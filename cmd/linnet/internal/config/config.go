@@ -266,6 +266,7 @@ type Cluster struct {
 	Machines  []string
 	Join      []string // of an edge node: where to find the data nodes
 	AllowJoin bool
+	Shed      string // ShedNever, ShedBusy or ShedAlways
 	CertFile  string // "": none, for nodes that share one host
 	KeyFile   string
 	CAFile    string

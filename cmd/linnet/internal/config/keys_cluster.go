@@ -5,6 +5,13 @@ import (
 	"strings"
 )
 
+// The values of Cluster.Shed.
+const (
+	ShedNever  = "never"
+	ShedBusy   = "busy"
+	ShedAlways = "always"
+)
+
 func (c *Cluster) keys() Keys {
 	return Keys{
 		{
@@ -18,6 +25,9 @@ func (c *Cluster) keys() Keys {
 			"List one or more data nodes, or a DNS name for them; the others are found automatically. The default port is 7401."},
 		{"allow_join", restart, Boolean(&c.AllowJoin, false), "Let edge nodes join. An edge node is trusted with the identity of every client. " +
 			"A cluster that uses only loopback addresses always allows this."},
+		{"shed_clients", restart, Choice(&c.Shed, ShedNever, ShedNever, ShedBusy, ShedAlways), "When the leader moves its clients to the other nodes. " +
+			"It then fails /readyz, so that a load balancer sends it no clients, and gradually disconnects its own remote clients once. " +
+			"With busy, this starts after 30 seconds above 70% CPU use, and ends after 5 minutes below 35%."},
 		{
 			"cert_file", restart, File(&c.CertFile, ""),
 			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. ` +

@@ -29,8 +29,9 @@ func (m *Replica) dispatchLinks() {
 
 // downlinks are the links that the leader is serving.
 type downlinks struct {
-	mu  sync.Mutex
-	all map[*edge.Downlink]struct{}
+	mu         sync.Mutex
+	all        map[*edge.Downlink]struct{}
+	pastStalls uint64 // of the links that have ended
 }
 
 func (d *downlinks) add(l *edge.Downlink) (remove func()) {
@@ -44,6 +45,7 @@ func (d *downlinks) add(l *edge.Downlink) (remove func()) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.all, l)
+		d.pastStalls += l.Stalls()
 	}
 }
 
@@ -53,6 +55,17 @@ func (d *downlinks) clients() (n int) {
 	defer d.mu.Unlock()
 	for l := range d.all {
 		n += l.Clients()
+	}
+	return n
+}
+
+// stalls returns the sum of edge.Downlink.Stalls over all links so far.
+func (d *downlinks) stalls() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n := d.pastStalls
+	for l := range d.all {
+		n += l.Stalls()
 	}
 	return n
 }

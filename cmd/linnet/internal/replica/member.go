@@ -12,6 +12,7 @@
 // without a leader the node answers health and cluster requests itself (follower_api.go).
 //
 // files*.go replicate bans, keys and users. state.go, load.go, health.go and metrics.go report the cluster's status.
+// shed.go moves clients away from a busy leader.
 package replica
 
 import (
@@ -43,6 +44,7 @@ type Replica struct {
 	started       chan struct{} // closed when the gateway has started
 	downlinks     downlinks
 	broker        atomic.Pointer[Broker] // nil unless this node serves
+	shedding      atomic.Bool            // see shed.go
 	secretCreated atomic.Bool            // this node generated the management API's secret, which has not been shown yet
 }
 

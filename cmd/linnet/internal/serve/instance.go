@@ -176,6 +176,7 @@ func (in *instance) announceReady(why cause) *service {
 	in.notifyReady(in.log.Logger)
 	in.stopOnClose(in.broker.certs.Watch(in.log.Logger))
 	in.stopOnClose(in.replica.Watch(in.log.Logger))
+	in.stopOnClose(in.replica.Shed(in.config, in.broker.Server, in.log.Logger))
 	in.stopOnClose(in.alarms.Watch(in.broker.publishAlarms))
 	return notifyStart(in.systemd, in.broker.Server, in.log.Logger)
 }

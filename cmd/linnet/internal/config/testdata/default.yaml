@@ -795,11 +795,22 @@ cluster:
   # Address on which this node listens for the other nodes. Default: the value of address, or its port on all
   # interfaces if it contains a host name. Allowed: host:port.
   #listen: ""
-  # Addresses of all nodes in the cluster. Use the same list on every node. Allowed: addresses such as
-  # a.example:7401.
+  # Addresses of all data nodes. Use the same list on each of them. Allowed: addresses such as a.example:7401.
   #machines: []
+  # Run as an edge node, which serves clients and stores nothing. List one or more data nodes, or a DNS name
+  # for them; the others are found automatically. The default port is 7401. Allowed: addresses such as
+  # a.example:7401.
+  #join: []
+  # Let edge nodes join. An edge node is trusted with the identity of every client. A cluster that uses only
+  # loopback addresses always allows this.
+  allow_join: false
+  # When the leader moves its clients to the other nodes. It then fails /readyz, so that a load balancer sends
+  # it no clients, and gradually disconnects its own remote clients once. With busy, this starts after 30
+  # seconds above 70% CPU use, and ends after 5 minutes below 35%. Allowed: never, busy or always.
+  shed_clients: never
   # Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in
-  # address. Without a certificate, only loopback addresses are allowed.
+  # address. For an edge node, use "linnet certs --edge". Without a certificate, only loopback addresses are
+  # allowed.
   #cert_file: ""
   # Private key file for the certificate.
   #key_file: ""
