@@ -6,13 +6,41 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
 // builtInUsers lets the management API's routes for names and passwords work on the user database.
 type builtInUsers struct{ db *userdb.DB }
+
+// Register adds the operations that are specific to the database.
+func (d builtInUsers) Register(host restext.Host) { userapi.API{DB: d.db}.Register(host) }
+
+// fileAndDatabase serves names and passwords from the password file, and adds the operations of the database.
+type fileAndDatabase struct {
+	rest.UserFile
+	restext.ReadOnlySetter
+	restext.Extension
+}
+
+// Find returns a user, or nil.
+func (d builtInUsers) Find(username string) (found *rest.User, err error) {
+	u, err := d.db.User(username)
+	if err == nil {
+		found = new(summaryOf(u))
+	} else if errors.Is(err, userdb.ErrNotFound) {
+		err = nil
+	}
+	return found, err
+}
+
+func summaryOf(u *userdb.User) rest.User {
+	kind, _, _ := strings.Cut(strings.TrimPrefix(u.PasswordHash, "$"), "$")
+	return rest.User{Username: u.Name, Hash: kind, ReadOnly: u.ReadOnly, ETag: strconv.Quote(strconv.FormatUint(u.Version, 10))}
+}
 
 // List returns all users.
 func (d builtInUsers) List() (users []rest.User, _ error) {
@@ -20,14 +48,22 @@ func (d builtInUsers) List() (users []rest.User, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		kind, _, _ := strings.Cut(strings.TrimPrefix(u.PasswordHash, "$"), "$")
-		users = append(users, rest.User{Username: u.Name, Hash: kind, ReadOnly: u.ReadOnly, ETag: strconv.Quote(strconv.FormatUint(u.Version, 10))})
+		users = append(users, summaryOf(u))
 	}
 	return users, nil
 }
 
 // Set adds a user or changes a user's password.
 func (d builtInUsers) Set(username, password string) (replaced bool, err error) {
+	return d.set(username, password, false)
+}
+
+// SetReadOnly is like Set, and also prohibits the user from publishing.
+func (d builtInUsers) SetReadOnly(username, password string) (replaced bool, err error) {
+	return d.set(username, password, true)
+}
+
+func (d builtInUsers) set(username, password string, readOnly bool) (replaced bool, err error) {
 	hash, err := passwd.Hash(passwd.Argon2id, []byte(password))
 	if err != nil {
 		return false, err
@@ -39,7 +75,7 @@ func (d builtInUsers) Set(username, password string) (replaced bool, err error) 
 		} else if err != nil {
 			return err
 		}
-		u.PasswordHash = hash
+		u.PasswordHash, u.ReadOnly = hash, u.ReadOnly || readOnly
 		return tx.Put(u)
 	})
 	return replaced, err

@@ -2,6 +2,7 @@ package access
 
 import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -16,7 +17,11 @@ type userFile struct {
 func (a *Access) users() rest.UserFile {
 	switch {
 	case a.passwords != nil && a.passwords.general != nil:
-		return a.passwords.general.managed
+		file := a.passwords.general.managed
+		if setter, ok := file.(restext.ReadOnlySetter); ok && a.userDB != nil {
+			return fileAndDatabase{file, setter, builtInUsers{a.userDB.DB}}
+		}
+		return file
 	case a.userDB != nil:
 		return builtInUsers{a.userDB.DB}
 	}
