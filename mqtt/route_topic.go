@@ -74,22 +74,15 @@ func (r *router) find(topic string) *route {
 	return rt
 }
 
-// cache stores a route, replacing an older one for its topic. A full cache is cleared. Many publishers use only one
-// topic, so the map is created for the second.
+// cache stores a route, replacing an older one for its topic. A full cache is cleared.
 func (r *router) cache(rt *route) {
-	first := r.last
-	if r.last = rt; r.routes == nil {
-		if first == nil || first.topic == rt.topic {
-			return
-		}
-		r.routes, r.routeBytes = map[string]*route{first.topic: first}, first.size()
-	}
+	r.last = rt
 	if old := r.routes[rt.topic]; old != nil {
 		r.routeBytes -= old.size()
 		delete(r.routes, rt.topic)
 	}
 	size := rt.size()
-	if len(r.routes) >= maximumRoutes || r.routeBytes+size > maximumRouteBytes {
+	if r.routes == nil || len(r.routes) >= maximumRoutes || r.routeBytes+size > maximumRouteBytes {
 		r.routes, r.routeBytes = make(map[string]*route), 0
 	}
 	r.routes[rt.topic] = rt

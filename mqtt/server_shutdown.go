@@ -239,7 +239,6 @@ func (s *Server) finishClose() {
 	s.noSpawn = true
 	s.spawnMu.Unlock()
 	s.goroutines.Wait()
-	s.linkReaders.Wait()
 	s.mu.Lock()
 	s.state = stateClosed
 	s.mu.Unlock()

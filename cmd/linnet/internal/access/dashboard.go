@@ -12,23 +12,14 @@ import (
 func isDashboardClient(cl *mqtt.Client) bool { return cl.Listener() == config.TryID }
 
 // accessRules applies auth.Hook to all clients except the dashboard's test clients.
-type accessRules struct {
-	*auth.Hook
-	status *userStatus
-}
+type accessRules struct{ *auth.Hook }
 
 // OnConnectAuthenticate asks the sources.
 func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
-	d, err := r.Hook.OnConnectAuthenticate(cl, pk)
-	if d == mqtt.Allow && err == nil {
-		if err := r.status.check(cl); err != nil {
-			return mqtt.Deny, err
-		}
-	}
-	return d, err
+	return r.Hook.OnConnectAuthenticate(cl, pk)
 }
 
 // OnACLCheck consults the backends, or the cache of their answers.

@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -38,7 +37,7 @@ type hello struct {
 	From     string               `json:"from"`
 	To       string               `json:"to"`
 	Purpose  purpose              `json:"purpose"`
-	Client   *conninfo.Info       `json:"client,omitempty"`
+	Client   *proxiedClient       `json:"client,omitempty"`
 	Question *rest.MemberQuestion `json:"question,omitempty"`
 }
 
