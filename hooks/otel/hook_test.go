@@ -354,6 +354,7 @@ func TestUnacknowledged(t *testing.T) {
 	c := mqtttest.Dial(t, s.Server, connect)
 	c.Subscribe("t/1", 1)
 	publish(p, 1)
+	mqtttest.Expect[*packets.Puback](p)
 	first := mqtttest.Expect[*packets.Publish](c)
 	c.Close()
 	connect.CleanStart = false
