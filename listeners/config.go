@@ -1,6 +1,7 @@
 package listeners
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -64,6 +65,10 @@ type Config struct {
 	// upgrades at WebsocketPath, such as pages or an API on the same port; nil
 	// refuses them.
 	WebsocketPages http.Handler
+
+	// Healthy decides whether a WebSocket listener without WebsocketPages answers /healthz with 200 or 503. It gets
+	// the request's context. nil means always 200.
+	Healthy func(context.Context) bool
 
 	// HandshakeTimeout bounds each of the PROXY header, the TLS handshake and the WebSocket upgrade. 0 means
 	// 10 seconds. Time spent queued for a handshake slot is not included.

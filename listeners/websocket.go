@@ -94,7 +94,10 @@ func (l *Websocket) upgrade(w http.ResponseWriter, r *http.Request) {
 		l.cfg.WebsocketPages.ServeHTTP(w, r)
 		return
 	case r.URL.Path == "/healthz":
-		return // 200 for a proxy's health check
+		if l.cfg.Healthy != nil && !l.cfg.Healthy(r.Context()) {
+			http.Error(w, "clients cannot be served now", http.StatusServiceUnavailable)
+		}
+		return
 	}
 	source, protocol, refusal := l.check(r)
 	if refusal != nil {

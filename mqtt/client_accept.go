@@ -37,6 +37,10 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 		s.parker.Load().markAwake(c)
 	}
 	s.deadlines.Set(&c.deadline, s.clock.After(s.options.ConnectTimeout))
+	if stream, ok := c.transport.(*streamClient); ok {
+		stream.start()
+		return nil
+	}
 	s.newInbound(c).serve()
 	return nil
 }
@@ -58,7 +62,11 @@ func (s *Server) newClient(conn net.Conn, listener string) *Client {
 	c := &Client{server: s, conn: conn, listener: listener, version: packets.V311, connectedAt: time.Now()}
 	if conn != nil {
 		c.local = loopback.End(conn.RemoteAddr()) && loopback.Elsewhere(conn) == "" // the cheap test first: most clients are remote
-		c.transport = socket.NewTransport(conn, s.options.ClientNetReadBufferSize)
+		if stream, ok := conn.(socket.Stream); ok {
+			c.transport = &streamClient{Stream: stream, client: c}
+		} else {
+			c.transport = socket.NewTransport(conn, s.options.ClientNetReadBufferSize)
+		}
 		if taken, ok := c.transport.(net.Conn); ok {
 			c.conn = taken
 		}

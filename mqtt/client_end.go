@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -216,38 +217,9 @@ func (in *inbound) close(reason error) {
 		t.Block()
 	}
 	if !errors.Is(reason, errDisconnected) {
-		linger(c.conn, c.server.options.Capabilities.Compatibilities.PassiveClientDisconnect && c.version == packets.V5)
+		socket.Linger(c.conn, c.server.options.Capabilities.Compatibilities.PassiveClientDisconnect && c.version == packets.V5)
 	}
 }
 
-// lingerTime limits how long a client that the server disconnects may take to read the last bytes and close
-// its side.
-const lingerTime = time.Second
-
-// lingerBytes limits how much is read from a peer that keeps sending during that time.
-const lingerBytes = 256 << 10
-
-// linger lets the peer read the last packet before the socket is closed. Closing with unread input would send
-// a TCP reset, which discards that packet.
-func linger(conn net.Conn, passive bool) {
-	timeout := lingerTime
-	if passive {
-		timeout *= 2
-	} else if half, ok := conn.(interface{ CloseWrite() error }); ok {
-		if half.CloseWrite() != nil {
-			return
-		}
-	}
-	if conn.SetReadDeadline(time.Now().Add(timeout)) != nil {
-		return
-	}
-	buf := buffer.Borrow(buffer.Small)
-	defer buffer.Release(buf)
-	for read := 0; read < lingerBytes; {
-		n, err := conn.Read(buf[:cap(buf)])
-		if err != nil {
-			return
-		}
-		read += n
-	}
-}
+// lingerTime limits how long a client that the server disconnects may take to read the last bytes.
+const lingerTime = socket.LingerTime

@@ -274,6 +274,9 @@ func (c *Client) requestPark(before instant) (asked bool) {
 // may already be reading.
 func (in *inbound) park() bool {
 	c, sess := in.client, in.session()
+	if stream, ok := c.transport.(*streamClient); ok {
+		return stream.park(in)
+	}
 	c.recordPark(in.server.clock.Now())
 	p := in.server.parker.Load()
 	t, ok := c.transport.(parkable)
@@ -290,7 +293,7 @@ func (in *inbound) park() bool {
 	if !tried {
 		return false
 	}
-	if armed && !c.Ending() && c.inputWait.Load() == nil { // stop and awaitInput may have checked just before it was parked
+	if armed && !c.needsReader() {
 		return true
 	}
 	if !c.parked.CompareAndSwap(true, false) {
@@ -355,7 +358,9 @@ func (c *Client) wake(ticket *wakeTicket) {
 		ticket.markStarted() // another goroutine has woken it
 		return
 	}
-	c.server.parker.Load().markAwake(c)
+	if c.parkable {
+		c.server.parker.Load().markAwake(c)
+	}
 	if !c.server.spawn(func() { c.server.resumeReading(c, ticket).serve() }) {
 		ticket.markStarted()
 		_ = c.conn.Close() // the server has stopped
@@ -367,6 +372,9 @@ func (s *Server) resumeReading(c *Client, ticket *wakeTicket) *inbound {
 	in := s.newInbound(c)
 	in.ticket = ticket
 	in.aliases, c.inbound = c.inbound, inboundAliases{}
+	if stream, ok := c.transport.(*streamClient); ok {
+		stream.restore(in)
+	}
 	return in
 }
 

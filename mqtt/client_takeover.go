@@ -106,6 +106,9 @@ func (c *Client) awaitInput(until time.Time) bool {
 	if c.conn == nil {
 		return true
 	}
+	if stream, ok := c.transport.(*streamClient); ok && c.stopReason() == nil { // some input may still be at another node
+		stream.Sync(time.Now().Add(max(time.Until(until), minimumInputWait)))
+	}
 	timer := time.NewTimer(max(time.Until(until), minimumInputWait))
 	defer timer.Stop()
 	for {

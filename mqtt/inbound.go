@@ -104,15 +104,11 @@ func (in *inbound) serve() {
 func (in *inbound) run() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			in.server.panicked(p)
-			in.commitRemaining()
-			if in.unroutedID != 0 {
-				in.session().withdrawReceived(in.unroutedID)
-			}
-			err = fmt.Errorf("panic: %v", p)
+			err = in.recovered(p)
 		}
 	}()
 	in.server.memory.throttle()
+	in.awaitPause()
 	for {
 		err := in.read()
 		if reason := in.client.stopReason(); reason != nil {
@@ -127,6 +123,16 @@ func (in *inbound) run() (err error) {
 			return err
 		}
 	}
+}
+
+// recovered cleans up after a panic in the middle of a packet, and returns the reason for closing the connection.
+func (in *inbound) recovered(p any) error {
+	in.server.panicked(p)
+	in.commitRemaining()
+	if in.unroutedID != 0 {
+		in.session().withdrawReceived(in.unroutedID)
+	}
+	return fmt.Errorf("panic: %v", p)
 }
 
 // handleIdle parks an idle connection if possible. The reader gets here in one of two ways. Either a read
@@ -148,7 +154,7 @@ func (in *inbound) handleIdle(silence error) error {
 		if !often && in.park() {
 			return errParked
 		}
-		if t, ok := c.transport.(parkable); ok {
+		if t, ok := c.transport.(interface{ Unpark() error }); ok {
 			if err := t.Unpark(); err != nil {
 				return err
 			}

@@ -53,13 +53,17 @@ func (t *wakeTicket) previousStarted() bool {
 func (a *arrivals) enter(t packets.Type, silence time.Duration, ticket *wakeTicket) (changes bool) {
 	defer ticket.markStarted()
 	switch {
-	case t == packets.TypeSubscribe || t == packets.TypeUnsubscribe:
+	case changesSubscriptions(t):
 		a.changing.Add(1)
 		return true
 	case t == packets.TypePublish && silence > quietAfter:
 		a.yield(ticket)
 	}
 	return false
+}
+
+func changesSubscriptions(t packets.Type) bool {
+	return t == packets.TypeSubscribe || t == packets.TypeUnsubscribe
 }
 
 func (a *arrivals) yield(ticket *wakeTicket) {

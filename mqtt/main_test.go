@@ -34,5 +34,8 @@ func TestMain(m *testing.M) {
 	if os.Getenv(acrossMembers) != "" {
 		placeAcrossMembers()
 	}
+	if os.Getenv(throughLink) != "" {
+		connectThroughLinks()
+	}
 	os.Exit(m.Run())
 }

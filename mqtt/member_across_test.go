@@ -172,6 +172,13 @@ func TestSpecificationAcrossMembers(t *testing.T) {
 		files, _ = filepath.Glob("*_spec_test.go")
 		least = 180
 	}
+	runTestsOf(t, files, least, acrossMembers+"=strict")
+}
+
+// runTestsOf runs the tests in some files again, in a process with another environment variable. There must be at
+// least the given number of them.
+func runTestsOf(t *testing.T, files []string, least int, variable string) {
+	t.Helper()
 	var names []string
 	for _, file := range files {
 		src, err := os.ReadFile(file)
@@ -190,7 +197,7 @@ func TestSpecificationAcrossMembers(t *testing.T) {
 	}
 	t.Log(len(names), "tests")
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", "-test.run=^("+strings.Join(names, "|")+")$")
-	cmd.Env = append(os.Environ(), acrossMembers+"=strict")
+	cmd.Env = append(os.Environ(), variable)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -74,15 +74,22 @@ func (r *router) find(topic string) *route {
 	return rt
 }
 
-// cache stores a route, replacing an older one for its topic. A full cache is cleared.
+// cache stores a route, replacing an older one for its topic. A full cache is cleared. Many publishers use only one
+// topic, so the map is created for the second.
 func (r *router) cache(rt *route) {
-	r.last = rt
+	first := r.last
+	if r.last = rt; r.routes == nil {
+		if first == nil || first.topic == rt.topic {
+			return
+		}
+		r.routes, r.routeBytes = map[string]*route{first.topic: first}, first.size()
+	}
 	if old := r.routes[rt.topic]; old != nil {
 		r.routeBytes -= old.size()
 		delete(r.routes, rt.topic)
 	}
 	size := rt.size()
-	if r.routes == nil || len(r.routes) >= maximumRoutes || r.routeBytes+size > maximumRouteBytes {
+	if len(r.routes) >= maximumRoutes || r.routeBytes+size > maximumRouteBytes {
 		r.routes, r.routeBytes = make(map[string]*route), 0
 	}
 	r.routes[rt.topic] = rt

@@ -84,6 +84,7 @@ type Server struct {
 	parker       atomic.Pointer[parker] // nil until the first raw socket
 	spawnMu      sync.RWMutex           // keeps spawn from starting a goroutine while finishClose waits for them
 	noSpawn      bool
+	linkReaders  sync.WaitGroup // other goroutines that are handling packets, see enter
 
 	pendingListenersMu sync.Mutex
 	pendingListeners   []Listener // Options.Listeners that have not been added yet
@@ -371,6 +372,17 @@ func (s *Server) spawn(f func()) bool {
 	}
 	s.goroutines.Go(func() { s.guard(f) })
 	return true
+}
+
+// enter makes the server wait for the caller as for one of its goroutines, until the caller calls s.linkReaders.Done.
+// It returns false when the server has stopped.
+func (s *Server) enter() bool {
+	s.spawnMu.RLock()
+	defer s.spawnMu.RUnlock()
+	if !s.noSpawn {
+		s.linkReaders.Add(1)
+	}
+	return !s.noSpawn
 }
 
 // guard calls f, which may run hooks, and recovers from a panic. It returns false if f panicked.

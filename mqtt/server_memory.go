@@ -136,6 +136,12 @@ func (mb *memoryBudget) pendingLimit() int {
 	return mb.maximumPending
 }
 
+// mustThrottle reports whether throttle would delay a reader.
+func (mb *memoryBudget) mustThrottle() bool {
+	store := mb.server.options.Store
+	return mb.tight.Load() || store != nil && store.Pending() > maximumStorePending
+}
+
 // throttle delays a reader while the store is behind or memory is tight.
 func (mb *memoryBudget) throttle() {
 	mb.server.awaitPending()

@@ -239,6 +239,7 @@ func (s *Server) finishClose() {
 	s.noSpawn = true
 	s.spawnMu.Unlock()
 	s.goroutines.Wait()
+	s.linkReaders.Wait()
 	s.mu.Lock()
 	s.state = stateClosed
 	s.mu.Unlock()

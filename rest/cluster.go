@@ -19,9 +19,34 @@ type ClusterState struct {
 	Spare     int              `json:"spare" doc:"How many more nodes can fail before the cluster loses quorum."`
 	Machines  []ClusterMachine `json:"machines" nullable:"false"`
 	Problems  []string         `json:"problems" nullable:"false" doc:"Cluster-wide problems and how to fix them."`
+
+	Edges    []ClusterEdge `json:"edges,omitempty" doc:"The edge nodes that are connected to the responding node. Omitted if there are none."`
+	Revoked  []string      `json:"revoked,omitempty" doc:"The names of the revoked edge certificates. Omitted if there are none."`
+	Shedding bool          `json:"shedding,omitzero" doc:"Whether the leader is asking load balancers to send it no clients."`
 }
 
-// ClusterMachine is one node of a cluster.
+// ClusterLoad is how busy a node is.
+type ClusterLoad struct {
+	Clients int     `json:"clients" doc:"The number of MQTT connections that the node has accepted."`
+	CPU     float64 `json:"cpu_used_cores" doc:"The number of CPU cores in use, averaged over a few seconds."`
+	Cores   int     `json:"cpu_available_cores" doc:"The number of CPU cores that the node may use."`
+	Memory  uint64  `json:"memory_bytes" doc:"The memory that the node's Go runtime holds."`
+}
+
+// ClusterEdge is an edge node, which serves clients and stores nothing.
+type ClusterEdge struct {
+	Name        string       `json:"name" doc:"The node's host name and the port of its first listener. A repeated name gets a suffix such as #2."`
+	State       string       `json:"state" enum:"serving,draining" doc:"draining: the node is shutting down."`
+	Address     string       `json:"address" doc:"The address that the node connects from."`
+	Certificate string       `json:"certificate,omitzero" doc:"The name in the node's certificate, by which it can be revoked."`
+	Release     string       `json:"release,omitzero"`
+	Joined      time.Time    `json:"joined" doc:"When the node connected."`
+	Heard       time.Time    `json:"heard" doc:"When the node last reported."`
+	Load        *ClusterLoad `json:"load,omitempty"`
+	Problems    []string     `json:"problems" nullable:"false" doc:"Detected problems and how to fix them."`
+}
+
+// ClusterMachine is a data node of a cluster.
 type ClusterMachine struct {
 	Address string    `json:"address"`
 	State   string    `json:"state" enum:"leads,follows,joining,silent,outside" doc:"joining: the node is catching up and does not count toward the quorum yet. outside: the node is not part of the cluster."`
@@ -30,6 +55,8 @@ type ClusterMachine struct {
 	Behind  uint64    `json:"behind_entries" doc:"The number of Raft log entries that the node is behind."`
 	Free    uint64    `json:"free_bytes" doc:"Free disk space on the node."`
 	Ahead   float64   `json:"clock_ahead_seconds" doc:"How far the node's clock is ahead of the responding node's clock."`
+
+	Load *ClusterLoad `json:"load,omitempty" doc:"Omitted if the node is unreachable, or runs a release that does not report it."`
 
 	Problems []string `json:"problems" nullable:"false" doc:"Detected problems and how to fix them."`
 }
@@ -50,6 +77,18 @@ type Cluster interface {
 	Transfer(ctx context.Context, address string) (successor string, err error)
 }
 
+// ClusterRevoker is implemented by a Cluster that has edge nodes.
+type ClusterRevoker interface {
+	// SetRevoked revokes the edge certificates that have a name, or accepts them again.
+	SetRevoked(ctx context.Context, name string, revoked bool) error
+}
+
+// ClusterShedder is implemented by a Cluster whose leader can ask load balancers to send it no clients.
+type ClusterShedder interface {
+	// Sheds reports whether the request to /readyz that has this context must fail for that reason.
+	Sheds(ctx context.Context) bool
+}
+
 // ClusterSuccessor identifies the next leader.
 type ClusterSuccessor struct {
 	Machine string `json:"machine" doc:"The next leader. The transfer is complete when getCluster reports this node as the leader."`
@@ -65,6 +104,10 @@ type machineInput struct {
 	Address string `path:"address" maxLength:"300"`
 }
 
+type revokedInput struct {
+	Name string `path:"name" maxLength:"300" doc:"The common name in the certificate."`
+}
+
 type transferInput struct {
 	Machine string `query:"machine" maxLength:"300" doc:"The address of the new leader. Default: any eligible node."`
 }
@@ -78,6 +121,7 @@ type clusterAPI struct {
 
 func (api *clusterAPI) register(a huma.API) {
 	api.clusterOperations(a)
+	api.revocationOperations(a)
 	api.memberOperations(a)
 }
 
@@ -120,6 +164,37 @@ func (api *clusterAPI) clusterOperations(a huma.API) {
 		})
 		return respond(next), err
 	})
+}
+
+func (api *clusterAPI) revocationOperations(a huma.API) {
+	register(a, operation{
+		id: "revokeEdgeCertificate", method: http.MethodPut, path: "/cluster/revoked/{name}", scope: ScopeAdmin, tag: "cluster",
+		summary: "Revoke the certificate of edge nodes", description: "All edge nodes whose certificate has this name are disconnected, and cannot join again.",
+		status: http.StatusNoContent, errors: []int{http.StatusConflict},
+	}, func(ctx context.Context, in *revokedInput) (*struct{}, error) {
+		return nil, api.setRevoked(ctx, in.Name, true)
+	})
+	register(a, operation{
+		id: "restoreEdgeCertificate", method: http.MethodDelete, path: "/cluster/revoked/{name}", scope: ScopeAdmin, tag: "cluster",
+		summary: "Accept a revoked certificate of edge nodes again",
+		status:  http.StatusNoContent, errors: []int{http.StatusConflict},
+	}, func(ctx context.Context, in *revokedInput) (*struct{}, error) {
+		return nil, api.setRevoked(ctx, in.Name, false)
+	})
+}
+
+func (api *clusterAPI) setRevoked(ctx context.Context, name string, revoked bool) error {
+	addAudit(ctx, slog.String("certificate", name))
+	err := errNoCluster
+	if r, ok := api.cluster.(ClusterRevoker); ok {
+		err = r.SetRevoked(ctx, name, revoked)
+	} else if api.cluster != nil {
+		err = errors.New("this cluster does not support edge nodes")
+	}
+	if err != nil {
+		return huma.Error409Conflict(err.Error())
+	}
+	return nil
 }
 
 var errNoCluster = errors.New("this broker is not part of a cluster: cluster.address is not set")

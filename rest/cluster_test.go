@@ -75,6 +75,41 @@ func (m *memoryCluster) Transfer(_ context.Context, address string) (string, err
 	return address, err
 }
 
+func (m *memoryCluster) SetRevoked(_ context.Context, name string, revoked bool) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.state.Revoked = slices.DeleteFunc(slices.Clone(m.state.Revoked), func(other string) bool { return other == name })
+	if revoked {
+		m.state.Revoked = append(m.state.Revoked, name)
+	}
+	return nil
+}
+
+func (m *memoryCluster) Sheds(context.Context) bool { return m.State().Shedding }
+
+func TestClusterRevocation(t *testing.T) {
+	t.Parallel()
+	a := newTestAPI(t, func(o *Options) { o.Cluster = newMemoryCluster("a:1") })
+	want[any](a, 204, "PUT", "/api/v1/cluster/revoked/a%2Fb", "")
+	want[any](a, 204, "PUT", "/api/v1/cluster/revoked/c", "")
+	want[any](a, 204, "DELETE", "/api/v1/cluster/revoked/c", "")
+	if s := want[ClusterState](a, 200, "GET", "/api/v1/cluster", ""); !slices.Equal(s.Revoked, []string{"a/b"}) {
+		t.Errorf("revoked: %q", s.Revoked)
+	}
+	want[any](newTestAPI(t), 409, "PUT", "/api/v1/cluster/revoked/c", "")
+}
+
+func TestSheddingLeaderIsNotReady(t *testing.T) {
+	t.Parallel()
+	for shedding, wanted := range map[bool]int{false: 200, true: 503} {
+		c := newMemoryCluster("a:1")
+		c.state.Shedding = shedding
+		if status, _ := newTestAPI(t, func(o *Options) { o.Cluster = c }).text("GET", "/readyz", ""); status != wanted {
+			t.Errorf("shedding %v: status %d", shedding, status)
+		}
+	}
+}
+
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t, func(o *Options) { o.Cluster = newMemoryCluster("a:1", "b:1", "c:1") })

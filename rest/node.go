@@ -194,8 +194,8 @@ func (api *nodeAPI) healthz(w http.ResponseWriter, _ *http.Request) {
 }
 
 // readyz is the readiness probe. It needs no login, so it gives no reasons; getHealth does.
-func (api *nodeAPI) readyz(w http.ResponseWriter, _ *http.Request) {
-	if len(api.notReady()) > 0 {
+func (api *nodeAPI) readyz(w http.ResponseWriter, r *http.Request) {
+	if leader, ok := api.options.Cluster.(ClusterShedder); ok && leader.Sheds(r.Context()) || len(api.notReady()) > 0 {
 		writeText(w, http.StatusServiceUnavailable, "not ready\n")
 		return
 	}

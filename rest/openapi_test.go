@@ -105,6 +105,8 @@ var validCalls = map[string]call{
 	"getCluster":              {path: "/cluster"},
 	"addMachine":              {path: "/cluster/machines", body: `{"address":"d:7401"}`, status: 204},
 	"removeMachine":           {path: "/cluster/machines/b:7401", status: 204},
+	"revokeEdgeCertificate":   {path: "/cluster/revoked/edge", status: 204},
+	"restoreEdgeCertificate":  {path: "/cluster/revoked/edge", status: 204},
 	"transferCluster":         {path: "/cluster/transfer?machine=b:7401"},
 	"listUsers":               {path: "/users"},
 	"getUser":                 {path: "/users/joe"},

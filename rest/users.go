@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/restext"
 )
 
 // User is an entry of the password file.
@@ -31,6 +34,11 @@ type UserFile interface {
 	Delete(username string) (found bool, err error)
 }
 
+// userFinder is a UserFile that can return one user, or nil, without listing all of them.
+type userFinder interface {
+	Find(username string) (*User, error)
+}
+
 type userList struct {
 	Users []User `json:"users" nullable:"false"`
 }
@@ -44,6 +52,7 @@ type setUserInput struct {
 	UserInput
 	Body struct {
 		Password string `json:"password" minLength:"1" maxLength:"65535"`
+		ReadOnly bool   `json:"read_only,omitempty" doc:"If true, prohibits the user from publishing. It grants no permissions."`
 	}
 }
 
@@ -51,6 +60,7 @@ type addUserInput struct {
 	Body struct {
 		Username string `json:"username" minLength:"1" maxLength:"65535"`
 		Password string `json:"password" minLength:"1" maxLength:"65535" doc:"At least 8 characters."`
+		ReadOnly bool   `json:"read_only,omitempty" doc:"If true, prohibits the user from publishing. It grants no permissions."`
 	}
 }
 
@@ -100,14 +110,14 @@ func (api *userAPI) register(a huma.API) {
 	}, func(ctx context.Context, in *addUserInput) (*struct{}, error) {
 		user.mu.Lock()
 		defer user.mu.Unlock()
-		return nil, api.setPassword(ctx, in.Body.Username, in.Body.Password, false)
+		return nil, api.setPassword(ctx, in.Body.Username, in.Body.Password, false, in.Body.ReadOnly)
 	})
 	register(a, operation{
 		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
 		summary: "Change a user's password", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: missing, edits: user,
 	}, func(ctx context.Context, in *setPasswordInput) (*struct{}, error) {
-		return nil, api.setPassword(ctx, in.Username, in.Body.Password, true)
+		return nil, api.setPassword(ctx, in.Username, in.Body.Password, true, false)
 	})
 	register(a, operation{
 		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
@@ -122,6 +132,14 @@ func (api *userAPI) register(a huma.API) {
 			"username; to delete them, call deleteClients with username.",
 		errors: missing, edits: user,
 	}, api.deleteUser)
+	if extension, ok := api.userFile.(restext.Extension); ok {
+		extension.Register(restext.Host{
+			API: a, Audit: addAudit, SkipAudit: skipAudit, Problem: problemOf, Matches: etagMatches,
+			Describe: func(id, method, path, summary string) huma.Operation {
+				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: "user-database"}).describe(a)
+			},
+		})
+	}
 }
 
 func (api *userAPI) users() ([]User, error) {
@@ -134,6 +152,10 @@ func (api *userAPI) users() ([]User, error) {
 
 // user returns the user with the given name, or nil.
 func (api *userAPI) user(name string) (*User, error) {
+	if finder, ok := api.userFile.(userFinder); ok {
+		found, err := finder.Find(name)
+		return found, problemOf(err)
+	}
 	users, err := api.users()
 	if i := slices.IndexFunc(users, func(u User) bool { return u.Username == name }); i >= 0 && err == nil {
 		return &users[i], nil
@@ -151,7 +173,7 @@ func (api *userAPI) getUser(_ context.Context, in *UserInput) (*body[User], erro
 
 // setPassword sets a user's password; exists specifies whether the user must already exist or must be new.
 // The length is checked here and not by the schema, whose error would echo the password.
-func (api *userAPI) setPassword(ctx context.Context, name, password string, exists bool) error {
+func (api *userAPI) setPassword(ctx context.Context, name, password string, exists, readOnly bool) error {
 	addAudit(ctx, slog.String("username", name))
 	found, err := api.user(name)
 	switch {
@@ -164,8 +186,19 @@ func (api *userAPI) setPassword(ctx context.Context, name, password string, exis
 	case utf8.RuneCountInString(password) < minimumPasswordLength:
 		return huma.Error422UnprocessableEntity(fmt.Sprintf("the password is too short; use at least %d characters", minimumPasswordLength))
 	}
-	_, err = api.userFile.Set(name, password)
+	_, err = api.set(ctx, name, password, readOnly)
 	return problemOf(err)
+}
+
+func (api *userAPI) set(ctx context.Context, name, password string, readOnly bool) (replaced bool, err error) {
+	if !readOnly {
+		return api.userFile.Set(name, password)
+	}
+	addAudit(ctx, slog.Bool("read_only", true))
+	if setter, ok := api.userFile.(restext.ReadOnlySetter); ok {
+		return setter.SetReadOnly(name, password)
+	}
+	return false, errors.New("this server does not support read_only")
 }
 
 func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {
@@ -173,7 +206,7 @@ func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*struct{}, e
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
-	replaced, err := api.userFile.Set(in.Username, in.Body.Password)
+	replaced, err := api.set(ctx, in.Username, in.Body.Password, in.Body.ReadOnly)
 	addAudit(ctx, slog.Bool("replaced", replaced))
 	return nil, problemOf(err)
 }

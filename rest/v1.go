@@ -123,6 +123,9 @@ func schemaName(t reflect.Type, hint string) string {
 	if name, ok := releasedSchemaNames[t]; ok {
 		return name
 	}
+	if strings.Contains(t.PkgPath(), "/cmd/linnet/internal/user") { // the user database has its own User, Rule and so on
+		return "Database" + huma.DefaultSchemaNamer(t, hint)
+	}
 	return strings.TrimSuffix(huma.DefaultSchemaNamer(t, hint), "View")
 }
 

@@ -19,9 +19,11 @@ import (
 // group is a single broker, or the nodes of a cluster with TLS between them.
 type group struct {
 	program, profiles string
+	name              string // the prefix of its profiles
+	edges             int    // the number of edge nodes
 
 	dir      string
-	nodes    []*node  // the leader comes first
+	nodes    []*node  // the leader comes first, and the edge nodes last
 	releases []func() // of ports
 }
 
@@ -29,22 +31,26 @@ type group struct {
 type node struct {
 	*brokerproc.Process
 	address string // for clients
+	number  int    // in the name of its profile
 }
 
-// start starts n nodes, and waits until one of them serves. The group must be stopped even after an error.
+// start starts n data nodes and the edge nodes, and waits until one of them serves. The group must be stopped even after an error.
 func (g *group) start(ctx context.Context, n int) (err error) {
 	if g.dir, err = os.MkdirTemp("", "linnet-cluster"); err != nil {
 		return err
 	}
-	addresses, err := g.reserve(2 * n)
+	addresses, err := g.reserve(2*n + g.edges)
 	if err != nil {
 		return err
 	}
-	certs := exec.CommandContext(ctx, g.program, "certs", "--dir", g.dir, "--machine", "127.0.0.1") //nolint:gosec // the program that the usernames
+	certs := exec.CommandContext(ctx, g.program, "certs", "--dir", g.dir, "--machine", "127.0.0.1") //nolint:gosec // the user names the program
+	if g.edges > 0 {                                                                                // earlier releases lack the flag
+		certs.Args = append(certs.Args, "--edge", "edge")
+	}
 	if out, err := certs.CombinedOutput(); err != nil {
 		return fmt.Errorf("generate certificates: %w: %s", err, out)
 	}
-	for i := range n {
+	for i := range n + g.edges {
 		file := filepath.Join(g.dir, fmt.Sprint(i, ".yaml"))
 		if err := os.WriteFile(file, []byte(g.configuration(i, addresses[n+i], addresses[:n])), 0o600); err != nil {
 			return err
@@ -53,7 +59,7 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 		if err != nil {
 			return err
 		}
-		g.nodes = append(g.nodes, &node{p, addresses[n+i]})
+		g.nodes = append(g.nodes, &node{p, addresses[n+i], i + 1})
 	}
 	var exited error
 	err = g.nodes[0].Await(ctx, func() error {
@@ -62,6 +68,11 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 		}
 		return g.findLeader()
 	})
+	for _, m := range g.nodes[n:] {
+		if err == nil && exited == nil {
+			err = m.AwaitListening(ctx, "tcp", m.address)
+		}
+	}
 	return errors.Join(err, exited)
 }
 
@@ -105,14 +116,24 @@ func (g *group) reserve(n int) (addresses []string, err error) {
 // configuration returns the configuration of node i.
 func (g *group) configuration(i int, clients string, all []string) string {
 	text := fmt.Sprintf("data_dir: '%d'\nlisteners: [{protocol: tcp, address: %q}]\nadmin: {address: '127.0.0.1:0'}\n", i, clients)
-	if len(all) > 1 {
+	if i >= len(all) {
+		text += fmt.Sprintf("cluster: {join: [%q], cert_file: edge.pem, key_file: edge.key, ca_file: ca.pem}\n", all[0])
+	} else if len(all) > 1 {
 		text += fmt.Sprintf("cluster: {address: %q, machines: ['%s'], cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key, ca_file: ca.pem}\n",
 			all[i], strings.Join(all, "', '"))
 	}
 	if g.profiles != "" {
-		text += fmt.Sprintf("profile: {cpu_file: %q}\n", filepath.Join(g.profiles, fmt.Sprintf("%d-of-%d.pprof", i+1, len(all))))
+		text += fmt.Sprintf("profile: {cpu_file: %q}\n", filepath.Join(g.profiles, fmt.Sprintf("%s%d-of-%d.pprof", g.name, i+1, len(all)+g.edges)))
 	}
 	return text
+}
+
+// entrance returns the address for the client with the given number: that of an edge node if there are any.
+func (g *group) entrance(client int) string {
+	if g.edges == 0 {
+		return g.nodes[0].address
+	}
+	return g.nodes[len(g.nodes)-1-client%g.edges].address
 }
 
 // stop stops all nodes at once.

@@ -7,6 +7,9 @@
 //	go build ./cmd/linnet && go run ./bench/cluster ./linnet
 //
 // Several builds may be named. They are measured in the same rounds.
+//
+// With -devices, thousands of clients send single messages through edge nodes instead. The command then also computes
+// the capacity of larger clusters, and measures the leader's memory per idle client. That needs Linux.
 package main
 
 import (
@@ -29,6 +32,9 @@ var work = loadgen.Config{Pattern: "offline", QoS: 1, Size: 256, Publishers: 16,
 type options struct {
 	rounds, queues int
 	profiles       string
+
+	devices                        bool
+	clients, messages, idle, edges int
 }
 
 func main() {
@@ -36,12 +42,21 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 5, "number of rounds; the median is reported")
 	flag.IntVar(&o.queues, "queues", 10, "number of 100,000-message queues per setup in each round")
 	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
+	flag.BoolVar(&o.devices, "devices", false, "measure many clients that send single messages through edge nodes")
+	flag.IntVar(&o.clients, "clients", 4000, "with -devices, the number of clients; half of them publish")
+	flag.IntVar(&o.messages, "messages", 20_000, "with -devices, the number of messages per setup in each round")
+	flag.IntVar(&o.idle, "idle", 8000, "with -devices, the number of idle clients whose memory is measured")
+	flag.IntVar(&o.edges, "edges", 1, "with -devices, the number of edge nodes")
 	flag.Parse()
-	if flag.NArg() == 0 || o.rounds < 1 || o.queues < 1 {
-		fmt.Fprintln(os.Stderr, "cluster: the path of linnet is required, and -rounds and -queues must be at least 1")
+	if flag.NArg() == 0 || min(o.rounds, o.queues, o.clients/2, o.messages, o.idle, o.edges) < 1 {
+		fmt.Fprintln(os.Stderr, "cluster: the path of linnet is required, -clients must be at least 2, and the other numbers at least 1")
 		os.Exit(2)
 	}
-	if err := o.compare(context.Background(), os.Stdout, flag.Args()); err != nil {
+	run := o.compare
+	if o.devices {
+		run = o.compareDevices
+	}
+	if err := run(context.Background(), os.Stdout, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "cluster:", err)
 		os.Exit(1)
 	}

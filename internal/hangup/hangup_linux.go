@@ -19,6 +19,8 @@ func Detected(conn net.Conn) (closed bool) {
 		switch c := conn.(type) {
 		case interface{ Control(f func(int) error) error }:
 			return c.Control(func(fd int) error { checkState(fd); return nil }) != nil || closed
+		case interface{ HungUp() bool }: // the socket is at another cluster node
+			return c.HungUp()
 		case *net.TCPConn:
 			raw, err := c.SyscallConn()
 			return err != nil || raw.Control(func(fd uintptr) { checkState(int(fd)) }) != nil || closed

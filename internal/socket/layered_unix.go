@@ -84,6 +84,12 @@ func findDivertible(conn net.Conn) divertible {
 	}
 }
 
+// IsBare reports whether Serve returns ErrWouldBlock instead of waiting.
+func (t *layeredTransport) IsBare() bool {
+	s, ok := t.parkableTransport.(interface{ IsBare() bool })
+	return ok && s.IsBare()
+}
+
 // OnPendingWrite sets the function called when the layers have written on their own,
 // such as the answer to a ping. The reader calls it.
 func (t *layeredTransport) OnPendingWrite(f func()) { t.onPendingWrite = f }

@@ -53,6 +53,9 @@ func (s *socket) Park(poller *Poller, register func(fd int32, again bool) (gener
 	})
 }
 
+// IsBare reports whether Serve returns ErrWouldBlock instead of waiting.
+func (s *socket) IsBare() bool { return s.Opened() == nil }
+
 // Unpark opens the socket, so that Go's poller waits for it.
 func (s *socket) Unpark() error {
 	_, err := s.Open()

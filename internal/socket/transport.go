@@ -10,6 +10,7 @@ import (
 // writes. Some transports can do more, which the caller finds by a type assertion:
 //
 //   - Park and Unpark: the connection waits without a goroutine, see Poller.
+//   - IsBare: whether Serve would wait.
 //   - TryWriteParts: TryWrite from several slices at once.
 //   - OnPendingWrite and Block: layers above the socket, TLS or WebSocket, write on their own.
 type Transport interface {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -26,11 +27,12 @@ const (
 // Tickets keeps the keys of session tickets in a file, so that clients resume their TLS sessions
 // after a restart. It makes a new key every day, and deletes each after eight. Whoever reads the
 // file can decrypt recorded TLS 1.2 connections of those days, but not TLS 1.3 connections, and
-// can pose as the server to clients that resume. It is safe for concurrent use; one process at a
-// time may use the file.
+// can pose as the server to clients that resume. It is safe for concurrent use. If another process
+// replaces the file, its keys take effect within seconds.
 type Tickets struct {
-	path string
-	log  *slog.Logger
+	path  string
+	log   *slog.Logger
+	watch *filewatch.Watcher
 
 	mu     sync.Mutex
 	keys   []ticketKey // the newest first
@@ -49,7 +51,7 @@ func OpenTickets(path string, log *slog.Logger) *Tickets {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	t := &Tickets{path: path, log: log}
+	t := &Tickets{path: path, log: log, watch: filewatch.New(time.Second, path)}
 	var err error
 	if t.keys, err = readTicketKeys(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("cannot read TLS session ticket keys; generating new keys", "err", err)
@@ -85,6 +87,12 @@ func (t *Tickets) rotate() (changed bool) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.watch.Changed(time.Now()) {
+		if keys, err := readTicketKeys(t.path); err == nil && len(keys) > 0 { // otherwise the current ones stay
+			t.keys = keys
+			t.use()
+		}
+	}
 	now, had := time.Now().Round(0), len(t.keys) // by the wall clock, as in the file
 	t.keys = slices.DeleteFunc(t.keys, func(k ticketKey) bool {
 		age := now.Sub(k.Made)

@@ -44,12 +44,24 @@ func (u *userFile) List() ([]rest.User, error) {
 
 // Set adds a user or replaces a password.
 func (u *userFile) Set(username, password string) (replaced bool, err error) {
+	return u.set(username, password, false)
+}
+
+// SetReadOnly is like Set, and also prohibits the user from publishing.
+func (u *userFile) SetReadOnly(username, password string) (replaced bool, err error) {
+	return u.set(username, password, true)
+}
+
+func (u *userFile) set(username, password string, readOnly bool) (replaced bool, err error) {
 	if err := passwd.ValidUsername(username); err != nil {
 		return false, err
 	}
 	encoded, err := passwd.Hash(passwd.Argon2id, []byte(password))
 	if err != nil {
 		return false, err
+	}
+	if readOnly {
+		encoded = passwd.ReadOnly(encoded)
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -16,7 +16,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Cluster is a three-node linnet cluster with clients on all nodes. Its Kill injects one of several faults.
+// Cluster is a linnet cluster of three data nodes and, optionally, two edge nodes. Clients connect to the nodes in
+// turn, as behind a round-robin load balancer. Its Kill injects one of several faults.
 type Cluster struct {
 	// Program, Env and Args are those of each Process.
 	Program string
@@ -28,13 +29,16 @@ type Cluster struct {
 	Seed uint64
 	// Network connects the nodes and can partition them. If it is nil, they share the loopback interface.
 	Network *Network
+	// Edges adds the edge nodes.
+	Edges bool
 
 	random  *rand.Rand
-	faults  []fault // the rest of the current cycle
-	nodes   []*node
-	leader  atomic.Int32 // index of the most recent leader
-	heal    func() error // ends the current transient fault early; nil if there is none
-	fault   string       // name of the last fault
+	faults  []fault       // the rest of the current cycle
+	nodes   []*node       // the data nodes come first
+	turn    atomic.Uint32 // counts the connections, for round-robin
+	leader  atomic.Int32  // index of the most recent leader
+	heal    func() error  // ends the current transient fault early; nil if there is none
+	fault   string        // name of the last fault
 	began   time.Time
 	outages []Outage
 }
@@ -65,7 +69,14 @@ func (m *node) launch() error {
 	return err
 }
 
-const nodeCount = 3
+// The numbers of data nodes and edge nodes.
+const (
+	nodeCount = 3
+	edgeCount = 2
+)
+
+// edgeName is the name in the certificate of the edge nodes.
+const edgeName = "edge"
 
 // prepare creates the nodes.
 func (c *Cluster) prepare() error {
@@ -75,14 +86,24 @@ func (c *Cluster) prepare() error {
 	if c.Network != nil {
 		hosts = c.Network.hosts()
 	}
+	if !c.Edges {
+		hosts = hosts[:nodeCount]
+	}
 	var peers []string
-	for _, h := range hosts {
+	for _, h := range hosts[:nodeCount] {
 		peers = append(peers, net.JoinHostPort(h, "7401"))
 	}
 	for i, h := range hosts {
+		var role []string
+		name := h
+		if i < nodeCount {
+			role = []string{"--cluster", peers[i], "--cluster-peers", strings.Join(peers, ",")}
+		} else { // it must find the other data nodes by itself
+			role, name = []string{"--cluster-join", peers[i%nodeCount] + "," + peers[nodeCount-1]}, edgeName
+		}
 		m := &node{Process: &Process{
 			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: net.JoinHostPort(h, "1883"),
-			Args: append([]string{"--allow-anonymous", "--cluster", peers[i], "--cluster-peers", strings.Join(peers, ",")}, c.Args...),
+			Args: slices.Concat([]string{"--allow-anonymous"}, role, c.Args),
 		}}
 		m.onLog = func(message string) {
 			switch message {
@@ -94,13 +115,20 @@ func (c *Cluster) prepare() error {
 		}
 		c.nodes = append(c.nodes, m)
 		if c.Network != nil {
-			m.Through, m.Env = c.Network.through(i), slices.Concat(c.Env, c.certificate(h))
+			m.Through, m.Env = c.Network.through(i), slices.Concat(c.Env, c.certificate(name))
+			if c.Edges && i < nodeCount {
+				m.Env = append(m.Env, "LINNET_CLUSTER_ALLOW_JOIN=true")
+			}
 		}
 	}
 	if c.Network == nil {
 		return nil
 	}
-	out, err := (&Process{Program: c.Program, Env: c.Env}).command("certs", "--dir", c.certificates(), "--machine", strings.Join(hosts, ",")).CombinedOutput()
+	args := []string{"certs", "--dir", c.certificates(), "--machine", strings.Join(hosts[:nodeCount], ",")}
+	if c.Edges {
+		args = append(args, "--edge", edgeName)
+	}
+	out, err := (&Process{Program: c.Program, Env: c.Env}).command(args...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("make the machines' certificates: %w\n%s", err, out)
 	}
@@ -119,7 +147,7 @@ func loopbackNetwork() string {
 // loopbackHosts are addresses on which nothing else listens.
 func loopbackHosts() (all []string) {
 	network := loopbackNetwork()
-	for i := range nodeCount {
+	for i := range nodeCount + edgeCount {
 		all = append(all, network+fmt.Sprint(i+1))
 	}
 	return all
@@ -162,10 +190,12 @@ func (c *Cluster) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 	return c.dial, c.awaitService(ctx)
 }
 
-// dial connects to a random healthy node.
+// dial connects to the next healthy node.
 func (c *Cluster) dial(ctx context.Context) (net.Conn, error) {
 	err := errDown
-	for _, i := range rand.Perm(nodeCount) {
+	first := int(c.turn.Add(1))
+	for n := range c.nodes {
+		i := (first + n) % len(c.nodes)
 		if !c.nodes[i].healthy.Load() {
 			continue
 		}
@@ -190,12 +220,34 @@ const serviceTimeout = 2 * time.Minute
 
 // awaitService waits until a client is served, and records the outage.
 func (c *Cluster) awaitService(ctx context.Context) error {
+	err := c.awaitServiceAt(ctx, c.dial)
+	if err == nil && !c.began.IsZero() {
+		c.outages = append(c.outages, Outage{c.fault, time.Since(c.began)})
+	}
+	return err
+}
+
+// awaitEveryNode waits until each healthy node serves a client. Clients alone would not reveal a node that never
+// recovers, because they try the next one.
+func (c *Cluster) awaitEveryNode(ctx context.Context) error {
+	for i, m := range c.nodes {
+		if !m.healthy.Load() {
+			continue
+		}
+		if err := c.awaitServiceAt(ctx, func(ctx context.Context) (net.Conn, error) { return c.dialNode(ctx, i) }); err != nil {
+			return fmt.Errorf("machine %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) awaitServiceAt(ctx context.Context, dial dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	for {
-		err := c.isServed(ctx)
+		err := isServed(ctx, dial)
 		if err == nil {
-			break
+			return nil
 		}
 		for _, m := range c.nodes {
 			if ended := m.hasEnded(); ended != nil {
@@ -208,19 +260,15 @@ func (c *Cluster) awaitService(ctx context.Context) error {
 			return fmt.Errorf("the cluster does not serve: %w\n%s", err, c.Log())
 		}
 	}
-	if !c.began.IsZero() {
-		c.outages = append(c.outages, Outage{c.fault, time.Since(c.began)})
-	}
-	return nil
 }
 
 // attemptTimeout is how long a client waits for a CONNACK before it tries another node.
 const attemptTimeout = 2 * time.Second
 
-func (c *Cluster) isServed(ctx context.Context) error {
+func isServed(ctx context.Context, dial dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	conn, err := c.dial(ctx)
+	conn, err := dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -245,6 +293,25 @@ func (c *Cluster) Kill() error {
 	if c.nodes == nil {
 		return nil
 	}
+	if err := c.restore(); err != nil {
+		return err
+	}
+	if len(c.faults) == 0 {
+		c.faults = c.allFaults()
+		c.random.Shuffle(len(c.faults), func(i, j int) { c.faults[i], c.faults[j] = c.faults[j], c.faults[i] })
+	}
+	next := c.faults[0]
+	c.faults = c.faults[1:]
+	leader := int(c.leader.Load())
+	c.fault, c.began = next.name, time.Now()
+	if err := next.do(c, leader); err != nil {
+		return fmt.Errorf("%s: %w", next.name, err)
+	}
+	return nil
+}
+
+// restore ends the current fault, and starts the nodes that are down.
+func (c *Cluster) restore() error {
 	if err := c.healFault(); err != nil {
 		return err
 	}
@@ -258,17 +325,6 @@ func (c *Cluster) Kill() error {
 		if err := m.launch(); err != nil {
 			return err
 		}
-	}
-	if len(c.faults) == 0 {
-		c.faults = c.allFaults()
-		c.random.Shuffle(len(c.faults), func(i, j int) { c.faults[i], c.faults[j] = c.faults[j], c.faults[i] })
-	}
-	next := c.faults[0]
-	c.faults = c.faults[1:]
-	leader := int(c.leader.Load())
-	c.fault, c.began = next.name, time.Now()
-	if err := next.do(c, leader); err != nil {
-		return fmt.Errorf("%s: %w", next.name, err)
 	}
 	return nil
 }
@@ -300,11 +356,17 @@ func (c *Cluster) Log() string {
 	return all.String()
 }
 
-// Run calls [Run] and then kills the nodes. It allows refusals, which can occur when the leader changes.
+// Run calls [Run], checks that every node recovers, and then kills the nodes. It allows refusals, which can occur
+// when the leader changes.
 func (c *Cluster) Run(ctx context.Context, conf Config) (*Report, error) {
 	conf.Trouble = func(bool) {}
 	conf.Patience = max(conf.Patience, clusterSilence)
 	r, err := Run(ctx, c, conf)
+	if err == nil && len(r.Violations) == 0 {
+		if err = c.restore(); err == nil {
+			err = c.awaitEveryNode(ctx)
+		}
+	}
 	return r, errors.Join(err, c.End())
 }
 

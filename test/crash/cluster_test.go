@@ -1,8 +1,11 @@
 package crash
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"testing"
+	"time"
 )
 
 // cluster is the program linnet on three machines.
@@ -32,17 +35,57 @@ func network(t *testing.T) *Network {
 	return n
 }
 
-// TestCluster has 20 faults come to three machines, each kind at least once.
+// TestCluster injects each kind of fault into three data nodes and two edge nodes: once, or five times with
+// LINNET_LONG=1.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := cluster(t)
-	c.Network, c.Seed = network(t), 1
-	r, err := c.Run(testContext(t), Config{Seed: 1, Kills: 20, Events: 300, Crowd: 100})
-	if err != nil || len(r.Violations) > 0 || r.Stored == 0 || r.Received == 0 || r.Wills == 0 {
+	c.Network, c.Seed, c.Edges = network(t), 1, true
+	conf := Config{Seed: 1, Kills: len(c.allFaults()), Events: 300, Crowd: 100}
+	if os.Getenv("LINNET_LONG") == "1" {
+		conf.Kills, conf.Events, conf.Crowd = 5*conf.Kills, 1500, 300
+	}
+	if r := clusterHolds(t, c, conf); r.Wills == 0 {
+		t.Error("no Will Message was published")
+	}
+}
+
+// clusterHolds runs the workload, and fails the test at any violation.
+func clusterHolds(t *testing.T, c *Cluster, conf Config) *Report {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute+time.Duration(conf.Kills)*10*time.Second)
+	defer cancel()
+	r, err := c.Run(ctx, conf)
+	if err != nil || len(r.Violations) > 0 || r.Stored == 0 || r.Received == 0 {
 		t.Errorf("%v\n%s\nbroken: %v", err, r, r.Rules())
 	}
 	t.Log(r)
 	for _, o := range c.Outages() {
 		t.Log(o)
 	}
+	return r
 }
+
+// TestClusterRollingRestart shuts down and restarts each of the five nodes in turn. With LINNET_LONG=1 it includes
+// the crowd, whose Will Messages take long, and an upgrade from an earlier release.
+func TestClusterRollingRestart(t *testing.T) {
+	t.Parallel()
+	c := cluster(t)
+	c.Edges = true
+	for i := range nodeCount + edgeCount {
+		c.faults = append(c.faults, fault{fmt.Sprint("restart machine ", i), func(c *Cluster, _ int) error { return c.roll(t.Context(), i, c.Program) }})
+	}
+	conf := Config{Seed: 2, Kills: len(c.faults), Events: 300}
+	if os.Getenv("LINNET_LONG") == "1" {
+		conf.Crowd = 300
+		t.Run("upgrade", func(t *testing.T) {
+			t.Parallel()
+			clusterIsUpgraded(t)
+		})
+	}
+	c.faults = append(c.faults, noFault)
+	clusterHolds(t, c, conf)
+}
+
+// noFault ends a list of faults, since Run calls Kill once more.
+var noFault = fault{"none", func(*Cluster, int) error { return nil }}

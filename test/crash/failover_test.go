@@ -31,10 +31,11 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// failovers returns the median time from a kill to the CONNACK of a session.
+// failovers returns the median time from a kill until all remaining nodes serve clients.
 func failovers(t *testing.T, retained, sessions, kills int) time.Duration {
 	t.Helper()
 	c := cluster(t)
+	c.Edges = true
 	storeState(t, filepath.Join(c.Dir, "machine0", "store"), retained, sessions)
 	dial, err := c.Start(testContext(t)) // the cluster begins with the store of a single broker
 	if err != nil {
@@ -47,12 +48,15 @@ func failovers(t *testing.T, retained, sessions, kills int) time.Duration {
 	}()
 	var all []time.Duration
 	for range kills {
+		if err := c.awaitEveryNode(testContext(t)); err != nil {
+			t.Fatal(err)
+		}
 		leader := int(c.leader.Load())
 		began := time.Now()
 		if err := c.kill(leader); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.awaitService(testContext(t)); err != nil {
+		if err := c.awaitEveryNode(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, time.Since(began))

@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"context"
 	"errors"
 	"os"
 	"sync"
@@ -17,12 +18,15 @@ type fault struct {
 func (c *Cluster) allFaults() []fault {
 	all := []fault{
 		{"kill the leader", func(c *Cluster, leader int) error { return c.kill(leader) }},
-		{"kill another machine", func(c *Cluster, leader int) error { return c.kill(leader + 1) }},
-		{"kill the leader and another machine", func(c *Cluster, leader int) error { return c.kill(leader, leader+2) }},
-		{"kill all machines", func(c *Cluster, _ int) error { return c.kill(0, 1, 2) }},
+		{"kill another machine", func(c *Cluster, leader int) error { return c.kill(follower(leader, 1)) }},
+		{"kill the leader and another machine", func(c *Cluster, leader int) error { return c.kill(leader, follower(leader, 2)) }},
+		{"kill all data nodes", func(c *Cluster, _ int) error { return c.kill(0, 1, 2) }},
 		{"stop and wake the leader", func(c *Cluster, leader int) error { return c.pause(leader) }},
-		{"stop and wake another machine", func(c *Cluster, leader int) error { return c.pause(leader + 1) }},
+		{"stop and wake another machine", func(c *Cluster, leader int) error { return c.pause(follower(leader, 1)) }},
 		{"replace a machine", (*Cluster).replace},
+	}
+	if c.Edges {
+		all = append(all, c.edgeFaults()...)
 	}
 	if c.Network == nil {
 		return all
@@ -31,14 +35,78 @@ func (c *Cluster) allFaults() []fault {
 		fault{"cut the leader off", func(c *Cluster, leader int) error { return c.cut(leader, true, true) }},
 		fault{"cut what the leader sends", func(c *Cluster, leader int) error { return c.cut(leader, true, false) }},
 		fault{"cut what the leader receives", func(c *Cluster, leader int) error { return c.cut(leader, false, true) }},
+		fault{"slow the leader's link", (*Cluster).slow},
 		fault{"cut the leader off, and restart it", (*Cluster).cutAndStop},
-		fault{"cut another machine off", func(c *Cluster, leader int) error { return c.cut(leader+1, true, true) }},
+		fault{"cut another machine off", func(c *Cluster, leader int) error { return c.cut(follower(leader, 1), true, true) }},
 	)
+}
+
+// edgeFaults returns the supported faults that involve an edge node.
+func (c *Cluster) edgeFaults() []fault {
+	all := []fault{
+		{"kill an edge node", func(c *Cluster, _ int) error { return c.kill(c.anyEdge()) }},
+		{"kill the leader and an edge node", func(c *Cluster, leader int) error { return c.kill(leader, c.anyEdge()) }},
+		{"stop and wake an edge node", func(c *Cluster, _ int) error { return c.pause(c.anyEdge()) }},
+		{"drain an edge node", func(c *Cluster, _ int) error { return c.shutDown(c.anyEdge()) }},
+	}
+	if c.Network == nil {
+		return all
+	}
+	return append(all,
+		fault{"cut an edge node off until its links time out", (*Cluster).cutEdgeOff},
+		fault{"cut what an edge node sends", func(c *Cluster, _ int) error { return c.cut(c.anyEdge(), true, false) }},
+		fault{"slow an edge node's link", func(c *Cluster, _ int) error { return c.slow(c.anyEdge()) }},
+	)
+}
+
+// follower returns the index of the nth data node after the leader.
+func follower(leader, n int) int { return (leader + n) % nodeCount }
+
+// anyEdge returns the index of a random edge node.
+func (c *Cluster) anyEdge() int { return nodeCount + c.random.IntN(edgeCount) }
+
+// cutEdgeOff partitions an edge node for the whole of transientFault, which is longer than a link's timeout. Other
+// transient faults usually end sooner, with the next fault.
+func (c *Cluster) cutEdgeOff(int) error {
+	if err := c.cut(c.anyEdge(), true, true); err != nil {
+		return err
+	}
+	<-time.After(transientFault)
+	c.began = time.Now()
+	return nil
+}
+
+// shutDown stops a node gracefully.
+func (c *Cluster) shutDown(i int) error {
+	c.nodes[i].healthy.Store(false)
+	return c.nodes[i].Stop()
+}
+
+// roll is a step of a rolling restart. Once every node serves, it restarts one of them with the given program.
+func (c *Cluster) roll(ctx context.Context, i int, program string) error {
+	if err := c.awaitEveryNode(ctx); err != nil {
+		return err
+	}
+	c.began = time.Now()
+	if err := c.shutDown(i); err != nil {
+		return err
+	}
+	c.nodes[i].Program = program
+	return c.nodes[i].launch()
+}
+
+// slow temporarily limits the bandwidth between a node and the others. The node still gets new clients.
+func (c *Cluster) slow(i int) error {
+	if err := c.Network.throttle(i); err != nil {
+		return err
+	}
+	c.healLater(c.nodes[i], func() error { return c.Network.unthrottle(i) })
+	return nil
 }
 
 func (c *Cluster) kill(which ...int) error {
 	for _, i := range which {
-		m := c.nodes[i%nodeCount]
+		m := c.nodes[i]
 		m.healthy.Store(false)
 		if err := m.End(); err != nil {
 			return err
@@ -66,7 +134,7 @@ func (c *Cluster) healLater(m *node, undo func() error) {
 
 // pause suspends a node for a while.
 func (c *Cluster) pause(i int) error {
-	m := c.nodes[i%nodeCount]
+	m := c.nodes[i]
 	m.healthy.Store(false)
 	process := m.cmd.Process
 	c.healLater(m, func() error { return wakeProcess(process) })
@@ -90,11 +158,10 @@ func (c *Cluster) replace(leader int) error {
 
 // cut temporarily drops the packets that a node sends to the others, receives from them, or both.
 func (c *Cluster) cut(i int, sends, receives bool) error {
-	i %= nodeCount
 	m := c.nodes[i]
 	m.healthy.Store(false)
 	c.healLater(m, c.Network.join)
-	for other := range nodeCount {
+	for other := range c.nodes {
 		if other == i {
 			continue
 		}

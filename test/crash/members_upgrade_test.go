@@ -14,7 +14,7 @@ import (
 // firstWithMembers is the earliest commit whose program the present one must work with.
 const firstWithMembers = "446c870d"
 
-var earlierFlag = flag.String("earlier", "", "absolute path of the `program` that TestMembers takes for the earlier release (default: built from "+firstWithMembers+")")
+var earlierFlag = flag.String("earlier", "", "absolute path of the `program` that upgrade tests take for the earlier release (default: built from the repository)")
 
 // membersOfTwoReleases runs members with the earlier program beside the present one.
 func membersOfTwoReleases(t *testing.T) {

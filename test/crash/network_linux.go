@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network connects three nodes, each in its own network namespace, through a bridge in a fourth namespace. It
-// needs root and the ip command of iproute2.
+// Network connects five nodes, each in its own network namespace, through a bridge in another namespace. It
+// needs root, and the ip and tc commands of iproute2.
 type Network struct {
 	name string // the bridge's namespace; those of the nodes add a number
 }
@@ -26,7 +26,7 @@ func NewNetwork() (*Network, error) {
 	if err == nil {
 		err = ip("-n", n.name, "link add switch up type bridge")
 	}
-	for i := range nodeCount {
+	for i := range nodeCount + edgeCount {
 		if err == nil {
 			err = n.plug(i)
 		}
@@ -61,17 +61,20 @@ func host(i int) string { return fmt.Sprint("10.77.0.", i+1) }
 func hardware(i int) string { return fmt.Sprint("02:00:00:00:77:0", i+1) }
 
 func (n *Network) hosts() (all []string) {
-	for i := range nodeCount {
+	for i := range nodeCount + edgeCount {
 		all = append(all, host(i))
 	}
 	return all
 }
 
 // ip runs the command of that name.
-func ip(words ...string) error {
+func ip(words ...string) error { return iproute("ip", words...) }
+
+// iproute runs a command of iproute2.
+func iproute(command string, words ...string) error {
 	args := strings.Fields(strings.Join(words, " "))
-	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil { //nolint:gosec,noctx // it does not wait
-		return fmt.Errorf("ip %s: %w: %s", strings.Join(args, " "), err, out)
+	if out, err := exec.Command(command, args...).CombinedOutput(); err != nil { //nolint:gosec,noctx // it does not wait
+		return fmt.Errorf("%s %s: %w: %s", command, strings.Join(args, " "), err, out)
 	}
 	return nil
 }
@@ -104,10 +107,26 @@ func (n *Network) cut(from, to int) error {
 	return ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr 02:00:00:00:77:ff nud permanent dev eth0")
 }
 
+// throttle limits a node to 256 kbit/s in each direction. Packets queue for up to 200 ms, and are dropped beyond that.
+func (n *Network) throttle(i int) error {
+	return n.shape(i, "replace", "tbf rate 256kbit burst 4kb latency 200ms")
+}
+
+// unthrottle undoes throttle.
+func (n *Network) unthrottle(i int) error { return n.shape(i, "delete", "") }
+
+// shape changes the queueing discipline at both ends of a node's connection to the bridge.
+func (n *Network) shape(i int, verb, discipline string) error {
+	return errors.Join(
+		iproute("tc", "-n", n.namespace(i), "qdisc", verb, "dev eth0 root", discipline),
+		iproute("tc", "-n", n.name, "qdisc", verb, "dev", fmt.Sprint("plug", i), "root", discipline),
+	)
+}
+
 // join undoes all cuts.
 func (n *Network) join() (err error) {
-	for from := range nodeCount {
-		for to := range nodeCount {
+	for from := range nodeCount + edgeCount {
+		for to := range nodeCount + edgeCount {
 			if from != to {
 				err = errors.Join(err, ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr", hardware(to), "nud permanent dev eth0"))
 			}
@@ -118,7 +137,11 @@ func (n *Network) join() (err error) {
 
 // Close removes the namespaces.
 func (n *Network) Close() (err error) {
-	for _, name := range append([]string{n.name}, n.namespace(0), n.namespace(1), n.namespace(2)) {
+	names := []string{n.name}
+	for i := range nodeCount + edgeCount {
+		names = append(names, n.namespace(i))
+	}
+	for _, name := range names {
 		if _, missing := os.Stat("/run/netns/" + name); missing == nil {
 			err = errors.Join(err, ip("netns delete", name))
 		}

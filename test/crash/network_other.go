@@ -27,4 +27,8 @@ func (*Network) dial(context.Context, int, string) (net.Conn, error) {
 
 func (*Network) cut(int, int) error { return errors.ErrUnsupported }
 
+func (*Network) throttle(int) error { return errors.ErrUnsupported }
+
+func (*Network) unthrottle(int) error { return errors.ErrUnsupported }
+
 func (*Network) join() error { return errors.ErrUnsupported }

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -67,6 +68,7 @@ type broker struct {
 	process *crash.Process
 	redis   *redis.Client // nil unless the store is there
 
+	edgeURLs               map[string]string // of the edge node, if there is one
 	urls                   map[string]string // by scheme
 	admin, sources, secret string
 }
@@ -81,6 +83,10 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		c.b, users = b, users+c.user+":"+passwordHash+"\n"
 	}
 	text := configuration + "  " + ctl.emqx + "\n" + ctl.config + "\n"
+	if ctl.userDatabase {
+		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true", 1)
+		b.storeUsers()
+	}
 	if ctl.late != nil {
 		text += fmt.Sprintf("store: {engine: redis, redis_url: %q}\n", b.startRedis())
 	}
@@ -99,6 +105,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		}
 		_ = b.process.End() // it may have ended
 	})
+	if ctl.edge {
+		b.startEdge()
+	}
 	b.start()
 	b.await("the end marker", func() bool { return b.publish(endTopic, false) == accepted })
 	if ctl.early != nil {
@@ -140,6 +149,7 @@ func (b *broker) start() {
 			}
 		}
 	}
+	maps.Copy(b.urls, b.edgeURLs)
 	secret, err := os.ReadFile(filepath.Join(b.process.Dir, "admin-secret"))
 	if err != nil {
 		b.t.Fatal(err)

@@ -32,13 +32,20 @@ type control struct {
 	onlineReceiver bool
 	// exhaustRate has each connection begin with a message that uses up its rate for ten minutes.
 	exhaustRate bool
+	// userDatabase puts the users and their rules into the built-in user database instead of files.
+	userDatabase bool
+	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
+	edge bool
 }
 
 var controls = []control{
 	{name: "allow"},
+	{name: "edge node", edge: true},
 	{name: "deny", write: refuses, read: refuses, early: revokePermissions},
 	{name: "permission revoked", write: refuses, read: refuses, apply: revokePermissions},
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
+	{name: "user database", userDatabase: true},
+	{name: "user deleted from the database", write: refuses, read: refuses, userDatabase: true, apply: deleteStoredUsers},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},

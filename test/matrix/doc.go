@@ -5,5 +5,6 @@
 // way refuses, and none may silently lose what the plain way delivers. The ways are the rows of
 // writeWays and readWays, and the controls those of controls.
 //
-// The flag -program tests another build, such as an earlier release.
+// The flag -program tests another build, such as an earlier release. The flag -edge runs the controls
+// through an edge node, which otherwise only the control "edge node" does.
 package matrix

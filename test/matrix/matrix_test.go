@@ -18,6 +18,7 @@ const (
 func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool)) {
 	t.Helper()
 	for _, ctl := range controls {
+		ctl.edge = ctl.edge || *throughEdge && ctl.late == nil // a cluster cannot use Redis
 		restarted := ctl
 		restarted.name += withRestart
 		for _, variant := range []*control{&ctl, &restarted} {

@@ -78,12 +78,36 @@ function store({ signal, may }) {
   return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Store'), button), list.element);
 }
 
+/** @typedef {{load?: {clients: number, cpu_used_cores: number, cpu_available_cores: number, memory_bytes: number}, problems: string[]}} Loaded */
+
+/** @type {import('../table.js').Column<Loaded>[]} the last columns for both data nodes and edge nodes */
+const loadColumns = [
+  { title: 'Clients', kind: 'number', text: ({ load }) => (load ? count(load.clients) : '') },
+  { title: 'CPU cores', kind: 'number wide', text: ({ load }) => (load ? `${load.cpu_used_cores.toFixed(1)} of ${load.cpu_available_cores}` : '') },
+  { title: 'Memory', kind: 'number wide', text: ({ load }) => (load ? bytes(load.memory_bytes) : '') },
+  { title: 'Problems', kind: 'fill', text: (n) => n.problems.map(visible).join('; ') },
+];
+
+/** A table of the cluster's edge nodes. */
+function edgeTable() {
+  /** @typedef {Loaded & {name: string, state: string, certificate?: string}} Edge */
+  return new Table(/** @type {import('../table.js').Options<Edge>} */ ({
+    label: 'Edge nodes', key: (e) => e.name,
+    columns: [
+      { title: 'Edge node', text: (e) => e.name, draw: (e) => h('span', { class: 'id' }, visible(e.name)) },
+      { title: 'State', text: (e) => e.state, draw: (e) => h('span', { class: e.state === 'serving' ? 'good' : 'warn' }, e.state) },
+      { title: 'Certificate', kind: 'wide', text: (e) => visible(e.certificate ?? '') },
+      ...loadColumns,
+    ],
+  }));
+}
+
 /**
  * A card that lists the cluster's nodes. It is hidden for a standalone broker.
  * @param {import('../main.js').View} view
  */
 function machines({ signal, may }) {
-  /** @typedef {{address: string, state: string, release?: string, behind_entries: number, free_bytes: number, problems: string[]}} Machine */
+  /** @typedef {Loaded & {address: string, state: string, release?: string, behind_entries: number, free_bytes: number}} Machine */
   const table = new Table(/** @type {import('../table.js').Options<Machine>} */ ({
     label: 'Nodes', key: (m) => m.address,
     columns: [
@@ -91,7 +115,7 @@ function machines({ signal, may }) {
       { title: 'State', text: (m) => m.state, draw: (m) => h('span', { class: m.state === 'leads' || m.state === 'follows' ? 'good' : 'bad' }, nodeStates[m.state] ?? m.state) },
       { title: 'Lag', kind: 'number', text: (m) => count(m.behind_entries) },
       { title: 'Free disk space', kind: 'number wide', text: (m) => (m.free_bytes ? bytes(m.free_bytes) : '') },
-      { title: 'Problems', kind: 'fill', text: (m) => m.problems.map(visible).join('; ') },
+      ...loadColumns,
     ],
   }));
   const transfer = h('button', {
@@ -101,12 +125,21 @@ function machines({ signal, may }) {
     },
   }, 'Transfer leadership');
   const concerns = h('p', { class: 'warn' });
-  const card = h('section', { class: 'card', hidden: true }, h('div', { class: 'bar' }, h('h2', {}, 'Cluster'), transfer), concerns, table.element);
+  const edges = edgeTable();
+  const shedding = h('p', {}, 'The leader is asking load balancers to send it no clients.');
+  const revoked = h('p');
+  const card = h('section', { class: 'card', hidden: true }, h('div', { class: 'bar' }, h('h2', {}, 'Cluster'), transfer),
+    concerns, shedding, table.element, edges.element, revoked);
   every(5000, signal, async () => {
     const found = await get('cluster', {}, signal);
     card.hidden = !found.clustered;
     concerns.textContent = found.problems.join('; ');
     table.update(found.machines, '');
+    shedding.hidden = !found.shedding;
+    edges.element.hidden = !found.edges;
+    edges.update(found.edges ?? [], '');
+    revoked.hidden = !found.revoked;
+    revoked.textContent = `Revoked edge certificates: ${(found.revoked ?? []).map(visible).join(', ')}`;
   });
   return card;
 }

@@ -23,7 +23,7 @@ import (
 //   - verify compares the password with the cached one (cache.go, then Options.Verified). These cache checks
 //     have their own rate limit; see package cachecheck.
 //   - On a miss, the hasher (hasher.go) waits for a slot, checks the limits again, and calls the Source. The
-//     client's connect timeout is paused meanwhile (wait.go).
+//     client's connect timeout is paused meanwhile (wait.go). In a cluster, the client's node computes the hash (remote.go).
 //   - Login counts the result. A rejection by another source also costs one hash, so that all rejections take
 //     the same work, and is then delayed.
 
@@ -180,7 +180,7 @@ func (g *Guard) Attach(s *mqtt.Server) {
 func (g *Guard) Stats() Stats {
 	return Stats{
 		Remembered: g.remembered.Load(), Verified: g.verified.Load(), Wrong: g.wrong.Load(),
-		Limited: g.limited.Load(), Busy: g.busy.Load(), Failed: g.failed.Load(), Waiting: g.hasher.slots.Waiting(),
+		Limited: g.limited.Load(), Busy: g.busy.Load(), Failed: g.failed.Load(), Waiting: int(g.hasher.waiting.Load()),
 	}
 }
 
@@ -234,7 +234,7 @@ func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 	before := g.stored(l, password)
 	wait := loginWait{client: cl, limit: g.o.Wait}
 	defer wait.end()
-	ok, err := g.hasher.verify(k, l, password, wait.begin, func() error {
+	ok, err := g.hasher.verify(g.hasher.workerFor(cl), k, l, password, wait.begin, func() error {
 		if g.limiter.exhausted(l, time.Now()) {
 			return errLimited
 		}

@@ -41,13 +41,13 @@ func newHasher(source Source, workers, queue int) *hasher {
 	}
 }
 
-// errAbandoned is the result of a flight whose login stopped waiting for a slot.
+// errAbandoned is the result of a flight whose login stopped waiting for a slot, or lost the node that was hashing.
 var errAbandoned = errors.New("abandoned")
 
 // verify calls the source once a slot is free, or waits for the result of an identical call. allow is called
 // just before the source; if it fails, its error is the result. waitContext is called before a wait, and
 // returns the context that limits it.
-func (h *hasher) verify(k flightKey, l login, password []byte, waitContext func() context.Context, allow func() error) (ok bool, err error) {
+func (h *hasher) verify(w worker, k flightKey, l login, password []byte, waitContext func() context.Context, allow func() error) (ok bool, err error) {
 	f, first := h.join(k)
 	for !first {
 		select {
@@ -61,18 +61,20 @@ func (h *hasher) verify(k flightKey, l login, password []byte, waitContext func(
 		f, first = h.join(k)
 	}
 	defer h.finish(k, f)
-	if !h.enter(l, waitContext) {
+	if !h.enter(w.slots, l, waitContext) {
 		f.err = errAbandoned
 		return false, errBusy
 	}
 	if err := allow(); err != nil {
-		h.slots.Leave()
+		w.slots.Leave()
 		f.err = err
 		return false, err
 	}
 	begin := time.Now()
-	defer func() { h.leave(time.Since(begin), f.ok) }()
-	f.ok, _, f.err = h.source.Verify(l.user, password)
+	defer func() { h.leave(w.slots, time.Since(begin), f.ok) }()
+	if f.ok, _, f.err = w.verify(l.user, password); errors.Is(f.err, errAbandoned) {
+		return false, errBusy
+	}
 	return f.ok, f.err
 }
 
@@ -100,7 +102,7 @@ func (h *hasher) finish(k flightKey, f *flight) {
 const idleFactor = 9
 
 // leave releases the slot after a verification of the given duration.
-func (h *hasher) leave(worked time.Duration, ok bool) {
+func (h *hasher) leave(slots *ratelimit.Queue, worked time.Duration, ok bool) {
 	h.mu.Lock()
 	if ok {
 		h.wrong -= h.wrong / 8
@@ -110,17 +112,17 @@ func (h *hasher) leave(worked time.Duration, ok bool) {
 	pause := time.Duration(float64(worked) * idleFactor * h.wrong * h.wrong)
 	h.mu.Unlock()
 	if pause < time.Millisecond {
-		h.slots.Leave()
+		slots.Leave()
 		return
 	}
-	time.AfterFunc(pause, h.slots.Leave)
+	time.AfterFunc(pause, slots.Leave)
 }
 
 // enter waits for a slot.
-func (h *hasher) enter(l login, waitContext func() context.Context) bool {
-	if h.slots.TryTake() {
+func (h *hasher) enter(slots *ratelimit.Queue, l login, waitContext func() context.Context) bool {
+	if slots.TryTake() {
 		return true
 	}
 	defer h.waiting.Add(-1)
-	return h.waiting.Add(1) <= h.queue && h.slots.Take(l.address, waitContext().Done())
+	return h.waiting.Add(1) <= h.queue && slots.Take(l.address, waitContext().Done())
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,7 @@ type table struct {
 	generation uint64
 	users      map[string]*record
 	readers    map[string]bool // read-only users, including removed ones, whose Will may still be published
-	dummies    []hash          // one of them is verified for an unknown user, to equalize timing
+	dummies    []*record       // one of them is verified for an unknown user, to equalize timing
 }
 
 // Open reads a password file. An invalid line is reported as an *Error.
@@ -78,13 +79,13 @@ func load(path string, generation uint64) (*table, error) {
 	t := &table{generation: generation, users: make(map[string]*record, len(records)), readers: make(map[string]bool)}
 	for i := range records {
 		t.users[records[i].Username] = &records[i]
-		t.dummies = append(t.dummies, records[i].hash)
+		t.dummies = append(t.dummies, &records[i])
 		if records[i].ReadOnly {
 			t.readers[records[i].Username] = true
 		}
 	}
 	if len(t.dummies) == 0 {
-		t.dummies = []hash{&argon2id{argonMemory, argonTime, argonThreads, make([]byte, 16), make([]byte, argonLength)}}
+		t.dummies = []*record{{hash: &argon2id{argonMemory, argonTime, argonThreads, make([]byte, 16), make([]byte, argonLength)}}}
 	}
 	return t, nil
 }
@@ -94,13 +95,23 @@ func load(path string, generation uint64) (*table, error) {
 // megabytes; for an unknown user it does the same work, on the hash of a user
 // picked by the name, so that timing reveals nothing. err is always nil.
 func (f *File) Verify(username string, password []byte) (ok, known bool, err error) {
+	r, known := f.recordFor(username)
+	return r.hash.matches(password) && known, known, nil
+}
+
+// HashFor returns the encoded hash that Verify compares a user's password with, so that another process can do that.
+// For an unknown user it is that of some other user, or "" if the file is empty.
+func (f *File) HashFor(username string) (encoded string, known bool) {
+	r, known := f.recordFor(username)
+	return strings.TrimSuffix(r.encoded, readOnly), known
+}
+
+func (f *File) recordFor(username string) (r *record, known bool) {
 	t := f.fresh()
-	r := t.users[username]
-	if r == nil {
-		t.dummies[maphash.String(f.seed, username)%uint64(len(t.dummies))].matches(password)
-		return false, false, nil
+	if r := t.users[username]; r != nil {
+		return r, true
 	}
-	return r.hash.matches(password), true, nil
+	return t.dummies[maphash.String(f.seed, username)%uint64(len(t.dummies))], false
 }
 
 // Knows reports whether the file has a user, without hashing.

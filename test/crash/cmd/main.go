@@ -3,7 +3,7 @@
 //
 //	go run ./test/crash/cmd -program bin/linnet -kills 200 -- --durability fsync
 //
-// With -cluster it injects faults into a three-node cluster, and with -members into three members. Arguments
+// With -cluster it injects faults into a five-node cluster, and with -members into three members. Arguments
 // after -- are passed to linnet serve.
 package main
 
@@ -38,7 +38,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	events := fs.Int("events", 1500, "the most events between two kills")
 	rest := fs.Duration("rest", 0, "how long clients begin nothing before each kill")
 	late := fs.Duration("patience", 5*time.Second, "how long nothing may come before messages count as lost")
-	cluster := fs.Bool("cluster", false, "three machines; as root their network is cut, too")
+	cluster := fs.Bool("cluster", false, "three data nodes and two edge nodes; as root, their network is also cut and slowed")
 	members := fs.Bool("members", false, "three members, one of them three machines")
 	roaming := fs.Bool("roaming", false, "with -members, clients connect to any member, and are handed on")
 	crowd := fs.Int("crowd", 300, "with -cluster, how many clients with Will Messages return at once after each fault")
@@ -62,7 +62,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case *cluster:
 		conf.Crowd = *crowd
 		conf.Rerun += fmt.Sprint(" -crowd ", *crowd)
-		c := &crash.Cluster{Program: *program, Dir: dir, Args: fs.Args(), Seed: *seed}
+		c := &crash.Cluster{Program: *program, Dir: dir, Args: fs.Args(), Seed: *seed, Edges: true}
 		report, err = runCluster(ctx, c, conf, stdout, stderr)
 	default:
 		report, err = crash.Run(ctx, &crash.Process{Program: *program, Dir: dir, Args: fs.Args()}, conf)
@@ -77,7 +77,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// runCluster tests a three-node cluster, in network namespaces if this process may create them.
+// runCluster tests a cluster, in network namespaces if this process may create them.
 func runCluster(ctx context.Context, c *crash.Cluster, conf crash.Config, stdout, stderr io.Writer) (*crash.Report, error) {
 	network, err := crash.NewNetwork()
 	if err != nil {

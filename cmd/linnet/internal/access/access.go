@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
@@ -31,6 +32,7 @@ type Access struct {
 	anonymous *Anonymous
 	passwords *passwords          // nil without password files
 	verified  *verified.Passwords // nil without a key
+	userDB    *userdb.Backend     // nil unless it is enabled
 	ledger    *auth.LedgerSource  // nil without one
 	databases []*directory.Source
 	tokens    *jwt.Source  // nil if tokens are not accepted
@@ -67,7 +69,7 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 		return nil, err
 	}
 	addRules := func() error { return a.addRules(sources) }
-	for _, add := range []func() error{a.addIgnoreUsers, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
+	for _, add := range []func() error{a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
 		if err := add(); err != nil {
 			a.closeDatabases()
 			return nil, err
@@ -93,7 +95,7 @@ func (a *Access) addRules(sources []auth.Source) error {
 	if a.guard != nil {
 		o.Guard = a.guard
 	}
-	return a.server.AddHook(accessRules{a.rules}, o)
+	return a.server.AddHook(accessRules{a.rules, &userStatus{db: a.UserDatabase()}}, o)
 }
 
 // Open reads the files, except the bans, to explain their decisions, and adds no hook. If srv is
@@ -134,8 +136,8 @@ func (a *Access) chain(cfg *config.Config, log *slog.Logger) ([]auth.Source, err
 	return append(sources, &anonymousSource{a.anonymous}), err
 }
 
-// open opens the backends in the order in which they are consulted: tokens, files, and then databases. The
-// error lists every bad file.
+// open opens the backends in the order in which they are consulted: tokens, password files, the user
+// database, other files, and then external databases. The error lists every bad file.
 func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Source, err error) {
 	var errs []error
 	add := func(s auth.Source, err error) {
@@ -149,6 +151,10 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 	}
 	if a.passwords, err = openPasswords(cfg, a.verified, func(lost []string) { a.logOrphanedSessionsAsync(lost); a.RecheckSoon() }, log); a.passwords != nil || err != nil {
 		add(a.passwords, err)
+	}
+	if cfg.Access.UserDatabase && a.server != nil { // it is in the server's store
+		err = a.openUserDatabase(log)
+		add(a.userDB, err)
 	}
 	if rules, err := openACLFiles(cfg); rules != nil {
 		add(rules, err)
@@ -168,6 +174,8 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 		return nil, err
 	}
 	switch {
+	case a.userDB != nil:
+		err = a.guardUserDatabase(cfg, log)
 	case a.passwords != nil:
 		a.guard = a.passwords.guard
 	case cfg.Access.LedgerFile != "" || len(a.databases) > 0 || a.tokens != nil:

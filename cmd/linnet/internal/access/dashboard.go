@@ -12,14 +12,23 @@ import (
 func isDashboardClient(cl *mqtt.Client) bool { return cl.Listener() == config.TryID }
 
 // accessRules applies auth.Hook to all clients except the dashboard's test clients.
-type accessRules struct{ *auth.Hook }
+type accessRules struct {
+	*auth.Hook
+	status *userStatus
+}
 
 // OnConnectAuthenticate asks the sources.
 func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
-	return r.Hook.OnConnectAuthenticate(cl, pk)
+	d, err := r.Hook.OnConnectAuthenticate(cl, pk)
+	if d == mqtt.Allow && err == nil {
+		if err := r.status.check(cl); err != nil {
+			return mqtt.Deny, err
+		}
+	}
+	return d, err
 }
 
 // OnACLCheck consults the backends, or the cache of their answers.

@@ -135,6 +135,9 @@ func directoryOptions(name string, d *config.Directory, log *slog.Logger) (direc
 
 // closeDatabases closes the backends when no server will stop them.
 func (a *Access) closeDatabases() {
+	if a.userDB != nil {
+		_ = a.userDB.Stop() // it never fails
+	}
 	for _, d := range a.databases {
 		_ = d.Stop() // it was never used
 	}

@@ -57,6 +57,11 @@ func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client ID is not allowed: " + why}, nil
 		}
 	}
+	if r.Action == auth.Connect && a.userDB != nil {
+		if why, err := a.userDB.Refusal(r); why != "" || err != nil {
+			return auth.Explanation{Decision: mqtt.Deny, Rule: why}, err
+		}
+	}
 	if r.Action == auth.Publish && a.config.Capabilities.ControlTopicsReserved &&
 		topics.FirstLevel(topics.DelayedPrefix.ParseName(r.Topic).Topic) == controlTopics {
 		return auth.Explanation{Decision: mqtt.Deny, Rule: controlRefusal}, nil

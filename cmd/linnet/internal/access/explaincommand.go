@@ -1,6 +1,8 @@
 package access
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -10,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/manage"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
@@ -35,12 +39,14 @@ func NewExplainCommand(std cli.Streams) *cobra.Command {
 			"then ledgers, and show every rule that was checked. The exit code is 0 if the request\n" +
 			"is allowed, and 1 if it is denied or the result depends on the password. Bans and\n" +
 			"client certificates are not considered. With members, use the files of the member that\n" +
-			"holds the client's session; \"linnet members status\" shows whether the files differ.\n\n" +
+			"holds the client's session; \"linnet members status\" shows whether the files differ.\n" +
+			"If the configuration enables the user database, the running broker is asked, which also\n" +
+			"considers bans.\n\n" +
 			"  linnet acl explain --config linnet.yaml --username joe --action connect\n" +
 			"  linnet acl explain --acl-file acl.conf --client dev1 --username joe \\\n" +
 			"    --ip 192.0.2.7 --action publish --topic toCloud/dev1",
 		Args: cli.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return f.run(std.Out) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), std.Out) },
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
@@ -56,18 +62,14 @@ func NewExplainCommand(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func (f *explainFlags) run(out io.Writer) error {
-	r, err := f.request()
+func (f *explainFlags) run(ctx context.Context, out io.Writer) error {
+	r, err := adapt.AccessRequest(f.question())
 	if err != nil {
 		return cli.WrongUsage(err)
 	}
-	explain, err := f.rules(r)
+	e, err := f.explain(ctx, r)
 	if err != nil {
 		return err
-	}
-	e, err := explain(r)
-	if err != nil {
-		return cli.WrongUsage(err)
 	}
 	if err := printExplanation(out, &e); err != nil {
 		return err
@@ -78,22 +80,56 @@ func (f *explainFlags) run(out io.Writer) error {
 	return nil
 }
 
-// request is the question that the flags ask.
-func (f *explainFlags) request() (*auth.Request, error) {
-	return adapt.AccessRequest(rest.AccessQuestion{
+// question is the question that the flags ask.
+func (f *explainFlags) question() rest.AccessQuestion {
+	return rest.AccessQuestion{
 		Action: f.action, Topic: f.topic, ClientID: f.client, Username: f.username, Remote: f.ip, Listener: f.listener,
-	})
+	}
 }
 
-// rules reads the files, and returns what explains their decisions.
-func (f *explainFlags) rules(r *auth.Request) (func(*auth.Request) (auth.Explanation, error), error) {
-	var sources []auth.Source
-	if f.configFile != "" {
-		if len(f.aclFiles)+len(f.ledgers) > 0 {
-			return nil, cli.Usagef("flag --config cannot be combined with --acl-file or --ledger; the configuration specifies the files")
-		}
-		return configuredRules(f.configFile, r)
+// explain answers the question from the files, or asks the running broker if that has the user database.
+func (f *explainFlags) explain(ctx context.Context, r *auth.Request) (e auth.Explanation, err error) {
+	cfg, err := f.config(r)
+	if err != nil {
+		return e, err
 	}
+	if cfg != nil && cfg.Access.UserDatabase {
+		return askBroker(ctx, cfg.DataDir, f.question())
+	}
+	explain, err := f.rules(cfg)
+	if err != nil {
+		return e, err
+	}
+	if e, err = explain(r); err != nil {
+		return e, cli.WrongUsage(err)
+	}
+	return e, nil
+}
+
+// askBroker returns the explanation of the broker that runs with a data directory.
+func askBroker(ctx context.Context, dataDir string, q rest.AccessQuestion) (auth.Explanation, error) {
+	answer, err := manage.Explain(ctx, dataDir, q)
+	if err != nil {
+		return auth.Explanation{}, fmt.Errorf("only the running broker can read the user database: %w", err)
+	}
+	decisions := map[string]mqtt.Decision{mqtt.Allow.String(): mqtt.Allow, mqtt.Deny.String(): mqtt.Deny, mqtt.Pass.String(): mqtt.Pass}
+	e := auth.Explanation{Decision: decisions[answer.Decision], Rule: answer.Rule, Narrower: answer.Narrower}
+	for _, s := range answer.Steps {
+		e.Steps = append(e.Steps, auth.Step{Rule: s.Rule, Text: s.Text, Decision: decisions[s.Decision], Why: s.Why})
+	}
+	return e, nil
+}
+
+// rules reads the files of the configuration or, if that is nil, of the flags. It returns what explains their decisions.
+func (f *explainFlags) rules(cfg *config.Config) (func(*auth.Request) (auth.Explanation, error), error) {
+	if cfg != nil {
+		a, err := Open(nil, cfg, slog.New(slog.DiscardHandler))
+		if err != nil {
+			return nil, err
+		}
+		return a.explain, nil
+	}
+	var sources []auth.Source
 	for _, path := range f.aclFiles {
 		s, err := auth.OpenACLFile(path)
 		if err != nil {
@@ -115,24 +151,22 @@ func (f *explainFlags) rules(r *auth.Request) (func(*auth.Request) (auth.Explana
 	return hook.Explain, hook.Init(&auth.Options{Sources: sources})
 }
 
-// configuredRules returns the rules of a configuration, and fills in the
-// listener if r has none.
-func configuredRules(file string, r *auth.Request) (func(*auth.Request) (auth.Explanation, error), error) {
-	cfg, err := migrate.Load(file, os.Environ())
+// config loads the configuration, and fills in the listener if r has none. It returns nil without --config.
+func (f *explainFlags) config(r *auth.Request) (*config.Config, error) {
+	if f.configFile == "" {
+		return nil, nil
+	}
+	if len(f.aclFiles)+len(f.ledgers) > 0 {
+		return nil, cli.Usagef("flag --config cannot be combined with --acl-file or --ledger; the configuration specifies the files")
+	}
+	cfg, err := migrate.Load(f.configFile, os.Environ())
 	if err == nil {
 		err = cfg.Validate()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := completeListener(cfg, r); err != nil {
-		return nil, err
-	}
-	a, err := Open(nil, cfg, slog.New(slog.DiscardHandler))
-	if err != nil {
-		return nil, err
-	}
-	return a.explain, nil
+	return cfg, completeListener(cfg, r)
 }
 
 // printExplanation writes the decision, then a line for every rule asked.

@@ -19,7 +19,7 @@ func TestExplainWithoutBans(t *testing.T) {
 		}
 	}
 	f := explainFlags{configFile: file, ip: "::1", action: "connect"}
-	if err := f.run(io.Discard); err != nil {
+	if err := f.run(t.Context(), io.Discard); err != nil {
 		t.Error(err)
 	}
 }
@@ -34,7 +34,7 @@ func TestExplainClientIDs(t *testing.T) {
 	for client, want := range map[string]string{"joe:1": "allow: access.anonymous", "": "allow: access.anonymous", "boiler-1": `deny: the client ID is not allowed: client_ids requires a client ID that starts with "joe:"`} {
 		var out strings.Builder
 		f := explainFlags{configFile: file, ip: "::1", action: "connect", client: client, username: "joe"}
-		if err := f.run(&out); (err == nil) != strings.HasPrefix(want, "allow") || !strings.HasPrefix(out.String(), want) {
+		if err := f.run(t.Context(), &out); (err == nil) != strings.HasPrefix(want, "allow") || !strings.HasPrefix(out.String(), want) {
 			t.Errorf("%s: %q, %v; want %q", client, out.String(), err, want)
 		}
 	}

@@ -3,6 +3,7 @@ package access
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 )
@@ -14,6 +15,9 @@ func (a *Access) Collectors() []prometheus.Collector {
 		all = append(all, loginMetrics{a.guard}, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "linnet_logins_waiting", Help: "Logins queued for password hashing or a database query.",
 		}, a.queuedLogins))
+	}
+	if a.userDB != nil {
+		all = append(all, userMetrics{a.userDB.DB})
 	}
 	return all
 }
@@ -31,7 +35,7 @@ func (a *Access) queuedLogins() float64 {
 type loginMetrics struct{ guard *guard.Guard }
 
 var logins = prometheus.NewDesc("linnet_logins_total",
-	"Password logins by outcome. Accepted by the password file: remembered (cached), verified (hashed). Refused: wrong, limited (too many failed attempts), busy, failed.",
+	"Password logins by outcome. Accepted by a password file or the user database: remembered (cached), verified (hashed). Refused: wrong, limited (too many failed attempts), busy, failed.",
 	[]string{"outcome"}, nil)
 
 // Describe sends the description.
@@ -83,3 +87,34 @@ func (all databaseMetrics) Collect(c chan<- prometheus.Metric) {
 }
 
 var _ prometheus.Collector = databaseMetrics(nil)
+
+// userMetrics exports metrics of the built-in user database to Prometheus.
+type userMetrics struct{ db *userdb.DB }
+
+var (
+	userObjects = prometheus.NewDesc("linnet_user_database_objects",
+		"Objects in the built-in user database, by kind: user, group or role.", []string{"kind"}, nil)
+	userCached = prometheus.NewDesc("linnet_user_database_cached_objects",
+		"Names of users, groups and roles that are in memory because clients use them.", nil, nil)
+	userWrites = prometheus.NewDesc("linnet_user_database_changes_total",
+		"Changes and imports of the user database, by outcome: committed, or failed in the store.", []string{"outcome"}, nil)
+	userRechecks = prometheus.NewDesc("linnet_user_database_rechecks_total",
+		"Times that connected clients were checked again because the user database changed or a user expired.", nil, nil)
+)
+
+// Describe sends the descriptions.
+func (m userMetrics) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, c) }
+
+// Collect sends the metrics.
+func (m userMetrics) Collect(c chan<- prometheus.Metric) {
+	s := m.db.Stats()
+	for kind, n := range map[userdb.Kind]int{userdb.KindUser: s.Users, userdb.KindGroup: s.Groups, userdb.KindRole: s.Roles} {
+		c <- prometheus.MustNewConstMetric(userObjects, prometheus.GaugeValue, float64(n), string(kind))
+	}
+	c <- prometheus.MustNewConstMetric(userCached, prometheus.GaugeValue, float64(s.Cached))
+	c <- prometheus.MustNewConstMetric(userWrites, prometheus.CounterValue, float64(s.Commits), "committed")
+	c <- prometheus.MustNewConstMetric(userWrites, prometheus.CounterValue, float64(s.Failures), "failed")
+	c <- prometheus.MustNewConstMetric(userRechecks, prometheus.CounterValue, float64(s.Rechecks))
+}
+
+var _ prometheus.Collector = userMetrics{}

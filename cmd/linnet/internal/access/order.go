@@ -3,6 +3,8 @@ package access
 import (
 	"context"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -30,7 +32,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 		}
 		o.Users = append(o.Users, s)
 		switch key {
-		case "password_file", "postgresql", "mysql", "redis":
+		case "password_file", config.UserDatabase, "postgresql", "mysql", "redis":
 			compared = true
 		case "http", "jwt":
 			if compared {
@@ -39,6 +41,9 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 		}
 	}
 	o.Users = append(o.Users, &anonymousSource{a.anonymous})
+	if a.userDB != nil {
+		o.Rights = append(o.Rights, a.userDB.Restrictions())
+	}
 	for _, key := range append([]string{"password_file"}, rights...) { // it defines the read-only users
 		if s, ok := byKey[key].(auth.Authorizer); ok {
 			o.Rights = append(o.Rights, s)
@@ -86,6 +91,8 @@ func keyOf(s auth.Source) string {
 	switch s.(type) {
 	case *passwords:
 		return "password_file"
+	case *userdb.Backend:
+		return config.UserDatabase
 	case *aclFiles:
 		return "acl_file"
 	case *auth.LedgerSource:

@@ -11,13 +11,21 @@ func (a *Access) logOrphanedSessionsAsync(usernames []string) {
 	a.rechecks.Go(func() { a.logOrphanedSessions(usernames) })
 }
 
+func (a *Access) inUserDatabase(username string) bool {
+	if a.userDB == nil {
+		return false
+	}
+	_, err := a.userDB.User(username)
+	return err == nil
+}
+
 // logOrphanedSessions logs how many sessions belong to users that are no longer in any file. None is
 // ended: the file may be wrong, or the users may be defined elsewhere by now.
 func (a *Access) logOrphanedSessions(usernames []string) {
 	gone := map[string]bool{}
 	for _, username := range usernames {
 		inPasswords, inLedger := a.passwords != nil && a.passwords.has(username), a.ledger != nil && a.ledger.Knows(username)
-		if !inPasswords && !inLedger {
+		if !inPasswords && !inLedger && !a.inUserDatabase(username) {
 			gone[username] = true
 		}
 	}

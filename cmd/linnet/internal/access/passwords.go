@@ -89,6 +89,15 @@ func (p *passwords) Verify(account string, password []byte) (ok, known bool, err
 	return u.file.Verify(username, password)
 }
 
+// HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
+func (p *passwords) HashFor(account string) (encoded string, known bool) {
+	u, username := p.find(account)
+	if u == nil {
+		return "", false
+	}
+	return u.file.HashFor(username)
+}
+
 // Knows reports whether there is such an account.
 func (p *passwords) Knows(account string) bool {
 	u, username := p.find(account)
@@ -131,7 +140,10 @@ func (p *passwords) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decis
 		return mqtt.Pass, "", nil
 	}
 	account := p.account(u, r.Username)
-	u.file.Generation() // poll the file first, so that an earlier change does not invalidate this login
+	u.file.Generation()            // poll the file first, so that an earlier change does not invalidate this login
+	if !u.file.Knows(r.Username) { // the guard may know the user from the user database
+		return mqtt.Pass, "", nil
+	}
 	q := p.beginCheck(account)
 	d, err := p.guard.Verify(r.Client, r.Packet)
 	p.endCheck(account, q, d, r.Secret)

@@ -2,6 +2,7 @@ package access
 
 import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -12,10 +13,17 @@ type userFile struct {
 	managed rest.UserFile // as the management API changes it
 }
 
-// users is the general password file, nil if there is none.
+// users is the general password file or else the user database, nil if there is neither.
 func (a *Access) users() rest.UserFile {
-	if a.passwords == nil || a.passwords.general == nil {
-		return nil
+	switch {
+	case a.passwords != nil && a.passwords.general != nil:
+		file := a.passwords.general.managed
+		if setter, ok := file.(restext.ReadOnlySetter); ok && a.userDB != nil {
+			return fileAndDatabase{file, setter, builtInUsers{a.userDB.DB}}
+		}
+		return file
+	case a.userDB != nil:
+		return builtInUsers{a.userDB.DB}
 	}
-	return a.passwords.general.managed
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"math/big"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -31,6 +33,7 @@ type certsFlags struct {
 	hosts   []string
 	clients []string
 	nodes   []string
+	edges   []string
 	days    int
 	rsa     bool
 }
@@ -46,7 +49,8 @@ func NewCommand(std cli.Streams) *cobra.Command {
 			"certificate for mTLS: NAME.pem and NAME.key. Keys use ECDSA P-256. Use --rsa for\n" +
 			"2048-bit RSA keys, which some small devices require, such as those running Tasmota.\n\n" +
 			"Each --machine adds HOST.pem and HOST.key, which cluster nodes and members use to\n" +
-			"authenticate each other. It is safer to give them a separate CA: use another --dir.\n\n" +
+			"authenticate each other. It is safer to give them a separate CA: use another --dir.\n" +
+			"Each --edge adds NAME.pem and NAME.key, with which edge nodes join a cluster.\n\n" +
 			"If ca.pem and ca.key already exist, they are reused, so you can add clients\n" +
 			"later. Existing files are never overwritten.",
 		Args: cli.NoArgs,
@@ -57,6 +61,7 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	flags.StringSliceVar(&f.hosts, "host", nil, "host `name` or IP address that clients use to reach the server (default localhost, 127.0.0.1, ::1)")
 	flags.StringSliceVar(&f.clients, "client", nil, "issue a client certificate for this user `name`; if a server certificate exists, none is generated unless --host is set")
 	flags.StringSliceVar(&f.nodes, "machine", nil, "`host` name or address of a cluster node or member, as its peers reach it")
+	flags.StringSliceVar(&f.edges, "edge", nil, "issue a certificate with this `name` for one or more edge nodes of a cluster")
 	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
 	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")
 	return cmd
@@ -70,7 +75,7 @@ func CreateForServer(std cli.Streams, dir string, hosts []string) error {
 }
 
 func (f *certsFlags) run(std cli.Streams) error {
-	for _, name := range slices.Concat(f.clients, f.nodes) {
+	for _, name := range slices.Concat(f.clients, f.nodes, f.edges) {
 		if name == "ca" || name == "server" || name == "" || filepath.Base(name) != name || name[0] == '.' {
 			return cli.Usagef("%q cannot be used as the name of a certificate file; choose another name", name)
 		}
@@ -85,7 +90,7 @@ func (f *certsFlags) run(std cli.Streams) error {
 	if err := maker.loadOrCreateCA(); err != nil {
 		return err
 	}
-	if len(f.hosts) > 0 || len(f.nodes) == 0 && (len(f.clients) == 0 || !maker.exists("server.pem")) {
+	if len(f.hosts) > 0 || len(f.nodes)+len(f.edges) == 0 && (len(f.clients) == 0 || !maker.exists("server.pem")) {
 		if err := maker.server(f.hosts); err != nil {
 			return err
 		}
@@ -98,6 +103,11 @@ func (f *certsFlags) run(std cli.Streams) error {
 	maker.until = maker.ca.NotAfter // so that the nodes do not lose contact after a year
 	for _, host := range f.nodes {
 		if err := maker.issueForHosts(host, []string{host}, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
+			return err
+		}
+	}
+	for _, name := range f.edges {
+		if err := maker.edge(name); err != nil {
 			return err
 		}
 	}
@@ -208,6 +218,18 @@ func (m *certMaker) issueForHosts(name string, hosts []string, usage ...x509.Ext
 func (m *certMaker) client(name string) error {
 	return m.issue(name, &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		KeyUsage: x509.KeyUsageDigitalSignature,
+	})
+}
+
+// edge issues the certificate of an edge node, which cannot serve as any host's.
+func (m *certMaker) edge(name string) error {
+	mark, err := url.Parse(cluster.EdgeURI)
+	if err != nil {
+		return err
+	}
+	return m.issue(name, &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{mark}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	})
 }

@@ -26,13 +26,16 @@ func (s Set) AddRevocations(srv *mqtt.Server) error {
 		return nil
 	}
 	r := &revocations{certs: maps.Clone(s), stop: make(chan struct{})}
-	r.Ask = func(listener string, state *tls.ConnectionState) error {
-		if c := r.certs[listener]; c != nil {
-			return c.current.Load().Recheck(state)
-		}
-		return nil
-	}
+	r.Ask = r.certs.Recheck
 	return srv.AddHook(r, nil)
+}
+
+// Recheck returns an error if a listener would not accept a client with this TLS state now.
+func (s Set) Recheck(listener string, state *tls.ConnectionState) error {
+	if c := s[listener]; c != nil {
+		return c.current.Load().Recheck(state)
+	}
+	return nil
 }
 
 // Attach starts watching the files.

@@ -21,7 +21,9 @@
 //   - reconcile.go: the periodic loop that bootstraps the cluster, adds voters, triggers elections and
 //     compacts the log.
 //   - snapshots.go, pack.go: sending the replica to a node that is too far behind.
-//   - port.go, identity.go, mux.go: the mTLS port between nodes, which also carries relayed clients.
+//   - port.go, identity.go, admission.go: the mTLS port between nodes, and who may use it.
+//   - link.go, mux.go: the connections that carry other nodes' clients.
+//   - edge.go, edges.go: nodes without data, and how they find the leader.
 //   - force.go, generation.go: recovery from the loss of the quorum, and the split brain that it can cause.
 //   - operate.go, disk.go, unfit.go, settings.go, clock.go: status, operator commands and health checks.
 //   - files.go: small replicated files outside the store.

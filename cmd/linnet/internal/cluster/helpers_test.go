@@ -117,3 +117,5 @@ func (g *group) lead() (leader int, term *Term) {
 		return 0, nil
 	}
 }
+
+func admitAll(*portConn, kind) error { return nil }

@@ -37,13 +37,22 @@ func Identity(certFile, keyFile, authorityFile string) (*tls.Config, error) {
 
 // expires returns when this node's certificate expires, the zero time if that is not known.
 func (o *Options) expires() (end time.Time) {
-	if o.TLS == nil || o.TLS.GetCertificate == nil {
-		return end
-	}
-	if c, err := o.TLS.GetCertificate(nil); err == nil && c.Leaf != nil {
-		end = c.Leaf.NotAfter
+	if leaf := ownCertificate(o.TLS); leaf != nil {
+		end = leaf.NotAfter
 	}
 	return end
+}
+
+// ownCertificate returns the current certificate of an Identity, or nil if that is not known.
+func ownCertificate(conf *tls.Config) *x509.Certificate {
+	if conf == nil || conf.GetCertificate == nil {
+		return nil
+	}
+	c, err := conf.GetCertificate(nil)
+	if err != nil {
+		return nil
+	}
+	return c.Leaf
 }
 
 const (
@@ -104,8 +113,8 @@ func (n *Node) certificateProblem(o *peer) error {
 	return nil
 }
 
-// serverTLS returns the configuration for incoming connections. It rejects a certificate that names no node
-// of the cluster, since the CA may have signed others too.
+// serverTLS returns the configuration for incoming connections. It rejects a certificate that is neither a data
+// node's nor an edge node's, since the CA may have signed others too. admit has the further rules for edge nodes.
 func (n *Node) serverTLS(conf *tls.Config) *tls.Config {
 	if conf == nil {
 		return nil
@@ -114,19 +123,24 @@ func (n *Node) serverTLS(conf *tls.Config) *tls.Config {
 	conf.ClientAuth = tls.RequireAndVerifyClientCert
 	conf.SessionTicketsDisabled = true // a removed node must not get back in with a ticket
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		names := n.opts.Machines
-		if n.log.running.Load() { // otherwise n.raft is not set yet
-			for _, m := range n.configuration() {
-				names = append(slices.Clip(names), string(m.ID))
-			}
+		if cert := s.PeerCertificates[0]; !isEdgeCertificate(cert) && !n.isDataNode(cert) {
+			return errUnknownNode
 		}
-		for _, name := range names {
-			host, _, err := net.SplitHostPort(name)
-			if err == nil && s.PeerCertificates[0].VerifyHostname(host) == nil {
-				return nil
-			}
-		}
-		return errUnknownNode
+		return nil
 	}
 	return conf
+}
+
+// isDataNode reports whether a certificate is valid for the host of one of the data nodes.
+func (n *Node) isDataNode(cert *x509.Certificate) bool {
+	names := n.opts.Machines
+	if n.log.running.Load() { // otherwise n.raft is not set yet
+		for _, m := range n.configuration() {
+			names = append(slices.Clip(names), string(m.ID))
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		host, _, err := net.SplitHostPort(name)
+		return err == nil && cert.VerifyHostname(host) == nil
+	})
 }

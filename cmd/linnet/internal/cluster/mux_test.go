@@ -13,7 +13,7 @@ import (
 // sharedPort returns a port, and connections to it for clients.
 func sharedPort(t *testing.T) (*port, *multiplexer) {
 	t.Helper()
-	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, nil)
+	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, admitAll, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

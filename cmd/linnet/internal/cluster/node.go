@@ -31,8 +31,10 @@ type Node struct {
 	raft   *raft.Raft
 	trans  *transport
 	grant  leaseGrant
+	edges  edgeTable
 
 	reconfiguring sync.Mutex // see reconfigure
+	revoking      sync.Mutex // serializes SetRevoked
 
 	leads    chan bool  // from Raft: this node gained or lost leadership
 	failures chan error // capacity 1: the first fatal error
@@ -95,7 +97,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := n.log.withdrawn(); err != nil {
 		return nil, errors.Join(err, n.closeFiles())
 	}
-	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.serverTLS(o.TLS), o.Logger); err != nil {
+	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.serverTLS(o.TLS), n.admit, o.Logger); err != nil {
 		return nil, fmt.Errorf("listen for cluster connections: %w", errors.Join(err, n.closeFiles()))
 	}
 	n.dial = o.dial
@@ -112,6 +114,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	}
 	n.wg.Go(n.run)
 	n.wg.Go(n.serveReports)
+	n.wg.Go(n.serveEdges)
+	n.wg.Go(n.watchRevocations)
 	n.wg.Go(n.watch)
 	n.wg.Go(n.watchDiskSpace)
 	return n, nil

@@ -15,10 +15,11 @@ import (
 
 // Status is one node's view of the cluster.
 type Status struct {
-	Leader   string    // the address of the leader; empty if none is known
-	Serves   bool      // this node leads and has the store
-	Err      error     // why this node can no longer take part, nil if it can
-	Machines []Machine // this one first
+	Leader   string       // the address of the leader; empty if none is known
+	Serves   bool         // this node leads and has the store
+	Err      error        // why this node can no longer take part, nil if it can
+	Machines []Machine    // this one first
+	Edges    []EdgeStatus // the edge nodes that are connected to this one
 }
 
 // Machine is the status of one node.
@@ -26,6 +27,7 @@ type Machine struct {
 	Address string
 	Listed  bool // this node's options list it; otherwise it is removed once it is gone
 	Release string
+	Load    Load
 	Vote    bool          // it is a voter, and counts toward the quorum
 	Filling bool          // it is catching up, and does not vote yet
 	Err     error         // why it is unreachable, or nil
@@ -51,12 +53,13 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	s := Status{Leader: leader, Serves: n.term != nil, Err: n.err}
 	n.mu.Unlock()
+	s.Edges = n.edges.list()
 	voters, own := n.voters(), n.ownReport()
 	last := own.Last
 	add := func(r report, m Machine) {
 		m.Release, m.Filling, m.Free, m.Full, m.Hangs = r.Release, r.Blank, r.Free, r.Full, r.Hangs
 		m.Vote, m.Behind, m.Listed = slices.Contains(voters, m.Address), r.Last, slices.Contains(n.opts.Machines, m.Address)
-		m.Expires, m.Clients, m.Unfit = r.Expires, r.Clients, r.Unfit
+		m.Expires, m.Clients, m.Unfit, m.Load = r.Expires, r.Clients, r.Unfit, r.Load
 		m.Removed = r.Outside && n.sameGeneration(r) && r.servedSince(2*stableTimeouts*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
 		last = max(last, r.Last)
 		s.Machines = append(s.Machines, m)

@@ -206,7 +206,7 @@ func TestRefuseAnotherStore(t *testing.T) {
 // Connections that say nothing keep out only others of their host, and nobody waits for them.
 func TestTooManyHandshakes(t *testing.T) {
 	t.Parallel()
-	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, nil)
+	p, err := listen(t.Context(), "127.0.0.1:0", "a", nil, nil, admitAll, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,6 +33,12 @@ type Options struct {
 	// nil, only loopback addresses are allowed.
 	TLS *tls.Config
 
+	// AllowJoin lets edge nodes join. They always may if all addresses are loopback addresses.
+	AllowJoin bool
+
+	// Load returns the node's load, which is reported to the other nodes. It must not block, and may be nil.
+	Load func() Load
+
 	// Release is reported to the other nodes.
 	Release string
 

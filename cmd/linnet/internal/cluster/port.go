@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +25,8 @@ const (
 	kindReport kind = 's' // reports, see report
 	kindClient kind = 'c' // a client that another node has accepted
 	kindMux    kind = 'm' // multiplexed clients, see multiplexer
+	kindLink   kind = 'l' // a link, see link.go
+	kindJoin   kind = 'j' // an edge node's reports, see edges.go
 )
 
 // Limits on connections that have not yet sent their kind.
@@ -33,8 +37,9 @@ const (
 
 // port is the single TCP port for all traffic between nodes.
 type port struct {
-	tls       *tls.Config // for outgoing connections; nil without TLS
-	serverTLS *tls.Config // for incoming connections
+	tls       *tls.Config                 // for outgoing connections; nil without TLS
+	serverTLS *tls.Config                 // for incoming connections
+	admit     func(*portConn, kind) error // checks incoming connections
 	listener  net.Listener
 	queues    map[kind]*queue
 	log       *slog.Logger
@@ -43,8 +48,8 @@ type port struct {
 	cancel    context.CancelFunc
 
 	mu         sync.Mutex
-	conns      map[net.Conn]struct{}
-	handshakes map[string]int // handshakes in progress, by host
+	conns      map[net.Conn]*string // by socket: the value of portConn.edge
+	handshakes map[string]int       // handshakes in progress, by host
 	closed     bool
 	refused    map[CertificateError]time.Time // when that was logged last
 }
@@ -65,19 +70,19 @@ func (a address) String() string { return string(a) }
 
 // newPort returns a port from which a node can dial.
 func newPort(conf *tls.Config) *port {
-	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]struct{}{}}
+	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]*string{}}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-func listen(ctx context.Context, on, name string, conf, greeter *tls.Config, log *slog.Logger) (*port, error) {
+func listen(ctx context.Context, on, name string, conf, greeter *tls.Config, admit func(*portConn, kind) error, log *slog.Logger) (*port, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", on)
 	if err != nil {
 		return nil, err
 	}
 	p := newPort(conf)
-	p.serverTLS, p.listener, p.log = greeter, l, log
-	for _, k := range []kind{kindRaft, kindReport, kindClient, kindMux} {
+	p.serverTLS, p.admit, p.listener, p.log = greeter, admit, l, log
+	for _, k := range []kind{kindRaft, kindReport, kindClient, kindMux, kindLink, kindJoin} {
 		p.queues[k] = &queue{addr: address(name), conns: make(chan net.Conn), done: make(chan struct{})}
 	}
 	p.wg.Go(p.accept)
@@ -149,6 +154,14 @@ func (p *port) handshake(raw net.Conn) {
 		_ = c.Close()
 		return
 	}
+	if err := p.admit(c, kind(first[0])); err != nil {
+		p.logRefusal(raw, CertificateError(err.Error()))
+		if kind(first[0]) == kindJoin {
+			_ = json.NewEncoder(c).Encode(view{Refused: err.Error()}) // the edge node may have gone
+		}
+		_ = c.Close()
+		return
+	}
 	_ = raw.SetDeadline(time.Time{})
 	select {
 	case q.conns <- c:
@@ -174,6 +187,26 @@ type portConn struct {
 
 	raw  net.Conn // the socket under TLS
 	port *port
+	edge *string // the name in the certificate of an edge node; nil for other peers
+}
+
+// markEdge records that an incoming connection has an edge node's certificate.
+func (p *port) markEdge(c *portConn, name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.edge = &name
+	p.conns[c.raw] = c.edge
+}
+
+// closeEdges closes the connections of the edge nodes whose certificates have one of the names.
+func (p *port) closeEdges(names []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for raw, name := range p.conns {
+		if name != nil && slices.Contains(names, *name) {
+			_ = raw.Close() // the owner's Close does the rest
+		}
+	}
 }
 
 // track registers a connection to be closed with the port. It returns false if the port is already closed.
@@ -184,7 +217,7 @@ func (p *port) track(raw net.Conn) bool {
 		_ = raw.Close()
 		return false
 	}
-	p.conns[raw] = struct{}{}
+	p.conns[raw] = nil
 	return true
 }
 
@@ -222,7 +255,9 @@ func (p *port) close() {
 	}
 	p.mu.Unlock()
 	p.cancel()
-	_ = p.listener.Close()
+	if p.listener != nil {
+		_ = p.listener.Close()
+	}
 	for _, q := range p.queues {
 		_ = q.Close()
 	}
@@ -250,6 +285,11 @@ func (q *queue) Addr() net.Addr { return q.addr }
 
 // dial connects to another node.
 func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
+	return p.dialWith(ctx, to, k, p.tls)
+}
+
+// dialWith is dial with another TLS configuration, which may be nil.
+func (p *port) dialWith(ctx context.Context, to string, k kind, conf *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)() // shutdown must not wait for a node that is gone
@@ -261,7 +301,7 @@ func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	c := &portConn{Conn: raw, raw: raw, port: p}
-	if err := p.clientHandshake(ctx, c, to, k); err != nil {
+	if err := clientHandshake(ctx, c, to, k, conf); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("dial %s: %w", to, err)
 	}
@@ -269,12 +309,12 @@ func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
 }
 
 // clientHandshake performs the TLS handshake and sends the connection's kind.
-func (p *port) clientHandshake(ctx context.Context, c *portConn, to string, k kind) error {
+func clientHandshake(ctx context.Context, c *portConn, to string, k kind, conf *tls.Config) error {
 	if c.LocalAddr().String() == c.RemoteAddr().String() {
 		return errors.New("nothing is listening at this address") // TCP self-connect: the system chose the same port for the local end
 	}
-	if p.tls != nil {
-		conf := p.tls.Clone()
+	if conf != nil {
+		conf = conf.Clone()
 		var err error
 		if conf.ServerName, _, err = net.SplitHostPort(to); err != nil {
 			return err

@@ -27,7 +27,7 @@ func TestCloseWhileDialing(t *testing.T) {
 	}
 	silent := fmt.Sprintf("127.0.0.1:%d", name.(*unix.SockaddrInet4).Port)
 	own := freeAddresses(t, 1)[0]
-	p, err := listen(context.Background(), own, own, nil, nil, nil)
+	p, err := listen(context.Background(), own, own, nil, nil, admitAll, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/linnetmq/linnet/internal/edge"
 )
 
 // report is the status that nodes exchange several times a second, as one line of JSON in each direction.
@@ -19,6 +21,9 @@ type report struct {
 	Machine string    `json:"machine"`
 	Release string    `json:"release,omitempty"`
 	Time    time.Time `json:"time"`
+
+	Link int  `json:"link,omitempty"` // the edge.Version of its links; 0 if it has none
+	Load Load `json:"load,omitzero"`
 
 	// Generation counts how often the cluster was forced to continue without lost nodes.
 	Generation uint64        `json:"generation,omitempty"`
@@ -81,7 +86,10 @@ func (n *Node) ownReport() report {
 	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.grant.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.diskHung.Load(), Expires: n.opts.expires()}
 	g := n.generation.Load()
 	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
-	r.Unfit = n.Unfit()
+	r.Unfit, r.Link = n.Unfit(), edge.Version
+	if n.opts.Load != nil {
+		r.Load = n.opts.Load()
+	}
 	if end := n.expiry.Load(); end != nil {
 		r.Clients = *end
 	}

@@ -190,6 +190,7 @@ var examples = map[string][]string{
 		"linnet cluster transfer node2:7401",
 	},
 	"cluster status": {"linnet cluster status --wait 2m"},
+	"cluster revoke": {"linnet cluster revoke edge-1", "linnet cluster revoke --undo edge-1"},
 	"cluster add":    {"linnet cluster add node4:7401"},
 	"members": {
 		"linnet members status",

@@ -58,6 +58,7 @@ type Access struct {
 	PasswordFile string
 	ACLFile      string
 	LedgerFile   string
+	UserDatabase bool   // the built-in one is enabled
 	ClientIDs    string // pattern of the client IDs that a user may have; "" allows all
 	// PartialSubscriptions grants filters even if a client may receive only part of what they match.
 	PartialSubscriptions bool
@@ -77,7 +78,7 @@ func (c *Config) DefinesUsers() bool {
 	if slices.Contains(c.Access.Order.Users, None) {
 		return c.HasCertificateUsers()
 	}
-	return len(c.UserFiles()) > 0 || len(c.Access.Databases()) > 0 || c.HasCertificateUsers()
+	return len(c.UserFiles()) > 0 || c.Access.UserDatabase || len(c.Access.Databases()) > 0 || c.HasCertificateUsers()
 }
 
 // UserFiles returns the files that define users, without duplicates.
@@ -258,14 +259,17 @@ type Store struct {
 	MosquittoDB string
 }
 
-// Cluster configures the replication of the store to other nodes. It is off without an Address.
+// Cluster configures the replication of the store to other nodes. It is off without an Address or Join.
 type Cluster struct {
-	Address  string // host:port at which the others reach it
-	Listen   string // "": Address
-	Machines []string
-	CertFile string // "": none, for nodes that share one host
-	KeyFile  string
-	CAFile   string
+	Address   string // host:port at which the others reach it
+	Listen    string // "": Address
+	Machines  []string
+	Join      []string // of an edge node: where to find the data nodes
+	AllowJoin bool
+	Shed      string // ShedNever, ShedBusy or ShedAlways
+	CertFile  string // "": none, for nodes that share one host
+	KeyFile   string
+	CAFile    string
 }
 
 // TopicDurability is the durability of messages whose topic matches a filter.

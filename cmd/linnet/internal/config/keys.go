@@ -134,11 +134,14 @@ func (a *Access) keys() Keys {
 			"anonymous", reload, Choice(&a.Anonymous, "", Everybody, Loopback, Nobody),
 			"Which clients can connect without credentials: everybody (from any address), loopback (from localhost only) or nobody. Default: loopback if no " +
 				"authentication is configured, otherwise nobody. Authentication is configured if there is a password_file (here or on a listener), a " +
-				"ledger_file, a database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
+				"ledger_file, user_database, an external database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
 				"listener can override this setting. After a change, clients that are no longer allowed are disconnected.",
 		},
 		{"password_file", restart, File(&a.PasswordFile, ""), "File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that " +
 			"sends a username must also send the matching password. " + reloadedDoc},
+		{UserDatabase, restart, Boolean(&a.UserDatabase, false), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
+			"store and is changed at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default allows is " +
+			"then denied, also for users of other backends. See docs/users.md."},
 		{"acl_file", restart, File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -176,24 +179,6 @@ var errClientIDs = errors.New("invalid client ID pattern")
 
 // reloadedDoc is the documentation shared by files that are reloaded automatically.
 const reloadedDoc = "The file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its path requires a restart."
-
-func (c *Cluster) keys() Keys {
-	return Keys{
-		{
-			"address", restart, Checked(&c.Address, "", "host:port", validHostPort),
-			"Host and port at which the other nodes reach this node. It also identifies the node in the cluster. Default: clustering is disabled.",
-		},
-		{"listen", restart, Checked(&c.Listen, "", "host:port", validHostPort), "Address on which this node listens for the other nodes. Default: the value " +
-			"of address, or its port on all interfaces if it contains a host name."},
-		{"machines", restart, Words(&c.Machines, "addresses such as a.example:7401", validHostPort), "Addresses of all nodes in the cluster. Use the same list on every node."},
-		{
-			"cert_file", restart, File(&c.CertFile, ""),
-			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. Without a certificate, only loopback addresses are allowed.`,
-		},
-		{"key_file", restart, File(&c.KeyFile, ""), "Private key file for the certificate."},
-		{"ca_file", restart, File(&c.CAFile, ""), "Certificate file of the CA that signed the certificates of all nodes."},
-	}
-}
 
 func (n *Notices) keys() Keys {
 	return Keys{

@@ -8,10 +8,13 @@ type Order struct {
 	Otherwise     string   // allow or deny
 }
 
+// UserDatabase is the key of the built-in user database.
+const UserDatabase = "user_database"
+
 // The keys of the sources, in the order in which they are usually asked.
 var (
-	userSources   = []string{"jwt", "password_file", "ledger_file", "postgresql", "mysql", "redis", "http"}
-	rightsSources = []string{"acl_file", "ledger_file", "postgresql", "mysql", "redis", "http"}
+	userSources   = []string{"jwt", "password_file", UserDatabase, "ledger_file", "postgresql", "mysql", "redis", "http"}
+	rightsSources = []string{UserDatabase, "acl_file", "ledger_file", "postgresql", "mysql", "redis", "http"}
 )
 
 // Given reports whether anything differs from the usual order.
@@ -44,7 +47,7 @@ func (o *Order) keys() Keys {
 // order refuses the names of sources that are not there.
 func (v *validation) order() {
 	a := &v.c.Access
-	has := map[string]bool{None: true, "password_file": a.PasswordFile != "", "acl_file": a.ACLFile != "", "ledger_file": a.LedgerFile != ""}
+	has := map[string]bool{None: true, UserDatabase: a.UserDatabase, "password_file": a.PasswordFile != "", "acl_file": a.ACLFile != "", "ledger_file": a.LedgerFile != ""}
 	for i := range v.c.Listeners {
 		l := &v.c.Listeners[i]
 		has["password_file"], has["acl_file"] = has["password_file"] || l.PasswordFile != "", has["acl_file"] || l.ACLFile != ""
@@ -56,6 +59,9 @@ func (v *validation) order() {
 		if !has[name] {
 			v.add("access.order", "%s is listed but not configured; set access.%s, or remove it from the list", name, name)
 		}
+	}
+	if a.UserDatabase && v.c.Members.Name != "" {
+		v.add("access."+UserDatabase, "members do not share the user database; use files or an external database, or a cluster without members")
 	}
 	if len(a.Order.Users) > 1 && slices.Contains(a.Order.Users, None) {
 		v.add("access.order.users", "none cannot be combined with other entries")

@@ -41,6 +41,7 @@ func (c *Config) Validate() error {
 	v.sources()
 	v.tables()
 	v.messageHistories()
+	v.cluster()
 	v.members()
 	v.store(&c.Store)
 	v.rates("limits", c.Limits.Connects, c.Limits.Messages, c.Limits.Bytes)

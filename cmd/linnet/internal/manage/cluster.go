@@ -21,7 +21,7 @@ import (
 
 // ClusterCommands are those below "linnet cluster" that speak to a running broker.
 func ClusterCommands(std cli.Streams) []*cobra.Command {
-	return []*cobra.Command{newClusterStatus(std), newClusterAdd(std), newClusterRemove(std), newClusterTransfer(std)}
+	return []*cobra.Command{newClusterStatus(std), newClusterAdd(std), newClusterRemove(std), newClusterTransfer(std), newClusterRevoke(std)}
 }
 
 func newClusterStatus(std cli.Streams) *cobra.Command {
@@ -29,11 +29,11 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 	var wait time.Duration
 	cmd := apiCommand("status", "Show the nodes of a cluster and any problems",
 		"List the nodes of the cluster with their role (leader or follower), replication\n"+
-			"lag and free disk space, followed by any problems and how to fix them. You can\n"+
-			"query any node.\n\n"+
+			"lag, free disk space, clients and load, followed by any edge nodes, and by any\n"+
+			"problems and how to fix them. You can query any node.\n\n"+
 			"The exit status is 1 if there is a problem. With --wait, it is 0 as soon as all\n"+
-			"nodes are participating, which means that it is safe to restart the next one.\n"+
-			"Differences in version or settings are ignored in that case.", f, 0, 0,
+			"data nodes are participating, which means that it is safe to restart the next\n"+
+			"one. Edge nodes, and differences in version or settings, are ignored in that case.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			raw, s, err := awaitCluster(ctx, f, api, wait)
 			if err == nil && f.json {
@@ -71,7 +71,8 @@ func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Du
 
 // isHealthy reports whether nothing is wrong.
 func isHealthy(s *rest.ClusterState) bool {
-	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return len(m.Problems) > 0 })
+	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return len(m.Problems) > 0 }) &&
+		!slices.ContainsFunc(s.Edges, func(e rest.ClusterEdge) bool { return len(e.Problems) > 0 })
 }
 
 // allParticipate reports whether all nodes of the cluster are participating, so that any one may be
@@ -88,26 +89,109 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 	if !s.Clustered {
 		return std.Print("this broker is not part of a cluster\n")
 	}
-	t := newTable(std.Out, false, "NODE", "STATE", "VERSION", "LAG (ENTRIES)", "FREE DISK", "LAST SEEN", "PROBLEMS")
+	t := newTable(std.Out, false, "NODE", "STATE", "VERSION", "LAG (ENTRIES)", "FREE DISK", "LAST SEEN", "CLIENTS", "CPU", "MEMORY", "PROBLEMS")
 	for i := range s.Machines {
 		m := &s.Machines[i]
 		state, free := cmp.Or(nodeStates[m.State], m.State), bytesize.Format(int64(m.Free))
 		if m.Heard.IsZero() {
 			free = "-" // unknown, since the node has never reported
 		}
-		if err := t.row(nil, m.Address, state, m.Release, strconv.FormatUint(m.Behind, 10), free, since(m.Heard), strings.Join(m.Problems, "; ")); err != nil {
+		clients, cpu, memory := loadCells(m.Load)
+		if err := t.row(nil, m.Address, state, m.Release, strconv.FormatUint(m.Behind, 10), free, since(m.Heard),
+			clients, cpu, memory, strings.Join(m.Problems, "; ")); err != nil {
 			return err
 		}
 	}
 	if err := t.flush(); err != nil {
 		return err
 	}
-	for _, p := range s.Problems {
-		if err := std.Print(p + "\n"); err != nil {
+	if err := showEdges(std, s.Edges); err != nil {
+		return err
+	}
+	var notes []string
+	if len(s.Revoked) > 0 {
+		notes = append(notes, "revoked edge certificates: "+strings.Trim(fmt.Sprintf("%q", s.Revoked), "[]"))
+	}
+	if s.Shedding {
+		notes = append(notes, "the leader is asking load balancers to send it no clients (cluster.shed_clients)")
+	}
+	for _, line := range append(notes, s.Problems...) {
+		if err := std.Print(line + "\n"); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func showEdges(std cli.Streams, edges []rest.ClusterEdge) error {
+	if len(edges) == 0 {
+		return nil
+	}
+	if err := std.Print("\n"); err != nil {
+		return err
+	}
+	t := newTable(std.Out, false, "EDGE NODE", "STATE", "VERSION", "CERTIFICATE", "CLIENTS", "CPU", "MEMORY", "PROBLEMS")
+	for i := range edges {
+		e := &edges[i]
+		clients, cpu, memory := loadCells(e.Load)
+		if err := t.row(nil, e.Name, e.State, e.Release, cmp.Or(e.Certificate, "-"), clients, cpu, memory, strings.Join(e.Problems, "; ")); err != nil {
+			return err
+		}
+	}
+	return t.flush()
+}
+
+// loadCells formats a node's load, which is nil if it is unknown.
+func loadCells(l *rest.ClusterLoad) (clients, cpu, memory string) {
+	if l == nil {
+		return "-", "-", "-"
+	}
+	return strconv.Itoa(l.Clients), fmt.Sprintf("%.1f/%d", l.CPU, l.Cores), bytesize.Format(int64(l.Memory))
+}
+
+func newClusterRevoke(std cli.Streams) *cobra.Command {
+	var undo bool
+	cmd := apiCommand("revoke NAME", "Revoke the certificate of edge nodes",
+		"Disconnect all edge nodes whose certificate has this name, and refuse them from\n"+
+			"now on. Their clients must reconnect to other nodes. \"linnet cluster status\"\n"+
+			"shows the name of each node's certificate, and the revoked names.", &apiFlags{}, 1, 1,
+		func(ctx context.Context, api *apiClient, args []string) error {
+			var s rest.ClusterState
+			if err := api.call(ctx, http.MethodGet, "/cluster", nil, nil, &s); err != nil {
+				return err
+			}
+			method, result, err := planRevocation(&s, args[0], undo)
+			if err == nil {
+				err = api.call(ctx, method, "/cluster/revoked/"+url.PathEscape(args[0]), nil, nil, nil)
+			}
+			if err != nil {
+				return err
+			}
+			return std.Print(result + "\n")
+		})
+	cmd.Flags().BoolVar(&undo, "undo", false, "accept the certificate again")
+	return cmd
+}
+
+// planRevocation returns the request's method and what to print after it, or an error if the name is a mistake.
+func planRevocation(s *rest.ClusterState, name string, undo bool) (method, result string, err error) {
+	switch {
+	case name == "":
+		return "", "", cli.Usagef("specify the name of a certificate")
+	case undo && s.Clustered && !slices.Contains(s.Revoked, name):
+		return "", "", fmt.Errorf(`no certificate named %q is revoked; see "linnet cluster status"`, name)
+	case undo:
+		return http.MethodDelete, fmt.Sprintf("the certificate %q is accepted again", name), nil
+	}
+	users := 0
+	for i := range s.Edges {
+		if e := &s.Edges[i]; e.Certificate == name {
+			users++
+		} else if e.Name == name && e.Certificate != "" {
+			return "", "", fmt.Errorf("%q is the name of a node; specify the name of its certificate, %q", name, e.Certificate)
+		}
+	}
+	return http.MethodPut, fmt.Sprintf("the certificate %q is revoked; edge nodes that were using it: %d", name, users), nil
 }
 
 func newClusterAdd(std cli.Streams) *cobra.Command {

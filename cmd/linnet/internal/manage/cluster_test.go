@@ -44,6 +44,9 @@ func TestClusterHealth(t *testing.T) {
 		"removed": {func(_ *rest.ClusterState, b *rest.ClusterMachine) {
 			b.State, b.Problems = "outside", []string{"remove it"}
 		}, false, true},
+		"an edge node's problem": {func(s *rest.ClusterState, _ *rest.ClusterMachine) {
+			s.Edges = []rest.ClusterEdge{{Problems: []string{"unknown listener"}}}
+		}, false, true},
 		"nobody to spare": {func(s *rest.ClusterState, _ *rest.ClusterMachine) { s.Problems = []string{"if one more"} }, false, false},
 		"no cluster":      {func(s *rest.ClusterState, _ *rest.ClusterMachine) { *s = rest.ClusterState{} }, true, true},
 	}

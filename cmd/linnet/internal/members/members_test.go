@@ -22,6 +22,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/internal/clientcert"
+	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/loopback"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -259,21 +260,21 @@ func TestClientIsProxied(t *testing.T) {
 // A client from elsewhere does not become a local one by being handed on over loopback.
 func TestProxiedClientInfo(t *testing.T) {
 	t.Parallel()
-	local := address{"tcp", "127.0.0.1:1883"}
+	local := conninfo.Address{Net: "tcp", Text: "127.0.0.1:1883"}
 	for _, tt := range []struct {
-		p     proxiedClient
+		p     conninfo.Info
 		local bool
 	}{
-		{proxiedClient{Remote: local, Local: local}, true},
-		{proxiedClient{Remote: address{"unix", "@"}, Local: address{"unix", "/run/linnet"}}, true},
-		{proxiedClient{Remote: address{"tcp", "192.0.2.7:5"}, Local: local, CertificateName: "pump7"}, false},
-		{proxiedClient{Remote: local, Local: local, Elsewhere: "a proxy"}, false},
+		{conninfo.Info{Remote: local, Local: local}, true},
+		{conninfo.Info{Remote: conninfo.Address{Net: "unix", Text: "@"}, Local: conninfo.Address{Net: "unix", Text: "/run/linnet"}}, true},
+		{conninfo.Info{Remote: conninfo.Address{Net: "tcp", Text: "192.0.2.7:5"}, Local: local, CertificateName: "pump7"}, false},
+		{conninfo.Info{Remote: local, Local: local, Elsewhere: "a proxy"}, false},
 	} {
-		conn, err := tt.p.wrap(nil)
+		conn, err := wrapProxied(&tt.p, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		again := describeClient("", conn)
+		again := conninfo.Of("", conn)
 		if (loopback.Elsewhere(conn) == "") != tt.local || again.Remote != tt.p.Remote || again.CertificateName != tt.p.CertificateName {
 			t.Errorf("%+v has become %+v", tt.p, again)
 		}
@@ -347,7 +348,7 @@ func TestPortChecksCertificates(t *testing.T) {
 	} {
 		conf := &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"}
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &tt.cert, nil }
-		for _, h := range []hello{{Purpose: forLink}, {Purpose: forReports}, {Purpose: forClient, Client: &proxiedClient{Listener: "mqtt"}}} {
+		for _, h := range []hello{{Purpose: forLink}, {Purpose: forReports}, {Purpose: forClient, Client: &conninfo.Info{Listener: "mqtt"}}} {
 			if _, err := a.call(t, conf, h); (err == nil) != tt.in {
 				t.Errorf("%s, for %s: %v", tt.name, h.Purpose, err)
 			}

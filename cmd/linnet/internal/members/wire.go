@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -37,7 +38,7 @@ type hello struct {
 	From     string               `json:"from"`
 	To       string               `json:"to"`
 	Purpose  purpose              `json:"purpose"`
-	Client   *proxiedClient       `json:"client,omitempty"`
+	Client   *conninfo.Info       `json:"client,omitempty"`
 	Question *rest.MemberQuestion `json:"question,omitempty"`
 }
 

@@ -27,11 +27,12 @@ import (
 // reachable, it answers health and cluster requests itself and without delay, so that load balancers and
 // operators learn what is wrong.
 type followerAPI struct {
-	member *Replica
-	config *config.Config
-	log    *slog.Logger
-	conns  *Endpoints
-	api    atomic.Pointer[rest.Handler]
+	gateway *gateway
+	member  *Replica // nil on an edge node, which has no credentials and answers only health checks
+	config  *config.Config
+	log     *slog.Logger
+	conns   *Endpoints
+	api     atomic.Pointer[rest.Handler]
 
 	mu        sync.Mutex
 	ended     bool
@@ -44,18 +45,18 @@ type followerAPI struct {
 // leaderDialTimeout is how long a request may wait for a connection to the leader.
 const leaderDialTimeout = time.Second
 
-func newFollowerAPI(m *Replica, cfg *config.Config, log *slog.Logger) *followerAPI {
+func newFollowerAPI(g *gateway, m *Replica, cfg *config.Config, log *slog.Logger) *followerAPI {
 	never := make(chan struct{})
-	return &followerAPI{member: m, config: cfg, log: log, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
+	return &followerAPI{gateway: g, member: m, config: cfg, log: log, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
 }
 
 // handle serves one connection.
 func (s *followerAPI) handle(client net.Conn) error {
-	ctx, cancel := context.WithTimeout(s.member.relay.ctx, leaderDialTimeout)
-	node, leader, err := s.member.relay.dialLeader(ctx)
+	ctx, cancel := context.WithTimeout(s.gateway.relay.ctx, leaderDialTimeout)
+	node, leader, err := s.gateway.relay.dialLeader(ctx)
 	cancel()
 	if err == nil {
-		return s.member.relay.connect(config.AdminID, client, node, leader)
+		return s.gateway.relay.connect(config.AdminID, client, node, leader)
 	}
 	if err := s.ensureLocalAPI(); err != nil {
 		s.log.Error("cannot start local management api to report that the cluster has no leader", "err", err)
@@ -69,6 +70,9 @@ func (s *followerAPI) handle(client net.Conn) error {
 
 // announce writes the API's address to the data directory, where local commands look for it.
 func (s *followerAPI) announce(address string) {
+	if s.member == nil {
+		return
+	}
 	own := s.config.Admin.Listener()
 	s.announced = true
 	url, err := datadir.Announce(s.config.DataDir, address, own.TLS.CertFile)
@@ -97,7 +101,7 @@ func (s *followerAPI) ensureLocalAPI() error {
 			return err
 		}
 	}
-	if s.logins != nil && !s.logins.CheckNow() {
+	if s.member == nil || s.logins != nil && !s.logins.CheckNow() {
 		return nil
 	}
 	s.logins = nil
@@ -126,6 +130,9 @@ func (s *followerAPI) serveLocked() error {
 		return err
 	}
 	answer := func(w http.ResponseWriter, r *http.Request) { s.api.Load().ServeHTTP(w, r) }
+	if s.member == nil {
+		answer = answerWithoutLeader
+	}
 	s.server = &http.Server{
 		Handler: http.HandlerFunc(answer), ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		ConnContext: listeners.ConnContext(trusted...),
@@ -136,8 +143,15 @@ func (s *followerAPI) serveLocked() error {
 		listener = tls.NewListener(listener, secure)
 	}
 	server := s.server
-	s.member.wg.Go(func() { _ = server.Serve(listener) }) // ends with close
+	s.gateway.wg.Go(func() { _ = server.Serve(listener) }) // ends with close
 	return nil
+}
+
+// answerWithoutLeader is the API of an edge node that cannot reach a leader.
+func answerWithoutLeader(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/healthz" {
+		http.Error(w, "this edge node cannot reach a cluster leader; see its log, or ask a data node", http.StatusServiceUnavailable)
+	}
 }
 
 // openLocked creates the API, replacing any previous one. s.mu must be held.

@@ -21,10 +21,10 @@ func TestLoginWithoutLeader(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
 	cfg.DataDir = t.TempDir()
-	m := &Replica{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
+	m := &Replica{gateway: gateway{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
 		return "", nil, errors.New("no machine leads")
-	}}}
-	s := newFollowerAPI(m, cfg, slog.New(slog.DiscardHandler))
+	}}}}
+	s := newFollowerAPI(&m.gateway, m, cfg, slog.New(slog.DiscardHandler))
 	defer m.wg.Wait()
 	defer s.close()
 	ask := func(secret string) int {

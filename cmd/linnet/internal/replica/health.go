@@ -28,6 +28,9 @@ func (m *Replica) Alarms() (all []rest.Alarm) {
 		m := &s.Machines[i]
 		add(m.Address, m.Problems)
 	}
+	for i := range s.Edges {
+		add("edge node "+s.Edges[i].Name, s.Edges[i].Problems)
+	}
 	return all
 }
 

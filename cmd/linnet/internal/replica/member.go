@@ -1,39 +1,37 @@
-// Package replica is everything that a cluster node does besides replicating the store: it relays clients to
-// the leader while it follows, and it replicates a few files.
+// Package replica is everything that a cluster node does besides replicating the store: it takes clients to the
+// leader while it does not lead, and it replicates a few files.
 //
-// A follower binds the same addresses as the broker would (Accept), but does not parse what arrives. For each
-// client it opens a stream to the leader, sends a header with the listener ID and the client's addresses, and
-// copies bytes both ways (relay.go). On the leader, the stream is delivered to the broker's listener with
-// that ID, which handles the PROXY protocol, TLS and WebSocket as for a direct client. When the leader
-// changes, the follower closes its relayed clients, and they reconnect. While there is no leader, new clients
-// wait for a limited time.
+// A follower or an edge node (edge.go) binds the same addresses as the broker would (gateway.go). It handles the
+// PROXY protocol, TLS, WebSocket and QUIC itself, and carries the MQTT bytes of its clients over links to the leader
+// (uplinks.go, downlinks.go, and package internal/edge). When the leader changes, it closes its clients, and they
+// reconnect. While there is no leader, new clients wait for a limited time.
 //
-// The management API is relayed in the same way, but without a leader the follower answers health and cluster
-// requests itself (follower_api.go). files*.go replicate bans, keys and users. state.go, health.go and
-// metrics.go report the cluster's status.
+// Other connections are relayed unchanged (relay.go): those of HTTP and CoAP listeners, and all of them while the
+// leader runs a release without links. The relay sends a header with the listener ID and the client's addresses, and
+// the leader's listener with that ID treats the connection like a direct one. The management API is relayed too, but
+// without a leader the node answers health and cluster requests itself (follower_api.go).
+//
+// files*.go replicate bans, keys and users. state.go, load.go, health.go and metrics.go report the cluster's status.
+// shed.go moves clients away from a busy leader.
 package replica
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"syscall"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/stores"
-	"github.com/linnetmq/linnet/internal/datagram"
-	"github.com/linnetmq/linnet/listeners"
-	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Replica is this process's membership in a cluster. It outlives in-place restarts of the broker.
@@ -41,12 +39,13 @@ type Replica struct {
 	*cluster.Node
 	Endpoints *Endpoints
 
+	gateway
 	conf          config.Cluster
-	relay         *relay
-	log           atomic.Pointer[slog.Logger] // the logger of the current broker instance
-	cancel        context.CancelFunc
-	secretCreated atomic.Bool    // this node generated the management API's secret, which has not been shown yet
-	wg            sync.WaitGroup // the goroutines that accept and relay clients
+	started       chan struct{} // closed when the gateway has started
+	downlinks     downlinks
+	broker        atomic.Pointer[Broker] // nil unless this node serves
+	shedding      atomic.Bool            // see shed.go
+	secretCreated atomic.Bool            // this node generated the management API's secret, which has not been shown yet
 }
 
 // Join starts this node in the cluster that the configuration describes.
@@ -55,10 +54,10 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	m := &Replica{conf: cfg.Cluster}
+	m := &Replica{conf: cfg.Cluster, started: make(chan struct{})}
 	m.Endpoints = newEndpoints(m.isLedElsewhere)
 	m.log.Store(log)
-	o.Logger = slog.New(&switchingHandler{to: &m.log})
+	o.Logger, o.Load = slog.New(&switchingHandler{to: &m.log}), m.load
 	begun, err := cluster.Bootstrapped(o.Dir)
 	if err != nil {
 		return nil, err
@@ -71,8 +70,9 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 	if m.Node, err = cluster.Open(ctx, o); err != nil {
 		return nil, err
 	}
-	lasting, leave := context.WithCancel(context.WithoutCancel(ctx))
-	m.cancel, m.relay = leave, &relay{leader: m.Leader, dialLeader: m.DialLeader, ctx: lasting, log: m.log.Load}
+	m.start(ctx, m.Node, m.SupportsLinks)
+	close(m.started)
+	m.wg.Go(m.dispatchLinks)
 	m.wg.Go(func() { m.Endpoints.dispatch(m.Clients(), m.log.Load) })
 	return m, nil
 }
@@ -82,23 +82,26 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 	c := &cfg.Cluster
 	o := cluster.Options{
 		Address: c.Address, Listen: c.Listen, Machines: c.Machines, Dir: filepath.Join(cfg.DataDir, datadir.ClusterDir), Release: cli.Release(),
-		MaximumBytes: uint64(cfg.Store.Maximum),
+		MaximumBytes: uint64(cfg.Store.Maximum), AllowJoin: c.AllowJoin,
 	}
 	if cfg.Store.Engine != config.Pebble {
 		return o, errors.New("cluster nodes require the pebble engine; remove store.engine from the configuration")
 	}
 	var err error
-	if c.CertFile != "" || c.KeyFile != "" || c.CAFile != "" {
-		o.TLS, err = cluster.Identity(c.CertFile, c.KeyFile, c.CAFile)
-	}
+	o.TLS, err = identity(c)
 	return o, err
+}
+
+// identity loads the node's certificate, or returns nil if it has none.
+func identity(c *config.Cluster) (*tls.Config, error) {
+	if c.CertFile == "" && c.KeyFile == "" && c.CAFile == "" {
+		return nil, nil
+	}
+	return cluster.Identity(c.CertFile, c.KeyFile, c.CAFile)
 }
 
 // Is reports whether cfg has the cluster settings that m was started with.
 func (m *Replica) Is(cfg *config.Config) bool { return reflect.DeepEqual(m.conf, cfg.Cluster) }
-
-// LogTo switches to the logger of a new broker instance.
-func (m *Replica) LogTo(log *slog.Logger) { m.log.Store(log) }
 
 // SecretIsNew reports, once, whether this node generated the management API's secret while it was a follower,
 // so that the secret has not been shown yet.
@@ -118,63 +121,23 @@ func (m *Replica) Leave() error {
 	}
 	m.cancel()
 	err := m.Close()
-	m.wg.Wait()
+	m.wait()
 	return err
 }
 
-// Accept relays the listeners' clients to the leader until shut is called. Clients that have already
-// connected stay.
-func (m *Replica) Accept(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) (shut func(), err error) {
-	var open []mqtt.Listener
-	api := newFollowerAPI(m, cfg, log)
-	shut = func() {
-		api.close()
-		for _, l := range open {
-			_ = l.Close(context.Background()) // the socket stays open in sockets
-		}
+// Accept takes the listeners' clients to the leader until shut is called. Clients that have already connected stay,
+// unless they use QUIC.
+func (m *Replica) Accept(o *Listeners) (shut func(), err error) {
+	tick := time.NewTicker(firstPollTime / 50)
+	defer tick.Stop()
+	for began := time.Now(); !m.HasPolled() && time.Since(began) < firstPollTime; {
+		<-tick.C
 	}
-	all := cfg.Listeners
-	if cfg.Admin.Address != "" && cfg.AdminAt() == nil {
-		all = append(slices.Clip(all), cfg.Admin.Listener())
-	}
-	for i := range all {
-		wanted := &all[i]
-		l, err := bind(wanted, sockets, log)
-		if errors.Is(err, syscall.EADDRINUSE) && cfg.IsOptional(wanted) {
-			log.Warn("skipping a default listener: its address is in use", "listener", wanted.ID, "address", wanted.Address)
-			continue
-		}
-		if err != nil {
-			shut()
-			return nil, err
-		}
-		open = append(open, l)
-		serve := func(client net.Conn) error { return m.relay.forward(wanted.ID, client) }
-		if wanted.ID == config.AdminID {
-			serve = api.handle
-			api.announce(l.Address())
-		}
-		m.wg.Go(func() { _ = l.Serve(serve) }) // it has been logged
-	}
-	return shut, nil
+	return m.accept(o, newFollowerAPI(&m.gateway, m, o.Config, o.Log))
 }
 
-// bind creates a listener that accepts raw connections, whatever the configured protocol.
-func bind(wanted *config.Listener, sockets *listeners.Sockets, log *slog.Logger) (mqtt.Listener, error) {
-	c := &listeners.Config{Sockets: sockets, KeepAlive: wanted.TCPKeepAlive}
-	l := mqtt.Listener(listeners.NewTCP(wanted.ID, wanted.Address, c))
-	if wanted.OverUDP() {
-		l = datagram.NewForwarder(wanted.ID, wanted.Address)
-	}
-	if wanted.Protocol == config.Unix {
-		var err error
-		if c.UnixMode, err = wanted.UnixPermissions(); err != nil {
-			return nil, err
-		}
-		l = listeners.NewUnixSock(wanted.ID, wanted.Address, c)
-	}
-	return l, l.Listen(log)
-}
+// firstPollTime is how long a node that has just started waits to learn whether the others support links.
+const firstPollTime = 500 * time.Millisecond
 
 // switchingHandler is a slog.Handler that forwards to the current logger.
 type switchingHandler struct {

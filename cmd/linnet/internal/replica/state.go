@@ -29,7 +29,24 @@ func (m *Replica) ClusterAPI(transfer func(node string)) rest.Cluster {
 }
 
 // State implements rest.Cluster.
-func (c *clusterAPI) State() rest.ClusterState { return c.member.state() }
+func (c *clusterAPI) State() rest.ClusterState {
+	s := c.member.state()
+	var err error
+	if s.Revoked, err = c.member.Revoked(); err != nil {
+		c.member.log.Load().Warn("cannot read the revoked edge certificates", "err", err)
+	}
+	return s
+}
+
+// SetRevoked implements rest.ClusterRevoker.
+func (c *clusterAPI) SetRevoked(_ context.Context, name string, revoked bool) error {
+	return c.member.SetRevoked(name, revoked)
+}
+
+// Sheds implements rest.ClusterShedder. A relayed request asks about the node that has relayed it.
+func (c *clusterAPI) Sheds(ctx context.Context) bool {
+	return c.member.shedding.Load() && c.member.RejectRelayed(ctx) == nil
+}
 
 // Add implements rest.Cluster.
 func (c *clusterAPI) Add(ctx context.Context, address string) error {
@@ -57,7 +74,11 @@ func toRESTError(err error) error {
 	return err
 }
 
-func (m *Replica) state() rest.ClusterState { return clusterState(m.Status()) }
+func (m *Replica) state() rest.ClusterState {
+	s := clusterState(m.Status())
+	s.Shedding = m.shedding.Load()
+	return s
+}
 
 // clusterState reports problems and their remedies, for each node and for the whole cluster.
 func clusterState(s cluster.Status) rest.ClusterState {
@@ -86,10 +107,58 @@ func clusterState(s cluster.Status) rest.ClusterState {
 			Address: m.Address, State: nodeState(m, s.Leader), Release: m.Release, Heard: m.Heard,
 			Behind: m.Behind, Free: m.Free, Ahead: m.Ahead.Seconds(), Problems: []string{},
 		}
+		if isReachable(m) {
+			one.Load = restLoad(m.Load)
+		}
 		one.Problems = append(one.Problems, nodeProblems(m, own, one.State)...)
 		v.Machines = append(v.Machines, one)
 	}
+	v.Edges = edgeStates(s.Edges)
 	return v
+}
+
+// restLoad returns nil for a node whose release does not report its load.
+func restLoad(l cluster.Load) *rest.ClusterLoad {
+	if l.Cores == 0 {
+		return nil
+	}
+	return &rest.ClusterLoad{Clients: l.Clients, CPU: l.CPU, Cores: l.Cores, Memory: l.Memory}
+}
+
+// edgeStates describes the edge nodes. It makes their names unique, since those identify metrics and alarms.
+func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
+	taken := map[string]bool{}
+	for i := range edges {
+		e := &edges[i]
+		one := rest.ClusterEdge{
+			Name: e.Name, State: "serving", Address: e.Remote, Certificate: e.Certificate, Release: e.Release,
+			Joined: e.Joined, Heard: e.Heard, Load: restLoad(e.Load), Problems: []string{},
+		}
+		for n := 2; taken[one.Name]; n++ {
+			one.Name = fmt.Sprintf("%s#%d", e.Name, n)
+		}
+		taken[one.Name] = true
+		if e.Draining {
+			one.State = "draining"
+		} else if e.Problem != "" {
+			one.Problems = append(one.Problems, e.Problem)
+		}
+		one.Problems = append(one.Problems, expiryProblem("cluster connections", e.Expires)...)
+		all = append(all, one)
+	}
+	return all
+}
+
+// expiryProblem returns a problem if a certificate expires soon. end is zero if there is no certificate.
+func expiryProblem(purpose string, end time.Time) []string {
+	if end.IsZero() || time.Until(end) >= certificates.ExpiryWarningPeriod {
+		return nil
+	}
+	does := "expires"
+	if time.Until(end) <= 0 {
+		does = "expired"
+	}
+	return []string{fmt.Sprintf("the certificate for %s %s on %s; replace it (no restart is needed)", purpose, does, end.UTC().Format(time.DateOnly))}
 }
 
 func isReachable(m *cluster.Machine) bool { return m.Err == nil && !m.Heard.IsZero() }
@@ -136,16 +205,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	say(m.Unfit != "" && state != "leads", "could not serve clients as the leader, so it does not count as a spare: %s", m.Unfit)
 	say(m.Unfit != "" && state == "leads", "serving clients, but would fail after a restart: %s", m.Unfit)
 	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
-	expires := func(whom string, end time.Time) {
-		does := "expires"
-		if time.Until(end) <= 0 {
-			does = "expired"
-		}
-		say(!end.IsZero() && time.Until(end) < certificates.ExpiryWarningPeriod,
-			"the certificate for %s %s on %s; replace it (no restart is needed)", whom, does, end.UTC().Format(time.DateOnly))
-	}
-	expires("cluster connections", m.Expires)
-	expires("clients", m.Clients)
+	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients))
 	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
 	say(len(m.Differs) > 0, "settings differ from %s; make these sections identical: %s", own.Address, strings.Join(m.Differs, ", "))
 	say(!m.Listed, "not listed in cluster.machines on %s, so the node is dropped from the cluster if it stays offline; add it there", own.Address)

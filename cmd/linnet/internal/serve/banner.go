@@ -48,18 +48,12 @@ func summarize(cfg *config.Config, srv *mqtt.Server) summary {
 		if c == nil {
 			continue // not from any configuration
 		}
-		address, everywhere := loopback.DialAddress(l.Address())
-		path := c.Path
-		if path == "*" {
-			path = config.DefaultWSPath // as good as any
-		}
-		speaks := c.ProtocolInfo()
-		url := speaks.Scheme + "://" + address + path
+		url, path, everywhere := urlOf(c, l)
 		s.urls = append(s.urls, url)
 		if everywhere {
 			url += "   (on all interfaces)"
 		}
-		s.endpoints = append(s.endpoints, [2]string{speaks.Meaning, url})
+		s.endpoints = append(s.endpoints, [2]string{c.ProtocolInfo().Meaning, url})
 		if s.try == nil && acceptsLocalTools(cfg, c) {
 			target := connectArgs(c.Protocol, l.Address(), path)
 			if cfg.AnonymousAt(c) == config.Nobody {
@@ -124,6 +118,9 @@ func (s *summary) describeAccess(cfg *config.Config) {
 	switch {
 	case cfg.DefinesUsers() && len(s.open) == 0 && !local:
 		known := append(cfg.UserFiles(), cfg.Access.Databases()...)
+		if cfg.Access.UserDatabase {
+			known = append(known, "the user database")
+		}
 		if cfg.HasCertificateUsers() {
 			known = append(known, "certificates")
 		}
@@ -246,6 +243,16 @@ func announce(cfg *config.Config, srv *mqtt.Server, api *admin, log *logs, out i
 	if s.openFiles > 0 && s.openFiles < lowFileLimit {
 		log.Warn("low open file limit restricts the number of connections", "open_files", s.openFiles, "example", fmt.Sprintf("ulimit -Hn %d", 1<<20))
 	}
+}
+
+// urlOf returns the URL at which local programs reach a bound listener, the path in it, and whether the listener is
+// on all interfaces.
+func urlOf(c *config.Listener, l mqtt.Listener) (url, path string, everywhere bool) {
+	address, everywhere := loopback.DialAddress(l.Address())
+	if path = c.Path; path == "*" {
+		path = config.DefaultWSPath // as good as any
+	}
+	return c.ProtocolInfo().Scheme + "://" + address + path, path, everywhere
 }
 
 // lowFileLimit is the open file limit below which we warn, since a busy broker soon reaches it.

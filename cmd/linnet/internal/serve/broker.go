@@ -178,16 +178,6 @@ func (b *broker) newListener(l *config.Listener) (mqtt.Listener, error) {
 		return nil, fmt.Errorf("listener %s: %w", l.ID, err)
 	}
 	switch l.Protocol {
-	case config.TCP:
-		return listeners.NewTCP(l.ID, l.Address, c), nil
-	case config.TLS:
-		return listeners.NewTLS(l.ID, l.Address, c), nil
-	case config.WebSocket, config.WebSockets:
-		return listeners.NewWebsocket(l.ID, l.Address, c), nil
-	case config.Unix:
-		return listeners.NewUnixSock(l.ID, l.Address, c), nil
-	case config.QUIC:
-		return newQUIC(l, c)
 	case config.CoAP, config.CoAPs:
 		return newCoAP(b.Server, l, c), nil
 	case config.Sources:
@@ -195,27 +185,16 @@ func (b *broker) newListener(l *config.Listener) (mqtt.Listener, error) {
 	case config.HTTP:
 		return listeners.NewHTTP(l.ID, l.Address, c, listeners.StatsHandler(func() any { return b.Stats() })), nil
 	}
-	return nil, fmt.Errorf("listener %s: unsupported protocol %q", l.ID, l.Protocol)
+	return newMQTTListener(l, c)
 }
 
 func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
-	c := &listeners.Config{
-		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
-		Sockets:          b.sockets,
-		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&b.config.Limits),
-	}
-	if l.TCPKeepAlive == 0 {
-		c.KeepAlive = -1 // off
+	c, err := commonListenerConfig(b.config, l, b.sockets)
+	if err != nil {
+		return nil, err
 	}
 	if b.endpoints != nil {
 		c.Relayed = b.endpoints.Open(l.ID)
-	}
-	var err error
-	if c.ProxyTrusted, err = l.TrustedProxies(); err != nil {
-		return nil, err
-	}
-	if c.UnixMode, err = l.UnixPermissions(); err != nil {
-		return nil, err
 	}
 	if b.config.AdminAt() == l {
 		c.WebsocketPages = &b.shared
@@ -223,7 +202,7 @@ func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
 	if !l.Secure() {
 		return c, nil
 	}
-	certs, err := certificates.NewWithTickets(l, b.ticketsOf(l), b.access.RecheckSoon, b.log)
+	certs, err := certificates.NewWithTickets(l, b.handshakes.ticketsOf(b.config, l, b.log), b.access.RecheckSoon, b.log)
 	if err != nil {
 		return nil, err
 	}

@@ -167,6 +167,9 @@ func (c *checker) names(cfg *config.Config) {
 		}
 	}
 	warn("access.acl_file", cfg.Access.ACLFile)
+	if cfg.Access.UserDatabase && !cfg.DefinesUsers() {
+		c.warn("access.order.users", "usernames are not authenticated, so any client can claim the permissions of a user in the user database; list user_database here")
+	}
 	for i := range cfg.Listeners {
 		warn(fmt.Sprintf("listeners[%d].acl_file", i), cfg.Listeners[i].ACLFile)
 	}
@@ -190,6 +193,11 @@ func (c *checker) files(cfg *config.Config) {
 	load("admin.tls", cfg.Admin.Listener())
 	if cfg.Cluster.Address != "" {
 		if _, err := replica.Options(cfg); err != nil {
+			c.fail("cluster", err)
+		}
+	}
+	if cfg.Cluster.IsEdge() {
+		if _, err := replica.EdgeOptions(cfg); err != nil {
 			c.fail("cluster", err)
 		}
 	}

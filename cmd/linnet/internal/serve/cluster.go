@@ -38,6 +38,10 @@ func (p *process) join(ctx context.Context, cfg *config.Config, log *slog.Logger
 
 // leaveCluster stops the cluster node. If it is the leader, another node takes over at once.
 func (p *process) leaveCluster() error {
+	if p.edge != nil {
+		p.edge.Leave()
+		p.edge = nil
+	}
 	m := p.replica
 	if m == nil {
 		return nil
@@ -50,6 +54,9 @@ func (p *process) leaveCluster() error {
 func (p *process) leaveClusterWithLog(log *slog.Logger) error {
 	if p.replica != nil {
 		p.replica.LogTo(log)
+	}
+	if p.edge != nil {
+		p.edge.LogTo(log)
 	}
 	return p.leaveCluster()
 }
@@ -136,12 +143,17 @@ func couldLead(cfg *config.Config, isNew bool) error {
 	return CheckFiles(cfg)
 }
 
-// follow relays clients to the leader until this node leads. If the instance ends first, it returns the next
+// follow takes clients to the leader until this node leads. If the instance ends first, it returns the next
 // restart request, or nil to exit.
 func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logger) (lead *cluster.Term, next *restartRequest, err error) {
 	m, err := p.join(ctx, cfg, log)
 	if err != nil {
 		return nil, nil, err
+	}
+	if p.served != nil && m.Status().Serves { // a restart of the leader: new clients wait in the backlog
+		if lead, err := m.Lead(canceled(ctx)); err == nil {
+			return lead, nil, nil
+		}
 	}
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
@@ -154,7 +166,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 		term, err := m.Lead(waiting)
 		leads <- result{term, err}
 	}()
-	shut, err := m.Accept(cfg, p.sockets, log)
+	shut, err := m.Accept(gatewayListeners(cfg, p.sockets, log))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -175,7 +187,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	}
 	p.notifyReady(log)
 	defer p.watchLeader(cfg, m, log)()
-	service := notifyFollowing(p.systemd, m, log)
+	service := notifyFollowing(p.systemd, func() { m.Status() }, log)
 	select {
 	case r := <-leads:
 		return r.term, nil, r.err
@@ -184,12 +196,7 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	case o := <-p.restarts:
 		next = &o
 	case <-p.reloads:
-		read, err := p.load()
-		if err != nil {
-			log.Error("cannot reload configuration", "err", err)
-			read = cfg
-		}
-		next = &restartRequest{config: read, cause: restart}
+		next = p.reloadRequest(cfg, log)
 	case <-ctx.Done():
 	}
 	if next == nil {
@@ -199,4 +206,21 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	}
 	p.served = cfg
 	return nil, next, nil
+}
+
+// canceled returns a context that has already ended.
+func canceled(parent context.Context) context.Context {
+	ctx, cancel := context.WithCancel(parent)
+	cancel()
+	return ctx
+}
+
+// reloadRequest restarts a node that does not lead with its new configuration, or with cfg if that cannot be read.
+func (p *process) reloadRequest(cfg *config.Config, log *slog.Logger) *restartRequest {
+	read, err := p.load()
+	if err != nil {
+		log.Error("cannot reload configuration", "err", err)
+		read = cfg
+	}
+	return &restartRequest{config: read, cause: restart}
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"log/slog"
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,15 +23,16 @@ type handshaker interface {
 	Handshakes() listeners.HandshakeStats
 }
 
-// ticketsOf returns the ticket keys of the data directory if a listener uses them, else nil.
-func (b *broker) ticketsOf(l *config.Listener) *tlsconf.Tickets {
-	if !l.ForClients() || l.TLS.TicketsInMemory || l.TLS.VerifyClient != "" {
+// ticketsOf returns the ticket keys of the data directory if a listener uses them, else nil. An edge node has no
+// data directory.
+func (h *handshakes) ticketsOf(cfg *config.Config, l *config.Listener, log *slog.Logger) *tlsconf.Tickets {
+	if !l.ForClients() || l.TLS.TicketsInMemory || l.TLS.VerifyClient != "" || cfg.Cluster.IsEdge() {
 		return nil
 	}
-	if b.handshakes.tickets == nil {
-		b.handshakes.tickets = tlsconf.OpenTickets(filepath.Join(b.config.DataDir, datadir.TicketsFile), b.log)
+	if h.tickets == nil {
+		h.tickets = tlsconf.OpenTickets(filepath.Join(cfg.DataDir, datadir.TicketsFile), log)
 	}
-	return b.handshakes.tickets
+	return h.tickets
 }
 
 // register includes a listener in the metrics. It is called before the broker serves.

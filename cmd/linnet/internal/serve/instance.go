@@ -39,7 +39,13 @@ type instance struct {
 func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause) (next *restartRequest, started bool, err error) {
 	in := &instance{process: p, config: cfg, env: environment{sockets: p.sockets}}
 	defer func() { err = errors.Join(err, in.close()) }()
-	if err := in.openLogAndDataDir(); err != nil {
+	if err := in.openLog(); err != nil {
+		return nil, false, err
+	}
+	if cfg.Cluster.IsEdge() {
+		return in.runEdge(ctx)
+	}
+	if err := in.openDataDir(); err != nil {
 		return nil, false, err
 	}
 	store, next, err := in.openStore(ctx)
@@ -74,8 +80,8 @@ func (in *instance) close() (err error) {
 	return err
 }
 
-// openLogAndDataDir opens the log, and locks the data directory for this process.
-func (in *instance) openLogAndDataDir() (err error) {
+// openLog opens the log, and sets up the runtime.
+func (in *instance) openLog() (err error) {
 	if in.log, err = openLogs(in.config, in.std.Err); err != nil {
 		return err
 	}
@@ -86,6 +92,11 @@ func (in *instance) openLogAndDataDir() (err error) {
 	case <-in.restarts: // discard a late request for the previous instance
 	default:
 	}
+	return nil
+}
+
+// openDataDir locks the data directory for this process.
+func (in *instance) openDataDir() error {
 	data, err := datadir.Open(in.config.DataDir)
 	if err != nil {
 		return err
@@ -140,6 +151,7 @@ func (in *instance) serve() (next *restartRequest, err error) {
 	err = in.broker.Serve()
 	restore()
 	if err == nil {
+		in.stopOnClose(in.replica.ServeLinks(in.broker, in.log.Logger))
 		return nil, nil
 	}
 	err = errors.Join(err, in.broker.Close())
@@ -164,6 +176,7 @@ func (in *instance) announceReady(why cause) *service {
 	in.notifyReady(in.log.Logger)
 	in.stopOnClose(in.broker.certs.Watch(in.log.Logger))
 	in.stopOnClose(in.replica.Watch(in.log.Logger))
+	in.stopOnClose(in.replica.Shed(in.config, in.broker.Server, in.log.Logger))
 	in.stopOnClose(in.alarms.Watch(in.broker.publishAlarms))
 	return notifyStart(in.systemd, in.broker.Server, in.log.Logger)
 }

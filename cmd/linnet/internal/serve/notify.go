@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -64,12 +63,12 @@ func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
 	return s
 }
 
-// notifyFollowing is like notifyStart for a node of a cluster that does not lead.
-func notifyFollowing(n *notifier, m *replica.Replica, log *slog.Logger) *service {
+// notifyFollowing is like notifyStart for a node of a cluster that does not lead. probe takes the node's locks.
+func notifyFollowing(n *notifier, probe func(), log *slog.Logger) *service {
 	s := &service{n, log}
 	s.check(s.ready("proxying clients to the leader"))
 	s.close()
-	s.watch(func(context.Context) error { _ = m.Status(); return nil }) // it takes the cluster node's locks
+	s.watch(func(context.Context) error { probe(); return nil })
 	return s
 }
 

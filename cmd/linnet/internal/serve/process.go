@@ -35,7 +35,8 @@ type process struct {
 	served         *config.Config      // the configuration that the last instance ended with
 	starts         *prometheus.CounterVec
 	draining       sync.WaitGroup   // goroutines that disconnect the clients of earlier instances
-	replica        *replica.Replica // nil without a cluster
+	replica        *replica.Replica // nil unless this is a data node of a cluster
+	edge           *replica.Edge    // nil unless this is an edge node
 	alarms         *alarms.List     // the alarms of the last instance
 	followerAlarms *alarms.List     // the alarms raised since then, as a follower
 	inheritance

@@ -26,7 +26,7 @@ type serveFlags struct {
 	configFile, data          string
 	durability                string
 	cluster                   string
-	clusterPeers              []string
+	clusterPeers, clusterJoin []string
 	member                    string
 	members                   []string
 	passwordFile, aclFile     string
@@ -61,6 +61,7 @@ func (f *serveFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.durability, "durability", config.Fsync, "durability `level` that a message must reach before it is acknowledged: fsync, os or none")
 	flags.StringVar(&f.cluster, "cluster", "", "cluster address of this node, as `host:port`; see docs/cluster.md")
 	flags.StringSliceVar(&f.clusterPeers, "cluster-peers", nil, "`addresses` of all cluster nodes")
+	flags.StringSliceVar(&f.clusterJoin, "cluster-join", nil, "run as an edge node, without data, of the cluster at these `addresses`")
 	flags.StringVar(&f.member, "member", "", "member `name` of this broker, or name=host:port; see docs/members.md")
 	flags.StringSliceVar(&f.members, "member-peers", nil, "all members as `name=host:port`; for a member that is a cluster, repeat its name for each node")
 	cli.DurationVar(flags, &f.shutdownTimeout, "shutdown-timeout", 10*time.Second, "time allowed for delivering pending messages at shutdown")
@@ -268,6 +269,7 @@ func (f *serveFlags) applyOther(cfg *config.Config, flags *pflag.FlagSet) {
 		"durability":       func() { cfg.Store.Durability = f.durability },
 		"cluster":          func() { cfg.Cluster.Address = f.cluster },
 		"cluster-peers":    func() { cfg.Cluster.Machines = f.clusterPeers },
+		"cluster-join":     func() { cfg.Cluster.Join = f.clusterJoin },
 		"shutdown-timeout": func() { cfg.ShutdownTimeout = f.shutdownTimeout },
 		"log-format":       func() { cfg.Log.Format = f.logFormat },
 	} {

@@ -162,15 +162,19 @@ listeners:
 access:
   # Which clients can connect without credentials: everybody (from any address), loopback (from localhost
   # only) or nobody. Default: loopback if no authentication is configured, otherwise nobody. Authentication is
-  # configured if there is a password_file (here or on a listener), a ledger_file, a database or a certificate
-  # identity; without any of these, a client that sends a username is still anonymous. A listener can override
-  # this setting. After a change, clients that are no longer allowed are disconnected. Allowed: everybody,
-  # loopback or nobody.
+  # configured if there is a password_file (here or on a listener), a ledger_file, user_database, an external
+  # database or a certificate identity; without any of these, a client that sends a username is still
+  # anonymous. A listener can override this setting. After a change, clients that are no longer allowed are
+  # disconnected. Allowed: everybody, loopback or nobody.
   #anonymous: ""
   # File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that sends a username
   # must also send the matching password. The file is reloaded automatically within seconds of a change, and
   # on a configuration reload. Changing its path requires a restart.
   #password_file: ""
+  # Enable the built-in database of users, groups, roles and ACL rules, which is in the store and is changed
+  # at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default
+  # allows is then denied, also for users of other backends. See docs/users.md.
+  user_database: false
   # ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. The
   # file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its
   # path requires a restart.
@@ -192,10 +196,11 @@ access:
   # Order in which the authentication and authorization backends are checked. See docs/security.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
-    # Allowed: jwt, password_file, ledger_file, postgresql, mysql, redis, http or none.
+    # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http or none.
     #users: []
     # Backends used for authorization, in order, after any permissions returned at login. Backends that are
-    # not listed are skipped. Default: all. Allowed: acl_file, ledger_file, postgresql, mysql, redis or http.
+    # not listed are skipped. Default: all. Allowed: user_database, acl_file, ledger_file, postgresql, mysql,
+    # redis or http.
     #rights: []
     # Result of a PUBLISH or SUBSCRIBE that no backend allows or denies. Allowed: deny or allow.
     otherwise: deny
@@ -790,11 +795,22 @@ cluster:
   # Address on which this node listens for the other nodes. Default: the value of address, or its port on all
   # interfaces if it contains a host name. Allowed: host:port.
   #listen: ""
-  # Addresses of all nodes in the cluster. Use the same list on every node. Allowed: addresses such as
-  # a.example:7401.
+  # Addresses of all data nodes. Use the same list on each of them. Allowed: addresses such as a.example:7401.
   #machines: []
+  # Run as an edge node, which serves clients and stores nothing. List one or more data nodes, or a DNS name
+  # for them; the others are found automatically. The default port is 7401. Allowed: addresses such as
+  # a.example:7401.
+  #join: []
+  # Let edge nodes join. An edge node is trusted with the identity of every client. A cluster that uses only
+  # loopback addresses always allows this.
+  allow_join: false
+  # When the leader moves its clients to the other nodes. It then fails /readyz, so that a load balancer sends
+  # it no clients, and gradually disconnects its own remote clients once. With busy, this starts after 30
+  # seconds above 70% CPU use, and ends after 5 minutes below 35%. Allowed: never, busy or always.
+  shed_clients: never
   # Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in
-  # address. Without a certificate, only loopback addresses are allowed.
+  # address. For an edge node, use "linnet certs --edge". Without a certificate, only loopback addresses are
+  # allowed.
   #cert_file: ""
   # Private key file for the certificate.
   #key_file: ""

@@ -1,0 +1,171 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/linnetmq/linnet/bench/internal/rawclient"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// clients are connections, numbered by their index.
+type clients []*rawclient.Conn
+
+// dialers is how many clients connect at the same time.
+const dialers = 16
+
+// add connects n more clients. If durable is not nil, it reports which of them have a durable session.
+func (c *clients) add(ctx context.Context, g *group, n int, durable func(client int) bool) error {
+	first := len(*c)
+	*c = append(*c, make(clients, n)...)
+	return inParallel(n, func(i int) (err error) {
+		i += first
+		connect := &packets.Connect{Version: packets.V311, ClientID: fmt.Sprint("device", i), CleanStart: durable == nil || !durable(i)}
+		(*c)[i], err = rawclient.Dial(ctx, "tcp", g.entrance(i), connect)
+		return err
+	})
+}
+
+// inParallel calls do for 0 to n-1, on several goroutines. Each stops at its first error.
+func inParallel(n int, do func(i int) error) error {
+	errs := make([]error, dialers)
+	var wg sync.WaitGroup
+	for first := range dialers {
+		wg.Go(func() {
+			for i := first; i < n && errs[first] == nil; i += dialers {
+				errs[first] = do(i)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(slices.CompactFunc(errs, func(a, b error) bool { return a != nil && b != nil })...)
+}
+
+func (c *clients) close() {
+	for _, conn := range *c {
+		if conn != nil {
+			_ = conn.Close() // nothing is pending
+		}
+	}
+}
+
+// inFlight limits the messages that have been sent and not delivered, over all pairs.
+const inFlight = 256
+
+// pairs are publishers that have one subscriber each. Every packet is written separately.
+type pairs struct {
+	traffic
+	conns   clients       // the subscribers, and then their publishers
+	sent    []uint32      // by pair
+	window  chan struct{} // has an element for each message in flight
+	failed  chan error    // the first error of a reader
+	readers sync.WaitGroup
+}
+
+func newPairs(tr traffic, n int) *pairs {
+	return &pairs{traffic: tr, sent: make([]uint32, n), window: make(chan struct{}, inFlight), failed: make(chan error, 1)}
+}
+
+func topicOf(pair int) string { return fmt.Sprint("devices/", pair) }
+
+// connect connects the clients, subscribes, and starts the readers.
+func (p *pairs) connect(ctx context.Context, g *group) error {
+	n := len(p.sent)
+	if err := p.conns.add(ctx, g, 2*n, func(i int) bool { return p.durable && i < n }); err != nil {
+		return err
+	}
+	err := inParallel(n, func(i int) error {
+		return p.conns[i].Request(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: topicOf(i), QoS: p.qos}}})
+	})
+	if err != nil {
+		return err
+	}
+	for _, conn := range p.conns {
+		p.readers.Go(func() {
+			select {
+			case p.failed <- p.read(conn):
+			default:
+			}
+		})
+	}
+	return nil
+}
+
+// read acknowledges a client's messages and checks that each arrives once and in order, until the connection ends.
+func (p *pairs) read(conn *rawclient.Conn) error {
+	for want := uint32(0); ; {
+		pk, err := conn.ReadPacket()
+		if err != nil {
+			return fmt.Errorf("a client lost its connection: %w", err)
+		}
+		message, ok := pk.(*packets.Publish)
+		if !ok {
+			continue
+		}
+		if got := binary.BigEndian.Uint32(message.Payload); got != want {
+			return fmt.Errorf("%s: received message %d instead of %d", message.Topic, got, want)
+		}
+		if want++; message.QoS > 0 {
+			if err := conn.Send(&packets.Puback{PacketID: message.PacketID}); err != nil {
+				return err
+			}
+		}
+		<-p.window
+	}
+}
+
+// send publishes n messages of 64 bytes from random publishers, and waits until all have arrived.
+func (p *pairs) send(ctx context.Context, n int) (err error) {
+	var packet []byte
+	message := &packets.Publish{QoS: p.qos, Payload: make([]byte, 64)}
+	for range n {
+		if err := p.acquire(ctx); err != nil {
+			return err
+		}
+		pair := rand.IntN(len(p.sent))
+		binary.BigEndian.PutUint32(message.Payload, p.sent[pair])
+		if message.Topic = topicOf(pair); p.qos > 0 {
+			message.PacketID = uint16(p.sent[pair]%65535) + 1
+		}
+		p.sent[pair]++
+		if packet, err = message.Append(packet[:0], packets.V311); err != nil {
+			return err
+		}
+		if _, err := p.conns[len(p.sent)+pair].Write(packet); err != nil {
+			return err
+		}
+	}
+	for range inFlight { // the whole window is free once everything has arrived
+		if err := p.acquire(ctx); err != nil {
+			return err
+		}
+	}
+	for range inFlight {
+		<-p.window
+	}
+	return nil
+}
+
+// acquire waits until one more message may be in flight.
+func (p *pairs) acquire(ctx context.Context) error {
+	select {
+	case p.window <- struct{}{}:
+		return nil
+	case err := <-p.failed:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("messages have not arrived: %w", ctx.Err())
+	}
+}
+
+func (p *pairs) close() {
+	p.conns.close()
+	p.readers.Wait()
+}

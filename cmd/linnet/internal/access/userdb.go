@@ -1,0 +1,165 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/hooks/auth/guard"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// UserDatabase returns the built-in user database, or nil if access.user_database is off. It is valid until
+// the server is closed.
+func (a *Access) UserDatabase() *userdb.DB {
+	if a.userDB == nil {
+		return nil
+	}
+	return a.userDB.DB
+}
+
+// openUserDatabase opens the built-in user database in the server's store.
+func (a *Access) openUserDatabase(log *slog.Logger) error {
+	db, err := userdb.Open(a.server, userdb.Options{Private: a.anonymous.private, Logger: log})
+	if err != nil {
+		return err
+	}
+	if !db.Durable() {
+		log.Warn("no store configured; the user database will be empty after a restart", "cure", "set store.engine to a value other than none")
+	}
+	a.userDB = &userdb.Backend{DB: db}
+	return nil
+}
+
+// guardUserDatabase creates one guard for the user database and the password files, so that they share the
+// hashing slots and the limits on failed logins.
+func (a *Access) guardUserDatabase(cfg *config.Config, log *slog.Logger) (err error) {
+	database := userdb.Passwords{DB: a.userDB.DB}
+	o := guard.Options{Source: database, Account: database.Account, Verified: a.verified, Logger: log}
+	if a.passwords != nil {
+		asked, _ := cfg.Access.Order.Asked()
+		databaseAt, filesAt := slices.Index(asked, config.UserDatabase), slices.Index(asked, "password_file")
+		both := &accounts{files: a.passwords, database: database, databaseFirst: databaseAt >= 0 && (filesAt < 0 || databaseAt < filesAt)}
+		o.Source, o.Account = both, both.accountOf
+	}
+	a.guard, err = guard.New(o)
+	if a.userDB.Guard = a.guard; a.passwords != nil {
+		a.passwords.guard = a.guard
+	}
+	return err
+}
+
+// accounts combines the accounts of the password files and of the user database.
+type accounts struct {
+	files         *passwords
+	database      userdb.Passwords
+	databaseFirst bool // in the order of the backends
+}
+
+// accountOf returns the account in the first backend that has a password for the user.
+func (s *accounts) accountOf(cl *mqtt.Client, username string) string {
+	inFile := s.files.accountOf(cl, username)
+	if !s.databaseFirst && s.files.Knows(inFile) {
+		return inFile
+	}
+	if inDatabase := s.database.Account(cl, username); s.database.Knows(inDatabase) || s.files.of(cl.Listener()) == nil {
+		return inDatabase
+	}
+	return inFile
+}
+
+func (s *accounts) source(account string) guard.HashSource {
+	if userdb.IsAccount(account) {
+		return s.database
+	}
+	return s.files
+}
+
+// Verify hashes the password.
+func (s *accounts) Verify(account string, password []byte) (ok, known bool, err error) {
+	return s.source(account).Verify(account, password)
+}
+
+// HashFor returns the hash that Verify would compute, for the cluster node that has accepted the client.
+func (s *accounts) HashFor(account string) (encoded string, known bool) {
+	if userdb.IsAccount(account) {
+		return s.database.HashFor(account)
+	}
+	return s.files.HashFor(account)
+}
+
+// Knows reports whether there is such an account.
+func (s *accounts) Knows(account string) bool { return s.source(account).Knows(account) }
+
+// Encoded returns the hash of an account's password.
+func (s *accounts) Encoded(account string) string { return s.source(account).Encoded(account) }
+
+// Generation is that of the files; the database's never changes.
+func (s *accounts) Generation() uint64 { return s.files.Generation() }
+
+// userStatus is the hook that keeps out the database's disabled and expired users, and those with the wrong
+// client ID, whatever has authenticated them. It must precede the hook that accepts certificates. For other
+// logins, accessRules calls it.
+type userStatus struct {
+	db           *userdb.DB      // nil without a database
+	certificates map[string]bool // the listeners that authenticate clients by certificate
+}
+
+// addUserStatus adds the hook if there is a user database.
+func (a *Access) addUserStatus() error {
+	if a.userDB == nil {
+		return nil
+	}
+	return a.server.AddHook(&userStatus{
+		db:           a.userDB.DB,
+		certificates: config.OfListeners(a.config, func(l *config.Listener) (bool, bool) { return true, l.TLS.Identity != "" }),
+	}, nil)
+}
+
+// ID names the hook.
+func (*userStatus) ID() string { return "user-status" }
+
+// OnConnectAuthenticate checks a client that its certificate authenticates.
+func (h *userStatus) OnConnectAuthenticate(cl *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
+	if !h.certificates[cl.Listener()] || auth.RequestOf(cl).Certificate == nil {
+		return mqtt.Pass, nil
+	}
+	if err := h.check(cl); err != nil {
+		return mqtt.Deny, err
+	}
+	return mqtt.Pass, nil
+}
+
+// OnReadmit checks a connected client. While the store is down, the client stays connected and is denied its requests.
+func (h *userStatus) OnReadmit(cl *mqtt.Client) error {
+	if err := h.check(cl); !errors.Is(err, packets.ErrServerUnavailable) {
+		return err
+	}
+	return nil
+}
+
+// OnRevocationCheck checks the publisher of a delayed message, or the holder of an exclusive subscription.
+func (h *userStatus) OnRevocationCheck(cl *mqtt.Client) error { return h.check(cl) }
+
+func (h *userStatus) check(cl *mqtt.Client) error {
+	if h.db == nil || isDashboardClient(cl) {
+		return nil
+	}
+	why, err := h.db.Refusal(&auth.Request{Client: cl, ClientID: cl.ID(), Username: cl.Username()})
+	if why != "" {
+		return fmt.Errorf("%w (%s)", packets.ErrNotAuthorized, why)
+	}
+	return err
+}
+
+var (
+	_ guard.HashSource          = (*accounts)(nil)
+	_ mqtt.ConnectAuthenticator = (*userStatus)(nil)
+	_ mqtt.OnReadmit            = (*userStatus)(nil)
+	_ mqtt.RevocationChecker    = (*userStatus)(nil)
+)

@@ -1,0 +1,139 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// Edge is this process's membership in a cluster as an edge node, which serves clients and stores nothing. It outlives
+// reloads.
+type Edge struct {
+	gateway
+	node     *cluster.Edge
+	conf     config.Cluster
+	started  chan struct{} // closed when the gateway has started
+	draining atomic.Bool
+}
+
+// EdgeOptions returns the options of an edge node for a configuration.
+func EdgeOptions(cfg *config.Config) (o cluster.EdgeOptions, err error) {
+	o = cluster.EdgeOptions{Join: cfg.Cluster.JoinAddresses(), Name: edgeName(cfg), Release: cli.Release()}
+	if o.TLS, err = identity(&cfg.Cluster); err != nil {
+		return o, err
+	}
+	return o, o.Check()
+}
+
+// edgeName returns the host's name and the port of the first listener, which distinguishes the nodes of one host.
+func edgeName(cfg *config.Config) string {
+	host, _ := os.Hostname() // "" if unknown
+	for i := range cfg.Listeners {
+		if _, port, err := net.SplitHostPort(cfg.Listeners[i].Address); err == nil {
+			return net.JoinHostPort(host, port)
+		}
+	}
+	return host
+}
+
+// JoinAsEdge starts looking for the cluster that the configuration names.
+func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edge, error) {
+	o, err := EdgeOptions(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("cluster: %w", err)
+	}
+	e := &Edge{conf: cfg.Cluster, started: make(chan struct{})}
+	e.LogTo(log)
+	o.Logger, o.Status = slog.New(&switchingHandler{to: &e.log}), e.status
+	if e.node, err = cluster.OpenEdge(o); err != nil {
+		return nil, fmt.Errorf("cluster: %w", err)
+	}
+	e.start(ctx, e.node, func() bool { return true })
+	close(e.started)
+	return e, nil
+}
+
+func (e *Edge) status(s *cluster.EdgeStatus) {
+	<-e.started
+	s.Load, s.Problem, s.Draining = e.load(), e.links.problem(), e.draining.Load()
+}
+
+// Is reports whether cfg has the cluster settings that e was started with.
+func (e *Edge) Is(cfg *config.Config) bool { return reflect.DeepEqual(e.conf, cfg.Cluster) }
+
+// Serving is an edge node's listeners while they accept clients.
+type Serving struct {
+	edge    *Edge
+	binding *binding
+	api     *followerAPI
+}
+
+// Accept binds the listeners. The caller must close the result.
+func (e *Edge) Accept(o *Listeners) (*Serving, error) {
+	api := newFollowerAPI(&e.gateway, nil, o.Config, o.Log)
+	b, err := e.bind(o, api, true)
+	if err != nil {
+		api.close()
+		return nil, err
+	}
+	return &Serving{e, b, api}, nil
+}
+
+// StopAccepting closes the listeners, and tells the cluster that the node is leaving.
+func (s *Serving) StopAccepting() {
+	s.edge.draining.Store(true)
+	s.edge.node.Report()
+	s.binding.stopAccepting()
+}
+
+// minEvictions is the smallest number of clients that Drain disconnects in a round.
+const minEvictions = 10
+
+// Drain disconnects the clients evenly within a period, or sooner if there are few. It returns when all have left, the
+// period is over, or ctx ends.
+func (s *Serving) Drain(ctx context.Context, within time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	links := s.edge.links
+	rounds := max(int(within*4/5/evictInterval), 1) // leave time for the last ones
+	each := max((links.clients()+rounds-1)/rounds, minEvictions)
+	tick := time.NewTicker(evictInterval)
+	defer tick.Stop()
+	for links.clients() > 0 {
+		links.evict(each, func(string) bool { return true })
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Listeners returns the bound listeners.
+func (s *Serving) Listeners() []mqtt.Listener { return s.binding.open }
+
+// Clients returns the number of MQTT clients.
+func (s *Serving) Clients() int { return s.edge.links.clients() }
+
+// Close stops accepting. Clients that have already connected stay, unless they use QUIC.
+func (s *Serving) Close() {
+	s.api.close()
+	s.binding.close()
+}
+
+// Leave closes the remaining clients, and leaves the cluster.
+func (e *Edge) Leave() {
+	e.cancel()
+	e.node.Close()
+	e.wait()
+}

@@ -1,0 +1,91 @@
+package serve
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
+)
+
+// runEdge is runInstance for an edge node, which has no broker and no data directory.
+func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started bool, err error) {
+	cfg, log := in.config, in.log.Logger
+	if err := in.joinAsEdge(ctx, cfg, log); err != nil {
+		return nil, false, err
+	}
+	serving, err := in.edge.Accept(gatewayListeners(cfg, in.sockets, log))
+	if err != nil {
+		return nil, false, err
+	}
+	defer serving.Close()
+	if err := in.sockets.Trim(); err != nil {
+		log.Warn("cannot close unused sockets", "err", err)
+	}
+	var urls []string
+	for _, l := range serving.Listeners() {
+		if c := cfg.Listener(l.ID()); c != nil {
+			url, _, _ := urlOf(c, l)
+			urls = append(urls, url)
+		}
+	}
+	log.Info("ready", "version", cli.Release(), "urls", urls)
+	log.Info("running as an edge node; clients are served once the cluster leader is found", "join", cfg.Cluster.Join)
+	in.notifyReady(log)
+	service := notifyFollowing(in.systemd, func() { serving.Clients() }, log)
+	in.served = cfg
+	select {
+	case <-in.reloads:
+		service.pause()
+		return in.reloadRequest(cfg, log), true, nil
+	case s := <-in.signals:
+		log.Info("shutting down; disconnecting clients gradually", "signal", s.String(), "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
+	case <-ctx.Done():
+		log.Info("shutting down; disconnecting clients gradually", "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
+	}
+	service.end()
+	in.drain(serving, cfg.ShutdownTimeout, log)
+	return nil, true, nil
+}
+
+// joinAsEdge starts the edge node, unless it is already running with these settings.
+func (p *process) joinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (err error) {
+	if p.edge != nil && p.edge.Is(cfg) {
+		p.edge.LogTo(log)
+		return nil
+	}
+	if err := p.leaveClusterWithLog(log); err != nil {
+		return err
+	}
+	p.edge, err = replica.JoinAsEdge(ctx, cfg, log)
+	return err
+}
+
+// drain refuses new clients, so that they go to other nodes, and disconnects the others. A second signal ends it.
+func (p *process) drain(serving *replica.Serving, within time.Duration, log *slog.Logger) {
+	serving.StopAccepting()
+	if err := p.closeSockets(); err != nil {
+		log.Warn("cannot close sockets", "err", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer cancel()
+		serving.Drain(ctx, within)
+	})
+	for began := time.Now(); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-p.signals:
+			if time.Since(began) >= duplicateSignalWindow {
+				cancel()
+			}
+		}
+	}
+	cancel()
+	wg.Wait()
+	log.Info("stopped")
+}

@@ -1,0 +1,125 @@
+// Package userapi implements the management API's operations for the user database.
+package userapi
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// API is a restext.Extension for a database.
+type API struct{ DB *userdb.DB }
+
+// routes holds what the operations share.
+type routes struct {
+	restext.Host
+	db *userdb.DB
+}
+
+// Register adds the operations under /api/v1/user-database.
+func (a API) Register(host restext.Host) {
+	r := &routes{host, a.DB}
+	r.users().register(r)
+	r.groups().register(r)
+	r.roles().register(r)
+	huma.Register(r.API, r.operation("getDatabaseSettings", http.MethodGet, "/settings", "Get the settings"), r.getSettings)
+	huma.Register(r.API, r.operation("putDatabaseSettings", http.MethodPut, "/settings", "Replace the settings"), r.putSettings)
+	huma.Register(r.API, r.operation("testDatabaseAccess", http.MethodPost, "/test", "Test a request, optionally with unsaved changes"), r.test)
+	r.registerBulk()
+}
+
+func (r *routes) operation(id, method, path, summary string) huma.Operation {
+	op := r.Describe(id, method, "/user-database"+path, summary)
+	op.Errors = append(op.Errors, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed, http.StatusServiceUnavailable)
+	return op
+}
+
+// problem converts an error to a response.
+func (r *routes) problem(err error) error {
+	switch {
+	case errors.Is(err, userdb.ErrNotFound):
+		return huma.Error404NotFound(err.Error())
+	case errors.Is(err, userdb.ErrExists):
+		return huma.Error409Conflict(err.Error())
+	case errors.Is(err, userdb.ErrChanged):
+		return huma.Error412PreconditionFailed(err.Error())
+	}
+	return r.Problem(err)
+}
+
+// update returns when a change applies to the connected clients.
+func (r *routes) update(ctx context.Context, f func(*userdb.Tx) error) error {
+	if err := r.db.Update(ctx, f); err != nil {
+		return r.problem(err)
+	}
+	return r.problem(r.db.Applied(ctx))
+}
+
+type settingsInput struct {
+	IfMatch string `header:"If-Match"`
+	Body    userdb.Settings
+}
+
+func (r *routes) getSettings(context.Context, *struct{}) (*tagged[userdb.Settings], error) {
+	s, err := r.db.Settings()
+	if err != nil {
+		return nil, r.problem(err)
+	}
+	return &tagged[userdb.Settings]{etag(s.Version), *s}, nil
+}
+
+func (r *routes) putSettings(ctx context.Context, in *settingsInput) (*struct{}, error) {
+	r.Audit(ctx, slog.String("content", auditText(in.Body)))
+	return nil, r.update(ctx, func(tx *userdb.Tx) error {
+		s, err := tx.Settings()
+		if err == nil {
+			err = r.checkVersion(in.IfMatch, s.Version)
+		}
+		if err != nil {
+			return err
+		}
+		return tx.Put(&in.Body)
+	})
+}
+
+type testRequest struct {
+	Username string        `json:"username,omitempty"`
+	ClientID string        `json:"client_id,omitempty"`
+	Action   userdb.Action `json:"action" enum:"publish,subscribe,receive,unsubscribe"`
+	Topic    string        `json:"topic"`
+	Changes  []entry       `json:"changes,omitempty" maxItems:"100" doc:"Objects to treat as saved. Nothing is stored."`
+}
+
+type testResult struct {
+	Decision string `json:"decision" enum:"allow,deny,pass" doc:"pass means denied, unless another backend allows it."`
+	Rule     string `json:"rule" doc:"What determined the result."`
+	Narrower bool   `json:"narrower" doc:"Whether some of the messages that match the filter are not delivered."`
+}
+
+func (r *routes) test(ctx context.Context, in *struct{ Body testRequest }) (*struct{ Body testResult }, error) {
+	r.SkipAudit(ctx)
+	q := &in.Body
+	d, err := r.db.Try(userdb.Request{Username: q.Username, ClientID: q.ClientID, Action: q.Action, Topic: q.Topic}, func(tx *userdb.Tx) error {
+		for _, e := range q.Changes {
+			if e.User != nil {
+				e.User.Password = "" // it does not affect the result, so do not hash it
+			}
+			if err := e.put(tx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, r.problem(err)
+	}
+	names := map[mqtt.Decision]string{mqtt.Allow: "allow", mqtt.Deny: "deny", mqtt.Pass: "pass"}
+	return &struct{ Body testResult }{testResult{names[d.Result], d.Rule, d.Narrower}}, nil
+}

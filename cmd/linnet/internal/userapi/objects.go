@@ -1,0 +1,241 @@
+package userapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/textfile"
+)
+
+// account is a user as the API shows it. Only an export contains the hash.
+type account struct {
+	userdb.User
+	Password    string `json:"password,omitempty" maxLength:"65535" writeOnly:"true" doc:"A new password. Without this or password_hash, PUT does not change the password."`
+	HasPassword bool   `json:"has_password,omitempty" readOnly:"true"`
+}
+
+// hash replaces the password with its hash.
+func (a *account) hash() (err error) {
+	switch {
+	case a.Password == "":
+		return nil
+	case a.PasswordHash != "":
+		return &userdb.InvalidError{Field: "password", Reason: "cannot be combined with password_hash"}
+	}
+	a.PasswordHash, err = passwd.Hash(passwd.Argon2id, []byte(a.Password))
+	a.Password = ""
+	return err
+}
+
+// collection describes the users, the groups or the roles. T is the stored type, and V the API's.
+type collection[T, V any] struct {
+	kind     userdb.Kind
+	list     func(context.Context, userdb.Query) iter.Seq2[*T, error]
+	get      func(name string) (*T, error)
+	identify func(*T) (name string, version uint64)
+	view     func(*T) V // without secrets
+	// parse does the slow work, before the transaction.
+	parse func(*V) (*T, error)
+	// merge returns what to store; previous may be nil.
+	merge func(next, previous *T) userdb.Object
+}
+
+func (r *routes) users() *collection[userdb.User, account] {
+	return &collection[userdb.User, account]{
+		kind: userdb.KindUser, list: r.db.Users, get: r.db.User,
+		identify: func(u *userdb.User) (string, uint64) { return u.Name, u.Version },
+		view: func(u *userdb.User) account {
+			a := account{User: *u, HasPassword: u.PasswordHash != ""}
+			a.PasswordHash = ""
+			return a
+		},
+		parse: func(a *account) (*userdb.User, error) { return &a.User, a.hash() },
+		merge: func(next, previous *userdb.User) userdb.Object {
+			if previous != nil {
+				next.PasswordHash = cmp.Or(next.PasswordHash, previous.PasswordHash)
+			}
+			return next
+		},
+	}
+}
+
+func (r *routes) groups() *collection[userdb.Group, userdb.Group] {
+	return &collection[userdb.Group, userdb.Group]{
+		kind: userdb.KindGroup, list: r.db.Groups, get: r.db.Group,
+		identify: func(g *userdb.Group) (string, uint64) { return g.Name, g.Version },
+		view:     func(g *userdb.Group) userdb.Group { return *g },
+		parse:    func(g *userdb.Group) (*userdb.Group, error) { return g, nil },
+		merge:    func(next, _ *userdb.Group) userdb.Object { return next },
+	}
+}
+
+func (r *routes) roles() *collection[userdb.Role, userdb.Role] {
+	return &collection[userdb.Role, userdb.Role]{
+		kind: userdb.KindRole, list: r.db.Roles, get: r.db.Role,
+		identify: func(o *userdb.Role) (string, uint64) { return o.Name, o.Version },
+		view:     func(o *userdb.Role) userdb.Role { return *o },
+		parse:    func(o *userdb.Role) (*userdb.Role, error) { return o, nil },
+		merge:    func(next, _ *userdb.Role) userdb.Object { return next },
+	}
+}
+
+type listInput struct {
+	Cursor string `query:"cursor" doc:"The value of next from the previous page."`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	Prefix string `query:"prefix" doc:"Only names that begin with this string."`
+	Search string `query:"search" doc:"Only names that contain this string, ignoring case."`
+	Role   string `query:"role" doc:"Only those that have this role themselves."`
+	Group  string `query:"group" doc:"Only members of this group."`
+}
+
+type page[V any] struct {
+	Items []V    `json:"items" nullable:"false"`
+	Next  string `json:"next,omitempty"`
+}
+
+type getInput struct {
+	Name string `path:"name" doc:"Encode slashes as %2F."`
+}
+
+type deleteInput struct {
+	Name    string `path:"name" doc:"Encode slashes as %2F."`
+	IfMatch string `header:"If-Match"`
+}
+
+type putInput[V any] struct {
+	Name    string `path:"name" doc:"Encode slashes as %2F."`
+	IfMatch string `header:"If-Match"`
+	Body    V
+}
+
+// tagged is a response with the value for If-Match.
+type tagged[V any] struct {
+	ETag string `header:"ETag"`
+	Body V
+}
+
+func etag(version uint64) string { return `"` + strconv.FormatUint(version, 10) + `"` }
+
+// checkVersion applies an If-Match header. version is 0 if the object does not exist.
+func (r *routes) checkVersion(header string, version uint64) error {
+	if header != "" && (version == 0 || !r.Matches(header, strconv.FormatUint(version, 10))) {
+		return fmt.Errorf("the object %w; read it again and repeat your change", userdb.ErrChanged)
+	}
+	return nil
+}
+
+// auditText returns the beginning of an object's JSON.
+func auditText(v any) string {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err.Error()
+	}
+	return textfile.Excerpt(string(text), 1000)
+}
+
+func (c *collection[T, V]) register(r *routes) {
+	kind := string(c.kind)
+	id, all := "Database"+strings.ToUpper(kind[:1])+kind[1:], "/"+kind+"s"
+	one := all + "/{name}"
+	huma.Register(r.API, r.operation("list"+id+"s", http.MethodGet, all, "List the "+kind+"s by name"),
+		func(ctx context.Context, in *listInput) (*struct{ Body page[V] }, error) {
+			p, err := c.page(ctx, in)
+			return &struct{ Body page[V] }{p}, r.problem(err)
+		})
+	huma.Register(r.API, r.operation("get"+id, http.MethodGet, one, "Get a "+kind),
+		func(_ context.Context, in *getInput) (*tagged[V], error) {
+			o, err := c.get(in.Name)
+			if err != nil {
+				return nil, r.problem(err)
+			}
+			_, version := c.identify(o)
+			return &tagged[V]{etag(version), c.view(o)}, nil
+		})
+	huma.Register(r.API, r.operation("add"+id, http.MethodPost, all, "Add a "+kind),
+		func(ctx context.Context, in *struct{ Body V }) (*struct{}, error) {
+			o, err := c.accept(ctx, r, &in.Body)
+			if err != nil {
+				return nil, r.problem(err)
+			}
+			return nil, r.update(ctx, func(tx *userdb.Tx) error { return tx.Create(c.merge(o, nil)) })
+		})
+	huma.Register(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
+		func(ctx context.Context, in *putInput[V]) (*struct{}, error) { return nil, c.put(ctx, r, in) })
+	huma.Register(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
+		func(ctx context.Context, in *deleteInput) (*struct{}, error) {
+			return nil, r.update(ctx, func(tx *userdb.Tx) error {
+				if _, err := c.current(r, in.Name, in.IfMatch); err != nil {
+					return err
+				}
+				return tx.Delete(c.kind, in.Name)
+			})
+		})
+}
+
+func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], error) {
+	p, last := page[V]{Items: []V{}}, ""
+	q := userdb.Query{After: in.Cursor, Prefix: in.Prefix, Contains: in.Search, Role: in.Role, Group: in.Group, Limit: in.Limit + 1}
+	for o, err := range c.list(ctx, q) {
+		if err != nil {
+			return p, err
+		}
+		if len(p.Items) == in.Limit {
+			p.Next = last
+			break
+		}
+		p.Items = append(p.Items, c.view(o))
+		last, _ = c.identify(o)
+	}
+	return p, nil
+}
+
+// accept parses a request's object, and adds it to the audit log without its secrets.
+func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, error) {
+	o, err := c.parse(v)
+	if err == nil {
+		r.Audit(ctx, slog.String("content", auditText(c.view(o))))
+	}
+	return o, err
+}
+
+func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) error {
+	o, err := c.accept(ctx, r, &in.Body)
+	if err != nil {
+		return r.problem(err)
+	}
+	if name, _ := c.identify(o); name != in.Name {
+		return huma.Error422UnprocessableEntity("the name in the body must be the same as in the path")
+	}
+	return r.update(ctx, func(tx *userdb.Tx) error {
+		previous, err := c.current(r, in.Name, in.IfMatch)
+		if err != nil {
+			return err
+		}
+		return tx.Put(c.merge(o, previous))
+	})
+}
+
+// current returns an object or nil, and applies an If-Match header. Call it in a transaction.
+func (c *collection[T, V]) current(r *routes, name, ifMatch string) (*T, error) {
+	o, err := c.get(name)
+	if errors.Is(err, userdb.ErrNotFound) {
+		return nil, r.checkVersion(ifMatch, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, version := c.identify(o)
+	return o, r.checkVersion(ifMatch, version)
+}

@@ -1,0 +1,192 @@
+package userdb
+
+import (
+	"errors"
+	"time"
+)
+
+// Limits of the database. The number of users, groups and roles is limited only by the store.
+const (
+	MaximumName    = 1024   // bytes in a name or a client ID
+	MaximumText    = 4096   // bytes in a display name, a description or a rule's topic
+	MaximumRules   = 1000   // rules of one user or role
+	MaximumLinks   = 100    // roles of one user or group, and groups of one user
+	MaximumChanges = 10_000 // objects that one Update changes; Import has no limit
+)
+
+// Errors that callers can match with errors.Is. Invalid input is an *InvalidError. Other errors come from the
+// store, such as mqtt.ErrStoreFull.
+var (
+	ErrNotFound = errors.New("not found")
+	ErrExists   = errors.New("already exists")
+	ErrChanged  = errors.New("was changed by someone else")
+)
+
+// InvalidError reports an invalid field of an object.
+type InvalidError struct {
+	Field  string // its JSON path, such as "rules[2].topic"
+	Reason string
+	// Missing is KindRole or KindGroup if the field names one that does not exist.
+	Missing Kind
+}
+
+func (e *InvalidError) Error() string { return e.Field + ": " + e.Reason }
+
+// Kind is a type of named object.
+type Kind string
+
+// The kinds of objects.
+const (
+	KindUser  Kind = "user"
+	KindGroup Kind = "group"
+	KindRole  Kind = "role"
+)
+
+// Object is a *User, *Group, *Role or *Settings.
+//
+// Each has a Version, which is different after every write of the object. Tx.Put replaces only that version,
+// unless it is zero.
+type Object interface {
+	// record returns the object's key and stored form, without the IDs of its links.
+	record() (key string, r *record)
+	version() *uint64
+}
+
+// Labels describe an object to people. Mosquitto calls them textname and textdescription.
+type Labels struct {
+	DisplayName string `json:"display_name,omitempty"`
+	Description string `json:"description,omitempty"`
+}
+
+// User is an MQTT username with its credentials and permissions. Its own rules are evaluated first, then
+// those of its roles, and then those of its groups' roles.
+type User struct {
+	Name string `json:"username"`
+	Labels
+	// PasswordHash is in one of the formats of a password file; see passwd.Hash. A user without one must be
+	// authenticated by a certificate or by another backend.
+	PasswordHash string `json:"password_hash,omitempty"`
+	// ClientID, if set, is the only client ID with which the user can connect.
+	ClientID string `json:"client_id,omitempty"`
+	Disabled bool   `json:"disabled,omitempty"`
+	// ReadOnly denies publishing, regardless of the rules. It grants nothing.
+	ReadOnly bool `json:"read_only,omitempty"`
+	// Expires, if set, is the time from which the user is treated as disabled.
+	Expires time.Time `json:"expires,omitzero"`
+	Rules   []Rule    `json:"rules,omitempty"`
+	Roles   []Link    `json:"roles,omitempty"`
+	Groups  []Link    `json:"groups,omitempty"`
+	Version uint64    `json:"-"`
+}
+
+// Group gives its roles to its members. Membership is part of the User.
+type Group struct {
+	Name string `json:"name"`
+	Labels
+	Roles   []Link `json:"roles,omitempty"`
+	Version uint64 `json:"-"`
+}
+
+// Role is a named list of rules.
+type Role struct {
+	Name string `json:"name"`
+	Labels
+	Rules []Rule `json:"rules,omitempty"`
+	// DenyWildcards denies every subscription with a wildcard that no earlier role has decided. It is the
+	// opposite of Mosquitto's allowwildcardsubs.
+	DenyWildcards bool   `json:"deny_wildcards,omitempty"`
+	Version       uint64 `json:"-"`
+}
+
+// Link refers to a role or a group. Links are stored and evaluated by descending priority, and then by name.
+// A link disappears with its target, and does not return if another one with that name is created.
+type Link struct {
+	Name     string `json:"name"`
+	Priority int    `json:"priority,omitempty"`
+}
+
+// Settings apply to the whole database.
+type Settings struct {
+	Defaults Defaults `json:"defaults"`
+	// AnonymousGroup is the group of clients without a username.
+	AnonymousGroup string `json:"anonymous_group,omitempty"`
+	// CommonGroup is the last group of every client, including those whose user is not in the database.
+	CommonGroup string `json:"common_group,omitempty"`
+	Version     uint64 `json:"-"`
+}
+
+// Defaults specify what the database's users and anonymous clients may do if no rule matches. What is not
+// allowed is left to the next backend. They never allow $CONTROL topics or presence events. Initially, only
+// Unsubscribe is set.
+type Defaults struct {
+	Publish   bool `json:"publish"`
+	Subscribe bool `json:"subscribe"`
+	// Receive covers only topics that Subscribe or an allow rule lets the client subscribe to, so that a
+	// subscription does not outlive its permission.
+	Receive     bool `json:"receive"`
+	Unsubscribe bool `json:"unsubscribe"`
+}
+
+// Rule allows or denies an action on topics. The first rule that matches decides. Rules are stored in the order
+// of evaluation: by descending priority, and otherwise as given. As in Mosquitto, Literal rules for
+// SubscribeOnly and Unsubscribe come before all others.
+type Rule struct {
+	Allow  bool   `json:"allow"`
+	Action Action `json:"action"`
+	// Topic is a topic filter, in which %u stands for the username and %c for the client ID.
+	Topic    string `json:"topic"`
+	Match    Match  `json:"match,omitempty"`
+	Priority int    `json:"priority,omitempty"`
+	// ClientID, if set, limits the rule to the client with that ID.
+	ClientID string `json:"client_id,omitempty"`
+}
+
+// Action is what a rule applies to, or what a client requests.
+type Action string
+
+// The actions. A Request cannot have All or SubscribeOnly.
+const (
+	Publish       Action = "publish"        // Mosquitto's publishClientSend
+	Subscribe     Action = "subscribe"      // in a rule: subscribing, and receiving the messages
+	All           Action = "all"            // Publish and Subscribe
+	Receive       Action = "receive"        // Mosquitto's publishClientReceive
+	SubscribeOnly Action = "subscribe_only" // subscribing, without receiving: subscribeLiteral and subscribePattern
+	Unsubscribe   Action = "unsubscribe"    // unsubscribeLiteral and unsubscribePattern
+)
+
+// Match is how a rule's topic is compared.
+type Match string
+
+// The ways to compare.
+const (
+	// Pattern compares as in an ACL file.
+	Pattern Match = ""
+	// Literal matches only a topic or filter with exactly the same text. If it allows Subscribe, it also
+	// allows receiving what the filter matches.
+	Literal Match = "literal"
+	// Mosquitto compares as dynamic security does: %u and %c are placeholders only as whole levels.
+	Mosquitto Match = "mosquitto"
+)
+
+// Counts are the numbers of objects in the database.
+type Counts struct {
+	Users  int `json:"users"`
+	Groups int `json:"groups"`
+	Roles  int `json:"roles"`
+}
+
+func (c *Counts) add(other Counts) {
+	c.Users, c.Groups, c.Roles = c.Users+other.Users, c.Groups+other.Groups, c.Roles+other.Roles
+}
+
+// count adds n objects of the kind that a key has.
+func (c *Counts) count(key string, n int) {
+	switch key[:1] {
+	case userPrefix:
+		c.Users += n
+	case groupPrefix:
+		c.Groups += n
+	case rolePrefix:
+		c.Roles += n
+	}
+}

@@ -1,0 +1,134 @@
+package userdb
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+const sourceName = "user database"
+
+// binding is a client's reference to its user, which keeps that in the cache. It is immutable.
+type binding struct {
+	user *node
+	hash string // that the client's password has matched, if any
+}
+
+// Detach keeps the delayed messages of a client from holding its user in memory.
+func (*binding) Detach() any { return nil }
+
+// bind returns the binding of a client, and creates it if necessary. cl may be nil.
+func (db *DB) bind(cl *mqtt.Client, username string) (*binding, error) {
+	if cl != nil {
+		if b, ok := cl.Value(db).(*binding); ok && b.user.key[1:] == username {
+			return b, nil
+		}
+	}
+	n, err := db.node(userPrefix + username)
+	if err != nil {
+		return nil, err
+	}
+	b := &binding{user: n}
+	if cl != nil {
+		cl.SetValue(db, b)
+	}
+	return b, nil
+}
+
+// userOf returns the binding of a client and the current state of its user. cl may be nil.
+func (db *DB) userOf(cl *mqtt.Client, username string) (*binding, *state, error) {
+	b, err := db.bind(cl, username)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := db.cache.stateOf(b.user)
+	return b, s, s.err
+}
+
+// Name returns the name of the backend.
+func (*DB) Name() string { return sourceName }
+
+// Authorize decides by the rules and defaults. It never reports that there are no rules, so an empty database
+// allows nothing.
+func (db *DB) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
+	d, err := db.decide(r.Client, requestOf(r), false)
+	return auth.Verdict{Decision: d.Result, Rule: d.Rule, Narrower: d.Narrower}, err
+}
+
+// Explain lists the rules that Authorize evaluates.
+func (db *DB) Explain(r *auth.Request) []auth.Step {
+	d, err := db.decide(r.Client, requestOf(r), true)
+	if err != nil {
+		return []auth.Step{{Rule: sourceName, Decision: mqtt.Deny, Why: err.Error()}}
+	}
+	return d.Steps
+}
+
+// Restrictions returns a backend that only denies: everything to disabled and expired users, and publishing to
+// read-only users. It belongs before any backend that precedes the database.
+func (db *DB) Restrictions() auth.Authorizer { return restrictions{db} }
+
+type restrictions struct{ db *DB }
+
+func (restrictions) Name() string { return sourceName }
+
+func (x restrictions) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
+	_, s, err := x.db.userOf(r.Client, r.Username)
+	if err != nil {
+		return auth.Verdict{}, err
+	}
+	if why := s.restriction(requestOf(r).Action); why != "" {
+		return auth.Verdict{Decision: mqtt.Deny, Rule: describe(s.key) + " " + why}, nil
+	}
+	return auth.Verdict{NoRules: true}, nil
+}
+
+// Refusal returns why a user may not connect, whatever has authenticated it: it is disabled or expired, or bound
+// to another client ID. It returns "" otherwise, and for a user that is not in the database. r.Client may be nil.
+func (db *DB) Refusal(r *auth.Request) (string, error) {
+	_, s, err := db.userOf(r.Client, r.Username)
+	if err != nil {
+		return "", fmt.Errorf("%w: %s: %w", packets.ErrServerUnavailable, sourceName, err)
+	}
+	return s.refusal(r.ClientID), nil
+}
+
+// Clients returns the connected clients that an object applies to: those of a user, the members of a group, or
+// the holders of a role, also through a group. The user "" selects the anonymous clients. It visits all clients.
+func (db *DB) Clients(kind Kind, name string) (clients []*mqtt.Client) {
+	key := kind.prefix() + name
+	for cl := range db.server.Clients() {
+		if b, ok := cl.Value(db).(*binding); ok && db.uses(b.user, key) {
+			clients = append(clients, cl)
+		}
+	}
+	return clients
+}
+
+func (db *DB) uses(user *node, key string) bool {
+	if user.key == key || key[:1] == userPrefix {
+		return user.key == key
+	}
+	db.cache.states.RLock()
+	defer db.cache.states.RUnlock()
+	s, settings := user.state, db.cache.settings.state
+	return reaches(s.roles, key) || reaches(s.groups, key) || reaches(settings.common, key) || user.key == userPrefix && reaches(settings.anonymous, key)
+}
+
+func reaches(edges []edge, key string) bool {
+	return slices.ContainsFunc(edges, func(e edge) bool {
+		s := e.target()
+		return s != nil && (s.key == key || reaches(s.roles, key))
+	})
+}
+
+var (
+	_ auth.Authorizer = (*DB)(nil)
+	_ auth.Explainer  = (*DB)(nil)
+	_ auth.Notifier   = (*DB)(nil)
+	_ mqtt.Detacher   = (*binding)(nil)
+)

@@ -1,0 +1,262 @@
+package edge
+
+import (
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/socket"
+)
+
+// A goroutine for every frame would cost the leader several times as much as the message in it. So the link's reader
+// lets the broker handle the input of parked streams directly. That runs hooks, which may be slow or block, and three
+// rules keep them from delaying other clients:
+//
+//   - A reader that is blocked for stallTime is left to that client, and a new one continues (stallGuard).
+//   - A stream whose input took longer than slowTime gets a goroutine for its next divertedFrames frames.
+//   - If that happens to more than about one frame in nine, all frames get goroutines for divertTime.
+const (
+	stallTime      = 5 * time.Millisecond
+	slowTime       = 250 * time.Microsecond
+	divertedFrames = 16
+	divertTime     = 100 * time.Millisecond
+
+	slowPenalty = 8 // added to the score for a slow frame; a fast one subtracts 1
+	maxScore    = 4 * slowPenalty
+)
+
+// stallGuard replaces a reader that is blocked. Its timer runs only while the link is in use.
+type stallGuard struct {
+	replace func(rest []byte) // starts a new reader
+
+	// turn is odd between Begin and End. Whoever makes it even again owns the link.
+	turn   atomic.Uint64
+	armed  atomic.Bool
+	stalls atomic.Uint64
+
+	// Owned by the owner of the link.
+	rest        []byte // the input after the frame of this turn
+	score       int
+	divertUntil time.Time
+
+	mu      sync.Mutex
+	timer   *time.Timer
+	seen    uint64 // turn at the last check
+	stopped bool
+}
+
+// arm schedules a check, unless one is pending.
+func (g *stallGuard) arm() {
+	if g.armed.Load() || !g.armed.CompareAndSwap(false, true) {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.seen = g.turn.Load()
+	switch {
+	case g.stopped:
+	case g.timer == nil:
+		g.timer = time.AfterFunc(stallTime, g.check)
+	default:
+		g.timer.Reset(stallTime)
+	}
+}
+
+// check replaces the reader if it is in the same turn as at the last check.
+func (g *stallGuard) check() {
+	g.mu.Lock()
+	seen := g.seen
+	g.mu.Unlock()
+	if seen&1 == 1 && g.turn.CompareAndSwap(seen, seen+1) {
+		g.stalls.Add(1)
+		g.recordSlow(time.Now())
+		g.replace(g.rest)
+	}
+	g.armed.Store(false)
+	if g.turn.Load() != seen {
+		g.arm()
+	}
+}
+
+func (g *stallGuard) stop() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stopped = true; g.timer != nil {
+		g.timer.Stop()
+	}
+}
+
+func (g *stallGuard) recordSlow(now time.Time) {
+	if g.score = min(g.score+slowPenalty, maxScore); g.score == maxScore {
+		g.divertUntil = now.Add(divertTime)
+	}
+}
+
+// reader is one goroutine that reads a Downlink. It implements socket.LinkReader.
+type reader struct {
+	link     *Downlink
+	frames   frameReader
+	now      time.Time // after the last read or turn
+	turn     uint64
+	replaced bool
+}
+
+// startReader starts a reader that handles rest before it reads.
+func (l *Downlink) startReader(rest []byte) {
+	r := &reader{link: l, frames: newFrameReader(l.w.conn, l.options.Timing.Timeout, rest)}
+	go r.run() //arch:ok Close waits for the last reader; the broker waits for one that is blocked in its hook
+}
+
+// Begin implements socket.LinkReader.
+func (r *reader) Begin() {
+	g := &r.link.guard
+	g.rest = r.frames.rest
+	r.turn = g.turn.Add(1)
+	g.arm()
+}
+
+// End implements socket.LinkReader.
+func (r *reader) End() (current bool) {
+	r.replaced = !r.link.guard.turn.CompareAndSwap(r.turn, r.turn+1)
+	return !r.replaced
+}
+
+// Batch implements socket.LinkReader.
+func (r *reader) Batch() *socket.ReadBatch { return &r.link.batch }
+
+func (r *reader) run() {
+	for {
+		err := r.handleFrames()
+		if r.replaced {
+			return
+		}
+		if r.link.batch != nil {
+			r.link.batch.Flush()
+		}
+		r.link.idle.trim(r.link.w.period.Load())
+		if err == nil {
+			err = r.frames.fill()
+		}
+		if err != nil {
+			r.link.end(r, err)
+			return
+		}
+	}
+}
+
+// handleFrames handles the frames that have been read, as long as r is the link's reader.
+func (r *reader) handleFrames() error {
+	for r.now = time.Now(); !r.replaced; {
+		f, ok := r.frames.next()
+		if !ok {
+			return nil
+		}
+		if err := r.handle(&f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reader) handle(f *frame) error {
+	l := r.link
+	if f.kind == kindOpen {
+		return l.open(f)
+	}
+	if uint64(f.stream) >= uint64(len(l.streams)) || l.streams[f.stream] == nil {
+		return nil
+	}
+	switch s := l.streams[f.stream]; f.kind {
+	case kindData:
+		return r.deliver(s, f.body)
+	case kindCredit:
+		l.w.grant(&s.out, f.number())
+	case kindEnd:
+		s.push(r, nil, endError(f.body))
+	case kindClose:
+		l.streams[f.stream] = nil
+		s.push(r, nil, io.EOF)
+	case kindSync:
+		s.recordSync(f.number())
+	case kindMatch:
+		s.recordMatch(f.body)
+	case kindMoved:
+		s.move(string(f.body))
+	default: // a heartbeat, or a frame of a later release
+	}
+	return nil
+}
+
+// deliver has the consumer handle b directly if it can, and otherwise leaves b to the stream's goroutine.
+func (r *reader) deliver(s *Stream, b []byte) error {
+	g := &r.link.guard
+	consumer, ok := s.receive(len(b))
+	if !ok {
+		return fmt.Errorf("%w: stream %d has exceeded its credit", errProtocol, s.out.id)
+	}
+	if consumer == nil || len(b) == 0 {
+		return nil // it is closed
+	}
+	r.link.idle.touch(s, r.link.w.period.Load())
+	if s.diverted > 0 || r.now.Before(g.divertUntil) || !consumer.Consume(r, b) {
+		s.diverted = max(s.diverted-1, 0)
+		s.push(r, b, nil)
+		return nil
+	}
+	s.consumed(len(b))
+	if r.replaced {
+		return nil
+	}
+	began := r.now
+	if r.now = time.Now(); r.now.Sub(began) > slowTime {
+		s.diverted = divertedFrames
+		g.recordSlow(r.now)
+	} else {
+		g.score = max(g.score-1, 0)
+	}
+	return nil
+}
+
+const (
+	// idlePeriods is how many heartbeats after its last input a stream is trimmed, at the earliest.
+	idlePeriods = 10
+	// maxTrims limits the streams that are checked after one read.
+	maxTrims = 4096
+)
+
+// idleQueue finds the streams that have become idle, without scanning those that already were.
+type idleQueue struct{ entries []idleEntry }
+
+type idleEntry struct {
+	stream *Stream
+	period uint32 // when it was added
+}
+
+// touch records that a stream has had input.
+func (q *idleQueue) touch(s *Stream, period uint32) {
+	if s.active = s.queued; !s.queued {
+		s.queued = true
+		q.entries = append(q.entries, idleEntry{s, period})
+	}
+}
+
+// trim trims the streams that have had no input since they were added.
+func (q *idleQueue) trim(period uint32) {
+	for range maxTrims {
+		if len(q.entries) == 0 || period-q.entries[0].period < idlePeriods {
+			return
+		}
+		s := q.entries[0].stream
+		q.entries[0], q.entries = idleEntry{}, q.entries[1:]
+		if len(q.entries) == 0 {
+			q.entries = nil
+		}
+		if s.queued = false; s.active {
+			q.touch(s, period)
+		} else if consumer, _ := s.receive(0); consumer != nil {
+			consumer.Trim()
+		}
+	}
+}

@@ -1,0 +1,268 @@
+package edge
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/conninfo"
+	"github.com/linnetmq/linnet/internal/hangup"
+)
+
+// ErrLinkDown is returned by Carry if the link ended before the leader had accepted the client.
+var ErrLinkDown = errors.New("the link to the leader has ended")
+
+// RefusedError is returned by Carry if the leader does not accept clients like this one. It is the leader's reason.
+type RefusedError string
+
+// Error returns the reason.
+func (e RefusedError) Error() string { return string(e) }
+
+// UplinkOptions configure the edge's end of a link.
+type UplinkOptions struct {
+	Timing Timing
+	// Pollers hold the idle clients. If it is nil, each client keeps a goroutine.
+	Pollers *Pollers
+	// MatchPassword compares a password with an encoded hash, or returns an error if it does not know the kind of
+	// hash. It may be nil.
+	MatchPassword func(encoded string, password []byte) (bool, error)
+}
+
+// Uplink is the edge's end of a link.
+type Uplink struct {
+	w             *writer
+	pollers       *Pollers
+	matchPassword func(encoded string, password []byte) (bool, error)
+	wg            sync.WaitGroup
+	done          chan struct{}
+	err           error // why the link has ended; set before done is closed
+	count         atomic.Int64
+
+	// stalled is when the link began or last continued after a pause, as a time.Duration since began.
+	stalled atomic.Int64
+	began   time.Time
+
+	mu      sync.Mutex
+	clients []*client // by stream number; nil once the link has ended
+	free    []uint32
+	ended   bool
+}
+
+// NewUplink starts using a connection to the leader. The caller must call Close.
+func NewUplink(conn net.Conn, o UplinkOptions) *Uplink {
+	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, matchPassword: o.MatchPassword, done: make(chan struct{}), began: time.Now()}
+	l.wg.Go(l.w.run)
+	l.wg.Go(func() { l.end(l.read()) })
+	return l
+}
+
+// Clients returns the number of open streams.
+func (l *Uplink) Clients() int { return int(l.count.Load()) }
+
+// Done returns a channel that is closed when the link has ended.
+func (l *Uplink) Done() <-chan struct{} { return l.done }
+
+// Err returns why the link has ended. Done must be closed.
+func (l *Uplink) Err() error { return l.err }
+
+// Abort ends the link, which closes its clients. It does not wait.
+func (l *Uplink) Abort() { l.w.close(0) }
+
+// Close is like Abort, but waits until all clients are closed.
+func (l *Uplink) Close() {
+	l.Abort()
+	l.wg.Wait()
+}
+
+// Carry connects a client of a listener to the leader, and returns once the leader has accepted or closed it. The
+// link then owns conn. After an error nothing has been read from conn, and the caller still owns it.
+func (l *Uplink) Carry(ctx context.Context, listener string, conn net.Conn) error {
+	body, err := json.Marshal(conninfo.Of(listener, conn))
+	if err != nil {
+		return err
+	}
+	if len(body) > maxBody {
+		return fmt.Errorf("the client's certificates take %d bytes; the maximum is %d", len(body), maxBody)
+	}
+	answer := make(chan error, 1)
+	c := &client{link: l, conn: conn, listener: listener, answer: answer, in: window{size: initialWindow}, state: running}
+	if !l.open(c, body) {
+		return ErrLinkDown
+	}
+	select {
+	case err = <-answer:
+	case <-ctx.Done():
+		if c.resolve(ctx.Err()) {
+			l.w.send(&c.out, kindEnd, []byte{byte(endReset)})
+		}
+		err = <-answer
+	}
+	if err != nil {
+		l.wg.Done()
+		return err
+	}
+	c.start(l.recentlyStalled() && hangup.Detected(conn))
+	return nil
+}
+
+// open gives a client a stream, and counts it in l.wg. It returns false if the link has ended.
+func (l *Uplink) open(c *client, body []byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return false
+	}
+	if n := len(l.free); n > 0 {
+		c.out.id, l.free = l.free[n-1], l.free[:n-1]
+	} else {
+		c.out.id, l.clients = uint32(len(l.clients)), append(l.clients, nil)
+	}
+	l.clients[c.out.id] = c
+	l.count.Add(1)
+	l.wg.Add(1)
+	l.w.send(&c.out, kindOpen, body)
+	return true
+}
+
+// stalePeriod is how long after a pause of the link new clients may be ones that have waited in vain.
+const stalePeriod = time.Second
+
+// recentlyStalled reports whether a client may have waited so long that it has connected to another node instead.
+// If such a client has hung up, its CONNECT must be dropped: it would take over the newer connection.
+func (l *Uplink) recentlyStalled() bool {
+	return time.Since(l.began)-time.Duration(l.stalled.Load()) < stalePeriod
+}
+
+// find returns the client of a stream, or nil.
+func (l *Uplink) find(stream uint32) *client {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if uint64(stream) >= uint64(len(l.clients)) {
+		return nil
+	}
+	return l.clients[stream]
+}
+
+// remove confirms that the leader has closed a stream, and frees its number.
+func (l *Uplink) remove(c *client) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.w.send(&c.out, kindClose, nil)
+	l.clients[c.out.id], l.free = nil, append(l.free, c.out.id)
+	l.count.Add(-1)
+}
+
+// Evict has the leader disconnect up to n clients of the listeners that match, like a server that shuts down. Their
+// Will Messages are delayed, since they are expected to reconnect. It returns how many it has found.
+func (l *Uplink) Evict(n int, match func(listener string) bool) (found int) {
+	l.mu.Lock()
+	all := append([]*client(nil), l.clients...)
+	l.mu.Unlock()
+	for _, c := range all {
+		if found < n && c != nil && match(c.listener) && c.evict() {
+			found++
+		}
+	}
+	return found
+}
+
+// read handles the leader's frames until the link fails.
+func (l *Uplink) read() error {
+	frames := newFrameReader(l.w.conn, l.w.timing.Timeout, nil)
+	var touched []*client
+	for last := time.Now(); ; {
+		if err := frames.fill(); err != nil {
+			return err
+		}
+		now := time.Now()
+		if beat := l.w.timing.Heartbeat; beat > 0 && now.Sub(last) > 3*beat {
+			l.stalled.Store(int64(now.Sub(l.began)))
+		}
+		last = now
+		var err error
+		for f, ok := frames.next(); ok && err == nil; f, ok = frames.next() {
+			touched, err = l.handle(&f, touched)
+		}
+		touched = l.flush(touched)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// handle handles a frame. A client that the caller must flush is appended to touched.
+func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
+	c := l.find(f.stream)
+	if c == nil {
+		return touched, nil
+	}
+	switch f.kind {
+	case kindData:
+		flush, ok := c.queue(f.body)
+		if !ok {
+			return touched, fmt.Errorf("%w: stream %d has exceeded its credit", errProtocol, f.stream)
+		}
+		if flush {
+			touched = append(touched, c)
+		}
+	case kindCredit:
+		l.w.grant(&c.out, f.number())
+		c.resolve(nil)
+	case kindMatch:
+		body := bytes.Clone(f.body)
+		l.wg.Go(func() { l.match(c, body) })
+	case kindSync:
+		c.requestSync(f.number())
+	case kindClose:
+		l.remove(c)
+		mode := closeNow
+		if len(f.body) > 0 {
+			mode = closeMode(f.body[0])
+		}
+		c.close(mode)
+		if mode == closeRefused {
+			c.resolve(RefusedError(f.body[1:]))
+		}
+		c.resolve(nil)
+	default: // a heartbeat, or a frame of a later release
+	}
+	return touched, nil
+}
+
+// flushGroup is how many clients one goroutine writes to at a time.
+const flushGroup = 32
+
+// flush writes to the clients, and returns the emptied slice. If there are many, other goroutines share the work,
+// since encryption and system calls cost far more than reading the link.
+func (l *Uplink) flush(touched []*client) []*client {
+	rest := touched
+	for ; len(rest) > flushGroup; rest = rest[flushGroup:] {
+		group := append([]*client(nil), rest[:flushGroup]...)
+		l.wg.Go(func() { flushAll(group) })
+	}
+	flushAll(rest)
+	clear(touched)
+	return touched[:0]
+}
+
+// end closes the remaining clients.
+func (l *Uplink) end(err error) {
+	l.w.close(0)
+	l.mu.Lock()
+	all := l.clients
+	l.clients, l.free, l.ended, l.err = nil, nil, true, err
+	l.mu.Unlock()
+	l.count.Store(0)
+	close(l.done)
+	for _, c := range all {
+		if c != nil && !c.resolve(ErrLinkDown) {
+			c.close(closeNow)
+		}
+	}
+}

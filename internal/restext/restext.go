@@ -1,0 +1,32 @@
+// Package restext lets the binary add operations to the management API without adding to the public API of
+// package rest, which looks for these interfaces on its Options.UserFile.
+package restext
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/danielgtaylor/huma/v2"
+)
+
+// Host is the management API, as an Extension sees it.
+type Host struct {
+	API huma.API
+	// Describe returns an operation that requires the admin scope. path is relative to /api/v1.
+	Describe func(id, method, path, summary string) huma.Operation
+	// Audit adds attributes to the audit log line of a request, and SkipAudit omits that line.
+	Audit     func(ctx context.Context, attrs ...slog.Attr)
+	SkipAudit func(ctx context.Context)
+	// Problem converts an error to a response.
+	Problem func(error) error
+	// Matches reports whether an If-Match header contains a version.
+	Matches func(header, version string) bool
+}
+
+// Extension adds operations.
+type Extension interface{ Register(Host) }
+
+// ReadOnlySetter is like rest.UserFile's Set, and also prohibits the user from publishing.
+type ReadOnlySetter interface {
+	SetReadOnly(username, password string) (replaced bool, err error)
+}

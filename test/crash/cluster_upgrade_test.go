@@ -1,0 +1,55 @@
+package crash
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/linnetmq/linnet/test/program"
+)
+
+// lastWithoutLinks is the last release whose followers relay each client on a connection of its own.
+const lastWithoutLinks = "9db36a3e"
+
+// clusterIsUpgraded upgrades a cluster of the release without links node by node, under the workload. Every node must
+// serve clients at each step, behind a leader of either release.
+func clusterIsUpgraded(t *testing.T) {
+	c := cluster(t)
+	current := c.Program
+	if c.Program = *earlierFlag; c.Program == "" {
+		c.Program = program.Commit(t, lastWithoutLinks)
+	}
+	upgradeFollower := fault{"upgrade a follower", func(c *Cluster, leader int) error {
+		i := follower(leader, 1)
+		if c.nodes[i].Program == current {
+			i = follower(leader, 2)
+		}
+		return c.roll(t.Context(), i, current)
+	}}
+	// electNew kills the leader until an upgraded node leads, which is a matter of chance.
+	electNew := fault{"elect an upgraded node", func(c *Cluster, _ int) error {
+		for range 30 {
+			if err := c.awaitEveryNode(t.Context()); err != nil {
+				return err
+			}
+			leader := int(c.leader.Load())
+			if c.nodes[leader].Program == current {
+				return nil
+			}
+			if err := errors.Join(c.kill(leader), c.awaitEveryNode(t.Context()), c.restore()); err != nil {
+				return err
+			}
+		}
+		return errors.New("no upgraded node became the leader")
+	}}
+	killLeader := fault{"kill the leader", func(c *Cluster, leader int) error { return errors.Join(c.awaitEveryNode(t.Context()), c.kill(leader)) }}
+	upgradeLast := fault{"upgrade the last node", func(c *Cluster, _ int) error {
+		for i, m := range c.nodes {
+			if m.Program != current {
+				return c.roll(t.Context(), i, current)
+			}
+		}
+		return errors.New("all nodes have been upgraded already")
+	}}
+	c.faults = []fault{upgradeFollower, electNew, killLeader, upgradeFollower, upgradeLast, killLeader, noFault}
+	clusterHolds(t, c, Config{Seed: 3, Kills: len(c.faults) - 1, Events: 1000, Crowd: 100})
+}
