@@ -108,6 +108,14 @@ groups:
           summary: "The disk of node {{ $labels.machine }} of the Linnet cluster is stalled"
           description: "Writes are not completing, so the node provides no redundancy. Check its system log, and repair or replace the disk."
 
+      - alert: LinnetClusterNodeIsBusy
+        expr: max by (node, kind) (linnet_cluster_node_cpu_used_cores / linnet_cluster_node_cpu_available_cores) > 0.85
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} of the Linnet cluster is short of CPU"
+          description: "It is using {{ $value | humanizePercentage }} of its cores. Add edge nodes. If it is the leader, set `cluster.shed_clients` or give it more cores."
+
       - alert: LinnetMemberIsAway
         expr: linnet_member_up == 0
         for: 2m

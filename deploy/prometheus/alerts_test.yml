@@ -275,3 +275,28 @@ tests:
       - {eval_time: 30m, alertname: LinnetMemberLosesMessages, exp_alerts: []}
       - {eval_time: 18m, alertname: LinnetAlarm, exp_alerts: []}
       - {eval_time: 18m, alertname: LinnetCriticalAlarm, exp_alerts: []}
+
+  - interval: 1m
+    name: a busy edge node raises one alert, however many nodes are scraped
+    input_series:
+      - series: 'linnet_cluster_node_cpu_used_cores{instance="a", node="e:1883", kind="edge"}'
+        values: "1.8x20"
+      - series: 'linnet_cluster_node_cpu_available_cores{instance="a", node="e:1883", kind="edge"}'
+        values: "2x20"
+      - series: 'linnet_cluster_node_cpu_used_cores{instance="b", node="e:1883", kind="edge"}'
+        values: "1.8x20"
+      - series: 'linnet_cluster_node_cpu_available_cores{instance="b", node="e:1883", kind="edge"}'
+        values: "2x20"
+      - series: 'linnet_cluster_node_cpu_used_cores{instance="a", node="f:1883", kind="edge"}'
+        values: "1x20"
+      - series: 'linnet_cluster_node_cpu_available_cores{instance="a", node="f:1883", kind="edge"}'
+        values: "2x20"
+    alert_rule_test:
+      - {eval_time: 5m, alertname: LinnetClusterNodeIsBusy, exp_alerts: []}
+      - eval_time: 15m
+        alertname: LinnetClusterNodeIsBusy
+        exp_alerts:
+          - exp_labels: {severity: warning, node: "e:1883", kind: edge}
+            exp_annotations:
+              summary: "Node e:1883 of the Linnet cluster is short of CPU"
+              description: "It is using 90% of its cores. Add edge nodes. If it is the leader, set `cluster.shed_clients` or give it more cores."

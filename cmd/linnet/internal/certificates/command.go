@@ -14,7 +14,6 @@ import (
 	"io/fs"
 	"math/big"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -224,12 +223,8 @@ func (m *certMaker) client(name string) error {
 
 // edge issues the certificate of an edge node, which cannot serve as any host's.
 func (m *certMaker) edge(name string) error {
-	mark, err := url.Parse(cluster.EdgeURI)
-	if err != nil {
-		return err
-	}
 	return m.issue(name, &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{mark}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Subject: pkix.Name{CommonName: name}, DNSNames: []string{cluster.EdgeDNSName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/url"
 	"slices"
 	"time"
 
@@ -17,14 +16,16 @@ import (
 )
 
 // An edge node is trusted with the identity of every client, but has no access to Raft or the store. Its certificate
-// must be signed by the cluster's CA and have EdgeURI as a subject alternative name, since the same CA may sign the
+// must be signed by the cluster's CA and have EdgeDNSName as a subject alternative name, since the same CA may sign the
 // certificates of devices and members. A data node is recognized by its host name instead; see isDataNode.
 
-// EdgeURI marks the certificate of an edge node.
-const EdgeURI = "urn:linnet:edge-node"
+// EdgeDNSName marks the certificate of an edge node. No host can have this name (RFC 2606, section 2). It is not a URI
+// because Helm can issue certificates only for DNS names and IP addresses.
+const EdgeDNSName = "edge-node.linnet.invalid"
 
+// isEdgeCertificate requires the exact name; a wildcard does not match.
 func isEdgeCertificate(cert *x509.Certificate) bool {
-	return slices.ContainsFunc(cert.URIs, func(u *url.URL) bool { return u.String() == EdgeURI })
+	return slices.Contains(cert.DNSNames, EdgeDNSName)
 }
 
 // edgeCertificateOf returns the name in the certificate of an edge node's connection, or "".
@@ -59,6 +60,8 @@ func (n *Node) admit(c *portConn, k kind) error {
 		return nil
 	case k != kindJoin && k != kindLink && k != kindMux:
 		return errors.New("the certificate is that of an edge node, which a data node cannot use")
+	case *c.edge == "":
+		return errors.New("the certificate has no common name, so it could not be revoked; issue one that has a name")
 	}
 	revoked, err := n.Revoked()
 	if slices.Contains(revoked, *c.edge) {

@@ -27,7 +27,7 @@ type EdgeOptions struct {
 	Join []string
 	// Name identifies the node to operators.
 	Name string
-	// TLS is as in Options. The certificate must have EdgeURI.
+	// TLS is as in Options. The certificate must have EdgeDNSName.
 	TLS     *tls.Config
 	Release string
 	// Status fills in the node's load and condition. It must not block.
@@ -44,8 +44,8 @@ func (o *EdgeOptions) Check() error {
 		}
 	}
 	if leaf := ownCertificate(o.TLS); leaf != nil && !isEdgeCertificate(leaf) {
-		return fmt.Errorf(`cluster.cert_file is not the certificate of an edge node; create one with "linnet certs --edge NAME", or add the URI %s `+
-			"to its subject alternative names", EdgeURI)
+		return fmt.Errorf(`cluster.cert_file is not the certificate of an edge node; create one with "linnet certs --edge NAME", or add the DNS name %s `+
+			"to its subject alternative names", EdgeDNSName)
 	}
 	return nil
 }

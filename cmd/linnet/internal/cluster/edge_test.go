@@ -8,7 +8,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -30,8 +29,7 @@ func identityOf(t *testing.T, ca *testcert.Certificate, about *x509.Certificate)
 }
 
 func edgeCertificate(name string) *x509.Certificate {
-	mark, _ := url.Parse(EdgeURI)
-	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{mark}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{EdgeDNSName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 }
 
 func openEdge(t *testing.T, conf *tls.Config, join ...string) *Edge {
@@ -121,7 +119,7 @@ func TestWhoMayJoin(t *testing.T) {
 	t.Run("not a device or a member", func(t *testing.T) {
 		t.Parallel()
 		_, address := open(t, true)
-		conf := identityOf(t, ca, testcert.ForHosts("member.example"))
+		conf := identityOf(t, ca, testcert.ForHosts("member.example", "*.linnet.invalid"))
 		if _, err := OpenEdge(EdgeOptions{Join: []string{address}, TLS: conf}); err == nil || !strings.Contains(err.Error(), "certs --edge") {
 			t.Errorf("OpenEdge returned %v, want a hint", err)
 		}
@@ -153,6 +151,7 @@ func TestWhoMayJoin(t *testing.T) {
 			t.Error("a revoked node can open a link")
 		}
 		awaitEdge(t, openEdge(t, identityOf(t, ca, edgeCertificate("other")), address), address)
+		awaitEdge(t, openEdge(t, identityOf(t, ca, edgeCertificate("")), address), "no common name")
 		if err := n.SetRevoked("edge", false); err != nil {
 			t.Fatal(err)
 		}

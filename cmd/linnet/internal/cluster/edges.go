@@ -26,6 +26,8 @@ type Load struct {
 	CPU     float64 `json:"cpu,omitempty"`    // cores in use, as a recent average
 	Cores   int     `json:"cores,omitempty"`  // cores that it may use; 0 if it does not report its load
 	Memory  uint64  `json:"memory,omitempty"` // bytes that it holds from the operating system
+
+	FileLimit uint64 `json:"file_limit,omitempty"` // how many files it may open; 0 if unknown
 }
 
 // EdgeStatus is the status of an edge node.
@@ -36,6 +38,8 @@ type EdgeStatus struct {
 	Draining bool      `json:"draining,omitempty"` // it is shutting down
 	Problem  string    `json:"problem,omitempty"`  // why it cannot serve some or all of its clients
 	Expires  time.Time `json:"expires,omitzero"`   // when its cluster certificate expires
+
+	ListenersExpire time.Time `json:"clients_expire,omitzero"` // the earliest expiry of its certificates for clients
 
 	// Set by the data node.
 	Remote      string    `json:"-"` // the address that it connects from

@@ -10,9 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/filewatch"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -24,6 +27,7 @@ type Edge struct {
 	conf     config.Cluster
 	started  chan struct{} // closed when the gateway has started
 	draining atomic.Bool
+	expiry   atomic.Pointer[time.Time] // the earliest of the listeners' certificates
 }
 
 // EdgeOptions returns the options of an edge node for a configuration.
@@ -60,12 +64,28 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 	}
 	e.start(ctx, e.node, func() bool { return true })
 	close(e.started)
+	e.wg.Go(func() { e.load.run(e.relay.ctx, e.links.clients) })
+	e.wg.Go(func() { e.logLeaders("") })
 	return e, nil
 }
 
 func (e *Edge) status(s *cluster.EdgeStatus) {
 	<-e.started
-	s.Load, s.Problem, s.Draining = e.load(), e.links.problem(), e.draining.Load()
+	s.Load, s.Problem, s.Draining = e.load.read(), e.links.problem(), e.draining.Load()
+	if end := e.expiry.Load(); end != nil {
+		s.ListenersExpire = *end
+	}
+}
+
+// watchExpiry keeps e.expiry current until ctx ends. The leader cannot see this node's certificate files.
+func (e *Edge) watchExpiry(ctx context.Context, cfg *config.Config) {
+	files := filewatch.New(0, cfg.Files()...)
+	e.expiry.Store(new(certificates.EarliestExpiry(cfg)))
+	for retry.Wait(ctx.Done(), time.Second) {
+		if files.CheckNow() {
+			e.expiry.Store(new(certificates.EarliestExpiry(cfg)))
+		}
+	}
 }
 
 // Is reports whether cfg has the cluster settings that e was started with.
@@ -86,6 +106,7 @@ func (e *Edge) Accept(o *Listeners) (*Serving, error) {
 		api.close()
 		return nil, err
 	}
+	e.wg.Go(func() { e.watchExpiry(b.ctx, o.Config) })
 	return &Serving{e, b, api}, nil
 }
 

@@ -26,7 +26,7 @@ type gateway struct {
 	// supportsLinks reports whether the leader's release accepts links. If not, MQTT clients are relayed too.
 	supportsLinks func() bool
 
-	cpu    cpuMeter
+	load   loadMeter
 	log    atomic.Pointer[slog.Logger] // the logger of the current instance
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // the goroutines that accept and relay clients

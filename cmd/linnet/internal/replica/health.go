@@ -85,3 +85,22 @@ func (m *Replica) Watch(log *slog.Logger) (stop func()) {
 	}
 	return watchRedundancy(m.state, log)
 }
+
+// logLeaders logs each change of the leader, until the gateway stops. A node logs its own leadership elsewhere.
+func (g *gateway) logLeaders(own string) {
+	for last := ""; g.relay.ctx.Err() == nil; {
+		leader, changed := g.relay.leader()
+		switch {
+		case leader == last:
+		case leader == "" && last != own:
+			g.log.Load().Info("cluster leader lost; waiting for the next one", "previous", last)
+		case leader != "" && leader != own:
+			g.log.Load().Info("following a new cluster leader", "leader", leader)
+		}
+		last = leader
+		select {
+		case <-changed:
+		case <-g.relay.ctx.Done():
+		}
+	}
+}

@@ -1,32 +1,52 @@
 package replica
 
 import (
+	"context"
 	"math"
 	"runtime"
 	"runtime/metrics"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// load returns the load of a node that does not lead.
-func (g *gateway) load() cluster.Load {
-	return cluster.Load{Clients: g.links.clients(), CPU: g.cpu.read(time.Now(), cpuTime), Cores: runtime.GOMAXPROCS(0), Memory: memoryInUse()}
+// loadInterval is the time between two measurements of a node's load.
+const loadInterval = time.Second
+
+// loadMeter measures a node's load in the background. The reports that carry it also renew the leader's lease, so they
+// must not wait for the broker's locks.
+type loadMeter struct{ last atomic.Pointer[cluster.Load] }
+
+// run measures until ctx ends.
+func (m *loadMeter) run(ctx context.Context, clients func() int) {
+	var cpu cpuMeter
+	for {
+		m.last.Store(&cluster.Load{
+			Clients: clients(), CPU: cpu.read(time.Now(), cpuTime), Cores: runtime.GOMAXPROCS(0), Memory: memoryInUse(), FileLimit: fileLimit(),
+		})
+		if !retry.Wait(ctx.Done(), loadInterval) {
+			return
+		}
+	}
 }
 
-// load returns the load of a data node. The leader counts only the connections that it has accepted itself.
-func (m *Replica) load() cluster.Load {
-	select {
-	case <-m.started:
-	default:
-		return cluster.Load{}
+// read returns the last measurement, or zero before the first. It never blocks.
+func (m *loadMeter) read() cluster.Load {
+	if l := m.last.Load(); l != nil {
+		return *l
 	}
-	l := m.gateway.load()
+	return cluster.Load{}
+}
+
+// ownClients returns how many connections a data node has accepted itself.
+func (m *Replica) ownClients() int {
+	n := m.links.clients()
 	if b := m.broker.Load(); b != nil {
-		l.Clients += max((*b).Connections()-m.downlinks.clients(), 0)
+		n += max((*b).Connections()-m.downlinks.clients(), 0)
 	}
-	return l
+	return n
 }
 
 // cpuInterval is the shortest period over which CPU use is averaged.
@@ -34,7 +54,6 @@ const cpuInterval = 2 * time.Second
 
 // cpuMeter measures how many cores the process uses. The zero value is ready.
 type cpuMeter struct {
-	mu    sync.Mutex
 	at    time.Time     // when the current period began
 	used  time.Duration // the CPU time until then
 	cores float64       // the average of the previous period
@@ -42,8 +61,6 @@ type cpuMeter struct {
 
 // read returns the average of the last complete period. total returns the process's CPU time so far.
 func (m *cpuMeter) read(now time.Time, total func() time.Duration) float64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	if m.at.IsZero() {
 		m.at, m.used = now, total()
 	} else if period := now.Sub(m.at); period >= cpuInterval {

@@ -41,7 +41,6 @@ type Replica struct {
 
 	gateway
 	conf          config.Cluster
-	started       chan struct{} // closed when the gateway has started
 	downlinks     downlinks
 	broker        atomic.Pointer[Broker] // nil unless this node serves
 	shedding      atomic.Bool            // see shed.go
@@ -54,10 +53,10 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	m := &Replica{conf: cfg.Cluster, started: make(chan struct{})}
+	m := &Replica{conf: cfg.Cluster}
 	m.Endpoints = newEndpoints(m.isLedElsewhere)
 	m.log.Store(log)
-	o.Logger, o.Load = slog.New(&switchingHandler{to: &m.log}), m.load
+	o.Logger, o.Load = slog.New(&switchingHandler{to: &m.log}), m.load.read
 	begun, err := cluster.Bootstrapped(o.Dir)
 	if err != nil {
 		return nil, err
@@ -71,7 +70,8 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 		return nil, err
 	}
 	m.start(ctx, m.Node, m.SupportsLinks)
-	close(m.started)
+	m.wg.Go(func() { m.load.run(m.relay.ctx, m.ownClients) })
+	m.wg.Go(func() { m.logLeaders(m.conf.Address) })
 	m.wg.Go(m.dispatchLinks)
 	m.wg.Go(func() { m.Endpoints.dispatch(m.Clients(), m.log.Load) })
 	return m, nil

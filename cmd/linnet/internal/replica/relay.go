@@ -77,7 +77,7 @@ type relayedAddr struct{ net.Addr }
 // who asks a follower to restart, for example, does not mean the leader.
 func (m *Replica) RejectRelayed(ctx context.Context) error {
 	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
-		return fmt.Errorf(`a follower cannot perform this request; restart the follower with "systemctl restart linnet", `+
+		return fmt.Errorf(`only the leader can perform this request; restart this node with "systemctl restart linnet", `+
 			"or run the command on the leader (node %s)", m.conf.Address)
 	}
 	return nil

@@ -105,7 +105,10 @@ func (s *shedder) run(ctx context.Context) {
 func (s *shedder) step() {
 	status := s.status()
 	s.trackLoad(status.Machines[0].Load)
-	wanted := (s.always || s.busy) && othersCanServe(&status)
+	// Clients are not moved to nodes that are busy too. Once they have moved, those nodes may well become busy.
+	wanted := (s.always || s.busy) && slices.ContainsFunc(otherLoads(&status), func(l cluster.Load) bool {
+		return s.always || s.shedding.Load() || cpuShare(l) <= busyShare
+	})
 	switch was := s.shedding.Swap(wanted); {
 	case wanted && was:
 		s.disconnectSome()
@@ -117,9 +120,11 @@ func (s *shedder) step() {
 	}
 }
 
+func cpuShare(l cluster.Load) float64 { return l.CPU / float64(max(l.Cores, 1)) }
+
 // trackLoad updates s.busy.
 func (s *shedder) trackLoad(l cluster.Load) {
-	share := l.CPU / float64(max(l.Cores, 1))
+	share := cpuShare(l)
 	contradicts, limit := share > busyShare, busyAfter
 	if s.busy {
 		contradicts, limit = share < calmShare, calmAfter
@@ -145,9 +150,18 @@ func (s *shedder) disconnectSome() {
 	s.pending = s.pending[n:]
 }
 
-// othersCanServe reports whether a node other than the leader can handle clients. A follower that reports no load runs
+// otherLoads returns the load of each node that can take the leader's clients. A follower that reports no load runs
 // a release without links, and its clients would cost the leader more than direct ones.
-func othersCanServe(s *cluster.Status) bool {
-	return slices.ContainsFunc(s.Edges, func(e cluster.EdgeStatus) bool { return !e.Draining && e.Problem == "" }) ||
-		slices.ContainsFunc(s.Machines[1:], func(m cluster.Machine) bool { return nodeState(&m, s.Leader) == "follows" && m.Load.Cores > 0 })
+func otherLoads(s *cluster.Status) (all []cluster.Load) {
+	for i := range s.Edges {
+		if e := &s.Edges[i]; !e.Draining && e.Problem == "" {
+			all = append(all, e.Load)
+		}
+	}
+	for i := range s.Machines {
+		if m := &s.Machines[i]; i > 0 && nodeState(m, s.Leader) == "follows" && m.Load.Cores > 0 {
+			all = append(all, m.Load)
+		}
+	}
+	return all
 }

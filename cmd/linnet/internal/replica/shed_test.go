@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
 )
 
 type shedCounter struct{ closed int }
@@ -75,4 +80,69 @@ func TestSheddingAffectsOnlyDirectRequests(t *testing.T) {
 	if relayed := context.WithValue(t.Context(), http.LocalAddrContextKey, relayedAddr{}); !api.Sheds(t.Context()) || api.Sheds(relayed) {
 		t.Errorf("direct: %v, relayed: %v", api.Sheds(t.Context()), api.Sheds(relayed))
 	}
+}
+
+func TestSheddingStartsOnlyIfAnotherNodeHasCapacity(t *testing.T) {
+	t.Parallel()
+	status := wellMachines()
+	status.Machines[0].Load = cluster.Load{CPU: 2, Cores: 2}
+	s := &shedder{busy: true, status: func() cluster.Status { return status }, shedding: new(atomic.Bool), log: slog.New(slog.DiscardHandler)}
+	for i, cpu := range []float64{2, 1, 2} {
+		status.Machines[1].Load = cluster.Load{CPU: cpu, Cores: 2}
+		if s.step(); s.shedding.Load() != (i > 0) {
+			t.Errorf("step %d: shedding is %v", i, s.shedding.Load())
+		}
+	}
+}
+
+type connFrom struct {
+	net.Conn
+	remote net.Addr
+}
+
+func (c connFrom) RemoteAddr() net.Addr { return c.remote }
+
+// Only direct remote clients are disconnected, and only those that do not return have their Wills published.
+func TestShedClientsMayReturn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServer(t)
+		cfg := &config.Config{Listeners: []config.Listener{config.NewListener("tcp", config.TCP, ":0"), config.NewListener("coap", config.CoAP, ":0")}}
+		connect := func(id, listener, from string) *mqtttest.Client {
+			near, far := net.Pipe()
+			if far = (connFrom{far, addressOf("tcp", from)}); id == "relayed" {
+				far = &relayedConn{far, far.RemoteAddr(), far.LocalAddr()}
+			}
+			go s.EstablishConnection(listener, far) //arch:ok ends with the connection
+			pk := mqtttest.Connect(id)
+			pk.WillFlag, pk.Will = true, packets.Will{Topic: "will/" + id}
+			c := mqtttest.NewClient(t, near, packets.V5)
+			c.Send(pk)
+			mqtttest.Expect[*packets.Connack](c)
+			return c
+		}
+		const remote = "192.0.2.1:1"
+		local := connect("local", "tcp", "127.0.0.1:1")
+		local.Subscribe("will/#", 0)
+		stay := []*mqtttest.Client{local, connect("relayed", "tcp", remote), connect("sensor", "coap", remote)}
+		move := map[string]*mqtttest.Client{"back": connect("back", "tcp", remote), "gone": connect("gone", "tcp", remote)}
+		synctest.Wait()
+		direct := directClients(cfg, s.Server)
+		if len(direct) != len(move) {
+			t.Fatalf("%d direct clients, want %d", len(direct), len(move))
+		}
+		for _, c := range direct {
+			c.HoldBack(errShed)
+			move[c.(*mqtt.Client).ID()].ExpectDisconnect(packets.ErrServerBusy)
+		}
+		synctest.Wait()
+		connect("back", "tcp", remote)
+		if will := mqtttest.ExpectWithin[*packets.Publish](local, time.Hour); will.Topic != "will/gone" {
+			t.Errorf("got the Will %s", will.Topic)
+		}
+		synctest.Wait()
+		for _, c := range stay {
+			c.Ping()
+		}
+	})
 }

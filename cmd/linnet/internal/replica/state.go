@@ -143,10 +143,18 @@ func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
 		} else if e.Problem != "" {
 			one.Problems = append(one.Problems, e.Problem)
 		}
-		one.Problems = append(one.Problems, expiryProblem("cluster connections", e.Expires)...)
+		one.Problems = slices.Concat(one.Problems, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
 		all = append(all, one)
 	}
 	return all
+}
+
+// fileLimitProblem returns a problem if a node can accept few more clients. The process metrics show that only for the leader.
+func fileLimitProblem(l cluster.Load) []string {
+	if l.FileLimit == 0 || float64(l.Clients) <= 0.9*float64(l.FileLimit) {
+		return nil
+	}
+	return []string{fmt.Sprintf("close to its limit of %d open files; raise it with LimitNOFILE= in systemd or with ulimit -Hn, or add nodes", l.FileLimit)}
 }
 
 // expiryProblem returns a problem if a certificate expires soon. end is zero if there is no certificate.
@@ -205,7 +213,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	say(m.Unfit != "" && state != "leads", "could not serve clients as the leader, so it does not count as a spare: %s", m.Unfit)
 	say(m.Unfit != "" && state == "leads", "serving clients, but would fail after a restart: %s", m.Unfit)
 	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
-	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients))
+	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients), fileLimitProblem(m.Load))
 	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
 	say(len(m.Differs) > 0, "settings differ from %s; make these sections identical: %s", own.Address, strings.Join(m.Differs, ", "))
 	say(!m.Listed, "not listed in cluster.machines on %s, so the node is dropped from the cluster if it stays offline; add it there", own.Address)

@@ -17,3 +17,6 @@ func cpuTime() time.Duration {
 	}
 	return (ticks(kernel) + ticks(user)) * 100 * time.Nanosecond
 }
+
+// fileLimit returns 0, since Windows has no such limit.
+func fileLimit() uint64 { return 0 }
