@@ -50,7 +50,7 @@ func TestEdgeStates(t *testing.T) {
 		{Name: "h", Load: cluster.Load{Clients: 950, FileLimit: 1024}},
 	}
 	v := clusterState(s)
-	if len(v.Problems) > 0 || v.Edges[0].Load.Clients != 3 || v.Machines[0].Load != nil {
+	if len(v.Problems) > 0 || v.Edges[0].Load.Clients != 3 || v.Edges[0].Problems == nil || v.Machines[0].Load != nil {
 		t.Errorf("%+v", v)
 	}
 	for i, want := range []struct{ name, state, problem string }{

@@ -143,7 +143,8 @@ func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
 		} else if e.Problem != "" {
 			one.Problems = append(one.Problems, e.Problem)
 		}
-		one.Problems = slices.Concat(one.Problems, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
+		more := slices.Concat(expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
+		one.Problems = append(one.Problems, more...)
 		all = append(all, one)
 	}
 	return all
