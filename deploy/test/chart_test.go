@@ -5,6 +5,7 @@
 package deploytest
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -51,6 +52,8 @@ func TestChart(t *testing.T) {
 	}{
 		{"one machine", "linnet", "", 1, "password_file: /users/users"},
 		{"three", "mq", "replicas: 3", 2, "- mq-linnet-2.mq-linnet-headless:7401"},
+		{"five", "mq", "replicas: 5", 2, "- mq-linnet-4.mq-linnet-headless:7401"},
+		{"the values of an earlier chart", "linnet", "{replicas: 3, edge: null}", 2, "ca_file: /machines/ca.crt"},
 		{"the longest name", strings.Repeat("a", 53), "replicas: 3", 2, "-headless:7401"},
 		{"secrets of one's own", "linnet", "{replicas: 3, auth: {existingSecret: own}, cluster: {existingSecret: own}, tls: {existingSecret: own}}", 0, "protocol: wss"},
 		{"a large number", "linnet", "config: {queues: {maximum_messages: 10000000}}", 1, "maximum_messages: 10000000"},
@@ -77,12 +80,56 @@ affinity: {nodeAffinity: {}}`, 1, ""},
 			if config := all.maps[0].Data["linnet.yaml"]; len(all.secrets) != tt.secrets || !strings.Contains(config, tt.config) {
 				t.Errorf("%d secrets, and\n%s", len(all.secrets), config)
 			}
-			if (len(all.budgets) == 1) != (*set.Spec.Replicas == 3) || len(set.Spec.ServiceName) > 63 {
+			if (len(all.budgets) == 1) != (*set.Spec.Replicas > 1) || len(set.Spec.ServiceName) > 63 {
 				t.Errorf("%d budgets, the service %s", len(all.budgets), set.Spec.ServiceName)
 			}
 			for _, v := range set.Spec.Template.Spec.Volumes {
 				if v.Secret != nil && v.Secret.SecretName != "own" && !slices.ContainsFunc(all.secrets, func(s corev1.Secret) bool { return s.Name == v.Secret.SecretName }) {
 					t.Errorf("there is no secret %s", v.Secret.SecretName)
+				}
+			}
+		})
+	}
+}
+
+func TestChartEdgeNodes(t *testing.T) {
+	for _, tt := range []struct {
+		values               string
+		secrets              int
+		edgeOnly, autoscaled bool
+	}{
+		{"edge: {enabled: true}", 3, false, false},
+		{"{replicas: 5, edge: {enabled: true, autoscaling: {enabled: true}}, service: {edgeOnly: true}}", 3, true, true},
+		{"{replicas: 3, edge: {enabled: true, existingSecret: e}, cluster: {existingSecret: c}, tls: {existingSecret: t}, nodeSelector: {a: b}}", 1, false, false},
+	} {
+		t.Run(tt.values, func(t *testing.T) {
+			all, err := render(t, "linnet", tt.values)
+			if err != nil {
+				t.Fatal(err)
+			}
+			set, deployment := &all.sets[0].Spec, &all.deployments[0].Spec
+			selected := func(selector map[string]string) [2]bool {
+				return [2]bool{selects(selector, set.Template.Labels), selects(selector, deployment.Template.Labels)}
+			}
+			got := map[string][2]bool{"set": selected(set.Selector.MatchLabels), "deployment": selected(deployment.Selector.MatchLabels)}
+			for _, s := range all.services {
+				got[s.Name] = selected(s.Spec.Selector)
+			}
+			for _, b := range all.budgets {
+				got["budget "+b.Name] = selected(b.Spec.Selector.MatchLabels)
+			}
+			data, edge := [2]bool{true, false}, [2]bool{false, true}
+			if want := (map[string][2]bool{
+				"set": data, "linnet-headless": data, "budget linnet": data, "deployment": edge, "budget linnet-edge": edge, "linnet": {!tt.edgeOnly, true},
+			}); !maps.Equal(got, want) {
+				t.Errorf("selected data and edge pods: %v, want %v", got, want)
+			}
+			if len(all.secrets) != tt.secrets || (deployment.Replicas == nil) != tt.autoscaled || (len(all.autoscalers) == 1) != tt.autoscaled {
+				t.Errorf("%d secrets, %d autoscalers, replicas %v", len(all.secrets), len(all.autoscalers), deployment.Replicas)
+			}
+			for _, v := range deployment.Template.Spec.Volumes {
+				if v.Secret != nil && !slices.Contains([]string{"linnet-edge", "e", "t"}, v.Secret.SecretName) {
+					t.Errorf("edge nodes can read the Secret %s", v.Secret.SecretName)
 				}
 			}
 		})
@@ -128,6 +175,10 @@ func TestChartRefuses(t *testing.T) {
 	for values, want := range map[string]string{
 		"replicas: 2": "replicas", "replicaCount: 3": "replicaCount", "auth: {users: {'a:b': c}}": "a:b",
 		"auth: {users: {a: " + strings.Repeat("x", 73) + "}}": "72", // bcrypt takes no more
+
+		"{edge: {enabled: true}, cluster: {existingSecret: own}}":         "edge.existingSecret",
+		"{edge: {enabled: true, replicas: 0}, service: {edgeOnly: true}}": "no pod would get clients",
+		"edge: {enabled: true, autoscaling: null}":                        "--reset-then-reuse-values",
 	} {
 		if _, err := render(t, "linnet", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", values, err)

@@ -94,7 +94,10 @@ func TestComposeClusterRuns(t *testing.T) {
 	s.run(loadNew + "; " + compose + "up -d")
 	s.run(`[ "$(podman ps --format '{{index .Labels "org.opencontainers.image.version"}}' | sort -u)" = ` + s.version("$NEW") + " ]")
 	s.run(compose + "exec -T linnet-b linnet cluster status --wait 2m; " + compose + "kill linnet-a")
+	s.find("-p 1886")
+	s.leave("-p 1887")
 	s.find("-p 1885")
+	s.await(compose + "exec -T edge-1 linnet healthcheck")
 	s.run(compose + "down --volumes")
 	s.nothingLeft()
 }

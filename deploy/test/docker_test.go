@@ -27,15 +27,18 @@ func TestCompose(t *testing.T) {
 	for _, file := range []string{"compose.yaml", "cluster.yaml"} {
 		project := compose(t, file)
 		for name, s := range project.Services {
+			if s.Image != "ghcr.io/linnetmq/linnet:latest" || s.Build != nil {
+				t.Errorf("%s has the image %s, or needs a clone", name, s.Image)
+			}
+			if s.Environment["LINNET_CLUSTER_JOIN"] != nil { // an edge node has no data
+				continue
+			}
 			data := s.Volumes[0]
 			volume := project.Volumes[data.Source].Name
 			if data.Type != types.VolumeTypeVolume || data.Target != "/data" || !strings.HasPrefix(volume, "linnet") || owners[volume] != "" {
 				t.Errorf("%s has %v as the volume %q, which is also of %q", name, data, volume, owners[volume])
 			}
 			owners[volume] = name
-			if s.Image != "ghcr.io/linnetmq/linnet:latest" || s.Build != nil {
-				t.Errorf("%s has the image %s, or needs a clone", name, s.Image)
-			}
 		}
 	}
 	if len(owners) != 5 {
@@ -52,6 +55,15 @@ func TestComposeCluster(t *testing.T) {
 		if env["LINNET_CLUSTER_ADDRESS"] != name+":7401" || !strings.Contains(env["LINNET_CLUSTER_MACHINES"], name+":7401") ||
 			env["LINNET_CLUSTER_CERT_FILE"] != "/certificates/"+name+".pem" || env["LINNET_CLUSTER_KEY_FILE"] != "/certificates/"+name+".key" {
 			t.Errorf("%s: %v", name, env)
+		}
+	}
+	data := project.Services["linnet-a"].Environment.ToMapping()
+	_, issued, _ := strings.Cut(strings.Join(project.Services["certificates"].Command, " "), "--edge ")
+	for _, name := range []string{"edge-1", "edge-2"} {
+		env := project.Services[name].Environment.ToMapping()
+		if env["LINNET_CLUSTER_JOIN"] != data["LINNET_CLUSTER_MACHINES"] || data["LINNET_CLUSTER_ALLOW_JOIN"] != "true" ||
+			env["LINNET_CLUSTER_CERT_FILE"] != "/certificates/"+issued+".pem" {
+			t.Errorf("%s cannot join: %v", name, env)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
@@ -28,6 +29,19 @@ type objects struct {
 	maps     []corev1.ConfigMap
 	secrets  []corev1.Secret
 	budgets  []policyv1.PodDisruptionBudget
+
+	deployments []appsv1.Deployment
+	autoscalers []autoscalingv2.HorizontalPodAutoscaler
+}
+
+// selects reports whether a selector matches a pod's labels.
+func selects(selector, labels map[string]string) bool {
+	for key, value := range selector {
+		if labels[key] != value {
+			return false
+		}
+	}
+	return len(selector) > 0
 }
 
 // load decodes a manifest strictly: an unknown key and one that comes twice
@@ -54,6 +68,10 @@ func parse(t *testing.T, text []byte) (all objects) {
 		switch kind.APIVersion + " " + kind.Kind {
 		case "apps/v1 StatefulSet":
 			all.sets = append(all.sets, decode[appsv1.StatefulSet](t, doc))
+		case "apps/v1 Deployment":
+			all.deployments = append(all.deployments, decode[appsv1.Deployment](t, doc))
+		case "autoscaling/v2 HorizontalPodAutoscaler":
+			all.autoscalers = append(all.autoscalers, decode[autoscalingv2.HorizontalPodAutoscaler](t, doc))
 		case "v1 Service":
 			all.services = append(all.services, decode[corev1.Service](t, doc))
 		case "v1 ConfigMap":
@@ -107,7 +125,7 @@ func holdsTogether(t *testing.T, all objects) {
 	}
 	set := &all.sets[0]
 	labels := set.Spec.Template.Labels
-	if !maps.Equal(set.Spec.Selector.MatchLabels, labels) {
+	if !selects(set.Spec.Selector.MatchLabels, labels) {
 		t.Error("the StatefulSet does not select its own pods")
 	}
 	container := &set.Spec.Template.Spec.Containers[0]
@@ -118,7 +136,7 @@ func holdsTogether(t *testing.T, all objects) {
 	headless := ""
 	for i := range all.services {
 		s := &all.services[i]
-		if !maps.Equal(s.Spec.Selector, labels) {
+		if !selects(s.Spec.Selector, labels) {
 			t.Errorf("service %s selects other pods", s.Name)
 		}
 		if s.Spec.ClusterIP == corev1.ClusterIPNone {

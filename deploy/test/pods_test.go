@@ -45,17 +45,39 @@ func (k kubernetes) startPod(i int) {
 	k.Helper()
 	set := get[appsv1.StatefulSet](k, "statefulset linnet")
 	pod := corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}
-	pod.APIVersion, pod.Kind, pod.Name = "v1", "Pod", fmt.Sprint("linnet-", i)
+	pod.Name = fmt.Sprint("linnet-", i)
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: set.Spec.VolumeClaimTemplates[0].Name})
+	k.runPod(&pod, address(i), set.Spec.ServiceName)
+}
+
+// edgeAddress is the address of the pod that restartEdge starts.
+const edgeAddress = "10.89.7.100"
+
+// restartEdge starts or restarts a pod of the Deployment linnet-edge, and waits until it is ready.
+func (k kubernetes) restartEdge() {
+	k.Helper()
+	template := get[appsv1.Deployment](k, "deployment linnet-edge").Spec.Template
+	pod := corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+	pod.Name = "linnet-edge"
+	k.runPod(&pod, edgeAddress, "linnet-headless")
+	for _, probe := range []*corev1.Probe{pod.Spec.Containers[0].LivenessProbe, pod.Spec.Containers[0].ReadinessProbe} {
+		k.await("podman exec linnet-edge " + strings.Join(probe.Exec.Command, " "))
+	}
+}
+
+// runPod runs a pod that can resolve the names of a headless service with five pods.
+func (k kubernetes) runPod(pod *corev1.Pod, ip, headless string) {
+	k.Helper()
+	pod.APIVersion, pod.Kind = "v1", "Pod"
 	text, _ := yaml.Marshal(pod)
 	k.put("pod.yaml", string(text))
 	k.run("kubectl create --dry-run=server -f pod.yaml; podman stop --ignore " + pod.Name)
 
 	c, security := &pod.Spec.Containers[0], pod.Spec.SecurityContext
 	args := []string{fmt.Sprintf("podman run -d --replace --name %s --network pods --ip %s --read-only --cap-drop all --user %d:%d --memory %d",
-		pod.Name, address(i), *security.RunAsUser, *security.RunAsGroup, c.Resources.Limits.Memory().Value())}
-	for other := range int(*set.Spec.Replicas) {
-		args = append(args, fmt.Sprintf("--add-host linnet-%d.%s:%s", other, set.Spec.ServiceName, address(other)))
+		pod.Name, ip, *security.RunAsUser, *security.RunAsGroup, c.Resources.Limits.Memory().Value())}
+	for other := range 5 {
+		args = append(args, fmt.Sprintf("--add-host linnet-%d.%s:%s --add-host %[2]s:%[3]s", other, headless, address(other)))
 	}
 	for _, v := range pod.Spec.Volumes {
 		k.fill(pod.Name+"/"+v.Name, &v, *security.FSGroup)
@@ -125,7 +147,7 @@ func (k kubernetes) restart(pods ...int) {
 // empty fails if the namespace has something of ours.
 func (k kubernetes) empty() {
 	k.Helper()
-	k.run("kubectl get -o name statefulset,service,configmap,secret,poddisruptionbudget >left; ! grep linnet left")
+	k.run("kubectl get -o name statefulset,deployment,hpa,service,configmap,secret,poddisruptionbudget >left; ! grep linnet left")
 }
 
 func TestHelm(t *testing.T) {
@@ -158,9 +180,90 @@ func TestHelm(t *testing.T) {
 	}
 	k.run("podman exec linnet-1 linnet cluster status --wait 2m; podman kill linnet-0")
 	k.find(login + address(2))
-	k.fails(upgrade+"--set replicas=1", "cannot scale a three-node cluster")
+	k.fails(upgrade+"--set replicas=1", "keep replicas=3")
 	k.run("helm uninstall linnet")
 	k.empty()
+}
+
+// TestHelmEdgeNodes adds edge nodes to an existing cluster, and replaces their certificate.
+func TestHelmEdgeNodes(t *testing.T) {
+	k := newKubernetes(t)
+	const (
+		upgrade      = `helm upgrade linnet "$NEW"/linnet-*.tgz --reset-then-reuse-values `
+		certificates = "kubectl get secret -o jsonpath='{.data}' linnet-"
+		status       = "podman exec linnet-0 linnet cluster status --wait 2m"
+	)
+	k.run(`helm install linnet "$OLD"/linnet-*.tgz --set replicas=3,auth.users.alice=s3cret`)
+	k.restart(0, 1, 2)
+	k.leave(alice + " -h " + address(0))
+	before := k.run(certificates + "machines")
+	k.run(`helm upgrade linnet "$NEW"/linnet-*.tgz --reuse-values`)
+	k.run(upgrade + "--set edge.enabled=true,edge.autoscaling.enabled=true")
+	edge := k.run(certificates + "edge")
+	if k.run(upgrade); k.run(certificates+"machines") != before || k.run(certificates+"edge") != edge {
+		t.Error("an upgrade changes the certificates")
+	}
+	roll := func() {
+		for _, i := range []int{2, 1, 0} {
+			k.restart(i)
+			k.run(status)
+		}
+		k.restartEdge()
+	}
+	roll()
+	k.find(alice + " -h " + edgeAddress)
+	k.fails("mosquitto_pub -t a -m b -h "+edgeAddress, "Connection Refused")
+
+	name := k.await(status + ` | awk '$2 == "serving" { print $4 }' | grep edge-`)
+	k.run("podman exec linnet-0 linnet cluster revoke " + name)
+	k.await("podman logs linnet-edge 2>&1 | grep 'has been revoked'")
+	k.run("kubectl delete secret linnet-edge; " + upgrade)
+	roll()
+	k.leave(alice + " -h " + edgeAddress)
+	k.run("podman kill linnet-0")
+	k.find(alice + " -h " + edgeAddress)
+	k.run("helm uninstall linnet")
+	k.empty()
+}
+
+// TestHelmGrows goes from a single broker to one data node with edge nodes, and then to three and five data nodes.
+func TestHelmGrows(t *testing.T) {
+	k := newKubernetes(t)
+	const upgrade = `helm upgrade linnet "$NEW"/linnet-*.tgz --reset-then-reuse-values --set `
+	k.run(`helm install linnet "$NEW"/linnet-*.tgz --set auth.users.alice=s3cret`)
+	k.restart(0)
+	k.leave(alice + " -h " + address(0))
+	k.run(upgrade + "edge.enabled=true")
+	k.restart(0)
+	k.restartEdge()
+	k.find(alice + " -h " + edgeAddress)
+	k.leave(alice + " -h " + edgeAddress)
+	k.run(upgrade + "edge.enabled=false; podman stop linnet-edge")
+	k.restart(0)
+
+	for _, n := range []int{3, 5} {
+		notes := k.run(fmt.Sprint(upgrade, "replicas=", n), "cluster add")
+		k.startPod(n - 2)
+		k.startPod(n - 1)
+		for line := range strings.Lines(notes) {
+			if _, command, _ := strings.Cut(line, "linnet-0 -- "); strings.Contains(command, "cluster add") {
+				k.await("podman exec linnet-0 " + command)
+			}
+		}
+		k.probed(n-2, n-1)
+		for i := n - 3; i >= 0; i-- {
+			k.run("podman exec linnet-0 linnet cluster status --wait 2m")
+			k.restart(i)
+		}
+	}
+	k.run("podman exec linnet-0 linnet cluster status --wait 2m; podman kill linnet-0 linnet-1")
+	k.find(alice + " -h " + address(4))
+	k.fails(upgrade+"replicas=3", "keep replicas=5")
+
+	// Earlier charts generated a certificate for only three pods.
+	k.run(`./linnet certs --dir three --host linnet-0.linnet-headless,linnet-1.linnet-headless,linnet-2.linnet-headless
+		kubectl patch secret linnet-machines -p "data: {tls.crt: $(base64 -w0 three/server.pem)}"`)
+	k.fails(upgrade+"replicas=5", "covers only three data nodes")
 }
 
 func TestManifests(t *testing.T) {

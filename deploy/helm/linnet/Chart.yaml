@@ -1,6 +1,6 @@
 apiVersion: v2
 name: linnet
-description: MQTT broker, as a single node or a three-node high-availability cluster
+description: MQTT broker, as a single node or a high-availability cluster with optional edge nodes
 # scripts/dist.sh sets both fields to the release version.
 version: 0.0.0
 appVersion: latest

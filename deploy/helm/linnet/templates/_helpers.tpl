@@ -14,9 +14,47 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
-{{/* Non-empty for a cluster. */}}
+{{/* Edge pods must not match linnet.selector, which cannot be changed in an existing StatefulSet. */}}
+{{- define "linnet.edgeSelector" -}}
+app.kubernetes.io/name: linnet-edge
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* Selects both data nodes and edge nodes. */}}
+{{- define "linnet.allSelector" -}}
+linnet-node-of: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* Non-empty with edge nodes. After --reuse-values from an earlier chart, .Values.edge is missing. */}}
+{{- define "linnet.hasEdge" -}}
+{{- if (.Values.edge).enabled }}yes{{ end -}}
+{{- end -}}
+
+{{/* The number of data nodes before this upgrade, or 0. */}}
+{{- define "linnet.previousReplicas" -}}
+{{- dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "linnet.name" .)) -}}
+{{- end -}}
+
+{{/* Non-empty if the release was a cluster before this upgrade. */}}
+{{- define "linnet.wasClustered" -}}
+{{- range dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "linnet.name" .)) -}}
+{{-   range .env }}{{ if eq (toString .value) (include "linnet.address" $) }}yes{{ end }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Non-empty for a cluster. A single data node stays one without its edge nodes, because its data has been converted. */}}
 {{- define "linnet.clustered" -}}
-{{- if gt (int .Values.replicas) 1 }}yes{{ end -}}
+{{- if or (gt (int .Values.replicas) 1) (include "linnet.hasEdge" .) (include "linnet.wasClustered" .) }}yes{{ end -}}
+{{- end -}}
+
+{{/* A data node's cluster.address. */}}
+{{- define "linnet.address" -}}
+$(POD_NAME).{{ include "linnet.name" . }}-headless:7401
+{{- end -}}
+
+{{/* Non-empty if the chart generates the certificate of the edge nodes. */}}
+{{- define "linnet.hasEdgeCA" -}}
+{{- if and (include "linnet.hasEdge" .) (not .Values.cluster.existingSecret) }}yes{{ end -}}
 {{- end -}}
 
 {{/* The pods' DNS names, separated by spaces. */}}
@@ -39,12 +77,23 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{-   range splitList " " (include "linnet.hosts" .) }}{{ $machines = append $machines (printf "%s:7401" .) }}{{ end -}}
 {{-   $_ := set $config "cluster" (dict "listen" ":7401" "machines" $machines "ca_file" "/machines/ca.crt" "cert_file" "/machines/tls.crt" "key_file" "/machines/tls.key") -}}
 {{- end -}}
+{{- if include "linnet.hasEdge" . }}{{ $_ := set $config.cluster "allow_join" true }}{{ end -}}
+{{- if include "linnet.hasEdgeCA" . }}{{ $_ := set $config.cluster "ca_file" "/edge/ca.crt" }}{{ end -}}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml -}}
+{{- end -}}
+
+{{/* edge.yaml. An edge node ignores the settings that only the leader needs. */}}
+{{- define "linnet.edgeConfig" -}}
+{{- $config := include "linnet.config" . | fromYaml -}}
+{{- $join := list (printf "%s-headless:7401" (include "linnet.name" .)) -}}
+{{- $_ := set $config "cluster" (dict "join" $join "ca_file" "/edge/ca.crt" "cert_file" "/edge/tls.crt" "key_file" "/edge/tls.key") -}}
+{{- $_ = set $config "shutdown_timeout" (printf "%ds" (int .Values.edge.drainSeconds)) -}}
+{{- toYaml $config -}}
 {{- end -}}
 
 {{/*
 The URL of a cluster's readiness probe. The WebSocket listener does not respond on a node that cannot
-reach a leader. /readyz also fails on all three nodes while the store is full, which would keep clients
+reach a leader. /readyz also fails on all nodes while the store is full, which would keep clients
 from draining it, so /readyz is used only if config.listeners has no suitable WebSocket listener.
 */}}
 {{- define "linnet.readiness" -}}

@@ -6,3 +6,7 @@ metadata:
 data:
   linnet.yaml: |
     {{- include "linnet.config" . | nindent 4 }}
+  {{- if include "linnet.hasEdge" . }}
+  edge.yaml: |
+    {{- include "linnet.edgeConfig" . | nindent 4 }}
+  {{- end }}

@@ -11,7 +11,13 @@ spec:
   {{- with .Values.service.externalTrafficPolicy }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
+  {{- if not (include "linnet.hasEdge" .) }}
   selector: {{- include "linnet.selector" . | nindent 4 }}
+  {{- else if .Values.service.edgeOnly }}
+  selector: {{- include "linnet.edgeSelector" . | nindent 4 }}
+  {{- else }}
+  selector: {{- include "linnet.allSelector" . | nindent 4 }}
+  {{- end }}
   ports:
     - {name: mqtt, port: 1883, targetPort: mqtt}
     - {name: websocket, port: 8083, targetPort: websocket}

@@ -1,7 +1,8 @@
 {{- $name := include "linnet.name" . }}
 {{- $clustered := include "linnet.clustered" . }}
-{{- if and (not $clustered) (gt (int (dig "spec" "replicas" 1 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name))) 1) }}
-{{- fail "cannot scale a three-node cluster down to one node; keep replicas=3, for example with --reuse-values" }}
+{{- $previous := int (include "linnet.previousReplicas" .) }}
+{{- if gt $previous (int .Values.replicas) }}
+{{- fail (printf "cannot reduce the number of data nodes; keep replicas=%d, for example with --reset-then-reuse-values" $previous) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -26,16 +27,11 @@ spec:
     matchLabels: {{- include "linnet.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "linnet.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "linnet.selector" . | fromYaml) (include "linnet.allSelector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations: {{- merge (dict "checksum/config" (include "linnet.config" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       terminationGracePeriodSeconds: 30
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "linnet.pod" . | nindent 6 }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -54,9 +50,7 @@ spec:
       {{- end }}
       containers:
         - name: linnet
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [serve]
+          {{- include "linnet.container" . | nindent 10 }}
           env:
             # Commands and probes in the pod also use this variable to find the broker.
             - {name: LINNET_DATA_DIR, value: /data/linnet}
@@ -66,19 +60,14 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - name: LINNET_CLUSTER_ADDRESS
-              value: $(POD_NAME).{{ $name }}-headless:7401
+              value: {{ include "linnet.address" . }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
             - {name: machines, containerPort: 7401}
-            - {name: mqtt, containerPort: 1883}
-            - {name: websocket, containerPort: 8083}
-            {{- if .Values.tls.existingSecret }}
-            - {name: mqtts, containerPort: 8883}
-            - {name: wss, containerPort: 8084}
-            {{- end }}
+            {{- include "linnet.ports" . | nindent 12 }}
           startupProbe:
             exec:
               command: [/usr/bin/linnet, healthcheck]
@@ -101,49 +90,38 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 10
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: config, mountPath: /config, readOnly: true}
             - {name: users, mountPath: /users, readOnly: true}
-            {{- if .Values.tls.existingSecret }}
-            - {name: tls, mountPath: /tls, readOnly: true}
-            {{- end }}
             {{- if $clustered }}
             - {name: machines, mountPath: /machines, readOnly: true}
             {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
+            {{- if include "linnet.hasEdgeCA" . }}
+            - {name: edge, mountPath: /edge, readOnly: true}
             {{- end }}
+            {{- include "linnet.mounts" . | nindent 12 }}
       volumes:
-        - name: config
-          configMap:
-            name: {{ $name }}
         - name: users
           secret:
             secretName: {{ .Values.auth.existingSecret | default (printf "%s-users" $name) }}
             defaultMode: 0440
             items:
               - {key: users, path: users}
-        {{- with .Values.tls.existingSecret }}
-        - name: tls
-          secret:
-            secretName: {{ . }}
-            defaultMode: 0440
-        {{- end }}
         {{- if $clustered }}
         - name: machines
           secret:
             secretName: {{ .Values.cluster.existingSecret | default (printf "%s-machines" $name) }}
             defaultMode: 0440
         {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
+        {{- if include "linnet.hasEdgeCA" . }}
+        - name: edge
+          secret:
+            secretName: {{ $name }}-edge
+            defaultMode: 0440
+            items:
+              - {key: ca.crt, path: ca.crt}
         {{- end }}
+        {{- include "linnet.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
