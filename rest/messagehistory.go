@@ -18,6 +18,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/format"
@@ -196,20 +197,8 @@ func historyWriter(name string, w io.Writer) (kind string, write func(*historyLi
 			text = *m.Payload
 		}
 		return rows.Write([]string{
-			m.At, escapeFormula(m.Topic), strconv.Itoa(int(m.QoS)), strconv.FormatBool(m.Retain), escapeFormula(m.Publisher), escapeFormula(text),
+			m.At, textfile.EscapeFormula(m.Topic), strconv.Itoa(int(m.QoS)), strconv.FormatBool(m.Retain), textfile.EscapeFormula(m.Publisher), textfile.EscapeFormula(text),
 			base64.StdEncoding.EncodeToString(m.PayloadBase64),
 		})
 	}
-}
-
-// escapeFormula puts an apostrophe before a string that a spreadsheet would interpret as a formula, as
-// owasp.org/www-community/attacks/CSV_Injection advises. Numbers are not changed.
-func escapeFormula(text string) string {
-	if text == "" || !strings.Contains("=+-@\t\r\n", text[:1]) {
-		return text
-	}
-	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		return text
-	}
-	return "'" + text
 }

@@ -72,8 +72,8 @@ type setPasswordInput struct {
 }
 
 const (
-	noUsers    = "this server has no password file; set access.password_file"
-	noSuchUser = "the password file has no such user"
+	noUsers    = "this server has no password file; set access.password_file or access.user_database"
+	noSuchUser = "there is no such user"
 
 	minimumPasswordLength = 8
 )
@@ -81,6 +81,7 @@ const (
 // userAPI implements the operations for the password file.
 type userAPI struct {
 	userFile UserFile
+	handle   func(pattern string, handler http.HandlerFunc) // see restext.Host
 }
 
 func (api *userAPI) register(a huma.API) {
@@ -95,7 +96,7 @@ func (api *userAPI) register(a huma.API) {
 	}}
 	register(a, operation{
 		id: "listUsers", method: http.MethodGet, path: "/users", scope: ScopeAdmin, tag: "users",
-		summary: "List the users in the password file", errors: failures,
+		summary: "List the users in the password file, or else those in the user database", errors: failures,
 	}, func(context.Context, *struct{}) (*body[userList], error) {
 		users, err := api.users()
 		return respond(userList{append([]User{}, users...)}), err
@@ -134,7 +135,7 @@ func (api *userAPI) register(a huma.API) {
 	}, api.deleteUser)
 	if extension, ok := api.userFile.(restext.Extension); ok {
 		extension.Register(restext.Host{
-			API: a, Audit: addAudit, SkipAudit: skipAudit, Problem: problemOf, Matches: etagMatches,
+			API: a, Handle: api.handle, Audit: addAudit, SkipAudit: skipAudit, Problem: problemOf, Matches: etagMatches,
 			Describe: func(id, method, path, summary string) huma.Operation {
 				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: "user-database"}).describe(a)
 			},

@@ -26,6 +26,7 @@ type emqxRule struct {
 	allow     bool
 	access    Access
 	who       func(r *Request) bool
+	whoTerm   any // the source of who
 	topics    []emqxTopic
 	all       bool     // it applies to every topic, including those that begin with $
 	addressed bool     // the who condition depends on the address
@@ -83,6 +84,7 @@ func (a *aclRule) parseTerm(term any) (err error) {
 	if e.who, err = e.parseWho(rest[0]); err != nil {
 		return err
 	}
+	e.whoTerm = rest[0]
 	a.indexBy(rest[0])
 	return errors.Join(e.parseAction(rest[1]), e.parseTopics(rest[2]))
 }

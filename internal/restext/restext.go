@@ -5,6 +5,7 @@ package restext
 import (
 	"context"
 	"log/slog"
+	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 )
@@ -14,6 +15,8 @@ type Host struct {
 	API huma.API
 	// Describe returns an operation that requires the admin scope. path is relative to /api/v1.
 	Describe func(id, method, path, summary string) huma.Operation
+	// Handle adds a route that requires the admin scope and is not in the OpenAPI document. pattern is as for http.ServeMux.
+	Handle func(pattern string, handler http.HandlerFunc)
 	// Audit adds attributes to the audit log line of a request, and SkipAudit omits that line.
 	Audit     func(ctx context.Context, attrs ...slog.Attr)
 	SkipAudit func(ctx context.Context)

@@ -2,18 +2,12 @@ package access
 
 import (
 	"bufio"
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
-	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // passwdFlags specify where a password comes from and how it is hashed.
@@ -57,7 +51,7 @@ func newPasswdAdd(std cli.Streams) *cobra.Command {
 			if err := passwd.ValidUsername(args[1]); err != nil {
 				return cli.WrongUsage(err)
 			}
-			password, err := f.password(std, "Password: ", true)
+			password, err := cli.ReadPassword(std, f.from, true)
 			if err != nil {
 				return err
 			}
@@ -116,7 +110,7 @@ func newPasswdVerify(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			password, err := f.password(std, "Password: ", false)
+			password, err := cli.ReadPassword(std, f.from, false)
 			if err != nil {
 				return err
 			}
@@ -162,68 +156,4 @@ func newPasswdList(std cli.Streams) *cobra.Command {
 			return out.Flush()
 		},
 	}
-}
-
-// password reads the password: from the file, from the terminal without
-// showing it, twice if it is new, or from standard input.
-func (f *passwdFlags) password(std cli.Streams, prompt string, isNew bool) ([]byte, error) {
-	if f.from != "" {
-		return ReadPasswordFile(f.from)
-	}
-	in, ok := std.Terminal()
-	if !ok {
-		return firstLine(std.In, "standard input")
-	}
-	if isNew {
-		return PromptNewPassword(std, in, prompt)
-	}
-	return promptPassword(std, in, prompt)
-}
-
-// ReadPasswordFile returns the password in the first line of a file.
-func ReadPasswordFile(file string) ([]byte, error) {
-	text, err := textfile.Read(file)
-	if err != nil {
-		return nil, fmt.Errorf("password file: %w", err)
-	}
-	return firstLine(bytes.NewReader(text), file)
-}
-
-// PromptNewPassword asks for a new password on a terminal, and for confirmation unless it is empty.
-func PromptNewPassword(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
-	password, err := promptPassword(std, in, prompt)
-	if err != nil || len(password) == 0 {
-		return password, err
-	}
-	again, err := promptPassword(std, in, "Confirm password: ")
-	if err == nil && !bytes.Equal(password, again) {
-		err = errors.New("the passwords do not match; nothing was changed")
-	}
-	return password, err
-}
-
-func promptPassword(std cli.Streams, in *os.File, prompt string) ([]byte, error) {
-	cli.Eprintf(std.Err, "%s", prompt)
-	password, err := term.ReadPassword(int(in.Fd()))
-	cli.Eprintf(std.Err, "\n")
-	if err != nil {
-		return nil, fmt.Errorf("read password: %w", err)
-	}
-	return password, nil
-}
-
-// firstLine reads a line without its line ending.
-func firstLine(from io.Reader, name string) ([]byte, error) {
-	line, err := bufio.NewReader(io.LimitReader(from, 1<<17)).ReadBytes('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("read password from %s: %w", name, err)
-	}
-	line = bytes.TrimRight(textfile.StripBOM(line), "\r\n")
-	if err := textfile.Check(line); err != nil {
-		return nil, fmt.Errorf("read password from %s: %w", name, err)
-	}
-	if len(line) == 0 {
-		return nil, fmt.Errorf("read password from %s: the first line is empty", name)
-	}
-	return line, nil
 }

@@ -131,6 +131,30 @@ var examples = map[string][]string{
 		"linnet trace --topic 'alarms/#' --payload --for 10m",
 	},
 	"changes": {"linnet changes --since 7d"},
+	"users": {
+		"linnet users --search sensor",
+		"linnet users add viewer --read-only --subscribe '#'",
+		"linnet users disable sensor1",
+	},
+	"users add": {
+		"linnet users add viewer --read-only --subscribe '#'",
+		"linnet users add sensor1 --generate-password --role device --expires 365d",
+	},
+	"users set":      {"linnet users set alice --add-role operator --read-only=false"},
+	"users add-rule": {"linnet users add-rule alice deny subscribe 'cameras/#'"},
+	"users import": {
+		"linnet users import devices.csv",
+		"linnet users import --format passwd /etc/mosquitto/passwd",
+		"linnet users import --format acl /etc/mosquitto/acl",
+	},
+	"groups": {
+		"linnet groups add staff --role operator",
+		"linnet users set alice --add-group staff",
+	},
+	"roles": {
+		"linnet roles add device --publish 'sensors/%u/#' --subscribe 'commands/%u/#'",
+		"linnet roles show device",
+	},
 	"passwd": {
 		"linnet passwd add users alice",
 		"linnet passwd list users",

@@ -60,7 +60,7 @@ var wrongCommands = []slip{
 	{"clients --data nowhere", "no broker is running with the data directory nowhere"},
 	{"mosquitto.conf", "linnet -c mosquitto.conf"},
 	{"/etc/linnet/linnet.yaml", "linnet -c /etc/linnet/linnet.yaml"},
-	{"users", "linnet passwd add FILE USER"},
+	{"users add alice --password secret", "prompts for the password"},
 	{"serve linnet.yaml", "linnet -c linnet.yaml"},
 	{"1884", "linnet -p 1884"},
 

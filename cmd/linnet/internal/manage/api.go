@@ -239,6 +239,19 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 // open sends a request and returns the body of a successful response, which the
 // caller closes.
 func (c *apiClient) open(ctx context.Context, method, path string, query url.Values, body io.Reader, kind string) (io.ReadCloser, error) {
+	header := http.Header{}
+	if body != http.NoBody {
+		header.Set("Content-Type", kind)
+	}
+	resp, err := c.send(ctx, method, path, query, body, header)
+	if err != nil {
+		return nil, err
+	}
+	return resp.Body, nil
+}
+
+// send is like open, with the headers of the request and of the response.
+func (c *apiClient) send(ctx context.Context, method, path string, query url.Values, body io.Reader, header http.Header) (*http.Response, error) {
 	if err := c.resolve(ctx); err != nil {
 		return nil, err
 	}
@@ -254,9 +267,7 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 	if err != nil {
 		return nil, cli.Usagef("%w", err)
 	}
-	if body != http.NoBody {
-		r.Header.Set("Content-Type", kind)
-	}
+	r.Header = header
 	if c.member != "" {
 		r.Header.Set(rest.MemberHeader, c.member)
 	}
@@ -273,7 +284,7 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 		c.changedMember = member
 	}
 	if resp.StatusCode < http.StatusMultipleChoices {
-		return resp.Body, nil
+		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }() // the response has the error to report
 	return nil, errorFrom(resp)

@@ -1,146 +1,125 @@
 package manage
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 )
 
 const userDatabasePath = "/user-database/"
 
-// databaseCommand is like apiCommand, and explains the error of a broker without a user database.
-func databaseCommand(use, short, long string, f *apiFlags, operands int, run apiRun) *cobra.Command {
-	return apiCommand(use, short, long, f, operands, operands, func(ctx context.Context, api *apiClient, args []string) error {
+// objectCommands creates the commands for the users, the groups or the roles of the user database.
+type objectCommands struct {
+	std  cli.Streams
+	kind userdb.Kind
+}
+
+func newUsers(std cli.Streams) *cobra.Command {
+	c := objectCommands{std, userdb.KindUser}
+	return c.root(c.addRule(), c.removeRule(), c.passwd(),
+		c.setDisabled("disable", "Disable a user and disconnect its clients", true), c.setDisabled("enable", "Enable a disabled user", false),
+		newImportUsers(std), newExportUsers(std), newDatabaseSettings(std))
+}
+
+func newGroups(std cli.Streams) *cobra.Command { return objectCommands{std, userdb.KindGroup}.root() }
+
+func newRoles(std cli.Streams) *cobra.Command {
+	c := objectCommands{std, userdb.KindRole}
+	return c.root(c.addRule(), c.removeRule())
+}
+
+func (c objectCommands) root(more ...*cobra.Command) *cobra.Command {
+	cmd := c.list(c.text("KINDs"), "Manage the KINDs of the user database")
+	cmd.AddCommand(append(more, c.list("list", "List the KINDs"), c.show(), c.add(), c.set(), c.remove())...)
+	return cmd
+}
+
+// text replaces KIND in a string.
+func (c objectCommands) text(s string) string { return strings.ReplaceAll(s, "KIND", string(c.kind)) }
+
+// command creates a command that requires all the arguments in use.
+func (c objectCommands) command(use, short, long string, f *apiFlags, run apiRun) *cobra.Command {
+	operands := strings.Count(use, " ")
+	return apiCommand(use, c.text(short), c.text(long), f, operands, operands, needsDatabase(func(ctx context.Context, api *apiClient, args []string) error {
+		if operands > 0 && args[0] == "" {
+			return cli.Usagef("the name of the %s is empty", c.kind)
+		}
+		return run(ctx, api, args)
+	}))
+}
+
+// needsDatabase explains the error of a broker without a user database.
+func needsDatabase(run apiRun) apiRun {
+	return func(ctx context.Context, api *apiClient, args []string) error {
 		err := run(ctx, api, args)
 		if e, ok := errors.AsType[*apiError](err); ok && strings.HasPrefix(e.text, "unknown path") {
 			return errors.New("the broker has no user database; set access.user_database to true, or use linnet passwd for a password file")
 		}
 		return err
-	})
-}
-
-func newUsers(std cli.Streams) *cobra.Command {
-	cmd := newDatabaseObjects(std, "user")
-	cmd.AddCommand(newImportUsers(std), newExportUsers(std))
-	return cmd
-}
-
-// newDatabaseObjects creates the commands for users, groups or roles.
-func newDatabaseObjects(std cli.Streams, kind string) *cobra.Command {
-	one := func(name string) string { return userDatabasePath + kind + "s/" + url.PathEscape(name) }
-	cmd := newListObjects(std, kind, kind+"s", "Manage the "+kind+"s of the user database")
-	cmd.AddCommand(newListObjects(std, kind, "list", "List the "+kind+"s"),
-		databaseCommand("show NAME", "Print a "+kind+" as JSON", "", &apiFlags{}, 1, func(ctx context.Context, api *apiClient, args []string) error {
-			var object json.RawMessage
-			if err := api.call(ctx, http.MethodGet, one(args[0]), nil, nil, &object); err != nil {
-				return err
-			}
-			return printJSON(std.Out, object)
-		}),
-		databaseCommand("set NAME", "Add or replace a "+kind+", from JSON on standard input", "", &apiFlags{}, 1, func(ctx context.Context, api *apiClient, args []string) error {
-			body, err := api.open(ctx, http.MethodPut, one(args[0]), nil, std.In, "application/json")
-			if err != nil {
-				return err
-			}
-			return body.Close()
-		}),
-		databaseCommand("delete NAME", "Delete a "+kind, "", &apiFlags{}, 1, func(ctx context.Context, api *apiClient, args []string) error {
-			return api.call(ctx, http.MethodDelete, one(args[0]), nil, nil, nil)
-		}))
-	return cmd
-}
-
-// databaseObject has the fields of a user, group or role that a list shows.
-type databaseObject struct {
-	Name, Username string
-	Disabled       bool
-	ReadOnly       bool `json:"read_only"`
-	Rules          []json.RawMessage
-	Roles, Groups  []struct{ Name string }
-}
-
-func linkNames(links []struct{ Name string }) string {
-	names := make([]string, len(links))
-	for i, l := range links {
-		names[i] = l.Name
 	}
-	return strings.Join(names, ", ")
 }
 
-func newListObjects(std cli.Streams, kind, use, short string) *cobra.Command {
-	f, search, limit := &apiFlags{}, "", 0
-	header := map[string][]string{
-		"user": {"NAME", "RULES", "ROLES", "GROUPS", "DISABLED", "READ-ONLY"}, "group": {"NAME", "ROLES"}, "role": {"NAME", "RULES"},
-	}[kind]
-	cmd := databaseCommand(use, short, "", f, 0, func(ctx context.Context, api *apiClient, _ []string) error {
-		p := pages{path: userDatabasePath + kind + "s", key: "items", query: url.Values{}, limit: limit}
-		set(p.query, "search", search)
-		return printPages(ctx, api, std, p, newTable(std.Out, f.json, header...), func(o *databaseObject) []string {
-			if kind == "group" {
-				return []string{o.Name, linkNames(o.Roles)}
-			}
-			return []string{
-				o.Name + o.Username, digits(len(o.Rules)), linkNames(o.Roles), linkNames(o.Groups), strconv.FormatBool(o.Disabled), strconv.FormatBool(o.ReadOnly),
-			}[:len(header)]
-		})
-	})
-	cmd.Flags().StringVar(&search, "search", "", "list only the names that contain this `string`")
-	limitFlag(cmd, &limit)
-	return cmd
+func (c objectCommands) listPath() string { return userDatabasePath + c.text("KINDs") }
+
+// path also escapes periods, so that the names . and .. are not taken for directories.
+func (c objectCommands) path(name string) string {
+	return c.listPath() + "/" + strings.ReplaceAll(url.PathEscape(name), ".", "%2E")
 }
 
-func newImportUsers(std cli.Streams) *cobra.Command {
-	return databaseCommand("import FILE", "Import users, groups and roles from JSON Lines, or users from CSV",
-		"Add or replace the objects in a file, which is CSV if its name ends in .csv, and\n"+
-			"otherwise JSON Lines. If a line is invalid, nothing is imported.", &apiFlags{}, 1,
-		func(ctx context.Context, api *apiClient, args []string) error {
-			file, err := os.Open(args[0])
-			if err != nil {
-				return err
-			}
-			defer func() { _ = file.Close() }() // read-only, so the error does not matter
-			kind := "application/x-ndjson"
-			if strings.HasSuffix(strings.ToLower(args[0]), ".csv") {
-				kind = "text/csv"
-			}
-			progress := std.StartProgress("importing")
-			defer progress.Stop()
-			body, err := api.open(ctx, http.MethodPost, userDatabasePath+"import", nil, progress.CountReads(file), kind)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = body.Close() }() // as above
-			var done struct {
-				Created, Replaced struct{ Users, Groups, Roles int }
-			}
-			if err := json.NewDecoder(body).Decode(&done); err != nil {
-				return err
-			}
-			c, r := done.Created, done.Replaced
-			return progress.Print(fmt.Sprintf("imported %s, %s and %s (%d replaced)\n",
-				plural(c.Users+r.Users, "user"), plural(c.Groups+r.Groups, "group"), plural(c.Roles+r.Roles, "role"), r.Users+r.Groups+r.Roles))
-		})
+// report confirms a change.
+func (c objectCommands) report(f *apiFlags, name, what string) error {
+	if f.json {
+		return nil
+	}
+	return c.std.Print(fmt.Sprintf("%s %s %s\n", c.kind, printable(name), what))
 }
 
-func newExportUsers(std cli.Streams) *cobra.Command {
-	return databaseCommand("export", "Print the user database as JSON Lines, including password hashes", "", &apiFlags{}, 0,
-		func(ctx context.Context, api *apiClient, _ []string) error {
-			body, err := api.open(ctx, http.MethodGet, userDatabasePath+"export", nil, http.NoBody, "")
-			if err != nil {
-				return err
-			}
-			_, err = io.Copy(std.Out, body)
-			return errors.Join(err, body.Close())
-		})
+// databaseObject is a user, group or role. The fields that its kind lacks are empty.
+type databaseObject struct {
+	userdb.User
+	Username      string `json:"username,omitempty"`
+	Name          string `json:"name,omitempty"`
+	Password      string `json:"password,omitempty"`
+	HasPassword   bool   `json:"has_password,omitempty"`
+	DenyWildcards bool   `json:"deny_wildcards,omitempty"`
+}
+
+func (o *databaseObject) name() string { return cmp.Or(o.Username, o.Name) }
+
+// editResource reads a resource, changes it and writes it back. That fails if someone else has changed it meanwhile.
+func editResource[T any](ctx context.Context, api *apiClient, path string, change func(*T) error) error {
+	reading, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	read, err := api.send(reading, http.MethodGet, path, nil, http.NoBody, http.Header{})
+	if err != nil {
+		return err
+	}
+	value, decoder := new(T), json.NewDecoder(read.Body)
+	decoder.DisallowUnknownFields() // writing back would delete them
+	if err := errors.Join(decoder.Decode(value), read.Body.Close()); err != nil {
+		return fmt.Errorf("invalid response from %s: %w; use the same release of linnet as the broker", api.base, err)
+	}
+	if err := change(value); err != nil {
+		return err
+	}
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	written, err := api.send(ctx, http.MethodPut, path, nil, bytes.NewReader(text), http.Header{"Content-Type": {"application/json"}, "If-Match": {read.Header.Get("ETag")}})
+	if err != nil {
+		return err
+	}
+	return written.Body.Close()
 }

@@ -35,8 +35,8 @@ type emqxImporter struct {
 	errs           []error
 }
 
-// importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
-func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config, error) {
+// readEMQX reads the files that describe an EMQX node, and the environment.
+func readEMQX(files []emqxFile, environ []string, dir string) (*emqxImporter, error) {
 	im := &emqxImporter{
 		importer: newImporter(EMQX, "the environment"), dir: dir,
 		variables: map[string]string{}, tables: map[string][]erlang.Tuple{}, used: map[*hocon.Node]bool{},
@@ -54,6 +54,15 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 	}
 	if im.root.Get("listener") != nil || im.root.Get("allow_anonymous") != nil {
 		return nil, errEMQX4(im.File)
+	}
+	return im, nil
+}
+
+// importEMQX returns the equivalent of the files that describe an EMQX node, and of the environment.
+func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config, error) {
+	im, err := readEMQX(files, environ, dir)
+	if err != nil {
+		return nil, err
 	}
 	for _, step := range []func(){im.authentication, im.extensions, im.bans, im.listeners, im.authorization, im.reportProxies, im.limits, im.clients, im.rules, im.reportIgnoredVariables, im.reportUnread} {
 		step()

@@ -192,6 +192,10 @@ func (im *emqxImporter) superusers() string {
 			"name. Add ACL rules for them to the acl_file.", len(names), names[0])
 		return ""
 	}
+	return superuserRules(names)
+}
+
+func superuserRules(names []string) string {
 	var b strings.Builder
 	for _, name := range names {
 		fmt.Fprintf(&b, "{allow, {username, %s}, all, all}.\n", erlang.Format(name))

@@ -61,21 +61,9 @@ func (im *emqxImporter) builtInUsers(n *hocon.Node) error {
 	if err != nil {
 		return err
 	}
-	users, err := im.bootstrapUsers(n)
+	users, exported, err := im.readUsers(n)
 	if err != nil {
 		return err
-	}
-	records, exported := im.tables["emqx_authn_mnesia"]
-	for _, r := range records {
-		if len(r) < 5 {
-			return errors.New("the export contains users in an unknown format")
-		}
-		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // other groups belong to listeners and gateways
-			users[textOf(name[0])] = emqxUser{hash: textOf(r[2]), salt: textOf(r[3]), super: r[4] == erlang.Atom("true")}
-		}
-	}
-	if !exported && len(users) == 0 {
-		return errors.New("its users are not in any of the given files; " + exportHint)
 	}
 	if by := n.Get("user_id_type"); im.choice(by, "username", "clientid") == "clientid" {
 		im.authn.byClientID = by
@@ -84,6 +72,26 @@ func (im *emqxImporter) builtInUsers(n *hocon.Node) error {
 		err = fmt.Errorf("%w: the users in its bootstrap_file, with their initial passwords. To include later changes, %s", errPartialImport, exportHint)
 	}
 	return err
+}
+
+// readUsers returns the users of the bootstrap file and of the export, and whether there is an export.
+func (im *emqxImporter) readUsers(n *hocon.Node) (users map[string]emqxUser, exported bool, err error) {
+	if users, err = im.bootstrapUsers(n); err != nil {
+		return nil, false, err
+	}
+	records, exported := im.tables["emqx_authn_mnesia"]
+	for _, r := range records {
+		if len(r) < 5 {
+			return nil, false, errors.New("the export contains users in an unknown format")
+		}
+		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // other groups belong to listeners and gateways
+			users[textOf(name[0])] = emqxUser{hash: textOf(r[2]), salt: textOf(r[3]), super: r[4] == erlang.Atom("true")}
+		}
+	}
+	if !exported && len(users) == 0 {
+		return nil, false, errors.New("its users are not in any of the given files; " + exportHint)
+	}
+	return users, exported, nil
 }
 
 func textOf(term any) string {

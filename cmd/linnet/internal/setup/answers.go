@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 )
 
@@ -58,9 +57,9 @@ func (s *setup) ask(given func(flag string) bool) error {
 	password, err := []byte(nil), error(nil)
 	switch {
 	case s.passwordFile != "":
-		password, err = access.ReadPasswordFile(s.passwordFile)
+		password, err = cli.ReadPasswordFile(s.passwordFile)
 	case interactive:
-		password, err = access.PromptNewPassword(s.std, in, "Password for "+s.user+" (hidden) [generate one]: ")
+		password, err = cli.PromptNewPassword(s.std, in, "Password for "+s.user+" (hidden) [generate one]: ")
 	}
 	s.password = string(password)
 	return err

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -14,30 +16,42 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
+const (
+	maximumObject = 16 << 20    // bytes in a request, or in a line of an import
+	stallTimeout  = time.Minute // for a request's body, each read of an import, and each write of an export
+)
+
 // API is a restext.Extension for a database.
 type API struct{ DB *userdb.DB }
 
 // routes holds what the operations share.
 type routes struct {
 	restext.Host
-	db *userdb.DB
+	db        *userdb.DB
+	importing atomic.Pointer[importer] // nil unless an import is running
 }
 
-// Register adds the operations under /api/v1/user-database.
+// Register adds the operations under /api/v1/user-database, and comqtt's under /api/v1/auth.
 func (a API) Register(host restext.Host) {
-	r := &routes{host, a.DB}
+	r := &routes{Host: host, db: a.DB}
 	r.users().register(r)
 	r.groups().register(r)
 	r.roles().register(r)
 	huma.Register(r.API, r.operation("getDatabaseSettings", http.MethodGet, "/settings", "Get the settings"), r.getSettings)
 	huma.Register(r.API, r.operation("putDatabaseSettings", http.MethodPut, "/settings", "Replace the settings"), r.putSettings)
 	huma.Register(r.API, r.operation("testDatabaseAccess", http.MethodPost, "/test", "Test a request, optionally with unsaved changes"), r.test)
-	r.registerBulk()
+	r.registerImport()
+	r.registerExport()
+	r.registerComqtt()
 }
 
 func (r *routes) operation(id, method, path, summary string) huma.Operation {
 	op := r.Describe(id, method, "/user-database"+path, summary)
-	op.Errors = append(op.Errors, http.StatusNotFound, http.StatusConflict, http.StatusPreconditionFailed, http.StatusServiceUnavailable)
+	op.Errors = append(op.Errors, http.StatusNotFound, http.StatusServiceUnavailable)
+	if method != http.MethodGet {
+		op.Errors = append(op.Errors, http.StatusBadRequest, http.StatusConflict, http.StatusPreconditionFailed, http.StatusUnsupportedMediaType)
+		op.MaxBodyBytes, op.BodyReadTimeout = maximumObject, stallTimeout
+	}
 	return op
 }
 
@@ -111,7 +125,7 @@ func (r *routes) test(ctx context.Context, in *struct{ Body testRequest }) (*str
 			if e.User != nil {
 				e.User.Password = "" // it does not affect the result, so do not hash it
 			}
-			if err := e.put(tx); err != nil {
+			if err := e.write(tx.Put); err != nil {
 				return err
 			}
 		}

@@ -136,6 +136,11 @@ func (r *routes) checkVersion(header string, version uint64) error {
 	return nil
 }
 
+// nameAttr names an object in the audit log.
+func nameAttr(name string) slog.Attr {
+	return slog.String("name", textfile.Excerpt(name, userdb.MaximumName))
+}
+
 // auditText returns the beginning of an object's JSON.
 func auditText(v any) string {
 	text, err := json.Marshal(v)
@@ -175,6 +180,7 @@ func (c *collection[T, V]) register(r *routes) {
 		func(ctx context.Context, in *putInput[V]) (*struct{}, error) { return nil, c.put(ctx, r, in) })
 	huma.Register(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
 		func(ctx context.Context, in *deleteInput) (*struct{}, error) {
+			r.Audit(ctx, nameAttr(in.Name))
 			return nil, r.update(ctx, func(tx *userdb.Tx) error {
 				if _, err := c.current(r, in.Name, in.IfMatch); err != nil {
 					return err
@@ -205,7 +211,8 @@ func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], er
 func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, error) {
 	o, err := c.parse(v)
 	if err == nil {
-		r.Audit(ctx, slog.String("content", auditText(c.view(o))))
+		name, _ := c.identify(o)
+		r.Audit(ctx, nameAttr(name), slog.String("content", auditText(c.view(o))))
 	}
 	return o, err
 }

@@ -79,11 +79,14 @@ func (tx *Tx) Role(name string) (*Role, error) {
 func (tx *Tx) Settings() (*Settings, error) { return fetch(tx.get, settingsKey, (*record).settings) }
 
 // Create is like Put, but returns ErrExists if there is an object with the same name.
-func (tx *Tx) Create(o Object) error { return tx.put(o, true) }
+func (tx *Tx) Create(o Object) error { return tx.put(o, create) }
 
 // Put creates or replaces an object, and sets its Version. If that was not zero, the stored object must have
 // the same one; otherwise the error is ErrChanged. The roles and groups that the object links to must exist.
-func (tx *Tx) Put(o Object) error { return tx.put(o, false) }
+func (tx *Tx) Put(o Object) error { return tx.put(o, replace) }
+
+// PutOnce is like Put, but fails if the transaction has already written the object.
+func (tx *Tx) PutOnce(o Object) error { return tx.put(o, replaceOnce) }
 
 // Delete deletes an object, or returns ErrNotFound. A role or group disappears from everything that links to
 // it, at a cost that does not depend on how many objects do. Their versions stay the same. An import cannot
@@ -132,7 +135,16 @@ func (tx *Tx) get(key string) ([]byte, error) {
 	return tx.base(key)
 }
 
-func (tx *Tx) put(o Object, create bool) error {
+// putMode specifies what put does if the object exists.
+type putMode byte
+
+const (
+	create putMode = iota
+	replace
+	replaceOnce
+)
+
+func (tx *Tx) put(o Object, mode putMode) error {
 	key, r := o.record()
 	current, err := tx.get(key)
 	if err != nil {
@@ -143,9 +155,11 @@ func (tx *Tx) put(o Object, create bool) error {
 		version = max(version, initialVersion)
 	}
 	switch expected := *o.version(); {
-	case create && version != 0:
+	case mode == create && version != 0:
 		return fmt.Errorf("%s %w", describe(key), ErrExists)
-	case !create && expected != 0 && expected != version:
+	case mode == replaceOnce && version == tx.version:
+		return fmt.Errorf("%s appears more than once; remove the duplicate", describe(key))
+	case mode != create && expected != 0 && expected != version:
 		return fmt.Errorf("%s %w; read it again", describe(key), ErrChanged)
 	}
 	if err := tx.store(key, current, r); err != nil {

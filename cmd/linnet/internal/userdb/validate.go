@@ -14,6 +14,12 @@ func invalid(field, format string, args ...any) *InvalidError {
 	return &InvalidError{Field: field, Reason: fmt.Sprintf(format, args...)}
 }
 
+// Validate checks an object as Tx.Put does, except that the targets of its links need not exist.
+func Validate(o Object) error {
+	key, r := o.record()
+	return r.validate(key)
+}
+
 // validate checks everything about a record except that the targets of its links exist.
 func (r *record) validate(key string) error {
 	nameField := "name"

@@ -1,0 +1,160 @@
+package userapi
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/internal/textfile"
+)
+
+// entry is a line of an import or export. Exactly one field is set.
+type entry struct {
+	Role     *userdb.Role     `json:"role,omitempty"`
+	Group    *userdb.Group    `json:"group,omitempty"`
+	Settings *userdb.Settings `json:"settings,omitempty"`
+	User     *account         `json:"user,omitempty"`
+}
+
+// write passes the entry's object to put, with its password hashed.
+func (e *entry) write(put func(userdb.Object) error) error {
+	var objects []userdb.Object
+	if e.Role != nil {
+		objects = append(objects, e.Role)
+	}
+	if e.Group != nil {
+		objects = append(objects, e.Group)
+	}
+	if e.Settings != nil {
+		objects = append(objects, e.Settings)
+	}
+	if e.User != nil {
+		if err := e.User.hash(); err != nil {
+			return err
+		}
+		objects = append(objects, &e.User.User)
+	}
+	if len(objects) != 1 {
+		return errors.New("expected exactly one of user, group, role and settings")
+	}
+	return put(objects[0])
+}
+
+func entryOf(o userdb.Object) (e entry) {
+	switch o := o.(type) {
+	case *userdb.Role:
+		e.Role = o
+	case *userdb.Group:
+		e.Group = o
+	case *userdb.Settings:
+		e.Settings = o
+	case *userdb.User:
+		e.User = &account{User: *o}
+	}
+	return e
+}
+
+// readJSONLines imports one object from each line.
+func (im *importer) readJSONLines(body *bufio.Reader) error {
+	lines, n := bufio.NewScanner(body), 1
+	lines.Buffer(nil, maximumObject)
+	for ; lines.Scan(); n++ {
+		if err := im.readLine(bytes.TrimSpace(lines.Bytes())); err != nil {
+			return fmt.Errorf("line %d: %w", n, err)
+		}
+	}
+	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		return fmt.Errorf("line %d: longer than %d MiB; put each object on its own line", n, maximumObject>>20)
+	case err != nil:
+		return fmt.Errorf("line %d: %w", n, err)
+	}
+	return nil
+}
+
+func (im *importer) readLine(line []byte) error {
+	if len(line) == 0 {
+		return nil
+	}
+	if err := textfile.Check(line); err != nil {
+		return err
+	}
+	e, err := decodeEntry(line)
+	if err == nil && im.merge {
+		e, err = im.merged(e, line)
+	}
+	if err != nil {
+		return err
+	}
+	return im.put(e)
+}
+
+func decodeEntry(line []byte) (*entry, error) {
+	e, decoder := new(entry), json.NewDecoder(bytes.NewReader(line))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(e)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return nil, fmt.Errorf("%s: unexpected %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value)
+	}
+	switch _, badTime := errors.AsType[*time.ParseError](err); {
+	case badTime || err != nil && strings.HasPrefix(err.Error(), "Time."): // the error for a value that is not a string has no type
+		return nil, fmt.Errorf("expires: %w", errTime)
+	case err != nil:
+		return nil, fmt.Errorf(`%s; expected JSON Lines such as {"user":{"username":"ann"}}`, strings.TrimPrefix(err.Error(), "json: "))
+	case decoder.InputOffset() != int64(len(line)):
+		return nil, errors.New("unexpected text after the object; put each object on its own line")
+	}
+	return e, nil
+}
+
+// merged returns the stored object with the fields of line, which e was decoded from.
+func (im *importer) merged(e *entry, line []byte) (*entry, error) {
+	stored, err := e.stored(im.tx)
+	if errors.Is(err, userdb.ErrNotFound) {
+		return e, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if u, ok := stored.(*userdb.User); ok && e.User.Password != "" {
+		u.PasswordHash = ""
+	}
+	var all, given map[string]map[string]json.RawMessage
+	text, err := json.Marshal(entryOf(stored))
+	if err := errors.Join(err, json.Unmarshal(text, &all), json.Unmarshal(line, &given)); err != nil {
+		return nil, err
+	}
+	for kind, fields := range given {
+		kind = strings.ToLower(kind) // encoding/json ignores case
+		if all[kind] == nil {
+			all[kind] = maps.Clone(fields)
+		}
+		for name, value := range fields {
+			all[kind][strings.ToLower(name)] = value
+		}
+	}
+	if text, err = json.Marshal(all); err != nil {
+		return nil, err
+	}
+	return decodeEntry(text)
+}
+
+// stored returns the object that the entry replaces, or userdb.ErrNotFound.
+func (e *entry) stored(tx *userdb.Tx) (userdb.Object, error) {
+	switch {
+	case e.User != nil:
+		return tx.User(e.User.Name)
+	case e.Group != nil:
+		return tx.Group(e.Group.Name)
+	case e.Role != nil:
+		return tx.Role(e.Role.Name)
+	case e.Settings != nil:
+		return tx.Settings()
+	}
+	return nil, userdb.ErrNotFound
+}
