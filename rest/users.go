@@ -3,7 +3,6 @@ package rest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -196,10 +195,7 @@ func (api *userAPI) set(ctx context.Context, name, password string, readOnly boo
 		return api.userFile.Set(name, password)
 	}
 	addAudit(ctx, slog.Bool("read_only", true))
-	if setter, ok := api.userFile.(restext.ReadOnlySetter); ok {
-		return setter.SetReadOnly(name, password)
-	}
-	return false, errors.New("this server does not support read_only")
+	return restext.SetReadOnly(api.userFile, name, password)
 }
 
 func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {

@@ -4,6 +4,7 @@ package restext
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 
@@ -33,3 +34,14 @@ type Extension interface{ Register(Host) }
 type ReadOnlySetter interface {
 	SetReadOnly(username, password string) (replaced bool, err error)
 }
+
+// SetReadOnly calls that method of a rest.UserFile, or fails if it has none.
+func SetReadOnly(users any, username, password string) (replaced bool, err error) {
+	if setter, ok := users.(ReadOnlySetter); ok {
+		return setter.SetReadOnly(username, password)
+	}
+	return false, errors.New("this server does not support read_only")
+}
+
+// Stored marks a rest.UserFile whose users are in the store, so that a cluster has no file to replicate.
+type Stored interface{ InStore() }

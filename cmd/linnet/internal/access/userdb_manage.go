@@ -19,6 +19,9 @@ type builtInUsers struct{ db *userdb.DB }
 // Register adds the operations that are specific to the database.
 func (d builtInUsers) Register(host restext.Host) { userapi.API{DB: d.db}.Register(host) }
 
+// InStore implements restext.Stored.
+func (builtInUsers) InStore() {}
+
 // fileAndDatabase serves names and passwords from the password file, and adds the operations of the database.
 type fileAndDatabase struct {
 	rest.UserFile

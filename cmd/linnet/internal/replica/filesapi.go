@@ -2,6 +2,7 @@ package replica
 
 import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -15,7 +16,7 @@ func (c *Files) Manage(o *rest.Options) {
 	}
 	o.Keys.Share(func() error { return c.upload(datadir.KeysFile, true) })
 	o.Bans = sharedBans{o.Bans, c}
-	if o.UserFile != nil {
+	if _, inStore := o.UserFile.(restext.Stored); o.UserFile != nil && !inStore {
 		o.UserFile = sharedUsers{o.UserFile, c}
 	}
 }
@@ -53,6 +54,21 @@ func (u sharedUsers) Set(username, password string) (replaced bool, err error) {
 		return replaced, err
 	}
 	return replaced, u.files.upload(usersFile, true)
+}
+
+// SetReadOnly is like Set, and also prohibits the user from publishing.
+func (u sharedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
+	if replaced, err = restext.SetReadOnly(u.UserFile, username, password); err != nil {
+		return replaced, err
+	}
+	return replaced, u.files.upload(usersFile, true)
+}
+
+// Register adds the operations of the user database, if there is one besides the file.
+func (u sharedUsers) Register(host restext.Host) {
+	if extension, ok := u.UserFile.(restext.Extension); ok {
+		extension.Register(host)
+	}
 }
 
 // Delete removes a user everywhere.

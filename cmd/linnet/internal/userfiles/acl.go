@@ -93,7 +93,7 @@ func (im *Import) noteDifferences(all []auth.ACLEntry, defaults userdb.Defaults)
 func (im *Import) expandAllTopics(all []auth.ACLEntry) (expanded []auth.ACLEntry) {
 	filters := []string{"#", "$SYS/#"}
 	for _, e := range all {
-		if root, _, _ := strings.Cut(e.Filter, "/"); strings.HasPrefix(root, "$") {
+		if root, _, _ := strings.Cut(e.Filter, "/"); strings.HasPrefix(root, "$") { //arch:ok it builds a filter, and matches nothing
 			filters = append(filters, root+"/#")
 		}
 	}
