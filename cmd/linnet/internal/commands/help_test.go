@@ -45,7 +45,7 @@ func TestTopLevelCommandsHaveGroupAndExample(t *testing.T) {
 			t.Errorf("the help of %s has no example, or shows a zero default:\n%s", cmd.Name(), text)
 		}
 	}
-	if !strings.Contains(help, "\nSecurity:\n  passwd ") || strings.Contains(help, "--worker") {
+	if !strings.Contains(help, "\nSecurity:\n  users ") || strings.Contains(help, "--worker") {
 		t.Errorf("want groups and no --worker:\n%s", help)
 	}
 }

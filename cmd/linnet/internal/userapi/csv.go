@@ -60,6 +60,7 @@ func (im *importer) readCSV(body *bufio.Reader) error {
 	start, _, _ = bytes.Cut(bytes.TrimLeft(start, "\r\n"), []byte("\n"))
 	if i := bytes.IndexAny(start, ",;\t"); i >= 0 {
 		rows.Comma = rune(start[i])
+		rows.TrimLeadingSpace = rows.Comma != '\t' && bytes.HasPrefix(start[i+1:], []byte(" ")) // as in the header
 	}
 	var header []column
 	for line := 0; ; {

@@ -68,7 +68,7 @@ func TestCSVAsSaved(t *testing.T) {
 	a := newTestAPI(t)
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String("username\tread_only\r\nzoë\ttrue\r\n")
 	must(t, err)
-	for _, file := range []string{wide, "\ufeffUsername;Read only;\r\n;;\r\nzoë;TRUE;\r\n", "sep=;\nread-only;username\nyes;\"zoë\""} {
+	for _, file := range []string{wide, "read_only, username\n1, zoë", "\ufeffUsername;Read only;\r\n;;\r\nzoë;TRUE;\r\n", "sep=;\nread-only;username\nyes;\"zoë\""} {
 		a.expect("POST import", csvType, file, 200, `"created":{"users":1`)
 		a.get("users", `[{"username":"zoë","read_only":true}]`)
 		a.expect("DELETE users/zo%C3%AB", "", "", 204, "")

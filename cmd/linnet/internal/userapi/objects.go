@@ -159,7 +159,7 @@ func (c *collection[T, V]) register(r *routes) {
 			p, err := c.page(ctx, in)
 			return &struct{ Body page[V] }{p}, r.problem(err)
 		})
-	huma.Register(r.API, r.operation("get"+id, http.MethodGet, one, "Get a "+kind),
+	registerNamed(r.API, r.operation("get"+id, http.MethodGet, one, "Get a "+kind),
 		func(_ context.Context, in *getInput) (*tagged[V], error) {
 			o, err := c.get(in.Name)
 			if err != nil {
@@ -176,9 +176,9 @@ func (c *collection[T, V]) register(r *routes) {
 			}
 			return nil, r.update(ctx, func(tx *userdb.Tx) error { return tx.Create(c.merge(o, nil)) })
 		})
-	huma.Register(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
+	registerNamed(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
 		func(ctx context.Context, in *putInput[V]) (*struct{}, error) { return nil, c.put(ctx, r, in) })
-	huma.Register(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
+	registerNamed(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
 		func(ctx context.Context, in *deleteInput) (*struct{}, error) {
 			r.Audit(ctx, nameAttr(in.Name))
 			return nil, r.update(ctx, func(tx *userdb.Tx) error {
@@ -188,6 +188,14 @@ func (c *collection[T, V]) register(r *routes) {
 				return tx.Delete(c.kind, in.Name)
 			})
 		})
+}
+
+// registerNamed registers an operation whose path ends with {name}. http.ServeMux takes the name "/" for a trailing
+// slash even if it is encoded, so that needs a second route.
+func registerNamed[I, O any](api huma.API, op huma.Operation, handle func(context.Context, *I) (*O, error)) {
+	huma.Register(api, op, handle)
+	op.Path, op.Hidden = strings.TrimSuffix(op.Path, "}")+"...}", true
+	huma.Register(api, op, handle)
 }
 
 func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], error) {
