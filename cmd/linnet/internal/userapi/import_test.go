@@ -30,9 +30,9 @@ func TestInvalidImport(t *testing.T) {
 			ann + `{"user":{"username":"b","expires":5}}`:            "line 2: expires",
 			ann + `{"user":{"username":"b","role":"x"}}`:             `line 2: unknown field \"role\"`,
 			ann + `{"role":{"name":"r","rules":[{"action":"all"}]}}`: "line 2: rules[0].topic",
-			ann + "\n{}": "line 3: expected exactly one",
-			ann + "{}{}": "line 2: unexpected text",
-			ann + strings.Repeat("x", maximumObject+1): "line 2: longer than 16 MiB",
+			ann + "\n{}":                      "line 3: expected exactly one",
+			ann + "{}{}":                      "line 2: unexpected text",
+			ann + strings.Repeat("x", 17<<20): "line 2: longer than 16 MiB",
 		},
 		csvType: {
 			"\n":                                         "the file is empty",

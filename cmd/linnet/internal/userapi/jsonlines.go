@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"strings"
 	"time"
@@ -62,20 +63,23 @@ func entryOf(o userdb.Object) (e entry) {
 
 // readJSONLines imports one object from each line.
 func (im *importer) readJSONLines(body *bufio.Reader) error {
-	lines, n := bufio.NewScanner(body), 1
-	lines.Buffer(nil, maximumObject)
-	for ; lines.Scan(); n++ {
-		if err := im.readLine(bytes.TrimSpace(lines.Bytes())); err != nil {
+	limited := &io.LimitedReader{R: body}
+	lines := bufio.NewReader(limited) // a Scanner would search a long line again after each read
+	for n := 1; ; n++ {
+		limited.N = maximumObject
+		line, err := lines.ReadBytes('\n')
+		last := errors.Is(err, io.EOF)
+		if limited.N == 0 {
+			err = fmt.Errorf("longer than %d MiB; put each object on its own line", maximumObject>>20)
+		} else if err == nil || last {
+			err = im.readLine(bytes.TrimSpace(line))
+		}
+		if err != nil {
 			return fmt.Errorf("line %d: %w", n, err)
+		} else if last {
+			return nil
 		}
 	}
-	switch err := lines.Err(); {
-	case errors.Is(err, bufio.ErrTooLong):
-		return fmt.Errorf("line %d: longer than %d MiB; put each object on its own line", n, maximumObject>>20)
-	case err != nil:
-		return fmt.Errorf("line %d: %w", n, err)
-	}
-	return nil
 }
 
 func (im *importer) readLine(line []byte) error {
