@@ -110,6 +110,7 @@ acceptance: ## long random runs, bridges to real servers that are killed under l
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore' -v $(GOTESTFLAGS) ./mqtt
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestCluster -v $(GOTESTFLAGS) ./test/crash
+	$(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge
 	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailoverWithHistory|TestFormatRises' -v $(GOTESTFLAGS) ./test/crash ./test/released
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRefusedOverKills -v $(GOTESTFLAGS) ./hooks/bridge/rabbitmq
 	GO=$(GO) scripts/acceptance-openapi.sh

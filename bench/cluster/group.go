@@ -88,9 +88,9 @@ func (g *group) checkRunning() error {
 	return nil
 }
 
-// findLeader moves the node that has logged "ready" to the front, or returns an error if none has.
+// findLeader moves the data node that has logged "ready" to the front, or returns an error if none has.
 func (g *group) findLeader() error {
-	for i, m := range g.nodes {
+	for i, m := range g.nodes[:len(g.nodes)-g.edges] {
 		select {
 		case <-m.Ready():
 			g.nodes[0], g.nodes[i] = g.nodes[i], g.nodes[0]

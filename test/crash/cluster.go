@@ -107,7 +107,7 @@ func (c *Cluster) prepare() error {
 		}}
 		m.onLog = func(message string) {
 			switch message {
-			case "this node is the cluster leader":
+			case "this node is the cluster leader", "this machine leads the cluster": // the latter is from release 0.3.0
 				c.leader.Store(int32(i))
 			case "this node has caught up with the cluster":
 				m.blank.Store(false)

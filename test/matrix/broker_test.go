@@ -135,26 +135,32 @@ func (b *broker) start() {
 	if _, err := b.process.Start(b.t.Context()); err != nil {
 		b.t.Fatal(err)
 	}
-	b.urls = map[string]string{}
-	for line := range strings.Lines(b.process.Log()) {
-		var ready struct {
-			URLs  []string
-			Admin string
-		}
-		_ = json.Unmarshal([]byte(line), &ready) // the first line may be cut off
-		b.admin = cmp.Or(strings.TrimSuffix(ready.Admin, "/"), b.admin)
-		for _, text := range ready.URLs {
-			if u, err := url.Parse(text); err == nil {
-				b.urls[u.Scheme] = text
-			}
-		}
-	}
+	b.urls, b.admin = loggedURLs(b.process.Log())
 	maps.Copy(b.urls, b.edgeURLs)
 	secret, err := os.ReadFile(filepath.Join(b.process.Dir, "admin-secret"))
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	b.secret = strings.TrimSpace(string(secret))
+}
+
+// loggedURLs returns the URLs of the listeners, by scheme, and that of the management API.
+func loggedURLs(log string) (urls map[string]string, admin string) {
+	urls = map[string]string{}
+	for line := range strings.Lines(log) {
+		var ready struct {
+			URLs  []string
+			Admin string
+		}
+		_ = json.Unmarshal([]byte(line), &ready) // the first line may be cut off
+		admin = cmp.Or(strings.TrimSuffix(ready.Admin, "/"), admin)
+		for _, text := range ready.URLs {
+			if u, err := url.Parse(text); err == nil {
+				urls[u.Scheme] = text
+			}
+		}
+	}
+	return urls, admin
 }
 
 func (b *broker) restart() {

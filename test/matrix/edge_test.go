@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/linnetmq/linnet/test/brokerproc"
+	"github.com/linnetmq/linnet/test/program"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -15,22 +16,24 @@ var throughEdge = flag.Bool("edge", false, "connect the clients of every control
 // edgeConfiguration has the broker's listeners for clients. TCP and QUIC use links, and CoAP is relayed.
 const edgeConfiguration = `
 listeners:
-  - {protocol: quic, address: %[1]q, tls: {cert_file: local.pem, key_file: local.key}}
-  - {protocol: coap, address: %[2]q}
-  - {protocol: tcp, address: %[3]q}
+  - {protocol: quic, address: "127.0.0.1:0", tls: {cert_file: local.pem, key_file: local.key}}
+  - {protocol: coap, address: "127.0.0.1:0"}
+  - {protocol: tcp, address: "127.0.0.1:0"}
 admin: {address: off}
-cluster: {join: [%[4]q]}
+cluster: {join: [%q]}
 `
 
 // startEdge starts an edge node, and configures the broker, which has not started yet, as its data node. The edge node
-// keeps running while the broker restarts.
+// keeps running while the broker restarts. Both run with the race detector.
 func (b *broker) startEdge() {
-	quic, coap, tcp, peer := testport.Address(b.t), testport.Address(b.t), testport.Address(b.t), testport.Address(b.t)
+	if *otherProgram == "" {
+		b.process.Program, b.process.Env = program.Raced(b.t), []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}
+	}
+	peer := testport.Address(b.t)
 	b.process.Args = append(b.process.Args, "--cluster", peer, "--cluster-peers", peer)
-	b.edgeURLs = map[string]string{"quic": "quic://" + quic, "coap": "coap://" + coap, "mqtt": "mqtt://" + tcp}
-	b.write("edge.yaml", fmt.Sprintf(edgeConfiguration, quic, coap, tcp, peer))
+	b.write("edge.yaml", fmt.Sprintf(edgeConfiguration, peer))
 	edge, err := brokerproc.Start(context.WithoutCancel(b.t.Context()), brokerproc.Options{
-		Command: []string{b.process.Program, "serve", "--config", filepath.Join(b.dir, "edge.yaml")}, Dir: b.dir,
+		Command: []string{b.process.Program, "serve", "--config", filepath.Join(b.dir, "edge.yaml")}, Dir: b.dir, Env: b.process.Env,
 	})
 	if err != nil {
 		b.t.Fatal(err)
@@ -45,7 +48,10 @@ func (b *broker) startEdge() {
 	})
 	ctx, cancel := context.WithTimeout(b.t.Context(), timeout)
 	defer cancel()
-	if err := edge.AwaitListening(ctx, "tcp", tcp); err != nil { // it is bound last
+	if _, err := edge.AwaitReady(ctx); err != nil {
 		b.t.Fatal(err)
+	}
+	if b.edgeURLs, _ = loggedURLs(edge.Log()); len(b.edgeURLs) != 3 {
+		b.t.Fatalf("the edge node listens on %v, want QUIC, CoAP and TCP", b.edgeURLs)
 	}
 }
