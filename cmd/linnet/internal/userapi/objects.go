@@ -105,17 +105,25 @@ type page[V any] struct {
 	Next  string `json:"next,omitempty"`
 }
 
-type getInput struct {
-	Name string `path:"name" doc:"Encode slashes as %2F."`
+// NameInput identifies an object. It is exported because huma ignores embedded types that are not.
+type NameInput struct {
+	Name    string `path:"name" doc:"Encode slashes as %2F."`
+	DotName string `query:"dot_name" enum:".,.." doc:"Replaces the name in the path. Browsers cannot send these two names in a path."`
+}
+
+// Resolve implements huma.Resolver.
+func (in *NameInput) Resolve(huma.Context) []error {
+	in.Name = cmp.Or(in.DotName, in.Name)
+	return nil
 }
 
 type deleteInput struct {
-	Name    string `path:"name" doc:"Encode slashes as %2F."`
+	NameInput
 	IfMatch string `header:"If-Match"`
 }
 
 type putInput[V any] struct {
-	Name    string `path:"name" doc:"Encode slashes as %2F."`
+	NameInput
 	IfMatch string `header:"If-Match"`
 	Body    V
 }
@@ -160,7 +168,7 @@ func (c *collection[T, V]) register(r *routes) {
 			return &struct{ Body page[V] }{p}, r.problem(err)
 		})
 	registerNamed(r.API, r.operation("get"+id, http.MethodGet, one, "Get a "+kind),
-		func(_ context.Context, in *getInput) (*tagged[V], error) {
+		func(_ context.Context, in *NameInput) (*tagged[V], error) {
 			o, err := c.get(in.Name)
 			if err != nil {
 				return nil, r.problem(err)
