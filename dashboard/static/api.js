@@ -57,9 +57,9 @@ const readTimeout = 15_000;
 /**
  * @param {string} method
  * @param {string} url
- * @param {{body?: unknown, signal?: AbortSignal, headers?: Record<string, string>}} [options]
+ * @param {{body?: unknown, signal?: AbortSignal, headers?: Record<string, string>, tagged?: boolean}} [options] tagged: return {value, etag}
  */
-export async function request(method, url, { body, signal, headers = {} } = {}) {
+export async function request(method, url, { body, signal, headers = {}, tagged } = {}) {
   const ends = signal ? [signal] : [];
   if (method === 'GET') ends.push(AbortSignal.timeout(readTimeout));
   /** @type {Response} */
@@ -81,7 +81,7 @@ export async function request(method, url, { body, signal, headers = {} } = {}) 
   }
   tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
   if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
-  if (response.ok) return answer;
+  if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag') } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
   throw new APIError(response.status, await detail(response));
 }
@@ -93,7 +93,7 @@ export async function request(method, url, { body, signal, headers = {} } = {}) 
 const fromProxy = ({ status, headers }) => status >= 502 && status <= 504 && !headers.get('Content-Type')?.includes('json');
 
 /** @param {Response} response */
-async function detail(response) {
+export async function detail(response) {
   try {
     const problem = await response.json();
     const errors = (problem.errors ?? []).map((/** @type {{message: string, location: string}} */ e) => `${e.location}: ${e.message}`);

@@ -15,6 +15,8 @@ import { delayed } from './pages/delayed.js';
 import { tryOut } from './pages/try.js';
 import { why } from './pages/why.js';
 import { access } from './pages/access.js';
+import { users } from './pages/users.js';
+import { hasDatabase } from './users/database.js';
 import { bridges } from './pages/bridges.js';
 import { rule } from './pages/rule.js';
 import { rules } from './pages/rules.js';
@@ -53,6 +55,7 @@ const pages = {
   try: { title: 'Test client', open: tryOut, needs: ['read', 'publish'] },
   why: { title: 'Diagnose', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
   access: { title: 'Access', open: access, help: 'security.html' },
+  users: { title: 'Users', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => who.scopes.includes('admin') && hasDatabase() },
   bridges: { title: 'Bridges', open: bridges, help: 'bridges.html', useful: async () => (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
   rules: { title: 'Rules', open: rules, needs: ['admin'], help: 'rules.html', useful: async () => who.scopes.includes('admin') },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },

@@ -212,4 +212,30 @@
 
 /** @typedef {{file?: string, read_only?: string, rules: WrittenRule[]}} WrittenRules */
 
+/** @typedef {{allow: boolean, action: string, topic: string, match?: string, priority?: number, client_id?: string}} ACLRule */
+
+/** @typedef {{name: string, priority?: number}} Link a reference to a role or group */
+
+/**
+ * A user, a group, a role or the settings of the user database. Each has only some of the fields.
+ * @typedef {object} Entry
+ * @property {string} [username]
+ * @property {string} [name]
+ * @property {string} [display_name]
+ * @property {string} [description]
+ * @property {string} [password]
+ * @property {boolean} [has_password]
+ * @property {string} [client_id]
+ * @property {boolean} [disabled]
+ * @property {boolean} [read_only]
+ * @property {string} [expires]
+ * @property {ACLRule[]} [rules]
+ * @property {Link[]} [roles]
+ * @property {Link[]} [groups]
+ * @property {boolean} [deny_wildcards]
+ * @property {Record<string, boolean>} [defaults]
+ * @property {string} [anonymous_group]
+ * @property {string} [common_group]
+ */
+
 export {};

@@ -4,10 +4,12 @@ import { APIError, every, get, getClient, send } from '../api.js';
 import { askBan } from '../ban.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
-import { counted, date, visible } from '../format.js';
+import { date, visible } from '../format.js';
 import { pastList, refusals } from '../past.js';
-import { remember } from '../route.js';
+import { remember, to } from '../route.js';
 import { Table } from '../table.js';
+import { endSessions, newPassword } from '../users/account.js';
+import { hasDatabase } from '../users/database.js';
 
 /** @typedef {{client_id?: string, username?: string, network?: string, until?: string, reason?: string, automatic?: boolean}} Ban */
 /** @typedef {{rule: string, text: string, decision: string, why: string}} Step */
@@ -105,43 +107,26 @@ function bans({ signal, may }) {
   return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Bans'), may('admin') && h('button', { type: 'button', onclick: add }, 'Add ban')), table.element);
 }
 
-const shortestPassword = 8; // matches the API's minimum
-
-/** A field for a new password, and a button that generates one. */
-function newPassword() {
-  const field = h('input', { type: 'password', required: true, autocomplete: 'new-password', spellcheck: 'false', oninput: check });
-  function check() {
-    field.setCustomValidity([...field.value].length < shortestPassword ? `Use at least ${shortestPassword} characters.` : '');
-  }
-  function makeUp() {
-    const letters = 'abcdefghijkmnpqrstuvwxyz23456789'; // 32, so all are equally likely, and no two look alike
-    field.value = [...crypto.getRandomValues(new Uint8Array(20))].map((n) => letters[n % letters.length]).join('');
-    field.type = 'text';
-    field.select();
-    check();
-  }
-  return { field, parts: [h('label', {}, 'New password', field), h('div', {}, h('button', { type: 'button', onclick: makeUp }, 'Generate'))] };
+/** @param {import('../main.js').View} view */
+function users(view) {
+  const card = h('section', { class: 'card' }, h('h2', {}, 'Users'));
+  const loaded = new AbortController();
+  every(2000, AbortSignal.any([view.signal, loaded.signal]), async () => {
+    const database = await hasDatabase();
+    // Without a password file, the users route would list the entire database.
+    const file = !database || (await get('config', {}, view.signal)).config['access.password_file'];
+    loaded.abort();
+    const link = database && h('p', {}, file && 'These users are in the password file. ', 'Manage the user database on the ', h('a', { href: to(['users']) }, 'Users page'), '.');
+    put(card, file ? passwordFile(view, link) : [h('h2', {}, 'Users'), link]);
+  });
+  return card;
 }
 
 /**
- * Offers to delete the sessions of a deleted user, and returns the result message.
- * @param {string} username
+ * @param {import('../main.js').View} view
+ * @param {import('../dom.js').Part} note
  */
-async function endSessions(username) {
-  const { total } = await get('clients', { username, sort: 'client_id', limit: 1 });
-  if (!total || !await ask('Also delete the user’s sessions?', `${counted(total, 'session')} of ${visible(username)} can continue to queue messages, which the next user with this name could receive.`, 'Delete')) return undefined;
-  let deleted = 0;
-  let cursor = '';
-  do {
-    const done = await send('DELETE', 'clients', { query: { username, cursor, limit: 1000 } });
-    deleted += done.deleted;
-    cursor = done.next ?? '';
-  } while (cursor);
-  return `${counted(deleted, 'session')} deleted.`;
-}
-
-/** @param {import('../main.js').View} view */
-function users({ signal }) {
+function passwordFile({ signal }, note) {
   /** @typedef {{username: string, hash: string, read_only?: boolean, etag?: string}} User */
   /**
    * Changes a user, unless the user was modified after the row was drawn.
@@ -159,7 +144,7 @@ function users({ signal }) {
     label: 'Users', key: (u) => u.username,
     columns: [
       { title: 'User', text: (u) => visible(u.username) }, { title: 'Password hash', kind: 'wide', text: (u) => u.hash },
-      { title: 'Access', kind: 'wide', text: (u) => u.read_only ? 'read-only' : 'read and publish' },
+      { title: 'Read-only', kind: 'wide', text: (u) => u.read_only ? 'yes' : 'no' },
       {
         title: 'Actions', kind: 'number', text: (u) => u.etag ?? 'x', draw: (u) => [
           h('button', { type: 'button', class: 'plain', 'aria-label': `Change password for ${u.username}`, onclick: () => change(u) }, 'Change password'),
@@ -184,9 +169,12 @@ function users({ signal }) {
       oninput: () => name.setCustomValidity(table.rows.has(name.value) ? 'This user already exists.' : ''),
     });
     const password = newPassword();
-    if (!await ask('Add user', h('div', { class: 'stack' }, h('label', {}, 'Username', name), password.parts), 'Add', 'main')) return;
+    const readOnly = h('input', { type: 'checkbox' });
+    const fields = h('div', { class: 'stack' }, h('label', {}, 'Username', name), password.parts, h('label', { class: 'check' }, readOnly, 'Read-only (cannot publish)'),
+      h('p', { class: 'quiet' }, 'If the broker has an ACL, the user can access only the topics that it allows.'));
+    if (!await ask('Add user', fields, 'Add', 'main')) return;
     attempt(async () => {
-      await send('POST', 'users', { body: { username: name.value, password: password.field.value } });
+      await send('POST', 'users', { body: { username: name.value, password: password.field.value, read_only: readOnly.checked } });
       refresh();
       return `User ${visible(name.value)} added.`;
     });
@@ -202,7 +190,7 @@ function users({ signal }) {
       table.update([], h('p', {}, 'The broker has no password file. Create one, and start the broker with it:'), h('pre', {}, 'linnet passwd add users alice\nlinnet serve --password-file users'));
     }
   });
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Users'), button), table.element);
+  return [h('div', { class: 'bar' }, h('h2', {}, 'Users'), button), note, table.element];
 }
 
 /** @param {import('../main.js').View} view */

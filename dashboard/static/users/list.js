@@ -1,0 +1,108 @@
+// The lists of users, groups and roles, with search and paging.
+
+import { ask, attempt, notice } from '../dialog.js';
+import { h } from '../dom.js';
+import { count, cut, date, now, visible } from '../format.js';
+import { remember, to } from '../route.js';
+import { pager, Table } from '../table.js';
+import { add } from './add.js';
+import { nameOf, read, replace, toEntry } from './database.js';
+import { submitting, verbatim } from './fields.js';
+import { linkTo } from './links.js';
+import { searcher, typingDelay } from './search.js';
+
+/** @typedef {import('../types.js').Entry} Entry */
+/** @typedef {import('./database.js').Kind} Kind */
+/** @typedef {import('../table.js').Column<Entry>} Column */
+
+const empty = {
+  user: 'No users. Add one, or import a file.',
+  group: 'No groups. A group gives its roles to its members.',
+  role: 'No roles. A role is a list of ACL rules that users and groups can share.',
+};
+
+/** Why a user cannot connect, or "". @param {Entry} user */
+export function refusal({ disabled, expires }) {
+  if (disabled) return 'disabled';
+  return expires && Date.parse(expires) <= now() ? 'expired' : '';
+}
+
+/**
+ * @param {Kind} kind
+ * @param {import('../main.js').View} view
+ */
+export function list(kind, { query, signal }) {
+  const [role, group] = [query.get('role') ?? '', query.get('group') ?? ''];
+  const text = h('input', { type: 'search', 'aria-label': `Search ${kind}s`, placeholder: 'Name', value: query.get('prefix') ?? query.get('search'), ...verbatim });
+  const mode = h('select', { 'aria-label': 'Search mode' }, h('option', { value: 'search' }, 'Contains'), h('option', { value: 'prefix', selected: query.has('prefix') }, 'Starts with'));
+  const filter = () => ({ [mode.value]: text.value, role, group });
+  const table = new Table({ label: `List of ${kind}s`, key: nameOf, columns: columns(kind, load) });
+  const pages = pager(() => load());
+  const { search, status } = searcher(kind, signal, ({ items, next }) => {
+    table.update(items, text.value || role || group || pages.cursor ? `No matching ${kind}s.` : empty[kind]);
+    pages.update(next, '');
+  });
+  function load(delay = 0) {
+    search({ ...filter(), cursor: pages.cursor }, delay);
+  }
+  function restart(delay = 0) {
+    pages.reset();
+    pages.update('', '');
+    remember(filter());
+    load(delay);
+  }
+  async function addOne() {
+    const name = await add(kind);
+    if (!name || signal.aborted) return;
+    notice(`Added ${kind} ${visible(name)}.`);
+    location.hash = toEntry(kind, name);
+  }
+  load();
+  return [
+    h('form', { class: 'bar', onsubmit: submitting(restart), oninput: () => restart(typingDelay) },
+      text, mode, h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
+    (role || group) && h('p', {}, group ? ['Members of ', linkTo('group', group)] : ['Directly assigned the role ', linkTo('role', role)], '. ', h('a', { href: to(['users', `${kind}s`]) }, 'Show all')),
+    table.element, pages.element,
+  ];
+}
+
+/**
+ * @param {Kind} kind
+ * @param {() => void} changed
+ * @returns {Column[]}
+ */
+function columns(kind, changed) {
+  const names = (/** @type {import('../types.js').Link[]} */ links = []) => cut(links.map((l) => visible(l.name)).join(', '), 40);
+  /** @type {Record<'name' | 'description' | 'roles' | 'rules', Column>} */
+  const { name, description, roles, rules } = {
+    name: {
+      title: 'Name', text: (e) => e.display_name ?? '',
+      draw: (e) => [linkTo(kind, nameOf(e)), e.display_name && h('small', { class: 'detail-line' }, cut(visible(e.display_name), 80))],
+    },
+    description: { title: 'Description', kind: 'word wide', text: (e) => (e.description ? visible(e.description) : '') },
+    roles: { title: 'Roles', kind: 'wide', text: (e) => names(e.roles) },
+    rules: { title: 'ACL rules', kind: 'number wide', text: (e) => count(e.rules?.length ?? 0) },
+  };
+  if (kind !== 'user') return [name, description, kind === 'group' ? roles : rules];
+  const status = (/** @type {Entry} */ u) => [refusal(u) || 'enabled', u.read_only && 'read-only', !u.has_password && 'no password'].filter(Boolean).join(', ');
+  const verb = (/** @type {Entry} */ u) => (u.disabled ? 'Enable' : 'Disable');
+  return [
+    name, { title: 'Status', text: status, draw: (u) => h('span', { class: refusal(u) && 'warn' }, status(u)) },
+    roles, { title: 'Groups', kind: 'wide', text: (u) => names(u.groups) }, rules,
+    { title: 'Expires', kind: 'word wide', text: (u) => date(u.expires) || 'never' },
+    {
+      title: 'Actions', kind: 'number', text: verb,
+      draw: (u) => h('button', { type: 'button', class: 'plain', 'aria-label': `${verb(u)} ${nameOf(u)}`, onclick: () => setDisabled(nameOf(u), !u.disabled).then(changed) }, verb(u)),
+    },
+  ];
+}
+
+/** @param {string} name @param {boolean} disabled */
+async function setDisabled(name, disabled) {
+  if (disabled && !await ask('Disable this user?', `${visible(name)} will be disconnected, and cannot log in until you enable the user again.`, 'Disable')) return;
+  await attempt(async () => {
+    const { value, etag } = await read('user', name); // the row may be out of date
+    await replace('user', { value: { ...value, disabled }, etag });
+    return `${visible(name)} is ${disabled ? 'disabled' : 'enabled'}.`;
+  });
+}

@@ -1,0 +1,76 @@
+// Import and export of the user database. The browser streams both, so the page never holds the file.
+
+import { connection, detail } from '../api.js';
+import { ask, notice } from '../dialog.js';
+import { h, put } from '../dom.js';
+import { counted, visible } from '../format.js';
+import { errorText, submitting } from './fields.js';
+
+/** @typedef {{users: number, groups: number, roles: number}} Counts */
+
+/** @param {Counts} counts */
+const summary = ({ users, groups, roles }) => `${counted(users, 'user')}, ${counted(groups, 'group')} and ${counted(roles, 'role')}`;
+
+/**
+ * Imports a file. It uses XMLHttpRequest because fetch does not report the progress of an upload.
+ * @param {File} file
+ * @param {string} format
+ * @param {boolean} merge
+ * @param {HTMLProgressElement} progress
+ * @returns {Promise<{created: Counts, replaced: Counts}>}
+ */
+async function upload(file, format, merge, progress) {
+  const request = new XMLHttpRequest();
+  request.open('POST', `api/v1/user-database/import?merge=${merge}`);
+  request.setRequestHeader('Content-Type', format);
+  request.upload.onprogress = ({ loaded, total }) => {
+    if (loaded < total) progress.value = loaded / total;
+    else progress.removeAttribute('value'); // the broker is still working
+  };
+  await new Promise((resolve) => {
+    request.onloadend = resolve;
+    request.send(file);
+  });
+  const { status, statusText, responseText } = request;
+  if (status === 200) return JSON.parse(responseText);
+  if (status === 401) connection.dispatchEvent(new Event('logged-out'));
+  const cause = status ? await detail(new Response(responseText, { status, statusText })) : 'the connection was lost, or the file could not be read';
+  throw new Error(status >= 400 && status < 500 ? `Import failed: ${cause}` : `The import was not confirmed: ${cause}. Either all of the file was imported, or none of it.`);
+}
+
+/** @param {AbortSignal} signal */
+export function transfer(signal) {
+  const format = h('select', {}, h('option', { value: 'application/x-ndjson' }, 'JSON Lines'), h('option', { value: 'text/csv' }, 'CSV'));
+  const input = h('input', { type: 'file', required: true });
+  input.addEventListener('change', () => { format.selectedIndex = /\.[ct]sv$/i.test(input.value) ? 1 : 0; });
+  const merge = h('input', { type: 'checkbox' });
+  const button = h('button', { class: 'main' }, 'Import');
+  const result = h('div', { role: 'status' });
+  async function start() {
+    const file = input.files?.[0];
+    const effect = merge.checked ? 'updated with the fields in the file' : 'replaced, including their passwords and rules';
+    if (!file || !await ask(`Import ${visible(file.name)}?`, `Existing users, groups and roles with the same names will be ${effect}.`, 'Import')) return;
+    const progress = h('progress', { 'aria-label': 'Import progress' });
+    put(result, progress, ' Importing. Keep this browser tab open.');
+    button.disabled = true;
+    try {
+      const { created, replaced } = await upload(file, format.value, merge.checked, progress);
+      put(result, h('p', { class: 'good' }, `Created ${summary(created)}. Replaced ${summary(replaced)}.`));
+    } catch (err) {
+      put(result, errorText(err));
+    }
+    button.disabled = false;
+    input.value = ''; // a browser cannot read a file that was edited after it was selected
+    if (signal.aborted) notice(result.textContent ?? '');
+  }
+  return [
+    h('section', { class: 'card' }, h('h2', {}, 'Import'),
+      h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html', target: 'linnet-manual' }, 'file formats'), '.'),
+      h('form', { class: 'form', onsubmit: submitting(start) }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
+        h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), h('div', {}, button)), result),
+    h('section', { class: 'card' }, h('h2', {}, 'Export'),
+      h('p', { class: 'quiet' }, 'An export contains password hashes. Protect it like a password file.'),
+      h('div', { class: 'inline' }, h('a', { class: 'button', href: 'api/v1/user-database/export', download: 'users.jsonl' }, 'Download JSON Lines'),
+        h('a', { class: 'button', href: 'api/v1/user-database/export?format=csv', download: 'users.csv' }, 'Download CSV (users only)'))),
+  ];
+}
