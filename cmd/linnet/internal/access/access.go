@@ -69,7 +69,7 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 		return nil, err
 	}
 	addRules := func() error { return a.addRules(sources) }
-	for _, add := range []func() error{a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
+	for _, add := range []func() error{a.importInitialUsers, a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
 		if err := add(); err != nil {
 			a.closeDatabases()
 			return nil, err

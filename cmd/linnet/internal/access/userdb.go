@@ -1,12 +1,14 @@
 package access
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
@@ -33,6 +35,16 @@ func (a *Access) openUserDatabase(log *slog.Logger) error {
 		log.Warn("no store configured; the user database will be empty after a restart", "cure", "set store.engine to a value other than none")
 	}
 	a.userDB = &userdb.Backend{DB: db}
+	return nil
+}
+
+// importInitialUsers imports access.initial_users_file into a new database.
+func (a *Access) importInitialUsers() error {
+	if path := a.config.Access.InitialUsersFile; path != "" && a.userDB != nil {
+		if err := userapi.Seed(context.Background(), a.userDB.DB, path, a.log); err != nil {
+			return a.config.KeyError("access.initial_users_file", err)
+		}
+	}
 	return nil
 }
 

@@ -60,6 +60,8 @@ type Access struct {
 	LedgerFile   string
 	UserDatabase bool   // the built-in one is enabled
 	ClientIDs    string // pattern of the client IDs that a user may have; "" allows all
+	// InitialUsersFile is imported once, into an empty user database.
+	InitialUsersFile string
 	// PartialSubscriptions grants filters even if a client may receive only part of what they match.
 	PartialSubscriptions bool
 	// RememberKey protects the stored cache of verified passwords. Without it, nothing is stored.

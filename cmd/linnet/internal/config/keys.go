@@ -142,6 +142,8 @@ func (a *Access) keys() Keys {
 		{UserDatabase, restart, Boolean(&a.UserDatabase, false), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
 			"store and is changed at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default allows is " +
 			"then denied, also for users of other backends. See docs/users.md."},
+		{"initial_users_file", restart, File(&a.InitialUsersFile, ""), "JSON Lines file, as written by linnet users export, to import at startup if " +
+			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"acl_file", restart, File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{

@@ -63,6 +63,9 @@ func (v *validation) order() {
 	if a.UserDatabase && v.c.Members.Name != "" {
 		v.add("access."+UserDatabase, "members do not share the user database; use files or an external database, or a cluster without members")
 	}
+	if a.InitialUsersFile != "" && !a.UserDatabase {
+		v.add("access.initial_users_file", "requires access.user_database; set that to true, or remove this setting")
+	}
 	if len(a.Order.Users) > 1 && slices.Contains(a.Order.Users, None) {
 		v.add("access.order.users", "none cannot be combined with other entries")
 	}

@@ -23,6 +23,7 @@ type answers struct {
 	user         string
 	passwordFile string
 	password     string // "": generate one
+	userDatabase bool
 	plain        bool
 }
 
@@ -34,6 +35,7 @@ func (a *answers) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.key, "key", "", "PEM `file` with the certificate's private key")
 	flags.StringVar(&a.user, "user", "mqtt", "`name` of the first user")
 	flags.StringVar(&a.passwordFile, "password-file", "", "read the user's password from the first line of this `file` (default: generate one)")
+	flags.BoolVar(&a.userDatabase, "user-database", false, "store users and their permissions in the built-in user database instead of a password file")
 	flags.BoolVar(&a.plain, "plain", false, "also allow unencrypted connections from the network, on port 1883")
 }
 
@@ -81,6 +83,9 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		}
 		*q.answer = cmp.Or(strings.TrimSpace(line), *q.answer)
 		return nil
+	}
+	if !given("user-database") { // not a question, because scripts depend on the sequence of answers
+		cli.Eprintf(s.std.Err, "Users will be stored in a password file. To manage their permissions in the dashboard, run setup with --user-database.\n")
 	}
 	cli.Eprintf(s.std.Err, "Press Enter to accept the default in brackets.\n\n")
 	plain := "no"

@@ -18,10 +18,11 @@ import (
 
 // The files that setup creates, besides the certificates.
 const (
-	configFile = "linnet.yaml"
-	usersFile  = "users"
-	certsDir   = "certs"
-	pageFile   = "browser.html"
+	configFile       = "linnet.yaml"
+	usersFile        = "users"
+	initialUsersFile = "initial-users.jsonl"
+	certsDir         = "certs"
+	pageFile         = "browser.html"
 )
 
 // setup is one run of the command.
@@ -44,10 +45,13 @@ func NewCommand(std cli.Streams, check Check) *cobra.Command {
 		Long: "Create the files that a broker needs to accept remote devices, phones and\n" +
 			"browsers: linnet.yaml, a password file named users, certificates, and a test page\n" +
 			"named browser.html. Then print the next steps.\n\n" +
+			"With --user-database, users are in the built-in user database instead of a password\n" +
+			"file. The broker imports the first user from initial-users.jsonl when it first starts.\n\n" +
 			"On a terminal, the command prompts for anything that is not set by a flag.\n" +
 			"Otherwise, it uses the defaults. It never overwrites files: if linnet.yaml exists,\n" +
 			"it explains how to use the file and what is missing from it.",
 		Example: `  linnet setup
+  linnet setup --user-database
   linnet setup --user alice --cert fullchain.pem --key privkey.pem`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -97,7 +101,7 @@ func (s *setup) handleExisting() error {
 		return fmt.Errorf("%s already exists and was not changed: %w", s.path(configFile), err)
 	}
 	d := s.endpoints(cfg)
-	missing := d.missing()
+	missing := d.missing(s.userDatabase)
 	if err := s.std.Print(s.path(configFile) + " already exists and was not changed.\n" + missing + d.nextSteps("NAME", "PASSWORD")); err != nil {
 		return err
 	}

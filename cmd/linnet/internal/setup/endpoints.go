@@ -109,14 +109,16 @@ func shellQuote(text string) string {
 }
 
 // missing describes what remote clients may need and the configuration lacks.
-func (e *endpoints) missing() string {
+func (e *endpoints) missing(wantDatabase bool) string {
 	var b strings.Builder
 	lack := func(what, where, lines string) {
 		fmt.Fprintf(&b, "\nIt has no %s. Add this under %s:\n\n%s\n", what, where, lines)
 	}
 	certificate := fmt.Sprintf("tls: {cert_file: %s, key_file: %s}}   # generate with: linnet certs --dir %s --host %s",
 		config.Quote(e.dir+"/server.pem"), config.Quote(e.dir+"/server.key"), shellQuote(e.dir), e.host)
-	if !e.cfg.DefinesUsers() {
+	if wantDatabase && !e.cfg.Access.UserDatabase {
+		lack("user database", "access", "  user_database: true   # then every user needs ACL rules; see linnet users --help")
+	} else if !e.cfg.DefinesUsers() {
 		lack("users", "access", "  password_file: "+config.Quote(e.users)+"   # linnet passwd add "+shellQuote(e.users)+" NAME")
 	}
 	if !e.cfg.ListenerRequested("") {
@@ -179,7 +181,9 @@ func (e *endpoints) nextSteps(user, password string) string {
 	if e.issuer != "" {
 		fmt.Fprintf(&b, "Replace %s with the certificate of %s, the CA that signed yours.\n", e.caFile, e.issuer)
 	}
-	if e.cfg.Access.PasswordFile != "" {
+	if e.cfg.Access.UserDatabase {
+		b.WriteString("\nTo add a read-only user while the broker is running, use the dashboard's Users page, or:\n\n  linnet users add NAME --read-only --subscribe '#'\n")
+	} else if e.cfg.Access.PasswordFile != "" {
 		fmt.Fprintf(&b, "\nTo add a read-only user, even while the broker is running:\n\n  linnet passwd add %s NAME --read-only\n", e.cfg.Access.PasswordFile)
 	}
 	return cli.AsStarted(b.String())

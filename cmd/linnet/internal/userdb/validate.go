@@ -44,6 +44,9 @@ func (r *record) validate(key string) error {
 	return nil
 }
 
+// ValidUsername returns an *InvalidError if a user cannot have this name.
+func ValidUsername(name string) error { return new(record).validate(userPrefix + name) }
+
 // validText accepts what MQTT accepts as a string.
 func validText(field, text string, maximum int) *InvalidError {
 	switch {
