@@ -111,7 +111,7 @@ acceptance: ## long random runs, bridges to real servers that are killed under l
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestCluster -v $(GOTESTFLAGS) ./test/crash
 	$(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge
-	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailoverWithHistory|TestFormatRises' -v $(GOTESTFLAGS) ./test/crash ./test/released
+	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailoverWithHistory|TestUserDatabase|TestFormatRises' -v $(GOTESTFLAGS) ./test/crash ./test/released
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRefusedOverKills -v $(GOTESTFLAGS) ./hooks/bridge/rabbitmq
 	GO=$(GO) scripts/acceptance-openapi.sh
 	$(GO) test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v $(GOTESTFLAGS) .
@@ -164,7 +164,7 @@ dist: ## build all files of a release in bin/dist, from the last commit
 	scripts/dist.sh
 
 pictures: ## take the screenshots for docs/dashboard.md
-	$(GO) test -C dashboard/browser -mod=mod -count 1 -run TestPictures . -pictures $(CURDIR)/docs/dashboard
+	$(GO) test -C dashboard/browser -mod=mod -count 1 -run 'TestPictures|TestUsersRules' . -pictures $(CURDIR)/docs/dashboard
 
 bench: ## run the benchmarks of the core
 	$(GO) test -run '^$$' -bench . -benchmem $(GOTESTFLAGS) ./packets/... ./topics/... ./mqtt/...

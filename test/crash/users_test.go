@@ -1,0 +1,286 @@
+package crash
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// TestUserDatabase kills a broker, or a cluster's leader, while the user database is being changed. Then it restores
+// a backup.
+func TestUserDatabase(t *testing.T) {
+	t.Parallel()
+	rounds := 3
+	if os.Getenv("LINNET_LONG") == "1" {
+		rounds = 45
+	}
+	for name, start := range map[string]func(*testing.T, *Process) *userBroker{"single": startUserBroker, "cluster": startUserCluster} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p, initial := linnet(t), filepath.Join(t.TempDir(), "users.jsonl")
+			if err := os.WriteFile(initial, []byte(loginUser), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			p.Env = append(p.Env, "LINNET_ACCESS_INITIAL_USERS_FILE="+initial)
+			r := &userRun{userBroker: start(t, p), random: rand.New(rand.NewPCG(1, 0))}
+			for i := range 3 {
+				r.writers = append(r.writers, &userWriter{id: i, random: rand.New(rand.NewPCG(2, uint64(i))), possible: map[string][]string{}})
+			}
+			r.must(os.Remove(initial)) // no later start or leader may need it
+			r.call("POST", "import", importFile(0))
+			for round := range rounds {
+				[]func(int){r.killDuringImport, r.killNearCommit, r.killAfterImport}[round%3](round + 1)
+			}
+			r.checkBackup()
+		})
+	}
+}
+
+// loginUser can publish only through its group's role.
+const loginUser = `{"role":{"name":"publisher","rules":[{"allow":true,"action":"publish","topic":"%u"}]}}
+{"group":{"name":"staff","roles":[{"name":"publisher"}]}}
+{"user":{"username":"ann","password":"correct horse","groups":[{"name":"staff"}]}}
+`
+
+// importSize is more than the database writes in one batch.
+const importSize = 4500
+
+// importFile returns an import that creates a role and a user, and replaces the other users of earlier imports.
+func importFile(n int) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, `{"role":{"name":"import-%d","description":"%[1]d"}}`+"\n", n)
+	fmt.Fprintf(&b, `{"user":{"username":"import-new-%d","description":"%[1]d"}}`+"\n", n)
+	for i := range importSize - 2 {
+		fmt.Fprintf(&b, `{"user":{"username":"import-%d","description":"%d","roles":[{"name":"import-%[2]d"}]}}`+"\n", i, n)
+	}
+	return b.String()
+}
+
+// userRun is the workload. The description of each object identifies the change that wrote it.
+type userRun struct {
+	*userBroker
+	random   *rand.Rand
+	writers  []*userWriter
+	imported int // the last import that was committed
+}
+
+func (r *userRun) killDuringImport(n int) {
+	select {
+	case <-r.rolledBack: // of an earlier round
+	default:
+	}
+	var requests sync.WaitGroup
+	var upload *io.PipeWriter
+	r.retry(func() error {
+		var body *io.PipeReader
+		body, upload = io.Pipe()
+		requests.Go(func() {
+			_, err := r.request(r.leader(), "POST", "import", body)
+			body.CloseWithError(err)
+		})
+		// The blank lines exceed the socket buffers, so the broker has stored a batch when they are sent.
+		_, err := io.WriteString(upload, importFile(n))
+		for i, blank := 0, []byte(strings.Repeat(" ", 1<<16)+"\n"); i < 768 && err == nil; i++ {
+			_, err = upload.Write(blank)
+		}
+		return err
+	})
+	r.killWhileWriting()
+	upload.CloseWithError(io.ErrUnexpectedEOF)
+	requests.Wait()
+	r.must(r.restart())
+	r.check(n, 0)
+	select {
+	case <-r.rolledBack:
+	case <-r.ctx.Done():
+		r.t.Fatalf("import %d was not rolled back\n%s", n, r.leader().Log())
+	}
+	r.check(n, 0)
+}
+
+func (r *userRun) killNearCommit(n int) {
+	result, file := make(chan error, 1), importFile(n)
+	go func() {
+		_, err := r.request(r.leader(), "POST", "import", strings.NewReader(file))
+		result <- err
+	}()
+	r.killWhileWriting()
+	allowed := []int{importSize}
+	if <-result != nil {
+		allowed = append(allowed, 0)
+	}
+	r.must(r.restart())
+	r.check(n, allowed...)
+}
+
+// killAfterImport can interrupt the cleanup that follows an import.
+func (r *userRun) killAfterImport(n int) {
+	r.call("POST", "import", importFile(n))
+	r.killWhileWriting()
+	r.must(r.restart())
+	r.check(n, importSize)
+}
+
+// killWhileWriting kills the leader after a random number of acknowledged changes.
+func (r *userRun) killWhileWriting() {
+	remaining := 10 + r.random.IntN(100)
+	r.retry(func() (failure error) {
+		leader, results := r.leader(), make(chan error)
+		for _, w := range r.writers {
+			go func() {
+				for err := error(nil); err == nil; results <- err {
+					err = w.change(r.userBroker, leader)
+				}
+			}()
+		}
+		for running := len(r.writers); running > 0; {
+			if err := <-results; err != nil {
+				running, failure = running-1, err
+			} else if remaining--; remaining == 0 {
+				r.must(leader.Kill())
+			}
+		}
+		if remaining > 0 {
+			return failure
+		}
+		return nil
+	})
+}
+
+// check compares the database with the acknowledged changes. allowed lists how many objects import n may have written.
+func (r *userRun) check(n int, allowed ...int) {
+	r.t.Helper()
+	stored, byImport := r.descriptions(), map[string]int{}
+	for path, description := range stored {
+		if strings.Contains(path, "/import-") {
+			byImport[description]++
+		}
+	}
+	got := byImport[strconv.Itoa(n)]
+	if !slices.Contains(allowed, got) {
+		r.t.Fatalf("import %d left %d objects, want one of %v", n, got, allowed)
+	}
+	if r.t.Logf("import %d left %d objects", n, got); got > 0 {
+		r.imported = n
+	}
+	if got, indexed := byImport[strconv.Itoa(r.imported)], r.holders(r.imported); got != importSize || indexed != importSize-2 {
+		r.t.Fatalf("after import %d, import %d has %d of %d objects, and %d users are found by its role", n, r.imported, got, importSize, indexed)
+	}
+	for _, w := range r.writers {
+		for path, possible := range w.possible {
+			if !slices.Contains(possible, stored[path]) {
+				r.t.Fatalf("in round %d, %s has change %q, want one of %q", n, path, stored[path], possible)
+			}
+			w.possible[path] = []string{stored[path]} // what has been read must not change either
+		}
+	}
+}
+
+// descriptions returns the description of every object, by its path.
+func (b *userBroker) descriptions() map[string]string {
+	all := map[string]string{}
+	for line := range bytes.Lines(b.call("GET", "export", "")) {
+		var entry map[string]struct{ Name, Username, Description string }
+		b.must(json.Unmarshal(line, &entry))
+		for kind, o := range entry {
+			all[kind+"s/"+o.Name+o.Username] = o.Description
+		}
+	}
+	return all
+}
+
+// holders counts the users with the role of an import. The database finds them through an index.
+func (b *userBroker) holders(n int) (count int) {
+	for cursor := ""; ; {
+		var page struct {
+			Items []struct{}
+			Next  string
+		}
+		b.must(json.Unmarshal(b.call("GET", fmt.Sprintf("users?limit=1000&role=import-%d&cursor=%s", n, cursor), ""), &page))
+		if count, cursor = count+len(page.Items), page.Next; cursor == "" {
+			return count
+		}
+	}
+}
+
+// checkLogin connects as loginUser and publishes.
+func (b *userBroker) checkLogin() {
+	b.t.Helper()
+	var response packets.Packet
+	b.retry(func() error {
+		connect := &packets.Connect{Version: packets.V5, ClientID: "ann", CleanStart: true, Username: "ann", Password: []byte("correct horse")}
+		err := converse(b.dial, connect, &packets.Publish{Topic: "ann", QoS: 1, PacketID: 1}, func(pk packets.Packet) (packets.Packet, bool) {
+			response = pk
+			return nil, false
+		})
+		if ack, ok := response.(*packets.Puback); err == nil && (!ok || ack.Code.Failed()) {
+			err = fmt.Errorf("the response to PUBLISH is %+v", response)
+		}
+		return err
+	})
+}
+
+// checkBackup restores a backup into a new, single broker.
+func (r *userRun) checkBackup() {
+	run := func(args ...string) error {
+		if out, err := r.leader().command(args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", args, err, out)
+		}
+		return nil
+	}
+	r.checkLogin()
+	want, restored, attempts := r.call("GET", "export", ""), linnet(r.t), 0
+	r.retry(func() error {
+		attempts++
+		dir, name := r.leader().Dir, fmt.Sprint("users-", attempts)
+		if err := run("backup", name, "--data", dir); err != nil {
+			return err
+		}
+		return run("store", "restore", "--data", restored.Dir, filepath.Join(dir, "backups", name))
+	})
+	b := startUserBroker(r.t, restored)
+	if got := b.call("GET", "export", ""); !bytes.Equal(got, want) {
+		r.t.Errorf("the restored database differs: its export has %d bytes, and the original has %d", len(got), len(want))
+	}
+	b.checkLogin()
+}
+
+// userWriter changes its own users, groups and roles, one at a time.
+type userWriter struct {
+	id, changes int
+	random      *rand.Rand
+	// possible has, for each path, the last acknowledged description and the unacknowledged ones after it. An
+	// empty string means that the object does not exist.
+	possible map[string][]string
+}
+
+func (w *userWriter) change(b *userBroker, node *Process) error {
+	w.changes++
+	kind := []struct{ path, nameField string }{{"users/", "username"}, {"groups/", "name"}, {"roles/", "name"}}[w.random.IntN(3)]
+	name := fmt.Sprintf("writer-%d-%d", w.id, w.random.IntN(3))
+	method, path, description := "PUT", kind.path+name, strconv.Itoa(w.changes)
+	body := fmt.Sprintf(`{%q:%q,"description":%q}`, kind.nameField, name, description)
+	if w.possible[path] == nil {
+		w.possible[path] = []string{""}
+	}
+	if w.random.IntN(3) == 0 && !slices.Contains(w.possible[path], "") {
+		method, description, body = "DELETE", "", ""
+	}
+	_, err := b.request(node, method, path, strings.NewReader(body))
+	if err == nil {
+		w.possible[path] = nil
+	}
+	w.possible[path] = append(w.possible[path], description)
+	return err
+}
