@@ -175,6 +175,9 @@ access:
   # at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default
   # allows is then denied, also for users of other backends. See docs/users.md.
   user_database: false
+  # JSON Lines file, as written by linnet users export, to import at startup if the user database is empty. It
+  # is imported only once, and can then be deleted. Requires user_database.
+  #initial_users_file: ""
   # ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. The
   # file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its
   # path requires a restart.
