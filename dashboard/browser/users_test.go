@@ -222,7 +222,7 @@ func TestUsersConflicts(t *testing.T) {
 func TestUsersNames(t *testing.T) {
 	t.Parallel()
 	b, p := openUsers(t)
-	for _, name := range []string{`<img src=x onerror=window.hacked=1>`, " a/../b?c#d%2F+&é😀\n\u202e\\ ", ".", ".."} {
+	for _, name := range []string{`<img src=x onerror=window.hacked=1>`, " a/../b?c#d%2F+&é😀\n\u202e\\ ", "/", ".."} {
 		b.api("POST", "user-database/roles", `{"name":`+quote(name)+`}`, nil)
 		b.api("POST", "user-database/users", fmt.Sprintf(`{"username":%s,"display_name":%[1]s}`, quote(name)), nil)
 		segment := strings.ReplaceAll(url.PathEscape(name), ".", "%2E")

@@ -1,5 +1,6 @@
 // Searches the user database. It never polls, because a search may have to read every name.
 
+import { APIError } from '../api.js';
 import { h, put } from '../dom.js';
 import { find } from './database.js';
 import { errorText } from './fields.js';
@@ -27,7 +28,8 @@ export function searcher(kind, closed, show) {
         show(await find(kind, { limit: 50, ...query }, signal));
         put(status);
       } catch (err) {
-        if (!signal.aborted) put(status, errorText(err));
+        const mayBeSlow = kind === 'user' && query['search'] && err instanceof APIError && err.status === 0;
+        if (!signal.aborted) put(status, errorText(mayBeSlow ? 'The broker did not respond. If it has many users, try “Starts with”, which is faster.' : err));
       }
     }, delay);
   }

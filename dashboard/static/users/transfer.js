@@ -65,7 +65,7 @@ export function transfer(signal) {
   }
   return [
     h('section', { class: 'card' }, h('h2', {}, 'Import'),
-      h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html', target: 'linnet-manual' }, 'file formats'), '.'),
+      h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html#import-and-export', target: 'linnet-manual' }, 'file formats'), '.'),
       h('form', { class: 'form', onsubmit: submitting(start) }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
         h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), h('div', {}, button)), result),
     h('section', { class: 'card' }, h('h2', {}, 'Export'),
