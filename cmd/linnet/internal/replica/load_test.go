@@ -54,7 +54,10 @@ func TestEdgeStates(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 	for i, want := range []struct{ name, state, problem string }{
-		{"e", "serving", ""}, {"e#2", "serving", "unknown listener"}, {"f", "draining", ""}, {"g", "serving", "the certificate for cluster connections expires"},
+		{"e", "serving", ""},
+		{"e#2", "serving", "unknown listener"},
+		{"f", "draining", ""},
+		{"g", "serving", "the certificate for cluster connections expires"},
 		{"h", "serving", "close to its limit of 1024 open files"},
 	} {
 		e := &v.Edges[i]
