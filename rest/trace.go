@@ -32,7 +32,7 @@ type traceInput struct {
 	IP       string `query:"ip" maxLength:"64" doc:"Trace only clients from this IP address."`
 	Topic    string `query:"topic" maxLength:"65535" doc:"Trace only messages whose topic matches this filter."`
 	Seconds  int    `query:"seconds" minimum:"1" maximum:"3600" default:"60" doc:"The duration of the trace."`
-	Payload  bool   `query:"payload" doc:"Include payloads. Requires the admin scope."`
+	Payload  bool   `query:"payload" doc:"Include payloads, except those of $CONTROL topics. Requires the admin scope."`
 }
 
 // traceStep is one event in the handling of a packet or a message.
@@ -178,7 +178,7 @@ func (s *traceStep) describe(t *trace, pk packets.Packet) {
 	case *packets.Publish:
 		qos := pk.QoS
 		s.Topic, s.QoS, s.Retain, s.Dup, s.PacketID, s.Bytes = string([]byte(pk.Topic)), &qos, pk.Retain, pk.Dup, pk.PacketID, len(pk.Payload)
-		if t.in.Payload {
+		if t.in.Payload && !s.mayBeCommand() {
 			s.Payload = append([]byte(nil), pk.Payload...)
 		}
 		if s.Step == "routed" {
@@ -211,6 +211,12 @@ func (s *traceStep) describe(t *trace, pk packets.Packet) {
 	case *packets.Unsubscribe:
 		s.PacketID, s.Filters = pk.PacketID, append([]string(nil), pk.Filters...)
 	}
+}
+
+// mayBeCommand reports whether a PUBLISH may be for $CONTROL, whose messages contain passwords. The topic of one
+// with only a Topic Alias is not known yet when it is received.
+func (s *traceStep) mayBeCommand() bool {
+	return s.Topic == "" && s.Step == "received" || topics.FirstLevel(topics.DelayedPrefix.ParseName(s.Topic).Topic) == "$CONTROL"
 }
 
 func (s *traceStep) acknowledges(id uint16, code packets.Code) {
