@@ -17,7 +17,7 @@ type deliveryCheck func(topic string) bool
 func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
 	c, topic := p.client, pk.Topic
 	if c.inline && (!c.isCollector || !isSystemTopic(topic)) {
-		return nil
+		return p.server.refuseCommandTopic(topic)
 	}
 	if isSystemTopic(topic) {
 		if c.isBridgeStateTopic(pk) {

@@ -106,7 +106,7 @@ func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets
 		return nil, err
 	}
 	defer in.flush()
-	answer, err := in.applyUnsubscribe(pk)
+	answer, err := in.applyUnsubscribe(pk, nil)
 	if err != nil {
 		return nil, fmt.Errorf("unsubscribe client %q: %w", clientID, err)
 	}

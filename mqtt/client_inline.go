@@ -270,7 +270,7 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 		in.requestSharedIfJoined()
 		return err
 	case *packets.Unsubscribe:
-		_, err := in.applyUnsubscribe(pk)
+		_, err := in.applyUnsubscribe(pk, nil)
 		return err
 	case *packets.Pingreq:
 		return nil

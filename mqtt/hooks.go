@@ -57,6 +57,7 @@ func (s *Server) AddHook(hook, config any) error {
 // attachHook calls the hook's Attach method, if it has one.
 func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
+	s.attachCommandRunner(hook)
 	switch h := hook.(type) {
 	case interface{ Attach(s *Server) }:
 		h.Attach(s)
@@ -118,6 +119,9 @@ func newHookSet(hooks []any) (*hookSet, error) {
 // add appends a hook to the set.
 func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
+	if checker, ok := hook.(filterChecker); ok {
+		set.filterChecker = checker
+	}
 	return addEvents(set, hook, hookName(hook))
 }
 

@@ -210,7 +210,8 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
-		c.willDenied = set.checkACL(c, s.Prefixes().ParseName(will.Topic).Topic, true) != nil
+		topic := s.Prefixes().ParseName(will.Topic).Topic
+		c.willDenied = s.refuseCommandTopic(topic) != nil || set.checkACL(c, topic, true) != nil
 	}
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)

@@ -224,7 +224,7 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 		return 0, packets.ErrWildcardSubscriptionsNotSupported
 	case !c.inline:
 		start := c.server.clock.Now()
-		err := set.decideAccess(c, filter, false)
+		err := set.decideSubscription(c, wanted.Filter, filter)
 		c.server.observeHooks(hookACL, start)
 		c.server.stats.decide(decideSubscribe, err)
 		if err != nil {
@@ -253,7 +253,7 @@ func (c *Client) subackCode(err error) packets.Code {
 
 // unsubscribe handles UNSUBSCRIBE.
 func (in *inbound) unsubscribe(pk *packets.Unsubscribe) error {
-	ack, err := in.applyUnsubscribe(pk)
+	ack, err := in.applyUnsubscribe(pk, in.client.hooks().filterChecker)
 	if err != nil {
 		return err
 	}
@@ -323,28 +323,35 @@ func (in *inbound) awaitStore(changes *storeChanges) error {
 }
 
 // applyUnsubscribe removes subscriptions and returns the UNSUBACK. An error means that no UNSUBACK can be
-// sent.
-func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe) (ack *packets.Unsuback, err error) {
+// sent. checker is nil unless the request is the client's own.
+func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe, checker filterChecker) (ack *packets.Unsuback, err error) {
 	c, s := in.client, in.server
 	set := c.hooks()
 	pk = set.changeUnsubscribe(c, pk)
 	ack = &packets.Unsuback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Filters))}
 	var changes storeChanges
+	allowed := *pk // without the filters that the checker denies
+	allowed.Filters = make([]string, 0, len(pk.Filters))
 	for i, filter := range pk.Filters {
 		switch err := topics.ValidFilter(filter); {
 		case err != nil:
 			ack.Codes[i] = packets.ErrTopicFilterInvalid
 			c.logRefused("unsubscribe refused", filter, err)
+		case checker != nil && !c.inline && !checker.MayUnsubscribe(c, filter):
+			ack.Codes[i] = packets.ErrNotAuthorized
+			c.logRefused("unsubscribe refused", filter, errNotAuthorized)
+			continue
 		case !s.unsubscribe(in.session(), filter, &changes):
 			ack.Codes[i] = packets.CodeNoSubscriptionExisted
 		}
+		allowed.Filters = append(allowed.Filters, filter)
 	}
-	s.members.recordUnsubscribe(c.clientID, pk.Filters, &changes)
+	s.members.recordUnsubscribe(c.clientID, allowed.Filters, &changes)
 	if in.session().backlog != nil {
 		err = in.finishUnsubscribe(pk, ack, in.awaitStore(&changes))
 	}
 	for _, notify := range set.onUnsubscribed {
-		notify(c, pk)
+		notify(c, &allowed)
 	}
 	return ack, err
 }

@@ -23,6 +23,9 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 		}
 		return err
 	}
+	if e := in.server.commands.Load(); e != nil && pk.Topic == e.topic && !in.client.inline {
+		return in.handleCommand(e, &pub, pk)
+	}
 	rt := in.lookup(pk.Topic)
 	pk.Topic = rt.topic
 	receivers, err := in.distribute(in.client.hooks(), &pub, rt, pk, frame)
@@ -192,7 +195,8 @@ func (p *publisher) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish
 		if err := topics.ValidName(pk.Topic); err != nil {
 			return nil, nil, fmt.Errorf("a hook changed the topic: %w", err)
 		}
-		if err := p.server.refuseReserved(p.server.Prefixes().ParseName(pk.Topic).Topic); err != nil && !p.client.inline {
+		topic := p.server.Prefixes().ParseName(pk.Topic).Topic
+		if err := p.server.refuseReserved(topic); err != nil && (!p.client.inline || p.server.refuseCommandTopic(topic) != nil) {
 			return nil, nil, err
 		}
 		rt = p.lookup(pk.Topic)

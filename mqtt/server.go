@@ -31,6 +31,7 @@ type Server struct {
 	unauthenticatedLog *limitedLog // for connections that close without a session
 
 	reserved atomic.Pointer[map[string]error] // by first level, see ReserveTopics
+	commands atomic.Pointer[commandEndpoint]  // nil without a commandRunner
 	clock    clock.Clock
 	started  time.Time
 

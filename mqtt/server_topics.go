@@ -38,10 +38,13 @@ func (s *Server) ReserveTopics(firstLevel, reason string) {
 	s.reserved.Store(&next)
 }
 
-// refuseReserved returns the error for a topic that ReserveTopics has reserved, otherwise nil.
+// refuseReserved returns the error for a topic that ReserveTopics or a commandRunner has reserved, otherwise nil.
 func (s *Server) refuseReserved(topic string) error {
 	if topic == "" || topic[0] != '$' {
 		return nil
+	}
+	if err := s.refuseCommandTopic(topic); err != nil {
+		return err
 	}
 	if reserved := s.reserved.Load(); reserved != nil {
 		return (*reserved)[topics.FirstLevel(topic)]
