@@ -76,6 +76,11 @@ func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, st
 	rec.mu.Lock()
 	attrs = append(attrs, rec.attrs...)
 	rec.mu.Unlock()
+	a.recordChange(context.WithoutCancel(r.Context()), status, attrs...)
+}
+
+// recordChange writes a change to the audit log and to the recorder.
+func (a *auditor) recordChange(ctx context.Context, status int, attrs ...slog.Attr) {
 	fields := make(map[string]string, len(attrs))
 	for _, attr := range attrs {
 		if fields[attr.Key] = attr.Value.String(); attr.Value.Kind() == slog.KindTime {
@@ -88,7 +93,7 @@ func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, st
 	if status >= http.StatusBadRequest {
 		outcome = slog.LevelWarn
 	}
-	if ctx := context.WithoutCancel(r.Context()); a.log.Enabled(ctx, outcome) {
+	if a.log.Enabled(ctx, outcome) {
 		line := slog.NewRecord(now, outcome, recorder.ChangeMessage, 0)
 		line.AddAttrs(attrs...)
 		_ = a.log.Handler().Handle(ctx, line) // slog.Logger ignores this error too

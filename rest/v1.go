@@ -93,7 +93,7 @@ func (h *Handler) operationGroups() []operationGroup {
 		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
 		&clusterAPI{cluster: o.Cluster, memberState: o.Members, leave: o.Leave},
-		&userAPI{userFile: o.UserFile, handle: func(pattern string, handler http.HandlerFunc) {
+		&userAPI{userFile: o.UserFile, auditor: h.auditor, handle: func(pattern string, handler http.HandlerFunc) {
 			h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))
 		}},
 		&diagnosisAPI{server: o.Server, explain: o.Explain, members: h.members},

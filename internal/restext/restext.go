@@ -21,6 +21,8 @@ type Host struct {
 	// Audit adds attributes to the audit log line of a request, and SkipAudit omits that line.
 	Audit     func(ctx context.Context, attrs ...slog.Attr)
 	SkipAudit func(ctx context.Context)
+	// RecordChange writes an audit log line for a change that was not requested over HTTP.
+	RecordChange func(ctx context.Context, status int, attrs ...slog.Attr)
 	// Problem converts an error to a response.
 	Problem func(error) error
 	// Matches reports whether an If-Match header contains a version.

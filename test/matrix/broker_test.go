@@ -87,6 +87,10 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true", 1)
 		b.storeUsers()
 	}
+	if ctl.dynamicSecurity {
+		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true, dynamic_security: {enabled: true, import: DIR/dynsec.json}", 1)
+		b.writeDynamicSecurity()
+	}
 	if ctl.late != nil {
 		text += fmt.Sprintf("store: {engine: redis, redis_url: %q}\n", b.startRedis())
 	}

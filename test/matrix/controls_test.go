@@ -34,6 +34,8 @@ type control struct {
 	exhaustRate bool
 	// userDatabase puts the users and their rules into the built-in user database instead of files.
 	userDatabase bool
+	// dynamicSecurity imports them from a dynamic-security.json instead.
+	dynamicSecurity bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool
 }
@@ -46,6 +48,8 @@ var controls = []control{
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
 	{name: "user database", userDatabase: true},
 	{name: "user deleted from the database", write: refuses, read: refuses, userDatabase: true, apply: deleteStoredUsers},
+	{name: "dynamic security", dynamicSecurity: true},
+	{name: "role deleted by a command", write: refuses, read: refuses, dynamicSecurity: true, apply: deleteRoleByCommand},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
@@ -33,6 +34,7 @@ type Access struct {
 	passwords *passwords          // nil without password files
 	verified  *verified.Passwords // nil without a key
 	userDB    *userdb.Backend     // nil unless it is enabled
+	commands  *dynsec.API         // nil without dynamic security
 	ledger    *auth.LedgerSource  // nil without one
 	databases []*directory.Source
 	tokens    *jwt.Source  // nil if tokens are not accepted
@@ -46,7 +48,7 @@ type Access struct {
 // Mosquitto never delivers messages to these topics, which carry commands for its plugins.
 const (
 	controlTopics  = "$CONTROL"
-	controlRefusal = "Linnet has no $CONTROL API: use its management API, or set capabilities.control_topics_reserved to false to allow these topics"
+	controlRefusal = "$CONTROL topics are reserved: enable access.dynamic_security for Mosquitto's commands, or set capabilities.control_topics_reserved to false to allow these topics"
 )
 
 // filePollInterval is how often files are checked for changes.
@@ -69,7 +71,9 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 		return nil, err
 	}
 	addRules := func() error { return a.addRules(sources) }
-	for _, add := range []func() error{a.importInitialUsers, a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, addRules} {
+	for _, add := range []func() error{
+		a.importInitialUsers, a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, a.addDynamicSecurity, addRules,
+	} {
 		if err := add(); err != nil {
 			a.closeDatabases()
 			return nil, err
@@ -95,7 +99,7 @@ func (a *Access) addRules(sources []auth.Source) error {
 	if a.guard != nil {
 		o.Guard = a.guard
 	}
-	return a.server.AddHook(accessRules{a.rules, &userStatus{db: a.UserDatabase()}}, o)
+	return a.server.AddHook(accessRules{a.rules, &userStatus{db: a.UserDatabase()}, a.commands != nil}, o)
 }
 
 // Open reads the files, except the bans, to explain their decisions, and adds no hook. If srv is

@@ -1,6 +1,9 @@
 package access
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
@@ -15,6 +18,8 @@ func isDashboardClient(cl *mqtt.Client) bool { return cl.Listener() == config.Tr
 type accessRules struct {
 	*auth.Hook
 	status *userStatus
+	// mosquittoCodes refuses wrong credentials as not authorized, as dynamic security does.
+	mosquittoCodes bool
 }
 
 // OnConnectAuthenticate asks the sources.
@@ -27,6 +32,9 @@ func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect)
 		if err := r.status.check(cl); err != nil {
 			return mqtt.Deny, err
 		}
+	}
+	if r.mosquittoCodes && errors.Is(err, packets.ErrBadUsernameOrPassword) {
+		err = fmt.Errorf("%w: %w", packets.ErrNotAuthorized, err)
 	}
 	return d, err
 }

@@ -64,7 +64,12 @@ func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 	}
 	if r.Action == auth.Publish && a.config.Capabilities.ControlTopicsReserved &&
 		topics.FirstLevel(topics.DelayedPrefix.ParseName(r.Topic).Topic) == controlTopics {
-		return auth.Explanation{Decision: mqtt.Deny, Rule: controlRefusal}, nil
+		return a.explainControl(r)
+	}
+	if r.Action == auth.Subscribe && a.userDB != nil {
+		if e := a.filterRules().explainShared(r); e.Decision != mqtt.Pass {
+			return e, nil
+		}
 	}
 	return a.explainer.Explain(r)
 }

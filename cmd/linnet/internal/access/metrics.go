@@ -19,6 +19,9 @@ func (a *Access) Collectors() []prometheus.Collector {
 	if a.userDB != nil {
 		all = append(all, userMetrics{a.userDB.DB})
 	}
+	if a.commands != nil {
+		all = append(all, a.commands.Collector())
+	}
 	return all
 }
 

@@ -118,6 +118,7 @@ func (s *accounts) Generation() uint64 { return s.files.Generation() }
 // client ID, whatever has authenticated them. It must precede the hook that accepts certificates. For other
 // logins, accessRules calls it.
 type userStatus struct {
+	filterRules
 	db           *userdb.DB      // nil without a database
 	certificates map[string]bool // the listeners that authenticate clients by certificate
 }
@@ -128,6 +129,7 @@ func (a *Access) addUserStatus() error {
 		return nil
 	}
 	return a.server.AddHook(&userStatus{
+		filterRules:  a.filterRules(),
 		db:           a.userDB.DB,
 		certificates: config.OfListeners(a.config, func(l *config.Listener) (bool, bool) { return true, l.TLS.Identity != "" }),
 	}, nil)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
@@ -14,10 +15,18 @@ import (
 )
 
 // builtInUsers lets the management API's routes for names and passwords work on the user database.
-type builtInUsers struct{ db *userdb.DB }
+type builtInUsers struct {
+	db       *userdb.DB
+	commands *dynsec.API // may be nil
+}
 
-// Register adds the operations that are specific to the database.
-func (d builtInUsers) Register(host restext.Host) { userapi.API{DB: d.db}.Register(host) }
+// Register adds the operations that are specific to the database, and gives dynamic security the audit log.
+func (d builtInUsers) Register(host restext.Host) {
+	userapi.API{DB: d.db}.Register(host)
+	if d.commands != nil {
+		d.commands.Audit = host.RecordChange
+	}
+}
 
 // InStore implements restext.Stored.
 func (builtInUsers) InStore() {}

@@ -63,7 +63,7 @@ func ann(change func(*userdb.User)) *userdb.User {
 func (b *userBroker) put(objects ...userdb.Object) {
 	b.t.Helper()
 	for _, o := range objects {
-		if err := (builtInUsers{b.UserDatabase()}).update(func(tx *userdb.Tx) error { return tx.Put(o) }); err != nil {
+		if err := (builtInUsers{db: b.UserDatabase()}).update(func(tx *userdb.Tx) error { return tx.Put(o) }); err != nil {
 			b.t.Fatal(err)
 		}
 	}
@@ -131,8 +131,8 @@ func TestUserDatabaseRulesApplyToConnectedClients(t *testing.T) {
 			t.Errorf("explanation: %+v, %v", e, err)
 		}
 		b.put(&userdb.Settings{Defaults: userdb.Defaults{Publish: true}})
-		holders := db.Clients(userdb.KindRole, "own")
-		if len(holders) != 1 || len(db.Clients(userdb.KindUser, "bob")) > 0 || !mayPublish(c, "bob/a") {
+		holders := db.Clients([]userdb.Ref{{Kind: userdb.KindRole, Name: "own"}})
+		if len(holders) != 1 || len(db.Clients([]userdb.Ref{{Kind: userdb.KindUser, Name: "bob"}})) > 0 || !mayPublish(c, "bob/a") {
 			t.Fatalf("holders of the role: %v; or the default does not apply", holders)
 		}
 		for topic, want := range map[string]bool{"ann/a": true, "bob/a": false} {

@@ -72,6 +72,7 @@ type Access struct {
 	HTTP              HTTPUsers
 	JWT               Tokens
 	Order             Order
+	DynamicSecurity   DynamicSecurity
 }
 
 // DefinesUsers reports whether files, databases or certificates define users, so that a username must be

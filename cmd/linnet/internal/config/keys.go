@@ -144,6 +144,8 @@ func (a *Access) keys() Keys {
 			"then denied, also for users of other backends. See docs/users.md."},
 		{"initial_users_file", restart, File(&a.InitialUsersFile, ""), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
+		{"dynamic_security", restart, Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
+			"See docs/dynamic-security.md."},
 		{"acl_file", restart, File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -231,7 +233,7 @@ func (c *Capabilities) keys() Keys {
 		},
 		{
 			"control_topics_reserved", restart, Boolean(&c.ControlTopicsReserved, true),
-			"Refuse messages published to $CONTROL/... topics. Mosquitto's management commands use these topics and contain passwords. If false, they are ordinary topics.",
+			"Refuse messages published to $CONTROL/... topics, except the commands of access.dynamic_security. Mosquitto's management commands use these topics and contain passwords. If false, they are ordinary topics.",
 		},
 		{
 			"minimum_protocol_version", restart, Choice(&c.MinimumProtocolVersion, "3.1", "3.1", "3.1.1", "5.0"),

@@ -28,6 +28,7 @@ func (c *Config) Validate() error {
 	v.admin()
 	v.databases()
 	v.order()
+	v.dynamicSecurity()
 	v.emqx()
 	for i := range c.Webhooks {
 		if c.Webhooks[i].URL == "" {

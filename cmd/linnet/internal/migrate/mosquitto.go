@@ -39,9 +39,11 @@ type mosquittoFile struct {
 	security           mosquittoSecurity // applies to all listeners, unless perListener
 	plugins            map[string]string // plugin_load name to file
 	options            map[string]string // plugin options
-	goAuth             bool              // the mosquitto-go-auth plugin is loaded
-	prefix             string            // clientid_prefixes, which has a single value
-	bridge             *mosquittoBridge  // from the last "connection" line of a file
+	lastPlugin         string            // the file of the plugin that options apply to
+	dynamic            config.DynamicSecurity
+	goAuth             bool             // the mosquitto-go-auth plugin is loaded
+	prefix             string           // clientid_prefixes, which has a single value
+	bridge             *mosquittoBridge // from the last "connection" line of a file
 	bridges            []*mosquittoBridge
 
 	logs, levels []string // log_dest and log_type
@@ -55,6 +57,7 @@ type mosquittoFile struct {
 type mosquittoSecurity struct {
 	anonymous             string   // one of our access.anonymous values; "" if not set
 	passwordFile, aclFile string   // paths of password_file and acl_file
+	dynamic               bool     // the dynamic security plugin applies
 	restrictions          []string // restrictions on clients that cannot be expressed here
 }
 
@@ -99,7 +102,7 @@ func (im *importer) mosquitto(text []byte) error {
 	m.importLogging()
 	m.importPersistence()
 	c.Capabilities.Compatibilities.MosquittoSys, c.Capabilities.Compatibilities.LongClientIDs = true, true
-	c.Access.PartialSubscriptions = c.Access.ACLFile != "" || slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.ACLFile != "" })
+	m.importPartialSubscriptions()
 	return nil
 }
 

@@ -26,6 +26,7 @@ func (m *mosquittoFile) importListeners() {
 		m.warnUnusedFile("password_file", m.defaultListener.security.passwordFile)
 		m.warnUnusedFile("acl_file", m.defaultListener.security.aclFile)
 	}
+	m.importDynamicSecurity()
 	c.Access.PasswordFile, c.Access.ACLFile = m.security.passwordFile, m.security.aclFile
 	if m.prefix != "" && !strings.ContainsAny(m.prefix, "*%") {
 		c.Access.ClientIDs = m.prefix + "*"
@@ -133,7 +134,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	switch {
 	case what != "":
 		m.im.closeListener(out, path, name, what)
-	case rule != config.Nobody || m.goAuth:
+	case rule != config.Nobody || m.goAuth || m.dynamic.Enabled:
 	case !m.reachable, s.anonymous == "" && m.perListener && l == m.defaultListener: // contrary to its manual
 		m.im.warn("listener %s: clients without a username are refused, although Mosquitto 2.0 allows them on its default listener. To allow them, set allow_anonymous true.", name)
 	case s.passwordFile == "" && l.tls.Identity == "":
@@ -192,7 +193,7 @@ func (m *mosquittoFile) api(l *mosquittoListener) {
 // all listeners share it, and leaves out defaults.
 func (m *mosquittoFile) hoistAnonymous() {
 	c := m.im.Config
-	usual := (&config.Config{Access: config.Access{PasswordFile: c.Access.PasswordFile}, Listeners: c.Listeners}).AnonymousAt(&config.Listener{})
+	usual := (&config.Config{Access: config.Access{PasswordFile: c.Access.PasswordFile, UserDatabase: c.Access.UserDatabase}, Listeners: c.Listeners}).AnonymousAt(&config.Listener{})
 	same := !slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.Anonymous != c.Listeners[0].Anonymous })
 	if same && len(c.Listeners) > 0 && c.Listeners[0].Anonymous != usual {
 		c.Access.Anonymous = c.Listeners[0].Anonymous
@@ -209,7 +210,8 @@ func (m *mosquittoFile) hoistAnonymous() {
 		if !l.IgnoreUsers {
 			m.noteAnonymous(path, l.Anonymous)
 		}
-		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" && c.DefinesUsers() {
+		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" &&
+			!c.Access.UserDatabase && c.DefinesUsers() {
 			if l.ClientIDs != "" {
 				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid without authentication", "users"))
 				continue

@@ -156,9 +156,10 @@ var anonymousValues = map[bool]string{true: config.Everybody, false: config.Nobo
 // per_listener_settings, to the current one.
 func mosquittoAccessSettings() map[string]mosquittoSetting {
 	plugin := func(m *mosquittoFile, name, file string) {
+		m.lastPlugin = file
 		if s := m.access(); isGoAuth(file) && !m.perListener { // a database applies to every listener
 			m.goAuth = true
-		} else if !m.importPlugin(file) {
+		} else if !m.importPlugin(s, file) {
 			s.restrictions = append(s.restrictions, restriction(name+" "+file, useFiles))
 		}
 	}
@@ -178,18 +179,19 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		},
 		"plugin": plugin, "auth_plugin": plugin,
 		"global_plugin": func(m *mosquittoFile, name, file string) {
-			if !m.importPlugin(file) {
+			if m.lastPlugin = file; !m.importPlugin(&m.security, file) {
 				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+file, useFiles))
 			}
 		},
 		"plugin_load": func(m *mosquittoFile, _, value string) {
 			name, file, _ := strings.Cut(value, " ")
-			m.plugins[name] = strings.TrimSpace(file)
+			m.lastPlugin = strings.TrimSpace(file)
+			m.plugins[name] = m.lastPlugin
 		},
 		"plugin_use": func(m *mosquittoFile, name, value string) {
 			if file, loaded := m.plugins[value]; !loaded {
 				m.fail(name, "%s is not defined by an earlier plugin_load", value)
-			} else if !m.importPlugin(file) {
+			} else if !m.importPlugin(&m.current.security, file) {
 				unsupportedRestriction(useFiles)(m, name, value)
 			}
 		},
@@ -211,9 +213,13 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 	}
 }
 
-// importPlugin enables the replacement for a Mosquitto plugin, and reports whether the plugin is unrelated to
-// access control.
-func (m *mosquittoFile) importPlugin(file string) (harmless bool) {
+// importPlugin enables the replacement for a Mosquitto plugin, and reports whether there is one. s has the
+// access settings that the plugin belongs to.
+func (m *mosquittoFile) importPlugin(s *mosquittoSecurity, file string) (replaced bool) {
+	if isDynamicSecurity(file) {
+		s.dynamic = true
+		return true
+	}
 	if strings.Contains(filepath.Base(file), "sparkplug_aware") {
 		m.im.Config.Sparkplug = true
 		return true

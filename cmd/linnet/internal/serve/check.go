@@ -131,6 +131,9 @@ func (c *checker) examine(cfg *config.Config) {
 		c.certificates("admin.tls", &admin)
 	}
 	c.names(cfg)
+	if err := access.CheckDynamicSecurity(cfg); err != nil {
+		c.warn("access.dynamic_security.import", "the broker will not start unless it has imported this file before: %v", err)
+	}
 	c.webhooks(cfg)
 	c.files(cfg)
 	if a := cfg.Admin.Address; a != "" && a != config.DefaultAdmin && cfg.AdminAt() == nil && !running {

@@ -16,7 +16,7 @@ const seededMarker = "initial users"
 func Seed(ctx context.Context, db *userdb.DB, path string, log *slog.Logger) error {
 	due := false
 	if err := db.Update(ctx, func(tx *userdb.Tx) error {
-		done, err := tx.Marked(seededMarker)
+		_, done, err := tx.Marker(seededMarker)
 		if done || err != nil {
 			return err
 		}
@@ -24,7 +24,7 @@ func Seed(ctx context.Context, db *userdb.DB, path string, log *slog.Logger) err
 			return nil
 		}
 		log.Warn("the initial users were not imported, because the user database is not empty", "file", path, "cure", "run linnet users import with this file")
-		return tx.Mark(seededMarker)
+		return tx.SetMarker(seededMarker, 0)
 	}); err != nil || !due {
 		return err
 	}
@@ -37,7 +37,7 @@ func Seed(ctx context.Context, db *userdb.DB, path string, log *slog.Logger) err
 		if err := (&importer{tx: tx, canceled: ctx.Err}).read(file, false); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-		return tx.Mark(seededMarker)
+		return tx.SetMarker(seededMarker, 0)
 	})
 	return err
 }

@@ -11,12 +11,14 @@ import (
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Request is something that a client wants to do. Its Topic has no prefix such as $share.
+// Request is something that a client wants to do. Its Topic has no prefix other than $share.
 type Request struct {
 	Username string // "" for an anonymous client
 	ClientID string
 	Action   Action // Publish, Subscribe, Receive or Unsubscribe
 	Topic    string
+
+	share string // the $share prefix, once splitShare has removed it from Topic
 }
 
 // Decision is the database's answer to a Request.
@@ -28,6 +30,8 @@ type Decision struct {
 	Rule string
 	// Explicit reports that a rule decided, as opposed to a default.
 	Explicit bool
+	// UnknownUser reports that nothing has decided, and that the defaults do not apply to the user.
+	UnknownUser bool
 	// Narrower reports that some of the messages that match a subscription may not be delivered.
 	Narrower bool
 	// Steps lists what was evaluated. Only Try sets it.
@@ -36,7 +40,9 @@ type Decision struct {
 
 // Decide returns the decision for a client. It does not read the store if the client is connected.
 func (db *DB) Decide(cl *mqtt.Client, action Action, topic string) (Decision, error) {
-	return db.decide(cl, &Request{Username: cl.Username(), ClientID: cl.ID(), Action: action, Topic: topic}, false)
+	q := &Request{Username: cl.Username(), ClientID: cl.ID(), Action: action, Topic: topic}
+	q.splitShare()
+	return db.decide(cl, q, false)
 }
 
 // AllowedByRule reports whether a rule of the database allows a client an action. Defaults and other backends do
@@ -66,6 +72,7 @@ func (db *DB) Try(q Request, f func(*Tx) error) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
+	q.splitShare()
 	e := evaluation{Request: &q, user: user.state, settings: settings.state, private: db.private, explain: true}
 	return e.run()
 }
@@ -78,6 +85,13 @@ func (tx *Tx) node(key string) (*node, error) {
 	}
 	s, err := newState(key, raw, tx.node)
 	return &node{key, s}, err
+}
+
+func (q *Request) splitShare() {
+	if q.Action == Subscribe || q.Action == Unsubscribe {
+		parsed := topics.SharePrefix.ParseFilter(q.Topic)
+		q.share, q.Topic = parsed.Prefix, parsed.Topic
+	}
 }
 
 func (q *Request) validate() error {
@@ -129,6 +143,7 @@ func (e *evaluation) run() (Decision, error) {
 		d = e.conclude(mqtt.Deny, describe(e.user.key)+" "+why, "it applies regardless of the rules")
 	} else if d = e.byRules(); d.Result == mqtt.Pass {
 		d = e.byDefault()
+		d.UnknownUser = !e.hasDefaults()
 	}
 	if e.Action == Subscribe && d.Result != mqtt.Deny {
 		d.Narrower = e.narrower(d.Result == mqtt.Allow)
@@ -249,7 +264,7 @@ func (e *evaluation) subscribable() bool {
 			if !r.Allow || r.actions&subscribing == 0 {
 				continue
 			}
-			if filter, ok := r.filter(e.Request); ok && topics.Match(filter, e.Topic) {
+			if filter, ok := r.filter(e.Request); ok && (topics.Match(filter, e.Topic) || r.seesShare() && matchesShared(filter, e.Topic)) {
 				return true
 			}
 		}

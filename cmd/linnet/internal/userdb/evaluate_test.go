@@ -76,7 +76,7 @@ func TestDecisions(t *testing.T) {
 		{"Mosquitto: +/# does not cover #", user("u", with(allow(SubscribeOnly, "+/#"), Mosquitto, 0)), "u", Subscribe, "#", "pass "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			db, q := newDB(t), Request{c.user, "c", c.action, c.topic}
+			db, q := newDB(t), Request{Username: c.user, ClientID: "c", Action: c.action, Topic: c.topic}
 			tried, err := db.Try(q, putAll(c.objects...))
 			must(t, err)
 			if db.Stats().Version != initialVersion || len(tried.Steps) == 0 || tried.Steps[len(tried.Steps)-1].Decision != tried.Result {

@@ -44,7 +44,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 				connected, err := db.node(userPrefix + device(0))
 				must(t, err)
 				done, err := db.Import(t.Context(), func(Progress) { batches++ }, func(tx *Tx) error {
-					must(t, errors.Join(tx.Put(&Role{Name: "device"}), tx.Mark("once"), devices(tx, n)))
+					must(t, errors.Join(tx.Put(&Role{Name: "device"}), tx.SetMarker("once", 1), devices(tx, n)))
 					if !reflect.DeepEqual(exported(t, db), before) {
 						t.Error("the import is visible before it is committed")
 					}

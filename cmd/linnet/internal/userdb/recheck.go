@@ -14,6 +14,7 @@ import (
 type rechecker struct {
 	wake   chan struct{} // capacity 1
 	passes atomic.Uint64
+	paused sync.RWMutex // locked for a pass; see PauseRechecks
 
 	mu      sync.Mutex
 	recheck func()        // makes a pass; nil until Notify
@@ -117,7 +118,9 @@ func (r *rechecker) pass() {
 		return
 	}
 	if recheck != nil {
+		r.paused.Lock()
 		recheck()
+		r.paused.Unlock()
 	}
 	r.passes.Add(1)
 	close(done)

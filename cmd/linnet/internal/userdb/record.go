@@ -87,6 +87,8 @@ type record struct {
 	Defaults  Defaults `json:"defaults,omitzero"`
 	Anonymous []link   `json:"anonymous,omitempty"` // at most one
 	Common    []link   `json:"common,omitempty"`    // at most one
+
+	Value int64 `json:"value,omitempty"` // of a marker
 }
 
 // link is a Link with the ID of its target. It is ignored if the target is missing or has another ID.

@@ -66,7 +66,7 @@ type rule struct {
 // ruleList holds the rules of a user or role, in order.
 type ruleList struct {
 	all []rule
-	// A long list has an index of the rules without placeholders, by position. others has the remaining positions.
+	// A long list has an index of the rules without placeholders or $share, by position. others has the remaining positions.
 	index  *topics.Index[int, int]
 	others []int
 }
@@ -84,7 +84,7 @@ func compile(key string, rules []Rule) (l ruleList) {
 		l.all = append(l.all, one)
 		switch {
 		case l.index == nil:
-		case len(one.placeholders) > 0:
+		case len(one.placeholders) > 0 || strings.HasPrefix(r.Topic, sharePrefix):
 			l.others = append(l.others, i)
 		default:
 			l.index.Put(r.Topic, i, i)
@@ -102,6 +102,24 @@ func (r *Rule) placeholders() (offsets []int) {
 		}
 	}
 	return offsets
+}
+
+// HasPartialPlaceholder reports whether %u or %c stands for a part of a level, which Mosquitto does not support.
+func (r Rule) HasPartialPlaceholder() bool {
+	return len(r.placeholders()) > len((&Rule{Topic: r.Topic, Match: Mosquitto}).placeholders())
+}
+
+const sharePrefix = "$share/"
+
+// seesShare reports whether the rule is compared with the whole filter of a shared subscription, as Mosquitto's are.
+func (r *Rule) seesShare() bool {
+	return r.Match != Pattern && (r.Action == SubscribeOnly || r.Action == Unsubscribe)
+}
+
+// matchesShared reports whether a filter covers a shared subscription to a topic, with some share name.
+func matchesShared(filter, topic string) bool {
+	_, rest, shared := topics.SplitShare(filter)
+	return filter == sharePrefix+"#" || shared && topics.Match("name/"+rest, "name/"+topic) // wildcards match $ after the first level
 }
 
 // candidates returns the rules that may match a topic name, in order. If that is empty, it returns all.
@@ -158,17 +176,21 @@ func (r *rule) filter(q *Request) (filter string, ok bool) {
 // matches reports whether a rule for the requested action decides the request, and why.
 func (r *rule) matches(q *Request, action actions) (yes bool, why string) {
 	filter, ok := r.filter(q)
+	topic := q.Topic
+	if r.seesShare() {
+		topic = q.share + topic
+	}
 	switch {
 	case !ok && r.ClientID != "" && r.ClientID != q.ClientID:
 		return false, "applies to a different client"
 	case !ok:
 		return false, "%c or %u cannot be replaced by a value that is empty, contains + # or /, or would start the topic with $"
 	case r.Match == Literal && (action != receiving || !r.Allow):
-		yes = filter == q.Topic
+		yes = filter == topic
 	case action == publishing || action == receiving:
-		yes = topics.Match(filter, q.Topic)
+		yes = topics.Match(filter, topic)
 	default: // Mosquitto compares level by level, so that +/# does not cover #
-		yes = topics.Covers(filter, q.Topic) && (r.Match != Mosquitto || filter != strings.TrimSuffix(q.Topic, "#")+"+/#")
+		yes = topics.Covers(filter, topic) && (r.Match != Mosquitto || filter != strings.TrimSuffix(topic, "#")+"+/#")
 	}
 	if yes {
 		return true, "first matching rule"

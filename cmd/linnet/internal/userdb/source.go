@@ -3,7 +3,6 @@ package userdb
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
@@ -95,35 +94,6 @@ func (db *DB) Refusal(r *auth.Request) (string, error) {
 		return "", fmt.Errorf("%w: %s: %w", packets.ErrServerUnavailable, sourceName, err)
 	}
 	return s.refusal(r.ClientID), nil
-}
-
-// Clients returns the connected clients that an object applies to: those of a user, the members of a group, or
-// the holders of a role, also through a group. The user "" selects the anonymous clients. It visits all clients.
-func (db *DB) Clients(kind Kind, name string) (clients []*mqtt.Client) {
-	key := kind.prefix() + name
-	for cl := range db.server.Clients() {
-		if b, ok := cl.Value(db).(*binding); ok && db.uses(b.user, key) {
-			clients = append(clients, cl)
-		}
-	}
-	return clients
-}
-
-func (db *DB) uses(user *node, key string) bool {
-	if user.key == key || key[:1] == userPrefix {
-		return user.key == key
-	}
-	db.cache.states.RLock()
-	defer db.cache.states.RUnlock()
-	s, settings := user.state, db.cache.settings.state
-	return reaches(s.roles, key) || reaches(s.groups, key) || reaches(settings.common, key) || user.key == userPrefix && reaches(settings.anonymous, key)
-}
-
-func reaches(edges []edge, key string) bool {
-	return slices.ContainsFunc(edges, func(e edge) bool {
-		s := e.target()
-		return s != nil && (s.key == key || reaches(s.roles, key))
-	})
 }
 
 var (

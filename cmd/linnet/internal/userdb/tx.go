@@ -112,20 +112,10 @@ func (tx *Tx) Delete(kind Kind, name string) error {
 	return nil
 }
 
-// Marked reports whether Mark was called with a name.
-func (tx *Tx) Marked(name string) (bool, error) {
-	raw, err := tx.get(markerPrefix + name)
+// Exists reports whether there is such an object.
+func (tx *Tx) Exists(kind Kind, name string) (bool, error) {
+	raw, err := tx.get(kind.prefix() + name)
 	return raw != nil, err
-}
-
-// Mark permanently records a name, such as that of an import that must happen only once.
-func (tx *Tx) Mark(name string) error {
-	key := markerPrefix + name
-	current, err := tx.get(key)
-	if err != nil {
-		return err
-	}
-	return tx.store(key, current, new(record))
 }
 
 func (tx *Tx) get(key string) ([]byte, error) {

@@ -178,6 +178,18 @@ access:
   # JSON Lines file, as written by linnet users export, to import at startup if the user database is empty. It
   # is imported only once, and can then be deleted. Requires user_database.
   #initial_users_file: ""
+  # Manage the user database with the commands of Mosquitto's dynamic security plugin. See
+  # docs/dynamic-security.md.
+  dynamic_security:
+    # Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database allows to
+    # publish there. Requires user_database.
+    enabled: false
+    # Mosquitto's dynamic-security.json, which is imported into the user database once and never written. If
+    # it does not exist and the database is empty, Mosquitto's default users and roles are created.
+    #import: ""
+    # File whose first line is the password of the user admin, who is created if the database is empty and
+    # there is no file to import. Default: the environment variable MOSQUITTO_DYNSEC_PASSWORD.
+    #admin_password_file: ""
   # ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. The
   # file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its
   # path requires a restart.
@@ -539,8 +551,9 @@ capabilities:
   # Allow exclusive subscriptions: $exclusive/a/b subscribes to a/b, for one session at a time. If false,
   # $exclusive/a/b is an ordinary topic.
   exclusive_subscription_available: true
-  # Refuse messages published to $CONTROL/... topics. Mosquitto's management commands use these topics and
-  # contain passwords. If false, they are ordinary topics.
+  # Refuse messages published to $CONTROL/... topics, except the commands of access.dynamic_security.
+  # Mosquitto's management commands use these topics and contain passwords. If false, they are ordinary
+  # topics.
   control_topics_reserved: true
   # Oldest MQTT version that the broker accepts. Allowed: 3.1, 3.1.1 or 5.0.
   minimum_protocol_version: "3.1"
