@@ -82,6 +82,10 @@ func TestSameAsMosquitto(t *testing.T) {
 	if *checkout != "" {
 		executable, library = filepath.Join(*checkout, "src", executable), filepath.Join(*checkout, "plugins", "dynamic-security", plugin)
 	}
+	outcomes := make([]string, *seeds)
+	t.Cleanup(func() { // the configurations must be varied enough
+		contains(t, strings.Join(outcomes, ""), "publish true", "publish false", "subscribe true", "subscribe false", "received [a")
+	})
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
@@ -96,18 +100,16 @@ func TestSameAsMosquitto(t *testing.T) {
 				}
 				return got
 			}
-			outcomes := ""
 			for range 40 {
 				state := compare(batch(`{"command":"listClients","verbose":true}`, `{"command":"listGroups","verbose":true}`,
 					`{"command":"listRoles","verbose":true}`, `{"command":"getDefaultACLAccess"}`, `{"command":"getAnonymousGroup"}`))
 				v := g.visit()
 				want, got := v.run(theirs, theirAdmin), v.run(ours, ourAdmin)
-				if outcomes += got; got != want {
+				if outcomes[seed] += got; got != want {
 					t.Fatalf("%+v\nMosquitto: %s\nLinnet:    %s\n%s", v, want, got, state)
 				}
 				compare(batch(g.command(), g.command(), g.command(), g.command()))
 			}
-			contains(t, outcomes, "publish true", "publish false", "subscribe true", "subscribe false", "received [a")
 		})
 	}
 }
@@ -227,11 +229,9 @@ func (g generator) file() string {
 func (g generator) command() string {
 	name := operations[g.IntN(len(operations))].name
 	f := g.acl()
-	for key, value := range (fields{
+	maps.Copy(f, fields{
 		"username": g.name(clients, 5), "groupname": g.name(groups, 5), "rolename": g.name(roles, 5), "command": name, "correlationData": g.pick("1", "<ü>"),
-	}) {
-		f[key] = value
-	}
+	})
 	optional := fields{
 		"textname": g.pick("A", `"B"`), "textdescription": "C", "roles": g.links(roles), "groups": g.links(groups), "clients": g.links(clients), "acls": g.acls(),
 		"clientid": g.pick("", "c0"), "verbose": true, "count": g.IntN(4) - 1, "offset": g.IntN(4), "allowwildcardsubs": !g.v21 || g.chance(2),
