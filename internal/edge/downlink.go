@@ -56,7 +56,7 @@ func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
 	if o.Hashers > 0 {
 		l.hashSlots = ratelimit.NewQueue(o.Hashers)
 	}
-	l.guard.replace = l.startReader
+	l.guard.replace, l.guard.began = l.startReader, time.Now()
 	l.wg.Go(l.w.run)
 	l.startReader(nil)
 	return l

@@ -15,11 +15,13 @@ import (
 // rules keep them from delaying other clients:
 //
 //   - A reader that is blocked for stallTime is left to that client, and a new one continues (stallGuard).
-//   - A stream whose input took longer than slowTime gets a goroutine for its next divertedFrames frames.
-//   - If that happens to more than about one frame in nine, all frames get goroutines for divertTime.
+//   - A stream whose input took longer than slowTime twice within watchedFrames frames gets a goroutine for its next
+//     divertedFrames frames. Once is not enough, since the reader may just have been preempted.
+//   - If more than about one frame in nine is that slow, all frames get goroutines for divertTime.
 const (
 	stallTime      = 5 * time.Millisecond
 	slowTime       = 250 * time.Microsecond
+	watchedFrames  = 4
 	divertedFrames = 16
 	divertTime     = 100 * time.Millisecond
 
@@ -30,6 +32,7 @@ const (
 // stallGuard replaces a reader that is blocked. Its timer runs only while the link is in use.
 type stallGuard struct {
 	replace func(rest []byte) // starts a new reader
+	began   time.Time
 
 	// turn is odd between Begin and End. Whoever makes it even again owns the link.
 	turn   atomic.Uint64
@@ -39,7 +42,7 @@ type stallGuard struct {
 	// Owned by the owner of the link.
 	rest        []byte // the input after the frame of this turn
 	score       int
-	divertUntil time.Time
+	divertUntil time.Duration // see clock
 
 	mu      sync.Mutex
 	timer   *time.Timer
@@ -71,7 +74,7 @@ func (g *stallGuard) check() {
 	g.mu.Unlock()
 	if seen&1 == 1 && g.turn.CompareAndSwap(seen, seen+1) {
 		g.stalls.Add(1)
-		g.recordSlow(time.Now())
+		g.recordSlow(g.clock())
 		g.replace(g.rest)
 	}
 	g.armed.Store(false)
@@ -88,9 +91,12 @@ func (g *stallGuard) stop() {
 	}
 }
 
-func (g *stallGuard) recordSlow(now time.Time) {
+// clock returns the age of the link, which costs half as much as time.Now.
+func (g *stallGuard) clock() time.Duration { return time.Since(g.began) }
+
+func (g *stallGuard) recordSlow(now time.Duration) {
 	if g.score = min(g.score+slowPenalty, maxScore); g.score == maxScore {
-		g.divertUntil = now.Add(divertTime)
+		g.divertUntil = now + divertTime
 	}
 }
 
@@ -98,7 +104,7 @@ func (g *stallGuard) recordSlow(now time.Time) {
 type reader struct {
 	link     *Downlink
 	frames   frameReader
-	now      time.Time // after the last read or turn
+	now      time.Duration // after the last read or frame; see clock
 	turn     uint64
 	replaced bool
 }
@@ -148,13 +154,17 @@ func (r *reader) run() {
 
 // handleFrames handles the frames that have been read, as long as r is the link's reader.
 func (r *reader) handleFrames() error {
-	for r.now = time.Now(); !r.replaced; {
+	for r.now = r.link.guard.clock(); !r.replaced; {
 		f, ok := r.frames.next()
 		if !ok {
 			return nil
 		}
+		began := r.now
 		if err := r.handle(&f); err != nil {
 			return err
+		}
+		if r.now == began { // deliver has not timed the frame, and the next stream must not be charged for it
+			r.now = r.link.guard.clock()
 		}
 	}
 	return nil
@@ -200,7 +210,7 @@ func (r *reader) deliver(s *Stream, b []byte) error {
 		return nil // it is closed
 	}
 	r.link.idle.touch(s, r.link.w.period.Load())
-	if s.diverted > 0 || r.now.Before(g.divertUntil) || !consumer.Consume(r, b) {
+	if s.diverted > 0 || r.now < g.divertUntil || !consumer.Consume(r, b) {
 		s.diverted = max(s.diverted-1, 0)
 		s.push(r, b, nil)
 		return nil
@@ -210,11 +220,14 @@ func (r *reader) deliver(s *Stream, b []byte) error {
 		return nil
 	}
 	began := r.now
-	if r.now = time.Now(); r.now.Sub(began) > slowTime {
-		s.diverted = divertedFrames
+	if r.now = g.clock(); r.now-began > slowTime {
+		if s.watched > 0 {
+			s.diverted = divertedFrames
+		}
+		s.watched = watchedFrames
 		g.recordSlow(r.now)
 	} else {
-		g.score = max(g.score-1, 0)
+		s.watched, g.score = max(s.watched-1, 0), max(g.score-1, 0)
 	}
 	return nil
 }

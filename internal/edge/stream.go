@@ -26,6 +26,7 @@ type Stream struct {
 
 	// Owned by the link's reader.
 	diverted       int8 // how many more frames go to the stream's goroutine
+	watched        int8 // for how many more frames a slow one diverts the stream
 	queued, active bool // it is in the idleQueue, and has had input since it was added
 
 	mu       sync.Mutex
