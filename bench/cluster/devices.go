@@ -87,7 +87,7 @@ func (o options) withSetups(ctx context.Context, program, name string, measure f
 func (o options) measureTraffic(ctx context.Context, tr traffic, single, cluster *group) (cost, error) {
 	groups, loads := []*group{single, cluster}, make([]*pairs, 2)
 	for i, g := range groups {
-		loads[i] = newPairs(tr, o.clients/2)
+		loads[i] = newPairs(tr, o.clients/2, o.inFlight)
 		defer loads[i].close()
 		if err := loads[i].connect(ctx, g); err != nil {
 			return cost{}, err

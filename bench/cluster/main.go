@@ -33,8 +33,8 @@ type options struct {
 	rounds, queues int
 	profiles       string
 
-	devices                        bool
-	clients, messages, idle, edges int
+	devices                                  bool
+	clients, messages, inFlight, idle, edges int
 }
 
 func main() {
@@ -44,11 +44,12 @@ func main() {
 	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
 	flag.BoolVar(&o.devices, "devices", false, "measure many clients that send single messages through edge nodes")
 	flag.IntVar(&o.clients, "clients", 4000, "with -devices, the number of clients; half of them publish")
-	flag.IntVar(&o.messages, "messages", 20_000, "with -devices, the number of messages per setup in each round")
+	flag.IntVar(&o.messages, "messages", 100_000, "with -devices, the number of messages per setup in each round")
+	flag.IntVar(&o.inFlight, "inflight", 256, "with -devices, the most messages that are sent and not yet delivered, over all clients")
 	flag.IntVar(&o.idle, "idle", 8000, "with -devices, the number of idle clients whose memory is measured")
 	flag.IntVar(&o.edges, "edges", 1, "with -devices, the number of edge nodes")
 	flag.Parse()
-	if flag.NArg() == 0 || min(o.rounds, o.queues, o.clients/2, o.messages, o.idle, o.edges) < 1 {
+	if flag.NArg() == 0 || min(o.rounds, o.queues, o.clients/2, o.messages, o.inFlight, o.idle, o.edges) < 1 {
 		fmt.Fprintln(os.Stderr, "cluster: the path of linnet is required, -clients must be at least 2, and the other numbers at least 1")
 		os.Exit(2)
 	}

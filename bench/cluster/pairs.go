@@ -56,9 +56,6 @@ func (c *clients) close() {
 	}
 }
 
-// inFlight limits the messages that have been sent and not delivered, over all pairs.
-const inFlight = 256
-
 // pairs are publishers that have one subscriber each. Every packet is written separately.
 type pairs struct {
 	traffic
@@ -69,7 +66,7 @@ type pairs struct {
 	readers sync.WaitGroup
 }
 
-func newPairs(tr traffic, n int) *pairs {
+func newPairs(tr traffic, n, inFlight int) *pairs {
 	return &pairs{traffic: tr, sent: make([]uint32, n), window: make(chan struct{}, inFlight), failed: make(chan error, 1)}
 }
 
@@ -142,12 +139,12 @@ func (p *pairs) send(ctx context.Context, n int) (err error) {
 			return err
 		}
 	}
-	for range inFlight { // the whole window is free once everything has arrived
+	for range cap(p.window) { // the whole window is free once everything has arrived
 		if err := p.acquire(ctx); err != nil {
 			return err
 		}
 	}
-	for range inFlight {
+	for range cap(p.window) {
 		<-p.window
 	}
 	return nil
