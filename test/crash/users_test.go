@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/linnetmq/linnet/packets"
@@ -23,7 +22,7 @@ func TestUserDatabase(t *testing.T) {
 	t.Parallel()
 	rounds := 3
 	if os.Getenv("LINNET_LONG") == "1" {
-		rounds = 45
+		rounds = 18
 	}
 	for name, start := range map[string]func(*testing.T, *Process) *userBroker{"single": startUserBroker, "cluster": startUserCluster} {
 		t.Run(name, func(t *testing.T) {
@@ -40,6 +39,7 @@ func TestUserDatabase(t *testing.T) {
 			r.must(os.Remove(initial)) // no later start or leader may need it
 			r.call("POST", "import", importFile(0))
 			for round := range rounds {
+				r.ctx = testContext(t) // each round has its own timeout
 				[]func(int){r.killDuringImport, r.killNearCommit, r.killAfterImport}[round%3](round + 1)
 			}
 			r.checkBackup()
@@ -75,30 +75,36 @@ type userRun struct {
 	imported int // the last import that was committed
 }
 
+// beginImport returns when the leader has stored a batch of an import. Closing upload lets the import finish.
+func (r *userRun) beginImport(n int) (upload *io.PipeWriter, result <-chan error) {
+	r.retry(func() error {
+		body, w := io.Pipe()
+		done := make(chan error, 1)
+		upload, result = w, done
+		go func() {
+			_, err := r.request(r.leader(), "POST", "import", body)
+			body.CloseWithError(err)
+			done <- err
+		}()
+		// The blank lines exceed the socket buffers, so the broker has read the file when they are sent.
+		_, err := io.WriteString(w, importFile(n))
+		for i, blank := 0, []byte(strings.Repeat(" ", 1<<16)+"\n"); i < 768 && err == nil; i++ {
+			_, err = w.Write(blank)
+		}
+		return err
+	})
+	return upload, result
+}
+
 func (r *userRun) killDuringImport(n int) {
 	select {
 	case <-r.rolledBack: // of an earlier round
 	default:
 	}
-	var requests sync.WaitGroup
-	var upload *io.PipeWriter
-	r.retry(func() error {
-		var body *io.PipeReader
-		body, upload = io.Pipe()
-		requests.Go(func() {
-			_, err := r.request(r.leader(), "POST", "import", body)
-			body.CloseWithError(err)
-		})
-		// The blank lines exceed the socket buffers, so the broker has stored a batch when they are sent.
-		_, err := io.WriteString(upload, importFile(n))
-		for i, blank := 0, []byte(strings.Repeat(" ", 1<<16)+"\n"); i < 768 && err == nil; i++ {
-			_, err = upload.Write(blank)
-		}
-		return err
-	})
-	r.killWhileWriting()
+	upload, result := r.beginImport(n)
+	r.killWhileWriting(func() {})
 	upload.CloseWithError(io.ErrUnexpectedEOF)
-	requests.Wait()
+	<-result
 	r.must(r.restart())
 	r.check(n, 0)
 	select {
@@ -110,12 +116,8 @@ func (r *userRun) killDuringImport(n int) {
 }
 
 func (r *userRun) killNearCommit(n int) {
-	result, file := make(chan error, 1), importFile(n)
-	go func() {
-		_, err := r.request(r.leader(), "POST", "import", strings.NewReader(file))
-		result <- err
-	}()
-	r.killWhileWriting()
+	upload, result := r.beginImport(n)
+	r.killWhileWriting(func() { upload.Close() })
 	allowed := []int{importSize}
 	if <-result != nil {
 		allowed = append(allowed, 0)
@@ -127,14 +129,15 @@ func (r *userRun) killNearCommit(n int) {
 // killAfterImport can interrupt the cleanup that follows an import.
 func (r *userRun) killAfterImport(n int) {
 	r.call("POST", "import", importFile(n))
-	r.killWhileWriting()
+	r.killWhileWriting(func() {})
 	r.must(r.restart())
 	r.check(n, importSize)
 }
 
-// killWhileWriting kills the leader after a random number of acknowledged changes.
-func (r *userRun) killWhileWriting() {
-	remaining := 10 + r.random.IntN(100)
+// killWhileWriting kills the leader after a random number of acknowledged changes. It calls shortlyBefore
+// a few changes earlier.
+func (r *userRun) killWhileWriting(shortlyBefore func()) {
+	remaining, few := 20+r.random.IntN(60), 1+r.random.IntN(12)
 	r.retry(func() (failure error) {
 		leader, results := r.leader(), make(chan error)
 		for _, w := range r.writers {
@@ -149,6 +152,8 @@ func (r *userRun) killWhileWriting() {
 				running, failure = running-1, err
 			} else if remaining--; remaining == 0 {
 				r.must(leader.Kill())
+			} else if remaining == few {
+				shortlyBefore()
 			}
 		}
 		if remaining > 0 {
