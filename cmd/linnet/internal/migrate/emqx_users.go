@@ -21,7 +21,7 @@ type EMQXDatabase struct {
 func ReadEMQXDatabase(names, environ []string) (*EMQXDatabase, error) {
 	var files []emqxFile
 	for _, name := range names {
-		text, err := os.ReadFile(name) //nolint:gosec // the operator names the file
+		text, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
