@@ -19,6 +19,9 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 	if b := s.backlog; b != nil && sub.qos > 0 && (b.spilled > 0 || b.loaded.len >= minimumLoaded) {
 		return false, true // wait until the backlog has drained somewhat
 	}
+	if !s.sendsRetained.Load() {
+		s.sendsRetained.Store(true)
+	}
 	m, done := cur.take(&s.server.retained, now)
 	replaced := !s.subscriptions.has(sub)
 	if done || replaced {
@@ -26,6 +29,7 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 			s.lockedTx().PutSubscription(s.backlog.sessionID, sub.stored())
 		}
 		s.cursors.pop()
+		s.sendsRetained.Store(false)
 		return false, true
 	}
 	if m != nil && sub.replay != nil && s.server.histories.Match(m.Topic) != nil { // the replay delivers it
@@ -47,6 +51,15 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		return true, s.sendRetainedDurable(c, d, cur)
 	}
 	return true, s.sendLocked(c, d, nil)
+}
+
+// awaitRetained returns once the message that sendRetained may have taken is in the write buffer. A QoS 0 message is
+// sent without s.mu, and could otherwise overtake the retained message that it has just replaced.
+func (s *session) awaitRetained() {
+	if s.sendsRetained.Load() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+	}
 }
 
 // retainedPace throttles the sending of retained messages. A million of them would saturate one core for the

@@ -183,6 +183,9 @@ func (pub *publication) deliver(rc *receiver) {
 	}
 	c := rc.session.online.Load()
 	if c != nil && !rc.session.qos0Waits.Load() {
+		if pub.retain {
+			rc.session.awaitRetained()
+		}
 		pub.sendQoS0(c, rc, retain)
 		return
 	}

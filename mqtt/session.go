@@ -39,6 +39,8 @@ type session struct {
 	// qos0Waits reports whether QoS 0 messages are queued or on their way out of the queue. Later ones must
 	// not overtake them.
 	qos0Waits atomic.Bool
+	// sendsRetained reports whether retained messages are being sent for a new subscription; see awaitRetained.
+	sendsRetained atomic.Bool
 	// queueLevel approximates the queue length for lock-free readers. unlock updates it.
 	queueLevel atomic.Uint32
 
