@@ -2,11 +2,13 @@ package edge
 
 import (
 	"cmp"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -38,6 +40,7 @@ type Downlink struct {
 	w         *writer
 	wg        sync.WaitGroup
 	clients   atomic.Int64
+	issuers   atomic.Pointer[[]*x509.Certificate] // of the last client certificate
 	guard     stallGuard
 	hashSlots *ratelimit.Queue // nil without Hashers
 	err       error            // why the link has ended; set before done is closed
@@ -135,6 +138,20 @@ func (l *Downlink) accept(s *Stream, body string) error {
 		return err
 	}
 	return l.options.Accept(info.Listener, conn)
+}
+
+// shareIssuers replaces the CA certificates in a chain with those of the previous client, if they are equal. A parsed
+// certificate takes more memory than an idle client.
+func (l *Downlink) shareIssuers(chain []*x509.Certificate) {
+	if len(chain) < 2 {
+		return
+	}
+	issuers := chain[1:]
+	if last := l.issuers.Load(); last != nil && slices.EqualFunc(*last, issuers, (*x509.Certificate).Equal) {
+		copy(issuers, *last)
+	} else {
+		l.issuers.Store(&issuers)
+	}
 }
 
 // errNodeShutdown ends the streams of an edge that drains its clients.

@@ -86,6 +86,7 @@ func (s *Stream) describe(info *conninfo.Info) (net.Conn, error) {
 		return s, nil
 	}
 	chain, err := info.Certificates()
+	s.link.shareIssuers(chain)
 	return &secureStream{s, chain}, err
 }
 
