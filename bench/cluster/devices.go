@@ -97,8 +97,12 @@ func (o options) measureTraffic(ctx context.Context, tr traffic, single, cluster
 	for range o.rounds {
 		var used [2][]float64
 		for i, g := range groups {
+			send := func() error { return loads[i].send(ctx, o.messages) }
+			if o.backlog {
+				send = func() error { return loads[i].sendBacklogs(ctx, o.messages, g.nodes[0].Process.Process) }
+			}
 			var err error
-			if used[i], err = g.growth(cpuTime, o.messages, func() error { return loads[i].send(ctx, o.messages) }); err != nil {
+			if used[i], err = g.growth(cpuTime, o.messages, send); err != nil {
 				return cost{}, err
 			}
 		}

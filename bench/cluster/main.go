@@ -33,7 +33,7 @@ type options struct {
 	rounds, queues int
 	profiles       string
 
-	devices                                  bool
+	devices, backlog                         bool
 	clients, messages, inFlight, idle, edges int
 }
 
@@ -43,6 +43,7 @@ func main() {
 	flag.IntVar(&o.queues, "queues", 10, "number of 100,000-message queues per setup in each round")
 	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
 	flag.BoolVar(&o.devices, "devices", false, "measure many clients that send single messages through edge nodes")
+	flag.BoolVar(&o.backlog, "backlog", false, "with -devices, let input accumulate at the leader and at the single broker, as under full load")
 	flag.IntVar(&o.clients, "clients", 4000, "with -devices, the number of clients; half of them publish")
 	flag.IntVar(&o.messages, "messages", 100_000, "with -devices, the number of messages per setup in each round")
 	flag.IntVar(&o.inFlight, "inflight", 256, "with -devices, the most messages that are sent and not yet delivered, over all clients")

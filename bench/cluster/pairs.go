@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/linnetmq/linnet/bench/internal/rawclient"
 	"github.com/linnetmq/linnet/packets"
@@ -118,8 +120,27 @@ func (p *pairs) read(conn *rawclient.Conn) error {
 	}
 }
 
-// send publishes n messages of 64 bytes from random publishers, and waits until all have arrived.
-func (p *pairs) send(ctx context.Context, n int) (err error) {
+// send publishes n messages, and waits until all have arrived.
+func (p *pairs) send(ctx context.Context, n int) error {
+	if err := p.publish(ctx, n); err != nil {
+		return err
+	}
+	return p.awaitAll(ctx)
+}
+
+// sendBacklogs is like send, but suspends the broker while each window of messages is published. The broker then
+// finds input waiting, as it would at its limit. One host cannot produce enough messages to bring a leader there.
+func (p *pairs) sendBacklogs(ctx context.Context, n int, broker *os.Process) (err error) {
+	for ; n > 0 && err == nil; n -= cap(p.window) {
+		if err = errors.Join(broker.Signal(syscall.SIGSTOP), p.publish(ctx, min(n, cap(p.window))), broker.Signal(syscall.SIGCONT)); err == nil {
+			err = p.awaitAll(ctx)
+		}
+	}
+	return err
+}
+
+// publish sends n messages of 64 bytes from random publishers.
+func (p *pairs) publish(ctx context.Context, n int) (err error) {
 	var packet []byte
 	message := &packets.Publish{QoS: p.qos, Payload: make([]byte, 64)}
 	for range n {
@@ -139,7 +160,12 @@ func (p *pairs) send(ctx context.Context, n int) (err error) {
 			return err
 		}
 	}
-	for range cap(p.window) { // the whole window is free once everything has arrived
+	return nil
+}
+
+// awaitAll waits until all messages have arrived, which frees the whole window.
+func (p *pairs) awaitAll(ctx context.Context) error {
+	for range cap(p.window) {
 		if err := p.acquire(ctx); err != nil {
 			return err
 		}
