@@ -35,7 +35,7 @@ type ClusterLoad struct {
 
 // ClusterEdge is an edge node, which serves clients and stores nothing.
 type ClusterEdge struct {
-	Name        string       `json:"name" doc:"The node's host name and the port of its first listener. A repeated name gets a suffix such as #2."`
+	Name        string       `json:"name" doc:"The node's host name or address, and the port of its first listener. A repeated name gets a suffix such as #2."`
 	State       string       `json:"state" enum:"serving,draining" doc:"draining: the node is shutting down."`
 	Address     string       `json:"address" doc:"The address that the node connects from."`
 	Certificate string       `json:"certificate,omitzero" doc:"The name in the node's certificate, by which it can be revoked."`

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/loopback"
-	"github.com/linnetmq/linnet/internal/retry"
 )
 
 // EdgeOptions configure an Edge.
@@ -56,16 +55,16 @@ type Edge struct {
 	port   *port // only for dialing
 	mux    multiplexer
 	wg     sync.WaitGroup
-	joined retry.State
 	report chan struct{} // closed, and replaced, to report at once; guarded by mu
 
-	mu       sync.Mutex
-	machines []string        // the data nodes
-	watched  map[string]bool // those that have a goroutine
-	views    map[string]view // of those that are connected
-	problem  error           // why the last attempt to connect has failed
-	leader   string
-	changed  chan struct{} // closed, and replaced, when leader changes
+	mu        sync.Mutex
+	machines  []string        // the data nodes
+	watched   map[string]bool // those that have a goroutine
+	views     map[string]view // of those that are connected
+	problem   error           // why a recent attempt to connect has failed
+	problemAt time.Time
+	leader    string
+	changed   chan struct{} // closed, and replaced, when leader changes
 }
 
 // OpenEdge starts looking for the cluster. It keeps trying until Close.
@@ -317,13 +316,16 @@ func (e *Edge) recordView(address string, v view) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.views) == 0 {
-		e.joined.Up()
+		e.problem = nil
 		e.opts.Logger.Info("joined the cluster as an edge node", "machine", address, "node", e.opts.Name)
 	}
 	e.views[address] = v
 	e.watchLocked(v.Machines)
 	e.chooseLeaderLocked()
 }
+
+// problemPeriod is how long one reason for not joining is reported. Each data node may give another one, at every attempt.
+const problemPeriod = 10 * time.Second
 
 // recordProblem logs why the node cannot join, unless some data node is connected.
 func (e *Edge) recordProblem(err error) {
@@ -332,8 +334,9 @@ func (e *Edge) recordProblem(err error) {
 	if len(e.views) > 0 || e.port.ctx.Err() != nil {
 		return
 	}
-	isNew := errors.As(err, new(CertificateError)) && !errors.As(e.problem, new(CertificateError))
-	if e.problem = err; e.joined.Down(err) || isNew {
+	moreUseful := errors.As(err, new(CertificateError)) && !errors.As(e.problem, new(CertificateError))
+	if e.problem == nil || moreUseful || time.Since(e.problemAt) >= problemPeriod {
+		e.problem, e.problemAt = err, time.Now()
 		e.opts.Logger.Warn("cannot join the cluster; retrying", "err", err)
 	}
 }

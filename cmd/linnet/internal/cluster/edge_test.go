@@ -180,3 +180,10 @@ func TestDiscoveryChecksTheName(t *testing.T) {
 		}
 	}
 }
+
+func TestListenerMismatches(t *testing.T) {
+	got := listenerMismatches(map[string]string{"same": "a", "differs": "a", "unused": "a"}, map[string]string{"same": "a", "differs": "b", "extra": "a"})
+	if len(got) != 2 || !strings.Contains(got[0], `"differs" has {b}, but {a}`) || !strings.Contains(got[1], `no listener "extra"`) {
+		t.Errorf("the mismatches are %q", got)
+	}
+}

@@ -39,9 +39,11 @@ type EdgeStatus struct {
 	Problem  string    `json:"problem,omitempty"`  // why it cannot serve some or all of its clients
 	Expires  time.Time `json:"expires,omitzero"`   // when its cluster certificate expires
 
-	ListenersExpire time.Time `json:"clients_expire,omitzero"` // the earliest expiry of its certificates for clients
+	ListenersExpire time.Time         `json:"clients_expire,omitzero"` // the earliest expiry of its certificates for clients
+	Listeners       map[string]string `json:"listeners,omitempty"`     // see Node.SetListeners
 
 	// Set by the data node.
+	Mismatches  []string  `json:"-"` // how its listeners differ from the data node's
 	Remote      string    `json:"-"` // the address that it connects from
 	Certificate string    `json:"-"` // the name in its certificate, by which it is revoked; "" without TLS
 	Joined      time.Time `json:"-"`
@@ -142,6 +144,12 @@ func (n *Node) readEdge(conn net.Conn, asked chan<- struct{}) {
 		if s.Heard = time.Now(); s.Joined.IsZero() {
 			s.Joined = s.Heard
 			n.opts.Logger.Info("edge node joined", "node", s.Name, "remote", s.Remote)
+		}
+		if own := n.listeners.Load(); own != nil && s.Release == n.opts.Release {
+			s.Mismatches = listenerMismatches(*own, s.Listeners)
+		}
+		if len(s.Mismatches) > 0 && !slices.Equal(s.Mismatches, last.Mismatches) {
+			n.opts.Logger.Warn("an edge node's listeners differ from this node's", "node", s.Name, "differences", s.Mismatches)
 		}
 		n.edges.put(conn, s)
 		last = s

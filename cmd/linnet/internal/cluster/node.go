@@ -59,6 +59,7 @@ type Node struct {
 	diskExhausted atomic.Bool   // there is no space even for deletions
 
 	settings             atomic.Pointer[map[string]string] // see SetSettings
+	listeners            atomic.Pointer[map[string]string] // see SetListeners
 	compaction           compactionState
 	time                 atomic.Pointer[clockSample]
 	lastDiskFullTransfer time.Time // owned by watch

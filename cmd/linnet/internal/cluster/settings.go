@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
@@ -93,4 +94,19 @@ func (n *Node) compareSettings(o *peer, own, answer report) {
 	}
 	n.opts.Logger.Warn("node settings differ; behavior will change if the other node becomes the leader",
 		"machine", o.address, "sections", o.differs)
+}
+
+// SetListeners records, by listener ID, a readable summary of the settings that an edge node must share.
+func (n *Node) SetListeners(summaries map[string]string) { n.listeners.Store(&summaries) }
+
+// listenerMismatches describes the listeners of an edge node that a data node lacks or configures differently.
+func listenerMismatches(own, edge map[string]string) (all []string) {
+	for _, id := range slices.Sorted(maps.Keys(edge)) {
+		if want, exists := own[id]; !exists {
+			all = append(all, fmt.Sprintf("the data nodes have no listener %q, so its clients are refused; use the same listener IDs on all nodes", id))
+		} else if want != edge[id] {
+			all = append(all, fmt.Sprintf("listener %q has {%s}, but {%s} on the data nodes; make them identical", id, edge[id], want))
+		}
+	}
+	return all
 }

@@ -20,7 +20,8 @@ func (c *Config) keys() Keys {
 		},
 		{
 			"shutdown_timeout", reload, Duration(&c.ShutdownTimeout, 10*time.Second, 0, day, 1),
-			"Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s, because undelivered messages are persisted.",
+			"Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s, because undelivered messages are persisted. " +
+				"An edge node disconnects its clients gradually within this time.",
 		},
 		{
 			"restart_spread", reload, Duration(&c.RestartSpread, 0, 0, time.Hour, 1),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -191,7 +192,15 @@ func planRevocation(s *rest.ClusterState, name string, undo bool) (method, resul
 			return "", "", fmt.Errorf("%q is the name of a node; specify the name of its certificate, %q", name, e.Certificate)
 		}
 	}
-	return http.MethodPut, fmt.Sprintf("the certificate %q is revoked; edge nodes that were using it: %d", name, users), nil
+	if users > 0 {
+		return http.MethodPut, fmt.Sprintf("the certificate %q is revoked; edge nodes that were using it: %d", name, users), nil
+	}
+	for i := range s.Machines {
+		if address := s.Machines[i].Address; address == name || strings.HasPrefix(address, net.JoinHostPort(name, "")) {
+			return "", "", fmt.Errorf(`%q is a data node, and only edge nodes can be revoked; use "linnet cluster remove", and delete it from cluster.machines`, name)
+		}
+	}
+	return http.MethodPut, fmt.Sprintf(`the certificate %q is revoked, but no connected edge node uses it; check the name with "linnet cluster status"`, name), nil
 }
 
 func newClusterAdd(std cli.Streams) *cobra.Command {

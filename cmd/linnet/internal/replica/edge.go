@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -23,11 +25,12 @@ import (
 // reloads.
 type Edge struct {
 	gateway
-	node     *cluster.Edge
-	conf     config.Cluster
-	started  chan struct{} // closed when the gateway has started
-	draining atomic.Bool
-	expiry   atomic.Pointer[time.Time] // the earliest of the listeners' certificates
+	node      *cluster.Edge
+	conf      config.Cluster
+	started   chan struct{} // closed when the gateway has started
+	draining  atomic.Bool
+	expiry    atomic.Pointer[time.Time]         // the earliest of the listeners' certificates
+	listeners atomic.Pointer[map[string]string] // see listenerSummaries
 }
 
 // EdgeOptions returns the options of an edge node for a configuration.
@@ -39,11 +42,14 @@ func EdgeOptions(cfg *config.Config) (o cluster.EdgeOptions, err error) {
 	return o, o.Check()
 }
 
-// edgeName returns the host's name and the port of the first listener, which distinguishes the nodes of one host.
+// edgeName returns the address of the first listener, with the host's name in place of an address that every host has.
 func edgeName(cfg *config.Config) string {
 	host, _ := os.Hostname() // "" if unknown
 	for i := range cfg.Listeners {
-		if _, port, err := net.SplitHostPort(cfg.Listeners[i].Address); err == nil {
+		if bound, port, err := net.SplitHostPort(cfg.Listeners[i].Address); err == nil {
+			if !slices.Contains([]string{"", "0.0.0.0", "::", "localhost", "127.0.0.1", "::1"}, bound) {
+				host = bound
+			}
 			return net.JoinHostPort(host, port)
 		}
 	}
@@ -75,6 +81,26 @@ func (e *Edge) status(s *cluster.EdgeStatus) {
 	if end := e.expiry.Load(); end != nil {
 		s.ListenersExpire = *end
 	}
+	if summaries := e.listeners.Load(); summaries != nil {
+		s.Listeners = *summaries
+	}
+}
+
+// listenerSummaries returns, by listener ID, the settings that determine a client's address and identity.
+func listenerSummaries(cfg *config.Config) map[string]string {
+	all := map[string]string{}
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		summary := "protocol: " + l.Protocol
+		if l.ProxyProtocol {
+			summary += ", proxy_protocol: true"
+		}
+		if l.TLS.VerifyClient != "" {
+			summary += ", verify_client: " + l.TLS.VerifyClient
+		}
+		all[l.ID] = summary
+	}
+	return all
 }
 
 // watchExpiry keeps e.expiry current until ctx ends. The leader cannot see this node's certificate files.
@@ -106,6 +132,12 @@ func (e *Edge) Accept(o *Listeners) (*Serving, error) {
 		api.close()
 		return nil, err
 	}
+	summaries := listenerSummaries(o.Config)
+	maps.DeleteFunc(summaries, func(id, _ string) bool { // a default listener may have been skipped
+		return !slices.ContainsFunc(b.open, func(l mqtt.Listener) bool { return l.ID() == id })
+	})
+	e.listeners.Store(&summaries)
+	e.links.forgetRefusal()
 	e.wg.Go(func() { e.watchExpiry(b.ctx, o.Config) })
 	return &Serving{e, b, api}, nil
 }

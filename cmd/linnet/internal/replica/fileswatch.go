@@ -74,6 +74,7 @@ func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error
 		}
 		if changed {
 			c.node.SetSettings(now.SharedSettings())
+			c.node.SetListeners(listenerSummaries(now))
 			c.node.SetExpiry(certificates.EarliestExpiry(now))
 		}
 		if do(changed) || unfit != nil {

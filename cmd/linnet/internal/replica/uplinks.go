@@ -222,6 +222,13 @@ func (u *uplinks) recordRefusal(err error, log *slog.Logger) {
 	}
 }
 
+// forgetRefusal clears the last refusal, since a new configuration may have fixed its cause.
+func (u *uplinks) forgetRefusal() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.refusal, u.refusedAt = nil, time.Time{}
+}
+
 // problem returns why some or all clients cannot be served, or "".
 func (u *uplinks) problem() string {
 	u.mu.Lock()

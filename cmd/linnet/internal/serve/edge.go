@@ -33,7 +33,11 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 		}
 	}
 	log.Info("ready", "version", cli.Release(), "urls", urls)
-	log.Info("running as an edge node; clients are served once the cluster leader is found", "join", cfg.Cluster.Join)
+	if in.served == nil {
+		log.Info("running as an edge node; clients are served once the cluster leader is found", "join", cfg.Cluster.Join)
+	} else {
+		log.Info("running as an edge node after a reload", "join", cfg.Cluster.Join)
+	}
 	in.notifyReady(log)
 	service := notifyFollowing(in.systemd, func() { serving.Clients() }, log)
 	in.served = cfg
