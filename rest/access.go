@@ -39,15 +39,18 @@ type AccessStep struct {
 type explainer func(context.Context, AccessQuestion) (AccessAnswer, error)
 
 // rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
-func (explain explainer) rule(q AccessQuestion) string {
+func (explain explainer) rule(q AccessQuestion) string { return explain.answer(q).Rule }
+
+// answer returns the ACL's decision, or the zero value if it cannot be determined.
+func (explain explainer) answer(q AccessQuestion) AccessAnswer {
 	if explain == nil {
-		return ""
+		return AccessAnswer{}
 	}
 	a, err := explain(context.Background(), q)
 	if err != nil {
-		return ""
+		return AccessAnswer{}
 	}
-	return a.Rule
+	return a
 }
 
 func (api *diagnosisAPI) accessOperations(a huma.API) {

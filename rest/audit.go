@@ -31,6 +31,7 @@ type auditRecord struct {
 	mu       sync.Mutex
 	attrs    []slog.Attr
 	readOnly bool // the request changes nothing, whatever its method
+	required bool // the request is logged even if its method only reads
 }
 
 // skipAudit excludes a request from the audit log. It must be called before the request is handled.
@@ -49,6 +50,14 @@ func addAudit(ctx context.Context, attrs ...slog.Attr) {
 	}
 }
 
+// requireAudit is like addAudit, and also logs a request that only reads. The request's goroutine must call it.
+func requireAudit(ctx context.Context, attrs ...slog.Attr) {
+	if rec, ok := ctx.Value(auditKey).(*auditRecord); ok {
+		rec.required = true
+	}
+	addAudit(ctx, attrs...)
+}
+
 // isChange reports whether a request's method is one that modifies state.
 func isChange(r *http.Request) bool {
 	return r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions
@@ -58,7 +67,7 @@ func isChange(r *http.Request) bool {
 func (a *auditor) logRequest(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
 	refused := status == http.StatusUnauthorized || status == http.StatusTooManyRequests
 	switch {
-	case who.name != "" && isChange(r) && !rec.readOnly:
+	case who.name != "" && (isChange(r) || rec.required) && !rec.readOnly:
 		a.logChange(r, rec, who, status, began)
 	case who.name == "" && refused && (hasCredentials(r) || isChange(r)):
 		a.recordFailedLogin(r, claimedName(r), status)

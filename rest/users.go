@@ -135,7 +135,7 @@ func (api *userAPI) register(a huma.API) {
 	}, api.deleteUser)
 	if extension, ok := api.userFile.(restext.Extension); ok {
 		extension.Register(restext.Host{
-			API: a, Handle: api.handle, Audit: addAudit, SkipAudit: skipAudit, RecordChange: api.auditor.recordChange, Problem: problemOf, Matches: etagMatches,
+			API: a, Handle: api.handle, Audit: requireAudit, SkipAudit: skipAudit, RecordChange: api.auditor.recordChange, Problem: problemOf, Matches: etagMatches,
 			Describe: func(id, method, path, summary string) huma.Operation {
 				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: "user-database"}).describe(a)
 			},

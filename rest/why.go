@@ -37,7 +37,7 @@ type finding struct {
 
 // whyView reports whether a message would reach a client now.
 type whyView struct {
-	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, or the session may be on a member that did not respond."`
+	Verdict  string    `json:"verdict" enum:"delivered,queued,perhaps,not_delivered" doc:"perhaps: a shared subscription may deliver the message to another client, the session may be on a member that did not respond, or the permissions of an offline client depend on how it reconnects."`
 	Findings []finding `json:"findings" nullable:"false"`
 
 	Member          string           `json:"member,omitzero" doc:"In a scale-out deployment, the member that has the subscriber's session."`
@@ -90,7 +90,7 @@ type diagnosis struct {
 	findings  []finding
 	blocked   bool
 	queued    bool // the message would be queued
-	uncertain bool // another client may get the message, or the session may be on an unreachable member
+	uncertain bool // see perhaps in whyView
 }
 
 func (d *diagnosis) addFinding(check string, ok bool, format string, args ...any) {
@@ -130,6 +130,9 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 	if info.Dropped > 0 {
 		d.addFinding("lost", true, "messages to or from the client dropped since the broker started: %d (%s)", info.Dropped, formatReasons(info.Lost.ByReason()))
 	}
+	if !info.Connected {
+		d.checkReconnect(&info, slices.ContainsFunc(matching, func(sub mqtt.SubscriptionInfo) bool { return !sub.Denied }))
+	}
 	qos, found := d.checkSubscriptions(&info, matching)
 	if !found {
 		return
@@ -138,6 +141,34 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 		qos = max(1, qos)
 	}
 	d.checkQueue(&info, qos)
+}
+
+// checkReconnect predicts the access checks for an offline session, which the server makes only when the client
+// reconnects. subscribed reports whether a subscription would queue the message.
+func (d *diagnosis) checkReconnect(info *mqtt.SessionInfo, subscribed bool) {
+	if strings.HasPrefix(info.ClientID, mqtt.CollectorPrefix) {
+		return
+	}
+	login := d.ask(info, "connect", "")
+	switch {
+	case login.Decision != mqtt.Deny.String():
+	case info.Username == "": // anonymous access depends on where the client connects from
+		return
+	case len(login.Steps) == 0: // refused before any backend sees the credentials
+		d.addFinding("login", false, "the client cannot reconnect: %s", login.Rule)
+		return
+	default: // the message is still queued, so the verdict does not change
+		d.findings = append(d.findings, finding{Check: "login", Text: fmt.Sprintf(
+			"user %q cannot log in with a password, which is expected only if it uses a certificate, a token or a specific listener or address: %s", info.Username, login.Rule)})
+	}
+	if !subscribed {
+		return
+	}
+	if receive := d.ask(info, "receive", d.in.Topic); receive.Decision == mqtt.Deny.String() {
+		d.uncertain = true // only the username and client ID of the next connection are known
+		d.findings = append(d.findings, finding{Check: "acl", Text: "the access rules (ACL) will drop the message when the client reconnects, " +
+			"unless its address, listener, certificate or token allows the topic: " + receive.Rule})
+	}
 }
 
 // queueNote explains that a delivery to the session of a bridge or rule says nothing about its target. It
@@ -182,11 +213,15 @@ func (d *diagnosis) checkPublisher() {
 	}
 }
 
+func (d *diagnosis) ask(info *mqtt.SessionInfo, action, topic string) AccessAnswer {
+	return d.explain.answer(AccessQuestion{
+		Action: action, ClientID: info.ClientID, Username: info.Username, Listener: info.Listener, Remote: info.Remote, Topic: topic,
+	})
+}
+
 // rule returns the name of the deciding ACL rule, formatted as the end of a sentence.
 func (d *diagnosis) rule(info *mqtt.SessionInfo, action string) string {
-	rule := d.explain.rule(AccessQuestion{
-		Action: action, ClientID: info.ClientID, Username: info.Username, Listener: info.Listener, Remote: info.Remote, Topic: d.in.Topic,
-	})
+	rule := d.ask(info, action, d.in.Topic).Rule
 	if rule == "" {
 		return ""
 	}

@@ -11,7 +11,7 @@ import { remember, to, toClient } from '../route.js';
 const verdicts = {
   delivered: ['good', 'The message would be delivered immediately.'],
   queued: ['warn', 'The message would be queued and delivered later.'],
-  perhaps: ['warn', 'The message may be delivered: a shared subscription sends each message to only one of its subscribers.'],
+  perhaps: ['warn', 'The message may be delivered: a shared subscription sends each message to only one of its subscribers, and the ACL is checked again when an offline client reconnects.'],
   partial: ['warn', 'The message may be delivered: the client may be on an unreachable member.'],
   not_delivered: ['bad', 'The message would not be delivered.'],
 };

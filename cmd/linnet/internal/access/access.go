@@ -43,6 +43,7 @@ type Access struct {
 	explainer *auth.Hook   // makes the same decisions as the broker, and can explain them
 
 	rechecks sync.WaitGroup // the goroutines of RecheckSoon
+	deleted  deletedUsers
 }
 
 // Mosquitto never delivers messages to these topics, which carry commands for its plugins.

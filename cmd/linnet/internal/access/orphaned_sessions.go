@@ -2,13 +2,43 @@ package access
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// logOrphanedSessionsAsync runs logOrphanedSessions in a new goroutine.
+// deletedUsers holds the users whose sessions have not been counted yet.
+type deletedUsers struct {
+	scanning sync.Mutex // held while the sessions are counted
+
+	mu    sync.Mutex
+	names []string
+}
+
+func (d *deletedUsers) add(names []string) (first bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.names = append(d.names, names...)
+	return len(d.names) == len(names)
+}
+
+func (d *deletedUsers) take() (names []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	names, d.names = d.names, nil
+	return names
+}
+
+// logOrphanedSessionsAsync runs logOrphanedSessions in the background. All users that are deleted during one scan
+// of the sessions share the next one.
 func (a *Access) logOrphanedSessionsAsync(usernames []string) {
-	a.rechecks.Go(func() { a.logOrphanedSessions(usernames) })
+	if a.deleted.add(usernames) {
+		a.rechecks.Go(func() {
+			a.deleted.scanning.Lock()
+			defer a.deleted.scanning.Unlock()
+			a.logOrphanedSessions(a.deleted.take())
+		})
+	}
 }
 
 func (a *Access) inUserDatabase(username string) bool {
@@ -19,8 +49,8 @@ func (a *Access) inUserDatabase(username string) bool {
 	return err == nil
 }
 
-// logOrphanedSessions logs how many sessions belong to users that are no longer in any file. None is
-// ended: the file may be wrong, or the users may be defined elsewhere by now.
+// logOrphanedSessions logs how many sessions belong to users that are no longer in any file or in the user
+// database. None is ended: the deletion may be a mistake, or the users may be defined elsewhere by now.
 func (a *Access) logOrphanedSessions(usernames []string) {
 	gone := map[string]bool{}
 	for _, username := range usernames {

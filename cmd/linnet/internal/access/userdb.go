@@ -27,7 +27,7 @@ func (a *Access) UserDatabase() *userdb.DB {
 
 // openUserDatabase opens the built-in user database in the server's store.
 func (a *Access) openUserDatabase(log *slog.Logger) error {
-	db, err := userdb.Open(a.server, userdb.Options{Private: a.anonymous.private, Logger: log})
+	db, err := userdb.Open(a.server, userdb.Options{Private: a.anonymous.private, OnUsersDeleted: a.logOrphanedSessionsAsync, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -46,6 +46,19 @@ func (a *Access) importInitialUsers() error {
 		}
 	}
 	return nil
+}
+
+// CheckInitialUsers reports why access.initial_users_file could not be imported.
+func CheckInitialUsers(cfg *config.Config) error {
+	if cfg.Access.InitialUsersFile == "" {
+		return nil
+	}
+	server := mqtt.New(nil) // without a store, the database is in memory
+	db, err := userdb.Open(server, userdb.Options{})
+	if err == nil {
+		err = errors.Join(userapi.Seed(context.Background(), db, cfg.Access.InitialUsersFile, slog.New(slog.DiscardHandler)), db.Stop())
+	}
+	return errors.Join(err, server.Close())
 }
 
 // guardUserDatabase creates one guard for the user database and the password files, so that they share the

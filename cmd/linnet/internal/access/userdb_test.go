@@ -70,7 +70,7 @@ func (b *userBroker) put(objects ...userdb.Object) {
 }
 
 // login returns nil if the client is refused.
-func (b *userBroker) login(username, password string) *mqtttest.Client {
+func (b *userBroker) login(username, password string, options ...func(*packets.Connect)) *mqtttest.Client {
 	conn, err := b.memory.Dial(b.t.Context())
 	if err != nil {
 		b.t.Fatal(err)
@@ -78,6 +78,9 @@ func (b *userBroker) login(username, password string) *mqtttest.Client {
 	b.t.Cleanup(func() { conn.Close() })
 	c, pk := mqtttest.NewClient(b.t, conn, packets.V5), mqtttest.Login(username, username, password)
 	pk.Version, pk.KeepAlive = packets.V5, 0
+	for _, option := range options {
+		option(pk)
+	}
 	if c.Send(pk); mqtttest.Expect[*packets.Connack](c).Code.Failed() {
 		return nil
 	}
@@ -171,6 +174,34 @@ func TestUserDatabaseAmongOtherBackends(t *testing.T) {
 			b.put(&userdb.User{Name: "fay", Disabled: true})
 			if fay.ExpectDisconnect(packets.ErrNotAuthorized); b.login("fay", filePassword) != nil {
 				t.Errorf("%q: a disabled user of the file can log in", order)
+			}
+		})
+	}
+}
+
+func TestUserDatabaseWills(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*userdb.Tx) error{
+		"password": func(tx *userdb.Tx) error { return tx.Put(ann(func(u *userdb.User) { u.PasswordHash = fileHash })) },
+		"disabled": func(tx *userdb.Tx) error { return tx.Put(ann(func(u *userdb.User) { u.Disabled = true })) },
+		"expired":  func(tx *userdb.Tx) error { return tx.Put(ann(func(u *userdb.User) { u.Expires = time.Now() })) },
+		"deleted":  func(tx *userdb.Tx) error { return tx.Delete(userdb.KindUser, "ann") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newUserBroker(t, "")
+			b.put(&userdb.User{Name: "bob", PasswordHash: databaseHash, Rules: []userdb.Rule{{Allow: true, Action: userdb.All, Topic: "#"}}})
+			bob := b.login("bob", databasePassword)
+			bob.Subscribe("#", 0)
+			c := b.login("ann", databasePassword, func(pk *packets.Connect) { pk.WillFlag, pk.Will = true, packets.Will{Topic: "ann/will"} })
+			if err := b.userDB.Update(t.Context(), change); err != nil {
+				t.Fatal(err)
+			}
+			c.ExpectDisconnect(packets.ErrNotAuthorized)
+			c.Close()
+			synctest.Wait()
+			b.server.Publish("end", nil, false, 0)
+			if topic := bob.Message().Topic; (topic == "ann/will") != (name == "password") {
+				t.Errorf("%s: received %s first", name, topic)
 			}
 		})
 	}

@@ -104,6 +104,7 @@ func printConnectionLog(t *table, body json.RawMessage, asJSON bool) error {
 type change struct {
 	At                      time.Time
 	Who, From, Method, Path string
+	Operation               string
 	Status                  int
 	Details                 map[string]string
 }
@@ -137,6 +138,9 @@ func newChanges(std cli.Streams) *cobra.Command {
 
 func changeCells(c *change) []string {
 	var details []string
+	if c.Method == "PUBLISH" { // all dynamic security commands have the same topic
+		details = append(details, "command="+c.Operation)
+	}
 	for _, key := range slices.Sorted(maps.Keys(c.Details)) {
 		details = append(details, key+"="+c.Details[key])
 	}

@@ -29,9 +29,10 @@ import (
 // userImport is one run of "linnet users import".
 type userImport struct {
 	apiFlags
-	std    cli.Streams
-	format string
-	merge  bool
+	std           cli.Streams
+	format        string
+	merge         bool
+	replaceCommon bool
 }
 
 func newImportUsers(std cli.Streams) *cobra.Command {
@@ -48,6 +49,7 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 			"completely unless you pass --merge. The other formats always merge.", &im.apiFlags, 1, 4, needsDatabase(im.run))
 	cmd.Flags().StringVar(&im.format, "format", "", "`format` of the file (default: csv for .csv and .tsv, emqx for .gz, jsonl for .jsonl, .ndjson, .json and -)")
 	cmd.Flags().BoolVar(&im.merge, "merge", false, "leave the fields of existing objects that the file omits unchanged")
+	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
 	return cmd
 }
 
@@ -93,6 +95,9 @@ func (im *userImport) convert(ctx context.Context, api *apiClient, progress *cli
 	default:
 		converted, err = userfiles.EMQX(files, os.Environ(), settings)
 	}
+	if err == nil && !im.replaceCommon {
+		err = checkNoRuleRemoved(ctx, api, converted.Roles)
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
@@ -107,6 +112,26 @@ func (im *userImport) convert(ctx context.Context, api *apiClient, progress *cli
 		pipe.CloseWithError(errors.Join(converted.Encode(out), out.Flush()))
 	})
 	return errors.Join(im.upload(ctx, api, progress, lines), lines.Close())
+}
+
+// checkNoRuleRemoved fails if a stored role has a rule that its replacement lacks. Keeping that rule would not be
+// enough, because the rules of the newly imported users would override it.
+func checkNoRuleRemoved(ctx context.Context, api *apiClient, replacements []userdb.Role) error {
+	for _, next := range replacements {
+		var stored struct{ Items []userdb.Role }
+		if err := api.call(ctx, http.MethodGet, userDatabasePath+"roles", url.Values{"prefix": {next.Name}, "limit": {"1"}}, nil, &stored); err != nil {
+			return err
+		}
+		if len(stored.Items) == 0 || stored.Items[0].Name != next.Name {
+			continue
+		}
+		removed := slices.DeleteFunc(stored.Items[0].Rules, func(r userdb.Rule) bool { return slices.Contains(next.Rules, r) })
+		if len(removed) > 0 {
+			return fmt.Errorf("the role %s would lose %s, beginning with %q; add the missing rules to the file, or pass --replace-common-rules to remove them",
+				next.Name, plural(len(removed), "rule"), removed[0])
+		}
+	}
+	return nil
 }
 
 func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.Progress, file io.Reader) error {

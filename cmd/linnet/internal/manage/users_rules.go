@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/topics"
 )
 
 func (c objectCommands) addRule() *cobra.Command {
@@ -21,6 +22,8 @@ func (c objectCommands) addRule() *cobra.Command {
 	cmd := c.command("add-rule NAME allow|deny ACTION TOPIC", "Add an ACL rule to a KIND",
 		"Add an ACL rule to a KIND. ACTION is publish, subscribe or all. TOPIC is a topic\n"+
 			"filter, in which %u stands for the username and %c for the client ID.\n\n"+
+			"As in Mosquitto's dynamic security, ACTION can also be receive, subscribe_only or\n"+
+			"unsubscribe. With the last two, TOPIC can have a prefix such as $share/+/.\n\n"+
 			"The first rule that matches decides. By default, a deny rule becomes the first and\n"+
 			"an allow rule the last. A rule that already exists is moved only with --position.", f,
 		func(ctx context.Context, api *apiClient, args []string) error {
@@ -30,6 +33,8 @@ func (c objectCommands) addRule() *cobra.Command {
 			rule := userdb.Rule{Allow: args[1] == "allow", Action: userdb.Action(args[2]), Topic: args[3], ClientID: client}
 			if literal {
 				rule.Match = userdb.Literal
+			} else if topics.FirstLevel(rule.Topic) == "$share" && (rule.Action == userdb.SubscribeOnly || rule.Action == userdb.Unsubscribe) {
+				rule.Match = userdb.Mosquitto // a plain rule never sees the prefix
 			}
 			return c.editAndPrint(ctx, api, args[0], f.json, func(o *databaseObject) error { return o.insertRule(rule, position) })
 		})

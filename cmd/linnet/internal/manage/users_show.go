@@ -80,6 +80,21 @@ func linkNames(links []userdb.Link) string {
 	return strings.Join(names, ", ")
 }
 
+// ruleText returns a rule with the fields that its String method omits.
+func ruleText(rule userdb.Rule) string {
+	var details []string
+	if rule.Match == userdb.Mosquitto {
+		details = append(details, "match "+string(rule.Match))
+	}
+	if rule.Priority != 0 {
+		details = append(details, fmt.Sprintf("priority %d", rule.Priority))
+	}
+	if details == nil {
+		return rule.String()
+	}
+	return fmt.Sprintf("%s (%s)", rule, strings.Join(details, ", "))
+}
+
 func (c objectCommands) show() *cobra.Command {
 	f := &apiFlags{}
 	return c.command("show NAME", "Show a KIND", "", f, func(ctx context.Context, api *apiClient, args []string) error {
@@ -113,7 +128,7 @@ func (c objectCommands) print(ctx context.Context, api *apiClient, name string, 
 		fields = append(fields, [2]string{"expires", o.Expires.UTC().Format(time.RFC3339)})
 	}
 	for i, rule := range o.Rules {
-		fields = append(fields, [2]string{"rule " + digits(i+1), rule.String()})
+		fields = append(fields, [2]string{"rule " + digits(i+1), ruleText(rule)})
 	}
 	var b strings.Builder
 	for _, field := range fields {

@@ -131,6 +131,9 @@ func (c *checker) examine(cfg *config.Config) {
 		c.certificates("admin.tls", &admin)
 	}
 	c.names(cfg)
+	if err := access.CheckInitialUsers(cfg); err != nil {
+		c.warn("access.initial_users_file", "the broker will not start with a new user database; fix the file, or remove this setting: %v", err)
+	}
 	if err := access.CheckDynamicSecurity(cfg); err != nil {
 		c.warn("access.dynamic_security.import", "the broker will not start unless it has imported this file before: %v", err)
 	}

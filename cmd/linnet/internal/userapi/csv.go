@@ -178,10 +178,10 @@ func parseCell(field any, cell string) (err error) {
 			return errTime
 		}
 	case *[]userdb.Rule:
-		return parseList(field, word, `[{"allow":true,"action":"publish","topic":"a/#"}]`)
+		return parseRules(field, word)
 	case *[]userdb.Link:
 		if word == "" || word[0] == '[' {
-			return parseList(field, word, `[{"name":"a","priority":1}]`)
+			return parseList(field, word, exampleLinks)
 		}
 		*field = nil
 		for name := range strings.SplitSeq(word, "|") {
@@ -189,6 +189,17 @@ func parseCell(field any, cell string) (err error) {
 		}
 	}
 	return nil
+}
+
+func parseRules(rules *[]userdb.Rule, cell string) error {
+	if err := parseList(rules, cell, exampleRules); err != nil || cell == "" {
+		return err
+	}
+	var given allowFields
+	if err := json.Unmarshal([]byte(cell), &given); err != nil {
+		return err
+	}
+	return given.check()
 }
 
 func parseList[T any](list *[]T, cell, example string) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -19,7 +20,8 @@ func (r *routes) registerExport() {
 	op := r.operation("exportDatabase", http.MethodGet, "/export", "Export the database, including password hashes")
 	op.Description = "Each line of JSON Lines is a DatabaseEntry. CSV has a header, and a row for each user. Changes during the export may or may not be included."
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: bulkContent()}}
-	huma.Register(r.API, op, func(_ context.Context, in *exportInput) (*huma.StreamResponse, error) {
+	huma.Register(r.API, op, func(ctx context.Context, in *exportInput) (*huma.StreamResponse, error) {
+		r.Audit(ctx, slog.String("format", in.Format)) // an export reveals the password hashes
 		kind, write := jsonLinesType, r.writeJSONLines
 		if in.Format == "csv" {
 			kind, write = csvType+"; charset=utf-8", r.writeCSV

@@ -25,11 +25,16 @@ func TestInvalidImport(t *testing.T) {
 	for kind, files := range map[string]map[string]string{
 		jsonLinesType: {
 			ann + ann: `line 2: user \"ann\" appears more than once`,
-			ann + `{"user":{"username":"b","disabled":"no"}}`:        "line 2: disabled: unexpected string",
-			ann + `{"user":{"username":"b","expires":"soon"}}`:       "line 2: expires",
-			ann + `{"user":{"username":"b","expires":5}}`:            "line 2: expires",
-			ann + `{"user":{"username":"b","role":"x"}}`:             `line 2: unknown field \"role\"`,
-			ann + `{"role":{"name":"r","rules":[{"action":"all"}]}}`: "line 2: rules[0].topic",
+			ann + `{"user":{"username":"b","disabled":"no"}}`:                     "line 2: disabled: unexpected string",
+			ann + `{"user":{"username":"b","expires":"soon"}}`:                    "line 2: expires",
+			ann + `{"user":{"username":"b","expires":5}}`:                         "line 2: expires",
+			ann + `{"user":{"username":"b","role":"x"}}`:                          `line 2: unknown field \"role\"`,
+			ann + `{"role":{"name":"r","rules":[{"allow":true,"action":"all"}]}}`: "line 2: rules[0].topic",
+
+			`{"role":{"name":"r","rules":[{"action":"all","topic":"a"}]}}`:       "rule 1 lacks the field allow",
+			`{"user":{"username":"b","rules":[{"allow":false},{"allow":null}]}}`: "rule 2 lacks the field allow",
+			`{"user":{"username":"b","roles":["device"]}}`:                       `roles: unexpected string; expected a list such as [{\"name\"`,
+
 			ann + "\n{}":                      "line 3: expected exactly one",
 			ann + "{}{}":                      "line 2: unexpected text",
 			ann + strings.Repeat("x", 17<<20): "line 2: longer than 16 MiB",
@@ -45,6 +50,7 @@ func TestInvalidImport(t *testing.T) {
 			"username\nann\nj\xfcrgen":                   "line 3: username: this line is not UTF-8",
 			"username,expires\nann,1/2/30":               "line 2: expires",
 			"username,rules\nann,a/#":                    "line 2: rules",
+			"username,rules\nann,[{}]":                   "line 2: rules: rule 1 lacks the field allow",
 			"username,password_hash\nann,x":              "line 2: password_hash",
 			"username\nann\n\"b":                         "line 3",
 			"username\n" + many.String() + "7":           `line 5002: user \"7\" appears more than once`,
@@ -107,7 +113,7 @@ func TestExportRoundTrip(t *testing.T) {
 func TestMerge(t *testing.T) {
 	a := newTestAPI(t)
 	a.expect("POST import", jsonLinesType, sampleRoles+sampleUsers, 200, "")
-	a.expect("POST import?merge=true", jsonLinesType, `{"user":{"username":"ann","read_only":false,"rules":[{"action":"all","topic":"b"}]}}`+"\n"+
+	a.expect("POST import?merge=true", jsonLinesType, `{"user":{"username":"ann","read_only":false,"rules":[{"allow":false,"action":"all","topic":"b"}]}}`+"\n"+
 		`{"settings":{"anonymous_group":"g"}}`, 200, "")
 	a.get("export", sampleHash+`","disabled":true,"rules":[{"allow":false,"action":"all","topic":"b"}]}`)
 	a.get("settings", `"receive":true,"unsubscribe":true},"anonymous_group":"g","common_group":"g"`)

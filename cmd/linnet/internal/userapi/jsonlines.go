@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"strings"
 	"time"
 
@@ -104,7 +105,7 @@ func decodeEntry(line []byte) (*entry, error) {
 	decoder.DisallowUnknownFields()
 	err := decoder.Decode(e)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return nil, fmt.Errorf("%s: unexpected %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value)
+		return nil, fmt.Errorf("%s: unexpected %s; expected %s", wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], wrong.Value, expectedForm(wrong.Type))
 	}
 	switch _, badTime := errors.AsType[*time.ParseError](err); {
 	case badTime || err != nil && strings.HasPrefix(err.Error(), "Time."): // the error for a value that is not a string has no type
@@ -114,7 +115,54 @@ func decodeEntry(line []byte) (*entry, error) {
 	case decoder.InputOffset() != int64(len(line)):
 		return nil, errors.New("unexpected text after the object; put each object on its own line")
 	}
+	if e.Role == nil && (e.User == nil || e.User.Rules == nil) {
+		return e, nil
+	}
+	var given struct{ User, Role struct{ Rules allowFields } }
+	if err := json.Unmarshal(line, &given); err != nil {
+		return nil, err
+	}
+	if err := append(given.User.Rules, given.Role.Rules...).check(); err != nil {
+		return nil, fmt.Errorf("rules: %w", err)
+	}
 	return e, nil
+}
+
+// allowFields decodes a list of rules to find those without allow, which would otherwise become deny rules.
+type allowFields []struct{ Allow *bool }
+
+func (rules allowFields) check() error {
+	for i, r := range rules {
+		if r.Allow == nil {
+			return fmt.Errorf("rule %d lacks the field allow; set it to true or false", i+1)
+		}
+	}
+	return nil
+}
+
+// Examples for error messages.
+const (
+	exampleLinks = `[{"name":"a","priority":1}]`
+	exampleRules = `[{"allow":true,"action":"publish","topic":"a/#"}]`
+)
+
+// expectedForm describes the JSON for a field of an entry.
+func expectedForm(t reflect.Type) string {
+	switch {
+	case t.Kind() == reflect.Slice:
+		return expectedForm(t.Elem())
+	case t == reflect.TypeFor[userdb.Link]():
+		return "a list such as " + exampleLinks
+	case t == reflect.TypeFor[userdb.Rule]():
+		return "a list such as " + exampleRules
+	case t.Kind() == reflect.Bool:
+		return "true or false"
+	case t.Kind() == reflect.Int:
+		return "an integer"
+	case t.Kind() == reflect.String:
+		return "a string"
+	}
+	return "an object"
 }
 
 // merged returns the stored object with the fields of line, which e was decoded from.

@@ -229,6 +229,9 @@ func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, err
 	if err == nil {
 		name, _ := c.identify(o)
 		r.Audit(ctx, nameAttr(name), slog.String("content", auditText(c.view(o))))
+		if u, ok := any(o).(*userdb.User); ok && u.PasswordHash != "" {
+			r.Audit(ctx, slog.Bool("password_set", true))
+		}
 	}
 	return o, err
 }

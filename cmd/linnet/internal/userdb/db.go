@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -17,6 +18,8 @@ import (
 type Options struct {
 	// Private lists further topics that the defaults do not allow.
 	Private auth.Private
+	// OnUsersDeleted, if set, is called after a commit that deletes users. It must not block.
+	OnUsersDeleted func(usernames []string)
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -29,6 +32,8 @@ type DB struct {
 	book    *mqtt.Notebook
 	private auth.Private
 	log     *slog.Logger
+
+	onUsersDeleted func(usernames []string) // may be nil
 
 	// lifetime ends with Stop. Writes use it instead of their caller's context, so that their outcome is known.
 	lifetime   context.Context
@@ -59,7 +64,7 @@ type DB struct {
 // auth.Hook that has the database as a source calls Stop; otherwise the caller must.
 func Open(server *mqtt.Server, o Options) (*DB, error) {
 	db := &DB{
-		server: server, book: server.Notebook(notebook), private: o.Private, log: o.Logger,
+		server: server, book: server.Notebook(notebook), private: o.Private, log: o.Logger, onUsersDeleted: o.OnUsersDeleted,
 		importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
 	}
 	if db.log == nil {
@@ -232,7 +237,17 @@ func (db *DB) write(next meta, notes []mqtt.Note, previous map[string][]byte) er
 	if !errors.Is(err, mqtt.ErrStoreFull) && !errors.Is(err, mqtt.ErrStoreDown) { // it may have been stored
 		db.markUnsure()
 	}
-	return err
+	return describeFull(err)
+}
+
+// describeFull reduces the error of a full store to its cause and remedy. It omits the text of kv.ErrNoSpace, which
+// mentions the disk reserve even if a size limit was reached.
+func describeFull(err error) error {
+	if !errors.Is(err, mqtt.ErrStoreFull) {
+		return err
+	}
+	_, cause, _ := strings.Cut(err.Error(), mqtt.ErrStoreFull.Error())
+	return fmt.Errorf("%w%s", mqtt.ErrStoreFull, strings.TrimSuffix(cause, ": free space is below the reserve"))
 }
 
 // publish makes a write visible, and applies it to connected clients. It reloads the cached objects whose keys

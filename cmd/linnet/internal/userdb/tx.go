@@ -164,6 +164,9 @@ func (tx *Tx) store(key string, current []byte, r *record) error {
 	if err := r.validate(key); err != nil {
 		return err
 	}
+	if err := tx.checkPrefixes(key, current, r.Rules); err != nil {
+		return err
+	}
 	if err := tx.resolveLinks(key, r); err != nil {
 		return err
 	}
@@ -258,10 +261,23 @@ func (tx *Tx) commit() error {
 		return err
 	}
 	db.commits.Add(1)
+	tx.reportDeletedUsers()
 	if len(next.Deleted) > 0 {
 		signal(db.tidyWanted)
 	}
 	return nil
+}
+
+func (tx *Tx) reportDeletedUsers() {
+	var names []string
+	for key, c := range tx.changes {
+		if key[:1] == userPrefix && c.raw == nil {
+			names = append(names, key[1:])
+		}
+	}
+	if names != nil && tx.db.onUsersDeleted != nil {
+		tx.db.onUsersDeleted(names)
+	}
 }
 
 // linkedIn returns the IDs that a stored record links to. A damaged record has none, so that it can be replaced.

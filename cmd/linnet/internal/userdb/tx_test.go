@@ -121,7 +121,7 @@ func TestFullStoreAcceptsDisablingAndDeleting(t *testing.T) {
 	db := open(t, server)
 	put(t, db, &Role{Name: "r"}, &User{Name: "ann", Roles: links("r")}, &User{Name: "bob"})
 	disk.full.Store(true)
-	if err := db.Update(t.Context(), putAll(&User{Name: "new"})); !errors.Is(err, mqtt.ErrStoreFull) {
+	if err := db.Update(t.Context(), putAll(&User{Name: "new"})); !errors.Is(err, mqtt.ErrStoreFull) || err.Error() != "the store has no space left: raise the maximum" {
 		t.Errorf("adding a user: %v", err)
 	}
 	put(t, db, &User{Name: "ann", Roles: links("r"), Disabled: true})
@@ -159,5 +159,21 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	must(t, server.Notebook(notebook).Write(t.Context(), mqtt.Note{Key: metaKey, Value: []byte(`{"format":2}`)}))
 	if _, err := Open(server, Options{}); err == nil || !strings.Contains(err.Error(), "upgrade") {
 		t.Error(err)
+	}
+}
+
+func TestRulesWithPrefixes(t *testing.T) {
+	t.Parallel()
+	db := newDB(t, &User{Name: "bob", Rules: []Rule{deny(All, "$history/#")}}) // an ordinary topic without message histories
+	for _, topic := range []string{"$exclusive/a", "$delayed/+/a"} {
+		rules := []Rule{deny(All, topic)}
+		err := db.Update(t.Context(), putAll(&User{Name: "ann", Rules: rules}))
+		if e, ok := errors.AsType[*InvalidError](err); !ok || e.Field != "rules[0].topic" {
+			t.Errorf("%s: %v", topic, err)
+		}
+		_, err = db.Import(t.Context(), nil, putAll(&User{Name: "ann", Rules: rules}))
+		must(t, err)
+		put(t, db, &User{Name: "ann", Rules: rules, Disabled: true},
+			&Role{Name: "r", Rules: []Rule{{Action: Publish, Topic: topic, Match: Mosquitto}, {Action: SubscribeOnly, Topic: topic, Match: Literal}}})
 	}
 }

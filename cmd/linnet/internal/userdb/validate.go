@@ -106,7 +106,8 @@ func (r *Rule) validate() *InvalidError {
 	case r.Match != Pattern && r.Match != Literal && r.Match != Mosquitto:
 		return invalid("match", "unknown value %.100q; use literal or mosquitto, or omit it", r.Match)
 	case r.Match == Pattern && strings.HasPrefix(r.Topic, "$share/"):
-		return invalid("topic", "remove $share and the share name; the plain filter also applies to shared subscriptions")
+		return invalid("topic", "remove $share and the share name; the plain filter also applies to shared subscriptions. "+
+			"Only Mosquitto's rules for subscribe_only and unsubscribe include the prefix")
 	}
 	if err := validText("topic", r.Topic, MaximumText); err != nil {
 		return err
@@ -116,4 +117,27 @@ func (r *Rule) validate() *InvalidError {
 		return invalid("topic", "%.100q: %v", r.Topic, err)
 	}
 	return validText("client_id", r.ClientID, MaximumName)
+}
+
+// checkPrefixes refuses a new rule that cannot match because the server removes its prefix before it checks a topic.
+// Imports and Mosquitto's rules are exempt, since other brokers accept such topics. So are the topics in the current
+// record, so that it can still be edited.
+func (tx *Tx) checkPrefixes(key string, current []byte, rules []Rule) error {
+	if tx.run != nil {
+		return nil
+	}
+	prefixes := tx.db.server.Prefixes() &^ topics.SharePrefix
+	var stored *record
+	for i, r := range rules {
+		if r.Match == Mosquitto || r.seesShare() || prefixes.ParseFilter(r.Topic).Kind|prefixes.ParseName(r.Topic).Kind == 0 {
+			continue
+		}
+		if stored == nil {
+			stored, _ = decode(key, current) // a damaged record has no rules
+		}
+		if stored == nil || !slices.ContainsFunc(stored.Rules, func(old Rule) bool { return old.Topic == r.Topic }) {
+			return invalid(fmt.Sprintf("rules[%d].topic", i), "remove the %s prefix; rules are compared with the topic that follows it", topics.FirstLevel(r.Topic))
+		}
+	}
+	return nil
 }

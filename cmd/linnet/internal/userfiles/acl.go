@@ -73,6 +73,7 @@ func (im *Import) addACL(file *auth.ACLFile, settings *userdb.Settings) error {
 
 // addGroup adds a role, and a group that has it. Empty rules are written too, to replace those of an earlier import.
 func (im *Import) addGroup(name string, rules []userdb.Rule) error {
+	im.Roles = append(im.Roles, userdb.Role{Name: name, Rules: rules})
 	im.shared = append(im.shared,
 		map[string]any{"role": map[string]any{"name": name, "rules": rules}},
 		map[string]any{"group": userdb.Group{Name: name, Roles: []userdb.Link{{Name: name}}}})

@@ -21,6 +21,8 @@ import (
 type Import struct {
 	// Notes tell the operator where decisions may differ afterward.
 	Notes []string
+	// Roles hold the rules that name no user. They replace the rules of the stored roles with the same names.
+	Roles []userdb.Role
 
 	shared []map[string]any         // the lines for roles, groups and settings
 	hashes map[string]string        // by username, as in a password file

@@ -1,0 +1,11 @@
+package manage
+
+import "testing"
+
+func TestChangesNameDynamicSecurityCommands(t *testing.T) {
+	t.Parallel()
+	cells := changeCells(&change{Method: "PUBLISH", Operation: "disableClient", Details: map[string]string{"username": "ann"}})
+	if got := cells[len(cells)-1]; got != "command=disableClient username=ann" {
+		t.Errorf("details: %s", got)
+	}
+}
