@@ -6,7 +6,8 @@
 data_dir: linnet-data
 
 # Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s,
-# because undelivered messages are persisted. Allowed: a duration from 0s to 1d, such as 10s, 5m or 1h30m.
+# because undelivered messages are persisted. An edge node disconnects its clients gradually within this time.
+# Allowed: a duration from 0s to 1d, such as 10s, 5m or 1h30m.
 shutdown_timeout: 10s
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
