@@ -75,7 +75,7 @@ func TestUnknownUsersTakeTheirTime(t *testing.T) {
 	t.Parallel()
 	h := &counting{}
 	_, f := newFile(t, "alice:"+mustHash(t, "a")+"\n")
-	f.current.Load().dummies = []hash{h}
+	f.current.Load().dummies = []*record{{hash: h}}
 	expect(t, f, "mallory", "a", false, false)
 	if h.calls != 1 {
 		t.Errorf("%d hashes for an unknown user, want 1", h.calls)
