@@ -3,6 +3,7 @@ package edge
 import (
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -51,7 +52,7 @@ func FuzzFrames(f *testing.F) {
 	open := appendFrame(nil, 0, kindOpen, []byte(`{"listener":"l","tls":true,"remote":{"network":"udp","text":"192.0.2.1:5"}}`))
 	for k := range kindMatch + 2 {
 		f.Add(appendFrame(nil, 0, k, []byte{2, 0, 0, 1}))
-		f.Add(appendFrame(open[:len(open):len(open)], 0, k, []byte("192.0.2.2:6")))
+		f.Add(appendFrame(slices.Clip(open), 0, k, []byte("192.0.2.2:6")))
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {
 		synctest.Test(t, func(t *testing.T) {

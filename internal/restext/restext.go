@@ -18,7 +18,7 @@ type Host struct {
 	Describe func(id, method, path, summary string) huma.Operation
 	// Handle adds a route that requires the admin scope and is not in the OpenAPI document. pattern is as for http.ServeMux.
 	Handle func(pattern string, handler http.HandlerFunc)
-	// Audit adds attributes to the audit log line of a request, and SkipAudit omits that line.
+	// Audit adds attributes to the audit log line of a request, which is then written even for a GET. SkipAudit omits that line.
 	Audit     func(ctx context.Context, attrs ...slog.Attr)
 	SkipAudit func(ctx context.Context)
 	// RecordChange writes an audit log line for a change that was not requested over HTTP.

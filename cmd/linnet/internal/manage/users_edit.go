@@ -155,7 +155,7 @@ func (c objectCommands) add() *cobra.Command {
 		return c.report(&f.apiFlags, args[0], "added")
 	})
 	if f.define(cmd, c.kind, true); c.kind == userdb.KindUser {
-		cmd.Long = "Add a user. It can do only what its rules, roles and groups allow.\n\n" + passwordHelp
+		cmd.Long = "Add a user. It can do only what its rules, roles and groups allow.\n\n" + promptHelp
 		password.define(cmd)
 		cmd.Flags().BoolVar(&password.none, "no-password", false, "set no password; a certificate or another backend authenticates the user")
 	}

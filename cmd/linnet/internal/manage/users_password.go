@@ -9,7 +9,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 )
 
-const passwordHelp = "On a terminal, the command prompts for the password. In scripts, pass it on\nstandard input or with --password-file, or use --generate-password."
+const promptHelp = "On a terminal, the command prompts for the password. In scripts, pass it on\nstandard input or with --password-file, or use --generate-password."
 
 // passwordFlags specify where a user's new password comes from.
 type passwordFlags struct {
@@ -51,7 +51,7 @@ func (f *passwordFlags) print(std cli.Streams, username string, asJSON bool) err
 
 func (c objectCommands) passwd() *cobra.Command {
 	f, password := &apiFlags{}, &passwordFlags{}
-	cmd := c.command("passwd NAME", "Set a user's password", "Set a user's password, and disconnect the clients that logged in with the old one.\n\n"+passwordHelp, f,
+	cmd := c.command("passwd NAME", "Set a user's password", "Set a user's password, and disconnect the clients that logged in with the old one.\n\n"+promptHelp, f,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error { return password.read(c.std, o) }); err != nil {
 				return err
