@@ -174,7 +174,7 @@ func newClusterRevoke(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-// planRevocation returns the request's method and what to print after it, or an error if the name is a mistake.
+// planRevocation returns the request's method and what to print after it, or an error if the name is invalid.
 func planRevocation(s *rest.ClusterState, name string, undo bool) (method, result string, err error) {
 	switch {
 	case name == "":
