@@ -69,7 +69,8 @@ func (s *site) visitor() *visitor {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return &visitor{http.Client{Jar: jar, Timeout: 10 * time.Second}, s}
+	// No timeout: the first request for the manual renders all of it, which is slow with the race detector.
+	return &visitor{http.Client{Jar: jar}, s}
 }
 
 // reply is an answer without its body.
