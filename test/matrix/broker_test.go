@@ -85,7 +85,11 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 	text := configuration + "  " + ctl.emqx + "\n" + ctl.config + "\n"
 	if ctl.userDatabase {
 		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true", 1)
-		b.storeUsers()
+		b.storeUsers(cells)
+	}
+	if ctl.ldap {
+		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", b.startLDAP(), 1)
+		b.storeUsers(nil)
 	}
 	if ctl.dynamicSecurity {
 		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true, dynamic_security: {enabled: true, import: DIR/dynsec.json}", 1)

@@ -36,6 +36,8 @@ type control struct {
 	userDatabase bool
 	// dynamicSecurity imports them from a dynamic-security.json instead.
 	dynamicSecurity bool
+	// ldap puts the users into an LDAP group, which is mapped to a role.
+	ldap bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool
 }
@@ -50,6 +52,8 @@ var controls = []control{
 	{name: "user deleted from the database", write: refuses, read: refuses, userDatabase: true, apply: deleteStoredUsers},
 	{name: "dynamic security", dynamicSecurity: true},
 	{name: "role deleted by a command", write: refuses, read: refuses, dynamicSecurity: true, apply: deleteRoleByCommand},
+	{name: "LDAP", ldap: true},
+	{name: "role of an LDAP group deleted", write: refuses, read: refuses, ldap: true, apply: deleteRole},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},

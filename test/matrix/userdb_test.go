@@ -14,19 +14,19 @@ import (
 
 // storeUsers puts the users and the rules of writeACL into the user database, before the broker starts. It writes the
 // records as docs/dev/users.md specifies them, and so also checks that the broker still reads that format.
-func (b *broker) storeUsers() {
+func (b *broker) storeUsers(cells []*cell) {
 	record := func(key string, id uint64, text string, args ...any) mqtt.Note {
 		header := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 2), id)
 		return mqtt.Note{Key: key, Value: fmt.Appendf(header, text, args...)}
 	}
 	const rule = `{"allow":true,"action":%q,"topic":%q}`
 	notes := []mqtt.Note{
-		{Key: "m", Value: fmt.Appendf(nil, `{"format":1,"version":2,"users":%d,"roles":1}`, len(b.cells)+1)},
+		{Key: "m", Value: fmt.Appendf(nil, `{"format":1,"version":2,"users":%d,"roles":1}`, len(cells)+1)},
 		record("u"+root, 0, `{"hash":%q,"rules":[`+rule+","+rule+`]}`, passwordHash, "all", "#", "subscribe", "$sparkplug/#"),
 		record("rown", 7, `{"rules":[`+rule+","+rule+","+rule+","+rule+","+rule+`]}`,
 			"subscribe", endTopic, "subscribe", "$sparkplug/#", "all", "m/%u/#", "all", "moved/%u/#", "all", "spBv1.0/%u/#"),
 	}
-	for _, c := range b.cells {
+	for _, c := range cells {
 		notes = append(notes, record("u"+c.user, 0, `{"hash":%q,"roles":[{"name":"own","id":7}]}`, passwordHash),
 			mqtt.Note{Key: "i\x00\x00\x00\x00\x00\x00\x00\x07u" + c.user, Value: []byte{}})
 	}

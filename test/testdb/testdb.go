@@ -22,7 +22,7 @@ import (
 
 // Server is a private database server in a temporary directory.
 type Server struct {
-	// Name is postgresql, mysql or redis.
+	// Name is postgresql, mysql, redis or ldap.
 	Name string
 
 	prepare func() error    // creates the data files
@@ -43,7 +43,7 @@ type Server struct {
 func (s *Server) Begin() error {
 	s.first.Do(func() {
 		if err := s.begin(); err != nil {
-			s.failure = fmt.Errorf("%s: %w (the tests need the Debian packages postgresql, mariadb-server-core and redis-server, or the like)", s.Name, err)
+			s.failure = fmt.Errorf("%s: %w (the tests need the Debian packages in scripts/test-packages.txt)", s.Name, err)
 		}
 	})
 	return s.failure
@@ -147,8 +147,11 @@ func (s *Server) launch() error {
 }
 
 func (s *Server) hello() string {
-	if s.Name == "redis" {
+	switch s.Name {
+	case "redis":
 		return "PING"
+	case "ldap":
+		return ""
 	}
 	return "SELECT 1"
 }

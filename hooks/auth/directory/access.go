@@ -45,6 +45,14 @@ func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, 
 	return v, nil
 }
 
+// Roles returns the cached User.Roles of a client. Call it after Authorize, which fills the cache.
+func (s *Source) Roles(r *auth.Request) []string {
+	if e := s.cached(s.backend.Key(r)); e != nil && e.user != nil {
+		return e.user.Roles
+	}
+	return nil
+}
+
 // errNotCached is returned for a delivery to a client that is not in the cache. The Backend is not queried,
 // because server locks may be held.
 var errNotCached = fmt.Errorf("%w: the backend has not been queried for this client yet", packets.ErrServerUnavailable)

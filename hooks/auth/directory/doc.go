@@ -56,4 +56,8 @@ type User struct {
 	// ByLogin reports whether a Judge returned this at a login. It then stays valid until the
 	// next login and is not refreshed.
 	ByLogin bool
+	// Reason explains Refused in the log. It may be empty.
+	Reason string
+	// Roles names roles that are defined elsewhere. A Source only caches them; see Source.Roles.
+	Roles []string
 }

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ func (s *Source) allowsCached(e *entry, r *auth.Request) bool {
 func (u *User) refusal() string {
 	switch {
 	case u.Refused:
-		return "the user is not allowed to connect"
+		return cmp.Or(u.Reason, "the user is not allowed to connect")
 	case !u.Expires.IsZero() && !time.Now().Before(u.Expires):
 		return "the login has expired"
 	}
@@ -234,19 +235,19 @@ func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 		return mqtt.Pass, "", nil
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
-	case !s.backendVerifies() && !e.proof.is(r):
+	case s.findsUsers() && !e.proof.is(r):
 		return mqtt.Deny, e.where + ": the password has changed", nil
 	}
 	return mqtt.Allow, e.where, nil
 }
 
-// CheckUser reports whether the user exists and is allowed. A Judge cannot be queried without a password.
+// CheckUser reports whether the user exists and is allowed. A Judge must be Searchable for that.
 func (s *Source) CheckUser(ctx context.Context, r *auth.Request) (bool, error) {
 	key := s.backend.Key(r)
 	switch {
 	case key == "":
 		return false, nil
-	case s.backendVerifies():
+	case !s.findsUsers():
 		return false, errors.ErrUnsupported
 	}
 	e, err := s.find(ctx, key, r)
@@ -261,7 +262,7 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 		step.Why = "the client provides no identity"
 		return step, false
 	}
-	if s.backendVerifies() {
+	if !s.findsUsers() {
 		step.Why = "the backend verifies the password"
 		return step, true
 	}
@@ -272,7 +273,7 @@ func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	case e.user == nil:
 		step.Why = "user not found"
 	case e.user.Refused:
-		step.Decision, step.Why = mqtt.Deny, "the user is not allowed to connect"
+		step.Decision, step.Why = mqtt.Deny, e.user.refusal()
 	default:
 		step.Why = "user found; the result depends on the password"
 		return step, true

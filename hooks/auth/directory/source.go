@@ -45,6 +45,9 @@ type Options struct {
 	// WithoutRights is for a Backend that has users but no permissions. Authorization is left to other
 	// sources, and everything is allowed if none has any rules.
 	WithoutRights bool
+	// Searchable is for a Judge whose Lookup can tell without a password whether a user exists, as LDAP can.
+	// If its User.Password changes, which may be any text, the user's clients must log in again.
+	Searchable bool
 
 	// Timeout bounds a query to the Backend; default 5 s.
 	Timeout time.Duration
@@ -151,6 +154,9 @@ func (s *Source) backendVerifies() bool {
 	_, ok := s.backend.(Judge)
 	return ok
 }
+
+// findsUsers reports whether the Backend's Lookup tells whether a user exists.
+func (s *Source) findsUsers() bool { return s.o.Searchable || !s.backendVerifies() }
 
 // Name returns the name.
 func (s *Source) Name() string { return s.o.Name }

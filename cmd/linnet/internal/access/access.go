@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/ldapauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
@@ -37,10 +38,11 @@ type Access struct {
 	commands  *dynsec.API         // nil without dynamic security
 	ledger    *auth.LedgerSource  // nil without one
 	databases []*directory.Source
-	tokens    *jwt.Source  // nil if tokens are not accepted
-	guard     *guard.Guard // limits all password checks; nil if no backend has passwords
-	rules     *auth.Hook   // nil without any backend, in which case anonymous decides alone
-	explainer *auth.Hook   // makes the same decisions as the broker, and can explain them
+	ldapRoles *userdb.ExternalRoles // nil unless LDAP groups are mapped to roles
+	tokens    *jwt.Source           // nil if tokens are not accepted
+	guard     *guard.Guard          // limits all password checks; nil if no backend has passwords
+	rules     *auth.Hook            // nil without any backend, in which case anonymous decides alone
+	explainer *auth.Hook            // makes the same decisions as the broker, and can explain them
 
 	rechecks sync.WaitGroup // the goroutines of RecheckSoon
 	deleted  deletedUsers
@@ -132,6 +134,9 @@ func Check(cfg *config.Config) (warnings []string, err error) {
 			warnings = rules.Warnings()
 		}
 	}
+	if ldapauth.Unencrypted(&cfg.Access.LDAP) {
+		warnings = append(warnings, ldapUnencrypted)
+	}
 	return warnings, err
 }
 
@@ -172,7 +177,7 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 	a.databases, err = openDatabases(&cfg.Access, a.verified, log)
 	errs = append(errs, err)
 	for _, d := range a.databases {
-		sources = append(sources, d)
+		add(a.withRoles(d, &cfg.Access.LDAP))
 	}
 	if err := errors.Join(errs...); err != nil {
 		a.closeDatabases()

@@ -15,6 +15,7 @@ import (
 	client "github.com/redis/go-redis/v9"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/ldapauth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/httpauth"
 	"github.com/linnetmq/linnet/hooks/auth/mysql"
@@ -68,6 +69,7 @@ func openDatabases(a *config.Access, remembered *verified.Passwords, log *slog.L
 		return redis.New(redis.Options{URL: url, Layout: redis.Layout(c.Layout), Users: users, Rights: rights, ByClientID: c.ByClientID, Authorities: authorities, Options: o})
 	})
 	add("http", &a.HTTP.Directory, func(url string, o directory.Options) (*directory.Source, error) { return openHTTP(&a.HTTP, url, o) })
+	add("ldap", &a.LDAP.Directory, func(url string, o directory.Options) (*directory.Source, error) { return ldapauth.New(&a.LDAP, url, o) })
 	return all, errors.Join(errs...)
 }
 
@@ -143,7 +145,7 @@ func (a *Access) closeDatabases() {
 	}
 }
 
-// Alarms reports databases that are unreachable.
+// Alarms reports databases that are unreachable, and roles that are missing.
 func (a *Access) Alarms() (all []rest.Alarm) {
 	for _, d := range a.databases {
 		if s := d.Stats(); s.Err != nil {
@@ -161,5 +163,5 @@ func (a *Access) Alarms() (all []rest.Alarm) {
 			})
 		}
 	}
-	return all
+	return append(all, a.missingRoleAlarms()...)
 }

@@ -32,7 +32,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 		}
 		o.Users = append(o.Users, s)
 		switch key {
-		case "password_file", config.UserDatabase, "postgresql", "mysql", "redis":
+		case "password_file", config.UserDatabase, "postgresql", "mysql", "redis", "ldap":
 			compared = true
 		case "http", "jwt":
 			if compared {

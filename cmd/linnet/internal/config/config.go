@@ -70,6 +70,7 @@ type Access struct {
 	PostgreSQL, MySQL SQLUsers
 	Redis             RedisUsers
 	HTTP              HTTPUsers
+	LDAP              LDAP
 	JWT               Tokens
 	Order             Order
 	DynamicSecurity   DynamicSecurity

@@ -152,6 +152,10 @@ func (a *Access) databases() []database {
 			a.HTTP.URL.Given(), "url",
 		},
 		{
+			Key{"ldap", restart, Group(a.LDAP.keys()), "Authentication and authorization with LDAP or Active Directory. See docs/ldap.md."},
+			a.LDAP.URL.Given(), "url",
+		},
+		{
 			Key{"jwt", restart, Group(a.JWT.keys()), "Authentication with JSON Web Tokens (JWT). See docs/databases.md."},
 			a.JWT.Given(), "secret, public_key_file or jwks_url",
 		},

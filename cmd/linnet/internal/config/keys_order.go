@@ -13,8 +13,8 @@ const UserDatabase = "user_database"
 
 // The keys of the sources, in the order in which they are usually asked.
 var (
-	userSources   = []string{"jwt", "password_file", UserDatabase, "ledger_file", "postgresql", "mysql", "redis", "http"}
-	rightsSources = []string{UserDatabase, "acl_file", "ledger_file", "postgresql", "mysql", "redis", "http"}
+	userSources   = []string{"jwt", "password_file", UserDatabase, "ledger_file", "postgresql", "mysql", "redis", "http", "ldap"}
+	rightsSources = []string{UserDatabase, "acl_file", "ledger_file", "postgresql", "mysql", "redis", "http", "ldap"}
 )
 
 // Given reports whether anything differs from the usual order.

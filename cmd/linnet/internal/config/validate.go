@@ -27,6 +27,7 @@ func (c *Config) Validate() error {
 	}
 	v.admin()
 	v.databases()
+	v.ldap()
 	v.order()
 	v.dynamicSecurity()
 	v.emqx()

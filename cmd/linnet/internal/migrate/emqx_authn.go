@@ -82,6 +82,8 @@ func (im *emqxImporter) authenticator(kind string, n *hocon.Node) (err error) {
 		err = im.sqlAuthenticator(kind, n)
 	case "redis":
 		err = im.redisAuthenticator(n)
+	case "ldap", "ldap_bind":
+		kind, err = "ldap", im.ldapAuthenticator(n)
 	case "http":
 		err = im.httpAuthenticator(n)
 	default:

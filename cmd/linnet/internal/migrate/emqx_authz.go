@@ -82,6 +82,8 @@ func (im *emqxImporter) authorizer(kind string, n *hocon.Node, to *emqxAuthz) (e
 		return im.ruleFile(kind, n, to)
 	case "postgresql", "mysql":
 		err = im.sqlAuthorizer(kind, n)
+	case "ldap":
+		err = im.ldapAuthorizer(n)
 	case "http":
 		err = im.httpAuthorizer(n)
 	case "redis":

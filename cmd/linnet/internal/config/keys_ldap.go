@@ -1,0 +1,80 @@
+package config
+
+import "slices"
+
+// LDAP configures authentication against an LDAP server or Active Directory.
+type LDAP struct {
+	Directory
+	StartTLS       bool
+	CAFile         string
+	BindDN         string
+	BindPassword   Secret
+	BaseDN, Filter string
+	Connections    int
+
+	Groups                                   []LDAPGroup
+	GroupAttribute, GroupBaseDN, GroupFilter string
+
+	PublishAttribute, SubscribeAttribute, AllAttribute, SuperuserAttribute string
+}
+
+// LDAPGroup assigns roles of the user database to the members of a group.
+type LDAPGroup struct {
+	DN    string
+	Roles []string
+}
+
+const defaultGroupFilter = "(|(member=${dn})(uniqueMember=${dn})(memberUid=${username}))"
+
+func (l *LDAP) keys() Keys {
+	const dn, filter, attribute = "a distinguished name", "a search filter", "an attribute name"
+	return slices.Concat(secret("url", &l.URL, "Server URL, such as ldaps://ldap.example.com. Separate several hosts with commas."), Keys{
+		{"start_tls", restart, Boolean(&l.StartTLS, false), "Encrypt an ldap:// connection with StartTLS."},
+		{"ca_file", restart, File(&l.CAFile, ""), "PEM file of CA certificates used to verify the server. Default: the system's CAs."},
+		{"bind_dn", restart, AnyText(&l.BindDN, "", dn), "Service account that searches for users and groups. Default: search anonymously."},
+	}, secret("bind_password", &l.BindPassword, "Password of the service account."), Keys{
+		{"base_dn", restart, AnyText(&l.BaseDN, "", dn), "Entry under which to search for users. It can contain ${username}."},
+		{"filter", restart, AnyText(&l.Filter, "(uid=${username})", filter), "Search filter that matches exactly one entry for a user."},
+		{"groups", restart, ListOf("group", &l.Groups, (*LDAPGroup).keys, func() []LDAPGroup { return nil }), "Groups whose members get roles of the user database."},
+		{"group_attribute", restart, AnyText(&l.GroupAttribute, "memberOf", attribute), "Attribute that lists a user's groups, unless group_base_dn is set."},
+		{"group_base_dn", restart, AnyText(&l.GroupBaseDN, "", dn), "Entry under which to search for a user's groups, for nested groups or a server without memberOf."},
+		{"group_filter", restart, AnyText(&l.GroupFilter, defaultGroupFilter, filter), "With group_base_dn, the search filter that matches a user's groups. ${dn} is the user's entry."},
+		{"publish_attribute", restart, AnyText(&l.PublishAttribute, "", attribute), "Attribute with the topic filters that a user may publish to."},
+		{"subscribe_attribute", restart, AnyText(&l.SubscribeAttribute, "", attribute), "Attribute with the topic filters that a user may subscribe to."},
+		{"all_attribute", restart, AnyText(&l.AllAttribute, "", attribute), "Attribute with the topic filters that a user may publish and subscribe to."},
+		{"superuser_attribute", restart, AnyText(&l.SuperuserAttribute, "", attribute), "Attribute that is TRUE for users who may access all topics."},
+		{"connections", restart, Number(&l.Connections, 8, 1, 1000), "Maximum number of connections for searches. As many again are used to verify passwords."},
+	}, l.timingKeys())
+}
+
+func (g *LDAPGroup) keys() Keys {
+	return Keys{
+		{"dn", restart, AnyText(&g.DN, "", "a distinguished name"), "Full name of the group, such as cn=sensors,ou=groups,dc=example,dc=com."},
+		{"roles", restart, Words(&g.Roles, "role names", nil), "Roles of the group's members, in the order of evaluation."},
+	}
+}
+
+// ldap checks the settings that depend on each other. Package ldapauth checks the syntax of DNs and filters.
+func (v *validation) ldap() {
+	l := &v.c.Access.LDAP
+	if !l.URL.Given() {
+		if len(l.Groups) > 0 {
+			v.add("access.ldap.groups", "has no effect unless url is set")
+		}
+		return
+	}
+	if (l.BindDN != "") != l.BindPassword.Given() {
+		v.add("access.ldap.bind_dn", "set both bind_dn and bind_password_file, or neither to search anonymously")
+	}
+	if l.GroupFilter != defaultGroupFilter && l.GroupBaseDN == "" {
+		v.add("access.ldap.group_filter", "has no effect unless group_base_dn is set")
+	}
+	if len(l.Groups) > 0 && !v.c.Access.UserDatabase {
+		v.add("access.ldap.groups", "roles are defined in the user database; set access.user_database to true")
+	}
+	for i, g := range l.Groups {
+		if len(g.Roles) == 0 {
+			v.add(Element("access.ldap.groups", i)+".roles", "list at least one role")
+		}
+	}
+}
