@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/linnetmq/linnet/internal/textfile"
 )
@@ -106,6 +107,19 @@ func MissingIssuer(chain []*x509.Certificate, roots *x509.CertPool) string {
 		return last.Issuer.String()
 	}
 	return ""
+}
+
+// DER returns the content of the PEM blocks with the given labels. Input that is not PEM is assumed to be DER.
+func DER(text []byte, labels ...string) (all [][]byte) {
+	if !bytes.Contains(text, []byte("-----BEGIN")) && len(text) > 0 {
+		return [][]byte{text}
+	}
+	for _, b := range blocksIn(text) {
+		if slices.Contains(labels, b.Type) {
+			all = append(all, b.Bytes)
+		}
+	}
+	return all
 }
 
 func blocksIn(text []byte) (all []*pem.Block) {

@@ -14,14 +14,16 @@ import (
 )
 
 // Permissions specifies the owner and permissions of the new file.
-type Permissions bool
+type Permissions int
 
 const (
 	// Own files belong to the user of this process, and nobody else may read them.
-	Own Permissions = false
+	Own Permissions = iota
 	// Kept files belong to the owner and the group of the old one. The group may read the new
 	// one if it could read the old one.
-	Kept Permissions = true
+	Kept
+	// Public files belong to the user of this process, and everybody may read them.
+	Public
 )
 
 // Replace replaces the content of the file at path, which need not exist. When it returns nil,
@@ -34,8 +36,12 @@ func Replace(path string, content []byte, rights Permissions) error {
 	if err != nil {
 		return err
 	}
-	if rights == Kept {
+	switch rights {
+	case Own:
+	case Kept:
 		err = keepOwner(file, path)
+	case Public:
+		err = file.Chmod(0o644)
 	}
 	if err == nil {
 		_, err = file.Write(content)

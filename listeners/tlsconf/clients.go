@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -91,6 +90,7 @@ type revocations map[string][]*revocationList
 type revocationList struct {
 	scope
 	issuer  string
+	issued  time.Time
 	until   time.Time // zero: forever
 	serials map[string]struct{}
 }
@@ -102,7 +102,7 @@ func loadCRLs(file string, authorities []*x509.Certificate) (revocations, error)
 		return nil, fmt.Errorf("load revocation list: %w", err)
 	}
 	all := revocations{}
-	for i, der := range listsOf(text) {
+	for i, der := range pemfile.DER(text, "X509 CRL") {
 		l, err := x509.ParseRevocationList(der)
 		if err == nil {
 			err = verifySignature(l, authorities)
@@ -116,22 +116,6 @@ func loadCRLs(file string, authorities []*x509.Certificate) (revocations, error)
 		return nil, fmt.Errorf("load revocation list: %s contains no CRL in PEM or DER format", file)
 	}
 	return all, nil
-}
-
-// listsOf splits PEM input; anything else is assumed to be DER.
-func listsOf(text []byte) (all [][]byte) {
-	if !bytes.Contains(text, []byte("-----BEGIN")) && len(text) > 0 {
-		return [][]byte{text}
-	}
-	for {
-		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
-			return all
-		}
-		if block.Type == "X509 CRL" {
-			all = append(all, block.Bytes)
-		}
-	}
 }
 
 // verifySignature checks that one of the CAs signed l.
@@ -148,7 +132,7 @@ func verifySignature(l *x509.RevocationList, authorities []*x509.Certificate) er
 }
 
 func (r revocations) add(l *x509.RevocationList) {
-	list := &revocationList{scope: scopeOf(l), issuer: l.Issuer.String(), until: l.NextUpdate, serials: map[string]struct{}{}}
+	list := &revocationList{scope: scopeOf(l), issuer: l.Issuer.String(), issued: l.ThisUpdate, until: l.NextUpdate, serials: map[string]struct{}{}}
 	for i := range l.RevokedCertificateEntries {
 		list.serials[serial(l.RevokedCertificateEntries[i].SerialNumber)] = struct{}{}
 	}
@@ -172,13 +156,31 @@ func (r revocations) carryOver(before revocations, now time.Time) (kept bool) {
 	return kept
 }
 
+// CRL is the validity of an issuer's certificate revocation list.
+type CRL struct {
+	Issuer                 string
+	ThisUpdate, NextUpdate time.Time
+}
+
+// CRLs returns the revocation list of each issuer that is valid longest, sorted by expiry. It omits lists that
+// never expire.
+func (s *Source) CRLs() []CRL { return s.current.Load().crls.latest() }
+
+func (r revocations) latest() (all []CRL) {
+	for _, issuer := range slices.Sorted(maps.Keys(r)) {
+		if !slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.until.IsZero() }) {
+			last := slices.MaxFunc(r[issuer], func(a, b *revocationList) int { return a.until.Compare(b.until) })
+			all = append(all, CRL{last.issuer, last.issued, last.until})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b CRL) int { return a.NextUpdate.Compare(b.NextUpdate) })
+	return all
+}
+
 // outdated names an issuer that no longer has a list in effect.
 func (r revocations) outdated(now time.Time) error {
-	for _, issuer := range slices.Sorted(maps.Keys(r)) {
-		last := slices.MaxFunc(r[issuer], func(a, b *revocationList) int { return a.until.Compare(b.until) })
-		if !slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.validAt(now) }) {
-			return fmt.Errorf("the revocation list of %q expired at %s; get a new one from the CA", last.issuer, last.until.Format(time.RFC3339))
-		}
+	if all := r.latest(); len(all) > 0 && all[0].NextUpdate.Before(now) {
+		return fmt.Errorf("the revocation list of %q expired at %s; get a new one from the CA", all[0].Issuer, all[0].NextUpdate.Format(time.RFC3339))
 	}
 	return nil
 }

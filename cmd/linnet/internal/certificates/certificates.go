@@ -1,5 +1,5 @@
 // Package certificates manages the listeners' certificates: reloading them from their
-// files, expiry and revocation. It also generates certificates for trying out TLS.
+// files, expiry and revocation. It also implements "linnet certs", a small CA.
 package certificates
 
 import (

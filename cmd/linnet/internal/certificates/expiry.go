@@ -60,11 +60,15 @@ var certificateRemaining = prometheus.NewDesc("linnet_certificate_remaining_seco
 	"Seconds until the listener's earliest certificate expiry; negative once it has expired.", []string{"listener"}, nil)
 
 // Describe sends the description.
-func (Set) Describe(c chan<- *prometheus.Desc) { c <- certificateRemaining }
+func (Set) Describe(c chan<- *prometheus.Desc) {
+	c <- certificateRemaining
+	c <- crlRemaining
+}
 
 // Collect sends the metrics.
 func (s Set) Collect(c chan<- prometheus.Metric) {
 	for listener, certs := range s {
+		certs.collectCRL(c, listener)
 		c <- prometheus.MustNewConstMetric(certificateRemaining, prometheus.GaugeValue, time.Until(certs.expires()).Seconds(), listener)
 	}
 }
@@ -90,9 +94,10 @@ func (s Set) Expires(listener string) time.Time {
 	return time.Time{}
 }
 
-// Alarms names the listeners whose certificates expire soon.
+// Alarms names the listeners whose certificates or revocation lists expire soon.
 func (s Set) Alarms() (all []rest.Alarm) {
 	for listener, certs := range s {
+		all = append(all, certs.crlAlarms(listener)...)
 		end := certs.expires()
 		left := time.Until(end)
 		if left >= ExpiryWarningPeriod {

@@ -173,6 +173,22 @@ var examples = map[string][]string{
 		"linnet certs --host broker.example.com",
 		"linnet certs --client sensor1 --client sensor2",
 	},
+	"certs sign": {
+		"linnet certs sign pump-7.csr --name pump-7",
+		"linnet certs sign pump-7.csr --name pump-7 --days 730 --out renewed.pem",
+	},
+	"certs list": {
+		"linnet certs list",
+		"linnet certs list --dir devices --json",
+	},
+	"certs revoke": {
+		"linnet certs revoke pump-7",
+		"linnet certs revoke --serial 5F3A9C --crl /etc/linnet/crl.pem",
+	},
+	"certs crl": {
+		"linnet certs crl",
+		"linnet certs crl --days 90",
+	},
 	"keys": {
 		"linnet keys",
 		"linnet keys create prometheus --scope metrics",

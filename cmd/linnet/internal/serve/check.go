@@ -189,7 +189,7 @@ func (c *checker) files(cfg *config.Config) {
 		}
 		if source, err := certificates.Load(&l, nil, slog.New(slog.DiscardHandler)); err != nil {
 			c.fail(key, err)
-		} else if err := source.Outdated(); err != nil {
+		} else if err := certificates.CheckCRLs(source); err != nil {
 			c.warn(key+".crl_file", "%v", err)
 		}
 	}
