@@ -2,11 +2,19 @@ package rest
 
 import (
 	"context"
+	"io/fs"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 )
+
+type oneBackup struct{}
+
+func (oneBackup) List() ([]BackupInfo, error) { return []BackupInfo{{Name: "monday"}}, nil }
+func (oneBackup) Open(string) (fs.FS, error)  { return fstest.MapFS{"backup.json": {}}, nil }
+func (oneBackup) Delete(string) error         { return nil }
 
 func TestCloseEndsABackup(t *testing.T) {
 	t.Parallel()

@@ -98,6 +98,7 @@ func (api *nodeAPI) register(a huma.API) {
 	api.restartOperations(a)
 	api.levelOperations(a)
 	api.backupOperations(a)
+	api.backupFileOperations(a)
 	api.storeOperations(a)
 }
 

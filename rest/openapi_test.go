@@ -73,6 +73,9 @@ var validCalls = map[string]call{
 	"restart":                 {path: "/restart"},
 	"upgrade":                 {path: "/upgrade"},
 	"backup":                  {path: "/backup", body: `{"name":"monday.1"}`},
+	"listBackups":             {path: "/backups"},
+	"downloadBackup":          {path: "/backups/monday"},
+	"deleteBackup":            {path: "/backups/monday", status: 204},
 	"getStore":                {path: "/store"},
 	"getLogLevel":             {path: "/log-level"},
 	"setLogLevel":             {path: "/log-level", body: `{"level":"debug"}`},
@@ -143,6 +146,7 @@ func populated(t *testing.T) *testAPI {
 		o.Reload = func(context.Context) (Reloaded, error) {
 			return Reloaded{Changed: []string{"log.level"}, WaitingForRestart: []string{}}, nil
 		}
+		o.Backups = oneBackup{}
 		o.Backup = func(_ context.Context, name string) (Backup, error) {
 			return Backup{Directory: "/data/backups/" + name, Records: 7}, nil
 		}

@@ -96,6 +96,8 @@ type Options struct {
 	// Backup copies the store under a name that is not in use yet. ctx is canceled when the Handler is
 	// closed. It is nil if there is no store.
 	Backup func(ctx context.Context, name string) (Backup, error)
+	// Backups lists, opens and deletes backups. If it is nil, there are none.
+	Backups Backups
 
 	// Connect returns a connection to the server, with all permissions, for the test clients of /api/v1/try.
 	// It is nil if that is not supported.

@@ -6,6 +6,7 @@ import { h, put } from '../dom.js';
 import { facts, gauge } from '../facts.js';
 import { bytes, count, counted, date, duration, now, visible } from '../format.js';
 import { Table } from '../table.js';
+import { backups } from './backups.js';
 import { members } from './members.js';
 
 /** @type {Record<string, string>} labels for the API's node states */
@@ -16,7 +17,7 @@ export function server(view) {
   const { root, may } = view;
   put(root, h('h1', {}, 'Server'),
     h('div', { class: 'halves' }, node(view), store(view)), members(view), machines(view), listeners(view),
-    may('admin') && configuration(view), may('admin') && logins());
+    may('admin') && backups(view), may('admin') && configuration(view), may('admin') && logins());
 }
 
 /** @param {import('../main.js').View} view */
@@ -53,18 +54,10 @@ function node({ signal, may }) {
 }
 
 /** @param {import('../main.js').View} view */
-function store({ signal, may }) {
+function store({ signal }) {
   const list = facts();
-  const backup = () => attempt(async () => {
-    const name = `dashboard-${new Date().toISOString().slice(0, 19).replace(/[:T]/g, '-')}`;
-    const made = await send('POST', 'backup', { body: { name } });
-    if (made.damaged > 0) throw new Error(`Backup ${made.directory} is incomplete: ${counted(made.damaged, 'record')} in the store could not be read. For details, stop the broker and run “linnet store check”.`);
-    return `Backup saved to ${made.directory}.`;
-  });
-  const button = h('button', { type: 'button', hidden: true, onclick: backup }, 'Back up now');
   every(5000, signal, async () => {
     const s = await get('store', {}, signal);
-    button.hidden = !may('admin') || s.engine === 'none';
     list.update(s.engine === 'none' ? [['Engine', 'none (data is lost on restart)']] : [
       ['Status', h('span', { class: s.up && !s.full ? 'good' : 'bad' }, s.full ? 'full: operations that need space are refused' : s.up ? 'healthy' : s.trouble || 'down')],
       ['Engine', s.engine],
@@ -75,7 +68,7 @@ function store({ signal, may }) {
       (s.failed > 0 || s.refused > 0 || s.corruptions > 0) && ['Errors', h('span', { class: 'bad' }, `${count(s.failed)} failed, ${count(s.refused)} refused, ${count(s.corruptions)} unreadable`)],
     ]);
   });
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Store'), button), list.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Store')), list.element);
 }
 
 /** @typedef {{load?: {clients: number, cpu_used_cores: number, cpu_available_cores: number, memory_bytes: number}, problems: string[]}} Loaded */

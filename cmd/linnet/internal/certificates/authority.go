@@ -19,7 +19,6 @@ import (
 	"path/filepath"
 	"time"
 
-
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/internal/pemfile"

@@ -124,4 +124,3 @@ func makeDir(dir string) error {
 	}
 	return wholefile.Share(dir)
 }
-

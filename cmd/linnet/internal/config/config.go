@@ -19,6 +19,7 @@ type Config struct {
 	Sessions        Sessions
 	Queues          Queues
 	Store           Store
+	Backups         Backups
 	History         []MessageHistory
 	Delayed         Delayed
 	Cluster         Cluster

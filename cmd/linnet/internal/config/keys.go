@@ -56,6 +56,7 @@ func (c *Config) keys() Keys {
 		{"sessions", restart, Group(c.Sessions.keys()), "Behavior of sessions and shared subscriptions."},
 		{"queues", restart, Group(c.Queues.keys()), "Limits on the messages queued for slow or offline clients."},
 		{"store", restart, Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
+		{"backups", restart, Group(c.Backups.keys()), "Backups of the running broker, and their schedule. See docs/backup.md."},
 		{
 			"history", restart, ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil }),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",

@@ -28,6 +28,7 @@ func (c *Config) Validate() error {
 	v.admin()
 	v.databases()
 	v.ldap()
+	v.backups()
 	v.order()
 	v.dynamicSecurity()
 	v.emqx()

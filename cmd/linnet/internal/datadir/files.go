@@ -18,6 +18,7 @@ const (
 	BansFile         = "bans.json"
 	LedgerMarkerFile = "ledger-with-rules" // names the ledger that has, or had, ACL rules
 	BackupDir        = "backups"           // of a running broker
+	BackupIDFile     = "backup-id"         // identifies this broker's scheduled backups
 	ClusterDir       = "cluster"           // this machine's part of a cluster
 
 	URLFile         = "admin-url"         // where the management API of the running broker is

@@ -252,6 +252,11 @@ func (c *apiClient) open(ctx context.Context, method, path string, query url.Val
 
 // send is like open, with the headers of the request and of the response.
 func (c *apiClient) send(ctx context.Context, method, path string, query url.Values, body io.Reader, header http.Header) (*http.Response, error) {
+	return c.sendTo(ctx, method, "/api/v1"+path, query, body, header)
+}
+
+// sendTo is like send, for a path that starts at the server's root.
+func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.Values, body io.Reader, header http.Header) (*http.Response, error) {
 	if err := c.resolve(ctx); err != nil {
 		return nil, err
 	}
@@ -259,7 +264,7 @@ func (c *apiClient) send(ctx context.Context, method, path string, query url.Val
 	if c.secret != "" && c.dataDir != "" && datadir.Crashed(c.dataDir) {
 		return nil, c.noBroker()
 	}
-	target := c.base + "/api/v1" + path
+	target := c.base + path
 	if len(query) > 0 {
 		target += "?" + query.Encode()
 	}

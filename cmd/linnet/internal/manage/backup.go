@@ -17,7 +17,7 @@ import (
 func newBackup(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand("backup [name]", "Back up the store of a running broker and verify the backup",
-		"Copy the store of a running broker to backups/NAME in its data directory, then\n"+
+		"Copy the store of a running broker to NAME in its backup directory, then\n"+
 			"read the copy back to verify it. The name defaults to the current time. Use\n"+
 			`"linnet store restore" to restore a backup.`, f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {

@@ -70,7 +70,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	if b.members != nil {
 		collectors = append(collectors, b.members)
 	}
-	collectors = append(collectors, &b.handshakes)
+	collectors = append(collectors, &b.handshakes, b.backups)
 	if r.process != nil {
 		collectors = append(collectors, r.process.starts)
 		if r.process.replica != nil {
@@ -99,7 +99,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		Alarms: alarms, Payloads: &b.payloads, AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}
 	rules := &ruleFile{reloader: r, prepare: b.rules.Prepare}
-	for _, part := range []managed{log, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.files, r, rules, b.members} {
+	for _, part := range []managed{log, b.backups, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.files, r, rules, b.members} {
 		part.Manage(&options)
 	}
 	if a.handler, err = rest.New(options); err != nil {

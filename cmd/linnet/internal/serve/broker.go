@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -24,8 +25,9 @@ import (
 // broker is a server with all of its attached components, which a reload may update.
 type broker struct {
 	*mqtt.Server
-	log    *slog.Logger
-	config *config.Config // the initial configuration
+	backups *backups.Manager
+	log     *slog.Logger
+	config  *config.Config // the initial configuration
 	environment
 	access *access.Access
 	certs  certificates.Set

@@ -148,6 +148,9 @@ func (c *checker) examine(cfg *config.Config) {
 	if cfg.Log.Output != "off" && cfg.Imported == nil { // openLogs can do without another broker's log file
 		c.writable("log.file", cfg.Log.File)
 	}
+	if dir := cfg.Backups.Directory; dir != "" {
+		c.writable("backups.directory", filepath.Join(dir, "NAME"))
+	}
 	c.writable("profile.cpu_file", cfg.Profile.CPUFile)
 	c.writable("profile.memory_file", cfg.Profile.MemoryFile)
 }

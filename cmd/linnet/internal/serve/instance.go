@@ -5,12 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
@@ -62,7 +62,9 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 		return next, next != nil, err
 	}
 	service := in.announceReady(why)
+	stopBackups := in.broker.backups.Start()
 	next = in.await(ctx, service)
+	stopBackups() // before the store closes
 	next, err = in.shutDown(next, service)
 	return next, true, err
 }
@@ -125,7 +127,7 @@ func (in *instance) openStore(ctx context.Context) (store mqtt.Store, next *rest
 
 // openBroker creates the broker and its management API. After an error the store is closed.
 func (in *instance) openBroker(store mqtt.Store) (err error) {
-	stores.RemovePartial(in.log.Logger, in.config.DataDir, filepath.Join(in.config.DataDir, datadir.BackupDir))
+	stores.RemovePartial(in.log.Logger, in.config.DataDir, backups.Dir(in.config))
 	if in.broker, err = newBrokerIn(in.env, in.config, in.log.Logger, store); err != nil {
 		return errors.Join(err, stores.Close(store))
 	}
@@ -134,6 +136,7 @@ func (in *instance) openBroker(store mqtt.Store) (err error) {
 	in.onClose(in.broker.tracing.close)
 	in.reload = newReloader(in.config, in.broker, in.log, in.load)
 	in.reload.process = in.process
+	in.broker.backups = backups.New(in.reload.config, store, in.log.Logger)
 	if err := errors.Join(in.openMembers(), in.openAlarms()); err != nil {
 		return errors.Join(err, in.broker.Close(), stores.Close(store))
 	}

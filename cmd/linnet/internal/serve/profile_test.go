@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
@@ -40,6 +41,7 @@ func TestProfilesAreAtTheAdminPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() }) // the end of the test
+	b.backups = backups.New(func() *config.Config { return cfg }, nil, log.Logger)
 	api, err := startAdmin(cfg, b, log, newReloader(cfg, b, log, nil), alarms.New(alarms.Options{Log: log.Logger}))
 	if err != nil {
 		t.Fatal(err)

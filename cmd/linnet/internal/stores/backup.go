@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -19,11 +17,14 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// backups returns a function that backs up a running broker's store under the directory parent, or nil if the
+// BackupFunc makes a backup. Unless dataDir is empty, it includes the API keys and bans from there.
+type BackupFunc func(ctx context.Context, name, dataDir string) (rest.Backup, error)
+
+// Backups returns a function that backs up a running broker's store under the directory parent, or nil if the
 // broker stores nothing.
-func backups(kind string, store mqtt.Store, parent string) func(context.Context, string) (rest.Backup, error) {
+func Backups(kind string, store mqtt.Store, parent string) BackupFunc {
 	if kind == config.Redis {
-		return func(context.Context, string) (rest.Backup, error) {
+		return func(context.Context, string, string) (rest.Backup, error) {
 			return rest.Backup{}, errors.New(`the store is in Redis; to back it up, run "redis-cli BGSAVE" on the Redis server and copy the resulting file`)
 		}
 	}
@@ -32,20 +33,22 @@ func backups(kind string, store mqtt.Store, parent string) func(context.Context,
 	if !ok || !known {
 		return nil
 	}
-	return func(ctx context.Context, name string) (rest.Backup, error) {
-		if err := os.MkdirAll(parent, 0o700); err != nil {
-			return rest.Backup{}, fmt.Errorf("backup: %w", err)
-		}
+	return func(ctx context.Context, name, dataDir string) (rest.Backup, error) {
 		dir := filepath.Join(parent, filepath.Base(name))
-		m, err := storage.Backup(source, dir, engine.name, engine.inspect(ctx))
+		m, err := storage.Backup(withKeysAndBans{source, dataDir}, dir, engine.name, engine.inspect(ctx))
 		if err != nil {
 			return rest.Backup{}, err
 		}
 		if dir, err = filepath.Abs(dir); err != nil {
 			return rest.Backup{}, err
 		}
-		return rest.Backup{Directory: dir, Records: countRecords(&m.Inventory), Damaged: m.Inventory.Damaged}, nil
+		return Summarize(dir, m), nil
 	}
+}
+
+// Summarize describes a backup for the management API.
+func Summarize(dir string, m *storage.Manifest) rest.Backup {
+	return rest.Backup{Directory: dir, Records: countRecords(&m.Inventory), Damaged: m.Inventory.Damaged}
 }
 
 // inspect returns an opener for a copy that is read once, alongside a running broker. Reading fails when ctx

@@ -21,16 +21,16 @@ func TestCanceledBackupLeavesNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer store.Close()
-			backup := backups(kind, store, parent)
+			backup := Backups(kind, store, parent)
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
-			if _, err := backup(ctx, "monday"); !errors.Is(err, context.Canceled) {
+			if _, err := backup(ctx, "monday", ""); !errors.Is(err, context.Canceled) {
 				t.Errorf("the error is %v", err)
 			}
 			if left, err := os.ReadDir(parent); err != nil || len(left) > 0 {
 				t.Errorf("it leaves %v, %v", left, err)
 			}
-			if _, err := backup(t.Context(), "monday"); err != nil {
+			if _, err := backup(t.Context(), "monday", ""); err != nil {
 				t.Errorf("the next one: %v", err)
 			}
 		})

@@ -25,10 +25,11 @@ import (
 
 // storeCommand holds the state that the store commands share.
 type storeCommand struct {
-	std  cli.Streams
-	hold func(data string) (io.Closer, error)
-	data string
-	json bool
+	std                cli.Streams
+	hold               func(data string) (io.Closer, error)
+	data               string
+	json               bool
+	includeKeysAndBans bool
 
 	progress *cli.Progress // of the running subcommand
 }
@@ -51,6 +52,7 @@ func NewCommand(std cli.Streams, hold func(data string) (io.Closer, error)) *cob
 		s.withProgress(s.newDump(), "reading the store"), s.withProgress(s.newCompact(), "compacting the store"),
 		s.withProgress(s.newBackup(), "backing up the store"), s.withProgress(s.newRestore(), "restoring the store"),
 		s.withProgress(s.newSalvage(), "salvaging the store"), s.withProgress(s.newImport(), "importing"),
+		s.withProgress(s.newConvert(), "converting the store"),
 	)
 	return cmd
 }
@@ -254,7 +256,7 @@ func (s *storeCommand) newCompact() *cobra.Command {
 
 // compact measures the closed store: an open one also counts files that it is about to delete.
 func (s *storeCommand) compact(store offlineStore) error {
-	before, err := store.size()
+	before, err := DirSize(store.dir)
 	if err != nil {
 		return err
 	}
@@ -265,7 +267,7 @@ func (s *storeCommand) compact(store offlineStore) error {
 	if err = errors.Join(opened.Compact(), opened.Close()); err != nil {
 		return store.withRemedy(err)
 	}
-	after, err := store.size()
+	after, err := DirSize(store.dir)
 	if err != nil {
 		return err
 	}
@@ -274,7 +276,7 @@ func (s *storeCommand) compact(store offlineStore) error {
 }
 
 func (s *storeCommand) newBackup() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "backup <directory>",
 		Short: "Copy the store to a new directory and verify the copy",
 		Args:  withPath("a backup directory that does not exist yet"),
@@ -282,6 +284,8 @@ func (s *storeCommand) newBackup() *cobra.Command {
 			return s.withStore(func(store offlineStore) error { return s.backup(store, args[0]) })(nil, nil)
 		},
 	}
+	cmd.Flags().BoolVar(&s.includeKeysAndBans, "include-keys-and-bans", false, "also copy the API keys and bans")
+	return cmd
 }
 
 func (s *storeCommand) backup(store offlineStore, dir string) error {
@@ -289,6 +293,9 @@ func (s *storeCommand) backup(store offlineStore, dir string) error {
 		source, ok := opened.(kv.Snapshotter)
 		if !ok {
 			return fmt.Errorf("a %s store cannot be copied while it is open; copy %s manually", store.name, store.dir)
+		}
+		if s.includeKeysAndBans {
+			source = withKeysAndBans{source, s.data}
 		}
 		m, err := storage.Backup(source, dir, store.name, s.countedDir(store.inspect(context.Background())))
 		if err != nil {
@@ -312,6 +319,9 @@ func (s *storeCommand) newRestore() *cobra.Command {
 }
 
 func (s *storeCommand) restore(dir string) error {
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return fmt.Errorf("%s is a file, not a backup directory; unpack a downloaded backup with tar -xf first", dir)
+	}
 	m, err := storage.ReadManifest(dir)
 	if err != nil {
 		return err
@@ -332,7 +342,7 @@ func (s *storeCommand) restore(dir string) error {
 		return fmt.Errorf("store %s was restored, but its dashboard logins are still valid; log out all users in the dashboard: %w", target, err)
 	}
 	_, err = fmt.Fprintf(s.std.Out, "store %s: %d records restored, as of %s\n", target, countRecords(&m.Inventory), m.Made.Format("2006-01-02 15:04:05 UTC"))
-	return err
+	return errors.Join(err, s.restoreKeysAndBans(dir))
 }
 
 // newDir returns the path of a data directory's store, which must not exist yet. No broker can start

@@ -36,9 +36,9 @@ func TestCompactReportsTheSizeOfTheClosedStore(t *testing.T) {
 	var out strings.Builder
 	cmd := NewCommand(cli.Streams{Out: &out, Err: &out}, nil)
 	cmd.SetArgs([]string{"compact", "--data", data})
-	before, errBefore := store.size()
+	before, errBefore := DirSize(store.dir)
 	err = cmd.Execute()
-	after, errAfter := store.size()
+	after, errAfter := DirSize(store.dir)
 	if err := errors.Join(errBefore, err, errAfter); err != nil || before == 0 {
 		t.Fatal(before, err)
 	}

@@ -83,9 +83,9 @@ func findStore(data string) (offlineStore, error) {
 	return offlineStore{found, dir}, err
 }
 
-// size returns the total size of the store's files.
-func (s offlineStore) size() (total int64, err error) {
-	err = fs.WalkDir(os.DirFS(s.dir), ".", func(_ string, entry fs.DirEntry, err error) error {
+// DirSize returns the total size of the files of a store or backup.
+func DirSize(dir string) (total int64, err error) {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -99,7 +99,7 @@ func (s offlineStore) size() (total int64, err error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("store %s: %w", s.dir, err)
+		return 0, fmt.Errorf("store %s: %w", dir, err)
 	}
 	return total, nil
 }

@@ -79,7 +79,7 @@ func Close(s mqtt.Store) error {
 // error for a directory with the files of another engine.
 func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV, error), name string, err error) {
 	if existing, err := findEngine(dir); err == nil && existing.name != cfg.Engine {
-		return nil, "", fmt.Errorf("the store in %s uses the %s engine, not %s; set store.engine to %s, or move the directory away to start with an empty store", dir, existing.name, cfg.Engine, existing.name)
+		return nil, "", fmt.Errorf("the store in %s uses the %s engine, not %s; set store.engine to %s, run linnet store convert, or move the directory away to start with an empty store", dir, existing.name, cfg.Engine, existing.name)
 	}
 	switch cfg.Engine { // the engines that take a logger
 	case config.Pebble:

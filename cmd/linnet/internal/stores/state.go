@@ -1,13 +1,11 @@
 package stores
 
 import (
-	"path/filepath"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
@@ -42,10 +40,9 @@ type managed struct {
 	store  mqtt.Store
 }
 
-// Manage adds the store's state and backups to the management API's options.
+// Manage adds the store's state to the management API's options.
 func (m managed) Manage(o *rest.Options) {
 	o.NotReady = func() []string { return notReady(m.store) }
-	o.Backup = backups(m.config.Store.Engine, m.store, filepath.Join(m.config.DataDir, datadir.BackupDir))
 	if current := stateFunc(m.config.Store.Engine, m.store); current != nil {
 		o.Store = func() rest.StoreState { return m.withCapacity(current()) }
 	}

@@ -212,11 +212,11 @@ access:
   # Order in which the authentication and authorization backends are checked. See docs/security.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
-    # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http or none.
+    # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http, ldap or none.
     #users: []
     # Backends used for authorization, in order, after any permissions returned at login. Backends that are
     # not listed are skipped. Default: all. Allowed: user_database, acl_file, ledger_file, postgresql, mysql,
-    # redis or http.
+    # redis, http or ldap.
     #rights: []
     # Result of a PUBLISH or SUBSCRIBE that no backend allows or denies. Allowed: deny or allow.
     otherwise: deny
@@ -413,6 +413,65 @@ access:
     #header: ""
     # File that contains the value of header on a single line.
     #header_file: ""
+    # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
+    # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s, 5m or 1h30m.
+    timeout: 5s
+    # Interval at which the users and permissions of connected clients are reloaded. Changes take effect
+    # within this interval, or shortly after a configuration reload. Allowed: a duration from 1s to 1d, such
+    # as 10s, 5m or 1h30m.
+    refresh: 1m
+    # While the backend is unreachable, how long after its last successful lookup a client can still log in
+    # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
+    admit_known: "off"
+  # Authentication and authorization with LDAP or Active Directory. See docs/ldap.md.
+  ldap:
+    # Server URL, such as ldaps://ldap.example.com. Separate several hosts with commas. The value is never
+    # logged or displayed. Allowed: a string; set either url or url_file, not both.
+    #url: ""
+    # File that contains the value of url on a single line.
+    #url_file: ""
+    # Encrypt an ldap:// connection with StartTLS.
+    start_tls: false
+    # PEM file of CA certificates used to verify the server. Default: the system's CAs.
+    #ca_file: ""
+    # Service account that searches for users and groups. Default: search anonymously. Allowed: a
+    # distinguished name.
+    #bind_dn: ""
+    # Password of the service account. The value is never logged or displayed. Allowed: a string; set either
+    # bind_password or bind_password_file, not both.
+    #bind_password: ""
+    # File that contains the value of bind_password on a single line.
+    #bind_password_file: ""
+    # Entry under which to search for users. It can contain ${username}. Allowed: a distinguished name.
+    #base_dn: ""
+    # Search filter that matches exactly one entry for a user. Allowed: a search filter.
+    filter: "(uid=${username})"
+    # Groups whose members get roles of the user database.
+    #groups:
+      # All settings of one group:
+      #   # Full name of the group, such as cn=sensors,ou=groups,dc=example,dc=com. Allowed: a distinguished name.
+      # - dn: ""
+      #   # Roles of the group's members, in the order of evaluation. Allowed: role names.
+      #   roles: []
+    # Attribute that lists a user's groups, unless group_base_dn is set. Allowed: an attribute name.
+    group_attribute: memberOf
+    # Entry under which to search for a user's groups, for nested groups or a server without memberOf.
+    # Allowed: a distinguished name.
+    #group_base_dn: ""
+    # With group_base_dn, the search filter that matches a user's groups. ${dn} is the user's entry. Allowed:
+    # a search filter.
+    group_filter: "(|(member=${dn})(uniqueMember=${dn})(memberUid=${username}))"
+    # Attribute with the topic filters that a user may publish to. Allowed: an attribute name.
+    #publish_attribute: ""
+    # Attribute with the topic filters that a user may subscribe to. Allowed: an attribute name.
+    #subscribe_attribute: ""
+    # Attribute with the topic filters that a user may publish and subscribe to. Allowed: an attribute name.
+    #all_attribute: ""
+    # Attribute that is TRUE for users who may access all topics. Allowed: an attribute name.
+    #superuser_attribute: ""
+    # Maximum number of connections for searches. As many again are used to verify passwords. Allowed: an
+    # integer from 1 to 1000.
+    connections: 8
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
     # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s, 5m or 1h30m.
     timeout: 5s
@@ -763,6 +822,25 @@ store:
   # Path of a mosquitto.db file to import into a new store: retained messages, sessions and their queued
   # messages. An existing store is not modified.
   #mosquitto_db: ""
+
+# Backups of the running broker, and their schedule. See docs/backup.md.
+backups:
+  # Directory for backups, preferably on another disk. Default: backups in the data directory.
+  #directory: ""
+  # Interval between scheduled backups. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, in
+  # whole seconds, or off.
+  interval: "off"
+  # Time of a scheduled backup within the interval. With an interval of 24h, 3h means 03:00 UTC. Allowed: a
+  # duration from 0s to 365d, such as 10s, 5m or 1h30m, in whole seconds.
+  offset: 0s
+  # Number of scheduled backups to keep. Other backups are never deleted automatically. Allowed: an integer
+  # from 1 to 1000.
+  keep: 7
+  # Age of the last good backup at which an alarm is raised. auto is twice the interval, or no alarm without a
+  # schedule. Allowed: a duration from 1s to 730d, such as 10s, 5m or 1h30m, in whole seconds, or auto.
+  maximum_age: auto
+  # Include API keys and bans in backups.
+  include_keys_and_bans: false
 
 # Message history: topics whose messages are stored so that clients can replay or query them later. See
 # docs/history.md.

@@ -1,0 +1,64 @@
+package backups
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// maximumAge returns 0 if the age of backups is not monitored.
+func maximumAge(c *config.Backups) time.Duration { return cmp.Or(c.MaximumAge, 2*c.Interval) }
+
+// trackSettings updates the alarm's state after a reload, and reports whether the alarm is enabled.
+func (m *Manager) trackSettings(c *config.Backups) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c.Interval == 0 {
+		m.failure = nil
+	}
+	if maximumAge(c) == 0 {
+		m.since = time.Time{}
+	} else if m.since.IsZero() {
+		m.since = time.Now()
+	}
+	return !m.since.IsZero()
+}
+
+// Alarms reports a failed or overdue backup. It does not access the disk.
+func (m *Manager) Alarms() []rest.Alarm {
+	c := m.config().Backups
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	limit, last := maximumAge(&c), "there is no good backup"
+	if !m.lastGood.IsZero() {
+		last = "the last good backup is from " + m.lastGood.Format(time.RFC3339)
+	}
+	catchingUp := c.Interval > 0 && time.Since(m.since) <= limit // after a start, the schedule makes the missed backup
+	switch {
+	case m.failure != nil:
+		return []rest.Alarm{{Name: "backup", Text: "the scheduled backup failed, and " + last, Help: m.failure.Error()}}
+	case limit > 0 && !m.since.IsZero() && !catchingUp && time.Since(m.lastGood) > limit:
+		return []rest.Alarm{{Name: "backup", Text: last, Help: "run linnet backup, and check backups.interval and backups.maximum_age"}}
+	}
+	return nil
+}
+
+var (
+	lastGoodDesc = prometheus.NewDesc("linnet_backup_last_success_timestamp_seconds", "Unix time of the last good backup, or 0 if there is none.", nil, nil)
+	failuresDesc = prometheus.NewDesc("linnet_backup_failures_total", "Scheduled backups that failed.", nil, nil)
+)
+
+// Describe implements prometheus.Collector.
+func (m *Manager) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, c) }
+
+// Collect implements prometheus.Collector.
+func (m *Manager) Collect(c chan<- prometheus.Metric) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c <- prometheus.MustNewConstMetric(lastGoodDesc, prometheus.GaugeValue, float64(max(0, m.lastGood.Unix())))
+	c <- prometheus.MustNewConstMetric(failuresDesc, prometheus.CounterValue, float64(m.failures))
+}

@@ -1,0 +1,138 @@
+package rest
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+)
+
+// Backups gives access to existing backups. For an unknown name, the error matches fs.ErrNotExist.
+type Backups interface {
+	// List returns the backups, newest first.
+	List() ([]BackupInfo, error)
+	// Open returns the files of a backup.
+	Open(name string) (fs.FS, error)
+	Delete(name string) error
+}
+
+// BackupInfo describes an existing backup.
+type BackupInfo struct {
+	Name string `json:"name"`
+	Backup
+	Created     time.Time `json:"created"`
+	Engine      string    `json:"engine"`
+	Bytes       int64     `json:"bytes" doc:"Total size of the files. They may share disk space with the store and with other backups."`
+	Scheduled   bool      `json:"scheduled"`
+	KeysAndBans bool      `json:"keys_and_bans" doc:"Whether the backup contains API keys or bans."`
+}
+
+type backupList struct {
+	Backups []BackupInfo `json:"backups" nullable:"false"`
+}
+
+type backupName struct {
+	Name string `path:"name"`
+}
+
+const tarType = "application/x-tar"
+
+func (api *nodeAPI) backupFileOperations(a huma.API) {
+	register(a, operation{
+		id: "listBackups", method: http.MethodGet, path: "/backups", scope: ScopeAdmin, tag: "node", summary: "List backups, newest first",
+	}, api.listBackups)
+	register(a, operation{
+		id: "deleteBackup", method: http.MethodDelete, path: "/backups/{name}", scope: ScopeAdmin, tag: "node", summary: "Delete a backup",
+		errors: []int{http.StatusNotFound},
+	}, api.deleteBackup)
+	download := (&operation{
+		id: "downloadBackup", method: http.MethodGet, path: "/backups/{name}", scope: ScopeAdmin, tag: "node", summary: "Download a backup as a tar archive",
+		errors: []int{http.StatusNotFound},
+	}).describe(a)
+	download.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{tarType: {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}}
+	huma.Register(a, download, api.downloadBackup)
+}
+
+func (api *nodeAPI) listBackups(context.Context, *struct{}) (*body[backupList], error) {
+	list := backupList{Backups: []BackupInfo{}}
+	if api.options.Backups != nil {
+		all, err := api.options.Backups.List()
+		if err != nil {
+			return nil, backupProblem(err)
+		}
+		list.Backups = append(list.Backups, all...)
+	}
+	return respond(list), nil
+}
+
+func backupProblem(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return huma.Error404NotFound("there is no backup with this name")
+	}
+	return huma.Error500InternalServerError(err.Error())
+}
+
+func (api *nodeAPI) deleteBackup(ctx context.Context, in *backupName) (*struct{}, error) {
+	addAudit(ctx, slog.String("name", in.Name))
+	if api.options.Backups == nil {
+		return nil, backupProblem(fs.ErrNotExist)
+	}
+	return nil, backupProblem(api.options.Backups.Delete(in.Name))
+}
+
+func (api *nodeAPI) downloadBackup(ctx context.Context, in *backupName) (*huma.StreamResponse, error) {
+	requireAudit(ctx, slog.String("name", in.Name)) // a backup contains payloads and password hashes
+	if api.options.Backups == nil {
+		return nil, backupProblem(fs.ErrNotExist)
+	}
+	files, err := api.options.Backups.Open(in.Name)
+	if err != nil {
+		return nil, backupProblem(err)
+	}
+	return &huma.StreamResponse{Body: func(ctx huma.Context) {
+		_, w := humago.Unwrap(ctx)
+		w.Header().Set("Content-Type", tarType)
+		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": in.Name + ".tar"}))
+		if err := writeTar(&deadlineWriter{w: w, control: http.NewResponseController(w), timeout: responseTimeout}, in.Name, files); err != nil {
+			api.options.Logger.Warn("backup download failed", "name", in.Name, "err", err)
+			panic(http.ErrAbortHandler) // the reader must not mistake it for a complete response
+		}
+	}}, nil
+}
+
+// writeTar writes the regular files as an archive that unpacks into the directory dir.
+func writeTar(w io.Writer, dir string, files fs.FS) error {
+	archive := tar.NewWriter(w)
+	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		file, err := files.Open(path)
+		if err != nil {
+			return err
+		}
+		info, err := file.Stat()
+		if err == nil {
+			err = archive.WriteHeader(&tar.Header{Name: dir + "/" + path, Mode: 0o600, Size: info.Size(), ModTime: info.ModTime().Truncate(time.Second)})
+		}
+		if err == nil {
+			_, err = io.Copy(archive, file)
+		}
+		return errors.Join(err, file.Close())
+	})
+	if err != nil {
+		return err
+	}
+	return archive.Close()
+}
