@@ -40,7 +40,7 @@ type backupList struct {
 }
 
 type backupName struct {
-	Name string `path:"name"`
+	Name string `path:"name" maxLength:"255"`
 }
 
 const tarType = "application/x-tar"

@@ -20,4 +20,4 @@ func (b *broker) startLDAP() string {
 		`groups: [{dn: "cn=devices,ou=groups,dc=example,dc=com", roles: [own]}]}`, server.URL())
 }
 
-func deleteRole(b *broker) { b.mustCall("DELETE", "/roles/own", nil) }
+func deleteRole(b *broker) { b.mustCall("DELETE", "/user-database/roles/own", nil) }

@@ -49,7 +49,7 @@ func (l *LDAP) keys() Keys {
 
 func (g *LDAPGroup) keys() Keys {
 	return Keys{
-		{"dn", restart, AnyText(&g.DN, "", "a distinguished name"), "Full name of the group, such as cn=sensors,ou=groups,dc=example,dc=com."},
+		{"dn", restart, AnyText(&g.DN, "", "a distinguished name"), "Group, such as cn=sensors,dc=example,dc=com."},
 		{"roles", restart, Words(&g.Roles, "role names", nil), "Roles of the group's members, in the order of evaluation."},
 	}
 }

@@ -449,7 +449,7 @@ access:
     # Groups whose members get roles of the user database.
     #groups:
       # All settings of one group:
-      #   # Full name of the group, such as cn=sensors,ou=groups,dc=example,dc=com. Allowed: a distinguished name.
+      #   # Group, such as cn=sensors,dc=example,dc=com. Allowed: a distinguished name.
       # - dn: ""
       #   # Roles of the group's members, in the order of evaluation. Allowed: role names.
       #   roles: []
