@@ -53,7 +53,7 @@ var controls = []control{
 	{name: "dynamic security", dynamicSecurity: true},
 	{name: "role deleted by a command", write: refuses, read: refuses, dynamicSecurity: true, apply: deleteRoleByCommand},
 	{name: "LDAP", ldap: true},
-	{name: "role of an LDAP group deleted", write: refuses, read: refuses, ldap: true, apply: deleteRole},
+	{name: "role of an LDAP group restricted", write: refuses, read: refuses, ldap: true, apply: restrictRole},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},

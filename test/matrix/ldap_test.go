@@ -20,4 +20,6 @@ func (b *broker) startLDAP() string {
 		`groups: [{dn: "cn=devices,ou=groups,dc=example,dc=com", roles: [own]}]}`, server.URL())
 }
 
-func deleteRole(b *broker) { b.mustCall("DELETE", "/user-database/roles/own", nil) }
+func restrictRole(b *broker) {
+	b.mustCall("PUT", "/user-database/roles/own", map[string]any{"rules": []any{map[string]any{"allow": true, "action": "subscribe", "topic": endTopic}}})
+}

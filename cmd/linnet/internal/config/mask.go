@@ -1,32 +1,32 @@
 package config
 
-import "slices"
+import "strings"
 
-// MaskText hides all free text in settings that were decoded from JSON, except for names. Besides the settings that
-// are marked as secrets, any URL, template or query may contain one. Unknown settings are hidden too.
-func MaskText(settings map[string]any) { Default().keys().mask(settings) }
-
-func (ks Keys) mask(settings map[string]any) {
-	for name, value := range settings {
-		if k := ks.named(name); value != "" && value != nil && (k == nil || !k.mask(value)) {
-			settings[name] = hiddenText
+// MaskText hides all free text in the result of Values, except for names and paths. Besides the settings that are
+// marked as secrets, any URL, template or query may contain one. Unknown settings are hidden too.
+func MaskText(values map[string]string) {
+	keys := Default().keys()
+	for path, value := range values {
+		if value != "" && !keys.isShareable(path, value) {
+			values[path] = hiddenText
 		}
 	}
 }
 
-// mask hides the text inside a mapping or a list of mappings, and reports whether the value can then be shown.
-func (k *Key) mask(value any) bool {
-	list, isList := value.([]any)
+func (ks Keys) isShareable(path, value string) bool {
+	name, rest, _ := strings.Cut(path, ".")
+	name, _, _ = strings.Cut(name, "[")
+	k := ks.named(name)
+	if k == nil {
+		return false
+	}
 	switch v := k.Value.(type) {
 	case *group:
-		settings, ok := value.(map[string]any)
-		v.keys.mask(settings)
-		return ok
+		return v.keys.isShareable(rest, value)
 	case *mappingList:
-		element := Key{Value: Group(v.fresh())}
-		return isList && !slices.ContainsFunc(list, func(item any) bool { return !element.mask(item) })
+		return v.fresh().isShareable(rest, value)
 	case *Scalar:
-		return !v.secret && (v.typeName != "text" || value == v.def || k.Name == "id" || k.Name == "name")
+		return !v.secret && (v.typeName != "text" || value == v.def || name == "id" || name == "name")
 	}
-	return isList && len(list) == 0
+	return false
 }

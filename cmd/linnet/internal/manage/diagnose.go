@@ -116,12 +116,12 @@ func (c *apiClient) fetch(ctx context.Context, path string) ([]byte, error) {
 
 // settings returns the masked configuration, and finds the log file of a local broker.
 func (d *diagnosis) settings(ctx context.Context, api *apiClient) ([]byte, error) {
-	var body struct{ Config map[string]any }
+	var body struct{ Config map[string]string }
 	if err := api.call(ctx, http.MethodGet, "/config", nil, nil, &body); err != nil {
 		return nil, err
 	}
-	if log, ok := body.Config["log"].(map[string]any); ok && d.logFile == "" && api.dataDir != "" {
-		d.logFile, _ = log["file"].(string)
+	if d.logFile == "" && api.dataDir != "" {
+		d.logFile = body.Config["log.file"]
 	}
 	config.MaskText(body.Config)
 	return json.MarshalIndent(body.Config, "", "  ")
