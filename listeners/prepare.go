@@ -78,6 +78,10 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 			}
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
+		// An ACME challenge ends with its handshake (RFC 8737, 4), which has not verified the client.
+		if secured.ConnectionState().NegotiatedProtocol == "acme-tls/1" {
+			return nil, errClosedEarly
+		}
 		under.first = nil
 		conn = secured
 	}

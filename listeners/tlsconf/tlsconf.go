@@ -31,11 +31,14 @@ const (
 	RequireClientCert
 )
 
-// Options say where the files are. Certificates is required.
+// Options say where the files are. Certificates or GetCertificate is required.
 type Options struct {
 	// Certificates are selected by SNI. The first is used if the client sends no server name, or none
 	// matches.
 	Certificates []Pair
+	// GetCertificate supplies a certificate that is not in a file, such as one from an ACME client. If set, it
+	// is called for each handshake whose server name, if any, matches none of Certificates.
+	GetCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// ChainFile holds intermediate certificates (PEM) between the server's certificates and their CA, to
 	// supply any that a CertFile lacks. It may hold others too.
 	ChainFile string
@@ -86,6 +89,7 @@ type Source struct {
 // loaded is an immutable snapshot of the files.
 type loaded struct {
 	config      *tls.Config
+	pairs       []tls.Certificate   // of Options.Certificates
 	authorities []*x509.Certificate // CAs for client certificates
 	crls        revocations         // nil without a CRLFile
 }
@@ -120,7 +124,7 @@ func (s *Source) logOutdated() {
 
 func (o *Options) validate() error {
 	switch {
-	case len(o.Certificates) == 0:
+	case len(o.Certificates) == 0 && o.GetCertificate == nil:
 		return errors.New("TLS requires a certificate and its private key")
 	case o.ClientAuth != NoClientCert && o.ClientCAFile == "":
 		return errors.New("verifying client certificates requires a CA file")
@@ -159,7 +163,7 @@ func (s *Source) Config() *tls.Config {
 	c := s.current.Load().config.Clone()
 	c.Certificates = nil
 	c.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		return pick(s.fresh().config.Certificates, hello), nil
+		return s.certificate(s.fresh().pairs, hello)
 	}
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return s.forClient(hello), nil }
 	return c
@@ -177,6 +181,17 @@ func (s *Source) forClient(hello *tls.ClientHelloInfo) *tls.Config {
 	c = c.Clone()
 	c.NextProtos = nil
 	return c
+}
+
+// certificate selects the certificate for a handshake.
+func (s *Source) certificate(pairs []tls.Certificate, hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if s.o.GetCertificate == nil {
+		return pick(pairs, hello), nil
+	}
+	if i := slices.IndexFunc(pairs, func(c tls.Certificate) bool { return c.Leaf.VerifyHostname(hello.ServerName) == nil }); i >= 0 {
+		return pick(pairs[i:], hello), nil
+	}
+	return s.o.GetCertificate(hello)
 }
 
 // pick returns the first certificate that the client supports, or else the first of all.
@@ -218,10 +233,10 @@ type Expiry struct {
 	NotAfter time.Time
 }
 
-// Expiries returns the expiry times of the certificates in effect.
+// Expiries returns the expiry times of the certificate files in effect.
 func (s *Source) Expiries() []Expiry {
 	var all []Expiry
-	for i, c := range s.current.Load().config.Certificates {
+	for i, c := range s.current.Load().pairs {
 		all = append(all, Expiry{s.o.Certificates[i].CertFile, c.Leaf.NotAfter})
 	}
 	return all
@@ -269,7 +284,12 @@ func (s *Source) load() error {
 			return err
 		}
 		completeChain(&pair, intermediates)
-		next.config.Certificates = append(next.config.Certificates, pair)
+		next.pairs = append(next.pairs, pair)
+	}
+	if s.o.GetCertificate == nil {
+		next.config.Certificates = next.pairs
+	} else {
+		next.config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate(next.pairs, hello) }
 	}
 	if err := s.clientAuth(next); err != nil {
 		return err

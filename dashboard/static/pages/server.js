@@ -141,14 +141,15 @@ function machines({ signal, may }) {
 function listeners({ signal }) {
   /** @typedef {{id: string, protocol: string, address: string, certificate_expires?: string}} Listener */
   const soon = 30 * 86400;
+  const missing = (/** @type {Listener} */ l) => (['tls', 'wss', 'https', 'quic', 'coaps'].includes(l.protocol) ? 'not available' : 'not encrypted');
   const left = (/** @type {Listener} */ l) => (Date.parse(l.certificate_expires ?? '') - now()) / 1000;
   const table = new Table(/** @type {import('../table.js').Options<Listener>} */ ({
     label: 'Listeners', key: (l) => l.id,
     columns: [
       { title: 'Listener', text: (l) => l.id }, { title: 'Protocol', text: (l) => l.protocol }, { title: 'Address', text: (l) => l.address, draw: (l) => h('span', { class: 'id' }, l.address) },
       {
-        title: 'Certificate', text: (l) => (l.certificate_expires ? `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}` : 'not encrypted'),
-        draw: (l) => (l.certificate_expires ? h('span', { class: left(l) < 0 ? 'bad' : left(l) < soon ? 'warn' : 'good' }, `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}`) : h('span', { class: 'quiet' }, 'not encrypted')),
+        title: 'Certificate', text: (l) => (l.certificate_expires ? `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}` : missing(l)),
+        draw: (l) => (l.certificate_expires ? h('span', { class: left(l) < 0 ? 'bad' : left(l) < soon ? 'warn' : 'good' }, `${left(l) < 0 ? 'expired' : 'valid until'} ${date(l.certificate_expires)}`) : h('span', { class: 'quiet' }, missing(l))),
       },
     ],
   }));

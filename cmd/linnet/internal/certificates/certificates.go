@@ -3,6 +3,7 @@
 package certificates
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/listeners/tlsconf"
 )
@@ -19,29 +21,31 @@ import (
 type Live struct {
 	current atomic.Pointer[source]
 	tickets *tlsconf.Tickets // nil: their keys are in memory
+	acme    *acme.Manager
+	overUDP bool
 }
 
 // source is a Source with its configuration, which is too large to be made for each handshake.
 type source struct {
 	*tlsconf.Source
-	config *tls.Config
+	config  *tls.Config
+	request *acme.Request // nil without ACME
 }
-
-func (c *Live) use(s *tlsconf.Source) { c.current.Store(&source{s, s.Config()}) }
 
 // New loads the certificates of a listener; see Load.
 func New(l *config.Listener, changed func(), log *slog.Logger) (*Live, error) {
-	return NewWithTickets(l, nil, changed, log)
+	return NewWithTickets(l, nil, nil, changed, log)
 }
 
-// NewWithTickets is New for a listener whose session tickets have these keys.
-func NewWithTickets(l *config.Listener, tickets *tlsconf.Tickets, changed func(), log *slog.Logger) (*Live, error) {
-	loaded, err := load(l, tickets, changed, log)
+// NewWithTickets is New for a listener whose session tickets have these keys, and whose ACME certificate and
+// challenges come from manager. Both may be nil.
+func NewWithTickets(l *config.Listener, tickets *tlsconf.Tickets, manager *acme.Manager, changed func(), log *slog.Logger) (*Live, error) {
+	c := &Live{tickets: tickets, acme: cmp.Or(manager, new(acme.Manager)), overUDP: l.OverUDP()}
+	loaded, err := c.load(l, changed, log)
 	if err != nil {
 		return nil, err
 	}
-	c := &Live{tickets: tickets}
-	c.use(loaded)
+	c.current.Store(loaded)
 	return c, nil
 }
 
@@ -51,6 +55,11 @@ func (c *Live) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, // the current one may ask for more
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if !c.overUDP { // only TCP listeners close the connection after a challenge
+				if challenge, err := c.acme.ChallengeConfig(hello); challenge != nil || err != nil {
+					return challenge, err
+				}
+			}
 			return c.current.Load().config.GetConfigForClient(hello)
 		},
 	}
@@ -59,16 +68,25 @@ func (c *Live) Config() *tls.Config {
 // Load reads a listener's certificates and, if client certificates are requested, its CAs. changed is called
 // when new CA or CRL files take effect. For WebSocket listeners the ALPN protocol is HTTP.
 func Load(l *config.Listener, changed func(), log *slog.Logger) (*tlsconf.Source, error) {
-	return load(l, nil, changed, log)
+	c, err := New(l, changed, log)
+	if err != nil {
+		return nil, err
+	}
+	return c.current.Load().Source, nil
 }
 
-func load(l *config.Listener, tickets *tlsconf.Tickets, changed func(), log *slog.Logger) (*tlsconf.Source, error) {
+func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*source, error) {
 	o := tlsconf.Options{
-		Tickets:      tickets,
+		Tickets:      c.tickets,
 		Certificates: []tlsconf.Pair{{CertFile: l.TLS.CertFile, KeyFile: l.TLS.KeyFile}},
 		ChainFile:    l.TLS.ChainFile,
 		ALPN:         []string{"mqtt"},
 		Logger:       log.With("listener", l.ID),
+	}
+	var request *acme.Request
+	if l.TLS.ACME.Enabled() {
+		request = acme.NewRequest(&l.TLS.ACME)
+		o.Certificates, o.GetCertificate = nil, c.fromACME(l.ID, request)
 	}
 	if l.Protocol != config.TLS && l.Protocol != config.QUIC {
 		o.ALPN = []string{"http/1.1"}
@@ -90,7 +108,11 @@ func load(l *config.Listener, tickets *tlsconf.Tickets, changed func(), log *slo
 	if l.TLS.VerifyClient == config.Optional {
 		o.ClientAuth = tlsconf.OptionalClientCert
 	}
-	return tlsconf.New(o)
+	s, err := tlsconf.New(o)
+	if err != nil {
+		return nil, err
+	}
+	return &source{s, s.Config(), request}, nil
 }
 
 // Set holds the certificates of all listeners that have any, by listener ID.
@@ -109,14 +131,14 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 	if len(s) == 0 {
 		return func() {}, nil
 	}
-	loaded := map[*Live]*tlsconf.Source{}
+	loaded := map[*Live]*source{}
 	var errs []error
 	for _, l := range append(slices.Clone(next.Listeners), next.Admin.Listener()) {
 		certs := s[l.ID]
 		if certs == nil {
 			continue
 		}
-		c, err := load(&l, certs.tickets, clients.RecheckSoon, log)
+		c, err := certs.load(&l, clients.RecheckSoon, log)
 		if err == nil && certs.current.Load().Outdated() == nil {
 			err = c.Outdated() // do not replace a valid CRL with an expired one
 		}
@@ -128,7 +150,7 @@ func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (ap
 	}
 	return func() {
 		for certs, c := range loaded {
-			certs.use(c)
+			certs.current.Store(c)
 		}
 		clients.Recheck()
 	}, errors.Join(errs...)

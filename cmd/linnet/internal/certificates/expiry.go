@@ -69,16 +69,17 @@ func (Set) Describe(c chan<- *prometheus.Desc) {
 func (s Set) Collect(c chan<- prometheus.Metric) {
 	for listener, certs := range s {
 		certs.collectCRL(c, listener)
-		c <- prometheus.MustNewConstMetric(certificateRemaining, prometheus.GaugeValue, time.Until(certs.expires()).Seconds(), listener)
+		if end := certs.expiresWithACME(); !end.IsZero() {
+			c <- prometheus.MustNewConstMetric(certificateRemaining, prometheus.GaugeValue, time.Until(end).Seconds(), listener)
+		}
 	}
 }
 
-// expires returns the earliest expiry of the certificates.
-func (c *Live) expires() time.Time {
-	all := c.current.Load().Expiries()
-	first := all[0].NotAfter
-	for _, end := range all {
-		if end.NotAfter.Before(first) {
+// expires returns the earliest expiry of the certificate files, or the zero time if there are none. An ACME
+// certificate has its own alarms.
+func (c *Live) expires() (first time.Time) {
+	for _, end := range c.current.Load().Expiries() {
+		if first.IsZero() || end.NotAfter.Before(first) {
 			first = end.NotAfter
 		}
 	}
@@ -89,7 +90,7 @@ func (c *Live) expires() time.Time {
 // has none.
 func (s Set) Expires(listener string) time.Time {
 	if certs := s[listener]; certs != nil {
-		return certs.expires()
+		return certs.expiresWithACME()
 	}
 	return time.Time{}
 }
@@ -100,7 +101,7 @@ func (s Set) Alarms() (all []rest.Alarm) {
 		all = append(all, certs.crlAlarms(listener)...)
 		end := certs.expires()
 		left := time.Until(end)
-		if left >= ExpiryWarningPeriod {
+		if end.IsZero() || left >= ExpiryWarningPeriod {
 			continue
 		}
 		alarm := rest.Alarm{
@@ -126,7 +127,7 @@ func EarliestExpiry(cfg *config.Config) (first time.Time) {
 		if err != nil {
 			continue
 		}
-		if end := certs.expires(); first.IsZero() || end.Before(first) {
+		if end := certs.expires(); !end.IsZero() && (first.IsZero() || end.Before(first)) {
 			first = end
 		}
 	}

@@ -79,6 +79,8 @@ func (c *Config) AdminAt() *Listener {
 func (v *validation) admin() {
 	if own := v.c.Admin.Listener(); own.Secure() {
 		v.certificates("admin.tls", &own)
+	} else {
+		v.acme("admin.tls", &own.TLS)
 	}
 	address := v.c.Admin.Address
 	if address == "" {

@@ -44,10 +44,11 @@ func sameListeners(a, b *Config) bool {
 }
 
 // needsRestart returns a function that reports whether a key needs a restart. Certificates need
-// one too if only one of the configurations uses TLS on the port.
+// one too if only one of the configurations uses TLS on the port, or ACME for the management API, whose
+// certificate file is announced to local commands at startup.
 func needsRestart(from, to *Config) func(path string, k *Key) bool {
 	var switched []string
-	if a, b := from.Admin.Listener(), to.Admin.Listener(); a.Secure() != b.Secure() {
+	if a, b := from.Admin.Listener(), to.Admin.Listener(); a.Secure() != b.Secure() || a.TLS.ACME.Enabled() != b.TLS.ACME.Enabled() {
 		switched = append(switched, "admin.tls.")
 	}
 	for i := range min(len(from.Listeners), len(to.Listeners)) {

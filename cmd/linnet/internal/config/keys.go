@@ -44,7 +44,7 @@ func (c *Config) keys() Keys {
 				"Networks of trusted HTTP proxies, which report the client address in X-Forwarded-For or Forwarded. Users with loopback: true can log in only if " +
 					"this list includes the loopback networks 127.0.0.0/8 and ::1/128, because otherwise a remote request forwarded by a local proxy would appear to be local.",
 			},
-			{"tls", reload, Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, the API uses HTTPS. Without them, it is unencrypted."},
+			{"tls", reload, Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is unencrypted."},
 			{
 				"users", restart, ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil }),
 				"Administrators who log in with a username and password and have full access. The user admin can have a password here in addition to the secret " +

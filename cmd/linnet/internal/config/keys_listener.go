@@ -128,6 +128,7 @@ func (c *Certificates) serverKeys() Keys {
 			"Additional server certificates, each with cert_file and key_file, selected by the server name (SNI) that the client requests. The main cert_file " +
 				"is used if the client sends no name or none matches.",
 		},
+		{"acme", reload, Group(c.ACME.keys()), "Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using cert_file and key_file. See docs/acme.md."},
 	}
 }
 

@@ -48,6 +48,7 @@ type Listener struct {
 // Certificates are the TLS settings of a listener. The files are PEM.
 type Certificates struct {
 	CertFile, KeyFile string
+	ACME              ACME              // replaces CertFile and KeyFile
 	Others            []CertificatePair // by the server name that a client asks for
 	ChainFile         string            // intermediate certificates, if CertFile does not include them
 	CAFile            string            // CAs for client certificates
@@ -78,7 +79,7 @@ const (
 // Given reports whether any certificate setting is given.
 func (c *Certificates) Given() bool {
 	return c.CertFile != "" || c.KeyFile != "" || c.ChainFile != "" || c.CAFile != "" || c.VerifyClient != "" || c.CRLFile != "" ||
-		len(c.Others) > 0 || c.Identity != ""
+		len(c.Others) > 0 || c.Identity != "" || c.ACME.Enabled()
 }
 
 // The default ports and paths.

@@ -37,7 +37,7 @@ func (c *Config) SharedSettings() map[string]string {
 			case value == "", value == "off":
 			case slices.Contains(accessFiles, k.Name):
 				value = contentOf(value)
-			case v.typeName == "path", slices.Contains(localKeys, path), k.Name == "address" && section == "listeners":
+			case v.typeName == "path", slices.Contains(localKeys, path), k.Name == "address" && section == "listeners", k.Name == "http_address":
 				value = "given"
 			}
 		case *stringList:

@@ -26,6 +26,7 @@ func (c *Config) Validate() error {
 		v.add("log.file", "has no effect if log.output is %s; set log.output to file or both, or remove log.file", c.Log.Output)
 	}
 	v.admin()
+	v.challengeAddresses()
 	v.databases()
 	v.ldap()
 	v.backups()
@@ -212,6 +213,7 @@ func (v *validation) address(path string, l *Listener) {
 
 func (v *validation) certificates(path string, l *Listener) {
 	c := &l.TLS
+	v.acme(path, c)
 	switch {
 	case l.HasProxyIdentity():
 		v.proxyIdentity(path, l)
@@ -220,9 +222,9 @@ func (v *validation) certificates(path string, l *Listener) {
 	case !l.Secure() && c.Given():
 		v.add(path, "TLS settings have no effect with the protocol %s; use tls or wss, or remove them", l.Protocol)
 	case !l.Secure():
-	case c.CertFile == "":
+	case c.CertFile == "" && !c.ACME.Enabled():
 		v.add(path+".cert_file", "TLS requires a certificate file")
-	case c.KeyFile == "":
+	case c.KeyFile == "" && !c.ACME.Enabled():
 		v.add(path+".key_file", "TLS requires a private key file")
 	case c.VerifyClient != "" && c.CAFile == "":
 		v.add(path+".client_ca_file", "verify_client requires a CA file to verify client certificates")

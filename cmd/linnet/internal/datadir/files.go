@@ -14,6 +14,8 @@ const (
 	SecretFile       = "admin-secret" // the administrator's secret
 	KeysFile         = "api-keys.json"
 	TicketsFile      = "tls-ticket-keys"
+	ACMEFile         = "acme.json"     // ACME accounts and certificates, with their keys
+	ACMEPinsFile     = "acme-pins.pem" // the same certificates without keys, for CertificateFile
 	AuditFile        = "audit.log"
 	BansFile         = "bans.json"
 	LedgerMarkerFile = "ledger-with-rules" // names the ledger that has, or had, ACL rules

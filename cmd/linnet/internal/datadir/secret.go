@@ -41,7 +41,7 @@ func RestrictPermissions(dir string) error {
 		return nil // Windows has no modes
 	}
 	var loose []error
-	for _, name := range []string{SecretFile, KeysFile, TicketsFile} {
+	for _, name := range []string{SecretFile, KeysFile, TicketsFile, ACMEFile} {
 		path := filepath.Join(dir, name)
 		info, err := os.Stat(path)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Perm()&0o077 == 0 {

@@ -126,7 +126,7 @@ type Serving struct {
 
 // Accept binds the listeners. The caller must close the result.
 func (e *Edge) Accept(o *Listeners) (*Serving, error) {
-	api := newFollowerAPI(&e.gateway, nil, o.Config, o.Log)
+	api := newFollowerAPI(&e.gateway, nil, o)
 	b, err := e.bind(o, api, true)
 	if err != nil {
 		api.close()

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
@@ -70,6 +71,7 @@ func newFiles(node *cluster.Node, cfg *config.Config, log *slog.Logger) *Files {
 			return err
 		}},
 		{name: datadir.TicketsFile, path: in(datadir.TicketsFile), removable: true, valid: tlsconf.CheckTickets},
+		{name: datadir.ACMEFile, path: in(datadir.ACMEFile), removable: true, valid: acme.CheckState},
 		{name: datadir.LedgerMarkerFile, path: in(datadir.LedgerMarkerFile), valid: func(string) error { return nil }},
 	}}
 	if path := cfg.Access.PasswordFile; path != "" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -31,6 +32,7 @@ type followerAPI struct {
 	member  *Replica // nil on an edge node, which has no credentials and answers only health checks
 	config  *config.Config
 	log     *slog.Logger
+	acme    *acme.Manager
 	conns   *Endpoints
 	api     atomic.Pointer[rest.Handler]
 
@@ -45,9 +47,9 @@ type followerAPI struct {
 // leaderDialTimeout is how long a request may wait for a connection to the leader.
 const leaderDialTimeout = time.Second
 
-func newFollowerAPI(g *gateway, m *Replica, cfg *config.Config, log *slog.Logger) *followerAPI {
+func newFollowerAPI(g *gateway, m *Replica, o *Listeners) *followerAPI {
 	never := make(chan struct{})
-	return &followerAPI{gateway: g, member: m, config: cfg, log: log, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
+	return &followerAPI{gateway: g, member: m, config: o.Config, log: o.Log, acme: o.ACME, conns: newEndpoints(func() (bool, <-chan struct{}) { return false, never })}
 }
 
 // handle serves one connection.
@@ -73,9 +75,8 @@ func (s *followerAPI) announce(address string) {
 	if s.member == nil {
 		return
 	}
-	own := s.config.Admin.Listener()
 	s.announced = true
-	url, err := datadir.Announce(s.config.DataDir, address, own.TLS.CertFile)
+	url, err := datadir.Announce(s.config.DataDir, address, acme.AdminCertificateFile(s.config))
 	if err == nil {
 		var made bool
 		_, made, err = datadir.Secret(s.config.DataDir) // commands recognize the directory by it; the cluster's secret may replace it
@@ -119,7 +120,7 @@ func (s *followerAPI) serveLocked() error {
 	own := s.config.Admin.Listener()
 	var secure *tls.Config
 	if own.Secure() {
-		certs, err := certificates.New(&own, func() {}, s.log)
+		certs, err := certificates.NewWithTickets(&own, nil, s.acme, func() {}, s.log)
 		if err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ func TestLoginWithoutLeader(t *testing.T) {
 	m := &Replica{gateway: gateway{relay: &relay{ctx: t.Context(), dialLeader: func(context.Context) (string, net.Conn, error) {
 		return "", nil, errors.New("no machine leads")
 	}}}}
-	s := newFollowerAPI(&m.gateway, m, cfg, slog.New(slog.DiscardHandler))
+	s := newFollowerAPI(&m.gateway, m, &Listeners{Config: cfg, Log: slog.New(slog.DiscardHandler)})
 	defer m.wg.Wait()
 	defer s.close()
 	ask := func(secret string) int {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/datagram"
 	"github.com/linnetmq/linnet/listeners"
@@ -69,6 +70,7 @@ type Listeners struct {
 	Config  *config.Config
 	Sockets *listeners.Sockets
 	Log     *slog.Logger
+	ACME    *acme.Manager
 	// New creates an unbound listener for MQTT clients, as the broker would. healthy is for listeners.Config.
 	New func(l *config.Listener, healthy func(context.Context) bool) (mqtt.Listener, error)
 }

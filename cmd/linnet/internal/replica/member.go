@@ -133,7 +133,7 @@ func (m *Replica) Accept(o *Listeners) (shut func(), err error) {
 	for began := time.Now(); !m.HasPolled() && time.Since(began) < firstPollTime; {
 		<-tick.C
 	}
-	return m.accept(o, newFollowerAPI(&m.gateway, m, o.Config, o.Log))
+	return m.accept(o, newFollowerAPI(&m.gateway, m, o))
 }
 
 // firstPollTime is how long a node that has just started waits to learn whether the others support links.

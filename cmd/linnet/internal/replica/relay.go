@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
@@ -44,6 +45,7 @@ const (
 type relayedConn struct {
 	net.Conn
 	remote, local net.Addr
+	acme          bool // see acmeNetwork
 }
 
 // Read returns mqtt.ErrInterrupted when the other node has left, rather than the client.
@@ -94,6 +96,14 @@ func addressOf(network, text string) net.Addr {
 	return addr
 }
 
+func writeRelayHeader(leader net.Conn, h RelayHeader) error {
+	text, err := json.Marshal(h)
+	if err == nil {
+		_, err = leader.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(text))), text...))
+	}
+	return err
+}
+
 // ReadRelayHeader reads the header of a relayed connection. It returns the ID of the client's listener, and
 // a connection that reports the client's addresses.
 func ReadRelayHeader(conn net.Conn) (listener string, c net.Conn, err error) {
@@ -112,13 +122,14 @@ func ReadRelayHeader(conn net.Conn) (listener string, c net.Conn, err error) {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return "", nil, err
 	}
-	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local)}, nil
+	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local), in.Network == acmeNetwork}, nil
 }
 
 // Endpoints delivers relayed clients to the running broker. It has one endpoint for each of the broker's
 // listeners.
 type Endpoints struct {
-	wg sync.WaitGroup
+	wg   sync.WaitGroup
+	acme atomic.Pointer[func(net.Conn)] // see ServeACME
 
 	ended chan struct{} // closed when the process leaves the cluster
 	// elsewhere reports whether another node leads, and returns a channel that is closed when
@@ -217,7 +228,7 @@ func (d *Endpoints) dispatch(clients net.Listener, log func() *slog.Logger) {
 					log().Error("cannot serve clients proxied by another node", "remote", conn.RemoteAddr().String(), "err", err)
 				})
 			}
-			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliver(listener, client) {
+			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliverACME(client) && !d.deliver(listener, client) {
 				_ = conn.Close()
 			}
 		})
@@ -293,11 +304,7 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 	defer client.Close()
 	defer leader.Close()
 	remote, local := client.RemoteAddr(), client.LocalAddr()
-	text, err := json.Marshal(RelayHeader{listener, remote.Network(), remote.String(), local.String()})
-	if err != nil {
-		return err
-	}
-	if _, err := leader.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(text))), text...)); err != nil {
+	if err := writeRelayHeader(leader, RelayHeader{listener, remote.Network(), remote.String(), local.String()}); err != nil {
 		return err
 	}
 	done := make(chan struct{})

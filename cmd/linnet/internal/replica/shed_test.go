@@ -111,7 +111,7 @@ func TestShedClientsMayReturn(t *testing.T) {
 		connect := func(id, listener, from string) *mqtttest.Client {
 			near, far := net.Pipe()
 			if far = (connFrom{far, addressOf("tcp", from)}); id == "relayed" {
-				far = &relayedConn{far, far.RemoteAddr(), far.LocalAddr()}
+				far = &relayedConn{Conn: far, remote: far.RemoteAddr(), local: far.LocalAddr()}
 			}
 			go s.EstablishConnection(listener, far) //arch:ok ends with the connection
 			pk := mqtttest.Connect(id)

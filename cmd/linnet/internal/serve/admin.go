@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -70,7 +71,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	if b.members != nil {
 		collectors = append(collectors, b.members)
 	}
-	collectors = append(collectors, &b.handshakes, b.backups)
+	collectors = append(collectors, &b.handshakes, b.backups, b.acme)
 	if r.process != nil {
 		collectors = append(collectors, r.process.starts)
 		if r.process.replica != nil {
@@ -151,7 +152,7 @@ func (a *admin) listen(cfg *config.Config, b *broker) error {
 	if err != nil {
 		return fmt.Errorf("management API: %w; choose another address with --admin, or disable it with --admin off", err)
 	}
-	a.url, err = datadir.Announce(cfg.DataDir, address, own.TLS.CertFile)
+	a.url, err = datadir.Announce(cfg.DataDir, address, acme.AdminCertificateFile(cfg))
 	if host, _, err := net.SplitHostPort(address); !own.Secure() && (err != nil || !loopback.Host(host)) {
 		b.log.Warn("management api is reachable from the network without encryption", "address", address, "key", "admin.tls")
 	}

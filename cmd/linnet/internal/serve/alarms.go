@@ -23,7 +23,7 @@ func (t *instance) openAlarms() error {
 	t.alarms = alarms.New(alarms.Options{Log: b.log, Notebook: b.Notebook("alarms"), Before: t.alarms, Channels: channels},
 		stores.Alarms(&t.config.Store, b.Options().Store), alarms.Disk(t.config.DataDir),
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
-		b.backups.Alarms, alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
+		b.backups.Alarms, b.acme.Alarms, alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
 		b.access.Alarms, b.bridges.Alarms, alarms.StalledBridges(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.replica().Alarms, b.members.Alarms,
 		b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
 	t.alarms.Adopt(t.followerAlarms)

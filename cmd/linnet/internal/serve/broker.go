@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
@@ -51,6 +52,7 @@ type environment struct {
 	sockets   *listeners.Sockets // nil: the broker opens its own sockets
 	endpoints *replica.Endpoints // relayed clients; nil without a cluster
 	files     *replica.Files     // nil without a cluster
+	acme      *acme.Manager      // nil: no certificates are ordered
 	lease     func() bool        // see mqtt.Options
 	clock     func() time.Time   // see mqtt.Options.WallClock
 }
@@ -62,6 +64,9 @@ func newBrokerIn(at environment, cfg *config.Config, log *slog.Logger, store mqt
 	others, err := members.New(cfg, log)
 	if err != nil {
 		return nil, err
+	}
+	if at.acme == nil {
+		at.acme = new(acme.Manager)
 	}
 	opts := options(cfg, log)
 	opts.Members = others.Options(cfg)
@@ -204,7 +209,7 @@ func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
 	if !l.Secure() {
 		return c, nil
 	}
-	certs, err := certificates.NewWithTickets(l, b.handshakes.ticketsOf(b.config, l, b.log), b.access.RecheckSoon, b.log)
+	certs, err := certificates.NewWithTickets(l, b.handshakes.ticketsOf(b.config, l, b.log), b.acme, b.access.RecheckSoon, b.log)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -34,6 +35,7 @@ import (
 type checker struct {
 	cfg            *config.Config
 	errs, warnings []string
+	notes          []string // printed if the configuration is valid
 	now            time.Time
 }
 
@@ -68,7 +70,7 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	if err := c.err(); err != nil {
 		return err
 	}
-	return std.Print(strings.Join(append(tables, "the configuration is valid\n"), "\n"))
+	return std.Print(strings.Join(append(slices.Concat(tables, c.notes), "the configuration is valid\n"), "\n"))
 }
 
 // describeSource describes what is checked when no file is given, and suggests a file that may have been
@@ -130,6 +132,7 @@ func (c *checker) examine(cfg *config.Config) {
 	if admin := cfg.Admin.Listener(); admin.Secure() {
 		c.certificates("admin.tls", &admin)
 	}
+	c.acme(cfg, running)
 	c.names(cfg)
 	if err := access.CheckInitialUsers(cfg); err != nil {
 		c.warn("access.initial_users_file", "the broker will not start with a new user database; fix the file, or remove this setting: %v", err)
@@ -200,6 +203,7 @@ func (c *checker) files(cfg *config.Config) {
 		load(fmt.Sprintf("listeners[%d].tls", i), l)
 	}
 	load("admin.tls", cfg.Admin.Listener())
+	acme.CheckFiles(cfg, c.fail)
 	if cfg.Cluster.Address != "" {
 		if _, err := replica.Options(cfg); err != nil {
 			c.fail("cluster", err)
@@ -344,7 +348,9 @@ func (c *checker) port(key, address string) {
 
 // certificates checks the dates of a listener's certificates.
 func (c *checker) certificates(key string, l *config.Listener) {
-	c.chain(key+".cert_file", l.TLS.CertFile, l.TLS.CAFile)
+	if !l.TLS.ACME.Enabled() {
+		c.chain(key+".cert_file", l.TLS.CertFile, l.TLS.CAFile)
+	}
 	for i, other := range l.TLS.Others {
 		c.chain(fmt.Sprintf("%s.certificates[%d].cert_file", key, i), other.CertFile, l.TLS.CAFile)
 	}

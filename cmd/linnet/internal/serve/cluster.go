@@ -166,7 +166,8 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 		term, err := m.Lead(waiting)
 		leads <- result{term, err}
 	}()
-	shut, err := m.Accept(gatewayListeners(cfg, p.sockets, log))
+	defer p.followACME(cfg, m.DialACME, log)()
+	shut, err := m.Accept(gatewayListeners(cfg, p.sockets, &p.acme, log))
 	if err != nil {
 		return nil, nil, err
 	}

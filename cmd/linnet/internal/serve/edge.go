@@ -17,7 +17,8 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 	if err := in.joinAsEdge(ctx, cfg, log); err != nil {
 		return nil, false, err
 	}
-	serving, err := in.edge.Accept(gatewayListeners(cfg, in.sockets, log))
+	defer in.followACME(cfg, in.edge.DialACME, log)()
+	serving, err := in.edge.Accept(gatewayListeners(cfg, in.sockets, &in.acme, log))
 	if err != nil {
 		return nil, false, err
 	}

@@ -128,6 +128,9 @@ func (in *instance) openStore(ctx context.Context) (store mqtt.Store, next *rest
 // openBroker creates the broker and its management API. After an error the store is closed.
 func (in *instance) openBroker(store mqtt.Store) (err error) {
 	stores.RemovePartial(in.log.Logger, in.config.DataDir, backups.Dir(in.config))
+	if err := in.openACME(); err != nil {
+		return errors.Join(err, stores.Close(store))
+	}
 	if in.broker, err = newBrokerIn(in.env, in.config, in.log.Logger, store); err != nil {
 		return errors.Join(err, stores.Close(store))
 	}
@@ -178,6 +181,7 @@ func (in *instance) announceReady(why cause) *service {
 	logImportWarnings(in.config, in.log, in.std.Err)
 	in.notifyReady(in.log.Logger)
 	in.stopOnClose(in.broker.certs.Watch(in.log.Logger))
+	in.stopOnClose(in.acme.Lead(in.env.files.ReplicateACME))
 	in.stopOnClose(in.replica.Watch(in.log.Logger))
 	in.stopOnClose(in.replica.Shed(in.config, in.broker.Server, in.log.Logger))
 	in.stopOnClose(in.alarms.Watch(in.broker.publishAlarms))

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
@@ -53,7 +54,7 @@ func newMQTTListener(l *config.Listener, c *listeners.Config) (mqtt.Listener, er
 }
 
 // gatewayListeners returns the listeners of a cluster node that does not lead.
-func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, log *slog.Logger) *replica.Listeners {
+func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, manager *acme.Manager, log *slog.Logger) *replica.Listeners {
 	var h handshakes
 	create := func(l *config.Listener, healthy func(context.Context) bool) (mqtt.Listener, error) {
 		c, err := commonListenerConfig(cfg, l, sockets)
@@ -61,7 +62,7 @@ func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, log *slog.
 			return nil, err
 		}
 		if c.Healthy = healthy; l.Secure() {
-			certs, err := certificates.NewWithTickets(l, h.ticketsOf(cfg, l, log), func() {}, log) // the leader rechecks connected clients
+			certs, err := certificates.NewWithTickets(l, h.ticketsOf(cfg, l, log), manager, func() {}, log) // the leader rechecks connected clients
 			if err != nil {
 				return nil, err
 			}
@@ -69,7 +70,7 @@ func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, log *slog.
 		}
 		return newMQTTListener(l, c)
 	}
-	return &replica.Listeners{Config: cfg, Sockets: sockets, Log: log, New: create}
+	return &replica.Listeners{Config: cfg, Sockets: sockets, Log: log, ACME: manager, New: create}
 }
 
 // AcceptStream implements replica.Broker. The other node's configuration may differ, so the client must also satisfy

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -39,6 +40,7 @@ type process struct {
 	edge           *replica.Edge    // nil unless this is an edge node
 	alarms         *alarms.List     // the alarms of the last instance
 	followerAlarms *alarms.List     // the alarms raised since then, as a follower
+	acme           acme.Manager
 	inheritance
 }
 

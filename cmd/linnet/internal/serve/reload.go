@@ -39,6 +39,7 @@ func newReloader(cfg *config.Config, b *broker, l *logs, load func() (*config.Co
 	r := &reloader{load: load, logs: l, metrics: newReloadMetrics(), current: cfg}
 	r.appliers = []applier{
 		{"log", l.prepare},
+		{"acme", b.acme.Prepare},
 		{"certificates", func(next *config.Config) (func(), error) { return b.certs.Prepare(next, b.access, b.log) }},
 		{"access", b.access.Prepare},
 		{"payloads", b.preparePayloads},

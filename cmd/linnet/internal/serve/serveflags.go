@@ -242,7 +242,7 @@ func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.List
 		return nil
 	}
 	if f.cert != "" {
-		l.TLS.CertFile = f.cert
+		l.TLS.CertFile, l.TLS.ACME = f.cert, config.ACME{}
 	}
 	if f.key != "" {
 		l.TLS.KeyFile = f.key
@@ -250,7 +250,7 @@ func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.List
 	if f.ca != "" {
 		l.TLS.CAFile, l.TLS.VerifyClient = f.ca, config.Required
 	}
-	if l.TLS.CertFile == "" || l.TLS.KeyFile == "" {
+	if !l.TLS.ACME.Enabled() && (l.TLS.CertFile == "" || l.TLS.KeyFile == "") {
 		return cli.Usagef("TLS requires both --cert and --key")
 	}
 	return f.listen(cfg, flag, port, l)

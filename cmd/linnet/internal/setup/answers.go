@@ -20,6 +20,9 @@ type answers struct {
 	dir          string // "": the current directory
 	host         string
 	cert, key    string // "": generate them
+	acme         bool   // the broker orders its certificate
+	email        string
+	directoryURL string
 	user         string
 	passwordFile string
 	password     string // "": generate one
@@ -33,6 +36,9 @@ func (a *answers) register(flags *pflag.FlagSet) {
 	flags.StringVar(&a.host, "host", "", "host `name` or IP address that clients use to reach this host (default: its IP address)")
 	flags.StringVar(&a.cert, "cert", "", "PEM `file` with an existing certificate, such as Let's Encrypt's fullchain.pem (default: generate one)")
 	flags.StringVar(&a.key, "key", "", "PEM `file` with the certificate's private key")
+	flags.BoolVar(&a.acme, "acme", false, "have the broker obtain and renew a certificate for --host from Let's Encrypt")
+	flags.StringVar(&a.email, "email", "", "contact `address` of the ACME account")
+	flags.StringVar(&a.directoryURL, "acme-directory", "", "directory `URL` of another ACME CA")
 	flags.StringVar(&a.user, "user", "mqtt", "`name` of the first user")
 	flags.StringVar(&a.passwordFile, "password-file", "", "read the user's password from the first line of this `file` (default: generate one)")
 	flags.BoolVar(&a.userDatabase, "user-database", false, "store users and their permissions in the built-in user database instead of a password file")
@@ -55,6 +61,9 @@ func (s *setup) ask(given func(flag string) bool) error {
 	}
 	if (s.cert == "") != (s.key == "") {
 		return cli.Usagef("--cert and --key must be used together")
+	}
+	if err := s.validateACME(); err != nil {
+		return err
 	}
 	password, err := []byte(nil), error(nil)
 	switch {
@@ -91,7 +100,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 	plain := "no"
 	s.host = cmp.Or(s.host, localHostName())
 	for _, q := range []question{
-		{"cert", "Certificate file, if you have one, such as Let's Encrypt's fullchain.pem", &s.cert},
+		{"cert", `Certificate file, if you have one, or "acme" to get one from Let's Encrypt`, &s.cert},
 		{"key", "Private key file", &s.key},
 		{"host", "Host name or IP address that clients will connect to", &s.host},
 		{"plain", "Allow unencrypted connections from the network? Passwords would be sent in clear text", &plain},
@@ -100,11 +109,16 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		switch {
 		case q.flag == "key" && s.cert == "", q.flag == "host" && s.cert != "": // the certificate names the host
 			continue
+		case q.flag == "cert" && s.acme:
+			continue
 		case q.flag == "key":
 			s.key = cmp.Or(s.key, filepath.Join(filepath.Dir(s.cert), "privkey.pem"))
 		}
 		if err := ask(q); err != nil {
 			return err
+		}
+		if q.flag == "cert" && strings.EqualFold(s.cert, "acme") && !exists(s.cert) {
+			s.cert, s.acme = "", true
 		}
 	}
 	s.plain = s.plain || strings.HasPrefix(strings.ToLower(plain), "y")

@@ -52,6 +52,7 @@ func NewCommand(std cli.Streams, check Check) *cobra.Command {
 			"it explains how to use the file and what is missing from it.",
 		Example: `  linnet setup
   linnet setup --user-database
+  linnet setup --acme --host mqtt.example.com
   linnet setup --user alice --cert fullchain.pem --key privkey.pem`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -41,7 +41,9 @@ func (s *setup) endpoints(cfg *config.Config) *endpoints {
 		}
 	}
 	for _, l := range []*config.Listener{d.wss, d.tls} {
-		if l != nil {
+		if l != nil && l.TLS.ACME.Enabled() {
+			d.host, d.caFile, d.issuer = strings.Replace(l.TLS.ACME.Domains[0], "*", "HOST", 1), "", ""
+		} else if l != nil {
 			d.inspectCertificate(l.TLS.CertFile, s.host)
 		}
 	}
@@ -155,6 +157,7 @@ func startCommand(file string) string {
 func (e *endpoints) nextSteps(user, password string) string {
 	var b strings.Builder
 	b.WriteString("\nStart the broker:\n\n  " + startCommand(e.file) + "\n")
+	b.WriteString(e.acmeSteps())
 	if e.tls != nil {
 		trust := " --tls"
 		if e.caFile != "" {

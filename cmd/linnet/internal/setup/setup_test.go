@@ -30,6 +30,7 @@ func TestQuestions(t *testing.T) {
 			answers{host: "h", user: "ann", cert: "live/fullchain.pem", key: "live/privkey.pem"},
 			4,
 		},
+		{"ACME", answers{host: "h", user: "u"}, "acme\nmqtt.example.com\n\n\n", answers{host: "mqtt.example.com", user: "u", acme: true}, 4},
 		{"its key", answers{host: "h", user: "u"}, "a.pem\na.key\n\n\n", answers{host: "h", user: "u", cert: "a.pem", key: "a.key"}, 4},
 		{"flags", answers{host: "h", user: "ann", plain: true}, "\n\n", answers{host: "h", user: "ann", plain: true}, 2},
 	} {

@@ -158,6 +158,44 @@ listeners:
   #     # Additional server certificates, each with cert_file and key_file, selected by the server name (SNI)
   #     # that the client requests. The main cert_file is used if the client sends no name or none matches.
   #     certificates: []
+  #     # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of
+  #     # using cert_file and key_file. See docs/acme.md.
+  #     acme:
+  #       # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
+  #       # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
+  #       # port, and in Punycode if they are not ASCII.
+  #       domains: []
+  #       # Contact address of the account. Some CAs require one. Allowed: an email address.
+  #       email: ""
+  #       # URL of the CA's ACME directory. Default: Let's Encrypt. Allowed: an https URL.
+  #       directory_url: ""
+  #       # CA certificates that verify the HTTPS server at directory_url. Default: the system's CAs.
+  #       ca_file: ""
+  #       # Address on which HTTP-01 challenges are answered. The CA connects to port 80. With off, the TLS
+  #       # listeners answer TLS-ALPN-01 challenges instead, for which the CA connects to port 443. Default:
+  #       # :80, unless dns_command is set. Allowed: host:port, or off.
+  #       http_address: ""
+  #       # Command that creates and deletes TXT records for DNS-01 challenges. It runs without a shell, with
+  #       # three more arguments: present or cleanup, the record's name, and its value. Allowed: strings: an
+  #       # executable and its arguments.
+  #       dns_command: []
+  #       # Time for new TXT records to reach all authoritative name servers, before the CA checks them.
+  #       # Defaults to 1m. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m, or default.
+  #       dns_wait: default
+  #       # Type of the certificate's key: ECDSA P-256, or RSA 2048 for legacy devices. Default: ecdsa.
+  #       # Allowed: ecdsa or rsa.
+  #       key_type: ""
+  #       # Root to choose if the CA offers several chains. A change to this root raises no alarm. Default:
+  #       # the root of the previous certificate, or else the CA's default. Allowed: the common name of a root
+  #       # certificate.
+  #       preferred_chain: ""
+  #       # Key ID for external account binding (EAB), if the CA requires it. Allowed: a key identifier.
+  #       eab_key_id: ""
+  #       # HMAC key for external account binding, in base64url as the CA provides it. The value is never
+  #       # logged or displayed. Allowed: a string; set either eab_hmac_key or eab_hmac_key_file, not both.
+  #       eab_hmac_key: ""
+  #       # File that contains the value of eab_hmac_key on a single line.
+  #       eab_hmac_key_file: ""
 
 # Authentication and authorization.
 access:
@@ -528,7 +566,8 @@ admin:
   # because otherwise a remote request forwarded by a local proxy would appear to be local. Allowed: networks
   # such as 10.0.0.0/8.
   #proxy_trusted: []
-  # TLS settings. With cert_file and key_file, the API uses HTTPS. Without them, it is unencrypted.
+  # TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is
+  # unencrypted.
   tls:
     # PEM file with the server certificate and its intermediate certificates.
     #cert_file: ""
@@ -557,6 +596,44 @@ admin:
       # - cert_file: ""
       #   # PEM file with the private key for the certificate.
       #   key_file: ""
+    # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using
+    # cert_file and key_file. See docs/acme.md.
+    acme:
+      # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
+      # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
+      # port, and in Punycode if they are not ASCII.
+      #domains: []
+      # Contact address of the account. Some CAs require one. Allowed: an email address.
+      #email: ""
+      # URL of the CA's ACME directory. Default: Let's Encrypt. Allowed: an https URL.
+      #directory_url: ""
+      # CA certificates that verify the HTTPS server at directory_url. Default: the system's CAs.
+      #ca_file: ""
+      # Address on which HTTP-01 challenges are answered. The CA connects to port 80. With off, the TLS
+      # listeners answer TLS-ALPN-01 challenges instead, for which the CA connects to port 443. Default: :80,
+      # unless dns_command is set. Allowed: host:port, or off.
+      #http_address: ""
+      # Command that creates and deletes TXT records for DNS-01 challenges. It runs without a shell, with
+      # three more arguments: present or cleanup, the record's name, and its value. Allowed: strings: an
+      # executable and its arguments.
+      #dns_command: []
+      # Time for new TXT records to reach all authoritative name servers, before the CA checks them. Defaults
+      # to 1m. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m, or default.
+      dns_wait: default
+      # Type of the certificate's key: ECDSA P-256, or RSA 2048 for legacy devices. Default: ecdsa. Allowed:
+      # ecdsa or rsa.
+      #key_type: ""
+      # Root to choose if the CA offers several chains. A change to this root raises no alarm. Default: the
+      # root of the previous certificate, or else the CA's default. Allowed: the common name of a root
+      # certificate.
+      #preferred_chain: ""
+      # Key ID for external account binding (EAB), if the CA requires it. Allowed: a key identifier.
+      #eab_key_id: ""
+      # HMAC key for external account binding, in base64url as the CA provides it. The value is never logged
+      # or displayed. Allowed: a string; set either eab_hmac_key or eab_hmac_key_file, not both.
+      #eab_hmac_key: ""
+      # File that contains the value of eab_hmac_key on a single line.
+      #eab_hmac_key_file: ""
   # Administrators who log in with a username and password and have full access. The user admin can have a
   # password here in addition to the secret in data_dir. For applications, use API keys, which can have
   # limited permissions: see linnet keys.
