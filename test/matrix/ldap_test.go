@@ -21,5 +21,5 @@ func (b *broker) startLDAP() string {
 }
 
 func restrictRole(b *broker) {
-	b.mustCall("PUT", "/user-database/roles/own", map[string]any{"rules": []any{map[string]any{"allow": true, "action": "subscribe", "topic": endTopic}}})
+	b.mustCall("PUT", "/user-database/roles/own", map[string]any{"name": "own", "rules": []any{map[string]any{"allow": true, "action": "subscribe", "topic": endTopic}}})
 }
