@@ -115,6 +115,7 @@ acceptance: ## long random runs, bridges to real servers that are killed under l
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRefusedOverKills -v $(GOTESTFLAGS) ./hooks/bridge/rabbitmq
 	GO=$(GO) scripts/acceptance-openapi.sh
 	$(GO) test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v $(GOTESTFLAGS) .
+	GO=$(GO) scripts/acceptance-keycloak.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-kafka.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-rocketmq.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-http.sh $(GOTESTFLAGS)

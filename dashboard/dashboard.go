@@ -23,6 +23,8 @@ type Options struct {
 	// Notebook persists logins across restarts, for example Server.Notebook("logins"). If it is nil, logins
 	// last only as long as the handler.
 	Notebook *mqtt.Notebook
+	// OIDC, if not nil, adds single sign-on to the login form. It requires rest.Options.SingleSignOn.
+	OIDC OIDC
 }
 
 // Handler serves the dashboard and the management API.
@@ -30,6 +32,7 @@ type Handler struct {
 	api      *rest.Handler
 	cookie   string // name of the session cookie
 	sessions *sessions
+	oidc     OIDC
 }
 
 // New returns a Handler.
@@ -38,7 +41,7 @@ func New(o Options) (*Handler, error) {
 		return nil, errors.New("dashboard: options: API is nil")
 	}
 	sum := sha256.Sum256([]byte(o.Name))
-	return &Handler{api: o.API, cookie: "linnet_" + hex.EncodeToString(sum[:4]), sessions: newSessions(o.API, o.Notebook)}, nil
+	return &Handler{api: o.API, oidc: o.OIDC, cookie: "linnet_" + hex.EncodeToString(sum[:4]), sessions: newSessions(o.API, o.Notebook)}, nil
 }
 
 // ServeHTTP handles one request. The dashboard uses only relative paths, so it works under any path prefix
@@ -49,6 +52,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		serveFile(w, r)
 	case path == loginPath:
 		h.serveLogin(w, r)
+	case h.oidc != nil && strings.HasPrefix(path+"/", oidcPath):
+		h.serveOIDC(w, r)
 	default:
 		h.serveAPI(w, r)
 	}

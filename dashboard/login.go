@@ -23,6 +23,7 @@ const maximumLogin = 64 << 10
 type userView struct {
 	Name   string   `json:"name"`
 	Scopes []string `json:"scopes"`
+	Proxy  bool     `json:"proxy,omitzero"` // authenticated by a proxy, so the dashboard cannot log the user out
 }
 
 // serveLogin returns the current user (GET), logs in (POST) or logs out (DELETE). DELETE with ?everybody=true
@@ -38,7 +39,7 @@ func (h *Handler) serveLogin(w http.ResponseWriter, r *http.Request) {
 			writeJSON(w, http.StatusOK, viewUser(s.login))
 			return
 		}
-		w.WriteHeader(http.StatusNoContent) // not logged in
+		h.serveWithoutSession(w, r)
 	case http.MethodPost:
 		h.logIn(w, r)
 	case http.MethodDelete:
@@ -74,24 +75,30 @@ func (h *Handler) logIn(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, http.StatusUnauthorized, err.Error())
 		return
 	}
-	h.setCookie(w, r, h.sessions.create(login))
+	http.SetCookie(w, h.newCookie(r, h.sessions.create(login)))
 	writeJSON(w, http.StatusOK, viewUser(login))
 }
 
 func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	s := h.session(r)
+	var login *rest.Login
+	if s != nil {
+		login = s.login
+	} else {
+		login, _ = h.api.IdentifyExternal(r) // a refused user is not logged in
+	}
 	var err error
 	switch everybody := r.URL.Query().Get("everybody") == "true"; {
-	case s == nil: // already logged out
-	case everybody && !s.login.May(rest.ScopeAdmin):
+	case login == nil: // already logged out
+	case everybody && !login.May(rest.ScopeAdmin):
 		writeProblem(w, http.StatusForbidden, "this request requires the scope admin")
 		return
 	case everybody:
 		err = h.sessions.revoke(nil)
-	default:
+	case s != nil:
 		err = h.sessions.revoke(s)
 	}
-	h.setCookie(w, r, "ended") // replaced, not deleted, so that serveAPI still suppresses the challenge
+	http.SetCookie(w, h.newCookie(r, "ended")) // replaced, not deleted, so that serveAPI still suppresses the challenge
 	if err != nil {
 		writeProblem(w, http.StatusServiceUnavailable, "logged out, but the logout has not been persisted, so a restart may undo it: "+err.Error())
 		return
@@ -99,11 +106,11 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (h *Handler) setCookie(w http.ResponseWriter, r *http.Request, value string) {
-	http.SetCookie(w, &http.Cookie{ //nolint:gosec // it is secure wherever the page is encrypted
+func (h *Handler) newCookie(r *http.Request, value string) *http.Cookie {
+	return &http.Cookie{ //nolint:gosec // it is secure wherever the page is encrypted
 		Name: h.cookie, Value: value, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		Secure: r.TLS != nil || strings.EqualFold(r.Header.Get("X-Forwarded-Proto"), "https"),
-	})
+	}
 }
 
 func viewUser(l *rest.Login) userView {

@@ -77,15 +77,22 @@ func (a *auditor) logRequest(r *http.Request, rec *auditRecord, who *identity, s
 // logChange writes the audit line for a requested change.
 func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, status int, began time.Time) {
 	path, from := r.URL.EscapedPath(), a.remoteAddr(r)
-	attrs := []slog.Attr{
-		slog.String("who", who.name), slog.String("from", from),
+	attrs := append(who.auditAttrs(), slog.String("from", from),
 		slog.String("method", r.Method), slog.String("path", path), slog.Int("status", status),
-		slog.Duration("took", time.Since(began)),
-	}
+		slog.Duration("took", time.Since(began)))
 	rec.mu.Lock()
 	attrs = append(attrs, rec.attrs...)
 	rec.mu.Unlock()
 	a.recordChange(context.WithoutCancel(r.Context()), status, attrs...)
+}
+
+// auditAttrs names a caller in the audit log.
+func (i *identity) auditAttrs() []slog.Attr {
+	attrs := []slog.Attr{slog.String("who", i.name)}
+	if i.external != nil && i.external.Subject != "" {
+		attrs = append(attrs, slog.String("sub", i.external.Subject))
+	}
+	return attrs
 }
 
 // recordChange writes a change to the audit log and to the recorder.

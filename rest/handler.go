@@ -184,16 +184,9 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, who **ide
 	if isPublicPath(r.URL.Path) && r.Header.Get(MemberHeader) == "" { // unauthenticated callers must not learn the names or addresses of members
 		return nil
 	}
-	found, wait := h.identify(r)
-	if wait > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(retryAfter(wait)))
-		return &httpError{http.StatusTooManyRequests, "too many login attempts for this username from this address; API keys are still accepted"}
-	}
-	if found == nil {
-		if !fromScript(r) {
-			w.Header().Add("WWW-Authenticate", `Basic realm="Authorization Required"`)
-		}
-		return &httpError{http.StatusUnauthorized, ""}
+	found, refusal := h.caller(w, r)
+	if refusal != nil {
+		return refusal
 	}
 	*who = found
 	if err := h.origins.Check(r); err != nil {
@@ -203,6 +196,31 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, who **ide
 		return &httpError{http.StatusUnsupportedMediaType, "the body must have Content-Type application/json or application/x-ndjson"}
 	}
 	return nil
+}
+
+// caller returns the identity behind a request, or the response that refuses it. Single sign-on takes precedence
+// over a password, because a proxy may forward the credentials of its own login prompt.
+func (h *Handler) caller(w http.ResponseWriter, r *http.Request) (*identity, *httpError) {
+	user, err := h.externalUser(r)
+	if who := h.externalIdentity(user); who != nil {
+		return who, nil
+	}
+	switch who, wait := h.identify(r); {
+	case who != nil:
+		return who, nil
+	case wait > 0:
+		w.Header().Set("Retry-After", strconv.Itoa(retryAfter(wait)))
+		return nil, &httpError{http.StatusTooManyRequests, "too many login attempts for this username from this address; API keys are still accepted"}
+	case user != nil:
+		h.auditor.recordFailedLogin(r, user.Name, http.StatusForbidden)
+		return nil, &httpError{http.StatusForbidden, errNoScopes.Error()}
+	case err != nil:
+		w.Header().Add("WWW-Authenticate", `Bearer error="invalid_token"`) // RFC 6750, section 3
+		return nil, &httpError{http.StatusUnauthorized, err.Error()}
+	case !fromScript(r):
+		w.Header().Add("WWW-Authenticate", `Basic realm="Authorization Required"`)
+	}
+	return nil, &httpError{http.StatusUnauthorized, ""}
 }
 
 // fromScript reports whether the request comes from a page's script, such as the dashboard's. A challenge
@@ -226,7 +244,7 @@ func (h *Handler) identify(r *http.Request) (who *identity, wait time.Duration) 
 	}
 	name, _, _ := r.BasicAuth() // "" with a token
 	from := throttleKeyOf(addrOf(h.remoteAddr(r)), name)
-	who = h.credentials.verify(r)
+	who = h.credentials.verify(r, func() bool { return h.throttle.Wait(from, time.Now()) > 0 })
 	if who == nil || who.guessable { // random secrets cannot be guessed, so they work even from a throttled address
 		if wait := h.throttle.Wait(from, time.Now()); wait > 0 {
 			return nil, wait

@@ -216,6 +216,9 @@ func (k *Keys) check(token string) (key Key, ok bool) {
 // stillValid reports whether an identity is still valid. The identity of an API key becomes invalid when the
 // key is revoked or expires.
 func (k *Keys) stillValid(who *identity) bool {
+	if user := who.external; user != nil {
+		return user.Expires.IsZero() || time.Now().Before(user.Expires)
+	}
 	if who.key == "" {
 		return true
 	}

@@ -18,6 +18,8 @@ type identity struct {
 	guessable bool   // authenticated by a human-chosen password
 	proof     string // the hash of the password or key
 	alone     bool   // see MemberQuestion.Alone
+
+	external *ExternalUser // nil for a local user or an API key
 }
 
 // may reports whether one of the identity's scopes includes this one.
@@ -36,13 +38,15 @@ type password struct {
 	hash   [sha256.Size]byte
 	random bool
 	local  bool // valid only for requests from localhost
+	scopes []Scope
+	slow   *slowHash // nil unless the password is configured as a hash
 }
 
 func newCredentials(o *Options) *credentials {
 	l := &credentials{users: make(map[string][]password), keys: o.Keys, local: o.Local}
 	add := func(name, text string, local bool) {
 		p := newPassword(text)
-		p.local = local
+		p.local, p.scopes = local, []Scope{ScopeAdmin}
 		l.users[name] = append(l.users[name], p)
 	}
 	if o.Secret != "" {
@@ -53,6 +57,9 @@ func newCredentials(o *Options) *credentials {
 	}
 	for name, text := range o.LocalUsers {
 		add(name, text, true)
+	}
+	for _, a := range o.Accounts {
+		l.users[a.Name] = append(l.users[a.Name], a.password())
 	}
 	return l
 }
@@ -65,7 +72,7 @@ func newPassword(text string) password {
 }
 
 // verify returns the caller's identity, or nil if the request has no valid credentials.
-func (l *credentials) verify(r *http.Request) *identity {
+func (l *credentials) verify(r *http.Request, throttled func() bool) *identity {
 	if token, ok := bearer(r); ok {
 		return l.key(token)
 	}
@@ -76,18 +83,25 @@ func (l *credentials) verify(r *http.Request) *identity {
 	if strings.HasPrefix(text, tokenPrefix) { // for clients that support only basic auth
 		return l.key(text)
 	}
-	have := sha256.Sum256([]byte(text))
 	for _, want := range l.users[name] {
-		if subtle.ConstantTimeCompare(want.hash[:], have[:]) == 1 && (!want.local || l.local(r)) {
+		if want.matches(r.Context(), text, throttled) && (!want.local || l.local(r)) {
 			return want.identity(name)
 		}
 	}
 	return nil
 }
 
+func (p *password) matches(ctx context.Context, text string, throttled func() bool) bool {
+	if p.slow != nil {
+		return p.slow.matches(ctx, text, throttled)
+	}
+	have := sha256.Sum256([]byte(text))
+	return subtle.ConstantTimeCompare(p.hash[:], have[:]) == 1
+}
+
 func (p *password) identity(name string) *identity {
 	proof := string(p.hash[:]) + strconv.FormatBool(p.local) // making a password local invalidates remote logins
-	return &identity{name: name, scopes: []Scope{ScopeAdmin}, guessable: !p.random, proof: proof}
+	return &identity{name: name, scopes: p.scopes, guessable: !p.random, proof: proof}
 }
 
 func (l *credentials) key(token string) *identity {

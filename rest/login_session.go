@@ -26,7 +26,7 @@ func (l *Login) Name() string { return l.who.name }
 func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
 
 // Valid reports whether the login is still valid. The login of an API key becomes invalid when the key is
-// revoked or expires.
+// revoked or expires, and that of an ExternalUser when it expires.
 func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
 // ErrWrongLogin is returned by LogIn for a wrong username, password or API key.
@@ -57,8 +57,13 @@ func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, err
 		h.auditor.recordFailedLogin(r, username, http.StatusUnauthorized)
 		return nil, ErrWrongLogin
 	}
-	h.auditor.log.LogAttrs(r.Context(), slog.LevelInfo, "login", slog.String("who", who.name), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))
-	return &Login{who: who, keys: h.options.Keys}, nil
+	return h.newLogin(r, who), nil
+}
+
+// newLogin writes a successful login to the audit log, and returns it.
+func (h *Handler) newLogin(r *http.Request, who *identity) *Login {
+	h.auditor.log.LogAttrs(r.Context(), slog.LevelInfo, "login", append(who.auditAttrs(), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))...)
+	return &Login{who: who, keys: h.options.Keys}
 }
 
 // As returns a copy of the request that is authenticated with this login. The caller must protect against
@@ -78,14 +83,16 @@ type sealedLogin struct {
 	User string `json:"user,omitzero"`
 	Key  string `json:"key,omitzero"` // the key's ID
 	MAC  []byte `json:"mac"`
+
+	External *ExternalUser `json:"external,omitzero"`
 }
 
 // Seal returns the login in a form that can be stored and passed to Unseal. The token is a random secret that
 // is not stored with it, such as a browser's cookie. Without the token, the result reveals nothing about the
 // password.
 func (l *Login) Seal(token string) []byte {
-	sealed := sealedLogin{Key: l.who.key, MAC: l.who.mac(token)}
-	if sealed.Key == "" {
+	sealed := sealedLogin{Key: l.who.key, MAC: l.who.mac(token), External: l.who.external}
+	if sealed.Key == "" && sealed.External == nil {
 		sealed.User = l.who.name
 	}
 	text, _ := json.Marshal(sealed) // strings and bytes always encode
@@ -99,7 +106,11 @@ func (h *Handler) Unseal(token string, sealed []byte) *Login {
 	if json.Unmarshal(sealed, &s) != nil {
 		return nil
 	}
-	for _, who := range h.credentials.all(s.User, s.Key) {
+	candidates := h.credentials.all(s.User, s.Key)
+	if who := h.externalIdentity(s.External); who != nil {
+		candidates = []*identity{who}
+	}
+	for _, who := range candidates {
 		if l := (&Login{who: who, keys: h.options.Keys}); hmac.Equal(who.mac(token), s.MAC) && l.Valid() {
 			return l
 		}

@@ -14,8 +14,8 @@ import (
 // AdminUser is the username that belongs to Options.Secret.
 const AdminUser = "admin"
 
-// Options configure a Handler. Server and Logger are required, and so is at least one of Secret, Users and
-// Keys.
+// Options configure a Handler. Server and Logger are required, and so is at least one of Secret, Users,
+// Accounts, Keys and SingleSignOn.
 type Options struct {
 	Server *mqtt.Server
 	Logger *slog.Logger
@@ -34,6 +34,10 @@ type Options struct {
 	From func(r *http.Request) string
 	// Keys holds the API keys; nil disables them.
 	Keys *Keys
+	// Accounts are additional users, with specific scopes or hashed passwords.
+	Accounts []Account
+	// SingleSignOn identifies users whom another system has authenticated; nil disables that.
+	SingleSignOn SingleSignOn
 
 	// Explain returns the ACL's decision about a client, and the reason. An error means that the question is
 	// invalid. If it is nil, decisions cannot be explained.
@@ -123,11 +127,16 @@ func (o *Options) validate() error {
 		return fmt.Errorf("rest: options: Server is nil")
 	case o.Logger == nil:
 		return fmt.Errorf("rest: options: Logger is nil")
-	case o.Secret == "" && len(o.Users) == 0 && o.Keys == nil:
+	case o.Secret == "" && len(o.Users) == 0 && o.Keys == nil && len(o.Accounts) == 0 && o.SingleSignOn == nil:
 		return fmt.Errorf("rest: options: no credentials are configured; set Secret, Users or Keys")
 	}
 	if len(o.LocalUsers) > 0 && o.Local == nil {
 		return fmt.Errorf("rest: options: LocalUsers requires Local")
+	}
+	for _, a := range o.Accounts {
+		if err := a.validate(o); err != nil {
+			return fmt.Errorf("rest: options: account %q: %w", a.Name, err)
+		}
 	}
 	for _, users := range []map[string]string{o.Users, o.LocalUsers} {
 		for name, password := range users {

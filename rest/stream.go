@@ -31,7 +31,7 @@ const (
 )
 
 // errKeyInvalid terminates a request whose API key is no longer valid.
-var errKeyInvalid = errors.New("the API key was revoked or has expired")
+var errKeyInvalid = errors.New("the login or API key was revoked or has expired")
 
 // feed buffers events for the reader of a stream. Adding an event never blocks.
 type feed struct {

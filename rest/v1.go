@@ -53,7 +53,7 @@ func (h *Handler) registerV1() {
 	c.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	c.Components.SecuritySchemes = map[string]*huma.SecurityScheme{
 		"basic": {Type: "http", Scheme: "basic", Description: "A username and password, or any username with an API key as the password."},
-		"key":   {Type: "http", Scheme: "bearer", Description: "An API key with one of the listed scopes, or a scope that includes it."},
+		"key":   {Type: "http", Scheme: "bearer", Description: "An API key with one of the listed scopes, or a scope that includes it. With single sign-on, a JWT from the identity provider can be used instead."},
 	}
 	c.Transformers = append(c.Transformers, shortenProblems)
 	c.Formats = maps.Clone(c.Formats)

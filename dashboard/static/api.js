@@ -57,7 +57,7 @@ const readTimeout = 15_000;
 /**
  * @param {string} method
  * @param {string} url
- * @param {{body?: unknown, signal?: AbortSignal, headers?: Record<string, string>, tagged?: boolean}} [options] tagged: return {value, etag}
+ * @param {{body?: unknown, signal?: AbortSignal, headers?: Record<string, string>, tagged?: boolean}} [options] tagged: return {value, etag, headers}
  */
 export async function request(method, url, { body, signal, headers = {}, tagged } = {}) {
   const ends = signal ? [signal] : [];
@@ -81,7 +81,7 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
   }
   tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
   if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
-  if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag') } : answer;
+  if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag'), headers: response.headers } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
   throw new APIError(response.status, await detail(response));
 }

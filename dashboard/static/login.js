@@ -3,7 +3,7 @@
 import { APIError, request } from './api.js';
 import { h, put } from './dom.js';
 
-/** @typedef {{name: string, scopes: string[]}} Who */
+/** @typedef {{name: string, scopes: string[], proxy?: boolean}} Who */
 
 const retryDelay = 2000;
 
@@ -15,7 +15,8 @@ const retryDelay = 2000;
 export async function askLogin(meanwhile) {
   for (;;) {
     try {
-      return await request('GET', 'login') ?? form(meanwhile);
+      const { value, headers } = await request('GET', 'login', { tagged: true });
+      return value ?? form(headers, meanwhile);
     } catch (err) {
       if (!(err instanceof APIError)) throw err;
     }
@@ -25,14 +26,18 @@ export async function askLogin(meanwhile) {
 }
 
 /**
+ * @param {Headers} headers of the response that reported that nobody is logged in
  * @param {() => void} [meanwhile]
  * @returns {Promise<Who>}
  */
-function form(meanwhile) {
+function form(headers, meanwhile) {
   const username = h('input', { name: 'username', autocomplete: 'username', value: 'admin', required: true, autocapitalize: 'none', spellcheck: 'false' });
   const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: true });
-  const wrong = h('p', { class: 'bad', role: 'alert' });
-  const button = h('button', { class: 'main' }, 'Log in');
+  const wrong = h('p', { class: 'bad', role: 'alert' }, headers.get('Linnet-Login-Refused') ?? '');
+  // The page's URL tells the broker the proxy's path prefix, and where to return to.
+  const redirect = () => location.assign(`login/oidc?${new URLSearchParams({ page: location.href })}`);
+  const singleSignOn = headers.get('Linnet-Login') === 'oidc' && h('button', { type: 'button', class: 'main', onclick: redirect }, 'Log in with single sign-on');
+  const button = h('button', { class: singleSignOn ? '' : 'main' }, 'Log in');
   return new Promise((resolve) => {
     const submit = async (/** @type {Event} */ event) => {
       event.preventDefault();
@@ -48,11 +53,11 @@ function form(meanwhile) {
     document.title = 'Log in · Linnet';
     put(document.body, h('main', { class: 'login' },
       h('form', { class: 'card', onsubmit: submit },
-        h('h1', {}, 'Linnet'),
+        h('h1', {}, 'Linnet'), singleSignOn,
         h('label', {}, 'Username', username), h('label', {}, 'Password or API key', password), wrong, button,
         h('p', { class: 'quiet' }, 'On its first start, the broker saves the password for ', h('b', {}, 'admin'),
           ' to ', h('code', {}, 'admin-secret'), ' in its data directory. ', h('a', { href: 'docs/dashboard.html' }, 'Other ways to log in')))));
-    password.focus();
+    (singleSignOn || password).focus();
     meanwhile?.();
   });
 }

@@ -63,7 +63,7 @@ const pages = {
   server: { title: 'Server', open: server },
 };
 
-/** @type {{name: string, scopes: string[]}} */
+/** @type {import('./login.js').Who} */
 let who = { name: '', scopes: [] };
 let current = new AbortController();
 current.abort(); // no page is open while nobody is logged in
@@ -103,7 +103,7 @@ function frame() {
       h('a', { class: 'brand', href: to(['overview']) }, 'Linnet'),
       memberChoice,
       h('nav', { 'aria-label': 'Pages' }, links),
-      h('div', { class: 'account' }, help, themeButton, person, h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
+      h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
     h('div', { class: 'content' }, trouble, memberNote, main));
 }
 

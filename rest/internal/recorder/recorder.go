@@ -55,7 +55,7 @@ type FailedLogin struct {
 	From   string    `json:"from" doc:"Address of the caller."`
 	Method string    `json:"method"`
 	Path   string    `json:"path"`
-	Status int       `json:"status" doc:"401, or 429 after too many failures."`
+	Status int       `json:"status" doc:"401, 403 for a single sign-on user without access, or 429 after too many failures."`
 }
 
 // New returns a Recorder. It accepts entries immediately, but loads and saves nothing until Run.

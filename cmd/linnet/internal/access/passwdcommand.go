@@ -30,7 +30,7 @@ func NewPasswdCommand(std cli.Streams) *cobra.Command {
 		Args: cli.NoCommand,
 		RunE: cli.NameCommand,
 	}
-	cmd.AddCommand(newPasswdAdd(std), newPasswdGenerate(std), newPasswdDelete(std), newPasswdVerify(std), newPasswdList(std))
+	cmd.AddCommand(newPasswdAdd(std), newPasswdGenerate(std), newPasswdDelete(std), newPasswdVerify(std), newPasswdList(std), newPasswdHash(std))
 	return cmd
 }
 

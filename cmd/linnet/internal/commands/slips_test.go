@@ -34,7 +34,7 @@ var wrongCommands = []slip{
 	{"passwd -c users alice", "linnet passwd add FILE USER"},
 	{"passwd -b users alice secret", "linnet passwd add FILE USER"},
 	{"passwd -D users alice", "linnet passwd delete FILE USER"},
-	{"passwd users alice", "available commands are add, delete, generate, list, verify"},
+	{"passwd users alice", "available commands are add, delete, generate, hash, list, verify"},
 	{"passwd remove users alice", "linnet passwd delete FILE USER"},
 	{"passwd", "requires a subcommand: add"},
 	{"store", "requires a subcommand: backup"},

@@ -13,24 +13,33 @@ type Admin struct {
 	TLS          Certificates // no encryption unless TLS.Given()
 	ProxyTrusted []string
 	Users        []AdminUser
+
+	OIDC           OIDC
+	TrustedHeaders TrustedHeaders
 }
 
-// AdminUser is a user with full access to the management API.
+// AdminUser is a local user of the management API.
 type AdminUser struct {
 	Name     string
 	Password Secret
 	Loopback bool // may log in from localhost only, with a password of any length; see ProxyTrusted
+
+	PasswordHash Secret   // in place of Password
+	Scopes       []string // none means full access
 }
 
 // MinPasswordLength is the minimum length of an administrator's password.
 const MinPasswordLength = 8
 
 // Credentials returns the usernames with their passwords, in two sets: users who may log in from anywhere,
-// and users who may log in from localhost only.
+// and users who may log in from localhost only. It omits users with a password hash.
 func (a *Admin) Credentials() (all, local map[string]string, err error) {
 	all, local = map[string]string{}, map[string]string{}
 	for i := range a.Users {
 		u := &a.Users[i]
+		if u.PasswordHash.Given() {
+			continue
+		}
 		password, err := u.Password.Reveal()
 		if err == nil && len(password) < MinPasswordLength && !u.Loopback {
 			err = errShortPassword
@@ -87,6 +96,8 @@ func (v *validation) admin() {
 		return
 	}
 	v.adminUsers(v.c.Admin.Users)
+	v.oidc(&v.c.Admin.OIDC)
+	v.trustedHeaders(&v.c.Admin.TrustedHeaders)
 	_, port, err := net.SplitHostPort(address)
 	if err != nil || ValidPort(port) != nil {
 		v.add("admin.address", "%q is not a valid address; use host:port, for example %s, or off", address, DefaultAdmin)
@@ -114,8 +125,14 @@ func (v *validation) adminUsers(users []AdminUser) {
 		} else {
 			first[name] = i
 		}
-		if !users[i].Password.Given() {
-			v.add(path+".password", "password or password_file is required")
+		switch plain, hashed := users[i].Password.Given(), users[i].PasswordHash.Given(); {
+		case !plain && !hashed:
+			v.add(path+".password", "password or password_file is required, unless password_hash is set")
+		case plain && hashed:
+			v.add(path+".password_hash", "set either a password or its hash, not both")
+		}
+		if _, given := v.c.positions[path+".scopes"]; given && len(users[i].Scopes) == 0 {
+			v.add(path+".scopes", "list at least one scope, or remove this setting for full access")
 		}
 	}
 }

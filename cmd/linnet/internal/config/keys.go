@@ -47,9 +47,11 @@ func (c *Config) keys() Keys {
 			{"tls", reload, Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is unencrypted."},
 			{
 				"users", restart, ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil }),
-				"Administrators who log in with a username and password and have full access. The user admin can have a password here in addition to the secret " +
+				"Users who log in with a username and password. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
+			{"oidc", restart, Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/sso.md."},
+			{"trusted_headers", restart, Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md."},
 		}), "The management API."},
 		{"capabilities", restart, Group(c.Capabilities.keys()), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", restart, Group(c.Limits.keys()), "Resource and rate limits that protect the broker."},
@@ -124,7 +126,12 @@ func (c *Config) keys() Keys {
 
 func (u *AdminUser) keys() Keys {
 	name := Key{"name", restart, AnyText(&u.Name, "", "a string without a colon"), "Username."}
-	return append(append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("Password, at least %d characters long.", MinPasswordLength))...), Key{
+	ks := append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("Password, at least %d characters long.", MinPasswordLength))...)
+	ks = append(ks, secret("password_hash", &u.PasswordHash, `Hash to use in place of password, from "linnet passwd hash". Bcrypt hashes also work.`)...)
+	return append(ks, Key{
+		"scopes", restart, Words(&u.Scopes, "scopes: "+Either(AdminScopes[:]), validAdminScope),
+		"The user's permissions, as for API keys. Default: admin, which is full access.",
+	}, Key{
 		"loopback", restart, Boolean(&u.Loopback, false),
 		"Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password length does not apply.",
 	})

@@ -313,7 +313,9 @@ func errorFrom(resp *http.Response) error {
 	}
 	switch resp.StatusCode {
 	case http.StatusUnauthorized:
-		p.Detail = "the management API rejected the credentials; check --api-key and --data"
+		if !strings.Contains(resp.Header.Get("WWW-Authenticate"), "invalid_token") { // the API explains why it rejects a JWT
+			p.Detail = "the management API rejected the credentials; check --api-key and --data"
+		}
 	case http.StatusUnprocessableEntity:
 		return cli.Usagef("%s", p.Detail)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -161,7 +162,9 @@ func (s *followerAPI) openLocked(keysPath string) error {
 	if err != nil {
 		return err
 	}
-	users, localUsers, err := s.config.Admin.Credentials()
+	settings := s.config.Admin
+	settings.OIDC = config.OIDC{} // only the leader contacts the identity provider
+	logins, err := adminauth.New(&settings, s.log)
 	if err != nil {
 		return err
 	}
@@ -170,10 +173,12 @@ func (s *followerAPI) openLocked(keysPath string) error {
 		return err
 	}
 	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
-	api, err := rest.New(rest.Options{
-		Server: emptyServer, Logger: s.log, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
+	options := rest.Options{
+		Server: emptyServer, Logger: s.log, Secret: secret, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
 		Cluster: s.member.ClusterAPI(nil), Away: "the cluster has no leader",
-	})
+	}
+	logins.Manage(&options)
+	api, err := rest.New(options)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -47,6 +48,18 @@ type managed interface {
 	Manage(o *rest.Options)
 }
 
+// openAdminAuth sets up the logins of the management API.
+func (in *instance) openAdminAuth() (err error) {
+	settings := &in.config.Admin
+	if settings.Address == "" {
+		settings = &config.Admin{} // without the API, no file is read and no provider is polled
+	}
+	if in.broker.adminAuth, err = adminauth.New(settings, in.log.Logger); err == nil {
+		in.stopOnClose(in.broker.adminAuth.Start())
+	}
+	return err
+}
+
 // startAdmin adds the management API to a broker that is not serving yet. The process must hold the lock on
 // the data directory.
 func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *alarms.List) (*admin, error) {
@@ -54,10 +67,6 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	a := &admin{dataDir: cfg.DataDir}
 	if cfg.Admin.Address == "" {
 		return nil, datadir.Forget(cfg.DataDir)
-	}
-	users, localUsers, err := cfg.Admin.Credentials()
-	if err != nil {
-		return nil, err
 	}
 	secret, made, keys, err := openLogins(cfg.DataDir)
 	if err != nil { // MQTT clients are still served
@@ -68,6 +77,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	refused := bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}
 	collectors := append(stores.Collectors(srv.Options().Store), r.metrics.total, r.metrics.last, b.webhooks, b.bridges, b.rules, b.sources, b.births, refused, b.certs, alarms)
 	collectors = append(collectors, b.access.Collectors()...)
+	collectors = append(collectors, b.adminAuth.Collectors()...)
 	if b.members != nil {
 		collectors = append(collectors, b.members)
 	}
@@ -94,11 +104,12 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		return nil, errors.Join(err, a.audit.Close())
 	}
 	options := rest.Options{
-		Server: srv, Secret: secret, Users: users, LocalUsers: localUsers, Local: access.LocalRequests(log.Logger), From: listeners.ClientOf, Keys: keys,
+		Server: srv, Secret: secret, Local: access.LocalRequests(log.Logger), From: listeners.ClientOf, Keys: keys,
 		Version: cli.Release(), Metrics: page, Profiles: profiles(), Connect: own.Dial,
 		Audit:  slog.New(slog.NewJSONHandler(cli.PlainJSON(a.audit), cli.LogOptions(slog.LevelInfo))),
 		Alarms: alarms, Payloads: &b.payloads, AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}
+	b.adminAuth.Manage(&options)
 	rules := &ruleFile{reloader: r, prepare: b.rules.Prepare}
 	for _, part := range []managed{log, b.backups, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.files, r, rules, b.members} {
 		part.Manage(&options)
@@ -107,7 +118,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		return nil, errors.Join(err, a.audit.Close())
 	}
 	b.members.SetAPI(a.handler)
-	if a.page, err = dashboard.New(dashboard.Options{API: a.handler, Name: brokerName(cfg), Notebook: srv.Notebook(stores.LoginsNotebook)}); err != nil {
+	if a.page, err = dashboard.New(dashboard.Options{API: a.handler, OIDC: b.adminAuth.OIDC(), Name: brokerName(cfg), Notebook: srv.Notebook(stores.LoginsNotebook)}); err != nil {
 		return nil, errors.Join(err, a.Close())
 	}
 	if err := a.listen(cfg, b); err != nil {

@@ -25,7 +25,7 @@ func (t *instance) openAlarms() error {
 		alarms.Memory(b.Server), alarms.Connections(b.Server), alarms.Clients(b.Server),
 		b.backups.Alarms, b.acme.Alarms, alarms.Delayed(b.DelayedStats), alarms.History(b.MessageHistoryStats),
 		b.access.Alarms, b.bridges.Alarms, alarms.StalledBridges(b.bridges.List), b.sources.Alarms, b.certs.Alarms, t.reload.replica().Alarms, b.members.Alarms,
-		b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
+		b.adminAuth.Alarms, b.rules.Alarms, bridges.Refused{Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks}.Alarms)
 	t.alarms.Adopt(t.followerAlarms)
 	t.followerAlarms = nil
 	return nil

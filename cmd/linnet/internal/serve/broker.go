@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
@@ -30,9 +31,10 @@ type broker struct {
 	log     *slog.Logger
 	config  *config.Config // the initial configuration
 	environment
-	access *access.Access
-	certs  certificates.Set
-	shared sharedAPI
+	access    *access.Access
+	adminAuth *adminauth.Auth
+	certs     certificates.Set
+	shared    sharedAPI
 
 	members    *members.Set // nil without members
 	handshakes handshakes

@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -225,7 +226,9 @@ func (c *checker) files(cfg *config.Config) {
 	for _, file := range access.Exposed(cfg) {
 		c.warn("access", "%s contains credentials and is readable by all users of this host; run chmod o= %s", file, file)
 	}
-	if _, _, err := cfg.Admin.Credentials(); err != nil {
+	warnings, err = adminauth.Check(&cfg.Admin)
+	c.warnings = append(c.warnings, warnings...)
+	if err != nil {
 		c.errs = append(c.errs, err.Error())
 	}
 	if _, err := cfg.Store.RedisURL.Reveal(); err != nil {

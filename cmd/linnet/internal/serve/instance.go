@@ -139,6 +139,9 @@ func (in *instance) openBroker(store mqtt.Store) (err error) {
 	in.onClose(in.broker.tracing.close)
 	in.reload = newReloader(in.config, in.broker, in.log, in.load)
 	in.reload.process = in.process
+	if err := in.openAdminAuth(); err != nil {
+		return errors.Join(err, in.broker.Close(), stores.Close(store))
+	}
 	in.broker.backups = backups.New(in.reload.config, store, in.log.Logger)
 	if err := errors.Join(in.openMembers(), in.openAlarms()); err != nil {
 		return errors.Join(err, in.broker.Close(), stores.Close(store))

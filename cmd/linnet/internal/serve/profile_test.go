@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -41,6 +42,9 @@ func TestProfilesAreAtTheAdminPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() }) // the end of the test
+	if b.adminAuth, err = adminauth.New(&cfg.Admin, log.Logger); err != nil {
+		t.Fatal(err)
+	}
 	b.backups = backups.New(func() *config.Config { return cfg }, nil, log.Logger)
 	api, err := startAdmin(cfg, b, log, newReloader(cfg, b, log, nil), alarms.New(alarms.Options{Log: log.Logger}))
 	if err != nil {

@@ -634,9 +634,8 @@ admin:
       #eab_hmac_key: ""
       # File that contains the value of eab_hmac_key on a single line.
       #eab_hmac_key_file: ""
-  # Administrators who log in with a username and password and have full access. The user admin can have a
-  # password here in addition to the secret in data_dir. For applications, use API keys, which can have
-  # limited permissions: see linnet keys.
+  # Users who log in with a username and password. The user admin can have a password here in addition to the
+  # secret in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.
   #users:
     # All settings of one user:
     #   # Username. Allowed: a string without a colon.
@@ -646,9 +645,90 @@ admin:
     #   password: ""
     #   # File that contains the value of password on a single line.
     #   password_file: ""
+    #   # Hash to use in place of password, from "linnet passwd hash". Bcrypt hashes also work. The value is
+    #   # never logged or displayed. Allowed: a string; set either password_hash or password_hash_file, not
+    #   # both.
+    #   password_hash: ""
+    #   # File that contains the value of password_hash on a single line.
+    #   password_hash_file: ""
+    #   # The user's permissions, as for API keys. Default: admin, which is full access. Allowed: scopes:
+    #   # metrics, inspect, read, publish or admin.
+    #   scopes: []
     #   # Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password
     #   # length does not apply.
     #   loopback: false
+  # Single sign-on with OpenID Connect. See docs/sso.md.
+  oidc:
+    # Issuer URL, exactly as the provider reports it, including any trailing slash. It must use https, except
+    # on localhost. Default: single sign-on is disabled. Allowed: an http or https URL.
+    #issuer: ""
+    # Client ID that is registered with the provider.
+    #client_id: ""
+    # Client secret. Omit it for a public client. The value is never logged or displayed. Allowed: a string;
+    # set either client_secret or client_secret_file, not both.
+    #client_secret: ""
+    # File that contains the value of client_secret on a single line.
+    #client_secret_file: ""
+    # PEM file with the CA certificates that verify the provider. Default: the system's CAs.
+    #ca_file: ""
+    # The dashboard's public URL, followed by login/oidc/callback. Default: derived from the address that the
+    # browser uses. Allowed: an http or https URL.
+    #redirect_url: ""
+    # Scopes to request from the provider, in addition to openid. Default: profile and email. Allowed: OAuth
+    # scopes such as groups.
+    #scopes: []
+    # Claim that names the user in the audit log. If it is missing, email or sub is used. Allowed: a claim
+    # name.
+    username_claim: preferred_username
+    # Claim whose values are looked up in grants. Use dots for a nested claim, as in realm_access.roles.
+    # Allowed: a claim name.
+    groups_claim: groups
+    # The groups that have each scope of the management API. Names are case-sensitive. A user who is in none
+    # of them has no access.
+    grants:
+      # Groups that have the scope metrics. Allowed: group names.
+      #metrics: []
+      # Groups that have the scope inspect. Allowed: group names.
+      #inspect: []
+      # Groups that have the scope read. Allowed: group names.
+      #read: []
+      # Groups that have the scope publish. Allowed: group names.
+      #publish: []
+      # Groups that have the scope admin. Allowed: group names.
+      #admin: []
+    # Accept the provider's JWTs as bearer tokens if their aud claim contains this value. Default: the API
+    # does not accept the provider's tokens.
+    #api_audience: ""
+    # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
+    # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
+    session_lifetime: 8h
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md.
+  trusted_headers:
+    # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
+    # every request.
+    enabled: false
+    # Networks of the authenticating proxies. Anyone who connects from them can act as any user. This list is
+    # independent of admin.proxy_trusted. Allowed: networks such as 10.0.0.5/32.
+    #networks: []
+    # Header that contains the username. Allowed: a header name.
+    user_header: Remote-User
+    # Header that contains the user's groups. Allowed: a header name.
+    groups_header: Remote-Groups
+    # Separator between the groups in groups_header.
+    groups_separator: ","
+    # The groups that have each scope of the management API. Names are case-sensitive. A user who is in none
+    # of them has no access.
+    grants:
+      # Groups that have the scope metrics. Allowed: group names.
+      #metrics: []
+      # Groups that have the scope inspect. Allowed: group names.
+      #inspect: []
+      # Groups that have the scope read. Allowed: group names.
+      #read: []
+      # Groups that have the scope publish. Allowed: group names.
+      #publish: []
+      # Groups that have the scope admin. Allowed: group names.
+      #admin: []
 
 # MQTT features and limits that the broker advertises to clients, named as in the MQTT specification.
 capabilities:

@@ -1,0 +1,75 @@
+package rest
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+)
+
+// Account is a user of the API who has specific scopes or a hashed password.
+type Account struct {
+	Name string
+	// Password is the password or, if Verify is set, its hash. Changing it invalidates sealed logins.
+	Password string
+	// Verify, if not nil, reports whether a password matches the hash. It may be slow: the handler makes one
+	// call at a time for each account, until a password matches.
+	Verify func(password []byte) bool
+	// Scopes are the user's permissions. At least one is required.
+	Scopes []Scope
+	// Local restricts the user to localhost, like Options.LocalUsers.
+	Local bool
+}
+
+func (a *Account) validate(o *Options) error {
+	switch {
+	case a.Name == "" || a.Password == "" || len(a.Scopes) == 0:
+		return errors.New("name, password and scopes must not be empty")
+	case a.Local && o.Local == nil:
+		return errors.New("a local account requires Options.Local")
+	}
+	for _, scope := range a.Scopes {
+		if !slices.Contains(Scopes(), scope) {
+			return fmt.Errorf("unknown scope %q; use one of %v", scope, Scopes())
+		}
+	}
+	return nil
+}
+
+func (a *Account) password() password {
+	p := newPassword(a.Password)
+	p.local, p.scopes = a.Local, slices.Clone(a.Scopes)
+	if a.Verify != nil {
+		p.random, p.slow = false, &slowHash{verify: a.Verify, running: make(chan struct{}, 1)}
+	}
+	return p
+}
+
+// slowHash verifies passwords against a hash that costs milliseconds and megabytes.
+type slowHash struct {
+	verify  func(password []byte) bool
+	running chan struct{}                     // capacity 1: a lock that a canceled request stops waiting for
+	matched atomic.Pointer[[sha256.Size]byte] // basic auth repeats the password in every request
+}
+
+// matches reports whether a password is correct. It computes no hash for a caller who is throttled, and none
+// once the correct password is known.
+func (s *slowHash) matches(ctx context.Context, text string, throttled func() bool) bool {
+	sum := sha256.Sum256([]byte(text))
+	if s.matched.Load() == nil {
+		select {
+		case s.running <- struct{}{}:
+			defer func() { <-s.running }()
+		case <-ctx.Done():
+			return false
+		}
+		if s.matched.Load() == nil && !throttled() && s.verify([]byte(text)) {
+			s.matched.Store(&sum)
+		}
+	}
+	matched := s.matched.Load()
+	return matched != nil && subtle.ConstantTimeCompare(matched[:], sum[:]) == 1
+}
