@@ -30,7 +30,7 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 	}
 	if err := s.track(c); err != nil {
 		s.arriving.Leave(c.RemoteIP(), 1)
-		_ = conn.Close() // the server is stopping; nothing was sent yet
+		_ = conn.Close() // nothing was sent yet
 		return err
 	}
 	if c.parkable {
@@ -88,6 +88,9 @@ func (s *Server) track(c *Client) error {
 	defer s.mu.Unlock()
 	if s.state != stateServing {
 		return ErrServerClosed
+	}
+	if s.removed[c.listener] {
+		return errListenerRemoved
 	}
 	s.clients[c] = struct{}{}
 	s.connecting[c.listener]++

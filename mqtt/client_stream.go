@@ -170,7 +170,7 @@ func (t *streamClient) handle(in *inbound, b []byte) (clean bool) {
 			s.guard(func() { c.stop(err) })
 		}
 	}()
-	in.client, in.self, in.aliases, in.maximumPacketSize = c, c.session.Load(), c.inbound, int(s.options.packetSize(c.listener))
+	in.client, in.self, in.aliases, in.maximumPacketSize = c, c.session.Load(), c.inbound, int(s.current.Load().packetSize(c.listener))
 	t.restore(in)
 	in.now = s.clock.Now()
 	c.lastReceived.Store(int64(in.now))

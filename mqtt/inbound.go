@@ -56,7 +56,7 @@ func (s *Server) newInbound(c *Client) *inbound {
 	in, _ := inboundPool.Get().(*inbound) // the pool holds nothing else
 	in.router = router{server: s, self: c.session.Load(), shard: c.shard}
 	in.client = c
-	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.options.packetSize(c.listener))
+	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.current.Load().packetSize(c.listener))
 	if in.self == nil {
 		in.handle, in.maximumPacketSize = (*inbound).handleFirst, int(s.options.MaximumConnectPacketSize)
 	}

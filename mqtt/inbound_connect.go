@@ -136,7 +136,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 
 // checkConnect runs the checks that need no hook, and assigns a ClientID if the client sent none.
 func (c *Client) checkConnect(pk *packets.Connect) error {
-	capabilities, maximumQoS := &c.server.options.Capabilities, c.server.options.maximumQoS(c.listener)
+	capabilities, maximumQoS := &c.server.options.Capabilities, c.server.current.Load().maximumQoS(c.listener)
 	switch {
 	case byte(pk.Version) < capabilities.MinimumProtocolVersion:
 		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d is not allowed; the minimum is %d", pk.Version, capabilities.MinimumProtocolVersion)
@@ -237,7 +237,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		set.notifyEstablished(c, pk)
 		return err
 	}
-	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.options.packetSize(c.listener))
+	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.current.Load().packetSize(c.listener))
 	s.watchKeepAlive(c)
 	if c.Ending() { // another connection took over in the meantime, maybe before c had a session
 		c.sendDisconnect()
@@ -334,11 +334,11 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 		p.ServerKeepAlive = c.keepAlive
 	}
 	p.ReceiveMaximum = capabilities.ReceiveMaximum
-	if size := s.options.packetSize(c.listener); size < maxPacketSize { // otherwise only the protocol's limit applies
+	if size := s.current.Load().packetSize(c.listener); size < maxPacketSize { // otherwise only the protocol's limit applies
 		p.MaximumPacketSize = min(size, maximumAnnouncedSize) // [MQTT-3.2.2-15]
 	}
 	p.TopicAliasMaximum = capabilities.TopicAliasMaximum
-	if q := s.options.maximumQoS(c.listener); q < 2 {
+	if q := s.current.Load().maximumQoS(c.listener); q < 2 {
 		p.MaximumQoS = q
 		p.Set(packets.PropMaximumQoS)
 	}

@@ -231,7 +231,7 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 			return 0, err
 		}
 	}
-	qos := min(wanted.QoS, c.server.options.maximumQoS(c.listener))
+	qos := min(wanted.QoS, c.server.current.Load().maximumQoS(c.listener))
 	for _, hook := range set.grants {
 		code := hook(c, wanted)
 		if code.Failed() {

@@ -79,8 +79,8 @@ type Members struct {
 	ready   chan struct{}
 	wake    chan struct{} // capacity 1; see recheckReady
 
-	refuseWhileDown atomic.Bool // see MembersOptions.RefuseWhileAway
-	durability      Durability  // used for links, which carry the messages of all listeners
+	refuseWhileDown atomic.Bool   // see MembersOptions.RefuseWhileAway
+	durability      atomic.Uint32 // the Durability of links, which carry the messages of all listeners
 
 	localFilters *interest.Local
 	peerFilters  interest.Remote
@@ -159,7 +159,7 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 		Name: o.Name, Host: migrationHost{m}, Clock: s.clock, Stored: s.options.Store != nil, OpenToAnyUser: s.options.SessionsOpenToAnyUser,
 		Log: s.log, MayLog: s.limitedInfo.allows, Go: s.spawn, Done: s.done,
 	})
-	m.durability = s.options.strictestDurability()
+	m.durability.Store(uint32(s.options.strictestDurability()))
 	m.peers.Store(new([]*peer))
 	m.SetQueue(o.MaximumMessages, o.MaximumBytes)
 	m.SetRefuseWhileAway(o.RefuseWhileAway)

@@ -230,7 +230,7 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 			in.traffic.matched++
 			pub.countDropped(DropNoMember, nil)
 		}
-	} else if in.server.histories.enabled && !meta.Has(linkproto.DegradedCopy) {
+	} else if in.server.histories.enabled.Load() && !meta.Has(linkproto.DegradedCopy) {
 		to = in.appendToHistory(pub, found, to, l.provenanceOf(meta))
 	}
 	in.unroutedID = 0

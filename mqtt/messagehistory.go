@@ -94,27 +94,65 @@ func validPlainFilter(filter string) error {
 // messageHistories holds the server's histories and the catch-up state for its peers.
 type messageHistories struct {
 	*history.Set
-	server  *Server
-	enabled bool // there are configured histories
-	links   historyLinks
-	refused atomic.Int64 // see MessageHistoryStats
+	server *Server
+	// enabled is set once a history has been configured. It is never cleared, because subscriptions may use $history/.
+	enabled     atomic.Bool
+	whenEnabled chan struct{} // closed after enabled is set
+	links       historyLinks
+	refused     atomic.Int64 // see MessageHistoryStats
 }
 
 func (hs *messageHistories) init(s *Server) {
-	var configs []history.Config
-	for _, h := range s.options.MessageHistories {
-		h.Filters = slices.Clone(h.Filters)
-		setDefault(&h.MaximumBytes, 1<<30)
-		configs = append(configs, history.Config(h))
-	}
-	hs.server, hs.enabled = s, len(configs) > 0
+	hs.server, hs.whenEnabled = s, make(chan struct{})
 	hs.links.init(s)
 	hs.Set = history.New(history.Options{
 		Bucket: s.internalNotebook(messagesNotebook).bucket(), Clock: s.clock,
 		Flush: func() { _ = s.await(new(storeChanges), DurabilityOS) }, // a failed commit has finished too
 		Done:  s.done, ErrClosed: ErrServerClosed, ErrFull: ErrStoreFull, Log: s.log, AllowWarning: s.limitedWarnings.allows,
 		Member: hs.links.name, MaximumTopics: s.options.Capabilities.MaximumHistoryTopics, MemoryBudget: s.options.MemoryBudget,
-	}, configs)
+	}, nil)
+	hs.configure(s.options.MessageHistories)
+}
+
+// configure applies a list of histories, and reports whether it has the server's first one.
+func (hs *messageHistories) configure(list []MessageHistory) (first bool) {
+	var configs []history.Config
+	for _, h := range list {
+		h.Filters = slices.Clone(h.Filters)
+		setDefault(&h.MaximumBytes, 1<<30)
+		configs = append(configs, history.Config(h))
+	}
+	hs.Configure(configs)
+	if first = len(list) > 0 && !hs.enabled.Swap(true); first {
+		close(hs.whenEnabled)
+	}
+	return first
+}
+
+// SetMessageHistories replaces Options.MessageHistories, for the messages that are published after it returns. A history
+// that is left out keeps its stored messages, and lower limits delete messages soon. After an error nothing has changed.
+func (s *Server) SetMessageHistories(list []MessageHistory) error {
+	s.currentMu.Lock()
+	defer s.currentMu.Unlock()
+	old := s.current.Load()
+	next := *old
+	next.MessageHistories = slices.Clone(list)
+	for i := range list {
+		next.MessageHistories[i].Filters = slices.Clone(list[i].Filters)
+	}
+	if err := next.validateMessageHistories(); err != nil {
+		return err
+	}
+	s.current.Store(&next)
+	s.mu.Lock()
+	if s.histories.configure(list) && s.state == stateServing {
+		s.goroutines.Go(s.histories.Run)
+	}
+	s.mu.Unlock()
+	s.index.Outdate()
+	s.histories.advertiseFilters(list, 1)
+	s.histories.advertiseFilters(old.MessageHistories, -1)
+	return nil
 }
 
 // appendToHistory adds the publication to its commit if a history records its topic, and returns its

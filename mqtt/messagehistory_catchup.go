@@ -75,7 +75,14 @@ func (l *link) state() peerHistoryState {
 // startCatchingUp is called for a new link before anything is read from it. Its goroutine ends with the link.
 func (l *link) startCatchingUp() {
 	s := l.members.server
-	if !s.histories.enabled {
+	if !s.histories.enabled.Load() {
+		s.spawn(func() {
+			select {
+			case <-s.histories.whenEnabled:
+				l.startCatchingUp()
+			case <-l.done:
+			}
+		})
 		return
 	}
 	c, caughtUp := &catchUp{link: l, histories: &s.histories, awaited: true}, s.histories.links.fallBehind()

@@ -33,11 +33,11 @@ func (l *link) provenanceOf(n linkproto.Metadata) provenance {
 }
 
 // advertiseFilters advertises the histories' filters to all peers, as if a client had subscribed to them
-// permanently.
-func (hs *messageHistories) advertiseFilters() {
-	for _, h := range hs.server.options.MessageHistories {
+// permanently. A delta of -1 withdraws them.
+func (hs *messageHistories) advertiseFilters(list []MessageHistory, delta int32) {
+	for _, h := range list {
 		for _, filter := range h.Filters {
-			hs.server.members.countFilter(filter, 1, 0)
+			hs.server.members.countFilter(filter, delta, 0)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (hl *historyLinks) await(ctx context.Context, event <-chan struct{}, timeou
 // deleteAtMembers makes all peers delete the messages that match a filter, if this member has a history.
 func (hl *historyLinks) deleteAtMembers(ctx context.Context, filter string) (err error) {
 	m := hl.server.members
-	if m == nil || !hl.server.histories.enabled {
+	if m == nil || !hl.server.histories.enabled.Load() {
 		return nil
 	}
 	var apart error // two peers are not linked, so the messages queued between them are not deleted

@@ -85,7 +85,7 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 func (p *publisher) checkCapabilities(pk *packets.Publish) error {
 	capabilities := &p.server.options.Capabilities
 	if pk.QoS > 0 && !p.client.inline {
-		if limit := p.server.options.maximumQoS(p.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
+		if limit := p.server.current.Load().maximumQoS(p.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
 			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q: QoS %d exceeds the maximum of %d", pk.Topic, pk.QoS, limit)
 		}
 	}
@@ -157,7 +157,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	if pub.isSparkplug() {
 		pub.recordBirth(provenance{})
 	}
-	if p.server.histories.enabled {
+	if p.server.histories.enabled.Load() {
 		to = p.appendToHistory(pub, rt, to, provenance{})
 	}
 	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector

@@ -71,6 +71,9 @@ type Server struct {
 	maximumClients       atomic.Int64
 	maximumSessionExpiry atomic.Uint32
 
+	currentMu sync.Mutex              // held while current is replaced; taken before mu
+	current   atomic.Pointer[Options] // options, with the latest histories and per-listener settings
+
 	arrivals     arrivals
 	serving      chan struct{} // closed when the server starts serving
 	stoppingAt   time.Time     // set before stopping is closed
@@ -93,10 +96,12 @@ type Server struct {
 	mu         sync.Mutex
 	state      serverState
 	listeners  []Listener
-	binding    map[string]struct{}  // IDs of the listeners that AddListener is binding
-	clients    map[*Client]struct{} // all connections, including those before CONNECT
-	connecting map[string]int64     // number of connections without a session, by listener
-	drained    chan struct{}        // closed during shutdown, when the last client is gone
+	binding    map[string]struct{}      // IDs of the listeners that AddListener is binding
+	accepting  map[string]chan struct{} // by listener ID; closed when its Serve has returned
+	removed    map[string]bool          // IDs of removed listeners, whose late connections are refused
+	clients    map[*Client]struct{}     // all connections, including those before CONNECT
+	connecting map[string]int64         // number of connections without a session, by listener
+	drained    chan struct{}            // closed during shutdown, when the last client is gone
 
 	arriving        ratelimit.Quota // connections without a session, by address
 	preConnectBytes ratelimit.Quota // bytes that they have buffered, see inbound.reservePreConnect
@@ -129,11 +134,14 @@ func New(opts *Options) *Server {
 		clients:    make(map[*Client]struct{}),
 		connecting: make(map[string]int64),
 		binding:    make(map[string]struct{}),
+		accepting:  make(map[string]chan struct{}),
+		removed:    make(map[string]bool),
 		inlineSubs: make(map[inlineKey]*inlineSubscription),
 		goroutines: workerpool.New(),
 	}
 	s.hooks.Store(new(hookSet))
 	s.options, s.invalid = opts.withDefaults()
+	s.current.Store(&s.options)
 	s.clock = clock.New(s.options.WallClock)
 	s.arriving.Each = s.options.ArrivingPerAddress
 	s.preConnectBytes.All = preConnectLimit(s.options.MaximumConnectPacketSize)
@@ -163,7 +171,7 @@ func New(opts *Options) *Server {
 	if s.members, err = newMembers(s, s.options.Members); err != nil {
 		s.invalid = errors.Join(s.invalid, err)
 	}
-	s.histories.advertiseFilters()
+	s.histories.advertiseFilters(s.options.MessageHistories, 1)
 	s.adoptOptions()
 	return s
 }
@@ -185,7 +193,7 @@ func (s *Server) nextKey() uint64 { return s.keys.Add(1) }
 
 // Options returns a copy of the effective options, with defaults filled in and without Hooks and Listeners.
 func (s *Server) Options() Options {
-	options := s.options
+	options := *s.current.Load()
 	options.Capabilities.MaximumClients = s.maximumClients.Load()
 	options.Capabilities.MaximumSessionExpiryInterval = s.maximumSessionExpiry.Load()
 	return options
@@ -263,7 +271,7 @@ func (s *Server) serveLocked() error {
 		s.goroutines.Go(s.repair.run)
 	}
 	s.goroutines.Go(s.runDelayed)
-	if s.histories.enabled {
+	if s.histories.enabled.Load() {
 		s.goroutines.Go(s.histories.Run)
 	}
 	if s.options.SysTopicResendInterval > 0 {

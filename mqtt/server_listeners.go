@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/linnetmq/linnet/packets"
 )
 
 // Listener accepts connections for a Server. Implementations need not import this package, and those in
@@ -98,8 +101,56 @@ func (s *Server) finishBind(l Listener, failed error) error {
 		return ErrServerClosed
 	}
 	s.listeners = append(s.listeners, l)
+	delete(s.removed, l.ID())
 	if s.state == stateServing {
 		s.serveListener(l)
+	}
+	return nil
+}
+
+var errListenerRemoved = protocolErrorf(packets.ErrAdministrativeAction, "the listener was removed")
+
+// RemoveListener closes the listener with an ID, if there is one, and disconnects its clients with Reason Code 0x98. Their
+// Will Messages are published, and their durable sessions remain. It waits until the listener has stopped or ctx ends;
+// the listener is removed in either case.
+func (s *Server) RemoveListener(ctx context.Context, id string) error {
+	s.mu.Lock()
+	i := slices.IndexFunc(s.listeners, func(l Listener) bool { return l.ID() == id })
+	if i < 0 {
+		s.mu.Unlock()
+		return nil
+	}
+	l, stopped := s.listeners[i], s.accepting[id]
+	s.listeners, s.removed[id] = slices.Delete(s.listeners, i, i+1), true
+	delete(s.accepting, id)
+	s.mu.Unlock()
+	clients := slices.DeleteFunc(s.connections(), func(c *Client) bool { return c.listener != id || c.isLink() })
+	err := l.Close(ctx)
+	for _, c := range clients {
+		c.stop(errListenerRemoved)
+	}
+	s.log.Info("listener removed", "listener", id, "address", l.Address(), "clients", len(clients))
+	if stopped != nil {
+		err = errors.Join(err, wait(ctx, stopped))
+	}
+	return err
+}
+
+// SetListenerOptions replaces ListenerPacketSize, ListenerMaximumQoS and ListenerDurability with those of o, and ignores its
+// other fields. Call it before adding a listener to a running server. Do not change the values of a listener that has
+// clients, because they learn their limits when they connect. After an error nothing has changed.
+func (s *Server) SetListenerOptions(o *Options) error {
+	s.currentMu.Lock()
+	defer s.currentMu.Unlock()
+	next := *s.current.Load()
+	next.ListenerPacketSize, next.ListenerMaximumQoS = maps.Clone(o.ListenerPacketSize), maps.Clone(o.ListenerMaximumQoS)
+	next.ListenerDurability = maps.Clone(o.ListenerDurability)
+	if err := next.validate(); err != nil {
+		return err
+	}
+	s.current.Store(&next)
+	if s.members != nil {
+		s.members.durability.Store(uint32(next.strictestDurability()))
 	}
 	return nil
 }
@@ -137,7 +188,10 @@ func (s *Server) listener(id string) Listener {
 // serveListener runs a listener's accept loop. s.mu is held.
 func (s *Server) serveListener(l Listener) {
 	s.log.Info("listening", "listener", l.ID(), "protocol", l.Protocol(), "address", l.Address())
+	stopped := make(chan struct{})
+	s.accepting[l.ID()] = stopped
 	s.goroutines.Go(func() {
+		defer close(stopped)
 		err := l.Serve(func(conn net.Conn) error { return s.establish(l.ID(), conn) })
 		if err != nil && !s.isClosed() {
 			s.log.Error("listener stopped", "listener", l.ID(), "err", err)

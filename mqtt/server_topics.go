@@ -18,7 +18,7 @@ func (s *Server) Prefixes() topics.Prefixes {
 	if s.options.Capabilities.DelayedAvailable != Unavailable {
 		set |= topics.DelayedPrefix
 	}
-	if len(s.options.MessageHistories) > 0 {
+	if s.histories.enabled.Load() {
 		set |= topics.HistoryPrefix
 	}
 	return set

@@ -92,6 +92,12 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.Now())
 	share, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
+	if old != nil && old.prefix != sub.prefix { // $history/ was an ordinary topic level before the first history
+		s.index.Delete(old.plain(), old.indexKey())
+		s.members.count(old, -1)
+		s.stats.subscriptions.Add(-1)
+		old = nil
+	}
 	if sub.since = sub.at; old != nil && old.qos > 0 {
 		sub.since = old.since
 	}

@@ -82,7 +82,7 @@ func (pub *publication) recordBirth(from provenance) {
 		return
 	}
 	pub.report(sparkplugArrival{At: r.sparkplugTimestamp(), Member: from.Member})
-	if s.histories.enabled {
+	if s.histories.enabled.Load() {
 		at := s.histories.Tick(from)
 		pub.report(sparkplugArrival{At: at.Wall(), InHistory: true, Member: from.Member, Late: from.Member != "" && from.Time != history.MaxTime})
 	}

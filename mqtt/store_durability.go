@@ -63,7 +63,7 @@ func (s *Server) DurabilityOf(listener string) string {
 	if s.options.Store == nil {
 		return "memory"
 	}
-	return s.options.effectiveDurability(s.options.listenerDurability(listener)).String()
+	return s.options.effectiveDurability(s.current.Load().listenerDurability(listener)).String()
 }
 
 func (o *Options) listenerDurability(listener string) Durability {
@@ -76,9 +76,9 @@ func (o *Options) listenerDurability(listener string) Durability {
 // durability returns the durability of a client's session: its listener's, or the server's.
 func (c *Client) durability() Durability {
 	if c.isLink() {
-		return c.server.members.durability
+		return Durability(c.server.members.durability.Load())
 	}
-	return c.server.options.listenerDurability(c.listener)
+	return c.server.current.Load().listenerDurability(c.listener)
 }
 
 // strictestDurability returns the strongest durability of any listener.

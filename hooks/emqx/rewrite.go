@@ -29,7 +29,7 @@ type Rewrite struct {
 // rewritten, and a filter afterwards. Add it after a Hook.
 type Rewriter struct {
 	publish, subscribe []rewrite
-	prefixes           topics.Prefixes
+	prefixes           func() topics.Prefixes
 }
 
 type rewrite struct {
@@ -39,7 +39,7 @@ type rewrite struct {
 
 // NewRewriter creates a hook for mqtt.Options.Hooks or AddHook. An error names the invalid rule.
 func NewRewriter(rules []Rewrite) (*Rewriter, error) {
-	w := &Rewriter{prefixes: topics.AllPrefixes &^ topics.QueuePrefix}
+	w := &Rewriter{prefixes: func() topics.Prefixes { return topics.AllPrefixes &^ topics.QueuePrefix }}
 	for _, rule := range rules {
 		match, err := regexp.Compile(rule.Match)
 		if err == nil {
@@ -62,7 +62,7 @@ func NewRewriter(rules []Rewrite) (*Rewriter, error) {
 func (*Rewriter) ID() string { return "emqx-rewrite" }
 
 // Attach receives the server, which knows the topic prefixes that are enabled.
-func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes() }
+func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes }
 
 // apply returns the new topic. It returns "", which is neither a valid topic nor a valid filter, if the
 // client identifier or username would put a wildcard into it.
@@ -110,7 +110,7 @@ func (w *Rewriter) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publ
 
 // filter rewrites the real filter and keeps its prefix.
 func (w *Rewriter) filter(c *mqtt.Client, filter string) string {
-	parsed := w.prefixes.ParseFilter(filter)
+	parsed := w.prefixes().ParseFilter(filter)
 	if parsed.Topic == "" {
 		return filter
 	}

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
@@ -23,10 +25,11 @@ type Hook struct {
 	log      *slog.Logger
 	server   *mqtt.Server
 	rates    *rates
-	ownRates map[string]*rates          // by listener
-	flapping *ratelimit.Counter[uint64] // by the hash of a banKey, whose names may be long
+	ownRates atomic.Pointer[map[string]*rates] // by listener
+	rateHook sync.Once                         // adds the hook that enforces the rates
+	flapping *ratelimit.Counter[uint64]        // by the hash of a banKey, whose names may be long
 
-	mu     sync.Mutex
+	mu     sync.Mutex       // also guards the per-listener maps in options
 	counts map[quotaKey]int // established connections
 }
 
@@ -102,22 +105,44 @@ func (h *Hook) Attach(s *mqtt.Server) {
 	h.server = s
 	h.options.Bans.onChange(s.RecheckAccess)
 	o := &h.options
-	var parts []any
 	if o.TopicLevels > 0 || o.TopicBytes > 0 || len(o.RefusedFilters) > 0 {
-		parts = append(parts, &topicLimit{h})
+		h.addPart(&topicLimit{h})
 	}
-	if h.anyRate() {
-		if o.TooFast == Throttle {
-			parts = append(parts, &throttle{h})
+	h.enforceRates()
+}
+
+// enforceRates adds the hook for message and byte rates, if any is limited.
+func (h *Hook) enforceRates() {
+	if h.server == nil || !h.anyRate() {
+		return
+	}
+	h.rateHook.Do(func() {
+		if h.options.TooFast == Throttle {
+			h.addPart(&throttle{h})
 		} else {
-			parts = append(parts, &rateLimit{h})
+			h.addPart(&rateLimit{h})
 		}
+	})
+}
+
+func (h *Hook) addPart(part any) {
+	if err := h.server.AddHook(part, nil); err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
+		h.log.Error("cannot enforce limit", "err", err)
 	}
-	for _, part := range parts {
-		if err := s.AddHook(part, nil); err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
-			h.log.Error("cannot enforce limit", "err", err)
-		}
+}
+
+// SetListenerOptions replaces ListenerConnections and ListenerRates with those of o, and ignores its other fields. They
+// apply to new connections. After an error nothing has changed.
+func (h *Hook) SetListenerOptions(o *Options) error {
+	if _, err := (&Options{ListenerRates: o.ListenerRates}).withDefaults(); err != nil {
+		return err
 	}
+	h.mu.Lock()
+	h.options.ListenerConnections = maps.Clone(o.ListenerConnections)
+	h.setListenerRates(o.ListenerRates)
+	h.mu.Unlock()
+	h.enforceRates()
+	return nil
 }
 
 // Bans returns the list of bans.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"sync"
 
@@ -53,15 +54,25 @@ type account struct {
 // makeRates builds the rate limits from the options.
 func (h *Hook) makeRates() {
 	o := &h.options
-	connects := func(r Rate) *ratelimit.Counter[netip.Prefix] {
-		return ratelimit.NewCounter[netip.Prefix](r.limit(), o.Remember)
-	}
-	h.rates = &rates{connects(o.Connects), o.Messages.limit(), o.Bytes.limit()}
-	h.ownRates = make(map[string]*rates, len(o.ListenerRates))
-	for id, r := range o.ListenerRates {
+	h.rates = &rates{h.connectCounter(o.Connects), o.Messages.limit(), o.Bytes.limit()}
+	h.ownRates.Store(new(map[string]*rates))
+	h.setListenerRates(o.ListenerRates)
+}
+
+func (h *Hook) connectCounter(r Rate) *ratelimit.Counter[netip.Prefix] {
+	return ratelimit.NewCounter[netip.Prefix](r.limit(), h.options.Remember)
+}
+
+// setListenerRates builds the rate limits of listeners. Those that are unchanged keep their counters.
+func (h *Hook) setListenerRates(next map[string]Rates) {
+	old, all := *h.ownRates.Load(), make(map[string]*rates, len(next))
+	for id, r := range next {
+		if all[id] = old[id]; all[id] != nil && h.options.ListenerRates[id] == r {
+			continue
+		}
 		own := *h.rates
 		if r.Connects.PerSecond > 0 {
-			own.connects = connects(r.Connects)
+			own.connects = h.connectCounter(r.Connects)
 		}
 		if r.Messages.PerSecond > 0 {
 			own.messages = r.Messages.limit()
@@ -69,13 +80,15 @@ func (h *Hook) makeRates() {
 		if r.Bytes.PerSecond > 0 {
 			own.bytes = r.Bytes.limit()
 		}
-		h.ownRates[id] = &own
+		all[id] = &own
 	}
+	h.options.ListenerRates = maps.Clone(next)
+	h.ownRates.Store(&all)
 }
 
 // ratesAt returns the rates of a listener.
 func (h *Hook) ratesAt(listener string) *rates {
-	if own := h.ownRates[listener]; own != nil {
+	if own := (*h.ownRates.Load())[listener]; own != nil {
 		return own
 	}
 	return h.rates
@@ -83,7 +96,7 @@ func (h *Hook) ratesAt(listener string) *rates {
 
 // anyRate reports whether some listener rate limits publishing.
 func (h *Hook) anyRate() bool {
-	for _, own := range h.ownRates {
+	for _, own := range *h.ownRates.Load() {
 		if own.limited() {
 			return true
 		}

@@ -76,7 +76,7 @@ func TestReadInTimeOrderAfterRestart(t *testing.T) {
 	b, config := new(bucket.Memory), Config{MaximumBytes: 1000} // two messages in each segment
 	hs := newSet(t, b, config)
 	add(t, hs, "b1 a1 b2 a2 a3")
-	if err := hs.active[0].maintain(t.Context()); err != nil {
+	if err := hs.configured()[0].maintain(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, hs := range []*Set{hs, newSet(t, b, config)} {
@@ -109,7 +109,7 @@ func TestRetentionAndDeletion(t *testing.T) {
 		add(t, hs, "d1")
 		<-time.After(2 * time.Hour)
 		add(t, hs, "a1 b1 a2 c1 a3") // more topics than one pass may compact
-		if err := hs.active[0].maintain(t.Context()); err != nil {
+		if err := hs.configured()[0].maintain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		expect(t, hs, "#", 0, "b1 a2 c1 a3")
@@ -127,7 +127,7 @@ func TestRetentionAndDeletion(t *testing.T) {
 func TestRecordFormat(t *testing.T) {
 	t.Parallel()
 	b := new(bucket.Memory)
-	h := newSet(t, b, Config{}).active[0]
+	h := newSet(t, b, Config{}).configured()[0]
 	m := &Message{Topic: "a/b", Payload: []byte("hi"), Properties: []byte{1, 1}, QoS: 1, Retain: true, Publisher: "pub"}
 	b.Apply(func(w bucket.Writer) {
 		h.putTotals(w, segment{first: 1 << 52, last: 1<<52 + 1, earliest: 1000, latest: 1 << 52, messages: 2, bytes: 81})

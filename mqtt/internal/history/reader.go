@@ -65,8 +65,8 @@ type topicTail struct {
 // NewReader returns a reader for a filter, or for all topics if that is "". began is a result of Latest; see Reader.
 func (hs *Set) NewReader(filter string, start Time) *Reader {
 	r := &Reader{owner: hs, filter: filter, StartedAt: start}
-	for _, h := range hs.active {
-		if filter == "" || slices.ContainsFunc(h.Filters, func(own string) bool { return topics.Overlaps(own, filter) }) {
+	for _, h := range hs.configured() {
+		if filter == "" || slices.ContainsFunc(h.config.Load().Filters, func(own string) bool { return topics.Overlaps(own, filter) }) {
 			r.sources = append(r.sources, h)
 		}
 	}
@@ -108,10 +108,11 @@ func (r *Reader) Page(ctx context.Context, after, until Time) (messages []Entry,
 
 // expiredUntil returns the latest time that is past the retention limit.
 func (h *History) expiredUntil() Time {
-	if h.MaximumAge == 0 {
+	age := h.config.Load().MaximumAge
+	if age == 0 {
 		return 0
 	}
-	return TimeOf(h.owner.opts.Clock.WallNow().Add(-h.MaximumAge))
+	return TimeOf(h.owner.opts.Clock.WallNow().Add(-age))
 }
 
 // scan calls f for the unexpired messages of a segment that match the reader. It may skip those with a

@@ -46,8 +46,9 @@ const (
 
 // isFull reports whether a message with the given time needs a new segment.
 func (h *History) isFull(seg *segment, time Time) bool {
-	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, h.MaximumBytes/minimumSegments) ||
-		h.MaximumAge > 0 && int64(time-seg.began) >= h.MaximumAge.Microseconds()/minimumSegments
+	c := h.config.Load()
+	return seg.messages >= segmentMessages || seg.bytes >= min(segmentBytes, c.MaximumBytes/minimumSegments) ||
+		c.MaximumAge > 0 && int64(time-seg.began) >= c.MaximumAge.Microseconds()/minimumSegments
 }
 
 // segmentLocked returns the open segment for a message, starting a new one if needed. owner.mu is held.
@@ -282,7 +283,7 @@ func (hs *Set) loadHistory(name string) error {
 	hs.all[i].segments = segments
 	hs.last = max(hs.last, lastOf(segments))
 	hs.mu.Unlock()
-	if i >= len(hs.active) {
+	if i >= len(hs.configured()) {
 		hs.opts.Log.Warn("stored message history is not configured; its messages use space until they are deleted", "name", name)
 	}
 	return nil

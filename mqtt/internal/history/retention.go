@@ -23,7 +23,7 @@ func (hs *Set) Run() {
 	ticker := time.NewTicker(trimInterval)
 	defer ticker.Stop()
 	for {
-		for _, h := range hs.active {
+		for _, h := range hs.configured() {
 			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) && hs.opts.AllowWarning() {
 				hs.opts.Log.Warn("cannot enforce message history retention", "name", h.Name, "err", err)
 			}
@@ -82,7 +82,7 @@ func (h *History) trim(ctx context.Context) error {
 		bytes += seg.bytes
 	}
 	n := 0
-	for ; n < len(segments) && (bytes > h.MaximumBytes || segments[n].latest <= expired); n++ {
+	for ; n < len(segments) && (bytes > h.config.Load().MaximumBytes || segments[n].latest <= expired); n++ {
 		bytes -= segments[n].bytes
 	}
 	hs.mu.Unlock()
@@ -151,8 +151,8 @@ func (h *History) compact(ctx context.Context) error {
 	hs.mu.Lock()
 	appended, until := h.appended, hs.last
 	hs.mu.Unlock()
-	start := hs.opts.Clock.Now()
-	if h.MaximumMessages == 0 || appended == h.compactedAt || start < h.compactAfter {
+	start, limit := hs.opts.Clock.Now(), h.config.Load().MaximumMessages
+	if limit == 0 || appended == h.compactedAt && limit == h.compactedTo || start < h.compactAfter {
 		return nil
 	}
 	defer func() {
@@ -162,7 +162,7 @@ func (h *History) compact(ctx context.Context) error {
 		return err
 	}
 	for part := uint64(0); part < h.compactParts; {
-		switch err := h.compactPart(ctx, until, part); {
+		switch err := h.compactPart(ctx, until, part, limit); {
 		case errors.Is(err, ErrTooManyTopics) && h.compactParts < maximumCompactParts:
 			h.compactParts *= 2 // the current part is split in two; retry its first half
 		case err != nil:
@@ -171,7 +171,7 @@ func (h *History) compact(ctx context.Context) error {
 			part++
 		}
 	}
-	h.compactedAt = appended
+	h.compactedAt, h.compactedTo = appended, limit
 	return nil
 }
 
@@ -179,9 +179,9 @@ func (h *History) compact(ctx context.Context) error {
 const maximumCompactParts = 1 << 10
 
 // compactPart compacts one hash partition of the topics, small enough for a reader's memory limit.
-func (h *History) compactPart(ctx context.Context, until Time, part uint64) error {
+func (h *History) compactPart(ctx context.Context, until Time, part uint64, limit int) error {
 	reader := &Reader{
-		owner: h.owner, sources: []*History{h}, StartedAt: until, last: h.MaximumMessages, lastUntil: until, part: part, parts: h.compactParts,
+		owner: h.owner, sources: []*History{h}, StartedAt: until, last: limit, lastUntil: until, part: part, parts: h.compactParts,
 	}
 	defer reader.Release()
 	if err := reader.findTails(ctx, 0); err != nil || !reader.surplus {
@@ -272,7 +272,10 @@ func (hs *Set) Delete(ctx context.Context, filter string) (deleted int64, err er
 	}
 	defer func() { <-hs.writeSlot }()
 	defer hs.deletions.Add(1)
-	for _, h := range hs.all { // immutable once the store is loaded
+	hs.mu.Lock()
+	all := hs.all
+	hs.mu.Unlock()
+	for _, h := range all {
 		n, err := h.remove(ctx, filter, func(r *storedMessage) bool { return topics.Match(filter, r.topic) })
 		if deleted += n; err != nil {
 			return deleted, err

@@ -58,7 +58,7 @@ type Info struct {
 // Set holds all histories of a server. It is safe for concurrent use.
 type Set struct {
 	opts   Options
-	active []*History // the configured histories
+	active atomic.Pointer[[]*History] // the configured histories
 
 	readSlots chan struct{} // semaphore for scans, which leaves half of the CPUs to other work
 	writeSlot chan struct{} // semaphore held while segments are sealed, trimmed or deleted
@@ -81,7 +81,8 @@ type pendingAppend struct {
 
 // History is one history. owner.mu guards its mutable fields.
 type History struct {
-	Config
+	Name     string
+	config   atomic.Pointer[Config] // the last one that it had
 	owner    *Set
 	prefix   string      // prefix of its keys
 	segments []*segment  // sorted by first
@@ -90,6 +91,7 @@ type History struct {
 
 	// Used only by the maintenance goroutine.
 	compactedAt  int64         // value of appended at the last compaction; -1 before the first
+	compactedTo  int           // MaximumMessages at the last compaction
 	compactAfter clock.Instant // earliest time for the next compaction
 	compactParts uint64        // number of passes that compaction needs to stay within Options.MaximumTopics
 }
@@ -100,21 +102,42 @@ func New(opts Options, configs []Config) *Set {
 		opts: opts, readSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		writeSlot: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
-	for _, config := range configs {
-		hs.active = append(hs.active, hs.newHistory(config))
-	}
-	hs.all = slices.Clone(hs.active)
+	hs.Configure(configs)
 	return hs
 }
 
+// Configure replaces the configured histories. Those that are left out keep their messages, which can be read again
+// once they are configured again.
+func (hs *Set) Configure(configs []Config) {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	var active []*History
+	others := slices.Clone(hs.all)
+	for _, config := range configs {
+		h := hs.newHistory(config)
+		if i := slices.IndexFunc(others, func(h *History) bool { return h.Name == config.Name }); i >= 0 {
+			h = others[i]
+			h.config.Store(&config)
+			others = slices.Delete(others, i, i+1)
+		}
+		active = append(active, h)
+	}
+	hs.all = slices.Concat(active, others)
+	hs.active.Store(&active)
+}
+
+func (hs *Set) configured() []*History { return *hs.active.Load() }
+
 func (hs *Set) newHistory(config Config) *History {
-	return &History{Config: config, owner: hs, prefix: config.Name + "\x00", compactedAt: -1, compactParts: 1}
+	h := &History{Name: config.Name, owner: hs, prefix: config.Name + "\x00", compactedAt: -1, compactParts: 1}
+	h.config.Store(&config)
+	return h
 }
 
 // Match returns the history that records a topic, or nil if there is none.
 func (hs *Set) Match(topic string) *History {
-	for _, h := range hs.active {
-		for _, filter := range h.Filters {
+	for _, h := range hs.configured() {
+		for _, filter := range h.config.Load().Filters {
 			if topics.Match(filter, topic) {
 				return h
 			}
@@ -249,9 +272,12 @@ func (hs *Set) Memory() int64 { return hs.tailBytes.Load() }
 func (hs *Set) Infos() (list []Info) {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	for _, h := range hs.all {
-		info := Info{Config: h.Config, Appended: h.appended}
-		info.Filters = slices.Clone(h.Filters)
+	for i, h := range hs.all {
+		info := Info{Config: Config{Name: h.Name}, Appended: h.appended}
+		if i < len(hs.configured()) {
+			info.Config = *h.config.Load()
+			info.Filters = slices.Clone(info.Filters)
+		}
 		oldest := MaxTime
 		for _, seg := range h.segments {
 			info.Messages += seg.messages
@@ -259,7 +285,7 @@ func (hs *Set) Infos() (list []Info) {
 			oldest = min(oldest, seg.earliest)
 			info.Oldest = oldest.Wall()
 		}
-		if len(h.Filters) > 0 || len(h.segments) > 0 {
+		if len(info.Filters) > 0 || len(h.segments) > 0 {
 			list = append(list, info)
 		}
 	}
