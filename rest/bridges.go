@@ -21,6 +21,9 @@ type Bridge struct {
 	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target is rejecting every message. last_error contains its response."`
 	Paused    bool      `json:"paused" doc:"Whether forwarding is paused until the bridge is resumed."`
 
+	Addresses []string `json:"addresses,omitempty" nullable:"false" doc:"The hosts or the directory of the target."`
+	Filters   []string `json:"filters,omitempty" nullable:"false" doc:"The local topic filters whose messages the bridge forwards or receives."`
+
 	Waiting             int       `json:"waiting" doc:"The number of messages queued for the target."`
 	WaitingMaximum      int       `json:"waiting_maximum"`
 	WaitingBytes        int64     `json:"waiting_bytes" doc:"The size of the queued messages, excluding those in flight."`

@@ -138,12 +138,8 @@ func (api *ruleAPI) changeRule(ctx context.Context, c RuleChange) (*body[Written
 	}
 	name, err := api.ruleFile.Change(c)
 	switch {
-	case errors.Is(err, ErrNoRule):
-		return nil, huma.Error404NotFound(err.Error())
-	case errors.Is(err, ErrBadRule):
-		return nil, huma.Error422UnprocessableEntity(err.Error())
 	case err != nil:
-		return nil, huma.Error409Conflict(err.Error())
+		return nil, fileProblem(err)
 	case c.Delete:
 		return nil, nil
 	}

@@ -92,6 +92,8 @@ func (h *Handler) operationGroups() []operationGroup {
 		&banAPI{bans: o.Bans},
 		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
+		&configListAPI{file: o.RuleFile, list: "bridges", one: "Bridge", many: "Bridges"},
+		&configListAPI{file: o.RuleFile, list: "history", one: "History", many: "Histories"},
 		&clusterAPI{cluster: o.Cluster, memberState: o.Members, leave: o.Leave},
 		&userAPI{userFile: o.UserFile, auditor: h.auditor, handle: func(pattern string, handler http.HandlerFunc) {
 			h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))

@@ -42,12 +42,12 @@ func TestBridges(t *testing.T) {
 	p.see(".state", "cloud is not connected")
 }
 
-// Where there are no bridges, the navigation has no page for them.
+// An administrator can open the page without bridges, to create the first one.
 func TestNoBridges(t *testing.T) {
 	t.Parallel()
 	p := logIn(t, startBroker(t))
 	p.see("main", "Healthy")
-	p.until("no link to bridges", `document.querySelector('nav a[data-page=bridges]').hidden`)
+	p.until("a link to bridges", `!document.querySelector('nav a[data-page=bridges]').hidden`)
 	p.open("#/bridges")
 	p.see("main", "No bridges are configured")
 }

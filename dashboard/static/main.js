@@ -18,6 +18,8 @@ import { access } from './pages/access.js';
 import { users } from './pages/users.js';
 import { hasDatabase } from './users/database.js';
 import { bridges } from './pages/bridges.js';
+import { bridge, messageHistory } from './pages/entry.js';
+import { histories } from './pages/histories.js';
 import { rule } from './pages/rule.js';
 import { rules } from './pages/rules.js';
 import { past } from './pages/history.js';
@@ -51,12 +53,15 @@ const pages = {
   subscriptions: { title: 'Subscriptions', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
   topics: { title: 'Topics', open: topics, needs: ['read'] },
   retained: { title: 'Retained', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
+  histories: { title: 'Message history', open: histories, help: 'history.html', useful: async () => who.scopes.includes('admin') || (await get('histories')).histories.length > 0 },
+  'edit-history': { title: 'History', open: messageHistory, needs: ['admin'], below: 'histories', help: 'history.html' },
   delayed: { title: 'Delayed', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
   try: { title: 'Test client', open: tryOut, needs: ['read', 'publish'] },
   why: { title: 'Diagnose', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
   access: { title: 'Access', open: access, help: 'security.html' },
   users: { title: 'Users', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => who.scopes.includes('admin') && hasDatabase() },
-  bridges: { title: 'Bridges', open: bridges, help: 'bridges.html', useful: async () => (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
+  bridges: { title: 'Bridges', open: bridges, help: 'bridges.html', useful: async () => who.scopes.includes('admin') || (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
+  bridge: { title: 'Bridge', open: bridge, needs: ['admin'], below: 'bridges', help: 'dashboard.html#create-and-edit-bridges-and-histories' },
   rules: { title: 'Rules', open: rules, needs: ['admin'], help: 'rules.html', useful: async () => who.scopes.includes('admin') },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },
   history: { title: 'Connection log', open: past, help: 'operating.html#connection-and-change-logs' },

@@ -135,6 +135,9 @@
  * @property {string} [since]
  * @property {boolean} [refusing]
  * @property {boolean} paused
+ * @property {string[]} [addresses]
+ * @property {string[]} [filters]
+ * @property {number} refused
  * @property {number} waiting
  * @property {number} waiting_maximum
  * @property {number} waiting_bytes
@@ -211,6 +214,10 @@
  */
 
 /** @typedef {{file?: string, read_only?: string, rules: WrittenRule[]}} WrittenRules */
+
+/** @typedef {{name: string, text: string, etag: string, enabled?: boolean, restricted?: string, discarded_secrets?: string[]}} ConfigEntry */
+
+/** @typedef {{file?: string, read_only?: string, entries: ConfigEntry[]}} ConfigEntries */
 
 /** @typedef {{allow: boolean, action: string, topic: string, match?: string, priority?: number, client_id?: string}} ACLRule */
 

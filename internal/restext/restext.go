@@ -1,5 +1,5 @@
 // Package restext lets the binary add operations to the management API without adding to the public API of
-// package rest, which looks for these interfaces on its Options.UserFile.
+// package rest, which looks for these interfaces on its Options.UserFile and Options.RuleFile.
 package restext
 
 import (

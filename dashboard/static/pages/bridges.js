@@ -6,6 +6,7 @@ import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { drops, facts, gauge } from '../facts.js';
 import { ago, bytes, count, counted, date, duration, now, rate, visible } from '../format.js';
+import { to } from '../route.js';
 import { refusedCard } from './refused.js';
 import { sourcesCard } from './sources.js';
 
@@ -14,7 +15,7 @@ import { sourcesCard } from './sources.js';
 /** @typedef {import('./sources.js').Source} Source */
 
 /** @type {Record<string, string>} */
-const kinds = { mqtt: 'MQTT broker', kafka: 'Kafka', rabbitmq: 'RabbitMQ', rocketmq: 'RocketMQ', http: 'HTTP', sql: 'SQL', file: 'files' };
+export const kinds = { mqtt: 'MQTT broker', kafka: 'Kafka', rabbitmq: 'RabbitMQ', rocketmq: 'RocketMQ', http: 'HTTP', sql: 'SQL', file: 'files' };
 
 /** @param {import('../main.js').View} view */
 export function bridges(view) {
@@ -23,7 +24,8 @@ export function bridges(view) {
   const list = h('div', { class: 'halves' });
   const aside = h('div');
   const sourceList = sourcesCard();
-  put(root, h('h1', {}, 'Bridges'), state, list, aside, sourceList.element);
+  put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Bridges'), view.may('admin') && h('a', { class: 'button main', href: to(['bridge']) }, 'Create bridge')),
+    state, list, aside, sourceList.element);
   /** @type {Map<string, ReturnType<typeof refusedCard>>} */
   const refusedCards = new Map();
   /** @type {Map<string, ReturnType<typeof card>>} */
@@ -37,6 +39,7 @@ export function bridges(view) {
     const sources = (await get('sources', {}, signal)).sources;
     put(state, summary(found, refused, sources));
     sourceList.update(sources);
+    for (const [name, known] of cards) known.element.hidden = !found.some((b) => b.name === name);
     for (const bridge of found) {
       const known = cards.get(bridge.name) ?? card(view, bridge.name, () => refresh());
       if (!cards.has(bridge.name)) list.append(known.element);
@@ -62,7 +65,7 @@ export function bridges(view) {
 function summary(list, refused, sources) {
   const kept = refused.filter((c) => c.messages > 0);
   if (list.length + kept.length + sources.length === 0) {
-    return [h('p', {}, 'No bridges are configured. A bridge forwards messages to another MQTT broker, Kafka, RabbitMQ or an HTTP endpoint. To list the settings, run:'), h('pre', {}, 'linnet config doc bridges')];
+    return h('p', {}, 'No bridges are configured. A bridge forwards messages to another MQTT broker, Kafka, RabbitMQ, RocketMQ, an HTTP endpoint, a database or files.');
   }
   const concerns = list.filter((b) => b.paused || !working(b) || fullness(b) >= 0.5);
   const idle = sources.filter((s) => !s.connected);
@@ -82,7 +85,7 @@ const fullness = (b) => Math.max(b.waiting / b.waiting_maximum, b.waiting_bytes 
 /** @param {Bridge} b */
 function trouble(b) {
   const waits = b.waiting ? `${counted(b.waiting, 'message')} queued` : 'no messages queued';
-  if (b.paused) return `is paused: ${waits}.`;
+  if (b.paused) return `is paused: ${waits}. A restart or a failover ends the pause.`;
   if (!b.connected) return `is not connected: ${waits}.`;
   if (b.refusing) return `has a target that rejects every message: ${waits}.`;
   return `is falling behind: its queue is ${Math.round(fullness(b) * 100)}% full.`;
@@ -121,7 +124,8 @@ function card({ may }, name, refresh) {
   let before;
   return {
     element: h('section', { class: 'card', 'aria-label': name },
-      h('div', { class: 'bar' }, h('h2', {}, dot, name), may('admin') && [tryNow, pause]), list.element),
+      h('div', { class: 'bar' }, h('h2', {}, dot, name), may('admin') && [tryNow, pause, h('a', { class: 'button', href: to(['bridge', name]), 'aria-label': `Edit: ${name}` }, 'Edit')]),
+      list.element),
     /** @param {Bridge} b */
     update(b) {
       const now = { at: performance.now(), forwarded: b.forwarded, received: b.received };
@@ -134,19 +138,25 @@ function card({ may }, name, refresh) {
       dot.className = `dot ${working(b) ? 'on' : 'off'}`;
       list.update([
         ['Target', kinds[b.target] ?? b.target],
+        !!b.addresses && ['Address', lines(b.addresses)],
+        !!b.filters && ['Topics', lines(b.filters)],
         ['Status', h('span', { class: b.paused ? 'warn' : working(b) ? 'good' : 'bad' }, standing(b))],
         ['Queued', gauge('Queued', b.waiting, b.waiting_maximum, count)],
         b.waiting_bytes > 0 && ['Queue size', gauge('Queue size', b.waiting_bytes, b.waiting_bytes_maximum, bytes)],
         b.waiting > 0 && !!b.oldest && ['Oldest message', ago(b.oldest)],
         ['Forwarded', flow('forwarded')],
         (b.target === 'mqtt' || b.received > 0) && ['Received', flow('received')],
-        ...drops(b.dropped),
+        ...drops({ ...b.dropped, refused: 0 }),
+        (!!b.dropped['refused'] || b.refused > 0) && ['Rejected', h('span', { class: b.refused > 0 && 'bad' }, `${count(b.dropped['refused'] ?? 0)} since startup, ${count(b.refused)} in the dead-letter queue`)],
         !!b.last_error && ['Last error', h('span', { title: date(b.last_error_at) }, `${ago(b.last_error_at)}: ${visible(b.last_error)}`)],
       ]);
       before = now;
     },
   };
 }
+
+/** @param {string[]} all */
+const lines = (all) => h('ul', { class: 'plain-list' }, all.map((text) => h('li', { class: 'id' }, visible(text))));
 
 /** @param {Bridge} b */
 function standing(b) {

@@ -5,7 +5,7 @@ import { every, get, send } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { drops, facts, gauge } from '../facts.js';
-import { ago, count, counted, date, duration, rate, visible } from '../format.js';
+import { ago, count, counted, date, duration, now, rate, visible } from '../format.js';
 import { messageForm, messageLine, outcomeList, reason, topicLink, verdict } from '../outcome.js';
 import { to } from '../route.js';
 
@@ -70,11 +70,14 @@ function summary(list, total) {
   return h('p', { class: 'good' }, `Healthy. ${list.length === 1 ? 'The rule is running' : `${list.length === 2 ? 'Both' : `All ${list.length}`} rules are running`} without a significant backlog.`);
 }
 
+const failurePeriod = 3600_000; // the sample of recent messages can miss occasional failures
+
 /** @param {Rule} r */
 function trouble(r) {
   const list = [];
   const failing = r.recent.filter((o) => o.result === 'fails').length;
   if (failing > 0) list.push(r.recent.length === 1 ? 'failed on the last message.' : `failed on ${failing} of the last ${r.recent.length} messages.`);
+  else if (r.failures?.some((f) => now() - Date.parse(f.at) < failurePeriod)) list.push(`has failed on ${count(r.failed)} of ${counted(r.matched, 'message')}, most recently within the last hour.`);
   if (!r.connected && r.last_error) list.push(`has a target that is not accepting messages: ${counted(r.waiting, 'message')} queued.`);
   else if (r.refusing) list.push('has a target that rejects every message.');
   else if (r.waiting_maximum && r.waiting >= r.waiting_maximum / 2) list.push(`is falling behind: its queue is ${Math.round(100 * r.waiting / r.waiting_maximum)}% full.`);

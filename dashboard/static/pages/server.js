@@ -161,12 +161,19 @@ function listeners({ signal }) {
 function configuration({ signal }) {
   const text = h('pre', { tabindex: '0' });
   const show = async () => { text.textContent = JSON.stringify((await get('config', {}, signal)).config, null, 2); };
-  const reload = () => attempt(async () => {
-    const done = await send('POST', 'reload');
-    const waiting = done.waiting_for_restart.length > 0 ? ` These settings require a restart: ${done.waiting_for_restart.join(', ')}.` : '';
-    return (done.changed.length > 0 ? `Applied: ${done.changed.join(', ')}.` : 'No settings changed.') + waiting;
-  });
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Configuration'), h('button', { type: 'button', onclick: reload }, 'Reload configuration')),
+  const outcome = h('div', { role: 'status' });
+  const reload = async () => {
+    put(outcome);
+    try {
+      const done = await send('POST', 'reload');
+      put(outcome, h('p', {}, done.changed.length > 0 ? `Applied: ${done.changed.join(', ')}.` : 'No settings changed.'),
+        done.waiting_for_restart.length > 0 && h('p', { class: 'warn' }, `These settings require a restart: ${done.waiting_for_restart.join(', ')}.`));
+    } catch (err) {
+      put(outcome, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+    }
+    if (text.textContent) await attempt(show);
+  };
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Configuration'), h('button', { type: 'button', onclick: reload }, 'Reload configuration')), outcome,
     h('details', { ontoggle: () => text.textContent || attempt(show) }, h('summary', {}, 'Active configuration (secrets hidden)'), text));
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,10 +28,13 @@ import (
 type Access struct {
 	server    *mqtt.Server
 	config    *config.Config // the initial configuration
+	live      liveConfig
 	log       *slog.Logger
+	limits    limits.Hook
 	bans      *limits.Bans
 	anonymous *Anonymous
 	passwords *passwords          // nil without password files
+	aclFiles  *aclFiles           // nil without ACL files
 	verified  *verified.Passwords // nil without a key
 	userDB    *userdb.Backend     // nil unless it is enabled
 	commands  *dynsec.API         // nil without dynamic security
@@ -97,7 +99,8 @@ func (a *Access) addRules(sources []auth.Source) error {
 	a.rules = a.explainer
 	o := &auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private, ReloadInterval: filePollInterval, Logger: a.log, PartialSubscriptions: a.config.Access.PartialSubscriptions}
 	o.SoleAuthenticator = func(listener string) bool { // certificates are authenticated by a separate hook
-		return slices.ContainsFunc(a.config.Listeners, func(l config.Listener) bool { return l.ID == listener && l.TLS.Identity == "" })
+		l := a.live.Load().Listener(listener)
+		return l != nil && l.TLS.Identity == ""
 	}
 	if a.guard != nil {
 		o.Guard = a.guard
@@ -120,7 +123,9 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 }
 
 func newAccess(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) *Access {
-	return &Access{server: srv, config: cfg, log: log, bans: new(limits.Bans), anonymous: NewAnonymous(cfg), explainer: new(auth.Hook)}
+	a := &Access{server: srv, config: cfg, log: log, bans: new(limits.Bans), anonymous: NewAnonymous(cfg), explainer: new(auth.Hook)}
+	a.live.Store(cfg)
+	return a
 }
 
 // Check reads the files of a configuration. The error lists every bad file; the warnings
@@ -166,8 +171,8 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 		err = a.openUserDatabase(log)
 		add(a.userDB, err)
 	}
-	if rules, err := openACLFiles(cfg); rules != nil {
-		add(rules, err)
+	if a.aclFiles, err = openACLFiles(cfg); a.aclFiles != nil {
+		add(a.aclFiles, err)
 	}
 	if cfg.Access.LedgerFile != "" {
 		a.ledger, err = openLedger(cfg)
@@ -215,6 +220,10 @@ func (a *Access) Close() {
 
 // Prepare reads the files again for a reload. apply puts them into effect.
 func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
+	listeners, err := a.prepareListeners(next)
+	if err != nil {
+		return nil, err
+	}
 	var rules func()
 	if a.rules != nil {
 		if rules, err = a.rules.Prepare(); err != nil {
@@ -222,6 +231,7 @@ func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
 		}
 	}
 	return func() {
+		listeners()
 		changed := a.anonymous.use(next)
 		if a.passwords != nil {
 			a.passwords.reload()

@@ -11,19 +11,14 @@ import (
 // aclFiles are the ACL files of listeners, and the general one for the others.
 type aclFiles struct {
 	byListener[*auth.ACLFile]
-	without bool // some client listener has no ACL file at all
 }
 
 // openACLFiles reads the ACL files of a configuration; nil if it has none.
 func openACLFiles(cfg *config.Config) (*aclFiles, error) {
-	files, err := openByListener(cfg, "acl_file", cfg.Access.ACLFile, func(l *config.Listener) string { return l.ACLFile }, auth.OpenACLFile)
-	if len(files.all) == 0 {
+	f := new(aclFiles)
+	err := f.init(cfg, "acl_file", cfg.Access.ACLFile, func(l *config.Listener) string { return l.ACLFile }, auth.OpenACLFile)
+	if len(f.all()) == 0 {
 		return nil, nil
-	}
-	f := &aclFiles{byListener: files}
-	for i := range cfg.Listeners {
-		l := &cfg.Listeners[i]
-		f.without = f.without || l.ForClients() && f.of(l.ID) == nil
 	}
 	return f, err
 }
@@ -36,7 +31,7 @@ func (f *aclFiles) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict
 	if one := f.of(r.Listener); one != nil {
 		return one.Authorize(ctx, r)
 	}
-	return auth.Verdict{NoRules: f.without}, nil
+	return auth.Verdict{NoRules: f.files.Load().without}, nil
 }
 
 // Explain shows the lines of that file.
@@ -49,7 +44,7 @@ func (f *aclFiles) Explain(r *auth.Request) []auth.Step {
 
 // Warnings are those of all files.
 func (f *aclFiles) Warnings() (all []string) {
-	for _, one := range f.all {
+	for _, one := range f.all() {
 		all = append(all, one.Warnings()...)
 	}
 	return all
@@ -59,7 +54,7 @@ func (f *aclFiles) Warnings() (all []string) {
 func (f *aclFiles) Prepare() (apply func(), err error) {
 	var applies []func()
 	var errs []error
-	for _, one := range f.all {
+	for _, one := range f.all() {
 		apply, err := one.Prepare()
 		errs = append(errs, err)
 		if apply != nil {
@@ -78,7 +73,7 @@ func (f *aclFiles) Prepare() (apply func(), err error) {
 
 // Changed reports whether a file has changed and is not being written.
 func (f *aclFiles) Changed() (yes bool) {
-	for _, one := range f.all {
+	for _, one := range f.all() {
 		yes = one.Changed() || yes // check every file
 	}
 	return yes

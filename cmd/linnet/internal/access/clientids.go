@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
@@ -12,18 +11,10 @@ import (
 
 // clientIDs is a hook that rejects client identifiers reserved for the dashboard or, according to client_ids,
 // for other users.
-type clientIDs map[string]string // client_ids by listener
-
-func clientIDsOf(cfg *config.Config) clientIDs {
-	all := clientIDs{}
-	for i := range cfg.Listeners {
-		all[cfg.Listeners[i].ID] = cfg.ClientIDsAt(&cfg.Listeners[i])
-	}
-	return all
-}
+type clientIDs struct{ live *liveConfig }
 
 // addClientIDs adds the hook. It must follow the hooks that set the username.
-func (a *Access) addClientIDs() error { return a.server.AddHook(clientIDsOf(a.config), nil) }
+func (a *Access) addClientIDs() error { return a.server.AddHook(clientIDs{&a.live}, nil) }
 
 // ID names the hook.
 func (clientIDs) ID() string { return "client-ids" }
@@ -44,7 +35,10 @@ func (all clientIDs) denialReason(clientID, username, listener string) string {
 	if strings.HasPrefix(clientID, rest.TryPrefix) {
 		return "client IDs that start with " + rest.TryPrefix + " are reserved for the dashboard"
 	}
-	allowed := all[listener]
+	cfg, allowed := all.live.Load(), ""
+	if l := cfg.Listener(listener); l != nil {
+		allowed = cfg.ClientIDsAt(l)
+	}
 	if allowed == "" {
 		return ""
 	}
@@ -62,4 +56,4 @@ func (all clientIDs) denialReason(clientID, username, listener string) string {
 	return fmt.Sprintf("client_ids requires the client ID %q; change it in the client", text)
 }
 
-var _ mqtt.OnConnect = clientIDs(nil)
+var _ mqtt.OnConnect = clientIDs{}

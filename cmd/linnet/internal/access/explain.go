@@ -31,7 +31,7 @@ func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.Acces
 // explainNow is like explain, but also considers bans and the client's live connection.
 func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 	asked := r.Remote.Addr()
-	if err := completeListener(a.config, r); err != nil {
+	if err := completeListener(a.live.Load(), r); err != nil {
 		return auth.Explanation{}, fmt.Errorf("unknown listener %q", r.Listener)
 	}
 	if cl, ok := a.server.Client(r.ClientID); ok && cl.Username() == r.Username {
@@ -53,7 +53,7 @@ func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
 // request has one, then the access chain.
 func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
 	if r.Action == auth.Connect && r.ClientID != "" {
-		if why := clientIDsOf(a.config).denialReason(r.ClientID, r.Username, r.Listener); why != "" {
+		if why := (clientIDs{&a.live}).denialReason(r.ClientID, r.Username, r.Listener); why != "" {
 			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client ID is not allowed: " + why}, nil
 		}
 	}

@@ -8,31 +8,43 @@ import (
 )
 
 // identities sets the username from the client certificate, as configured for each listener.
-type identities map[string]*tlsid.Hook // by listener
+type identities struct {
+	live  *liveConfig
+	hooks map[identitySettings]*tlsid.Hook
+}
+
+type identitySettings struct {
+	field          string
+	ignoreUsername bool
+}
 
 // identityFields maps the values used in the configuration to fields.
 var identityFields = map[string]tlsid.Field{
 	config.CommonName: tlsid.CommonName, config.SANDNS: tlsid.DNSName, config.SANEmail: tlsid.Email, config.SANURI: tlsid.URI,
 }
 
-// addIdentities adds the hook if a listener needs it. It must precede the hooks that use the username.
+// addIdentities adds the hook if there are users. It must precede the hooks that use the username.
 func (a *Access) addIdentities() error {
-	all := identities{}
-	for i := range a.config.Listeners {
-		l := &a.config.Listeners[i]
-		if l.TLS.Identity == "" {
-			continue
-		}
-		hook, err := tlsid.New(tlsid.Options{Field: identityFields[l.TLS.Identity], IgnoreUsername: l.TLS.IgnoreUsername})
-		if err != nil {
-			return err
-		}
-		all[l.ID] = hook
-	}
-	if len(all) == 0 {
+	if !a.config.DefinesUsers() {
 		return nil
 	}
+	all := identities{&a.live, map[identitySettings]*tlsid.Hook{}}
+	for name, field := range identityFields {
+		for _, ignore := range []bool{false, true} {
+			hook, err := tlsid.New(tlsid.Options{Field: field, IgnoreUsername: ignore})
+			if err != nil {
+				return err
+			}
+			all.hooks[identitySettings{name, ignore}] = hook
+		}
+	}
 	return a.server.AddHook(all, nil)
+}
+
+// hookFor returns nil if the client's listener does not identify users by certificate.
+func (all identities) hookFor(cl *mqtt.Client) *tlsid.Hook {
+	l := all.live.listener(cl.Listener())
+	return all.hooks[identitySettings{l.TLS.Identity, l.TLS.IgnoreUsername}]
 }
 
 // ID names the hook.
@@ -40,7 +52,7 @@ func (identities) ID() string { return "tls-identity" }
 
 // OnConnect names the client by its certificate.
 func (all identities) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	if hook := all[cl.Listener()]; hook != nil {
+	if hook := all.hookFor(cl); hook != nil {
 		return hook.OnConnect(cl, pk)
 	}
 	return nil
@@ -48,47 +60,33 @@ func (all identities) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 
 // OnConnectAuthenticate admits clients with a certificate.
 func (all identities) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
-	if hook := all[cl.Listener()]; hook != nil {
+	if hook := all.hookFor(cl); hook != nil {
 		return hook.OnConnectAuthenticate(cl, pk)
 	}
 	return mqtt.Pass, nil
 }
 
-// ignoreUsers is a hook with the set of listeners that ignore usernames and passwords.
-type ignoreUsers map[string]bool
+// ignoreUsers is a hook for the listeners that ignore usernames and passwords.
+type ignoreUsers struct{ live *liveConfig }
 
-func (a *Access) ignoreUsersListeners() ignoreUsers {
-	all := ignoreUsers{}
-	for i := range a.config.Listeners {
-		if a.config.Listeners[i].IgnoreUsers {
-			all[a.config.Listeners[i].ID] = true
-		}
-	}
-	return all
-}
+func (all ignoreUsers) at(listener string) bool { return all.live.listener(listener).IgnoreUsers }
 
-// addIgnoreUsers adds the hook if a listener needs it. It must precede the hooks that use the username.
-func (a *Access) addIgnoreUsers() error {
-	all := a.ignoreUsersListeners()
-	if len(all) == 0 {
-		return nil
-	}
-	return a.server.AddHook(all, nil)
-}
+// addIgnoreUsers adds the hook. It must precede the hooks that use the username.
+func (a *Access) addIgnoreUsers() error { return a.server.AddHook(ignoreUsers{&a.live}, nil) }
 
 // ID names the hook.
 func (ignoreUsers) ID() string { return "ignore-users" }
 
 // OnConnect removes the credentials.
 func (all ignoreUsers) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	if all[cl.Listener()] {
+	if all.at(cl.Listener()) {
 		pk.Username, pk.UsernameFlag, pk.Password, pk.PasswordFlag = "", false, nil, false
 	}
 	return nil
 }
 
 var (
-	_ mqtt.OnConnect            = ignoreUsers(nil)
-	_ mqtt.OnConnect            = identities(nil)
-	_ mqtt.ConnectAuthenticator = identities(nil)
+	_ mqtt.OnConnect            = ignoreUsers{}
+	_ mqtt.OnConnect            = identities{}
+	_ mqtt.ConnectAuthenticator = identities{}
 )

@@ -11,7 +11,7 @@ import (
 func (a *Access) addLimits() error {
 	o := limitOptions(a.config)
 	o.Bans, o.Logger = a.bans, a.log
-	return a.server.AddHook(new(limits.Hook), o)
+	return a.server.AddHook(&a.limits, o)
 }
 
 // limitOptions are the hook's options for a configuration.

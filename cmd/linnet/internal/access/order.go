@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
@@ -21,8 +22,8 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 	}
 	users, rights := cfg.Asked()
 	o := &auth.Order{AllowRest: cfg.Otherwise == "allow"}
-	if at := a.ignoreUsersListeners(); len(at) > 0 {
-		o.Users = append(o.Users, &ignoreUsersSource{anonymousSource{a.anonymous}, at})
+	if slices.ContainsFunc(a.config.Listeners, func(l config.Listener) bool { return l.IgnoreUsers }) {
+		o.Users = append(o.Users, &ignoreUsersSource{anonymousSource{a.anonymous}, ignoreUsers{&a.live}})
 	}
 	compared := false // a source that compares passwords came before, where EMQX refuses clients without one
 	for _, key := range users {
@@ -56,7 +57,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 // client by its identifier, address or certificate.
 type ignoreUsersSource struct {
 	anonymousSource
-	at ignoreUsers
+	ignored ignoreUsers
 }
 
 // Authenticate admits clients of those listeners by their rule, and passes on others.
@@ -66,7 +67,7 @@ func (s *ignoreUsersSource) Authenticate(_ context.Context, r *auth.Request) (mq
 
 // Recheck makes the same decision as Authenticate.
 func (s *ignoreUsersSource) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
-	if !s.at[r.Listener] {
+	if !s.ignored.at(r.Listener) {
 		return mqtt.Pass, "", nil
 	}
 	return s.anonymousSource.Recheck(r)
@@ -80,7 +81,7 @@ func (s *ignoreUsersSource) CheckUser(_ context.Context, r *auth.Request) (bool,
 
 // Foretell is a dry run of Authenticate.
 func (s *ignoreUsersSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
-	if !s.at[r.Listener] {
+	if !s.ignored.at(r.Listener) {
 		return auth.Step{Rule: "ignore_users", Why: "it is disabled on this listener"}, false
 	}
 	return s.anonymousSource.Foretell(r)

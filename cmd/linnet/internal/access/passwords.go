@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -37,19 +38,37 @@ type pendingCheck struct{ logins int }
 // possibly on a client's goroutine, with users who were removed or whose password changed.
 func openPasswords(cfg *config.Config, remembered *verified.Passwords, lost func(usernames []string), log *slog.Logger) (*passwords, error) {
 	p := &passwords{onRevoked: lost, log: log, verified: map[string]auth.Secret{}, pending: map[string]*pendingCheck{}}
-	files, err := openByListener(cfg, "password_file", cfg.Access.PasswordFile, func(l *config.Listener) string { return l.PasswordFile },
+	err := p.init(cfg, "password_file", cfg.Access.PasswordFile, func(l *config.Listener) string { return l.PasswordFile },
 		func(path string) (*userFile, error) {
 			u := &userFile{path: path}
 			file, err := passwd.Open(path, &passwd.Options{Logger: log, OnReload: func(lost []string) { p.invalidate(u, lost) }})
 			u.file, u.managed = file, adapt.UserFile(path, file)
 			return u, err
 		})
-	if err != nil || len(files.all) == 0 {
+	if err != nil || len(p.all()) == 0 {
 		return nil, err
 	}
-	p.byListener = files
 	p.guard, err = guard.New(guard.Options{Source: p, Account: p.accountOf, Verified: remembered, Logger: log})
 	return p, err
+}
+
+// prepareListeners opens the files of new listeners. apply also forgets the logins to files that are not used anymore,
+// because changes to those go unnoticed.
+func (p *passwords) prepareListeners(cfg *config.Config) (apply func(), err error) {
+	use, err := p.byListener.prepareListeners(cfg)
+	return func() {
+		before := p.all()
+		use()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		for _, u := range before {
+			if !slices.Contains(p.all(), u) {
+				prefix := p.account(u, "")
+				maps.DeleteFunc(p.verified, func(account string, _ auth.Secret) bool { return strings.HasPrefix(account, prefix) })
+				p.generation++
+			}
+		}
+	}, err
 }
 
 // account identifies a user of a file: by username for the general file, by
@@ -72,12 +91,7 @@ func (p *passwords) find(account string) (*userFile, string) {
 	if !own {
 		return p.general, account
 	}
-	for _, u := range p.own {
-		if u.path == path {
-			return u, username
-		}
-	}
-	return nil, username
+	return p.files.Load().byPath[path], username
 }
 
 // Verify hashes the password, as the file does.
@@ -116,7 +130,7 @@ func (p *passwords) Encoded(account string) string {
 // Generation increases when users are removed or their passwords change. New users
 // leave it unchanged, so that the guard still remembers the others.
 func (p *passwords) Generation() uint64 {
-	for _, u := range p.all {
+	for _, u := range p.all() {
 		u.file.Generation() // polls the file, which may call invalidate
 	}
 	p.mu.Lock()
@@ -126,7 +140,7 @@ func (p *passwords) Generation() uint64 {
 
 // has reports whether any file has a user of that name.
 func (p *passwords) has(username string) bool {
-	return slices.ContainsFunc(p.all, func(u *userFile) bool { return u.file.Knows(username) })
+	return slices.ContainsFunc(p.all(), func(u *userFile) bool { return u.file.Knows(username) })
 }
 
 // Name returns the name of the source.
@@ -255,7 +269,7 @@ func (*passwords) Prepare() (apply func(), err error) { return nil, nil }
 
 // reload reads the files now. One that is not valid leaves the old one in effect.
 func (p *passwords) reload() {
-	for _, u := range p.all {
+	for _, u := range p.all() {
 		if err := u.file.Reload(); err != nil {
 			p.log.Error("cannot reload password file, keeping the previous version", "file", u.path, "err", err)
 		}

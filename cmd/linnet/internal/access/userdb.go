@@ -132,8 +132,8 @@ func (s *accounts) Generation() uint64 { return s.files.Generation() }
 // logins, accessRules calls it.
 type userStatus struct {
 	filterRules
-	db           *userdb.DB      // nil without a database
-	certificates map[string]bool // the listeners that authenticate clients by certificate
+	db   *userdb.DB // nil without a database
+	live *liveConfig
 }
 
 // addUserStatus adds the hook if there is a user database.
@@ -142,9 +142,9 @@ func (a *Access) addUserStatus() error {
 		return nil
 	}
 	return a.server.AddHook(&userStatus{
-		filterRules:  a.filterRules(),
-		db:           a.userDB.DB,
-		certificates: config.OfListeners(a.config, func(l *config.Listener) (bool, bool) { return true, l.TLS.Identity != "" }),
+		filterRules: a.filterRules(),
+		db:          a.userDB.DB,
+		live:        &a.live,
 	}, nil)
 }
 
@@ -153,7 +153,7 @@ func (*userStatus) ID() string { return "user-status" }
 
 // OnConnectAuthenticate checks a client that its certificate authenticates.
 func (h *userStatus) OnConnectAuthenticate(cl *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
-	if !h.certificates[cl.Listener()] || auth.RequestOf(cl).Certificate == nil {
+	if h.live.listener(cl.Listener()).TLS.Identity == "" || auth.RequestOf(cl).Certificate == nil {
 		return mqtt.Pass, nil
 	}
 	if err := h.check(cl); err != nil {

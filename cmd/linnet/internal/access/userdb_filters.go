@@ -14,7 +14,7 @@ import (
 // filterRules applies the user database's rules about unsubscribing and about $share, which no other backend has.
 type filterRules struct {
 	users    *userdb.DB
-	prefixes topics.Prefixes
+	prefixes func() topics.Prefixes
 	alone    bool // nothing else can allow what the database leaves undecided
 }
 
@@ -25,7 +25,7 @@ func (a *Access) filterRules() filterRules {
 	if _, rights := cfg.Order.Asked(); !slices.Contains(rights, config.UserDatabase) {
 		return filterRules{}
 	}
-	return filterRules{users: a.userDB.DB, prefixes: a.server.Prefixes(), alone: !others}
+	return filterRules{users: a.userDB.DB, prefixes: a.server.Prefixes, alone: !others}
 }
 
 // decide returns the database's decision on a filter; ok is false if it does not apply or cannot be read.
@@ -33,7 +33,7 @@ func (f filterRules) decide(cl *mqtt.Client, action userdb.Action, filter string
 	if f.users == nil || isDashboardClient(cl) {
 		return d, false
 	}
-	d, err := f.users.Decide(cl, action, (f.prefixes &^ topics.SharePrefix).ParseFilter(filter).Topic)
+	d, err := f.users.Decide(cl, action, (f.prefixes() &^ topics.SharePrefix).ParseFilter(filter).Topic)
 	return d, err == nil
 }
 

@@ -34,7 +34,8 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Set, error) {
 func (set *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	var entries []entry[config.Bridge, bridge.Options]
 	var errs []error
-	for i, b := range next.Bridges {
+	for i := range next.Bridges {
+		b := next.Resolved(&next.Bridges[i])
 		e := entry[config.Bridge, bridge.Options]{name: b.Name, config: b, deps: digestOf(b)} // first, so that the next reload notices a change made from now on
 		if old := set.named(b.Name); old == nil || !reflect.DeepEqual(old.config, b) || old.deps != e.deps || !isWorking(old.hook.Status()) {
 			o, err := set.optionsOf(&b)

@@ -16,6 +16,7 @@ func (set *Set) List() []rest.Bridge {
 	for _, b := range set.running() {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
 		one.Target, one.WaitingMaximum, one.WaitingBytesMaximum = b.config.Target(), q.MaximumMessages, q.MaximumBytes
+		one.Addresses, one.Filters = addressesOf(&b.config), filtersOf(&b.config)
 		list = append(list, one)
 	}
 	return list
@@ -71,7 +72,7 @@ func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			attempt.Error = "the target did not respond in time; check whether a firewall blocks the connection or the target is overloaded"
+			attempt.Error = errNoResponse.Error()
 			return attempt, nil
 		}
 	}

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
@@ -116,7 +118,30 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 }
 
 // Set holds the certificates of all listeners that have any, by listener ID.
-type Set map[string]*Live
+// The zero value is empty.
+type Set struct {
+	mu     sync.Mutex
+	byID   map[string]*Live // replaced, never changed
+	hooked bool             // see AddRevocations
+}
+
+func (s *Set) all() map[string]*Live {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byID
+}
+
+// Put sets the certificates of a listener; nil removes them.
+func (s *Set) Put(listener string, certs *Live) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := map[string]*Live{}
+	maps.Copy(next, s.byID)
+	if next[listener] = certs; certs == nil {
+		delete(next, listener)
+	}
+	s.byID = next
+}
 
 // Clients rechecks the clients that have presented a certificate.
 type Clients interface {
@@ -127,14 +152,14 @@ type Clients interface {
 
 // Prepare loads the certificates again for the next configuration, whether their names
 // changed or not.
-func (s Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (apply func(), err error) {
-	if len(s) == 0 {
+func (s *Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (apply func(), err error) {
+	if len(s.all()) == 0 {
 		return func() {}, nil
 	}
 	loaded := map[*Live]*source{}
 	var errs []error
 	for _, l := range append(slices.Clone(next.Listeners), next.Admin.Listener()) {
-		certs := s[l.ID]
+		certs := s.all()[l.ID]
 		if certs == nil {
 			continue
 		}

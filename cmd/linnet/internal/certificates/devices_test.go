@@ -159,7 +159,7 @@ func TestCRLAlarm(t *testing.T) {
 				alarm, critical bool
 			}{{quiet, false, false}, {2 * day, true, false}, {30 * day, true, true}} {
 				<-time.After(step.wait)
-				alarms, err := Set{"mqtts": live}.Alarms(), CheckCRLs(live.current.Load().Source)
+				alarms, err := (&Set{byID: map[string]*Live{"mqtts": live}}).Alarms(), CheckCRLs(live.current.Load().Source)
 				if (len(alarms) > 0) != step.alarm || (err != nil) != step.alarm || step.alarm && alarms[0].Critical != step.critical {
 					t.Errorf("%s days, step %+v: %+v, %v", days, step, alarms, err)
 				}

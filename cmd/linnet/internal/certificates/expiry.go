@@ -17,10 +17,7 @@ import (
 const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // Watch warns of certificates that expire soon, now and once a day, until stop is called.
-func (s Set) Watch(log *slog.Logger) (stop func()) {
-	if len(s) == 0 {
-		return func() {}
-	}
+func (s *Set) Watch(log *slog.Logger) (stop func()) {
 	done := make(chan struct{})
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -41,8 +38,8 @@ func (s Set) Watch(log *slog.Logger) (stop func()) {
 	}
 }
 
-func (s Set) warn(log *slog.Logger) {
-	for listener, certs := range s {
+func (s *Set) warn(log *slog.Logger) {
+	for listener, certs := range s.all() {
 		for _, end := range certs.current.Load().Expiries() {
 			left := time.Until(end.NotAfter)
 			facts := []any{"listener", listener, "file", end.File, "not_after", end.NotAfter.UTC(), "days", int(left / (24 * time.Hour))}
@@ -60,14 +57,14 @@ var certificateRemaining = prometheus.NewDesc("linnet_certificate_remaining_seco
 	"Seconds until the listener's earliest certificate expiry; negative once it has expired.", []string{"listener"}, nil)
 
 // Describe sends the description.
-func (Set) Describe(c chan<- *prometheus.Desc) {
+func (*Set) Describe(c chan<- *prometheus.Desc) {
 	c <- certificateRemaining
 	c <- crlRemaining
 }
 
 // Collect sends the metrics.
-func (s Set) Collect(c chan<- prometheus.Metric) {
-	for listener, certs := range s {
+func (s *Set) Collect(c chan<- prometheus.Metric) {
+	for listener, certs := range s.all() {
 		certs.collectCRL(c, listener)
 		if end := certs.expiresWithACME(); !end.IsZero() {
 			c <- prometheus.MustNewConstMetric(certificateRemaining, prometheus.GaugeValue, time.Until(end).Seconds(), listener)
@@ -88,16 +85,16 @@ func (c *Live) expires() (first time.Time) {
 
 // Expires returns when the first certificate of a listener expires, the zero time if it
 // has none.
-func (s Set) Expires(listener string) time.Time {
-	if certs := s[listener]; certs != nil {
+func (s *Set) Expires(listener string) time.Time {
+	if certs := s.all()[listener]; certs != nil {
 		return certs.expiresWithACME()
 	}
 	return time.Time{}
 }
 
 // Alarms names the listeners whose certificates or revocation lists expire soon.
-func (s Set) Alarms() (all []rest.Alarm) {
-	for listener, certs := range s {
+func (s *Set) Alarms() (all []rest.Alarm) {
+	for listener, certs := range s.all() {
 		all = append(all, certs.crlAlarms(listener)...)
 		end := certs.expires()
 		left := time.Until(end)
@@ -135,6 +132,6 @@ func EarliestExpiry(cfg *config.Config) (first time.Time) {
 }
 
 // Manage adds the certificates' expiry times to the management API's options.
-func (s Set) Manage(o *rest.Options) { o.Expires = s.Expires }
+func (s *Set) Manage(o *rest.Options) { o.Expires = s.Expires }
 
-var _ prometheus.Collector = Set{}
+var _ prometheus.Collector = (*Set)(nil)

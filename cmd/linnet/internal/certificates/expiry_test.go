@@ -33,7 +33,7 @@ func TestExpiringCertificates(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e := Set{"mqtts": certs}
+		e := &Set{byID: map[string]*Live{"mqtts": certs}}
 		stop := e.Watch(logger)
 		warned := func(want int, text string) {
 			t.Helper()

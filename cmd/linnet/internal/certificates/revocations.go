@@ -2,7 +2,6 @@ package certificates
 
 import (
 	"crypto/tls"
-	"maps"
 	"sync"
 	"time"
 
@@ -14,25 +13,29 @@ import (
 // valid, at a reload and soon after the files have changed.
 type revocations struct {
 	tlsid.Rechecker
-	certs   Set
+	certs   *Set
 	stop    chan struct{}
 	watcher sync.WaitGroup
 }
 
 // AddRevocations adds the hook to a server that has its listeners for clients, if
-// any has TLS.
-func (s Set) AddRevocations(srv *mqtt.Server) error {
-	if len(s) == 0 {
+// any has TLS and it has not been added yet.
+func (s *Set) AddRevocations(srv *mqtt.Server) error {
+	s.mu.Lock()
+	needed := len(s.byID) > 0 && !s.hooked
+	s.hooked = s.hooked || needed
+	s.mu.Unlock()
+	if !needed {
 		return nil
 	}
-	r := &revocations{certs: maps.Clone(s), stop: make(chan struct{})}
+	r := &revocations{certs: s, stop: make(chan struct{})}
 	r.Ask = r.certs.Recheck
 	return srv.AddHook(r, nil)
 }
 
 // Recheck returns an error if a listener would not accept a client with this TLS state now.
-func (s Set) Recheck(listener string, state *tls.ConnectionState) error {
-	if c := s[listener]; c != nil {
+func (s *Set) Recheck(listener string, state *tls.ConnectionState) error {
+	if c := s.all()[listener]; c != nil {
 		return c.current.Load().Recheck(state)
 	}
 	return nil
@@ -58,7 +61,7 @@ func (r *revocations) watch() {
 			return
 		case <-ticker.C:
 		}
-		for _, c := range r.certs {
+		for _, c := range r.certs.all() {
 			c.current.Load().Look()
 		}
 	}

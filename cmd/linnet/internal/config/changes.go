@@ -14,21 +14,23 @@ type Change struct {
 	Live bool
 }
 
-// Changes lists what differs, in the order of the file. Listeners are compared
-// one by one, unless some were added, removed or renamed; other lists as a whole.
+// Changes lists what differs, in the order of the file. Listeners with the same ID are compared key by key; other
+// lists as a whole.
 func Changes(from, to *Config) []Change {
 	var all []Change
+	same, live := sameListeners(from, to), ListenersNeedRestart(from, to) == ""
+	from = from.alignedWith(to)
 	old := map[string]string{}
 	from.keys().walk("", func(path string, k *Key) { old[path] = comparisonKey(k.Value) })
-	same, waits := sameListeners(from, to), needsRestart(from, to)
+	waits := needsRestart(from, to)
 	to.keys().walk("", func(path string, k *Key) {
 		inList := strings.Contains(path, "[")
 		switch {
 		case path == "listeners" && !same:
-			all = append(all, Change{Key: path})
+			all = append(all, Change{path, live})
 		case strings.Count(path, "[") > 1:
 			// reported by the inner list
-		case path == "listeners", inList && (!same || !strings.HasPrefix(path, "listeners[")):
+		case path == "listeners", inList && (!live || !strings.HasPrefix(path, "listeners[")):
 			// reported by its elements, or by the list
 		case old[path] != comparisonKey(k.Value):
 			all = append(all, Change{path, !waits(path, k)})
@@ -37,17 +39,14 @@ func Changes(from, to *Config) []Change {
 	return all
 }
 
-// sameListeners reports whether two configurations have the same listeners, in
-// the same order, however they may differ otherwise.
-func sameListeners(a, b *Config) bool {
-	return slices.EqualFunc(a.Listeners, b.Listeners, func(a, b Listener) bool { return a.ID == b.ID })
-}
-
 // needsRestart returns a function that reports whether a key needs a restart. Certificates need
 // one too if only one of the configurations uses TLS on the port, or ACME for the management API, whose
-// certificate file is announced to local commands at startup.
+// certificate file is announced to local commands at startup. Histories need one if there is no store yet.
 func needsRestart(from, to *Config) func(path string, k *Key) bool {
 	var switched []string
+	if from.Store.Engine == None {
+		switched = append(switched, "history")
+	}
 	if a, b := from.Admin.Listener(), to.Admin.Listener(); a.Secure() != b.Secure() || a.TLS.ACME.Enabled() != b.TLS.ACME.Enabled() {
 		switched = append(switched, "admin.tls.")
 	}
@@ -81,9 +80,10 @@ func comparisonKey(v Value) string {
 // Keep turns c, read from a changed file, into the result of a reload: keys that
 // need a restart keep their values from old.
 func (c *Config) Keep(old *Config) {
-	if !sameListeners(c, old) {
+	if ListenersNeedRestart(old, c) != "" {
 		c.Listeners = slices.Clone(old.Listeners)
 	}
+	old = old.alignedWith(c)
 	waits := needsRestart(old, c)
 	values := map[string]Value{}
 	old.keys().walk("", func(path string, k *Key) { values[path] = k.Value })

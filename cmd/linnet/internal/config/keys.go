@@ -29,8 +29,9 @@ func (c *Config) keys() Keys {
 				"disconnected immediately. Linux only. See docs/backup.md.",
 		},
 		{
-			"listeners", restart, ListOf("listener", &c.Listeners, (*Listener).keys, defaultListeners),
-			"Network endpoints that accept client connections. A list in the file replaces the entire default list.",
+			"listeners", reload, ListOf("listener", &c.Listeners, (*Listener).keys, defaultListeners),
+			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
+				"listeners, which it identifies by id. See docs/configuration.md.",
 		},
 		{"access", restart, Group(c.Access.keys()), "Authentication and authorization."},
 		{"admin", restart, Group(Keys{
@@ -60,7 +61,7 @@ func (c *Config) keys() Keys {
 		{"store", restart, Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
 		{"backups", restart, Group(c.Backups.keys()), "Backups of the running broker, and their schedule. See docs/backup.md."},
 		{
-			"history", restart, ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil }),
+			"history", reload, ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil }),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
 		},
 		{"delayed", restart, Group(c.Delayed.keys()), "Delayed messages, which the broker publishes at a later time. See docs/history.md."},

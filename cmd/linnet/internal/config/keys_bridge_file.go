@@ -2,12 +2,15 @@ package config
 
 import (
 	"math"
+	"path/filepath"
+	"strings"
 	"time"
 )
 
 // BridgeFile is a directory that a bridge writes files in.
 type BridgeFile struct {
 	Directory     string
+	Subdirectory  string // of BridgeFilesDir; replaces Directory
 	Name, Payload string // templates
 
 	MaximumSize  int64
@@ -19,6 +22,10 @@ type BridgeFile struct {
 func (f *BridgeFile) keys() Keys {
 	return Keys{
 		{"directory", reload, File(&f.Directory, ""), "Directory for the output files. It is created if missing."},
+		{
+			"subdirectory", reload, Checked(&f.Subdirectory, "", "at most 64 letters, digits, underscores and hyphens", validSubdirectory),
+			"Name of a directory under " + BridgeFilesDir + " in the data directory, used instead of directory. The dashboard and the API accept only this setting.",
+		},
 		{
 			"name", reload, AnyText(&f.Name, "", "a string such as ${topic[1]}"),
 			"File name prefix, which is followed by a timestamp. Placeholder values cannot select another directory. Default: the bridge name.",
@@ -35,8 +42,11 @@ func (f *BridgeFile) keys() Keys {
 }
 
 func (f *BridgeFile) validate(v *validation, path string) {
-	if f.Directory == "" {
-		v.add(path+".directory", "a directory is required, for example /var/lib/linnet/history")
+	if f.Directory != "" && f.Subdirectory != "" {
+		v.add(path+".subdirectory", "set either directory or subdirectory, not both")
+	}
+	if f.Directory == "" && f.Subdirectory == "" {
+		v.add(path+".directory", "a directory is required, for example /var/lib/linnet/history; or set subdirectory")
 	}
 }
 
@@ -48,4 +58,23 @@ func (f *BridgeFile) forRule(t *RuleTarget, suffix string) (topic string) {
 		f.Payload = "${payload}"
 	}
 	return t.Topic
+}
+
+// BridgeFilesDir is the directory in the data directory that file.subdirectory refers to.
+const BridgeFilesDir = "bridge-files"
+
+func validSubdirectory(name string) error {
+	if strings.Contains(name, ".") {
+		return errNotAllowed
+	}
+	return ValidBridgeName(name)
+}
+
+// Resolved returns a copy of a bridge in which file.subdirectory has been turned into file.directory.
+func (c *Config) Resolved(b *Bridge) Bridge {
+	resolved := *b
+	if f := &resolved.File; f.Subdirectory != "" {
+		f.Directory = filepath.Join(c.DataDir, BridgeFilesDir, f.Subdirectory)
+	}
+	return resolved
 }

@@ -19,17 +19,17 @@ type MessageHistory struct {
 func (h *MessageHistory) keys() Keys {
 	return Keys{
 		{
-			"name", restart, Checked(&h.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
+			"name", reload, Checked(&h.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
 			"Name used in the store, logs and metrics. A renamed history starts empty.",
 		},
 		{
-			"filters", restart, Words(&h.Filters, "topic filters such as sensors/#, without $share", validPlainFilter),
+			"filters", reload, Words(&h.Filters, "topic filters such as sensors/#, without $share", validPlainFilter),
 			"Topic filters that select the messages to store. A message is stored only by the first entry that matches.",
 		},
-		{"keep", restart, Group(Keys{
-			{"age", restart, or(Duration(&h.Age, 0, time.Second, 36500*day, time.Second), &h.Age, "none").defaulting("none"), "Maximum age of a message."},
-			{"bytes", restart, Size(&h.Bytes, 1<<30, 64<<10, 1<<50), "Maximum total size, before compression by the store. The oldest messages are deleted first."},
-			{"messages", restart, or(Number(&h.Messages, 0, 1, math.MaxInt32), &h.Messages, "none").defaulting("none"), "Maximum number of messages per topic."},
+		{"keep", reload, Group(Keys{
+			{"age", reload, or(Duration(&h.Age, 0, time.Second, 36500*day, time.Second), &h.Age, "none").defaulting("none"), "Maximum age of a message."},
+			{"bytes", reload, Size(&h.Bytes, 1<<30, 64<<10, 1<<50), "Maximum total size, before compression by the store. The oldest messages are deleted first."},
+			{"messages", reload, or(Number(&h.Messages, 0, 1, math.MaxInt32), &h.Messages, "none").defaulting("none"), "Maximum number of messages per topic."},
 		}), "Retention limits. All of them apply."},
 	}
 }

@@ -248,7 +248,7 @@ func (c *Config) BridgeForRule(r *Rule, number int) (b *Bridge, topic string) {
 	if found == nil {
 		return nil, ""
 	}
-	own, suffix := *found, r.suffix(number)
+	own, suffix := c.Resolved(found), r.suffix(number)
 	own.Name += suffix
 	for _, k := range own.given() {
 		topic = k.settings.forRule(&r.To[number], suffix)

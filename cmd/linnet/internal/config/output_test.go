@@ -191,8 +191,16 @@ func TestChanges(t *testing.T) {
 			[]string{"listeners[0].protocol", "listeners[0].tls.cert_file", "listeners[0].tls.key_file", "listeners[0].tls.certificates"},
 		},
 		{"other certificates", "admin: {tls: {cert_file: c, key_file: k}}", "admin: {tls: {cert_file: d, key_file: k}}", []string{"admin.tls.cert_file"}, nil},
-		{"listeners that go", "", "listeners: [{id: mqtt, anonymous: nobody}]", nil, []string{"listeners"}},
-		{"listeners that change places", "listeners: [{id: a}, {id: b, anonymous: everybody}]", "listeners: [{id: b, anonymous: everybody}, {id: a}]", nil, []string{"listeners"}},
+		{"a listener is removed", "", "listeners: [{id: mqtt, anonymous: nobody}]", []string{"listeners", "listeners[0].anonymous"}, nil},
+		{"a listener is added in front", "listeners: [{id: a}]", "listeners: [{id: b, address: ':1'}, {id: a, maximum_qos: 1}]", []string{"listeners"}, []string{"listeners[1].maximum_qos"}},
+		{"listeners change places", "listeners: [{id: a}, {id: b, address: ':1'}]", "listeners: [{id: b, address: ':1'}, {id: a}]", []string{"listeners"}, nil},
+		{"default IDs shift", "listeners: [{address: ':1'}, {address: ':2'}]", "listeners: [{address: ':2'}]", nil, []string{"listeners"}},
+		{"the first ACL file", "listeners: [{id: a}]", "listeners: [{id: a}, {id: b, address: ':1', acl_file: f}]", nil, []string{"listeners"}},
+		{"the last password file", "listeners: [{id: a}, {id: b, address: ':1', password_file: f}]", "listeners: [{id: a}]", nil, []string{"listeners"}},
+		{"a listener and new access settings", "listeners: [{id: a}]", "listeners: [{id: a}, {id: b, address: ':1'}]\naccess: {acl_file: f}", nil, []string{"listeners", "access.acl_file"}},
+		{"the port of the API", "admin: {address: ':1'}\nlisteners: [{id: a}, {protocol: ws, address: ':1'}]", "admin: {address: ':1'}\nlisteners: [{id: a}]", nil, []string{"listeners"}},
+		{"a history", "", "history: [{name: a, filters: [a]}]", []string{"history"}, nil},
+		{"a history and its store", "store: {engine: none}", "history: [{name: a, filters: [a]}]", nil, []string{"store.engine", "history"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

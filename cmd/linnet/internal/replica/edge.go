@@ -119,9 +119,10 @@ func (e *Edge) Is(cfg *config.Config) bool { return reflect.DeepEqual(e.conf, cf
 
 // Serving is an edge node's listeners while they accept clients.
 type Serving struct {
-	edge    *Edge
-	binding *binding
-	api     *followerAPI
+	edge         *Edge
+	binding      *binding
+	api          *followerAPI
+	stopWatching context.CancelFunc // ends watchExpiry
 }
 
 // Accept binds the listeners. The caller must close the result.
@@ -132,14 +133,31 @@ func (e *Edge) Accept(o *Listeners) (*Serving, error) {
 		api.close()
 		return nil, err
 	}
+	s := &Serving{edge: e, binding: b, api: api}
+	s.report(o)
+	return s, nil
+}
+
+// Update adds and removes listeners to match o. The others are not affected.
+func (s *Serving) Update(o *Listeners) error {
+	err := s.binding.update(o)
+	s.stopWatching()
+	s.report(o)
+	return err
+}
+
+// report includes the listeners and their certificates in the node's status.
+func (s *Serving) report(o *Listeners) {
+	e, b := s.edge, s.binding
 	summaries := listenerSummaries(o.Config)
 	maps.DeleteFunc(summaries, func(id, _ string) bool { // a default listener may have been skipped
 		return !slices.ContainsFunc(b.open, func(l mqtt.Listener) bool { return l.ID() == id })
 	})
 	e.listeners.Store(&summaries)
 	e.links.forgetRefusal()
-	e.wg.Go(func() { e.watchExpiry(b.ctx, o.Config) })
-	return &Serving{e, b, api}, nil
+	ctx, cancel := context.WithCancel(b.ctx)
+	s.stopWatching = cancel
+	e.wg.Go(func() { e.watchExpiry(ctx, o.Config) })
 }
 
 // StopAccepting closes the listeners, and tells the cluster that the node is leaving.

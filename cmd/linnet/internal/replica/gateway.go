@@ -27,10 +27,11 @@ type gateway struct {
 	// supportsLinks reports whether the leader's release accepts links. If not, MQTT clients are relayed too.
 	supportsLinks func() bool
 
-	load   loadMeter
-	log    atomic.Pointer[slog.Logger] // the logger of the current instance
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // the goroutines that accept and relay clients
+	lifetimes lifetimes
+	load      loadMeter
+	log       atomic.Pointer[slog.Logger] // the logger of the current instance
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup // the goroutines that accept and relay clients
 }
 
 // leaderFinder is a data node or an edge node.
@@ -84,6 +85,8 @@ func terminates(cfg *config.Config, l *config.Listener) bool {
 // binding is a set of bound listeners.
 type binding struct {
 	gateway *gateway
+	api     *followerAPI
+	linked  bool // see bind
 	open    []mqtt.Listener
 	quic    []string       // the IDs of the QUIC listeners
 	udp     sync.WaitGroup // those listeners keep their addresses while they have clients
@@ -93,7 +96,7 @@ type binding struct {
 
 // bind starts accepting on all listeners. Unless linked is set, all connections are relayed.
 func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, error) {
-	b, cfg := &binding{gateway: g}, o.Config
+	b, cfg := &binding{gateway: g, api: api, linked: linked}, o.Config
 	b.ctx, b.cancel = context.WithCancel(g.relay.ctx)
 	var all []*config.Listener
 	for i := range cfg.Listeners {
@@ -103,19 +106,26 @@ func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, e
 		all = append(all, new(cfg.Admin.Listener()))
 	}
 	for _, wanted := range all {
-		err := b.add(o, wanted, api, linked && terminates(cfg, wanted))
-		if errors.Is(err, syscall.EADDRINUSE) && cfg.IsOptional(wanted) {
-			o.Log.Warn("skipping a default listener: its address is in use", "listener", wanted.ID, "address", wanted.Address)
-		} else if err != nil {
+		if err := b.add(o, wanted); err != nil {
 			b.close()
 			return nil, err
 		}
 	}
+	g.disconnectRemoved(o)
 	return b, nil
 }
 
-// add binds and serves one listener.
-func (b *binding) add(o *Listeners, wanted *config.Listener, api *followerAPI, terminate bool) (err error) {
+// add binds and serves one listener, unless it is a default one whose address is in use.
+func (b *binding) add(o *Listeners, wanted *config.Listener) error {
+	err := b.listen(o, wanted, b.api, b.linked && terminates(o.Config, wanted))
+	if errors.Is(err, syscall.EADDRINUSE) && o.Config.IsOptional(wanted) {
+		o.Log.Warn("skipping a default listener: its address is in use", "listener", wanted.ID, "address", wanted.Address)
+		return nil
+	}
+	return err
+}
+
+func (b *binding) listen(o *Listeners, wanted *config.Listener, api *followerAPI, terminate bool) (err error) {
 	g := b.gateway
 	var l mqtt.Listener
 	if terminate {
@@ -136,14 +146,21 @@ func (b *binding) add(o *Listeners, wanted *config.Listener, api *followerAPI, t
 		return err
 	}
 	b.open = append(b.open, l)
-	ctx, group := g.relay.ctx, &g.wg
+	ctx, group := g.lifetimes.of(g.relay.ctx, wanted.ID), &g.wg
 	serve := func(client net.Conn) error { return g.links.carry(ctx, wanted.ID, client) }
 	switch {
 	case wanted.ID == config.AdminID:
 		serve = api.handle
 		api.announce(l.Address())
 	case !terminate:
-		serve = func(client net.Conn) error { return g.relay.forward(wanted.ID, client) }
+		serve = func(client net.Conn) error {
+			defer context.AfterFunc(ctx, func() {
+				if g.relay.ctx.Err() == nil { // otherwise the relay tells the leader that the node is leaving
+					client.Close()
+				}
+			})()
+			return g.relay.forward(wanted.ID, client)
+		}
 	case wanted.Protocol == config.QUIC:
 		ctx, group, b.quic = b.ctx, &b.udp, append(b.quic, wanted.ID)
 	}
@@ -190,37 +207,61 @@ func (b *binding) close() {
 	}
 }
 
+// Accepting is a follower's listeners while they accept clients.
+type Accepting struct {
+	api  *followerAPI
+	done chan struct{}
+	wg   sync.WaitGroup
+
+	mu      sync.Mutex
+	wanted  *Listeners
+	binding *binding // nil after a failure
+}
+
 // accept binds the listeners, and binds them again whenever it changes whether the leader supports links.
-func (g *gateway) accept(o *Listeners, api *followerAPI) (shut func(), err error) {
-	linked := g.supportsLinks()
-	b, err := g.bind(o, api, linked)
+func (g *gateway) accept(o *Listeners, api *followerAPI) (*Accepting, error) {
+	b, err := g.bind(o, api, g.supportsLinks())
 	if err != nil {
 		api.close()
 		return nil, err
 	}
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
+	a := &Accepting{api: api, done: make(chan struct{}), wanted: o, binding: b}
+	a.wg.Go(func() {
 		for {
 			_, changed := g.relay.leader()
-			if now := g.supportsLinks(); now != linked || b == nil {
-				b, linked = g.rebind(b, o, api, now), now
+			a.mu.Lock()
+			if linked := g.supportsLinks(); a.binding == nil || linked != a.binding.linked {
+				a.binding = g.rebind(a.binding, a.wanted, api, linked)
 			}
+			a.mu.Unlock()
 			select {
 			case <-changed:
 			case <-time.After(time.Second / 4):
-			case <-done:
+			case <-a.done:
 				return
 			}
 		}
 	})
-	return func() {
-		close(done)
-		wg.Wait()
-		if api.close(); b != nil {
-			b.close()
-		}
-	}, nil
+	return a, nil
+}
+
+// Update adds and removes listeners to match o. The others are not affected.
+func (a *Accepting) Update(o *Listeners) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.wanted = o; a.binding == nil {
+		return nil
+	}
+	return a.binding.update(o)
+}
+
+// Close stops accepting. Clients that have already connected stay, unless they use QUIC.
+func (a *Accepting) Close() {
+	close(a.done)
+	a.wg.Wait()
+	if a.api.close(); a.binding != nil {
+		a.binding.close()
+	}
 }
 
 // rebind replaces a binding, which is nil after a failure. It returns nil if that fails.

@@ -11,7 +11,8 @@
 // the leader's listener with that ID treats the connection like a direct one. The management API is relayed too, but
 // without a leader the node answers health and cluster requests itself (follower_api.go).
 //
-// files*.go replicate bans, keys and users. state.go, load.go, health.go and metrics.go report the cluster's status.
+// files*.go replicate bans, keys and users, and lists.go the rules, bridges and histories.
+// state.go, load.go, health.go and metrics.go report the cluster's status.
 // shed.go moves clients away from a busy leader.
 package replica
 
@@ -125,9 +126,8 @@ func (m *Replica) Leave() error {
 	return err
 }
 
-// Accept takes the listeners' clients to the leader until shut is called. Clients that have already connected stay,
-// unless they use QUIC.
-func (m *Replica) Accept(o *Listeners) (shut func(), err error) {
+// Accept takes the listeners' clients to the leader until the result is closed.
+func (m *Replica) Accept(o *Listeners) (*Accepting, error) {
 	tick := time.NewTicker(firstPollTime / 50)
 	defer tick.Stop()
 	for began := time.Now(); !m.HasPolled() && time.Since(began) < firstPollTime; {

@@ -184,6 +184,20 @@ func (d *Endpoints) Keep(bound []mqtt.Listener) {
 	}
 }
 
+// Discard closes the endpoint of a listener that could not be bound. It does nothing on a nil receiver.
+func (d *Endpoints) Discard(id string) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	at := d.open[id]
+	d.open[id] = nil
+	d.mu.Unlock()
+	if at != nil {
+		_ = at.Close()
+	}
+}
+
 // Accept returns the next client.
 func (at *endpoint) Accept() (net.Conn, error) {
 	select {

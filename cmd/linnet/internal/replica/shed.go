@@ -34,13 +34,14 @@ const (
 var errShed = fmt.Errorf("%w: the leader is moving its clients to other nodes: %w", mqtt.ErrInterrupted, packets.ErrServerBusy)
 
 // Shed applies cluster.shed_clients while this node leads, until stop is called. m may be nil.
-func (m *Replica) Shed(cfg *config.Config, server *mqtt.Server, log *slog.Logger) (stop func()) {
+func (m *Replica) Shed(current func() *config.Config, server *mqtt.Server, log *slog.Logger) (stop func()) {
+	cfg := current()
 	if m == nil || cfg.Cluster.Shed != config.ShedBusy && cfg.Cluster.Shed != config.ShedAlways {
 		return func() {}
 	}
 	s := &shedder{
 		always: cfg.Cluster.Shed == config.ShedAlways, status: m.Status, shedding: &m.shedding, log: log,
-		clients: func() []sheddable { return directClients(cfg, server) },
+		clients: func() []sheddable { return directClients(current(), server) },
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,17 +28,19 @@ import (
 // broker is a server with all of its attached components, which a reload may update.
 type broker struct {
 	*mqtt.Server
-	backups *backups.Manager
-	log     *slog.Logger
-	config  *config.Config // the initial configuration
+	backups   *backups.Manager
+	log       *slog.Logger
+	config    *config.Config                // the initial configuration
+	listening atomic.Pointer[config.Config] // has the current listeners
 	environment
 	access    *access.Access
 	adminAuth *adminauth.Auth
-	certs     certificates.Set
+	certs     *certificates.Set
 	shared    sharedAPI
 
-	members    *members.Set // nil without members
-	handshakes handshakes
+	members       *members.Set // nil without members
+	handshakes    handshakes
+	unusedSockets bool // see closeUnusedSockets; guarded by reloader.mu
 
 	payloads payload.Decoder // shared by rules, bridges and the management API
 	births   *bridges.Births
@@ -77,7 +80,7 @@ func newBrokerIn(at environment, cfg *config.Config, log *slog.Logger, store mqt
 		Server: mqtt.New(opts),
 		log:    log,
 		config: cfg, environment: at,
-		certs: certificates.Set{}, members: others,
+		certs: new(certificates.Set), members: others,
 	}
 	b.watches = watches{server: b.Server, log: log}
 	b.watches.follow(cfg.Metrics.Topics)
@@ -125,8 +128,11 @@ func (b *broker) build() error {
 	if b.sources, err = bridges.AddSources(b.Server, b.activeConfig(b.config), b.log); err != nil {
 		return err
 	}
-	if err := b.addListeners(); err != nil {
-		return err
+	b.listening.Store(b.config)
+	for i := range b.config.Listeners {
+		if err := b.addListener(b.config, &b.config.Listeners[i]); err != nil {
+			return err
+		}
 	}
 	return b.certs.AddRevocations(b.Server)
 }
@@ -137,28 +143,26 @@ func (b *broker) preparePayloads(next *config.Config) (apply func(), err error) 
 	return func() { b.payloads.Choose(choices) }, err
 }
 
-func (b *broker) addListeners() error {
-	for i := range b.config.Listeners {
-		wanted := &b.config.Listeners[i]
-		l, err := b.newListener(wanted)
-		if err == nil {
-			err = b.AddListener(l)
-		}
-		if cause := errors.Unwrap(err); cause != nil && strings.HasPrefix(cause.Error(), "listener "+wanted.ID+": ") {
-			err = cause // name the listener only once
-		}
-		if errors.Is(err, syscall.EADDRINUSE) && b.config.IsOptional(wanted) {
-			b.log.Warn("websocket listener disabled because its address is in use; choose another with --wsport", "address", wanted.Address, "err", err)
-			continue
-		}
-		if errors.Is(err, syscall.EADDRINUSE) {
-			return b.addressInUse(wanted, err)
-		}
-		if err != nil {
-			return err
-		}
-		b.handshakes.register(wanted, l)
+// addListener binds one listener of cfg.
+func (b *broker) addListener(cfg *config.Config, wanted *config.Listener) error {
+	l, err := b.newListener(wanted)
+	if err == nil {
+		err = b.AddListener(l)
 	}
+	if cause := errors.Unwrap(err); cause != nil && strings.HasPrefix(cause.Error(), "listener "+wanted.ID+": ") {
+		err = cause // name the listener only once
+	}
+	if errors.Is(err, syscall.EADDRINUSE) && cfg.IsOptional(wanted) {
+		b.log.Warn("websocket listener disabled because its address is in use; choose another with --wsport", "address", wanted.Address, "err", err)
+		return nil
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return b.addressInUse(wanted, err)
+	}
+	if err != nil {
+		return err
+	}
+	b.handshakes.register(wanted, l)
 	return nil
 }
 
@@ -215,7 +219,7 @@ func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.certs[l.ID] = certs
+	b.certs.Put(l.ID, certs)
 	c.TLSConfig = certs.Config()
 	return c, nil
 }

@@ -80,10 +80,11 @@ func (p *process) openStandalone(cfg *config.Config, log *slog.Logger) (mqtt.Sto
 }
 
 // openReplicated waits until this node leads, opens the cluster's store and fills in the cluster fields of
-// at. If the instance ends first, it returns no store, and the next restart request or nil to exit.
-func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *slog.Logger, at *environment) (mqtt.Store, *restartRequest, error) {
+// in.env. If the instance ends first, it returns no store, and the next restart request or nil to exit.
+func (in *instance) openReplicated(ctx context.Context) (mqtt.Store, *restartRequest, error) {
+	p, log, at := in.process, in.log.Logger, &in.env
 	for {
-		lead, next, err := p.follow(ctx, cfg, log)
+		lead, next, err := in.follow(ctx)
 		if errors.Is(err, syscall.ENOSPC) {
 			if !p.awaitDiskSpace(ctx, err, log) {
 				return nil, nil, nil
@@ -93,6 +94,8 @@ func (p *process) openReplicated(ctx context.Context, cfg *config.Config, log *s
 		if lead == nil {
 			return nil, next, err
 		}
+		in.config = in.lists.Begin(lead, in.config)
+		cfg := in.config
 		files := p.replica.Files(cfg, log)
 		if err := files.Begin(lead); err != nil {
 			return nil, nil, err
@@ -145,11 +148,13 @@ func couldLead(cfg *config.Config, isNew bool) error {
 
 // follow takes clients to the leader until this node leads. If the instance ends first, it returns the next
 // restart request, or nil to exit.
-func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logger) (lead *cluster.Term, next *restartRequest, err error) {
+func (in *instance) follow(ctx context.Context) (lead *cluster.Term, next *restartRequest, err error) {
+	p, cfg, log := in.process, in.config, in.log.Logger
 	m, err := p.join(ctx, cfg, log)
 	if err != nil {
 		return nil, nil, err
 	}
+	in.lists = m.Lists(cfg, checkLists, log)
 	if p.served != nil && m.Status().Serves { // a restart of the leader: new clients wait in the backlog
 		if lead, err := m.Lead(canceled(ctx)); err == nil {
 			return lead, nil, nil
@@ -167,12 +172,13 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 		leads <- result{term, err}
 	}()
 	defer p.followACME(cfg, m.DialACME, log)()
-	shut, err := m.Accept(gatewayListeners(cfg, p.sockets, &p.acme, log))
+	accepting, err := m.Accept(gatewayListeners(cfg, p.sockets, &p.acme, log))
 	if err != nil {
 		return nil, nil, err
 	}
-	defer shut()
-	defer m.Files(cfg, log).Follow(cfg, CheckFiles)()
+	defer accepting.Close()
+	stopFiles := m.Files(cfg, log).Follow(cfg, CheckFiles)
+	defer func() { stopFiles() }()
 	if p.served == nil && m.Unfit() != "" {
 		if err := couldLead(cfg, m.IsBlank()); err != nil {
 			return nil, nil, fmt.Errorf("this node would be unable to serve clients as the leader: %w", err)
@@ -189,23 +195,36 @@ func (p *process) follow(ctx context.Context, cfg *config.Config, log *slog.Logg
 	p.notifyReady(log)
 	defer p.watchLeader(cfg, m, log)()
 	service := notifyFollowing(p.systemd, func() { m.Status() }, log)
-	select {
-	case r := <-leads:
-		return r.term, nil, r.err
-	case s := <-p.signals:
-		log.Info("shutting down", "signal", s.String())
-	case o := <-p.restarts:
-		next = &o
-	case <-p.reloads:
-		next = p.reloadRequest(cfg, log)
-	case <-ctx.Done():
+	poll := time.NewTicker(listPollInterval)
+	defer poll.Stop()
+	for exit := false; next == nil && !exit; {
+		if cfg != in.config {
+			stopFiles()
+			cfg = in.config
+			stopFiles = m.Files(cfg, log).Follow(cfg, CheckFiles)
+		}
+		select {
+		case r := <-leads:
+			return r.term, nil, r.err
+		case <-poll.C:
+			in.config = in.lists.Poll(in.config)
+		case s := <-p.signals:
+			log.Info("shutting down", "signal", s.String())
+			exit = true
+		case o := <-p.restarts:
+			next = &o
+		case <-p.reloads:
+			next = in.handleGatewayReload(service, accepting.Update)
+		case <-ctx.Done():
+			exit = true
+		}
 	}
 	if next == nil {
 		service.end()
 	} else {
 		service.pause()
 	}
-	p.served = cfg
+	p.served = in.config
 	return nil, next, nil
 }
 
@@ -216,12 +235,5 @@ func canceled(parent context.Context) context.Context {
 	return ctx
 }
 
-// reloadRequest restarts a node that does not lead with its new configuration, or with cfg if that cannot be read.
-func (p *process) reloadRequest(cfg *config.Config, log *slog.Logger) *restartRequest {
-	read, err := p.load()
-	if err != nil {
-		log.Error("cannot reload configuration", "err", err)
-		read = cfg
-	}
-	return &restartRequest{config: read, cause: restart}
-}
+// listPollInterval is how often a follower looks for replicated rules, bridges and histories.
+const listPollInterval = 250 * time.Millisecond

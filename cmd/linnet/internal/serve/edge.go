@@ -41,19 +41,24 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 	}
 	in.notifyReady(log)
 	service := notifyFollowing(in.systemd, func() { serving.Clients() }, log)
-	in.served = cfg
-	select {
-	case <-in.reloads:
-		service.pause()
-		return in.reloadRequest(cfg, log), true, nil
-	case s := <-in.signals:
-		log.Info("shutting down; disconnecting clients gradually", "signal", s.String(), "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
-	case <-ctx.Done():
-		log.Info("shutting down; disconnecting clients gradually", "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
+	for {
+		in.served = in.config
+		select {
+		case <-in.reloads:
+			if next := in.handleGatewayReload(service, serving.Update); next != nil {
+				service.pause()
+				return next, true, nil
+			}
+			continue
+		case s := <-in.signals:
+			log.Info("shutting down; disconnecting clients gradually", "signal", s.String(), "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
+		case <-ctx.Done():
+			log.Info("shutting down; disconnecting clients gradually", "clients", serving.Clients(), "timeout", cfg.ShutdownTimeout.String())
+		}
+		service.end()
+		in.drain(serving, cfg.ShutdownTimeout, log)
+		return nil, true, nil
 	}
-	service.end()
-	in.drain(serving, cfg.ShutdownTimeout, log)
-	return nil, true, nil
 }
 
 // joinAsEdge starts the edge node, unless it is already running with these settings.

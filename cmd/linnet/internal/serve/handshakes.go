@@ -2,7 +2,9 @@ package serve
 
 import (
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -15,7 +17,9 @@ import (
 
 // handshakes holds the TLS session ticket keys and handshake metrics of the listeners.
 type handshakes struct {
-	tickets   *tlsconf.Tickets // nil until a listener needs them
+	tickets *tlsconf.Tickets // nil until a listener needs them
+
+	mu        sync.Mutex
 	listeners map[string]handshaker
 }
 
@@ -35,16 +39,24 @@ func (h *handshakes) ticketsOf(cfg *config.Config, l *config.Listener, log *slog
 	return h.tickets
 }
 
-// register includes a listener in the metrics. It is called before the broker serves.
+// register includes a listener in the metrics.
 func (h *handshakes) register(wanted *config.Listener, l mqtt.Listener) {
 	counts, ok := l.(handshaker)
 	if !ok || !wanted.Secure() {
 		return
 	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if h.listeners == nil {
 		h.listeners = map[string]handshaker{}
 	}
 	h.listeners[wanted.ID] = counts
+}
+
+func (h *handshakes) unregister(id string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.listeners, id)
 }
 
 var (
@@ -62,7 +74,10 @@ func (*handshakes) Describe(c chan<- *prometheus.Desc) {
 
 // Collect sends the metrics.
 func (h *handshakes) Collect(c chan<- prometheus.Metric) {
-	for id, l := range h.listeners {
+	h.mu.Lock()
+	all := maps.Clone(h.listeners)
+	h.mu.Unlock()
+	for id, l := range all {
 		s := l.Handshakes()
 		c <- prometheus.MustNewConstMetric(handshakesDone, prometheus.CounterValue, float64(s.Full), id, "full")
 		c <- prometheus.MustNewConstMetric(handshakesDone, prometheus.CounterValue, float64(s.Resumed), id, "resumed")

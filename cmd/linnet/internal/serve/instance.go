@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/stores"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
@@ -25,7 +26,8 @@ var errSecondSignal = errors.New("shutdown aborted by a second signal; connectio
 // instance is one run of the broker, from startup until shutdown or restart.
 type instance struct {
 	*process
-	config   *config.Config // the initial configuration
+	config   *config.Config // the initial configuration, or the current one while the node does not lead
+	lists    *replica.Lists // nil unless this is a data node of a cluster
 	log      *logs
 	env      environment
 	broker   *broker
@@ -119,7 +121,7 @@ func (in *instance) openDataDir() error {
 // leads; if the instance ends first, it returns no store and the next restart request.
 func (in *instance) openStore(ctx context.Context) (store mqtt.Store, next *restartRequest, err error) {
 	if in.config.Cluster.Address != "" {
-		return in.openReplicated(ctx, in.config, in.log.Logger, &in.env)
+		return in.openReplicated(ctx)
 	}
 	store, err = in.openStandalone(in.config, in.log.Logger)
 	return store, nil, err
@@ -138,7 +140,7 @@ func (in *instance) openBroker(store mqtt.Store) (err error) {
 	in.stopOnClose(in.broker.access.Close)
 	in.onClose(in.broker.tracing.close)
 	in.reload = newReloader(in.config, in.broker, in.log, in.load)
-	in.reload.process = in.process
+	in.reload.process, in.reload.lists = in.process, in.lists
 	if err := in.openAdminAuth(); err != nil {
 		return errors.Join(err, in.broker.Close(), stores.Close(store))
 	}
@@ -186,7 +188,7 @@ func (in *instance) announceReady(why cause) *service {
 	in.stopOnClose(in.broker.certs.Watch(in.log.Logger))
 	in.stopOnClose(in.acme.Lead(in.env.files.ReplicateACME))
 	in.stopOnClose(in.replica.Watch(in.log.Logger))
-	in.stopOnClose(in.replica.Shed(in.config, in.broker.Server, in.log.Logger))
+	in.stopOnClose(in.replica.Shed(in.reload.config, in.broker.Server, in.log.Logger))
 	in.stopOnClose(in.alarms.Watch(in.broker.publishAlarms))
 	return notifyStart(in.systemd, in.broker.Server, in.log.Logger)
 }

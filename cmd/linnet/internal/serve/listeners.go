@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/certificates"
@@ -76,11 +75,11 @@ func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, manager *a
 // AcceptStream implements replica.Broker. The other node's configuration may differ, so the client must also satisfy
 // the TLS settings of this node's listener.
 func (b *broker) AcceptStream(listener string, conn net.Conn) error {
-	i := slices.IndexFunc(b.config.Listeners, func(l config.Listener) bool { return l.ID == listener && l.ForClients() })
-	if i < 0 {
+	l := b.listening.Load().Listener(listener)
+	if l == nil || !l.ForClients() {
 		return errors.New("the leader has no listener with this ID; use the same listener IDs on all nodes")
 	}
-	if b.config.Listeners[i].Secure() {
+	if l.Secure() {
 		state := clientcert.State(conn)
 		if state == nil {
 			return errors.New("the leader's listener with this ID uses TLS; use the same protocol on all nodes")

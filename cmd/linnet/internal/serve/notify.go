@@ -66,11 +66,13 @@ func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
 // notifyFollowing is like notifyStart for a node of a cluster that does not lead. probe takes the node's locks.
 func notifyFollowing(n *notifier, probe func(), log *slog.Logger) *service {
 	s := &service{n, log}
-	s.check(s.ready("proxying clients to the leader"))
+	s.check(s.ready(followingStatus))
 	s.close()
 	s.watch(func(context.Context) error { probe(); return nil })
 	return s
 }
+
+const followingStatus = "proxying clients to the leader"
 
 // aroundReload reports a reload to systemd; the reload logs its own errors.
 func (s *service) aroundReload(reload func() error) {

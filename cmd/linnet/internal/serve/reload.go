@@ -18,6 +18,8 @@ import (
 type reloader struct {
 	load     func() (*config.Config, error) // file, environment and flags, validated
 	appliers []applier
+	cleanUp  func()         // called after the appliers, even if one has failed; may be nil
+	lists    *replica.Lists // nil without a cluster
 	logs     *logs
 	process  *process // nil if restarts are not available
 	metrics  *reloadMetrics
@@ -39,9 +41,12 @@ func newReloader(cfg *config.Config, b *broker, l *logs, load func() (*config.Co
 	r := &reloader{load: load, logs: l, metrics: newReloadMetrics(), current: cfg}
 	r.appliers = []applier{
 		{"log", l.prepare},
-		{"acme", b.acme.Prepare},
+		{"listeners", b.prepareRemovedListeners},
 		{"certificates", func(next *config.Config) (func(), error) { return b.certs.Prepare(next, b.access, b.log) }},
 		{"access", b.access.Prepare},
+		{"history", r.reporting(func(next *config.Config) (func() error, error) {
+			return func() error { return b.SetMessageHistories(next.MessageHistories()) }, nil
+		})},
 		{"payloads", b.preparePayloads},
 		{"bridges", r.reporting(b.prepareBridges)},
 		{"rules", r.reporting(b.rules.Prepare)},
@@ -56,7 +61,10 @@ func newReloader(cfg *config.Config, b *broker, l *logs, load func() (*config.Co
 		{"maximum session expiry", func(next *config.Config) (func(), error) {
 			return func() { b.SetMaximumSessionExpiry(capabilities(next).MaximumSessionExpiryInterval) }, nil
 		}},
+		{"listeners", r.reporting(b.prepareNewListeners)},
+		{"acme", b.acme.Prepare}, // a new listener may have to answer the challenge
 	}
+	r.cleanUp = b.closeUnusedSockets
 	return r
 }
 
@@ -108,6 +116,7 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	if err != nil {
 		return done, err
 	}
+	next = r.lists.Sync(next)
 	if err := CheckFiles(next); err != nil { // includes settings that need a restart, which would otherwise fail
 		return done, err
 	}
@@ -119,7 +128,13 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 			done.WaitingForRestart = append(done.WaitingForRestart, c.Key)
 		}
 	}
+	if why := config.ListenersNeedRestart(r.current, next); why != "" {
+		r.logs.Warn("adding or removing these listeners requires a restart", "reason", why)
+	}
 	next.Keep(r.current)
+	if r.cleanUp != nil {
+		defer r.cleanUp()
+	}
 	var applies []func()
 	var errs []error
 	for _, a := range r.appliers {
@@ -137,14 +152,17 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 		apply()
 	}
 	r.current = next
+	if err := r.lists.Publish(next); err != nil {
+		r.applyErrs = append(r.applyErrs, err)
+	}
 	return done, nil
 }
 
-// rereadDelay is the delay before the file is read again if a bridge or rule has disappeared. A partly
+// rereadDelay is the delay before the file is read again if a list has lost an entry. A partly
 // written file may be valid, and a bridge never receives what is published while it is absent.
 const rereadDelay = 200 * time.Millisecond
 
-// removesAny reports whether next lacks any of the current bridges, rules and members.
+// removesAny reports whether next lacks any of the current listeners, histories, bridges, rules and members.
 func removesAny(next, now *config.Config) bool {
 	bridges, rules := make(map[string]bool), make(map[string]bool)
 	for i := range next.Bridges {
@@ -153,7 +171,7 @@ func removesAny(next, now *config.Config) bool {
 	for i := range next.Rules {
 		rules[next.Rules[i].Name] = true
 	}
-	return len(next.Members.Others) < len(now.Members.Others) ||
+	return len(next.Members.Others) < len(now.Members.Others) || len(next.History) < len(now.History) || len(now.ListenersNotIn(next)) > 0 ||
 		slices.ContainsFunc(now.Bridges, func(b config.Bridge) bool { return !bridges[b.Name] }) ||
 		slices.ContainsFunc(now.Rules, func(r config.Rule) bool { return !rules[r.Name] })
 }

@@ -106,7 +106,7 @@ func (p *process) upgrade(ctx context.Context) (version string, err error) {
 	var out, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("the new binary failed to start, and the current one keeps running: %w: %s", err, lastLine(stderr.String()))
+		return "", fmt.Errorf("the new binary failed to start, and the current one keeps running: %w: %s", err, fatalError(stderr.String()))
 	}
 	next, err := p.load()
 	if err != nil {
@@ -172,10 +172,14 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// lastLine returns the last line of a process's output, which usually has its fatal error.
-func lastLine(text string) string {
-	text = strings.TrimSpace(text)
-	return text[strings.LastIndexByte(text, '\n')+1:]
+// fatalError returns the last message in a process's output, including its indented continuation lines.
+func fatalError(text string) string {
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	first := len(lines) - 1
+	for first > 0 && strings.HasPrefix(lines[first], " ") {
+		first--
+	}
+	return strings.Join(lines[first:], "\n")
 }
 
 // startSuccessor starts the new binary and returns once it is serving. After an error, the new process has

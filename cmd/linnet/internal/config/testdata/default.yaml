@@ -15,7 +15,8 @@ shutdown_timeout: 10s
 # duration from 0s to 1h, such as 10s, 5m or 1h30m.
 restart_spread: 0s
 
-# Network endpoints that accept client connections. A list in the file replaces the entire default list.
+# Network endpoints that accept client connections. A list in the file replaces the entire default list. A
+# reload adds and removes listeners, which it identifies by id. See docs/configuration.md.
 listeners:
   - id: mqtt
     address: 0.0.0.0:1883
@@ -1620,6 +1621,10 @@ sparkplug: false
   #   file:
   #     # Directory for the output files. It is created if missing.
   #     directory: ""
+  #     # Name of a directory under bridge-files in the data directory, used instead of directory. The
+  #     # dashboard and the API accept only this setting. Allowed: at most 64 letters, digits, underscores and
+  #     # hyphens.
+  #     subdirectory: ""
   #     # File name prefix, which is followed by a timestamp. Placeholder values cannot select another
   #     # directory. Default: the bridge name. Allowed: a string such as ${topic[1]}.
   #     name: ""

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,10 +13,11 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// RulesText is the text of a configuration file, for changing its rules. It edits lines and
+// ListText is the text of a configuration file, for changing one of its lists. It edits lines and
 // never regenerates the YAML, so that comments, order and layout stay as their author wrote
 // them.
-type RulesText struct {
+type ListText struct {
+	list    List
 	name    string
 	lines   []string // without line endings
 	mark    string   // the byte order mark, if the file has one
@@ -25,16 +25,16 @@ type RulesText struct {
 	config  *Config
 
 	top      *yaml.Node // the mapping of the file; nil if it has no key
-	key      *yaml.Node // rules; nil if it is not there
+	key      *yaml.Node // of the list; nil if it is not there
 	indent   int        // of the dashes
-	entries  []RuleText
+	entries  []EntryText
 	appendAt int // the line before which a new entry goes
 }
 
-// RuleText is one entry of rules.
-type RuleText struct {
+// EntryText is one entry of a list.
+type EntryText struct {
 	Name    string
-	Enabled bool
+	Enabled bool   // false only for a disabled rule
 	Text    string // its lines with their comments, without dash and indentation
 
 	node     *yaml.Node
@@ -43,8 +43,8 @@ type RuleText struct {
 
 const byteOrderMark = "\ufeff"
 
-// ReadRules takes the content of a file. An error says why its rules cannot be changed.
-func ReadRules(name string, raw []byte) (*RulesText, error) {
+// ReadList takes the content of a file. An error says why the list cannot be changed.
+func ReadList(list List, name string, raw []byte) (*ListText, error) {
 	c, err := Parse(name, raw)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 	if bytes.IndexByte(raw, 0) >= 0 {
 		return nil, fmt.Errorf("%s is encoded in UTF-16; save it as UTF-8", name)
 	}
-	t := &RulesText{name: name, config: c, lineEnd: "\n"}
+	t := &ListText{list: list, name: name, config: c, lineEnd: "\n"}
 	if bytes.HasPrefix(raw, []byte(byteOrderMark)) {
 		t.mark = byteOrderMark
 	}
@@ -66,7 +66,7 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 		t.top = root.Content[0]
 	}
 	if bytes.ContainsAny(text, oddLineEnds) || !t.findEntries() {
-		return nil, fmt.Errorf(`the layout of %s cannot be edited automatically; put "rules:" on its own line and start each rule below it with a dash`, name)
+		return nil, fmt.Errorf(`the layout of %s cannot be edited automatically; put "%s:" on its own line and start each %s below it with a dash`, name, list, list.Noun())
 	}
 	return t, nil
 }
@@ -74,15 +74,15 @@ func ReadRules(name string, raw []byte) (*RulesText, error) {
 // oddLineEnds end a line for the parser, but not for editors.
 const oddLineEnds = "\u0085\u2028\u2029"
 
-// findEntries locates the rules, and reports whether they are a block-style list.
-func (t *RulesText) findEntries() bool {
+// findEntries locates the entries, and reports whether they are a block-style list.
+func (t *ListText) findEntries() bool {
 	t.appendAt = len(t.lines)
 	if t.top == nil {
 		t.indent = 2
 		return true
 	}
 	t.indent = t.top.Column + 1
-	at := keyAt(t.top, "rules")
+	at := keyAt(t.top, string(t.list))
 	if at < 0 || t.top.Style&yaml.FlowStyle != 0 {
 		return t.top.Style&yaml.FlowStyle == 0
 	}
@@ -108,8 +108,9 @@ func (t *RulesText) findEntries() bool {
 		return false
 	}
 	dashes = append(dashes, end)
+	names := t.list.names(t.config)
 	for i, node := range list.Content {
-		e := RuleText{Name: t.config.Rules[i].Name, Enabled: t.config.Rules[i].Enabled, node: node, from: dashes[i], to: dashes[i+1]}
+		e := EntryText{Name: names[i], Enabled: t.list != RuleList || t.config.Rules[i].Enabled, node: node, from: dashes[i], to: dashes[i+1]}
 		for e.to > e.from+1 && (strings.TrimSpace(t.lines[e.to-1]) == "" || indentOf(t.lines[e.to-1]) <= t.indent) {
 			e.to-- // a comment on what follows
 		}
@@ -119,16 +120,16 @@ func (t *RulesText) findEntries() bool {
 	return true
 }
 
-// Rules are the entries, in the order of the file.
-func (t *RulesText) Rules() []RuleText { return t.entries }
+// Entries returns the entries, in the order of the file.
+func (t *ListText) Entries() []EntryText { return t.entries }
 
 // Bytes is the content of the file.
-func (t *RulesText) Bytes() []byte {
+func (t *ListText) Bytes() []byte {
 	return []byte(t.mark + strings.Join(t.lines, t.lineEnd) + t.lineEnd)
 }
 
-// Add returns the text with one more rule at the end. Validation errors are Problems.
-func (t *RulesText) Add(text string) (*RulesText, error) {
+// Add returns the text with one more entry at the end. Validation errors are Problems.
+func (t *ListText) Add(text string) (*ListText, error) {
 	entry, err := t.entryOf(text)
 	if err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func (t *RulesText) Add(text string) (*RulesText, error) {
 	lines := slices.Clone(t.lines)
 	switch {
 	case t.key == nil:
-		entry = slices.Insert(entry, 0, strings.Repeat(" ", t.indent-2)+"rules:")
+		entry = slices.Insert(entry, 0, strings.Repeat(" ", t.indent-2)+string(t.list)+":")
 		if len(lines) > 0 && lines[len(lines)-1] != "" {
 			entry = slices.Insert(entry, 0, "")
 		}
@@ -147,8 +148,8 @@ func (t *RulesText) Add(text string) (*RulesText, error) {
 	return t.next(slices.Insert(lines, t.appendAt, entry...), len(t.entries), 0, 1)
 }
 
-// Replace returns the text with rule i replaced. Validation errors are Problems.
-func (t *RulesText) Replace(i int, text string) (*RulesText, error) {
+// Replace returns the text with entry i replaced. Validation errors are Problems.
+func (t *ListText) Replace(i int, text string) (*ListText, error) {
 	entry, err := t.entryOf(text)
 	if err != nil {
 		return nil, err
@@ -156,8 +157,8 @@ func (t *RulesText) Replace(i int, text string) (*RulesText, error) {
 	return t.next(slices.Replace(slices.Clone(t.lines), t.entries[i].from, t.entries[i].to, entry...), i, 1, 1)
 }
 
-// Remove returns the text without rule i. Comments above it stay.
-func (t *RulesText) Remove(i int) (*RulesText, error) {
+// Remove returns the text without entry i. Comments above it stay.
+func (t *ListText) Remove(i int) (*ListText, error) {
 	lines := slices.Delete(slices.Clone(t.lines), t.entries[i].from, t.entries[i].to)
 	if len(t.entries) == 1 {
 		lines[t.key.Line-1] = strings.Replace(lines[t.key.Line-1], ":", ": []", 1)
@@ -167,7 +168,7 @@ func (t *RulesText) Remove(i int) (*RulesText, error) {
 
 // Switch returns the text with rule i enabled or not. Switching it off and on again restores
 // the text.
-func (t *RulesText) Switch(i int, on bool) (*RulesText, error) {
+func (t *ListText) Switch(i int, on bool) (*ListText, error) {
 	e, lines := &t.entries[i], slices.Clone(t.lines)
 	if e.Enabled == on {
 		return t, nil
@@ -203,32 +204,31 @@ func (t *RulesText) Switch(i int, on bool) (*RulesText, error) {
 	return next, err
 }
 
-// next parses changed lines, in which some rules from i on were removed and some added. It
+// next parses changed lines, in which some entries from i on were removed and some added. It
 // makes sure that nothing else changed meaning, as it could through an anchor.
-func (t *RulesText) next(lines []string, i, removed, added int) (*RulesText, error) {
-	changed := RulesText{mark: t.mark, lineEnd: t.lineEnd, lines: lines}
-	next, err := ReadRules(t.name, changed.Bytes())
+func (t *ListText) next(lines []string, i, removed, added int) (*ListText, error) {
+	changed := ListText{mark: t.mark, lineEnd: t.lineEnd, lines: lines}
+	next, err := ReadList(t.list, t.name, changed.Bytes())
 	if err != nil {
 		return nil, err
 	}
-	was, is := t.config.Rules, next.config.Rules
-	if len(is) != len(was)-removed+added || !sameRules(slices.Concat(was[:i], was[i+removed:]), slices.Concat(is[:i], is[i+added:])) ||
-		slices.ContainsFunc(Changes(t.config, next.config), func(c Change) bool { return c.Key != "rules" }) {
-		return nil, errors.New("this would change more than one rule; edit the file directly")
+	was, is := t.list.values(t.config), t.list.values(next.config)
+	if len(is) != len(was)-removed+added || !slices.Equal(slices.Concat(was[:i], was[i+removed:]), slices.Concat(is[:i], is[i+added:])) ||
+		slices.ContainsFunc(Changes(t.config, next.config), func(c Change) bool { return c.Key != string(t.list) }) {
+		return nil, fmt.Errorf("this would change more than one %s; edit the file directly", t.list.Noun())
 	}
 	return next, nil
 }
 
-func sameRules(a, b []Rule) bool {
-	return slices.EqualFunc(a, b, func(a, b Rule) bool { return reflect.DeepEqual(a, b) })
-}
-
-// entryOf creates the lines of an entry from the text of a rule, which may have its dash.
-func (t *RulesText) entryOf(text string) ([]string, error) {
+// entryOf creates the lines of an entry from its text, which may have its dash.
+func (t *ListText) entryOf(text string) ([]string, error) {
 	plain := textfile.Lines([]byte(text))
 	var root yaml.Node
-	d := &decoder{file: "the rule"}
+	d := &decoder{file: "the " + t.list.Noun()}
 	if err := yaml.Load(plain, &root); err != nil {
+		if strings.Contains(err.Error(), "unknown anchor") {
+			return nil, errAnchors
+		}
 		d.syntaxError(plain, "", err)
 	}
 	if err := d.problems.Err(); err != nil {
@@ -243,7 +243,10 @@ func (t *RulesText) entryOf(text string) ([]string, error) {
 		node, dash = node.Content[0], slices.IndexFunc(lines, isDash)
 	}
 	if node.Kind != yaml.MappingNode || bytes.ContainsAny(plain, oddLineEnds) {
-		return nil, Problems{{Text: "expected a single rule; write its settings, such as name, filters and to, one per line"}}
+		return nil, Problems{{Text: "expected a single " + t.list.Noun() + "; write its settings, such as name and filters, one per line"}}
+	}
+	if err := t.checkAnchors(node); err != nil {
+		return nil, err
 	}
 	lines = undashed(lines, dash, node)
 	for i, line := range lines {
@@ -277,19 +280,26 @@ func undashed(lines []string, dash int, node *yaml.Node) []string {
 	return lines
 }
 
-// With returns c with the rules of the text in place of its own. c was loaded from the file
-// whose text was from, and is not used anymore.
-func (t *RulesText) With(c *Config, from *RulesText) (*Config, error) {
-	if !sameRules(c.Rules, from.config.Rules) {
-		return nil, errors.New("the rules are defined by environment variables, not by the file; change the variables instead")
-	}
-	c.Rules = t.config.Rules
+// Index returns the position of the entry with a name, or -1.
+func (t *ListText) Index(name string) int {
+	return slices.IndexFunc(t.entries, func(e EntryText) bool { return e.Name == name })
+}
+
+// Matches reports whether c has the same entries as the text.
+func (t *ListText) Matches(c *Config) bool {
+	return slices.Equal(t.list.values(c), t.list.values(t.config))
+}
+
+// With returns a copy of c that has the list of the text.
+func (t *ListText) With(c *Config) *Config {
+	c = c.Clone()
+	t.list.in(c).copyFrom(t.list.in(t.config))
 	for path, place := range t.config.positions {
-		if strings.HasPrefix(path, "rules") {
+		if t.list.contains(path) {
 			c.positions[path] = place
 		}
 	}
-	return c, nil
+	return c
 }
 
 // keyAt returns where a key is in the content of a mapping, -1 if it is not.

@@ -30,20 +30,20 @@ rules: # in the order of their age
 sys: {}
 `
 
-type ruleEdit func(*RulesText) (*RulesText, error)
+type ruleEdit func(*ListText) (*ListText, error)
 
 func adding(text string) ruleEdit {
-	return func(t *RulesText) (*RulesText, error) { return t.Add(text) }
+	return func(t *ListText) (*ListText, error) { return t.Add(text) }
 }
 
-func removing(i int) ruleEdit { return func(t *RulesText) (*RulesText, error) { return t.Remove(i) } }
+func removing(i int) ruleEdit { return func(t *ListText) (*ListText, error) { return t.Remove(i) } }
 
 func replacing(i int, text string) ruleEdit {
-	return func(t *RulesText) (*RulesText, error) { return t.Replace(i, text) }
+	return func(t *ListText) (*ListText, error) { return t.Replace(i, text) }
 }
 
 func switching(i int, to ...bool) ruleEdit {
-	return func(t *RulesText) (_ *RulesText, err error) {
+	return func(t *ListText) (_ *ListText, err error) {
 		for _, on := range to {
 			if t, err = t.Switch(i, on); err != nil {
 				return nil, err
@@ -54,7 +54,7 @@ func switching(i int, to ...bool) ruleEdit {
 }
 
 func edited(file string, edit ruleEdit) (string, error) {
-	t, err := ReadRules("f", []byte(file))
+	t, err := ReadList(RuleList, "f", []byte(file))
 	if err == nil {
 		t, err = edit(t)
 	}
@@ -68,7 +68,7 @@ func TestRulesAreChangedLineByLine(t *testing.T) {
 	t.Parallel()
 	with := func(old, replacement string) string { return strings.Replace(commentedRules, old, replacement, 1) }
 	hot := commentedRules[strings.Index(commentedRules, "  - name: hot"):strings.Index(commentedRules, "\n  # - name: old")]
-	own := func(t *RulesText) (*RulesText, error) { return t.Replace(0, t.Rules()[0].Text) }
+	own := func(t *ListText) (*ListText, error) { return t.Replace(0, t.Entries()[0].Text) }
 	for _, tt := range []struct {
 		name, file string
 		edit       ruleEdit
@@ -118,7 +118,7 @@ func TestRulesThatAreNotChanged(t *testing.T) {
 		{"no YAML", "", adding("name: [a"), "invalid YAML"},
 		{"another key of the file", "", adding("name: a\ndata_dir: there"), "rules[0].data_dir"},
 		{"a line end of Unicode", "", adding("name: a\u2028data_dir: there"), "expected a single rule"},
-		{"a value from elsewhere", anchored, replacing(0, "name: *d"), "invalid YAML"},
+		{"a value from elsewhere", anchored, replacing(0, "name: *d"), "anchors and aliases"},
 		{"an anchor of another key", anchored, replacing(0, "name: &d there"), "more than one rule"},
 	} {
 		if have, err := edited(tt.file, tt.edit); err == nil || !strings.Contains(err.Error(), tt.want) {

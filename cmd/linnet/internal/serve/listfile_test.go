@@ -19,7 +19,7 @@ const (
 )
 
 // ruleFileOf is that of a broker which has started with fileWithRule.
-func ruleFileOf(t *testing.T, environ ...string) (f *ruleFile, b *broker, name string) {
+func ruleFileOf(t *testing.T, environ ...string) (f *listFile, b *broker, name string) {
 	t.Helper()
 	name = filepath.Join(t.TempDir(), "linnet.yaml")
 	if err := errors.Join(os.WriteFile(name, []byte(fileWithRule), 0o600), os.Chmod(name, 0o644)); err != nil {
@@ -40,7 +40,7 @@ func ruleFileOf(t *testing.T, environ ...string) (f *ruleFile, b *broker, name s
 	b = serving(t, cfg, log)
 	r := &reloader{load: load, logs: &logs{Logger: log}, metrics: newReloadMetrics(), current: cfg}
 	r.appliers = []applier{{"rules", r.reporting(b.rules.Prepare)}}
-	return &ruleFile{reloader: r, prepare: b.rules.Prepare}, b, name
+	return &listFile{reloader: r}, b, name
 }
 
 func TestRulesAreSavedAndInForce(t *testing.T) {
@@ -73,27 +73,26 @@ func TestRulesAreSavedAndInForce(t *testing.T) {
 
 func TestRulesThatAreNotSaved(t *testing.T) {
 	t.Parallel()
-	writing := func(text string) func(*ruleFile, string) {
-		return func(_ *ruleFile, name string) { _ = os.WriteFile(name, []byte(text), 0o600) }
+	writing := func(text string) func(*listFile, string) {
+		return func(_ *listFile, name string) { _ = os.WriteFile(name, []byte(text), 0o600) }
 	}
 	refuses := applier{"other", func(*config.Config) (func(), error) { return nil, errors.New("no certificate") }}
 	for want, tt := range map[string]struct {
 		text    string
 		bad     bool
 		environ []string
-		first   func(f *ruleFile, name string)
+		first   func(f *listFile, name string)
 	}{
 		"rules[1].when":           {text: coldRule + "when: paylod > 1", bad: true},
 		"rules[1].name":           {text: strings.Replace(coldRule, "cold", "hot", 1), bad: true},
 		"unknown bridge":          {text: "name: c\nfilters: [a]\nto: [{bridge: none}]", bad: true},
-		"is read-only":            {first: func(_ *ruleFile, name string) { _ = os.Chmod(name, 0o444) }},
+		"is read-only":            {first: func(_ *listFile, name string) { _ = os.Chmod(name, 0o444) }},
 		"not applied yet (log.":   {first: writing(fileWithRule + "log: {level: debug}\n")},
 		"invalid YAML":            {first: writing(fileWithRule + "log: {")},
 		"environment variables":   {environ: []string{"LINNET_RULES_0_WHEN=true"}},
-		"no certificate":          {first: func(f *ruleFile, _ string) { f.reloader.appliers = []applier{refuses} }},
-		"each cluster node":       {first: func(f *ruleFile, _ string) { f.reloader.current.Cluster.Address = "a:7401" }},
-		"no configuration file":   {first: func(f *ruleFile, _ string) { f.reloader.current.FileName = "" }},
-		"the format of mosquitto": {first: func(f *ruleFile, _ string) { f.reloader.current.Imported = &config.Imported{Broker: "mosquitto"} }},
+		"no certificate":          {first: func(f *listFile, _ string) { f.reloader.appliers = []applier{refuses} }},
+		"no configuration file":   {first: func(f *listFile, _ string) { f.reloader.current.FileName = "" }},
+		"the format of mosquitto": {first: func(f *listFile, _ string) { f.reloader.current.Imported = &config.Imported{Broker: "mosquitto"} }},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/bridges"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/topics"
+)
+
+// TestEntry implements restext.ListFile. It also works if the file is read-only, or there is none.
+func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryChange) (result restext.ConfigEntryTest, err error) {
+	current, list := f.reloader.config().Clone(), config.List(key)
+	text, _, err := list.Read(current)
+	if c.Name == "" && (err != nil || !text.Matches(current)) { // test the new entry on its own
+		current.Rules, current.Bridges = nil, nil
+		text, err = config.ReadList(list, "", nil)
+	}
+	if err != nil {
+		return result, err
+	}
+	d, err := newDraft(list, text, c, current)
+	if err != nil {
+		return result, err
+	}
+	next := d.text.With(current)
+	if c.Name != "" && c.Name != d.name {
+		result.Warnings = append(result.Warnings, fmt.Sprintf("A renamed %s starts empty. The messages of %s stay in the store.", list.Noun(), c.Name))
+	}
+	if list == config.HistoryList {
+		result.OK, result.Detail = true, "The settings are valid."
+		result.Warnings = append(result.Warnings, historyWarnings(current.History, next.History, d.index)...)
+		return result, nil
+	}
+	if len(d.discarded) > 0 {
+		result.Warnings = append(result.Warnings, d.discardWarning())
+	}
+	result.Detail, err = bridges.Probe(ctx, next.Resolved(&next.Bridges[d.index]))
+	if result.OK = err == nil; err != nil {
+		result.Detail = err.Error()
+	}
+	return result, nil
+}
+
+// historyWarnings describes how history i of next overlaps with the others, and whether it would lose messages.
+func historyWarnings(current, next []config.MessageHistory, i int) (all []string) {
+	h := &next[i]
+	for j, other := range next {
+		overlaps := func(filter string) bool {
+			return slices.ContainsFunc(other.Filters, func(theirs string) bool { return topics.Overlaps(filter, theirs) })
+		}
+		if j != i && slices.ContainsFunc(h.Filters, overlaps) {
+			all = append(all, fmt.Sprintf("The filters overlap with those of %s. Messages that match both are stored only by %s.", other.Name, next[min(i, j)].Name))
+		}
+	}
+	for _, old := range current {
+		if old.Name == h.Name && (isLower(h.Age, old.Age) || isLower(h.Bytes, old.Bytes) || isLower(h.Messages, old.Messages)) {
+			all = append(all, "A retention limit is lower than before. Saving permanently deletes the messages that exceed it.")
+		}
+	}
+	return all
+}
+
+// isLower compares two limits, of which 0 means unlimited.
+func isLower[T ~int | ~int64](limit, before T) bool {
+	return limit > 0 && (before == 0 || limit < before)
+}

@@ -1,0 +1,148 @@
+// The YAML editor for one rule, bridge or history of the configuration file.
+
+import { APIError, get, member, send } from './api.js';
+import { ask, notice } from './dialog.js';
+import { h, put, say } from './dom.js';
+import { visible } from './format.js';
+import { to } from './route.js';
+
+/** @typedef {import('./types.js').ConfigEntry} Entry */
+/** @typedef {import('./types.js').ConfigEntries} File */
+
+/**
+ * A list in the configuration file.
+ * @typedef {object} List
+ * @property {string} noun one entry, capitalized
+ * @property {string} key in the file
+ * @property {string} page the name of its page, and of its route under config/
+ * @property {string} title of that page
+ * @property {string} deletion what happens to the messages of a deleted entry
+ */
+
+/**
+ * @param {List} list
+ * @param {AbortSignal} signal
+ * @returns {Promise<File>}
+ */
+async function read(list, signal) {
+  const file = await get(`config/${list.page}`, {}, signal);
+  return { ...file, entries: file.entries ?? file.rules };
+}
+
+/**
+ * Shows the page for the entry that the route names, or for a new one.
+ * @param {import('./main.js').View} view
+ * @param {List} list
+ * @param {(file: File, written: Entry | undefined) => HTMLElement} content
+ */
+export async function entryPage({ root, rest: [name = ''], signal }, list, content) {
+  const noun = list.noun.toLowerCase();
+  const heading = [h('p', {}, h('a', { href: to([list.page]) }, list.title)), h('h1', {}, name ? `${list.noun}: ${visible(name)}` : `New ${noun}`)];
+  put(root, heading);
+  try {
+    const file = await read(list, signal);
+    const written = file.entries.find((e) => e.name === name);
+    put(root, heading, name && !written ? h('p', {}, file.read_only ?? `The configuration file has no ${noun} with this name.`) : content(file, written));
+  } catch (err) {
+    if (!signal.aborted) put(root, heading, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+  }
+}
+
+/**
+ * An entry as it appears in the file.
+ * @param {string} key
+ * @param {string} text with or without its dash
+ */
+function toPaste(key, text) {
+  const lines = text.trimEnd().split('\n');
+  const dashed = /^\s*- /.test(lines.find((line) => !/^\s*(#|$)/.test(line)) ?? '');
+  return [`${key}:`, ...lines.map((line, i) => `  ${dashed ? '' : i === 0 ? '- ' : '  '}${line}`.trimEnd())].join('\n');
+}
+
+/**
+ * @param {object} options
+ * @param {List} options.list
+ * @param {File} options.file
+ * @param {Entry | undefined} options.written undefined: a new entry
+ * @param {string} options.example the text of a new entry
+ * @param {AbortSignal} options.signal
+ * @param {() => void} options.changed is called after each edit
+ */
+export function entryEditor({ list, file, written, example, signal, changed }) {
+  const noun = list.noun.toLowerCase();
+  const path = `config/${list.page}${written ? `/${encodeURIComponent(written.name)}` : ''}`;
+  const place = `draft ${location.pathname}${path}`; // the draft survives navigation and an expired login
+  /** @type {{text: string, etag: string}} */
+  const draft = JSON.parse(sessionStorage.getItem(place) ?? 'null') ?? { text: written?.text ?? example, etag: written?.etag ?? '' };
+  const keep = () => list.key !== 'bridges' && sessionStorage.setItem(place, JSON.stringify(draft)); // a bridge may contain passwords
+  const paste = h('pre', { tabindex: '0' }, toPaste(list.key, draft.text));
+  const edited = () => {
+    draft.text = text.value;
+    keep();
+    say(paste, toPaste(list.key, draft.text));
+    changed();
+  };
+  const text = h('textarea', { class: 'code', rows: 12, spellcheck: 'false', autocapitalize: 'none', 'aria-label': `${list.noun} YAML`, oninput: edited }, draft.text);
+  const wrong = h('div', { role: 'alert' });
+  const buttons = h('fieldset', { class: 'actions' });
+
+  /** @param {string} [done] the success message */
+  function leave(done) {
+    sessionStorage.removeItem(place);
+    if (done) notice(done);
+    if (!signal.aborted) location.hash = to([list.page]);
+  }
+
+  /** @param {'POST' | 'PATCH' | 'DELETE'} method @param {object} [body] */
+  async function change(method, body) {
+    buttons.disabled = true;
+    try {
+      /** @type {Entry | undefined} */
+      const saved = await send(method, path, { body, headers: written ? { 'If-Match': draft.etag } : {} });
+      const state = saved?.enabled === undefined ? '' : ` and ${saved.enabled ? 'enabled' : 'disabled'}`;
+      leave(saved ? `${list.noun} ${saved.name} is saved${state}.` : `${list.noun} deleted.`);
+      if (saved?.discarded_secrets) notice(`The target has changed, so these secrets were discarded: ${saved.discarded_secrets.join(', ')}. Edit the ${noun} to enter them again.`, 'bad');
+      if (member.own) notice(`This change applies to member ${member.own} only, not to the other members.`);
+    } catch (err) {
+      put(wrong, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+      if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
+    }
+    buttons.disabled = false;
+  }
+
+  async function showTheirs() {
+    const theirs = (await read(list, signal)).entries.find((e) => e.name === written?.name);
+    if (!theirs) return;
+    draft.etag = theirs.etag;
+    keep();
+    put(wrong, h('p', { class: 'bad' }, `Not saved: someone else changed this ${noun} after you opened it. Copy what you need from their version below. Saving again will overwrite it.`), h('pre', {}, theirs.text));
+  }
+
+  const remove = async () => {
+    if (await ask(`Delete this ${noun}?`, `The ${noun} will be removed from ${file.file}, and ${list.deletion}.`, 'Delete')) change('DELETE');
+  };
+  return {
+    text: () => text.value,
+    /** @param {string} next */
+    replace(next) {
+      text.value = next;
+      edited();
+    },
+    /** @param {object} [more] other fields of the request */
+    save: (more) => change(written ? 'PATCH' : 'POST', { text: text.value || ' ', ...more }),
+    /** @param {Partial<Record<'above' | 'below' | 'save' | 'hint', import('./dom.js').Child>>} parts */
+    card({ above, below, save, hint }) {
+      put(buttons, !file.read_only && save, h('button', { type: 'button', onclick: () => leave() }, 'Discard'),
+        !file.read_only && written && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete'));
+      return h('section', { class: 'card', 'aria-label': 'Editor' },
+        file.read_only ? h('p', { class: 'warn' }, `You can test a ${noun} here, but not save it: ${file.read_only}.`)
+          : h('p', { class: 'quiet' }, `Nothing changes until you save the ${noun} to `, h('span', { class: 'id', title: file.file }, file.file?.split(/[\\/]/).at(-1)), '.'),
+        !!written?.restricted && h('p', { class: 'warn' }, `This ${noun} cannot be saved or tested here as it is: ${written.restricted}.`),
+        above, text, below, wrong, buttons,
+        !!(file.read_only || written?.restricted) && h('div', { class: 'paste' }, h('h2', {}, 'YAML to paste'),
+          h('p', { class: 'quiet' }, `${written ? 'Replace the entry in' : 'Add this entry to'} the ${list.key} list of the configuration file, and run linnet reload.`,
+            !!written?.text.includes('***') && ' Keep your own values in place of ***.'), paste),
+        h('p', { class: 'quiet hint' }, hint));
+    },
+  };
+}

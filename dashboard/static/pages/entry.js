@@ -1,0 +1,83 @@
+// The editors for a bridge and for a message history.
+
+import { send } from '../api.js';
+import { h, put } from '../dom.js';
+import { entryEditor, entryPage } from '../editor.js';
+import { kinds } from './bridges.js';
+
+/** @typedef {import('../editor.js').List} List */
+
+const bridges = { noun: 'Bridge', key: 'bridges', page: 'bridges', title: 'Bridges', deletion: 'its queued messages will stay in the store without being delivered' };
+const histories = { noun: 'History', key: 'history', page: 'histories', title: 'Message history', deletion: 'its messages will stay in the store, but cannot be read' };
+
+/** @type {Record<string, string[]>} */
+const targets = {
+  mqtt: ['addresses: [mqtts://broker.example.com:8883]', 'username: linnet', 'password: ""', 'topics:', '  - {filter: sensors/#, direction: out}'],
+  kafka: ['brokers: [kafka.example.com:9092]', 'topic: mqtt'],
+  rabbitmq: ['addresses: [rabbitmq.example.com:5672]', 'username: linnet', 'password: ""', 'exchange: amq.topic'],
+  rocketmq: ['endpoints: [rocketmq.example.com:8081]', 'topic: mqtt'],
+  http: ['url: https://example.com/mqtt', 'header: "Authorization: Bearer TOKEN"'],
+  sql: ['url: postgres://user:password@db.example.com/database', 'statement: >', '  INSERT INTO readings (at, topic, value)', '  VALUES (${at}, ${topic}, ${payload})'],
+  file: ['subdirectory: sensors'],
+};
+
+/** @param {string} kind */
+const template = (kind) => `name: to-${kind}\n${kind === 'mqtt' ? '' : 'filters: [sensors/#]\n'}${kind}:\n  ${targets[kind]?.join('\n  ')}\n`;
+
+/** @param {string} page @param {string} text */
+const manual = (page, text) => h('a', { href: `docs/${page}`, target: 'linnet-manual' }, text);
+
+/** @param {import('../main.js').View} view */
+export const bridge = (view) => entryPage(view, bridges, (file, written) => {
+  const test = testCard(bridges, written?.name, 'Test connection', 'Checks the settings and connects to the target. Nothing is saved, and no message is sent.');
+  const editor = entryEditor({ list: bridges, file, written, example: template('mqtt'), signal: view.signal, changed: test.clear });
+  const kind = h('select', { onchange: () => { editor.replace(template(kind.value)); } }, Object.keys(targets).map((value) => h('option', { value }, kinds[value])));
+  return h('div', { class: 'split even' }, editor.card({
+    above: !written && h('p', {}, h('label', {}, 'Template ', kind)),
+    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
+    hint: ['Saved secrets appear as ***. If you change the address, enter them again. The manual lists ', manual('configuration-reference.html#bridges', 'all settings'), '.'],
+  }), test.card(editor.text));
+});
+
+/** @param {import('../main.js').View} view */
+export const messageHistory = (view) => entryPage(view, histories, (file, written) => {
+  const test = testCard(histories, written?.name, 'Test settings', 'Checks the settings, and warns about overlapping filters and lower retention limits. Nothing is saved.');
+  const example = `name: sensors\nfilters: [${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}]\nkeep:\n  age: 7d\n  bytes: 1GiB\n`;
+  const editor = entryEditor({ list: histories, file, written, example, signal: view.signal, changed: test.clear });
+  return h('div', { class: 'split even' }, editor.card({
+    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
+    hint: ['Lowering a limit permanently deletes the messages that exceed it. The manual explains the ', manual('history.html', 'retention limits'), '.'],
+  }), test.card(editor.text));
+});
+
+/**
+ * @param {List} list
+ * @param {string | undefined} replaces the name of the entry that is being edited
+ * @param {string} action the button label
+ * @param {string} about
+ */
+function testCard(list, replaces, action, about) {
+  const result = h('div', { role: 'status' });
+  let latest = 0; // results for an earlier text are ignored
+  /** @param {string} text */
+  async function run(text) {
+    const own = ++latest;
+    put(result, h('p', {}, 'Testing…'));
+    try {
+      /** @type {{ok: boolean, detail: string, warnings?: string[]}} */
+      const done = await send('POST', `config/${list.page}/test`, { body: { text: text || ' ', replaces } });
+      if (own === latest) put(result, h('p', { class: done.ok ? 'good' : 'bad' }, done.detail), done.warnings?.map((w) => h('p', { class: 'warn' }, w)));
+    } catch (err) {
+      if (own === latest) put(result, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+    }
+  }
+  return {
+    clear() {
+      latest++;
+      put(result);
+    },
+    /** @param {() => string} text */
+    card: (text) => h('section', { class: 'card', 'aria-label': 'Test' },
+      h('div', { class: 'bar' }, h('h2', {}, 'Test'), h('button', { type: 'button', onclick: () => run(text()) }, action)), h('p', { class: 'quiet' }, about), result),
+  };
+}

@@ -1,0 +1,54 @@
+package restext
+
+import (
+	"context"
+	"errors"
+)
+
+// ListFile is a rest.RuleFile that can also edit other lists of the configuration file. list is "bridges" or "history".
+// Errors other than ErrNoEntry and ErrBadEntry explain why the file cannot be changed.
+type ListFile interface {
+	// ReadList returns the entries without their secrets. ETag need not be set.
+	ReadList(list string) ConfigEntries
+	// ChangeEntry writes and applies a change. It returns the entry's resulting name, and the secrets that it has discarded.
+	ChangeEntry(list string, c EntryChange) (name string, discarded []string, err error)
+	// TestEntry tests a change without saving it.
+	TestEntry(ctx context.Context, list string, c EntryChange) (ConfigEntryTest, error)
+}
+
+// Errors of a ListFile.
+var (
+	ErrNoEntry  = errors.New("the configuration file has no entry with this name")
+	ErrBadEntry = errors.New("the settings are not valid")
+)
+
+// EntryChange has the fields of rest.RuleChange, which documents them.
+type EntryChange struct {
+	Name    string
+	Text    string
+	Enabled *bool
+	Delete  bool
+}
+
+// ConfigEntry is a bridge or a history as written in the configuration file.
+type ConfigEntry struct {
+	Name       string   `json:"name"`
+	Text       string   `json:"text" doc:"The settings in YAML, including comments. Secrets are replaced with ***."`
+	ETag       string   `json:"etag" doc:"The value to send in If-Match when changing the entry, including the quotes."`
+	Restricted string   `json:"restricted,omitempty" doc:"Why the API would not accept this text. Omitted if it would."`
+	Discarded  []string `json:"discarded_secrets,omitempty" nullable:"false" doc:"After a change: the secrets that were discarded because the target's address has changed."`
+}
+
+// ConfigEntries are the entries of a list, including those that await a reload.
+type ConfigEntries struct {
+	File     string        `json:"file,omitempty" doc:"The name of the configuration file. Omitted if the broker does not use a file in its native format."`
+	ReadOnly string        `json:"read_only,omitempty" doc:"Why the list cannot be changed through the API, and how to fix that. Omitted if it can be changed."`
+	Entries  []ConfigEntry `json:"entries" nullable:"false" doc:"In file order."`
+}
+
+// ConfigEntryTest is the result of testing valid settings.
+type ConfigEntryTest struct {
+	OK       bool     `json:"ok" doc:"False if the target of a bridge cannot be reached."`
+	Detail   string   `json:"detail" doc:"What was verified, or why the test failed."`
+	Warnings []string `json:"warnings,omitempty" nullable:"false" doc:"Effects of saving that may not be intended."`
+}

@@ -1,0 +1,152 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/restext"
+)
+
+// configListAPI implements the operations that edit the bridges or the histories in the configuration file.
+type configListAPI struct {
+	file      RuleFile // the operations need a restext.ListFile
+	list      string   // its key in the file
+	one, many string   // for operation IDs
+}
+
+type configEntryText struct {
+	Text string `json:"text" minLength:"1" maxLength:"65536" doc:"One entry of the list in YAML, with or without the leading dash. *** keeps a saved secret, unless the target's address changes."`
+}
+
+type addEntryInput struct{ Body configEntryText }
+
+type changeEntryInput struct {
+	RuleInput
+	Body configEntryText
+}
+
+type testEntryInput struct {
+	Body struct {
+		Text     string `json:"text" minLength:"1" maxLength:"65536" doc:"The entry in YAML, as it would be saved."`
+		Replaces string `json:"replaces,omitempty" maxLength:"64" doc:"The name of the entry that is being edited. Omit for a new one."`
+	}
+}
+
+func (api *configListAPI) register(a huma.API) {
+	const about = "Edits only this entry's lines in the configuration file, then reloads the file. If that is not possible, returns 409 with the reason."
+	one, many := strings.ToLower(api.one), strings.ToLower(api.many)
+	path, problems := "/config/"+many, []int{http.StatusNotFound, http.StatusConflict}
+	entry := &editable{version: func(ctx huma.Context) (string, error) {
+		if found := api.entry(ctx.Param("name")); found != nil {
+			return versionOf(found.Text)
+		}
+		return "", nil
+	}}
+	register(a, operation{
+		id: "listWritten" + api.many, method: http.MethodGet, path: path, scope: ScopeAdmin, tag: api.list,
+		summary: "List the " + many + " as written in the configuration file",
+	}, func(context.Context, *struct{}) (*body[restext.ConfigEntries], error) {
+		return respond(api.entries()), nil
+	})
+	register(a, operation{
+		id: "add" + api.one, method: http.MethodPost, path: path, scope: ScopeAdmin, tag: api.list,
+		summary: "Add a " + one, description: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
+	}, func(ctx context.Context, in *addEntryInput) (*body[restext.ConfigEntry], error) {
+		entry.mu.Lock()
+		defer entry.mu.Unlock()
+		return api.change(ctx, restext.EntryChange{Text: in.Body.Text})
+	})
+	register(a, operation{
+		id: "change" + api.one, method: http.MethodPatch, path: path + "/{name}", scope: ScopeAdmin, tag: api.list, edits: entry,
+		summary: "Change a " + one, description: about, errors: problems,
+	}, func(ctx context.Context, in *changeEntryInput) (*body[restext.ConfigEntry], error) {
+		return api.change(ctx, restext.EntryChange{Name: in.Name, Text: in.Body.Text})
+	})
+	register(a, operation{
+		id: "remove" + api.one, method: http.MethodDelete, path: path + "/{name}", scope: ScopeAdmin, tag: api.list, edits: entry,
+		summary: "Remove a " + one + " from the configuration", description: about + " Its messages stay in the store.", errors: problems,
+	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
+		_, err := api.change(ctx, restext.EntryChange{Name: in.Name, Delete: true})
+		return nil, err
+	})
+	register(a, operation{
+		id: "test" + api.one, method: http.MethodPost, path: path + "/test", scope: ScopeAdmin, tag: api.list,
+		summary: "Test a " + one + " without saving it", errors: problems,
+	}, api.test)
+}
+
+const noListFile = "this server does not load its configuration from a file"
+
+func (api *configListAPI) entries() restext.ConfigEntries {
+	all := restext.ConfigEntries{ReadOnly: noListFile}
+	if file, ok := api.file.(restext.ListFile); ok {
+		all = file.ReadList(api.list)
+	}
+	all.Entries = append([]restext.ConfigEntry{}, all.Entries...)
+	for i := range all.Entries {
+		version, _ := versionOf(all.Entries[i].Text) // strings always encode
+		all.Entries[i].ETag = `"` + version + `"`
+	}
+	return all
+}
+
+// entry returns the entry with a name, or nil.
+func (api *configListAPI) entry(name string) *restext.ConfigEntry {
+	for _, e := range api.entries().Entries {
+		if e.Name == name {
+			return &e
+		}
+	}
+	return nil
+}
+
+// change applies a change, and adds the old and the new text to the audit log, both without secrets.
+func (api *configListAPI) change(ctx context.Context, c restext.EntryChange) (*body[restext.ConfigEntry], error) {
+	file, ok := api.file.(restext.ListFile)
+	if !ok {
+		return nil, huma.Error409Conflict(noListFile)
+	}
+	if before := api.entry(c.Name); before != nil {
+		addAudit(ctx, slog.String("before", before.Text))
+	}
+	name, discarded, err := file.ChangeEntry(api.list, c)
+	if err != nil || c.Delete {
+		return nil, fileProblem(err)
+	}
+	after := api.entry(name)
+	if after == nil {
+		return nil, huma.Error409Conflict("the file was modified concurrently; read it again")
+	}
+	after.Discarded = discarded
+	addAudit(ctx, slog.String("after", after.Text))
+	return respond(*after), nil
+}
+
+func (api *configListAPI) test(ctx context.Context, in *testEntryInput) (*body[restext.ConfigEntryTest], error) {
+	file, ok := api.file.(restext.ListFile)
+	if !ok {
+		return nil, huma.Error409Conflict(noListFile)
+	}
+	ctx, cancel := context.WithTimeout(ctx, bridgeTryTimeout)
+	defer cancel()
+	result, err := file.TestEntry(ctx, api.list, restext.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text})
+	return respond(result), fileProblem(err)
+}
+
+// fileProblem converts an error from editing the configuration file to a response.
+func fileProblem(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ErrNoRule), errors.Is(err, restext.ErrNoEntry):
+		return huma.Error404NotFound(err.Error())
+	case errors.Is(err, ErrBadRule), errors.Is(err, restext.ErrBadEntry):
+		return huma.Error422UnprocessableEntity(err.Error())
+	}
+	return huma.Error409Conflict(err.Error())
+}
