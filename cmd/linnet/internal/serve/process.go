@@ -93,6 +93,9 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 		return err
 	}
 	if os.Getenv(inheritVariable) == inheritCheck {
+		if err := CheckFiles(cfg); err != nil { // the running process could not start again with them either
+			return err
+		}
 		return std.Print(cli.Release() + "\n")
 	}
 	if p.program, err = programPath(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +24,7 @@ const (
 	// inheritVariable passes state from the running process to its successor: either inheritCheck, or an
 	// inheritance in JSON. A name beginning with LINNET_ would be read as a setting.
 	inheritVariable = "_LINNET_INHERIT"
-	inheritCheck    = "check" // only validate the configuration, and print the version
+	inheritCheck    = "check" // only validate the configuration and its files, and print the version
 
 	firstInherited = 3 // descriptors below are standard input, output and error
 
@@ -265,7 +266,9 @@ func awaitReady(ready *os.File) error {
 	if err := ready.SetReadDeadline(time.Now().Add(upgradeTimeout)); err != nil {
 		return err
 	}
-	if n, err := ready.Read(make([]byte, 1)); n == 0 {
+	if n, err := ready.Read(make([]byte, 1)); errors.Is(err, io.EOF) {
+		return errors.New("the new process exited before it was ready")
+	} else if n == 0 {
 		return fmt.Errorf("the new process was not ready within %v: %w", upgradeTimeout, err)
 	}
 	return nil
