@@ -21,6 +21,9 @@ import (
 // convertBatchBytes is small enough for a transaction of every engine.
 const convertBatchBytes = 256 << 10
 
+// movedToRedis is a marker file that keeps a broker with the old store.engine from starting with an empty store.
+const movedToRedis = "store.in-redis"
+
 // conversion is one run of "linnet store convert".
 type conversion struct {
 	*storeCommand
@@ -87,6 +90,9 @@ func (c *conversion) fromFiles() (old string, err error) {
 		if err := c.copy(source, c.inRedis()); err != nil {
 			return "", err
 		}
+		if err := os.WriteFile(filepath.Join(c.data, movedToRedis), nil, 0o600); err != nil {
+			return "", err
+		}
 		return old, os.Rename(source.dir, old)
 	}
 	converted := source.dir + ".new"
@@ -108,7 +114,10 @@ func (c *conversion) fromRedis() (old string, err error) {
 		return "", err
 	}
 	defer release()
-	return "Redis", c.build(c.inRedis(), target)
+	if err := c.build(c.inRedis(), target); err != nil {
+		return "", err
+	}
+	return "Redis", os.RemoveAll(filepath.Join(c.data, movedToRedis))
 }
 
 func (c *conversion) inRedis() offlineStore {

@@ -25,6 +25,9 @@ func Open(cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	case config.Redis:
 		return openRedis(cfg, log)
 	}
+	if exists(cfg.DataDir, movedToRedis) && !exists(cfg.DataDir, dirName) {
+		return nil, fmt.Errorf("the store was moved to Redis; set store.engine to redis, or delete %s to start with an empty store", filepath.Join(cfg.DataDir, movedToRedis))
+	}
 	dir := filepath.Join(cfg.DataDir, dirName)
 	open, name, err := opener(&cfg.Store, dir, log)
 	if err != nil {
