@@ -78,7 +78,7 @@ func backupProblem(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		return huma.Error404NotFound("there is no backup with this name")
+		return huma.Error404NotFound("there is no backup with this name; in a cluster, a backup stays on the node that made it")
 	}
 	return huma.Error500InternalServerError(err.Error())
 }

@@ -126,6 +126,7 @@ func verifySignature(l *x509.RevocationList, authorities []*x509.Certificate) er
 			if err = l.CheckSignatureFrom(a); err == nil {
 				return nil
 			}
+			err = fmt.Errorf("it may be from another CA with the same name: %w", err)
 		}
 	}
 	return err

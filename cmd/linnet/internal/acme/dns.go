@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os/exec"
 	"slices"
@@ -21,7 +22,7 @@ const (
 	commandTimeout = 10 * time.Minute
 	// cleanupTimeout is how long deleting the records of an interrupted order can delay a shutdown or reload.
 	cleanupTimeout = 5 * time.Second
-	maxOutput      = 300 // bytes of a failed command's output in its error
+	maxOutput      = 300 // bytes of a failed command's output in the log
 )
 
 // dnsSolver answers the DNS-01 challenges (RFC 8555, 8.4) of one order with the user's command. The arguments are
@@ -72,7 +73,12 @@ func (s *dnsSolver) run(ctx context.Context, action string, c *protocol.Challeng
 	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.WaitDelay = cleanupTimeout // a child process may keep the output open
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return fmt.Errorf("dns_command %s: %w, output %q", action, cmp.Or(ctx.Err(), err), bytes.TrimSpace(output))
+		if errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("dns_command: %w; if the script exists, check its #! line, and convert Windows line endings", err)
+		}
+		// The output may contain credentials, so it stays out of the error, which appears in alarms.
+		s.log.Warn("acme dns command failed", "action", action, "output", string(bytes.TrimSpace(output)))
+		return fmt.Errorf("dns_command %s: %w; the log has its output", action, cmp.Or(ctx.Err(), err))
 	}
 	return nil
 }

@@ -142,7 +142,7 @@ func TestCertificateLifecycle(t *testing.T) {
 	if f.step(61*day).Chain != first.Chain {
 		t.Error("a failed renewal changed the certificate")
 	}
-	f.expectAlarm(61*day, "cannot be renewed", "token expired", "exit status 3", "Critical:false")
+	f.expectAlarm(61*day, "cannot be renewed", "exit status 3; the log has its output", "Critical:false")
 	f.expectAlarm(91*day, "Critical:true")
 
 	// The stored account needs no binding, and the root stays although it is not the CA's default.

@@ -51,12 +51,15 @@ func newBackupDownload(std cli.Streams) *cobra.Command {
 				return err
 			})
 		})
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` to create (default NAME.tar)")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` to create, or - for standard output (default NAME.tar)")
 	return cmd
 }
 
 // createFile writes a new private file and prints its path. The file gets its name only once it is complete.
 func createFile(std cli.Streams, path, activity string, write func(io.Writer) error) error {
+	if path == "-" {
+		return write(std.Out)
+	}
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return cmp.Or(err, fmt.Errorf("%s already exists; remove it, or choose another file with --out", path))
 	}

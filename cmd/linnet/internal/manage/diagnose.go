@@ -29,7 +29,7 @@ import (
 // diagnosticRoutes are the responses in the archive, by file name. None of them may contain secrets or payloads.
 // Profiles contain only call stacks and counts.
 var diagnosticRoutes = map[string]string{
-	"health.json":    "/api/v1/health",
+	"node.json":      "/api/v1/node",
 	"alarms.json":    "/api/v1/alarms",
 	"stats.json":     "/api/v1/stats",
 	"series.json":    "/api/v1/stats/series",
@@ -67,7 +67,7 @@ func newDiagnose(std cli.Streams) *cobra.Command {
 		},
 	}
 	d.flags.register(cmd.Flags())
-	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` to create (default linnet-diagnostics-TIME.tar.gz)")
+	cmd.Flags().StringVarP(&out, "out", "o", "", "`file` to create, or - for standard output (default linnet-diagnostics-TIME.tar.gz)")
 	cmd.Flags().StringVar(&d.logFile, "log", "", "the broker's log `file`, or - for standard input (default: its log.file)")
 	return cmd
 }
@@ -88,9 +88,9 @@ func (d *diagnosis) collect(ctx context.Context) {
 	d.add("files.txt", content, err)
 	api, err := d.flags.client()
 	if err == nil {
-		content, err = api.fetch(ctx, "/api/v1/node")
+		content, err = api.fetch(ctx, "/api/v1/health")
 	}
-	if d.add("node.json", content, err) || errors.Is(err, context.DeadlineExceeded) { // a broker that hangs may still serve profiles
+	if d.add("health.json", content, err) || errors.Is(err, context.DeadlineExceeded) { // a broker that hangs may still serve profiles
 		for _, name := range slices.Sorted(maps.Keys(diagnosticRoutes)) {
 			content, err = api.fetch(ctx, diagnosticRoutes[name])
 			d.add(name, content, err)
