@@ -13,6 +13,8 @@ type RetainedMessage struct {
 	*Message
 	// ExpiresAt is when it expires; zero means never.
 	ExpiresAt time.Time
+	// PublishedAt is when it was published. It is zero if that is unknown, as for a message stored by release 0.3.
+	PublishedAt time.Time
 }
 
 // Packet returns a PUBLISH that would retain the message again, with the remainder of its Message Expiry
@@ -80,7 +82,7 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 			last = cur.last
 			continue
 		}
-		page.Messages = append(page.Messages, s.retainedMessage(m))
+		page.Messages = append(page.Messages, s.retainedMessage(cur.taken()))
 		last = m.Topic
 		if bytes += len(m.Payload); len(page.Messages) == limit || bytes >= maximumPageBytes {
 			break
@@ -99,7 +101,7 @@ func (s *Server) EachRetained(filter string, f func(RetainedMessage) bool) error
 	}
 	for {
 		m, done := cur.take(&s.retained, s.clock.Now())
-		if done || m != nil && !f(s.retainedMessage(m)) {
+		if done || m != nil && !f(s.retainedMessage(cur.taken())) {
 			return nil
 		}
 	}
@@ -114,7 +116,7 @@ func (s *Server) RetainedMessage(topic string) (m RetainedMessage, ok bool) {
 	if e == nil || e.message.expired(s.clock.Now()) {
 		return m, false
 	}
-	return s.retainedMessage(e.message), true
+	return s.retainedMessage(e), true
 }
 
 // ClearRetained removes the retained message of a topic the way a client does: it publishes an empty retained
@@ -146,8 +148,9 @@ func (s *Server) retainedCursor(filter string) (*retainedCursor, error) {
 	return s.retained.cursor(new(subscription), filter, func() {}), nil
 }
 
-func (s *Server) retainedMessage(m *Message) RetainedMessage {
-	r := RetainedMessage{Message: m}
+func (s *Server) retainedMessage(e *retainedMessage) RetainedMessage {
+	m := e.message
+	r := RetainedMessage{Message: m, PublishedAt: e.publishedAt()}
 	if m.expires != 0 {
 		r.ExpiresAt = s.clock.Wall(m.expires)
 	}

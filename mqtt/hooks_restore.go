@@ -251,7 +251,7 @@ func (s *Server) restoreRetained(from *StoredMessage) bool {
 		return true
 	}
 	m.Retain = true
-	s.retained.put(m, func(uint64) {})
+	s.retained.put(m, time.Time{}, func(uint64) {})
 	return true
 }
 

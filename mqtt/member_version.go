@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
@@ -80,7 +81,7 @@ func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, 
 	put := func(topic string, value []byte) { m.storeTombstone(topic, value, changes) }
 	m.retained.Write(msg.Topic, len(msg.Payload) == 0, m.versionNow(), put, func(version linkproto.VersionID) {
 		msg.setVersionID(version)
-		result, seq = m.server.retained.replace(msg, changes)
+		result, seq = m.server.retained.replace(msg, time.Time{}, changes)
 	})
 	return result, seq
 }
@@ -89,7 +90,7 @@ func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, 
 // zeros. The results are those of retained.set.
 func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	put := func(topic string, value []byte) { m.storeTombstone(topic, value, changes) }
-	m.retained.Merge(msg.Topic, (*versionedMessage)(msg), put, func() { result, seq = m.server.retained.replace(msg, changes) })
+	m.retained.Merge(msg.Topic, (*versionedMessage)(msg), put, func() { result, seq = m.server.retained.replace(msg, time.Time{}, changes) })
 	return result, seq
 }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
@@ -70,25 +71,25 @@ func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uin
 	if members := r.server.members; members != nil && !isSystemTopic(m.Topic) {
 		return members.retainNew(m, changes)
 	}
-	return r.replace(m, changes)
+	return r.replace(m, r.server.clock.WallNow(), changes)
 }
 
-// replace is set without the versioning that members need.
-func (r *retained) replace(m *Message, changes *storeChanges) (result int64, seq uint64) {
+// replace is set without the versioning that members need. published is zero if the version has the time.
+func (r *retained) replace(m *Message, published time.Time, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
 		return r.clear(m.Topic, changes), 0
 	}
-	return r.put(m, func(seq uint64) { r.store(m, seq, changes) })
+	return r.put(m, published, func(seq uint64) { r.store(m, seq, changes) })
 }
 
 // put inserts a message with a payload. store is called under the lock, so that commits are in order.
-func (r *retained) put(m *Message, store func(seq uint64)) (result int64, seq uint64) {
+func (r *retained) put(m *Message, published time.Time, store func(seq uint64)) (result int64, seq uint64) {
 	entry := &retainedMessage{message: m, server: r.server}
 	if m.expires != 0 {
 		entry.deadline = &clock.Timer{Owner: entry}
 	}
 	r.mu.Lock()
-	r.seq++
+	r.seq = nextRetainedSeq(r.seq, published)
 	seq = r.seq
 	entry.seq.Store(seq)
 	old := r.tree.put(entry)

@@ -73,6 +73,9 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	return nil, cur.ended
 }
 
+// taken returns the entry of the message that take has just returned.
+func (cur *retainedCursor) taken() *retainedMessage { return cur.found[cur.next-1] }
+
 // advance scans for the next matches.
 func (cur *retainedCursor) advance(r *retained, now instant) {
 	if cur.found == nil {

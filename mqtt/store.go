@@ -200,7 +200,7 @@ type StoredBody struct {
 	// ExpiresAt is in nanoseconds since 1970; 0 means never. A store must preserve all of its bits.
 	ExpiresAt int64
 	// Seq is the sequence number of a retained message, higher for later ones; 0
-	// for other messages.
+	// for other messages. It also encodes the time of publication, so a store must preserve all of its bits.
 	Seq uint64
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/browse"
 	"github.com/linnetmq/linnet/rest/internal/compat"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
 	"github.com/linnetmq/linnet/rest/internal/scan"
@@ -50,6 +51,7 @@ type Handler struct {
 	events   *clientEvents
 	recorder *recorder.Recorder
 	traffic  *traffic.Monitor
+	browser  *browse.Browser
 	scans    *scan.Limiter
 
 	cancel context.CancelFunc // terminates streams, backups and the recorder
@@ -71,6 +73,7 @@ func New(o Options) (*Handler, error) {
 		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server), cancel: cancel,
 	}
 	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, OnSample: h.traffic.Tick})
+	h.browser = browse.New(o.Server, h.traffic)
 	h.events = newClientEvents(h.recorder)
 	h.auditor = &auditor{log: cmp.Or(o.Audit, o.Logger), recorder: h.recorder, remoteAddr: h.remoteAddr}
 	h.members = &memberSet{server: o.Server, state: o.Members, ask: o.AskMember, answer: h.AnswerMember}
@@ -98,6 +101,7 @@ func (h *Handler) Close() {
 	h.once.Do(func() {
 		h.cancel()
 		h.tasks.Wait()
+		h.browser.Close()
 		_ = h.server.RemoveHook(h.events) // a closed server has already removed it
 		h.recorder.Close()
 	})

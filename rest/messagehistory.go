@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/browse"
 	"github.com/linnetmq/linnet/rest/internal/format"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -73,6 +74,7 @@ type deletedHistory struct {
 type historyAPI struct {
 	server   *mqtt.Server
 	payloads Payloads
+	browser  *browse.Browser
 }
 
 func (api *historyAPI) register(a huma.API) {
@@ -95,6 +97,7 @@ func (api *historyAPI) register(a huma.API) {
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[deletedHistory], error) {
 		deleted, err := api.server.DeleteMessageHistory(ctx, in.Filter)
+		api.browser.ForgetHistory()
 		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
 		return respond(deletedHistory{deleted}), problemOf(err)
 	})

@@ -42,6 +42,8 @@ var validCalls = map[string]call{
 	"watchTopics":             {path: "/topics/watched", body: `{"filter":"a/+"}`, status: 204},
 	"unwatchTopics":           {path: "/topics/watched?filter=t%2F%23", status: 204},
 	"listBusiestTopics":       {path: "/topics/busiest?limit=5&sort=bytes"},
+	"browseTopics":            {path: "/topics/tree?prefix=t%2F&limit=5"},
+	"searchTopics":            {path: "/topics/search?search=t"},
 	"listTopicValues":         {path: "/topics/values?prefix=t%2F&limit=5"},
 	"listChanges":             {path: "/changes?limit=3"},
 	"listRefusedLogins":       {path: "/logins/refused?limit=3"},
@@ -365,7 +367,7 @@ func TestReadScopes(t *testing.T) {
 	}
 	for scope, want := range map[Scope]string{
 		ScopeMetrics: "getHealth",
-		ScopeRead:    "decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listRefused listRetained listTopicValues readHistory streamMessages",
+		ScopeRead:    "browseTopics decodePayloads exportRetained getHistoryCurve getRefused getRetained listDelayed listRefused listRetained listTopicValues readHistory searchTopics streamMessages",
 	} {
 		if have := strings.Join(slices.Sorted(slices.Values(with[scope])), " "); have != want {
 			t.Errorf("%s is needed for %s, want %s", scope, have, want)

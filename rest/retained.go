@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/browse"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
@@ -36,6 +37,7 @@ type retainedPage struct {
 type listRetainedInput struct {
 	PageInput
 	Filter string `query:"filter" maxLength:"65535" default:"#" doc:"The topic filter. To list $SYS topics, use $SYS/#."`
+	Search string `query:"search" maxLength:"1000" doc:"Return only messages with this string in the topic or in the first 64 KiB of the payload. Case is ignored."`
 }
 
 type retainedInput struct {
@@ -121,19 +123,34 @@ func (api *retainedAPI) retainedStreams(a huma.API) {
 
 func viewRetained(m mqtt.RetainedMessage) receivedView {
 	pk := m.Packet()
-	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, ExpiresAt: format.OptionalTime(m.ExpiresAt)}
+	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, PublishedAt: m.PublishedAt.UTC(), ExpiresAt: format.OptionalTime(m.ExpiresAt)}
 }
 
+// retainedSearchTime is how long listRetained looks for a match before it returns a cursor instead.
+const retainedSearchTime = 250 * time.Millisecond
+
+// retainedSearchBytes is the total payload size at which a page of matches is cut off.
+const retainedSearchBytes = 4 << 20
+
 func (api *retainedAPI) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {
-	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
-	if err != nil {
-		return nil, problemOf(err)
+	out, size := retainedPage{Messages: []receivedView{}, Next: in.Cursor}, 0
+	matcher, began := browse.NewMatcher(in.Search), time.Now()
+	for {
+		page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: out.Next, Limit: in.Limit - len(out.Messages)})
+		if err != nil {
+			return nil, problemOf(err)
+		}
+		for _, m := range page.Messages {
+			if matcher.Match(m.Topic, m.Payload) {
+				out.Messages = append(out.Messages, viewRetained(m))
+				size += len(m.Payload)
+			}
+		}
+		out.Next = page.Next
+		if in.Search == "" || out.Next == "" || len(out.Messages) == in.Limit || size >= retainedSearchBytes || time.Since(began) > retainedSearchTime {
+			return respond(out), nil
+		}
 	}
-	out := retainedPage{Messages: make([]receivedView, len(page.Messages)), Next: page.Next}
-	for i, m := range page.Messages {
-		out.Messages[i] = viewRetained(m)
-	}
-	return respond(out), nil
 }
 
 func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {

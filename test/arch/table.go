@@ -77,6 +77,7 @@ var importRules = []importRule{
 	{packages: "dashboard/internal/manual/gen", may: []string{"dashboard/internal/manual"}},
 	{packages: "rest/adapt", may: append([]string{"hooks/auth", "hooks/auth/passwd", "hooks/bridge", "hooks/limits", "hooks/rules", "rest/adapt/ruleview", "rest"}, core...)},
 	{packages: "rest/adapt/ruleview", may: []string{"hooks/bridge", "hooks/rules", "packets", "rest", "topics"}},
+	{packages: "rest/internal/browse", may: []string{"mqtt", "rest/internal/traffic", "topics"}},
 	{packages: "rest/internal/compat", may: append([]string{"rest/internal/scan"}, core...)},
 	{packages: "rest/internal/fanout", may: []string{"internal/retry"}},
 	{packages: "rest/internal/format", may: []string{"internal/textfile", "packets"}},

@@ -52,6 +52,17 @@ func (m *Monitor) Values(prefix string, limit int) (BusyLevels, error) {
 	return c.values(time.Now(), prefix, limit), nil
 }
 
+// LastValues returns the last message of each active topic, and whether the cache is full. Caching starts with
+// the first call.
+func (m *Monitor) LastValues() (values map[string]*Value, full bool, err error) {
+	c, err := m.topics.poll(time.Now())
+	if err != nil {
+		return nil, false, err
+	}
+	values, full = c.allValues(time.Now())
+	return values, full, nil
+}
+
 // BusiestClients returns the clients with the most messages between the last two scans, and the
 // length of that period. The caller must not modify the list.
 func (m *Monitor) BusiestClients() (list []ClientCount, seconds float64) {

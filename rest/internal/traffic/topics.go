@@ -129,6 +129,7 @@ func (c *topicCounter) tick(now time.Time) {
 	c.sketch.decay(decayPerSecond)
 	if c.last != nil {
 		c.last.decay(decayPerSecond)
+		c.last.seconds = (c.last.seconds + took) * decayPerSecond
 	}
 	c.seconds = (c.seconds + took) * decayPerSecond
 	c.at, c.counted, c.messages = now, 0, 0

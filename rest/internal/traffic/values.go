@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/format"
 	"github.com/linnetmq/linnet/topics"
@@ -24,11 +25,12 @@ type Value struct {
 
 // BusyLevel is one level in the tree of active topics.
 type BusyLevel struct {
-	Name         string  `json:"name"`
-	Path         string  `json:"path" doc:"The topic that ends with this level."`
-	Topics       int     `json:"topics" doc:"The number of topics at or under this level that received messages."`
-	ReceivedRate float64 `json:"received_rate" doc:"Messages per second on those topics combined."`
-	Value        *Value  `json:"value,omitempty" doc:"The last message on this exact topic, if any."`
+	Name          string  `json:"name"`
+	Path          string  `json:"path" doc:"The topic that ends with this level."`
+	Topics        int     `json:"topics" doc:"The number of topics at or under this level that received messages."`
+	ReceivedRate  float64 `json:"received_rate" doc:"Messages per second on those topics combined."`
+	ReceivedBytes float64 `json:"received_bytes_rate" doc:"Payload bytes per second on those topics combined."`
+	Value         *Value  `json:"value,omitempty" doc:"The last message on this exact topic, if any."`
 }
 
 // BusyLevels lists the levels of active topics under one prefix.
@@ -44,7 +46,7 @@ type BusyLevels struct {
 const (
 	maximumValueTopics = 20_000
 	maximumValueBytes  = 16 << 20
-	valueBytes         = 256 // per payload
+	ValueBytes         = 256 // per payload
 )
 
 // lastValues caches the last message of each topic.
@@ -52,11 +54,13 @@ type lastValues struct {
 	byTopic map[string]*lastValue
 	bytes   int
 	full    bool
+	seconds float64 // like topicCounter.seconds, but since caching began
 }
 
 type lastValue struct {
 	at       time.Time
 	count    float64 // decayed message count
+	volume   float64 // decayed payload bytes
 	payload  []byte  // a copy of the start of the payload
 	size     int
 	qos      byte
@@ -67,7 +71,7 @@ type lastValue struct {
 func (lv *lastValues) record(pk *packets.Publish, n float64) {
 	v := lv.byTopic[pk.Topic]
 	if v == nil {
-		size := len(pk.Topic) + valueBytes
+		size := len(pk.Topic) + ValueBytes
 		if lv.full = len(lv.byTopic) >= maximumValueTopics || lv.bytes+size > maximumValueBytes; lv.full {
 			return
 		}
@@ -76,13 +80,15 @@ func (lv *lastValues) record(pk *packets.Publish, n float64) {
 		lv.bytes += size
 	}
 	v.at, v.size, v.qos, v.retained = time.Now(), len(pk.Payload), pk.QoS, pk.Retain
-	v.payload = append(v.payload[:0], pk.Payload[:min(len(pk.Payload), valueBytes)]...)
+	v.payload = append(v.payload[:0], pk.Payload[:min(len(pk.Payload), ValueBytes)]...)
 	v.count += n
+	v.volume += n * float64(len(pk.Payload))
 }
 
 func (lv *lastValues) decay(by float64) {
 	for _, v := range lv.byTopic {
 		v.count *= by
+		v.volume *= by
 	}
 }
 
@@ -94,6 +100,12 @@ func (v *lastValue) view() *Value {
 		out.PayloadBase64 = slices.Clone(head)
 	}
 	return out
+}
+
+// ValueOf returns a copy of the start of a stored message.
+func ValueOf(m *mqtt.Message, at time.Time) *Value {
+	v := lastValue{at: at, payload: m.Payload[:min(len(m.Payload), ValueBytes)], size: len(m.Payload), qos: m.QoS, retained: m.Retain}
+	return v.view()
 }
 
 // trimPartialRune removes an incomplete UTF-8 character from the end of a truncated payload. size is the
@@ -110,16 +122,36 @@ func trimPartialRune(head []byte, size int) []byte {
 	return head
 }
 
+// startCachingLocked starts caching messages, and reports whether that was necessary. c.mu is held.
+func (c *topicCounter) startCachingLocked(now time.Time) bool {
+	if c.last != nil {
+		return false
+	}
+	c.last = &lastValues{byTopic: make(map[string]*lastValue), seconds: -max(0, now.Sub(c.at).Seconds())}
+	return true
+}
+
+// allValues returns the last messages by topic. The first call starts caching messages.
+func (c *topicCounter) allValues(now time.Time) (values map[string]*Value, full bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.startCachingLocked(now)
+	values = make(map[string]*Value, len(c.last.byTopic))
+	for topic, v := range c.last.byTopic {
+		values[topic] = v.view()
+	}
+	return values, c.last.full
+}
+
 // values returns the levels under a prefix. The first call starts caching messages.
 func (c *topicCounter) values(now time.Time, prefix string, limit int) BusyLevels {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := BusyLevels{SampledOf: int(c.mask.Load()) + 1, Levels: []BusyLevel{}}
-	if c.last == nil {
-		c.last = &lastValues{byTopic: make(map[string]*lastValue)}
+	if c.startCachingLocked(now) {
 		return out
 	}
-	seconds := c.seconds + max(0, now.Sub(c.at).Seconds())
+	seconds := c.last.seconds + max(0, now.Sub(c.at).Seconds())
 	out.Seconds, out.Full = format.OneDecimal(seconds), c.last.full
 	levels := make(map[string]*BusyLevel)
 	for topic, v := range c.last.byTopic {
@@ -135,12 +167,14 @@ func (c *topicCounter) values(now time.Time, prefix string, limit int) BusyLevel
 		}
 		level.Topics++
 		level.ReceivedRate += v.count / max(seconds, 1e-3)
+		level.ReceivedBytes += v.volume / max(seconds, 1e-3)
 		if name == below {
 			level.Value = v.view()
 		}
 	}
 	for _, level := range levels {
 		level.ReceivedRate = format.OneDecimal(level.ReceivedRate)
+		level.ReceivedBytes = format.OneDecimal(level.ReceivedBytes)
 		out.Levels = append(out.Levels, *level)
 	}
 	slices.SortFunc(out.Levels, func(a, b BusyLevel) int {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -19,9 +20,9 @@ func newRetained(std cli.Streams) *cobra.Command {
 	cmd := apiCommand("retained [FILTER]", "List, get, delete, export and import retained messages",
 		"List the retained messages of a running broker, optionally only those whose topic\nmatches a filter.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			t := newTable(std.Out, f.json, "TOPIC", "QOS", "BYTES", "PAYLOAD")
+			t := newTable(std.Out, f.json, "TOPIC", "QOS", "BYTES", "PUBLISHED", "PAYLOAD")
 			return printPages(ctx, api, std, pages{"/retained", "messages", filterQuery(args), limit}, t, func(m *retainedEntry) []string {
-				return []string{m.Topic, digits(m.QoS), digits(len(m.bytes())), m.preview()}
+				return []string{m.Topic, digits(m.QoS), digits(len(m.bytes())), ago(m.PublishedAt), m.preview()}
 			})
 		})
 	limitFlag(cmd, &limit)
@@ -42,7 +43,8 @@ type retainedEntry struct {
 	Topic         string
 	QoS           byte
 	Payload       *string
-	PayloadBase64 []byte `json:"payload_base64"`
+	PayloadBase64 []byte     `json:"payload_base64"`
+	PublishedAt   *time.Time `json:"published_at"`
 }
 
 func (m *retainedEntry) bytes() []byte {
