@@ -108,7 +108,7 @@ func TestDeleteRetained(t *testing.T) {
 	p := logIn(t, b)
 	p.open("#/retained")
 	p.see("tbody", "new")
-	p.fill("Topic filter", "old/#")
+	p.fill("Search retained messages", "old/#")
 	p.click("Search")
 	p.gone("tbody", "new")
 	p.click("Delete all matching")
@@ -120,7 +120,7 @@ func TestDeleteRetained(t *testing.T) {
 	p.click("Delete")
 	p.see(".notices", "3 retained messages deleted")
 	p.see("main", "No retained messages match")
-	p.fill("Topic filter", "")
+	p.fill("Search retained messages", "")
 	p.click("Search")
 	p.see("tbody", "new")
 }

@@ -73,7 +73,7 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
     });
     if (fromProxy(response)) throw new Error(response.statusText);
     setClock(response.headers.get('Date'));
-    if (response.ok && response.status !== 204 && response.status !== 202) answer = await response.json();
+    if (response.ok && response.status !== 204 && response.status !== 202) answer = await parse(response);
   } catch (err) {
     if (signal?.aborted) throw err;
     tell('down');
@@ -84,6 +84,15 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
   if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag'), headers: response.headers } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
   throw new APIError(response.status, await detail(response));
+}
+
+/**
+ * Parses JSON. Newline-delimited JSON becomes an array.
+ * @param {Response} response
+ */
+async function parse(response) {
+  if (!response.headers.get('Content-Type')?.includes('ndjson')) return response.json();
+  return (await response.text()).split('\n').filter(Boolean).map((line) => JSON.parse(line));
 }
 
 /**

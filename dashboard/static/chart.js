@@ -1,7 +1,9 @@
-// A time series chart.
+// A time series chart with a table of its values.
 
+import { durationStep, roundStep, timeTicks, valueTicks } from './axis.js';
 import { h, put, svg } from './dom.js';
-import { moment } from './format.js';
+import { duration, moment } from './format.js';
+import { Table } from './table.js';
 
 /** @typedef {import('./types.js').Point} Point */
 
@@ -18,8 +20,11 @@ export class Chart {
    * @param {string} title with the unit
    * @param {Line[]} lines two at most
    * @param {(n: number) => string} format
+   * @param {{values?: boolean, columns?: Line[]}} [options] values: the chart shows values from payloads, so its axis
+   *   need not include zero and its table starts open; columns: more columns for the table
    */
-  constructor(title, lines, format) {
+  constructor(title, lines, format, { values = false, columns = [] } = {}) {
+    this.fromZero = !values;
     this.title = title;
     this.lines = lines;
     this.format = format;
@@ -28,8 +33,18 @@ export class Chart {
     this.drawing = svg('svg', { role: 'img' });
     this.reading = h('span', { class: 'reading' });
     const legend = lines.map((line, i) => h('span', { class: `legend line${i}` }, line.name));
+    this.table = new Table(/** @type {import('./table.js').Options<[number, Point]>} */ ({
+      label: title, key: ([i]) => String(i),
+      columns: [
+        { title: 'Time', kind: 'word', text: ([, p]) => moment(p.at) },
+        ...[...lines, ...columns].map((l) => ({ title: l.name, kind: 'number', text: (/** @type {[number, Point]} */ [, p]) => format(l.value(p)) })),
+      ],
+    }));
+    this.toggle = h('button', { type: 'button', class: 'plain', 'aria-label': `Table: ${title}`, onclick: () => this.showTable(Boolean(this.table.element.hidden)) }, 'Table');
+    this.showTable(values);
     this.element = h('figure', { class: 'card chart' },
-      h('figcaption', {}, h('h2', {}, title), this.reading, lines.length > 1 ? legend : null), this.drawing);
+      h('figcaption', {}, h('h2', {}, title), this.reading, lines.length > 1 ? legend : null, this.toggle),
+      h('div', { class: 'plot' }, this.drawing, this.table.element));
     this.drawing.addEventListener('pointermove', (e) => this.read(e.offsetX));
     this.drawing.addEventListener('pointerleave', () => this.read(-1));
     this.size = new ResizeObserver(() => this.draw());
@@ -40,6 +55,18 @@ export class Chart {
   update(points) {
     this.points = points;
     this.draw();
+    this.fillTable();
+  }
+
+  /** @param {boolean} open */
+  showTable(open) {
+    this.table.element.hidden = !open;
+    this.toggle.setAttribute('aria-expanded', String(open));
+    this.fillTable();
+  }
+
+  fillTable() {
+    this.table.update(this.table.element.hidden ? [] : [...[...this.points].reverse().entries()]);
   }
 
   draw() {
@@ -54,26 +81,31 @@ export class Chart {
       return;
     }
     const em = parseFloat(getComputedStyle(this.drawing).fontSize); // scale with the font size
-    const [height, left, bottom] = [11 * em, 4.4 * em, 1.5 * em];
+    const [height, bottom] = [11 * em, 1.5 * em];
     this.drawing.setAttribute('height', String(height));
     const from = Date.parse(first.at);
     const span = Math.max(1, Date.parse(last.at) - from);
     const values = this.points.flatMap((p) => this.lines.map((l) => l.value(p)));
-    const least = 0 - ceiling(-Math.min(0, ...values)); // avoids -0, which is printed with a sign
-    const most = ceiling(Math.max(0, ...values)) || (least ? 0 : 1);
-    this.x = (/** @type {Point} */ p) => left + (Date.parse(p.at) - from) / span * (width - left - 4);
+    if (this.fromZero) values.push(0);
+    const ticks = valueTicks(Math.min(...values), Math.max(...values), this.format, this.format === duration ? durationStep : roundStep);
+    const [least, most] = [Math.min(...ticks), Math.max(...ticks)];
+    const left = 8 + 0.52 * em * Math.max(this.fromZero ? 7 : 3, ...ticks.map((n) => this.format(n).length));
+    const x = (/** @type {number} */ at) => left + (at - from) / span * (width - left - 4);
+    this.x = (/** @type {Point} */ p) => x(Date.parse(p.at));
     const y = (/** @type {number} */ n) => top + (most - n) / (most - least) * (height - top - bottom);
-    const marks = [least, (least + most) / 2, most].map((n) => [
+    const marks = ticks.map((n) => [
       svg('line', { class: 'grid', x1: left, x2: width, y1: y(n), y2: y(n) }),
       svg('text', { x: left - 8, y: y(n) + 4, 'text-anchor': 'end' }, this.format(n)),
     ]);
-    const times = [[from, 'start', left], [from + span, 'end', width]].map(([at, anchor, x]) => (
-      svg('text', { x, y: height - 4, 'text-anchor': anchor }, moment(/** @type {number} */ (at)))));
+    const times = timeTicks(from, span, (width - left) / (6 * em)).flatMap(({ at, label }) => [
+      svg('line', { class: 'grid', x1: x(at), x2: x(at), y1: y(least), y2: y(least) + 5 }),
+      svg('text', { x: Math.min(x(at), width - 0.25 * em * label.length), y: height - 4, 'text-anchor': 'middle' }, label),
+    ]);
     const runs = withoutGaps(this.points);
     const paths = this.lines.map((line, i) => {
       const drawn = runs.map((run) => `M${run.map((p) => `${this.x?.(p).toFixed(1)} ${y(line.value(p)).toFixed(1)}`).join('L')}h0`); // h0 draws a single point as a dot
       return [
-        i === 0 && svg('path', { class: `area line${i}`, d: drawn.map((d, n) => `${d}V${y(0)}H${this.x?.(runs[n]?.[0] ?? first)}Z`).join('') }),
+        i === 0 && this.fromZero && svg('path', { class: `area line${i}`, d: drawn.map((d, n) => `${d}V${y(0)}H${this.x?.(runs[n]?.[0] ?? first)}Z`).join('') }),
         svg('path', { class: `line line${i}`, d: drawn.join('') }),
       ];
     });
@@ -121,14 +153,4 @@ function withoutGaps(points) {
     end = at;
   }
   return runs;
-}
-
-/**
- * Rounds up to a round number.
- * @param {number} n
- */
-function ceiling(n) {
-  if (n <= 0) return 0;
-  const magnitude = 10 ** Math.floor(Math.log10(n));
-  return (([1, 2, 4, 5, 10].find((step) => step * magnitude >= n) ?? 10)) * magnitude;
 }

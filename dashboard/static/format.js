@@ -22,6 +22,18 @@ const decimal = (n) => n.toFixed(1).replace('.0', '');
 /** @param {number} n per second */
 export const rate = (n) => (n >= 10 ? count(n) : decimal(n));
 
+/**
+ * Whether traffic has been counted for long enough to show its rates.
+ * @param {{seconds: number}} measurement
+ */
+export const ratesSettled = ({ seconds }) => seconds >= 2.3;
+
+/**
+ * A number from a payload, without floating-point noise.
+ * @param {number} n
+ */
+export const reading = (n) => String(Number(n.toPrecision(12)));
+
 /** @param {number} n */
 export function bytes(n) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];

@@ -1,10 +1,15 @@
-// A topic's message history: a chart of a numeric value, export and deletion.
+// A topic's message history: its last messages, a chart of a numeric value, export and deletion.
 
 import { every, get, send } from './api.js';
 import { Chart } from './chart.js';
 import { ask, attempt } from './dialog.js';
 import { h, put } from './dom.js';
-import { counted, visible } from './format.js';
+import { counted, reading, visible } from './format.js';
+import { messageItems, previousOf } from './messages.js';
+
+/** @typedef {import('./messages.js').Message} Message */
+
+const listed = 20;
 
 const periods = [['1h', 'Last hour'], ['1d', 'Last day'], ['7d', 'Last week'], ['30d', 'Last 30 days'], ['', 'All']];
 
@@ -13,13 +18,19 @@ const periods = [['1h', 'Last hour'], ['1d', 'Last day'], ['7d', 'Last week'], [
  * @param {string} topic
  * @param {AbortSignal} signal
  * @param {boolean} admin
+ * @param {(m: Message, previous: Message | undefined) => void} choose called for a message that the user clicks
+ * @param {(m: Message, previous: Message | undefined) => void} onLatest called with the last message
  */
-export function keptOf(topic, signal, admin) {
+export function keptOf(topic, signal, admin, choose, onLatest) {
   const period = h('select', { 'aria-label': 'Period', onchange: () => refresh() }, periods.map(([value, name]) => h('option', { value }, name)));
   const field = h('select', { 'aria-label': 'Field', onchange: () => refresh() });
   const state = h('p', { class: 'quiet' });
   const download = h('a', { class: 'button', download: 'history.csv' }, 'Download CSV');
-  const chart = new Chart('Value history', [{ name: 'value', value: (p) => /** @type {any} */ (p).mean }], (n) => String(Number(n.toPrecision(5))));
+  const list = h('ol', { class: 'history', 'aria-label': 'Last messages in the history' });
+  let listedTimes = '';
+  const chart = new Chart('Value history', [{ name: 'mean', value: (/** @type {any} */ p) => (p.minimum === p.maximum ? p.minimum : Number(p.mean.toPrecision(8))) }], reading, {
+    values: true, columns: ['minimum', 'maximum'].map((name) => ({ name, value: (/** @type {any} */ p) => p[name] })),
+  });
   const remove = async () => {
     if (!await ask('Delete this topic’s history?', `All messages in the history of ${visible(topic)} will be deleted. This cannot be undone.`, 'Delete')) return;
     await attempt(async () => `${counted((await send('DELETE', 'history', { query: { filter: topic } })).deleted, 'message')} deleted.`);
@@ -27,7 +38,7 @@ export function keptOf(topic, signal, admin) {
   };
   const element = h('div', { class: 'cards', hidden: true },
     h('section', { class: 'card' }, h('h2', {}, 'Message history'), state,
-      h('div', { class: 'bar' }, period, field, download, admin && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete history'))),
+      h('div', { class: 'bar' }, period, field, download, admin && h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete history')), list),
     chart.element);
 
   /** @param {string[]} fields @param {string} chosen */
@@ -51,6 +62,15 @@ export function keptOf(topic, signal, admin) {
     download.href = `api/v1/history?${new URLSearchParams({ filter: topic, from: period.value, format: 'csv' })}`;
     chart.element.hidden = curve.points.length === 0;
     chart.update(curve.points);
+    /** @type {Message[]} */
+    const messages = await get('history', { filter: topic, last: listed }, signal);
+    const times = messages.map((m) => m.at).join();
+    if (times === listedTimes) return; // keep the focus
+    listedTimes = times;
+    for (const m of messages) if (m.at) m.decode_at = m.at;
+    put(list, messageItems(messages, false, choose));
+    const last = messages.at(-1);
+    if (last) onLatest(last, previousOf(messages, last));
   });
   return element;
 }

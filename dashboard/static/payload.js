@@ -124,6 +124,16 @@ function hex(data, width = 16) {
 
 const longest = 64 * 1024;
 
+/**
+ * The start of a payload as lines of indented JSON, text or hex.
+ * @param {Payload} message
+ */
+export async function linesOf(message) {
+  const json = (await decoding(message)?.answer)?.json;
+  const text = json ?? (isBinary(message) ? hex(raw(message, longest / 4), 8) : message.payload ?? '');
+  return { lines: (pretty(text) ?? text.slice(0, longest)).split('\n'), truncated: text.length > longest };
+}
+
 /** A payload with a choice of view. */
 export class PayloadView {
   constructor() {
@@ -190,7 +200,9 @@ export class PayloadView {
     this.picture.hidden = !image || mode !== 0;
     this.text.hidden = !this.picture.hidden;
     put(this.picture, image);
-    const text = mode === 2 ? hex(raw(message, longest / 4)) : mode === 1 ? new TextDecoder().decode(raw(message, longest + 1)) : json ?? '';
+    this.text.classList.toggle('hex', mode === 2);
+    const perLine = () => (this.text.clientWidth > 43 * parseFloat(getComputedStyle(this.text).fontSize) ? 16 : 8); // 16 bytes need 43 em
+    const text = mode === 2 ? hex(raw(message, longest / 4), perLine()) : mode === 1 ? new TextDecoder().decode(raw(message, longest + 1)) : json ?? '';
     say(this.text, cut(text, longest) || '(empty)');
   }
 }

@@ -35,9 +35,9 @@ export class Table {
     this.element = h('div', { class: 'table' },
       h('table', { 'aria-label': options.label }, h('thead', {}, h('tr', {}, this.heads)), this.body), this.note);
     this.mark(options.sorted ?? '');
-    // A table that is wider than its box must be focusable, so that the keyboard can scroll it.
+    // A table that is larger than its box must be focusable, so that the keyboard can scroll it.
     const sizes = new ResizeObserver(() => {
-      if (this.element.scrollWidth > this.element.clientWidth) this.element.setAttribute('tabindex', '0');
+      if (this.element.scrollWidth > this.element.clientWidth || this.element.scrollHeight > this.element.clientHeight) this.element.setAttribute('tabindex', '0');
       else this.element.removeAttribute('tabindex');
     });
     sizes.observe(this.element);

@@ -1,18 +1,21 @@
 // The detail view of a topic or filter: its live messages and its
 // subscribers.
 
-import { every, getSubscriptions, listenWhileVisible, member, send } from './api.js';
+import { every, get, getSubscriptions, listenWhileVisible, member, send } from './api.js';
 import { Chart } from './chart.js';
 import { ask, attempt } from './dialog.js';
+import { diffView } from './diff.js';
 import { h, put, say } from './dom.js';
 import { clientLink, lacking } from './facts.js';
-import { count, counted, now, timeOfDay, visible } from './format.js';
+import { count, counted, date, now, reading, visible } from './format.js';
 import { keptOf } from './kept.js';
-import { oneLine, PayloadView, readable } from './payload.js';
+import { messageItems, previousOf } from './messages.js';
+import { PayloadView, readable } from './payload.js';
 import { to } from './route.js';
+import { hasWildcard } from './search.js';
 import { tracer } from './trace.js';
 
-/** @typedef {import('./types.js').Message & {at: string, skipped?: number}} Message */
+/** @typedef {import('./messages.js').Message} Message */
 
 const remembered = 200;
 const perSecond = 20;
@@ -33,9 +36,10 @@ function scopeOf(filter) {
  * @param {import('./main.js').View['may']} may
  */
 export function watchTopic(filter, signal, may) {
-  const many = /(^|\/)[+#](\/|$)/.test(filter);
+  const many = hasWildcard(filter);
   const payload = new PayloadView();
-  const chart = new Chart('Value', [{ name: 'value', value: (p) => /** @type {any} */ (p).number }], (n) => String(Number(n.toPrecision(5))));
+  const changes = diffView();
+  const chart = new Chart('Live values', [{ name: 'value', value: (p) => /** @type {any} */ (p).number }], reading, { values: true });
   chart.element.hidden = true;
   const list = h('ol', { class: 'history', 'aria-label': 'Messages' });
   const state = h('p', { class: 'quiet', role: 'status' }, 'Waiting for messages…');
@@ -45,14 +49,37 @@ export function watchTopic(filter, signal, may) {
   /** @type {Message[]} */
   let messages = [];
   let skipped = 0;
-  let chosen = false;
+  let received = 0;
+  const resume = h('button', {
+    type: 'button', hidden: true, onclick: () => {
+      resume.hidden = true;
+      draw();
+    },
+  }, 'Show latest');
+  const remove = h('button', { type: 'button', class: 'danger', hidden: true, onclick: () => clear() }, 'Delete retained message');
+  /** @type {[Message, Message | undefined] | undefined} the last message in the history, and the one before it */
+  let stored;
 
-  /** @param {Message} m */
-  function show(m) {
+  /** @param {Message} m @param {Message | undefined} previous */
+  function choose(m, previous) {
+    resume.hidden = false;
+    show(m, previous);
+    payload.element.scrollIntoView({ block: 'nearest' });
+  }
+
+  /** @param {Message} m @param {Message | undefined} previous */
+  function onStored(m, previous) {
+    stored = [m, previous];
+    draw();
+  }
+
+  /** @param {Message} m @param {Message | undefined} previous */
+  function show(m, previous) {
+    changes.update(previous, m);
     payload.element.hidden = false;
     payload.update(m);
     properties.textContent = [
-      timeOfDay(m.at), many && visible(m.topic), `QoS ${m.qos ?? 0}`, m.retain && 'retained', m.publisher && `from ${visible(m.publisher)}`, m.content_type && visible(m.content_type),
+      date(m.at), m.skipped && `after ${counted(m.skipped, 'skipped message')}`, many && visible(m.topic), `QoS ${m.qos ?? 0}`, m.retain && 'retained', m.publisher && `from ${visible(m.publisher)}`, m.content_type && visible(m.content_type),
       m.response_topic && `response topic ${visible(m.response_topic)}`, m.message_expiry_interval && `expires in ${m.message_expiry_interval} s`,
       ...(m.user_properties ?? []).map((p) => `${visible(p.key)}: ${visible(p.value)}`),
     ].filter(Boolean).join(' · ');
@@ -61,17 +88,14 @@ export function watchTopic(filter, signal, may) {
   let asked = false;
   function draw() {
     asked = false;
-    put(list, messages.slice(-50).reverse().map((m) => h('li', {},
-      h('button', {
-        type: 'button', class: 'plain', onclick: () => {
-          chosen = true;
-          show(m);
-        },
-      }, h('time', {}, timeOfDay(m.at)), many && h('span', { class: 'id' }, visible(m.topic)), oneLine(m)))));
+    put(list, messageItems(messages, many, choose));
     const last = messages.at(-1);
-    if (last && !chosen) show(last);
-    state.textContent = messages.length === 0 ? 'No messages since you opened this topic.'
-      : `${counted(messages.length, 'message')} since you opened this topic${skipped ? `, plus ${count(skipped)} skipped because of the high rate` : ''}.`;
+    if (resume.hidden) {
+      if (stored && received === 0 && !(Date.parse(last?.at ?? '') > Date.parse(stored[0].at ?? ''))) show(...stored);
+      else if (last) show(last, previousOf(messages, last));
+    }
+    state.textContent = received === 0 ? 'No messages since you opened this topic.'
+      : `${counted(received, 'message')} since you opened this topic${skipped ? `, plus ${count(skipped)} skipped because of the high rate` : ''}.`;
     const numbers = many ? [] : messages.filter((m) => !m.retain).map((m) => ({ at: m.at, number: numberIn(readable(m)) })).filter((p) => p.number !== undefined);
     chart.element.hidden = numbers.length < 2;
     if (numbers.length >= 2) chart.update(/** @type {any} */ (numbers));
@@ -80,7 +104,8 @@ export function watchTopic(filter, signal, may) {
   listenWhileVisible('messages', { filter, retained: !many, most: perSecond }, {
     ready: draw,
     message: (/** @type {Message} */ m) => {
-      m.at = new Date(now()).toISOString();
+      m.at = m.retain ? m.published_at : new Date(now()).toISOString();
+      if (!m.retain) received++;
       skipped += m.skipped ?? 0;
       messages = [...messages.slice(1 - remembered), m];
       if (!asked) requestAnimationFrame(draw);
@@ -103,23 +128,30 @@ export function watchTopic(filter, signal, may) {
     lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'Showing the first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
   });
 
+  if (!many && may('admin') && filter.length <= longestInURL) {
+    every(5000, signal, async () => {
+      remove.hidden = (await get('retained', { filter, limit: 1 }, signal)).messages.length === 0;
+    });
+  }
+
   payload.element.hidden = true;
   const clear = async () => {
     if (!await ask('Delete the retained message?', `New subscribers of ${visible(filter)} will receive nothing until the next message is published. This cannot be undone.`, 'Delete')) return;
     await attempt(async () => {
       await send('DELETE', 'retained/message', { query: { topic: filter } });
+      remove.hidden = true;
       return 'Deleted.';
     });
   };
-  return h('div', {},
+  return h('div', { class: 'column' },
     h('section', { class: 'card' },
-      h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties,
-      h('div', { class: 'actions' },
+      h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties, changes.element,
+      h('div', { class: 'actions' }, resume,
         !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish to this topic'),
         may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
-        !many && may('admin') && h('button', { type: 'button', class: 'danger', onclick: clear }, 'Delete retained message'))),
+        remove)),
     chart.element,
-    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin')),
+    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored),
     h('section', { class: 'card' }, h('h2', {}, 'Subscribers'), readers),
     h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)'), list),
     tracer({ topic: filter }, signal, may('admin')));
@@ -135,7 +167,7 @@ function numberIn(payload) {
   try {
     const value = JSON.parse(payload);
     const found = typeof value === 'object' && value !== null ? Object.values(value.metrics ?? value).find((v) => typeof v === 'number') : value;
-    return typeof found === 'number' ? found : undefined;
+    return Number.isFinite(found) ? found : undefined;
   } catch {
     return undefined;
   }

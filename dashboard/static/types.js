@@ -103,6 +103,7 @@
  * @property {string} [publisher]
  * @property {string} [expires_at]
  * @property {string} [decode_at]
+ * @property {string} [published_at]
  */
 
 /**

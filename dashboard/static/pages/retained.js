@@ -3,9 +3,10 @@
 import { every, get, send } from '../api.js';
 import { ask, attempt, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
-import { bytes, counted, date, visible } from '../format.js';
+import { ago, bytes, counted, date, visible } from '../format.js';
 import { oneLine, size } from '../payload.js';
 import { remember, to } from '../route.js';
+import { parseSearch } from '../search.js';
 import { pager, Table } from '../table.js';
 
 /** @typedef {import('../types.js').Message} Message */
@@ -26,7 +27,7 @@ async function find(query, signal) {
 
 /** @param {import('../main.js').View} view */
 export function retained({ root, query, signal, may }) {
-  const filter = h('input', { type: 'search', 'aria-label': 'Topic filter', placeholder: 'Topic filter, such as home/+/temperature', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const filter = h('input', { type: 'search', 'aria-label': 'Search retained messages', placeholder: 'Part of a name or value, or a filter', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const wrong = h('p', { class: 'bad', role: 'alert' });
   const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear) }, 'Delete all matching');
   const table = new Table({ label: 'Retained messages', key: (/** @type {Message} */ m) => m.topic, columns: columns(may('admin'), () => refresh()) });
@@ -46,10 +47,11 @@ export function retained({ root, query, signal, may }) {
   const refresh = every(5000, signal, async () => {
     const wanted = filter.value;
     try {
-      const found = await find({ filter: wanted || '#', cursor: pages.cursor, limit: pageSize }, signal);
+      const found = await find({ ...parseSearch(wanted), cursor: pages.cursor, limit: pageSize }, signal);
       if (wanted !== filter.value) return;
-      table.update(found.messages, wanted ? 'No retained messages match this filter.'
+      table.update(found.messages, wanted ? 'No retained messages match this search.'
         : [h('p', {}, 'No retained messages. To create one, publish with the retain flag:'), h('pre', {}, 'linnet pub -t hello/world -m hi -r')]);
+      all.hidden = Boolean(parseSearch(wanted).search); // deleting takes a filter
       pages.update(found.next, '');
       wrong.textContent = '';
     } catch (err) {
@@ -106,6 +108,7 @@ function columns(admin, changed) {
   const list = [
     { title: 'Topic', kind: 'word', text: (m) => m.topic, draw: (m) => h('a', { class: 'id', href: to(['topics'], { topic: m.topic }) }, visible(m.topic)) },
     { title: 'Message', kind: 'fill', text: (m) => m.payload ?? m.payload_base64 ?? '', draw: oneLine },
+    { title: 'Published', kind: 'word wide', text: (m) => ago(m.published_at), draw: (m) => h('span', { title: date(m.published_at) }, ago(m.published_at) || '–') },
     { title: 'Size', kind: 'number wide', text: (m) => bytes(size(m)) },
     { title: 'Publisher', kind: 'word wide', text: (m) => (m.publisher ? visible(m.publisher) : '–') },
     { title: 'Expires', kind: 'word wide', text: (m) => (m.expires_at ? date(m.expires_at) : 'never') },
