@@ -38,7 +38,7 @@ func TestTopicBrowser(t *testing.T) {
 	p.see(".tree", "n200")
 	p.fill("Search topics", "DOOR")
 	p.click("home/Front door")
-	p.see(".detail", p.until("the time", `(await import('./format.js')).date(`+quote(before.At)+`)`))
+	p.see(".detail", p.until("the time", `(await import('./dashboard/format.js')).date(`+quote(before.At)+`)`))
 	p.see(".detail", "No messages since you opened")
 	p.see(".detail", "Delete retained message")
 
@@ -77,7 +77,7 @@ func TestAxesFitTheData(t *testing.T) {
 		{"0, 100", "duration", "durationStep", "0 s,1 min,2 min"},
 	} {
 		got := p.until("ticks", fmt.Sprintf(`{
-			const axis = await import('./axis.js'), format = (await import('./format.js')).%s;
+			const axis = await import('./dashboard/axis.js'), format = (await import('./dashboard/format.js')).%s;
 			return axis.valueTicks(%s, format, axis.%s).map(format).join();
 		}`, tt.format, tt.bounds, tt.step))
 		if got != tt.want {

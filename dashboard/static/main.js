@@ -39,33 +39,33 @@ import { server } from './pages/server.js';
 /** @typedef {'inspect' | 'read' | 'publish' | 'admin'} Scope */
 
 /**
- * A page. It appears in the navigation unless it is a subpage (below) or has nothing to show (useful).
+ * A page. It appears in the navigation, under its group, unless it is a subpage (below) or has nothing to show (useful).
  * needs lists the scopes that grant access; default: read or inspect. help is the target of the
  * Help link; default: the manual's dashboard page.
- * @typedef {{title: string, open: (view: View) => void, needs?: Scope[], below?: string, useful?: () => Promise<boolean>, help?: string}} Page
+ * @typedef {{title: string, group?: string, open: (view: View) => void, needs?: Scope[], below?: string, useful?: () => Promise<boolean>, help?: string}} Page
  */
 
 /** @type {Record<string, Page>} */
 const pages = {
   overview: { title: 'Overview', open: overview },
-  clients: { title: 'Clients', open: clients, help: 'operating.html#clients-and-sessions' },
+  clients: { title: 'Clients', group: 'Connections', open: clients, help: 'operating.html#clients-and-sessions' },
   client: { title: 'Client', open: client, below: 'clients', help: 'operating.html#clients-and-sessions' },
-  subscriptions: { title: 'Subscriptions', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
-  topics: { title: 'Topics', open: topics, needs: ['read'] },
-  retained: { title: 'Retained', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
-  histories: { title: 'Message history', open: histories, help: 'history.html', useful: async () => who.scopes.includes('admin') || (await get('histories')).histories.length > 0 },
+  subscriptions: { title: 'Subscriptions', group: 'Connections', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
+  history: { title: 'Connection log', group: 'Connections', open: past, help: 'operating.html#connection-and-change-logs' },
+  topics: { title: 'Topics', group: 'Messages', open: topics, needs: ['read'] },
+  retained: { title: 'Retained', group: 'Messages', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
+  histories: { title: 'Message history', group: 'Messages', open: histories, help: 'history.html', useful: async () => who.scopes.includes('admin') || (await get('histories')).histories.length > 0 },
   'edit-history': { title: 'History', open: messageHistory, needs: ['admin'], below: 'histories', help: 'history.html' },
-  delayed: { title: 'Delayed', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
-  try: { title: 'Test client', open: tryOut, needs: ['read', 'publish'] },
-  why: { title: 'Diagnose', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
-  access: { title: 'Access', open: access, help: 'security.html' },
-  users: { title: 'Users', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => who.scopes.includes('admin') && hasDatabase() },
-  bridges: { title: 'Bridges', open: bridges, help: 'bridges.html', useful: async () => who.scopes.includes('admin') || (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
-  bridge: { title: 'Bridge', open: bridge, needs: ['admin'], below: 'bridges', help: 'dashboard.html#create-and-edit-bridges-and-histories' },
-  rules: { title: 'Rules', open: rules, needs: ['admin'], help: 'rules.html', useful: async () => who.scopes.includes('admin') },
+  delayed: { title: 'Delayed', group: 'Messages', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
+  rules: { title: 'Rules', group: 'Integration', open: rules, needs: ['admin'], help: 'rules.html', useful: async () => who.scopes.includes('admin') },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },
-  history: { title: 'Connection log', open: past, help: 'operating.html#connection-and-change-logs' },
-  server: { title: 'Server', open: server },
+  bridges: { title: 'Bridges', group: 'Integration', open: bridges, help: 'bridges.html', useful: async () => who.scopes.includes('admin') || (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
+  bridge: { title: 'Bridge', open: bridge, needs: ['admin'], below: 'bridges', help: 'dashboard.html#create-and-edit-bridges-and-histories' },
+  try: { title: 'Test client', group: 'Tools', open: tryOut, needs: ['read', 'publish'] },
+  why: { title: 'Diagnose', group: 'Tools', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
+  access: { title: 'Access', group: 'Administration', open: access, help: 'security.html' },
+  users: { title: 'Users', group: 'Administration', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => who.scopes.includes('admin') && hasDatabase() },
+  server: { title: 'Server', group: 'Administration', open: server },
 };
 
 /** @type {import('./login.js').Who} */
@@ -74,6 +74,8 @@ let current = new AbortController();
 current.abort(); // no page is open while nobody is logged in
 
 const links = Object.entries(pages).filter(([, page]) => !page.below).map(([name, page]) => h('a', { href: to([name]), 'data-page': name }, page.title));
+const groups = [...new Set(Object.values(pages).map((page) => page.group))].map((group) => h('div', { class: 'group', role: group && 'group', 'aria-label': group },
+  group && h('small', { 'aria-hidden': 'true' }, group), links.filter((link) => pages[link.dataset['page'] ?? '']?.group === group)));
 const person = h('span', { class: 'person' });
 const help = h('a', { class: 'help', target: 'linnet-manual' }, 'Help'); // a separate tab, so that a running trace continues
 const trouble = h('div', { class: 'trouble', role: 'alert', hidden: true });
@@ -107,7 +109,7 @@ function frame() {
     h('header', {},
       h('a', { class: 'brand', href: to(['overview']) }, 'Linnet'),
       memberChoice,
-      h('nav', { 'aria-label': 'Pages' }, links),
+      h('nav', { 'aria-label': 'Pages' }, groups),
       h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
     h('div', { class: 'content' }, trouble, memberNote, main));
 }

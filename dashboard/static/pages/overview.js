@@ -1,6 +1,7 @@
 // The Overview page: health, current statistics and charts.
 
 import { every, get } from '../api.js';
+import { busiestTopics } from '../busiest.js';
 import { Chart } from '../chart.js';
 import { h, put, say } from '../dom.js';
 import { alarmText, bytes, count, counted, duration, moment, rate, visible } from '../format.js';
@@ -53,7 +54,7 @@ export function overview(view) {
     refresh();
   }
   const sum = h('span', { class: 'quiet' });
-  const topics = busiestTopics();
+  const topics = busiestTopics(signal);
   const busy = busiestClients();
   put(root,
     h('h1', {}, 'Overview'), members(view), state, figures.element,
@@ -91,10 +92,6 @@ export function overview(view) {
   every(60_000, signal, async () => {
     const stats = await get('stats', {}, signal);
     figures.compare(stats, (await get('stats/series', { resolution: '1m', since: earlier(stats, 3660) }, signal)).points[0]);
-  });
-  every(2000, signal, async () => {
-    const found = await get('topics/busiest', { limit: 8 }, signal);
-    topics.update(found.topics, found.seconds ? 'No messages are being published.' : 'Measuring…');
   });
   every(2000, signal, async () => {
     const found = await get('stats/clients', { limit: 8 }, signal);
@@ -224,18 +221,6 @@ function tiles() {
       show('time', measured.length ? duration(slowest) : '–', measured.length ? 'p99, worst second of the last minute' : 'no messages in the last minute');
     },
   };
-}
-
-function busiestTopics() {
-  /** @typedef {{topic: string, received_rate: number, routed_rate: number}} Row */
-  return new Table(/** @type {import('../table.js').Options<Row>} */ ({
-    label: 'Busiest topics', key: (t) => t.topic,
-    columns: [
-      { title: 'Topic', text: (t) => visible(t.topic), draw: (t) => h('a', { class: 'id', href: to(['topics'], { topic: t.topic }) }, visible(t.topic)) },
-      { title: 'In/s', kind: 'number', text: (t) => rate(t.received_rate) },
-      { title: 'Out/s', kind: 'number', text: (t) => rate(t.routed_rate) },
-    ],
-  }));
 }
 
 function busiestClients() {
