@@ -97,7 +97,7 @@ export class Chart {
       svg('line', { class: 'grid', x1: left, x2: width, y1: y(n), y2: y(n) }),
       svg('text', { x: left - 8, y: y(n) + 4, 'text-anchor': 'end' }, this.format(n)),
     ]);
-    const times = timeTicks(from, span, (width - left) / (6 * em)).flatMap(({ at, label }) => [
+    const times = timeTicks(from, span, (width - left) / (4.8 * em)).flatMap(({ at, label }) => [
       svg('line', { class: 'grid', x1: x(at), x2: x(at), y1: y(least), y2: y(least) + 5 }),
       svg('text', { x: Math.min(x(at), width - 0.25 * em * label.length), y: height - 4, 'text-anchor': 'middle' }, label),
     ]);

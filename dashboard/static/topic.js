@@ -19,6 +19,7 @@ import { tracer } from './trace.js';
 
 const remembered = 200;
 const perSecond = 20;
+const drawPause = 200; // in milliseconds
 const longestInURL = 8000; // the length that every server and proxy should support: RFC 9110, 4.1
 
 /**
@@ -108,7 +109,7 @@ export function watchTopic(filter, signal, may) {
       if (!m.retain) received++;
       skipped += m.skipped ?? 0;
       messages = [...messages.slice(1 - remembered), m];
-      if (!asked) requestAnimationFrame(draw);
+      if (!asked) setTimeout(draw, drawPause);
       asked = true;
     },
     cut: ({ reason }) => {

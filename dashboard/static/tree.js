@@ -4,6 +4,7 @@ import { get } from './api.js';
 import { h } from './dom.js';
 import { ago, bytes, count, counted, date, rate, ratesSettled, visible } from './format.js';
 import { oneLine } from './payload.js';
+import { hasWildcard } from './search.js';
 import { Table } from './table.js';
 
 /**
@@ -128,7 +129,8 @@ export class Tree {
     const isOpen = this.open.has(`${path}/`);
     return [
       more ? h('button', { type: 'button', class: 'plain', 'aria-expanded': String(isOpen), 'aria-label': `${isOpen ? 'Collapse' : 'Expand'} ${visible(path)}`, onclick: () => this.toggle(`${path}/`) }, isOpen ? '▾' : '▸') : h('span', { class: 'leaf' }),
-      h('button', { type: 'button', class: 'link id', title: visible(path), 'aria-pressed': String(this.isChosen(row)), onclick: () => this.onSelect(value || !more ? path : `${path}/#`) }, visible(row.name)),
+      h('button', { type: 'button', class: 'link id', title: visible(path), 'aria-pressed': String(this.isChosen(row)), onclick: () => this.onSelect(value || !more ? path : `${path}/#`) },
+        visible(row.name).split(/(?<=\/)/).flatMap((level, i) => [i > 0 && h('wbr'), level])),
       row.retained ? h('abbr', { title: 'has a retained message' }, 'R') : value?.source === 'history' && h('abbr', { title: 'from a message history' }, 'H'),
     ];
   }
@@ -147,7 +149,7 @@ export class Tree {
       },
       {
         title: 'Value', kind: 'fill', text: (r) => r.value?.payload ?? r.value?.payload_base64 ?? `\0${r.active_topics}`,
-        draw: (r) => (r.value ? oneLine({ ...r.value, topic: r.path, retain: r.value.source !== 'live' }) : h('span', { class: 'quiet one-line' }, r.active_topics ? counted(r.active_topics, 'active topic') : '')),
+        draw: (r) => (r.value ? oneLine({ ...r.value, topic: r.path, retain: r.value.source !== 'live' }) : h('span', { class: 'quiet one-line' }, r.active_topics ? counted(r.active_topics, 'active topic') : hasWildcard(r.path) ? 'subscription filter' : '')),
       },
       { title: 'Published', kind: 'number', text: (r) => ago(r.value?.at), draw: (r) => h('span', { class: 'quiet', title: date(r.value?.at) }, ago(r.value?.at)) },
       { title: 'Msg/s', kind: 'number wide', text: (r) => measured(r.received_rate, rate) },

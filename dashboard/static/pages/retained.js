@@ -27,7 +27,7 @@ async function find(query, signal) {
 
 /** @param {import('../main.js').View} view */
 export function retained({ root, query, signal, may }) {
-  const filter = h('input', { type: 'search', 'aria-label': 'Search retained messages', placeholder: 'Part of a name or value, or a filter', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
+  const filter = h('input', { type: 'search', 'aria-label': 'Search retained messages', placeholder: 'Name, value or filter', value: query.get('filter') ?? '', autocapitalize: 'none', spellcheck: 'false' });
   const wrong = h('p', { class: 'bad', role: 'alert' });
   const all = h('button', { type: 'button', class: 'danger', onclick: () => attempt(clear) }, 'Delete all matching');
   const table = new Table({ label: 'Retained messages', key: (/** @type {Message} */ m) => m.topic, columns: columns(may('admin'), () => refresh()) });

@@ -15,8 +15,9 @@ const typingPause = 250; // in milliseconds
 export function topics({ root, query, signal, may }) {
   const tree = new Tree(select, () => refresh());
   let typing = 0;
+  let searching = new AbortController();
   const search = h('input', {
-    type: 'search', 'aria-label': 'Search topics', placeholder: 'Part of a name or value, or a filter', value: query.get('search') ?? '', autocapitalize: 'none', spellcheck: 'false',
+    type: 'search', 'aria-label': 'Search topics', placeholder: 'Name, value or filter', value: query.get('search') ?? '', autocapitalize: 'none', spellcheck: 'false',
     oninput: () => {
       clearTimeout(typing);
       typing = setTimeout(find, typingPause);
@@ -39,6 +40,8 @@ export function topics({ root, query, signal, may }) {
   function find() {
     if (signal.aborted) return;
     clearTimeout(typing);
+    searching.abort();
+    searching = new AbortController();
     watch.disabled = !search.value;
     say(note, search.value && 'Searching…');
     if (back.checkVisibility()) select(''); // on a phone, the topic would hide the results
@@ -75,7 +78,7 @@ export function topics({ root, query, signal, may }) {
   /** @param {string} text */
   async function load(text) {
     if (!text) return { notes: await tree.load(signal) };
-    const found = await get('topics/search', { ...parseSearch(text), limit: mostMatches }, signal);
+    const found = await get('topics/search', { ...parseSearch(text), limit: mostMatches }, AbortSignal.any([searching.signal, signal]));
     const total = found.truncated ? `More than ${mostMatches} topics match. Narrow the search to see the others.` : `${counted(found.topics.length, 'topic')} found.`;
     return { matches: found.topics, notes: [total, ...found.warnings ?? []] };
   }
@@ -89,6 +92,7 @@ export function topics({ root, query, signal, may }) {
       tree.draw();
       say(note, notes.join(' '));
     } catch (err) {
+      if (err instanceof DOMException && err.name === 'AbortError') return;
       for (const branch of tree.open.values()) branch.cursors = []; // they may be from before a restart
       say(note, err instanceof Error ? err.message : String(err));
     }
