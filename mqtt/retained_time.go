@@ -19,7 +19,7 @@ const (
 
 // nextRetainedSeq returns a number above last for a message published at the given time, which is zero if unknown.
 func nextRetainedSeq(last uint64, published time.Time) uint64 {
-	if seconds := published.Unix(); seconds > 0 && seconds < seqTimed/int64(time.Second) {
+	if seconds := published.Unix(); seconds > 0 && seconds < seqTimed/int64(time.Second) { //arch:ok a time of day for display
 		now := seqTimed | uint64(published.UnixNano()) //arch:ok a time of day for display
 		if seq := max(now, last+seqStep) &^ (seqStep - 1); seq <= now+seqLead {
 			return seq

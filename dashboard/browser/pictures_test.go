@@ -52,6 +52,9 @@ func TestPictures(t *testing.T) {
 		{"topics", "#/topics?topic=greenhouse/2/climate/temperature", "dark", 1280, 800, func() {
 			p.see("main", "display-entrance")
 			p.until("values", `all('.history li').length > 30 && all('td code').length > 2`)
+			if *pictures != "" {
+				p.see(".tree", "KiB")
+			}
 		}},
 		{"why", "#/why?client=truck-12&topic=greenhouse/1/climate/light", "light", 1280, 480, func() { p.see("main", "The message would not be delivered.") }},
 		{"rules", "#/rules", "light", 1280, 640, func() {
