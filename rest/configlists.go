@@ -32,15 +32,16 @@ type changeEntryInput struct {
 
 type testEntryInput struct {
 	Body struct {
-		Text     string `json:"text" minLength:"1" maxLength:"65536" doc:"The entry in YAML, as it would be saved."`
-		Replaces string `json:"replaces,omitempty" maxLength:"64" doc:"The name of the entry that is being edited. Omit for a new one."`
+		Text         string `json:"text" minLength:"1" maxLength:"65536" doc:"The entry in YAML, as it would be saved."`
+		Replaces     string `json:"replaces,omitempty" maxLength:"64" doc:"The name of the entry that is being edited. Omit for a new one."`
+		ValidateOnly bool   `json:"validate_only,omitempty" doc:"Do not connect to the target of a bridge."`
 	}
 }
 
 func (api *configListAPI) register(a huma.API) {
 	const about = "Edits only this entry's lines in the configuration file, then reloads the file. If that is not possible, returns 409 with the reason."
 	one, many := strings.ToLower(api.one), strings.ToLower(api.many)
-	path, problems := "/config/"+many, []int{http.StatusNotFound, http.StatusConflict}
+	path, problems := "/config/"+many, []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable}
 	entry := &editable{version: func(ctx huma.Context) (string, error) {
 		if found := api.entry(ctx.Param("name")); found != nil {
 			return versionOf(found.Text)
@@ -55,7 +56,7 @@ func (api *configListAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "add" + api.one, method: http.MethodPost, path: path, scope: ScopeAdmin, tag: api.list,
-		summary: "Add a " + one, description: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
+		summary: "Add a " + one, description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *addEntryInput) (*body[restext.ConfigEntry], error) {
 		entry.mu.Lock()
 		defer entry.mu.Unlock()
@@ -114,6 +115,10 @@ func (api *configListAPI) change(ctx context.Context, c restext.EntryChange) (*b
 	if before := api.entry(c.Name); before != nil {
 		addAudit(ctx, slog.String("before", before.Text))
 	}
+	var tested restext.ConfigEntryTest
+	if !c.Delete {
+		tested, _ = file.TestEntry(ctx, api.list, c, false) // ChangeEntry reports errors
+	}
 	name, discarded, err := file.ChangeEntry(api.list, c)
 	if err != nil || c.Delete {
 		return nil, fileProblem(err)
@@ -122,7 +127,7 @@ func (api *configListAPI) change(ctx context.Context, c restext.EntryChange) (*b
 	if after == nil {
 		return nil, huma.Error409Conflict("the file was modified concurrently; read it again")
 	}
-	after.Discarded = discarded
+	after.Discarded, after.Warnings = discarded, tested.Warnings
 	addAudit(ctx, slog.String("after", after.Text))
 	return respond(*after), nil
 }
@@ -134,7 +139,7 @@ func (api *configListAPI) test(ctx context.Context, in *testEntryInput) (*body[r
 	}
 	ctx, cancel := context.WithTimeout(ctx, bridgeTryTimeout)
 	defer cancel()
-	result, err := file.TestEntry(ctx, api.list, restext.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text})
+	result, err := file.TestEntry(ctx, api.list, restext.EntryChange{Name: in.Body.Replaces, Text: in.Body.Text}, !in.Body.ValidateOnly)
 	return respond(result), fileProblem(err)
 }
 
@@ -145,6 +150,8 @@ func fileProblem(err error) error {
 		return nil
 	case errors.Is(err, ErrNoRule), errors.Is(err, restext.ErrNoEntry):
 		return huma.Error404NotFound(err.Error())
+	case errors.Is(err, restext.ErrNotReplicated):
+		return huma.Error503ServiceUnavailable(err.Error())
 	case errors.Is(err, ErrBadRule), errors.Is(err, restext.ErrBadEntry):
 		return huma.Error422UnprocessableEntity(err.Error())
 	}

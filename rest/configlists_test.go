@@ -15,6 +15,6 @@ func (f *hotFile) ChangeEntry(_ string, c restext.EntryChange) (string, []string
 	return name, []string{"mqtt.password"}, err
 }
 
-func (f *hotFile) TestEntry(context.Context, string, restext.EntryChange) (restext.ConfigEntryTest, error) {
+func (f *hotFile) TestEntry(context.Context, string, restext.EntryChange, bool) (restext.ConfigEntryTest, error) {
 	return restext.ConfigEntryTest{OK: true, Detail: "Connected."}, f.err
 }

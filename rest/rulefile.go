@@ -82,7 +82,7 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	}, func(context.Context, *struct{}) (*body[WrittenRules], error) { return respond(api.writtenRules()), nil })
 	register(a, operation{
 		id: "addRule", method: http.MethodPost, path: "/config/rules", scope: ScopeAdmin, tag: "rules",
-		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict},
+		summary: "Add a rule", description: about, status: http.StatusCreated, errors: []int{http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *addRuleInput) (*body[WrittenRule], error) {
 		rule.mu.Lock()
 		defer rule.mu.Unlock()
@@ -90,13 +90,13 @@ func (api *ruleAPI) ruleFileOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "changeRule", method: http.MethodPatch, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
-		summary: "Change, enable or disable a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
+		summary: "Change, enable or disable a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *changeRuleInput) (*body[WrittenRule], error) {
 		return api.changeRule(ctx, RuleChange{Name: in.Name, Text: in.Body.Text, Enabled: in.Body.Enabled})
 	})
 	register(a, operation{
 		id: "deleteRule", method: http.MethodDelete, path: "/config/rules/{name}", scope: ScopeAdmin, tag: "rules", edits: rule,
-		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict},
+		summary: "Delete a rule", description: about, errors: []int{http.StatusNotFound, http.StatusConflict, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *RuleInput) (*struct{}, error) {
 		_, err := api.changeRule(ctx, RuleChange{Name: in.Name, Delete: true})
 		return nil, err

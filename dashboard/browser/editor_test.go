@@ -32,6 +32,12 @@ func TestEditBridgesAndHistories(t *testing.T) {
 	p.click("Save")
 	p.see("[aria-label=sensors]", "sensors/#")
 	p.accessible("a history")
+	p.click("Edit: sensors")
+	p.fill("History YAML", "name: sensors\nfilters: [lower/#]\nkeep: {age: 1h}")
+	p.click("Save")
+	p.see("dialog", "permanently deletes")
+	p.click("Save anyway")
+	p.see("[aria-label=sensors]", "lower/#")
 	saved, err := os.ReadFile(file)
 	if err != nil || !strings.HasPrefix(string(saved), "# Ours.\n") || os.Chmod(file, 0o400) != nil {
 		t.Fatalf("%v, and the file has\n%s", err, saved)

@@ -93,10 +93,18 @@ export function entryEditor({ list, file, written, example, signal, changed }) {
     if (!signal.aborted) location.hash = to([list.page]);
   }
 
+  /** Asks before saving a bridge or a history if the broker warns about the effects. */
+  async function confirmed() {
+    /** @type {{warnings?: string[]}} */
+    const { warnings } = await send('POST', `config/${list.page}/test`, { body: { text: text.value || ' ', replaces: written?.name, validate_only: true } });
+    return !warnings || ask(`Save this ${noun}?`, warnings.map((w) => h('p', {}, w)), 'Save anyway');
+  }
+
   /** @param {'POST' | 'PATCH' | 'DELETE'} method @param {object} [body] */
   async function change(method, body) {
     buttons.disabled = true;
     try {
+      if (method !== 'DELETE' && list.key !== 'rules' && !await confirmed()) return;
       /** @type {Entry | undefined} */
       const saved = await send(method, path, { body, headers: written ? { 'If-Match': draft.etag } : {} });
       const state = saved?.enabled === undefined ? '' : ` and ${saved.enabled ? 'enabled' : 'disabled'}`;
@@ -106,8 +114,9 @@ export function entryEditor({ list, file, written, example, signal, changed }) {
     } catch (err) {
       put(wrong, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
       if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
+    } finally {
+      buttons.disabled = false;
     }
-    buttons.disabled = false;
   }
 
   async function showTheirs() {

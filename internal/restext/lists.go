@@ -12,14 +12,15 @@ type ListFile interface {
 	ReadList(list string) ConfigEntries
 	// ChangeEntry writes and applies a change. It returns the entry's resulting name, and the secrets that it has discarded.
 	ChangeEntry(list string, c EntryChange) (name string, discarded []string, err error)
-	// TestEntry tests a change without saving it.
-	TestEntry(ctx context.Context, list string, c EntryChange) (ConfigEntryTest, error)
+	// TestEntry tests a change without saving it. With connect, it also connects to the target of a bridge.
+	TestEntry(ctx context.Context, list string, c EntryChange, connect bool) (ConfigEntryTest, error)
 }
 
 // Errors of a ListFile.
 var (
-	ErrNoEntry  = errors.New("the configuration file has no entry with this name")
-	ErrBadEntry = errors.New("the settings are not valid")
+	ErrNoEntry       = errors.New("the configuration file has no entry with this name")
+	ErrBadEntry      = errors.New("the settings are not valid")
+	ErrNotReplicated = errors.New("the cluster did not confirm the change, so this node has not saved or applied it")
 )
 
 // EntryChange has the fields of rest.RuleChange, which documents them.
@@ -37,6 +38,7 @@ type ConfigEntry struct {
 	ETag       string   `json:"etag" doc:"The value to send in If-Match when changing the entry, including the quotes."`
 	Restricted string   `json:"restricted,omitempty" doc:"Why the API would not accept this text. Omitted if it would."`
 	Discarded  []string `json:"discarded_secrets,omitempty" nullable:"false" doc:"After a change: the secrets that were discarded because the target's address has changed."`
+	Warnings   []string `json:"warnings,omitempty" nullable:"false" doc:"After a change: effects that may not be intended."`
 }
 
 // ConfigEntries are the entries of a list, including those that await a reload.

@@ -74,7 +74,7 @@ func (o *Options) templates() (name, line *bridge.Template, err error) {
 	}
 	literals, _ := name.Values()
 	if strings.ContainsAny(strings.Join(literals, ""), `/\:*?"<>|`+"\x00") {
-		return nil, nil, fmt.Errorf(`name: %q must not contain any of / \ : * ? " < > |; set the path in directory`, o.Name)
+		return nil, nil, fmt.Errorf(`name: %q must not contain any of / \ : * ? " < > |; use a file name without a path`, o.Name)
 	}
 	if o.Payload == "" {
 		return name, nil, nil

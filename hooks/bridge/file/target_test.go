@@ -240,7 +240,7 @@ func TestOptionsRefused(t *testing.T) {
 	for want, o := range map[string]file.Options{
 		"directory: a value is required": {Name: "x"},
 		"name: a value is required":      {Directory: "d"},
-		"set the path in directory":      {Directory: "d", Name: "a/${topic}"},
+		"file name without a path":       {Directory: "d", Name: "a/${topic}"},
 		"name: column 1":                 {Directory: "d", Name: "${x}"},
 		"payload: column 2":              {Directory: "d", Name: "x", Payload: "{a}"},
 		"must not be negative":           {Directory: "d", Name: "x", MaximumSize: -1},

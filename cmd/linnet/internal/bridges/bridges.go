@@ -49,6 +49,15 @@ func (set *Set) Prepare(next *config.Config) (apply func() error, err error) {
 	return func() error { return set.apply(entries) }, errors.Join(errs...)
 }
 
+// LeftoverQueue returns the client ID of the session that a removed bridge with this name has left, or "".
+func (set *Set) LeftoverQueue(name string) string {
+	id := bridge.SessionPrefix + name
+	if _, ok := set.server.Session(id); !ok || set.named(name) != nil {
+		return ""
+	}
+	return id
+}
+
 // find returns the bridge with a name.
 func (set *Set) find(name string) (*bridge.Bridge, error) {
 	if b := set.named(name); b != nil {

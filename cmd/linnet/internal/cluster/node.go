@@ -49,6 +49,7 @@ type Node struct {
 	service           serviceTracker
 	servedBeforeStart time.Time                 // the value of servedKey at startup
 	unfit             atomic.Pointer[string]    // see SetUnfit
+	configProblem     atomic.Value              // a string; see SetConfigProblem
 	expiry            atomic.Pointer[time.Time] // see SetExpiry
 	current           atomic.Int64              // when upToDateKey was last written, in Unix nanoseconds
 	served            atomic.Int64              // when servedKey was last written

@@ -42,6 +42,7 @@ type Machine struct {
 	Clients time.Time     // when its first certificate for clients expires; zero: there is none
 	Differs []string      // sections of the configuration that differ from this node's
 	Unfit   string        // why it could not serve as the leader; empty if it could
+	Config  string        // see SetConfigProblem
 	Removed bool          // it is in a cluster that serves, from which this node was removed
 	Apart   bool          // it belongs to another generation (split brain)
 	Settles bool          // the split may still resolve itself; otherwise see the constant Apart
@@ -59,7 +60,7 @@ func (n *Node) Status() Status {
 	add := func(r report, m Machine) {
 		m.Release, m.Filling, m.Free, m.Full, m.Hangs = r.Release, r.Blank, r.Free, r.Full, r.Hangs
 		m.Vote, m.Behind, m.Listed = slices.Contains(voters, m.Address), r.Last, slices.Contains(n.opts.Machines, m.Address)
-		m.Expires, m.Clients, m.Unfit, m.Load = r.Expires, r.Clients, r.Unfit, r.Load
+		m.Expires, m.Clients, m.Unfit, m.Load, m.Config = r.Expires, r.Clients, r.Unfit, r.Load, r.Config
 		m.Removed = r.Outside && n.sameGeneration(r) && r.servedSince(2*stableTimeouts*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
 		last = max(last, r.Last)
 		s.Machines = append(s.Machines, m)

@@ -31,6 +31,7 @@ type report struct {
 	Served     time.Duration `json:"served,omitempty"`   // how long ago the cluster last served stably; 0 if never
 	Noted      time.Time     `json:"served_at,omitzero"` // when it had served before this node's last start; zero: not known
 	Unfit      string        `json:"unfit,omitempty"`    // why it could not serve if it led
+	Config     string        `json:"config,omitempty"`   // see SetConfigProblem
 	Outside    bool          `json:"outside,omitempty"`  // the requesting node is not in the cluster
 
 	Empty bool   `json:"empty,omitempty"` // it belongs to no cluster yet
@@ -87,6 +88,7 @@ func (n *Node) ownReport() report {
 	g := n.generation.Load()
 	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
 	r.Unfit, r.Link = n.Unfit(), edge.Version
+	r.Config, _ = n.configProblem.Load().(string)
 	if n.opts.Load != nil {
 		r.Load = n.opts.Load()
 	}

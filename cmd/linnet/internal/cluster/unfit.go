@@ -27,6 +27,15 @@ func (n *Node) SetUnfit(err error) {
 // It is reported to the other nodes, so that they can warn before this one leads.
 func (n *Node) SetExpiry(end time.Time) { n.expiry.Store(&end) }
 
+// SetConfigProblem records why this node's file lacks the replicated configuration, or nil. It affects only the status.
+func (n *Node) SetConfigProblem(err error) {
+	reason := ""
+	if err != nil {
+		reason = err.Error()
+	}
+	n.configProblem.Store(reason[:min(len(reason), maxUnfitLen)])
+}
+
 // Unfit returns the reason given to SetUnfit, truncated; empty: this node could serve.
 func (n *Node) Unfit() string {
 	if reason := n.unfit.Load(); reason != nil {

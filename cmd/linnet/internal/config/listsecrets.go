@@ -22,6 +22,9 @@ type secretValue struct {
 // publicHeader matches the HTTP headers whose values are shown: well-known ones, and those that consist of a placeholder.
 var publicHeader = regexp.MustCompile(`(?i)^((content-|accept)[a-z-]*|user-agent):|^[^:]*: *\$\{[^}]*\}$`)
 
+// unquotedMask matches a setting whose value is hiddenText without quotes, which YAML reads as an alias.
+var unquotedMask = regexp.MustCompile(`(?m)(^|[{,]) *\w+: +\*\*\* *($|[,}#])`)
+
 // secretsIn returns the secrets in a mapping, including masked ones. It does not follow aliases.
 func secretsIn(mapping *yaml.Node, path string, ks Keys) (all []secretValue) {
 	for i := 0; i+1 < len(mapping.Content) && mapping.Kind == yaml.MappingNode; i += 2 {

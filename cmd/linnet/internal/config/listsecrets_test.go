@@ -129,3 +129,24 @@ func TestSectionsMoveBetweenFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesMaskHeaders(t *testing.T) {
+	t.Parallel()
+	const file = "bridges:\n  - {name: b, http: {headers: ['X-Api-Key: s3cret', 'Accept: text/csv']}}\n"
+	before, after := bridgeText(t, file).config, bridgeText(t, strings.Replace(file, "s3cret", "other", 1)).config
+	if got := before.Values()["bridges[0].http.headers"]; got != "X-Api-Key: ***, Accept: text/csv" {
+		t.Errorf("the headers are shown as %q", got)
+	}
+	if got := Changes(before, after); !slices.Equal(got, []Change{{"bridges", true}}) {
+		t.Errorf("a new value changes %v", got)
+	}
+}
+
+func TestUnquotedMask(t *testing.T) {
+	t.Parallel()
+	for _, entry := range []string{"mqtt:\n  password: ***\n", "mqtt: {password: ***}"} {
+		if _, _, err := bridgeText(t, "").Put(0, entry); err == nil || !strings.Contains(err.Error(), "put *** in quotes") {
+			t.Errorf("%q: %v", entry, err)
+		}
+	}
+}

@@ -226,6 +226,9 @@ func (t *ListText) entryOf(text string) ([]string, error) {
 	var root yaml.Node
 	d := &decoder{file: "the " + t.list.Noun()}
 	if err := yaml.Load(plain, &root); err != nil {
+		if unquotedMask.Match(plain) {
+			return nil, Problems{{Text: `invalid YAML: put *** in quotes, as in password: "***"`}}
+		}
 		if strings.Contains(err.Error(), "unknown anchor") {
 			return nil, errAnchors
 		}

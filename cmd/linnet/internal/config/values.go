@@ -1,18 +1,35 @@
 package config
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+	"strings"
+)
 
 // Values returns all scalars and string lists as text, by key path, without
 // secrets.
 func (c *Config) Values() map[string]string {
 	all := map[string]string{}
 	c.keys().walk("", func(path string, k *Key) {
-		switch k.Value.(type) {
-		case *Scalar, *stringList:
-			all[path] = text(k.Value)
+		switch v := k.Value.(type) {
+		case *Scalar:
+			all[path] = text(v)
+		case *stringList:
+			all[path] = text(v)
+			if k.Name == "headers" {
+				all[path] = maskedList(k, *v.p)
+			}
 		}
 	})
 	return all
+}
+
+func maskedList(k *Key, values []string) string {
+	shown := make([]string, len(values))
+	for i, value := range values {
+		shown[i] = cmp.Or(mask(k, value), text(Words(&[]string{value}, "", nil)))
+	}
+	return strings.Join(shown, ", ")
 }
 
 // Paths calls f for every file and directory that the configuration names, with its key, and replaces the

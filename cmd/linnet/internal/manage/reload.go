@@ -48,7 +48,7 @@ func showReloaded(std cli.Streams, done *rest.Reloaded) error {
 		_, err := fmt.Fprintln(std.Out, "no settings changed")
 		return err
 	}
-	t := newTable(std.Out, false, "SETTING", "NEW VALUE")
+	t := newTable(std.Out, false, "SETTING", "STATUS")
 	for _, key := range done.Changed {
 		if err := t.row(nil, key, "applied"); err != nil {
 			return err

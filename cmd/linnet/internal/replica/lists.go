@@ -16,6 +16,8 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -28,6 +30,7 @@ type Lists struct {
 	node interface {
 		File(name string) ([]byte, error)
 		FileChanges() uint64
+		SetConfigProblem(err error)
 	}
 	marker string // the path of installedFile
 	check  func(*config.Config) error
@@ -113,6 +116,7 @@ func (l *Lists) Sync(cfg *config.Config) *config.Config {
 		l.log.Error("cannot update the configuration file from the cluster", "err", err)
 	}
 	l.problem = err
+	l.node.SetConfigProblem(err)
 	return next
 }
 
@@ -208,28 +212,59 @@ func (l *Lists) writeMarker(digests byList) error {
 	return wholefile.Replace(l.marker, text, wholefile.Own)
 }
 
-// Publish replicates the lists of the leader's running configuration, and returns once a quorum has them. edited are
-// the lists that the API has just changed.
-func (l *Lists) Publish(cfg *config.Config, edited ...config.List) error {
+// Propose replicates a list that the API is about to save, and returns once a quorum has it. After an error, Raft may
+// still commit it, but never after a later change; Sync then installs it as on any other node.
+func (l *Lists) Propose(list config.List, text *config.ListText) error {
 	if l == nil {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.publishLocked(cfg, edited); err != nil {
+	sections, err := decodeByList(l.node.File(listsFile))
+	if err != nil {
+		return err
+	}
+	if sections[list], err = text.Section(); err != nil {
+		return err
+	}
+	if err := l.putLocked(sections); err != nil {
+		return fmt.Errorf("%w: %w; when the cluster is healthy, check whether it has the change, and repeat it if not", restext.ErrNotReplicated, err)
+	}
+	return nil
+}
+
+func (l *Lists) putLocked(sections byList) error {
+	content, err := json.Marshal(sections)
+	if err == nil {
+		err = l.put(listsFile, content)
+	}
+	if errors.Is(err, kv.ErrFenced) {
+		return errors.New("this node has lost its quorum or its leadership")
+	}
+	return err
+}
+
+// Publish updates the replicated lists from the leader's running configuration, and returns once a quorum has them.
+func (l *Lists) Publish(cfg *config.Config) error {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.publishLocked(cfg); err != nil {
 		return fmt.Errorf("the change applies to this node, but was not replicated to the others; repeat it when the cluster is healthy: %w", err)
 	}
 	return nil
 }
 
-func (l *Lists) publishLocked(cfg *config.Config, edited []config.List) error {
+func (l *Lists) publishLocked(cfg *config.Config) error {
 	before, err := decodeByList(l.node.File(listsFile))
 	if err != nil || l.problem != nil {
 		return err
 	}
 	sections := maps.Clone(before)
 	for _, list := range config.Lists {
-		if _, replicated := before[list]; !replicated && !slices.Contains(edited, list) {
+		if _, replicated := before[list]; !replicated {
 			continue
 		}
 		text, _, err := list.Read(cfg)
@@ -246,11 +281,7 @@ func (l *Lists) publishLocked(cfg *config.Config, edited []config.List) error {
 	if maps.Equal(before, sections) {
 		return nil
 	}
-	content, err := json.Marshal(sections)
-	if err == nil {
-		err = l.put(listsFile, content)
-	}
-	if err != nil {
+	if err := l.putLocked(sections); err != nil {
 		return err
 	}
 	return l.markInstalled(sections)

@@ -6,13 +6,21 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/restext"
 )
 
 // sharedFile stands for the cluster.
-type sharedFile struct{ content []byte }
+type sharedFile struct {
+	content []byte
+	problem error
+}
+
+func (f *sharedFile) SetConfigProblem(err error) { f.problem = err }
 
 func (f *sharedFile) File(string) ([]byte, error) {
 	if f.content == nil {
@@ -55,13 +63,14 @@ func TestListsOnAnotherNode(t *testing.T) {
 			if err := leader.Publish(leaderConfig); err != nil || shared.content != nil {
 				t.Fatalf("before the API has changed a list: %v, %s", err, shared.content)
 			}
-			if err := leader.Publish(leaderConfig, config.HistoryList); err != nil {
+			text, _, err := config.HistoryList.Read(leaderConfig)
+			if err = errors.Join(err, leader.Propose(config.HistoryList, text)); err != nil {
 				t.Fatal(err)
 			}
 			dir, published := t.TempDir(), string(shared.content)
 			other, cfg := node(dir, own, tt.mode)
 			cfg = other.Sync(cfg)
-			if file, _ := cfg.ReadFile(); string(file) != tt.file || len(cfg.History) != tt.histories || (other.Problem() != nil) != (tt.file == own) {
+			if file, _ := cfg.ReadFile(); string(file) != tt.file || len(cfg.History) != tt.histories || (shared.problem != nil) != (tt.file == own) {
 				t.Fatalf("%d histories, the problem %v, and the file\n%s", len(cfg.History), other.Problem(), file)
 			}
 			if err := other.Publish(cfg); err != nil || string(shared.content) != published {
@@ -75,5 +84,17 @@ func TestListsOnAnotherNode(t *testing.T) {
 				t.Errorf("after a manual edit the cluster has %s: %v", shared.content, err)
 			}
 		})
+	}
+}
+
+func TestProposeWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	text, err := config.ReadList(config.HistoryList, "f", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &Lists{node: new(sharedFile), put: func(string, []byte) error { return kv.ErrFenced }}
+	if err := l.Propose(config.HistoryList, text); !errors.Is(err, restext.ErrNotReplicated) || !strings.Contains(err.Error(), "lost its quorum") {
+		t.Errorf("the error is %v", err)
 	}
 }

@@ -213,6 +213,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	say(m.Lags > 0 && !m.Full && !m.Hangs && state == "follows", "lagging for %s; check the node's log and the network; if this persists, restart its broker", m.Lags.Round(time.Second))
 	say(m.Unfit != "" && state != "leads", "could not serve clients as the leader, so it does not count as a spare: %s", m.Unfit)
 	say(m.Unfit != "" && state == "leads", "serving clients, but would fail after a restart: %s", m.Unfit)
+	say(m.Config != "", "%s", strings.ReplaceAll(m.Config, "\n", "; "))
 	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
 	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients), fileLimitProblem(m.Load))
 	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)

@@ -110,7 +110,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 		Alarms: alarms, Payloads: &b.payloads, AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}
 	b.adminAuth.Manage(&options)
-	rules := &listFile{reloader: r}
+	rules := &listFile{reloader: r, bridges: b.bridges}
 	for _, part := range []managed{log, b.backups, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.files, r, rules, b.members} {
 		part.Manage(&options)
 	}

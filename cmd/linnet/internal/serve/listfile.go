@@ -17,6 +17,7 @@ import (
 // configuration file and reloads it. The file thus remains the only source of truth.
 type listFile struct {
 	reloader *reloader
+	bridges  *bridges.Set
 
 	mu sync.Mutex // one change at a time
 }
@@ -68,7 +69,8 @@ func (f *listFile) Change(c rest.RuleChange) (name string, err error) {
 	return name, err
 }
 
-// ChangeEntry writes the file and reloads it. If the reload refuses it, the file gets its old text again.
+// ChangeEntry replicates a change, writes the file and reloads it. Replication comes first because applying a change
+// can delete messages. If the reload refuses the change, the file and the cluster get the old text again.
 func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, discarded []string, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -88,13 +90,17 @@ func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, 
 	if err != nil {
 		return "", nil, err
 	}
-	if err := current.ReplaceFile(d.text.Bytes()); err != nil {
+	lists := f.reloader.lists
+	if err := lists.Propose(list, d.text); err != nil {
 		return "", nil, err
 	}
-	if _, err = f.reloader.reload(); err != nil && f.reloader.config() == current {
-		return "", nil, errors.Join(err, current.ReplaceFile(raw))
+	if err := current.ReplaceFile(d.text.Bytes()); err != nil {
+		return "", nil, errors.Join(err, lists.Publish(current))
 	}
-	return d.name, d.discarded, cmp.Or(err, f.reloader.lists.Publish(f.reloader.config(), list))
+	if _, err = f.reloader.reload(); err != nil && f.reloader.config() == current {
+		return "", nil, errors.Join(err, current.ReplaceFile(raw), lists.Publish(current))
+	}
+	return d.name, d.discarded, err
 }
 
 // checkWritable returns an error if the broker must not or cannot change a list in the file.

@@ -12,7 +12,7 @@ import (
 )
 
 // TestEntry implements restext.ListFile. It also works if the file is read-only, or there is none.
-func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryChange) (result restext.ConfigEntryTest, err error) {
+func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryChange, connect bool) (result restext.ConfigEntryTest, err error) {
 	current, list := f.reloader.config().Clone(), config.List(key)
 	text, _, err := list.Read(current)
 	if c.Name == "" && (err != nil || !text.Matches(current)) { // test the new entry on its own
@@ -30,13 +30,20 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryCha
 	if c.Name != "" && c.Name != d.name {
 		result.Warnings = append(result.Warnings, fmt.Sprintf("A renamed %s starts empty. The messages of %s stay in the store.", list.Noun(), c.Name))
 	}
+	result.OK, result.Detail = true, "The settings are valid."
 	if list == config.HistoryList {
-		result.OK, result.Detail = true, "The settings are valid."
 		result.Warnings = append(result.Warnings, historyWarnings(current.History, next.History, d.index)...)
 		return result, nil
 	}
 	if len(d.discarded) > 0 {
 		result.Warnings = append(result.Warnings, d.discardWarning())
+	}
+	if id := f.bridges.LeftoverQueue(d.name); id != "" {
+		result.Warnings = append(result.Warnings, "This bridge inherits the queue of a deleted bridge with the same name, and delivers those messages to its own target. "+
+			"To start empty, use another name, or first run: linnet sessions delete "+id)
+	}
+	if !connect {
+		return result, nil
 	}
 	result.Detail, err = bridges.Probe(ctx, next.Resolved(&next.Bridges[d.index]))
 	if result.OK = err == nil; err != nil {
