@@ -103,6 +103,7 @@ var scalarMetrics = []scalarMetric{
 	counter("received_bytes_total", "Bytes received from clients.", func(s *mqtt.Stats) int64 { return s.BytesReceived }),
 	counter("sent_bytes_total", "Bytes sent to clients.", func(s *mqtt.Stats) int64 { return s.BytesSent }),
 	counter("inflight_dropped_total", "QoS 1 and 2 messages whose session ended before they were acknowledged.", func(s *mqtt.Stats) int64 { return s.InflightDropped }),
+	counter("messages_withheld_total", "Deliveries that the ACL did not allow the subscriber to receive.", (*mqtt.Stats).Withheld),
 	counter("panics_total", "Panics in hooks or in the server.", func(s *mqtt.Stats) int64 { return s.Panics }),
 }
 
@@ -120,6 +121,7 @@ var families = []family{
 	{describe("messages_received_total", "PUBLISH packets received.", "qos"), func(s *mqtt.Stats) map[string]int64 { return byQoS(s.ReceivedByQoS) }},
 	{describe("messages_sent_total", "PUBLISH packets sent.", "qos"), func(s *mqtt.Stats) map[string]int64 { return byQoS(s.SentByQoS) }},
 	{describe("messages_dropped_total", "Dropped deliveries and refused PUBLISH packets.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Dropped }},
+	{describe("messages_lost_total", "Dropped deliveries and refused PUBLISH packets, excluding withheld deliveries and QoS 0 messages for offline clients.", "reason"), (*mqtt.Stats).Lost},
 	{describe("deliveries_dropped_total", "Dropped deliveries, excluding expired messages.", "reason"), func(s *mqtt.Stats) map[string]int64 { return s.Deliveries.Dropped }},
 	{describe("routes_total", "Subscriber lookups for PUBLISH packets, by whether the result was cached or searched for.", "found"), func(s *mqtt.Stats) map[string]int64 {
 		return map[string]int64{"remembered": s.RoutesRemembered, "searched": s.RoutesSearched}

@@ -204,7 +204,11 @@ func TestDashboardAndAlertsAskForWhatIsThere(t *testing.T) {
 	text := busy(t)
 	names := regexp.MustCompile(`\b(?:linnet|go|process)_[a-z_]+\b`)
 	// The program adds these: alarms.txt, bridges.txt, clusterfiles.txt, TestStoreMetrics and package members look for them.
-	program := regexp.MustCompile(`^linnet_(?:alarms$|bridge_|cluster_|member_|store_)`)
+	program := regexp.MustCompile(`^linnet_(?:alarms$|bridge_|certificate_|cluster_|config_|disk_|history_|member_|rule_|store_)`)
+	manual, err := os.ReadFile("../docs/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, file := range []string{"../deploy/grafana/linnet.json", "../deploy/prometheus/alerts.yml"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
@@ -220,6 +224,9 @@ func TestDashboardAndAlertsAskForWhatIsThere(t *testing.T) {
 		for _, name := range found {
 			name = bytes.TrimSuffix(name, []byte("_bucket"))
 			if program.Match(name) {
+				if !regexp.MustCompile("`" + strings.TrimPrefix(string(name), "linnet_") + "[`{]").Match(manual) {
+					t.Errorf("%s uses %s, which the manual does not list", file, name)
+				}
 				continue
 			}
 			if !bytes.Contains([]byte(text), append([]byte("# TYPE "), append(name, ' ')...)) {

@@ -69,11 +69,26 @@ type SessionInfo struct {
 	// acknowledgement by the client. It is a moving average, or the age of the oldest pending message if that
 	// is greater. Messages read from the store are timed from that read. It is 0 without a connection.
 	DeliveryTime time.Duration
+	// Lag is the age of the oldest message that is queued or in flight, not counting the time before the client
+	// connected. Unlike DeliveryTime, it is 0 as soon as the client has caught up. It is also 0 without a
+	// connection, and for the server's own sessions.
+	Lag time.Duration
+	// Will describes the connection's Will Message, or the one that waits for its delay. It is zero without one.
+	Will WillInfo
 	// Dropped counts, since the server started, the messages for this session that were dropped and the
 	// PUBLISH packets from its client that were rejected. QoS 0 messages for an offline client are not
 	// counted. Lost breaks the number down by reason.
 	Dropped int64
 	Lost    Losses
+}
+
+// WillInfo describes a Will Message without its payload.
+type WillInfo struct {
+	Topic        string
+	QoS          byte
+	Retain       bool
+	PayloadBytes int
+	Delay        time.Duration // the Will Delay Interval
 }
 
 // SessionOrder is the sort order of a session listing.
@@ -95,6 +110,10 @@ const (
 	SessionsByDeliveryTime
 	// SessionsBySilence lists the session with the greatest SessionInfo.Silence first.
 	SessionsBySilence
+	// SessionsByLag lists the session with the greatest SessionInfo.Lag first.
+	SessionsByLag
+	// SessionsByLost is like SessionsByDropped, but does not count withheld deliveries.
+	SessionsByLost
 )
 
 // SessionQuery selects the sessions to list. The zero value lists the first hundred.
@@ -300,6 +319,13 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 		s.mu.Lock()
 		at.N = -int64(s.silence(s.server.clock.Now()))
 		s.mu.Unlock()
+	case SessionsByLag:
+		s.mu.Lock()
+		at.N = -int64(s.lag(s.server.clock.Now()))
+		s.mu.Unlock()
+	case SessionsByLost:
+		lost := s.losses()
+		at.N = lost.Withheld() - lost.Total()
 	case SessionsByClientID:
 	}
 	return at
@@ -322,6 +348,7 @@ func (s *session) info() SessionInfo {
 	clk := s.server.clock
 	info.Dropped = info.Lost.Total()
 	info.DeliveryTime, info.Silence = s.slowness(clk.Now()), s.silence(clk.Now())
+	info.Lag, info.Will = s.lag(clk.Now()), s.willInfo()
 	if c == nil && s.disconnectedAt != 0 {
 		info.DisconnectedAt = clk.Wall(s.disconnectedAt)
 	}

@@ -87,7 +87,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			ack.Codes[i] = c.subackCode(err)
 			reasons.add(wanted.Filter, err)
 			s.stats.refuse(ack.Codes[i])
-			c.logRefused("subscription refused", wanted.Filter, err)
+			c.reportRefusedSubscription(wanted.Filter, err)
 			continue
 		}
 		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
@@ -110,7 +110,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			if !ack.Codes[i].Failed() {
 				ack.Codes[i] = codeFor(err)
 				reasons.add(pk.Subscriptions[i].Filter, err)
-				c.logRefused("subscription refused", pk.Subscriptions[i].Filter, err)
+				c.reportRefusedSubscription(pk.Subscriptions[i].Filter, err)
 			}
 		}
 	}
@@ -122,6 +122,11 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		notify(c, pk, ack.Codes)
 	}
 	return ack, nil
+}
+
+func (c *Client) reportRefusedSubscription(filter string, err error) {
+	c.server.stats.reports.addRefusal(c.session.Load(), decideSubscribe, filter, err)
+	c.logRefused("subscription refused", filter, err)
 }
 
 // reasonList builds the Reason String for rejected filters, up to its maximum length.

@@ -177,7 +177,11 @@ func (p *publisher) appendRecord(h *history.History, pub *publication, from prov
 		QoS: pub.qos, Retain: pub.retain, Publisher: pub.originID, Expires: pub.expires,
 	}, from)
 	pub.historyTime = record.At
-	p.putRecord(commitRecord{notebook: messagesNotebook, key: record.Key, size: int64(len(record.Key) + len(record.Value)), owner: h}, record.Value)
+	entry := commitRecord{notebook: messagesNotebook, key: record.Key, size: int64(len(record.Key) + len(record.Value)), owner: h}
+	if p.client != nil && !p.client.isLink() {
+		entry.sender = p.client
+	}
+	p.putRecord(entry, record.Value)
 	buffer.Release(record.Value)
 	if pub.isSparkplug() {
 		pub.recordAppended(record.From)

@@ -65,6 +65,7 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 	isSilent := errors.Is(err, ErrRejectPacket) || errors.Is(err, ErrIgnorePacket)
 	if sess := c.session.Load(); isSilent || pub.sentQoS == 0 || !sess.retries(code) {
 		in.server.stats.drop(refusalReason(err), sess)
+		in.server.stats.reports.addRefusal(sess, decidePublish, topic, err)
 	}
 	if isSilent {
 		code = packets.CodeSuccess

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -118,13 +119,8 @@ func (c *Client) logDisconnected(reason error) {
 
 // describeEnd describes how a connection ended, for the log.
 func describeEnd(reason error) string {
-	switch {
-	case reason == nil || errors.Is(reason, errDisconnected):
+	if reason == nil || errors.Is(reason, errDisconnected) {
 		return "the client sent DISCONNECT"
-	case errors.Is(reason, io.EOF):
-		return "the client closed the connection without DISCONNECT"
-	case errors.Is(reason, syscall.ECONNRESET), errors.Is(reason, syscall.EPIPE):
-		return "the connection was lost"
 	}
-	return reason.Error()
+	return hangup.Describe(reason)
 }

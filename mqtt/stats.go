@@ -92,6 +92,7 @@ type counters struct {
 	restored                           atomic.Int64 // deliveries from before the restart
 	allowed, denied                    [decideActions]atomic.Int64
 	refused                            [256]atomic.Int64
+	reports                            dropReports
 	base                               Stats // totals from before the restart
 }
 
@@ -313,7 +314,7 @@ func (c *counters) fillDropped(st *Stats) {
 	d.Restored, d.Inflight, d.Queued = c.restored.Load(), st.Inflight, st.Queued
 	st.LostByDeletedClients = c.ownerless.now().Total()
 	st.Dropped, d.Dropped = make(map[string]int64, dropReasons), make(map[string]int64, dropReasons)
-	for i := range c.dropped {
+	for i := range int(dropReasons) {
 		reason, lost := DropReason(i), c.lost[i].Load()
 		n := lost + c.dropped[i].Load()
 		st.Dropped[reason.String()] = n

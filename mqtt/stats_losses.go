@@ -1,9 +1,15 @@
 package mqtt
 
-import "sync/atomic"
+import (
+	"maps"
+	"sync/atomic"
+)
 
 // Losses counts dropped messages by reason.
-type Losses struct{ n [dropReasons]int64 }
+type Losses struct {
+	n        [dropReasons]int64
+	withheld int64
+}
 
 // ByReason returns the counts under the same names as Stats.Dropped, or nil if there are none.
 func (l Losses) ByReason() map[string]int64 {
@@ -27,15 +33,38 @@ func (l Losses) Total() (sum int64) {
 	return sum
 }
 
+// Withheld returns how many of the "not_authorized" messages were deliveries that the ACL does not allow the
+// subscriber to receive. The others were rejected PUBLISH packets.
+func (l Losses) Withheld() int64 { return l.withheld }
+
+// Withheld returns the deliveries that the ACL did not allow their subscribers to receive. They are part of
+// MessagesDropped, but are the intended effect of a rule.
+func (st *Stats) Withheld() int64 { return st.Deliveries.Dropped[DropNotAuthorized.String()] }
+
+// Lost returns Dropped without the withheld deliveries and without "not_connected". Its "not_authorized"
+// therefore counts only rejected PUBLISH packets.
+func (st *Stats) Lost() map[string]int64 {
+	lost := map[string]int64{}
+	maps.Copy(lost, st.Dropped)
+	delete(lost, DropNotConnected.String())
+	lost[DropNotAuthorized.String()] -= st.Withheld()
+	return lost
+}
+
+// dropWithheld is the index under which a session counts withheld deliveries, instead of DropNotAuthorized.
+const dropWithheld DropReason = dropReasons
+
 // losses are the live counters. DropNotConnected does not count as a loss.
-type losses [dropReasons]atomic.Int64
+type losses [dropReasons + 1]atomic.Int64
 
 // now returns a snapshot; l may be nil.
 func (l *losses) now() (now Losses) {
 	if l != nil {
-		for i := range l {
+		for i := range now.n {
 			now.n[i] = l[i].Load()
 		}
+		now.withheld = l[dropWithheld].Load()
+		now.n[DropNotAuthorized] += now.withheld
 	}
 	return now
 }
@@ -49,6 +78,9 @@ func (c *counters) drop(reason DropReason, owner *session) {
 
 func (c *counters) undelivered(reason DropReason, n int64, owner *session) {
 	c.lost[reason].Add(n)
+	if reason == DropNotAuthorized {
+		reason = dropWithheld
+	}
 	c.attribute(owner, reason, n)
 }
 
@@ -56,6 +88,9 @@ func (c *counters) undelivered(reason DropReason, n int64, owner *session) {
 func (c *counters) attribute(owner *session, reason DropReason, n int64) {
 	if reason == DropNotConnected {
 		return
+	}
+	if reason != dropWithheld {
+		c.reports.addDropped(owner, reason, n)
 	}
 	if owner == nil {
 		c.ownerless[reason].Add(n)

@@ -223,6 +223,23 @@ func (s *session) slowness(now instant) time.Duration {
 	if s.client == nil {
 		return 0
 	}
+	return max(time.Duration(s.latency.average), s.oldestPending(now))
+}
+
+// lag returns SessionInfo.Lag. s.mu is held.
+func (s *session) lag(now instant) time.Duration {
+	if s.client == nil || s.collector != nil || s.peer != nil {
+		return 0
+	}
+	age := s.oldestPending(now)
+	if age == 0 {
+		return 0
+	}
+	return min(age, time.Since(s.client.connectedAt))
+}
+
+// oldestPending returns the age of the oldest message that is queued or in flight. s.mu is held.
+func (s *session) oldestPending(now instant) time.Duration {
 	oldest := now
 	s.window.all(func(d *delivery) {
 		if d.receivedAt > 0 {
@@ -234,7 +251,7 @@ func (s *session) slowness(now instant) time.Duration {
 			oldest = min(oldest, next.arrivalTime())
 		}
 	}
-	return time.Duration(max(s.latency.average, now-oldest))
+	return time.Duration(now - oldest)
 }
 
 // silence returns how long a connected client has acknowledged nothing while messages are in flight. s.mu is

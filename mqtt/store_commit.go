@@ -241,6 +241,7 @@ func (cp *completer) complete(list []*commit) {
 				pump[k.session] = struct{}{}
 			}
 		}
+		done.countUnstored()
 		if done.move != nil {
 			s.finishMove(done.move, done.err)
 		}

@@ -8,6 +8,7 @@ type commitRecord struct {
 	key      string
 	size     int64
 	owner    recordOwner // nil for the notes of a Batch
+	sender   *Client     // the publisher of a history entry; nil for entries from a peer, which sends them again
 }
 
 // recordOwner is notified when the commit of its record has finished.
@@ -33,6 +34,22 @@ func (records commitRecords) committed(err error) {
 	for i := range records {
 		if r := &records[i]; r.owner != nil {
 			r.owner.Committed(r.key, r.size, err == nil)
+		}
+	}
+}
+
+// countUnstored counts the messages of a failed commit that only a history would have stored. Those that have
+// durable subscribers are counted for the subscribers.
+func (c *commit) countUnstored() {
+	if c.err == nil || len(c.deliveries) > 0 {
+		return
+	}
+	for _, r := range c.records {
+		if r.sender == nil {
+			continue
+		}
+		if sess := r.sender.session.Load(); !c.isAwaited() || !sess.retries(codeFor(storeRefusal(c.err))) {
+			c.server.stats.drop(DropNotStored, sess)
 		}
 	}
 }

@@ -30,6 +30,20 @@ func (s *session) offlineWill(will *packets.Will, listener string, remote Remote
 	return &delayedWill{client: c, will: will, due: max(1, due)}
 }
 
+// willInfo returns SessionInfo.Will. s.mu is held.
+func (s *session) willInfo() WillInfo {
+	var w *packets.Will
+	if s.client != nil {
+		w = s.client.will.Load()
+	} else if s.will != nil {
+		w = s.will.client.will.Load()
+	}
+	if w == nil {
+		return WillInfo{}
+	}
+	return WillInfo{w.Topic, w.QoS, w.Retain, len(w.Payload), s.server.options.willDelay(w, false)}
+}
+
 // leave detaches c, whose connection has ended, from its session. The results are those of detach.
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
@@ -113,6 +127,9 @@ func (s *Server) publishWill(c *Client, will *packets.Will) {
 
 func (s *Server) runWill(c *Client, will *packets.Will) {
 	set := c.hooks()
+	if set.onWill != nil {
+		will = new(*will) // hooks may modify it while willInfo reads the original
+	}
 	for _, change := range set.onWill {
 		changed, err := change(c, will)
 		if err != nil {

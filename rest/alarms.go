@@ -13,6 +13,7 @@ import (
 type Alarm struct {
 	Name     string    `json:"name" doc:"The kind of problem." example:"disk_space"`
 	Subject  string    `json:"subject,omitzero" doc:"The affected client, bridge, listener or node, for alarms that can apply to more than one."`
+	Client   bool      `json:"client,omitzero" doc:"Whether the subject is a client ID."`
 	Critical bool      `json:"critical" doc:"Whether the problem causes clients or messages to be refused."`
 	Text     string    `json:"text" doc:"A description of the problem. It contains no client names."`
 	Help     string    `json:"help" doc:"How to fix the problem."`

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/format"
@@ -88,7 +89,7 @@ func (ce *clientEvents) OnDisconnect(cl *mqtt.Client, err error, expire bool) {
 	ce.broadcast("disconnected", cl, func(e *clientEvent) {
 		e.Ended = expire
 		if err != nil {
-			e.Reason = err.Error()
+			e.Reason = hangup.Describe(err)
 		}
 	})
 }

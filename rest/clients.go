@@ -49,15 +49,27 @@ type clientView struct {
 	MaximumPacketSize  int64 `json:"maximum_packet_size" doc:"The largest packet that the client accepts, in bytes. 0 means no limit."`
 	PendingBytes       int64 `json:"pending_bytes" doc:"Bytes waiting to be written to the connection."`
 	Dropped            int64 `json:"dropped" doc:"Messages to the client that were dropped, plus messages from the client that were refused, since the broker started."`
+	Withheld           int64 `json:"withheld" doc:"The part of dropped, and of not_authorized in lost, that the ACL withheld from the client."`
 
 	Lost map[string]int64 `json:"lost,omitzero" doc:"The dropped count by reason, like dropped in /stats. Omitted if nothing was dropped."`
 
 	DeliverySeconds float64 `json:"delivery_seconds" doc:"How long the client takes to acknowledge QoS 1 and 2 messages: a moving average, or the age of the oldest unacknowledged message if that is greater. 0 while disconnected."`
 
+	Will *willView `json:"will,omitempty" doc:"The Will Message of the connection, or the one that is waiting for its delay."`
+
 	BytesReceived    int64 `json:"bytes_received" doc:"Bytes received on the current connection. The next three counters also cover only the current connection."`
 	BytesSent        int64 `json:"bytes_sent"`
 	MessagesReceived int64 `json:"messages_received"`
 	MessagesSent     int64 `json:"messages_sent"`
+}
+
+// willView describes a Will Message. It has no payload, which the inspect scope may not see.
+type willView struct {
+	Topic        string `json:"topic"`
+	QoS          byte   `json:"qos"`
+	Retain       bool   `json:"retain"`
+	PayloadBytes int    `json:"payload_bytes"`
+	DelaySeconds int64  `json:"delay_seconds"`
 }
 
 func viewClient(s *mqtt.SessionInfo, member string) clientView {
@@ -71,7 +83,10 @@ func viewClient(s *mqtt.SessionInfo, member string) clientView {
 		Inflight:   s.Inflight, InflightMaximum: s.InflightMaximum, InflightReceived: s.InflightReceived,
 		MaximumPacketSize: int64(s.MaximumPacketSize), PendingBytes: s.PendingBytes, Dropped: s.Dropped, Lost: s.Lost.ByReason(), DeliverySeconds: s.DeliveryTime.Seconds(),
 		BytesReceived: s.BytesReceived, BytesSent: s.BytesSent,
-		MessagesReceived: s.MessagesReceived, MessagesSent: s.MessagesSent,
+		MessagesReceived: s.MessagesReceived, MessagesSent: s.MessagesSent, Withheld: s.Lost.Withheld(),
+	}
+	if w := s.Will; w.Topic != "" {
+		v.Will = &willView{w.Topic, w.QoS, w.Retain, w.PayloadBytes, int64(w.Delay / time.Second)}
 	}
 	if s.SessionExpiryInterval != math.MaxUint32 {
 		v.SessionExpiryInterval = &s.SessionExpiryInterval
@@ -128,7 +143,7 @@ type deletedPage struct {
 type listClientsInput struct {
 	PageInput
 	ClientSelection
-	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time" doc:"The sort key. Counts and times sort in descending order, so delivery_time lists the slowest subscriber first. Without sort, the order is arbitrary but stable, and paging is fast for any number of sessions."`
+	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time,lost" doc:"The sort key. lost is dropped minus withheld. Counts and times sort in descending order, so delivery_time lists the slowest subscriber first. Without sort, the order is arbitrary but stable, and paging is fast for any number of sessions."`
 
 	AllMembers bool `query:"all_members" doc:"List the clients of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
@@ -136,7 +151,7 @@ type listClientsInput struct {
 // sessionOrders maps the values of the sort parameter to session orders.
 var sessionOrders = map[string]mqtt.SessionOrder{
 	"": mqtt.SessionsAnyOrder, "client_id": mqtt.SessionsByClientID, "connected_at": mqtt.SessionsByConnectedAt,
-	"queued": mqtt.SessionsByQueued, "dropped": mqtt.SessionsByDropped, "delivery_time": mqtt.SessionsByDeliveryTime,
+	"queued": mqtt.SessionsByQueued, "dropped": mqtt.SessionsByDropped, "delivery_time": mqtt.SessionsByDeliveryTime, "lost": mqtt.SessionsByLost,
 }
 
 // ClientInput identifies a client. It is exported for the same reason as PageInput.

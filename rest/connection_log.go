@@ -43,6 +43,7 @@ type logAPI struct {
 
 func (api *logAPI) register(a huma.API) {
 	api.connectionLogOperations(a)
+	api.dropOperations(a)
 	api.changeOperations(a)
 	api.failedLoginOperations(a)
 }

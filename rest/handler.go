@@ -72,7 +72,7 @@ func New(o Options) (*Handler, error) {
 		origins: http.NewCrossOriginProtection(), mux: http.NewServeMux(),
 		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server), cancel: cancel,
 	}
-	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, OnSample: h.traffic.Tick})
+	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, DiskFree: o.DiskFree, OnSample: h.traffic.Tick})
 	h.browser = browse.New(o.Server, h.traffic)
 	h.events = newClientEvents(h.recorder)
 	h.auditor = &auditor{log: cmp.Or(o.Audit, o.Logger), recorder: h.recorder, remoteAddr: h.remoteAddr}
@@ -381,6 +381,9 @@ type response struct {
 
 // WriteHeader records and sends the status.
 func (w *response) WriteHeader(status int) {
+	if w.status >= http.StatusOK { // huma reports an error if it cannot write a body, as when the caller has gone
+		return
+	}
 	w.begin(status)
 	w.ResponseWriter.WriteHeader(status)
 }

@@ -74,6 +74,8 @@ func (c *clientView) rank(order mqtt.SessionOrder) int64 {
 		return -int64(c.Queued)
 	case order == mqtt.SessionsByDropped:
 		return -c.Dropped
+	case order == mqtt.SessionsByLost:
+		return c.Withheld - c.Dropped
 	case order == mqtt.SessionsByDeliveryTime:
 		return -int64(c.DeliverySeconds * float64(time.Second))
 	}

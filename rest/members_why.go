@@ -119,7 +119,13 @@ func (d *diagnosis) mergeReceiver(parts []fanout.Result[whyView], to *whyView) {
 	d.blocked = d.blocked || to.Verdict == "not_delivered"
 	d.uncertain = to.Verdict == "perhaps"
 	d.queued = d.queued || to.Verdict == "queued"
-	for _, p := range parts {
+	for i, p := range parts {
+		for _, f := range p.Body.Findings { // only the member that refused a request knows about it
+			if &parts[i].Body != to && (f.Check == "refused_publish" || f.Check == "refused_login" && to.Member == "") {
+				f.Text = "on member " + p.Member + ", " + f.Text
+				d.findings = append(d.findings, f)
+			}
+		}
 		if p.Body.Member != "" && p.Member != to.Member && !strings.HasPrefix(d.in.ClientID, mqtt.CollectorPrefix) {
 			d.findings = append(d.findings, finding{Check: "member", Member: p.Member, Text: "member " + p.Member +
 				" also has a session with this client ID; if both sessions remain, delete one"})

@@ -47,6 +47,7 @@ var validCalls = map[string]call{
 	"listTopicValues":         {path: "/topics/values?prefix=t%2F&limit=5"},
 	"listChanges":             {path: "/changes?limit=3"},
 	"listRefusedLogins":       {path: "/logins/refused?limit=3"},
+	"listDrops":               {path: "/drops?search=c"},
 	"listEndedConnections":    {path: "/connections/ended?client_id=c&refused=false"},
 	"listConnectionsByClient": {path: "/connections/clients?search=o&refused=false"},
 	"decodePayloads":          {path: "/payloads/decode", body: `{"payloads":[{"payload_base64":"AQ==","format":"cbor"}]}`},

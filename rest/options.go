@@ -108,6 +108,9 @@ type Options struct {
 	Connect func(ctx context.Context) (net.Conn, error)
 	// Store returns the state of the store. It is nil if there is no store.
 	Store func() StoreState
+	// DiskFree returns the free space for the store in bytes, for the statistics over time. It is called every
+	// second, and may be nil.
+	DiskFree func() int64
 	// Expires returns the earliest expiry of a listener's certificates, or the zero time if it has none. It
 	// may be nil.
 	Expires func(listener string) time.Time

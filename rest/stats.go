@@ -31,6 +31,8 @@ type statsView struct {
 	MessagesDropped  int64            `json:"messages_dropped"`
 	LostByDeleted    int64            `json:"lost_by_deleted_clients" doc:"The part of messages_dropped that belongs to ended sessions, and so appears in no client's dropped count."`
 	Dropped          map[string]int64 `json:"dropped" doc:"Dropped deliveries and refused PUBLISH packets, by reason. messages_dropped is the sum of all reasons except not_connected."`
+	Withheld         int64            `json:"messages_withheld" doc:"The part of messages_dropped that the ACL withheld from subscribers."`
+	Lost             map[string]int64 `json:"lost" doc:"Like dropped, without withheld deliveries and not_connected. not_authorized therefore counts only refused PUBLISH packets."`
 	Refused          map[string]int64 `json:"refused" doc:"Requests that the server refused, by Reason Code."`
 
 	MessagesReceivedByQoS [3]int64       `json:"messages_received_by_qos"`
@@ -93,7 +95,7 @@ func viewStats(s *mqtt.Stats) statsView {
 		Subscriptions: s.Subscriptions, Retained: s.Retained, RetainedBytes: s.RetainedBytes,
 		MessagesReceived: s.MessagesReceived, MessagesSent: s.MessagesSent, MessagesDropped: s.MessagesDropped,
 		LostByDeleted: s.LostByDeletedClients,
-		Dropped:       s.Dropped, Refused: s.Refused,
+		Dropped:       s.Dropped, Refused: s.Refused, Withheld: s.Withheld(), Lost: s.Lost(),
 		MessagesReceivedByQoS: s.ReceivedByQoS, MessagesSentByQoS: s.SentByQoS,
 		RoutesRemembered: s.RoutesRemembered, RoutesSearched: s.RoutesSearched, Deliveries: viewDeliveries(&s.Deliveries),
 		PacketsReceived: s.PacketsReceived, PacketsSent: s.PacketsSent,

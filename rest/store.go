@@ -29,6 +29,8 @@ type StoreState struct {
 	MaximumBytes   int64  `json:"maximum_bytes,omitzero" doc:"The limit for disk_bytes. Omitted if there is no limit."`
 	DiskFreeBytes  *int64 `json:"disk_free_bytes,omitempty" doc:"Free space on the disk that holds the data directory. Omitted if unknown."`
 	DiskTotalBytes int64  `json:"disk_total_bytes,omitzero" doc:"The size of the disk that holds the data directory."`
+	HistoryBytes   int64  `json:"history_bytes" doc:"The size of all message histories, before compression."`
+	BackupBytes    int64  `json:"backup_bytes" doc:"The size of the backups in the data directory. It is not part of disk_bytes."`
 }
 
 func (api *nodeAPI) storeOperations(a huma.API) {
@@ -38,6 +40,10 @@ func (api *nodeAPI) storeOperations(a huma.API) {
 		if api.options.Store == nil {
 			return respond(StoreState{Engine: "none"}), nil
 		}
-		return respond(api.options.Store()), nil
+		state := api.options.Store()
+		for _, h := range api.server.MessageHistories() {
+			state.HistoryBytes += h.Bytes
+		}
+		return respond(state), nil
 	})
 }

@@ -99,7 +99,7 @@ func (h *Handler) operationGroups() []operationGroup {
 		&userAPI{userFile: o.UserFile, auditor: h.auditor, handle: func(pattern string, handler http.HandlerFunc) {
 			h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))
 		}},
-		&diagnosisAPI{server: o.Server, explain: o.Explain, members: h.members},
+		&diagnosisAPI{server: o.Server, explain: o.Explain, members: h.members, recorder: h.recorder, alarms: o.Alarms},
 		h.streams,
 	}
 }

@@ -16,6 +16,14 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/fanout"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
+)
+
+const (
+	findingTime = "2006-01-02 15:04:05 MST"
+	// noticeableLag is the lag from which a message counts as queued even if it is sent at once, because it
+	// then waits in network buffers or in the client.
+	noticeableLag = 5 * time.Second
 )
 
 type whyInput struct {
@@ -32,7 +40,8 @@ type finding struct {
 	OK    bool   `json:"ok" doc:"Whether the check passed."`
 	Text  string `json:"text"`
 
-	Member string `json:"member,omitzero" doc:"The member concerned, for the link, stalled and member checks."`
+	Warning bool   `json:"warning,omitzero" doc:"Whether a check that passed has found a problem that does not prevent this delivery."`
+	Member  string `json:"member,omitzero" doc:"The member concerned, for the link, stalled and member checks."`
 }
 
 // whyView reports whether a message would reach a client now.
@@ -48,9 +57,11 @@ type whyView struct {
 
 // diagnosisAPI implements the operations for ACL decisions and undelivered messages.
 type diagnosisAPI struct {
-	server  *mqtt.Server
-	explain explainer
-	members *memberSet
+	server   *mqtt.Server
+	explain  explainer
+	members  *memberSet
+	recorder *recorder.Recorder
+	alarms   Alarms // may be nil
 }
 
 func (api *diagnosisAPI) register(a huma.API) {
@@ -68,8 +79,10 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		d := diagnosis{server: api.server, explain: api.explain, in: in, member: api.members.name()}
+		d := diagnosis{server: api.server, explain: api.explain, recorder: api.recorder, in: in, member: api.members.name()}
 		d.run(page.Subscriptions)
+		d.checkDrops()
+		d.checkAlarms(api.alarms)
 		v := whyView{Verdict: d.verdict(), Findings: d.findings}
 		if d.member != "" {
 			d.addMember(&v)
@@ -85,6 +98,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 type diagnosis struct {
 	server    *mqtt.Server
 	explain   explainer
+	recorder  *recorder.Recorder
 	in        *whyInput
 	member    string // name of this member; "" if the broker is not a member
 	findings  []finding
@@ -96,6 +110,10 @@ type diagnosis struct {
 func (d *diagnosis) addFinding(check string, ok bool, format string, args ...any) {
 	d.findings = append(d.findings, finding{Check: check, OK: ok, Text: fmt.Sprintf(format, args...)})
 	d.blocked = d.blocked || !ok
+}
+
+func (d *diagnosis) addWarning(check, format string, args ...any) {
+	d.findings = append(d.findings, finding{Check: check, OK: true, Warning: true, Text: fmt.Sprintf(format, args...)})
 }
 
 func (d *diagnosis) verdict() string {
@@ -113,6 +131,10 @@ func (d *diagnosis) verdict() string {
 func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 	d.checkPublisher()
 	info, ok := d.server.Session(d.in.ClientID)
+	if !info.Connected && d.checkRefusedLogin() && !ok {
+		d.blocked = true
+		return
+	}
 	if !ok {
 		d.addFinding("session", false, "no session with this client ID: the client never connected, or its session has ended or expired")
 		return
@@ -124,11 +146,8 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 	if info.Connected {
 		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at+queueNote(info.ClientID))
 	} else {
-		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format("2006-01-02 15:04:05 MST"), at+queueNote(info.ClientID))
+		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format(findingTime), at+queueNote(info.ClientID))
 		d.queued = true
-	}
-	if info.Dropped > 0 {
-		d.addFinding("lost", true, "messages to or from the client dropped since the broker started: %d (%s)", info.Dropped, formatReasons(info.Lost.ByReason()))
 	}
 	if !info.Connected {
 		d.checkReconnect(&info, slices.ContainsFunc(matching, func(sub mqtt.SubscriptionInfo) bool { return !sub.Denied }))
@@ -252,7 +271,11 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 		}
 	}
 	if !found {
-		d.addFinding("subscription", false, "none of the client's subscriptions delivers messages on this topic")
+		d.blocked = true
+		if len(matching) == 0 { // otherwise each match has its finding
+			d.addFinding("subscription", false, "none of the client's subscriptions delivers messages on this topic")
+			d.checkRefusedSubscriptions(info)
+		}
 		d.checkExclusive()
 		return 0, false
 	}
@@ -297,6 +320,10 @@ func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 	case info.Connected && info.PendingBytes > limit/2:
 		d.queued = true
 		d.addFinding("connection", true, "%d bytes are pending on the connection; the message stays queued until at most %d bytes are pending", info.PendingBytes, limit/2)
+	}
+	if info.Lag >= noticeableLag {
+		d.queued = true
+		d.addWarning("lag", "the client is %v behind, with %d messages in flight and %d queued", info.Lag.Round(time.Second), info.Inflight, info.Queued)
 	}
 	if info.Silence >= time.Minute { // the message is still sent or queued, so the verdict does not change
 		d.findings = append(d.findings, finding{Check: "silence", Text: fmt.Sprintf(

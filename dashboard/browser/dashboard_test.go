@@ -51,10 +51,10 @@ func TestWrongClock(t *testing.T) {
 // trace what becomes of new messages.
 func TestFindSlowClient(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t)
+	b := startBroker(t, "--config", configured(t, quickLag))
 	b.greenhouse()
 	p := logIn(t, b)
-	p.see(".state", slowClient+" is falling behind")
+	p.see(".state", slowClient)
 	p.click(slowClient)
 	p.see("h1", slowClient)
 	p.see("main", "10 of 10")

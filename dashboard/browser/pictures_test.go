@@ -30,7 +30,7 @@ func TestPictures(t *testing.T) {
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	b := startBroker(t, "--config", configured(t, greenhouseRules))
+	b := startBroker(t, "--config", configured(t, quickLag+greenhouseRules))
 	b.greenhouse()
 	p := logIn(t, b)
 	for _, picture := range []struct {
@@ -39,7 +39,7 @@ func TestPictures(t *testing.T) {
 		ready               func()
 	}{
 		{"overview", "#/overview", "light", 1280, 800, func() {
-			p.see(".state", slowClient+" is falling behind")
+			p.see(".state", slowClient)
 			if *pictures != "" {
 				p.until("half a minute of figures", `document.querySelector('.chart path')?.getAttribute('d').split('L').length > 25`)
 			}

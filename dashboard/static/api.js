@@ -202,8 +202,9 @@ export function listenWhileVisible(path, query, handlers, signal) {
  * @param {AbortSignal} signal
  * @param {() => Promise<void>} f
  * @returns {() => void} triggers a call immediately
+ * @param {number} [longest] the longest pause after a slow response, in milliseconds
  */
-export function every(milliseconds, signal, f) {
+export function every(milliseconds, signal, f, longest = Infinity) {
   let timer = 0;
   let running = false;
   let again = false;
@@ -227,7 +228,7 @@ export function every(milliseconds, signal, f) {
       again = false;
       run();
     } else if (!document.hidden) {
-      timer = setTimeout(run, Math.max(milliseconds, 10 * (Date.now() - began))); // poll a busy broker less often
+      timer = setTimeout(run, Math.max(milliseconds, Math.min(longest, 10 * (Date.now() - began)))); // poll a busy broker less often
     }
   };
   document.addEventListener('visibilitychange', () => document.hidden || run(), { signal });

@@ -58,15 +58,26 @@ export function gauge(name, value, most, format) {
 /** @type {Record<string, string>} */
 const lostFor = {
   queue_full: 'queue full', slow_connection: 'connection too slow (QoS 0)', expired: 'expired',
-  too_large: 'too large for the client or broker', refused: 'rejected by the client', not_authorized: 'denied by the ACL', hook: 'rejected by a hook',
+  too_large: 'too large for the client or broker', refused: 'rejected by the client or target', not_authorized: 'publish denied by the ACL', hook: 'rejected by a hook',
   not_retained: 'out of memory for retained messages', not_stored: 'could not be stored',
+  session_ended: 'session ended', no_member: 'no subscriber in the shared subscription',
 };
+
+/** @param {string} reason */
+export const dropReason = (reason) => lostFor[reason] ?? reason;
+
+/**
+ * A session's dropped messages, without those that the ACL withheld.
+ * @param {import('./types.js').Client} c
+ */
+export const lostCount = (c) => c.dropped - (c.withheld ?? 0);
 
 /**
  * Messages dropped on the way to a client or rejected from it, by reason.
- * @param {Record<string, number>} lost
+ * @param {import('./types.js').Client} c
  */
-export const whyLost = (lost) => Object.entries(lost).sort(([, a], [, b]) => b - a).map(([reason, n]) => `${count(n)}: ${lostFor[reason] ?? reason}`);
+export const whyLost = ({ lost = {}, withheld = 0 }) => Object.entries({ ...lost, not_authorized: (lost['not_authorized'] ?? 0) - withheld })
+  .filter(([, n]) => n > 0).sort(([, a], [, b]) => b - a).map(([reason, n]) => `${count(n)}: ${dropReason(reason)}`);
 
 /** @type {Record<string, string>} */
 const reasons = {

@@ -116,7 +116,7 @@ export function visible(name) {
  * An alarm's text, preceded by its subject unless the text names it.
  * @param {import('./types.js').Alarm} alarm
  */
-export const alarmText = ({ subject, text }) => visible(subject && !text.includes(subject) ? `${subject}: ${text}` : text);
+export const alarmText = ({ name, subject, text }) => visible(subject && name !== 'messages_lost' && !text.includes(subject) ? `${subject}: ${text}` : text);
 
 /**
  * Truncates a string.

@@ -11,6 +11,7 @@
 /**
  * A current or imminent problem.
  * @typedef {object} Alarm
+ * @property {boolean} [client] whether the subject is a client ID
  * @property {string} name
  * @property {string} [subject]
  * @property {boolean} critical
@@ -25,6 +26,9 @@
  * @property {string} at
  * @property {number} seconds
  * @property {number} messages_dropped
+ * @property {number} [messages_withheld]
+ * @property {number} [disk_free_bytes]
+ * @property {number} inflight
  * @property {number} clients_connected
  * @property {number} queued
  * @property {number} queued_bytes
@@ -63,6 +67,8 @@
  * @property {number} inflight_maximum
  * @property {number} pending_bytes
  * @property {number} dropped
+ * @property {number} [withheld]
+ * @property {{topic: string, qos: number, retain: boolean, payload_bytes: number, delay_seconds: number}} [will]
  * @property {Record<string, number>} [lost]
  * @property {number} delivery_seconds
  * @property {number} bytes_received

@@ -19,6 +19,7 @@ groups:
           summary: "The store of Linnet on {{ $labels.instance }} is not accepting writes"
           description: "The store has failed, is stalled or is full. Messages that must be persisted are refused or delayed. The log and `/readyz` report the cause. Free up disk space, or check the system log."
 
+      # Every noncritical alarm of `linnet alarms`, such as slow_subscriber, file_invalid, crash and disk_filling.
       # LinnetMemberIsAway covers unreachable members.
       - alert: LinnetAlarm
         expr: sum by (instance, alarm) (linnet_alarms{critical="false", alarm!="member_away"}) > 0
@@ -37,13 +38,13 @@ groups:
           summary: "Linnet on {{ $labels.instance }} is refusing clients or messages: {{ $labels.alarm }}"
           description: "Run `linnet alarms` to see the problem, when it started, and the remedy."
 
-      # Excludes drops that publishers have accepted: expired messages, and QoS 0 messages for offline clients.
+      # Excludes intended drops: expired messages, QoS 0 messages for offline clients, and deliveries that the ACL withholds.
       - alert: LinnetDropsMessages
-        expr: sum by (instance, reason) (increase(linnet_messages_dropped_total{reason!~"expired|not_connected"}[10m])) > 500
+        expr: sum by (instance, reason) (increase(linnet_messages_lost_total{reason!="expired"}[10m])) > 500
         labels: {severity: warning}
         annotations:
           summary: "Linnet on {{ $labels.instance }} is dropping messages: {{ $labels.reason }}"
-          description: "{{ $value | humanize }} messages were dropped in 10 minutes. `linnet sessions --sort dropped` lists the most affected clients, and `linnet sessions show` shows the reasons. Drops for sessions that have ended are counted in lost_by_deleted_clients in `linnet stats --json`."
+          description: "{{ $value | humanize }} messages were dropped in 10 minutes. `linnet drops` lists the affected clients."
 
       - alert: LinnetQueuesGrow
         expr: deriv(linnet_queued_messages[30m]) > 10 and linnet_queued_messages > 100000

@@ -7,9 +7,9 @@ tests:
     input_series:
       - series: 'up{job="linnet", instance="a"}'
         values: "1x20 0x10"
-      - series: 'linnet_messages_dropped_total{instance="a", reason="queue_full"}'
+      - series: 'linnet_messages_lost_total{instance="a", reason="queue_full"}'
         values: "0+600x30"
-      - series: 'linnet_messages_dropped_total{instance="a", reason="expired"}'
+      - series: 'linnet_messages_lost_total{instance="a", reason="expired"}'
         values: "0+600x30"
       - series: 'linnet_clients_connected{instance="a"}'
         values: "1000x15 100x15"
@@ -72,7 +72,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, reason: queue_full}
             exp_annotations:
               summary: "Linnet on a is dropping messages: queue_full"
-              description: "6k messages were dropped in 10 minutes. `linnet sessions --sort dropped` lists the most affected clients, and `linnet sessions show` shows the reasons. Drops for sessions that have ended are counted in lost_by_deleted_clients in `linnet stats --json`."
+              description: "6k messages were dropped in 10 minutes. `linnet drops` lists the affected clients."
       - {eval_time: 10m, alertname: LinnetConnectionsFall, exp_alerts: []}
       - eval_time: 20m
         alertname: LinnetConnectionsFall
@@ -218,7 +218,7 @@ tests:
   - interval: 1m
     name: a burst of refused messages, and alarms
     input_series:
-      - series: 'linnet_messages_dropped_total{instance="a", reason="not_authorized"}'
+      - series: 'linnet_messages_lost_total{instance="a", reason="not_authorized"}'
         values: "0x14 22000x20"
       - series: 'linnet_alarms{instance="a", alarm="memory_budget", critical="true"}'
         values: "1x5"
@@ -231,7 +231,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, reason: not_authorized}
             exp_annotations:
               summary: "Linnet on a is dropping messages: not_authorized"
-              description: "22k messages were dropped in 10 minutes. `linnet sessions --sort dropped` lists the most affected clients, and `linnet sessions show` shows the reasons. Drops for sessions that have ended are counted in lost_by_deleted_clients in `linnet stats --json`."
+              description: "22k messages were dropped in 10 minutes. `linnet drops` lists the affected clients."
       - {eval_time: 30m, alertname: LinnetDropsMessages, exp_alerts: []}
       - {eval_time: 5m, alertname: LinnetAlarm, exp_alerts: []}
       - eval_time: 2m
@@ -300,3 +300,22 @@ tests:
             exp_annotations:
               summary: "Node e:1883 of the Linnet cluster is short of CPU"
               description: "It is using 90% of its cores. Add edge nodes. If it is the leader, set `cluster.shed_clients` or give it more cores."
+
+  - interval: 1m
+    name: withheld deliveries raise no alert, and an invalid file does
+    input_series:
+      - series: 'linnet_messages_dropped_total{instance="a", reason="not_authorized"}'
+        values: "0+1000x20"
+      - series: 'linnet_messages_lost_total{instance="a", reason="not_authorized"}'
+        values: "0x20"
+      - series: 'linnet_alarms{instance="a", alarm="file_invalid", critical="false"}'
+        values: "1x20"
+    alert_rule_test:
+      - {eval_time: 15m, alertname: LinnetDropsMessages, exp_alerts: []}
+      - eval_time: 15m
+        alertname: LinnetAlarm
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, alarm: file_invalid}
+            exp_annotations:
+              summary: Linnet on a has raised the alarm file_invalid
+              description: "Run `linnet alarms` to see the problem, when it started, and the remedy."

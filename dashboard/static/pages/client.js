@@ -5,8 +5,9 @@ import { APIError, clientPath, every, get, getClient, member, send, showMember }
 import { askBan } from '../ban.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
-import { facts, gauge, whyLost } from '../facts.js';
-import { ago, bytes, count, date, duration, visible } from '../format.js';
+import { dropCards } from '../drops.js';
+import { facts, gauge, lostCount, whyLost } from '../facts.js';
+import { ago, bytes, count, counted, date, duration, visible } from '../format.js';
 import { reasonText } from '../past.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
@@ -35,7 +36,7 @@ export function client({ root, rest, signal, may }) {
     tracer({ client_id: id }, signal, may('admin')));
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),
-    h('h1', { class: 'id' }, visible(id)), state, pages, tally,
+    h('h1', { class: 'id' }, visible(id)), state, pages, dropCards(signal, id), tally,
     h('section', { class: 'card' }, h('h2', {}, 'Previous connections'), ended.element));
 
   every(2000, signal, async () => {
@@ -81,6 +82,7 @@ function connectionFacts(c) {
     c.connected && ['Keep Alive', c.keep_alive ? duration(c.keep_alive) : 'none'],
     ['Session', c.session_expiry_interval === null ? 'never expires' : c.session_expiry_interval ? `expires ${duration(c.session_expiry_interval)} after disconnect` : 'ends on disconnect'],
     !c.connected && Boolean(c.expires_at) && ['Expires', date(c.expires_at)],
+    ['Will', c.will ? willText(c.will) : 'none'],
     ['Durability', { fsync: 'synced to disk', os: 'written to the OS, not synced', none: 'in memory, stored asynchronously', memory: 'in memory only' }[c.durability] ?? c.durability],
   ];
 }
@@ -90,13 +92,17 @@ function messageFacts(c) {
   return [
     ['Queued', gauge('Queued messages', c.queued, c.queued_maximum, count)],
     ['In flight', gauge('In-flight messages', c.inflight, c.inflight_maximum, count)],
-    ['Dropped', h('span', { class: c.dropped ? 'bad' : '' }, c.lost ? whyLost(c.lost).join('; ') : '0')],
+    ['Dropped', h('span', { class: lostCount(c) ? 'bad' : '' }, whyLost(c).join('; ') || '0')],
+    Boolean(c.withheld) && ['Withheld by the ACL', count(c.withheld ?? 0)],
     c.connected && ['Ack latency', c.delivery_seconds ? duration(c.delivery_seconds) : 'not measured yet'],
-    c.connected && ['Sent by the client', `${count(c.messages_received)} messages, ${bytes(c.bytes_received)}`],
-    c.connected && ['Sent to the client', `${count(c.messages_sent)} messages, ${bytes(c.bytes_sent)}`],
+    c.connected && ['Sent by the client', `${counted(c.messages_received, 'message')}, ${bytes(c.bytes_received)}`],
+    c.connected && ['Sent to the client', `${counted(c.messages_sent, 'message')}, ${bytes(c.bytes_sent)}`],
     c.pending_bytes > 0 && ['Send buffer', bytes(c.pending_bytes)],
   ];
 }
+
+/** @param {NonNullable<Client['will']>} w */
+const willText = (w) => `${visible(w.topic)} (${bytes(w.payload_bytes)}, QoS ${w.qos}${w.retain ? ', retained' : ''}${w.delay_seconds ? `, delayed by ${duration(w.delay_seconds)}` : ''})`;
 
 /** @param {string} id */
 function buttons(id) {
@@ -131,10 +137,13 @@ function buttons(id) {
  * @param {boolean} admin
  */
 function subscriptionTable(id, admin) {
-  const end = (/** @type {string} */ filter) => attempt(async () => {
-    await send('POST', `${clientPath(id)}/unsubscribe`, { body: { filters: [filter] } });
-    return `Unsubscribed from ${filter}.`;
-  });
+  const end = async (/** @type {string} */ filter) => {
+    if (!await ask('Remove this subscription?', `${visible(id)} will stop receiving messages for ${visible(filter)}, and is not notified.`, 'Unsubscribe')) return;
+    await attempt(async () => {
+      await send('POST', `${clientPath(id)}/unsubscribe`, { body: { filters: [filter] } });
+      return `Unsubscribed from ${filter}.`;
+    });
+  };
   const filter = h('input', { 'aria-label': 'Topic filter', placeholder: 'home/#', required: true });
   const add = (/** @type {Event} */ event) => {
     event.preventDefault();

@@ -2,7 +2,7 @@
 
 import { APIError, every, get } from '../api.js';
 import { h, put } from '../dom.js';
-import { clientLink, whyLost } from '../facts.js';
+import { clientLink, lostCount, whyLost } from '../facts.js';
 import { ago, count, counted, duration, rate, visible } from '../format.js';
 import { remember, to } from '../route.js';
 import { several } from '../several.js';
@@ -32,8 +32,8 @@ const columns = [
   { title: 'Since', sort: 'connected_at', kind: 'word wide', text: (c) => ago(c.connected ? c.connected_at : c.disconnected_at) },
   { title: 'Queued', sort: 'queued', kind: 'number', text: (c) => count(c.queued) },
   {
-    title: 'Dropped', sort: 'dropped', kind: 'number', text: (c) => count(c.dropped),
-    draw: (c) => [h('span', { title: c.lost ? whyLost(c.lost).join('; ') : '' }, count(c.dropped))],
+    title: 'Dropped', sort: 'lost', kind: 'number', text: (c) => count(lostCount(c)),
+    draw: (c) => [h('span', { title: whyLost(c).join('; ') }, count(lostCount(c)))],
   },
   { title: 'Latency', sort: 'delivery_time', kind: 'number wide', text: (c) => (c.delivery_seconds ? duration(c.delivery_seconds) : '–') },
   { title: 'Messages/s', sort: 'rate', kind: 'number wide', text: (c) => (c.rate === undefined ? '–' : rate(c.rate)) },

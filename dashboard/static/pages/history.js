@@ -1,12 +1,13 @@
-// The Connection log page: disconnects, refused clients, past alarms, changes and failed logins.
+// The Connection log page: disconnects, refused clients, dropped messages, past alarms, changes and failed logins.
 
 import { h, put } from '../dom.js';
+import { dropCards, droppedMessages } from '../drops.js';
 import { alarms, changes, ends, pastList, refusals, failedLogins } from '../past.js';
 import { remember, to } from '../route.js';
 
 /** @type {{name: string, kind: import('../past.js').Kind<any>, admin?: boolean}[]} */
 const lists = [
-  { name: 'connections', kind: ends }, { name: 'refused', kind: refusals }, { name: 'alarms', kind: alarms },
+  { name: 'connections', kind: ends }, { name: 'refused', kind: refusals }, { name: 'drops', kind: droppedMessages }, { name: 'alarms', kind: alarms },
   { name: 'changes', kind: changes, admin: true }, { name: 'logins', kind: failedLogins, admin: true },
 ];
 
@@ -24,5 +25,5 @@ export function past({ root, rest, query, signal, may }) {
     },
   });
   drawTabs(list.field.value);
-  put(root, h('h1', {}, 'Connection log'), tabs, h('div', { class: 'bar' }, list.field), list.parts);
+  put(root, h('h1', {}, 'Connection log'), tabs, kind === droppedMessages && dropCards(signal), h('div', { class: 'bar' }, list.field), list.parts);
 }

@@ -4,14 +4,14 @@ import { every, get } from '../api.js';
 import { busiestTopics } from '../busiest.js';
 import { Chart } from '../chart.js';
 import { h, put, say } from '../dom.js';
-import { alarmText, bytes, count, counted, duration, moment, rate, visible } from '../format.js';
+import { bytes, count, counted, duration, rate, visible } from '../format.js';
 import { remember, to, toClient } from '../route.js';
 import { Table } from '../table.js';
+import { verdict } from '../verdict.js';
 import { members } from './members.js';
 
 /** @typedef {import('../types.js').Point} Point */
 /** @typedef {import('../types.js').Client} Client */
-/** @typedef {import('../types.js').Alarm} Alarm */
 /** @typedef {{title: string, seconds: number, resolution: string}} Range */
 
 /** @type {Record<string, Range>} */
@@ -21,6 +21,8 @@ const ranges = {
   '1d': { title: '1 day', seconds: 86400, resolution: '1m' },
   '30d': { title: '30 days', seconds: 30 * 86400, resolution: '1h' },
 };
+
+const longestPause = 5000; // the status must stay current, especially while the broker is slow
 
 /** @param {import('../main.js').View} view */
 export function overview(view) {
@@ -35,10 +37,12 @@ export function overview(view) {
     new Chart('Delivery latency', [
       { name: 'p99', value: (p) => p.hand_over.p99_seconds }, { name: 'median', value: (p) => p.hand_over.p50_seconds },
     ], duration),
-    new Chart('Dropped messages', [{ name: 'dropped', value: (p) => p.messages_dropped }], rate),
-    new Chart('Queued messages', [{ name: 'queued', value: (p) => p.queued }], count),
+    new Chart('Dropped messages', [{ name: 'dropped', value: lost }], rate),
+    new Chart('Backlog', [{ name: 'queued', value: (p) => p.queued }, { name: 'in flight', value: (p) => p.inflight }], count),
+    new Chart('Messages withheld by the ACL', [{ name: 'withheld', value: (p) => p.messages_withheld ?? 0 }], rate),
     new Chart('Memory', [{ name: 'memory', value: (p) => p.memory_bytes / 2 ** 20 }], (n) => `${count(n)} MiB`),
   ];
+  const disk = new Chart('Free disk space', [{ name: 'free', value: (p) => (p.disk_free_bytes ?? 0) / 2 ** 30 }], (n) => bytes(n * 2 ** 30));
   let chosen = ranges[query.get('range') ?? ''] ? String(query.get('range')) : '5m';
   /** @type {Point[]} */
   let points = [];
@@ -59,7 +63,7 @@ export function overview(view) {
   put(root,
     h('h1', {}, 'Overview'), members(view), state, figures.element,
     h('div', { class: 'bar' }, h('h2', {}, 'Trends'), sum, h('div', { class: 'choice', role: 'group', 'aria-label': 'Time range' }, buttons)),
-    h('div', { class: 'charts' }, charts.map((c) => c.element)),
+    h('div', { class: 'charts' }, charts.map((c) => c.element), disk.element),
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Busiest topics'), topics.element),
       h('section', { class: 'card' }, h('h2', {}, 'Busiest clients'), busy.element)));
@@ -76,8 +80,10 @@ export function overview(view) {
     const from = Date.parse(points.at(-1)?.at ?? '') - range.seconds * 1000;
     points = points.filter((p) => Date.parse(p.at) >= from);
     charts.forEach((chart) => chart.update(points));
-    say(sum, `${counted(points.reduce((n, p) => n + p.messages_dropped, 0), 'message')} dropped in this period`);
-  });
+    disk.update(points.filter((p) => p.disk_free_bytes));
+    disk.element.hidden = disk.points.length === 0;
+    say(sum, `${counted(points.reduce((n, p) => n + lost(p), 0), 'message')} dropped in this period`);
+  }, longestPause);
   every(2000, signal, async () => {
     const stats = await get('stats', {}, signal);
     const [recent, health, alarms, store] = await Promise.all([
@@ -85,9 +91,8 @@ export function overview(view) {
     ]);
     figures.update(stats, recent.points);
     figures.room(stats, store);
-    const behind = stats.queued > 0 ? (await get('clients', { sort: 'queued', limit: 3 }, signal)).clients : [];
-    put(state, concerns(health.reasons, alarms.alarms, recent.points, behind));
-  });
+    put(state, verdict(health.reasons, alarms.alarms));
+  }, longestPause);
   every(10_000, signal, async () => figures.exclude(await countInternal(signal))); // less often, since it scans all sessions
   every(60_000, signal, async () => {
     const stats = await get('stats', {}, signal);
@@ -128,31 +133,10 @@ async function countInternal(signal) {
 const earlier = (stats, seconds) => new Date(Date.parse(stats.at) - seconds * 1000).toISOString();
 
 /**
- * The status summary, most severe problems first.
- * @param {string[]} reasons why the broker is not ready
- * @param {Alarm[]} alarms
- * @param {Point[]} minute
- * @param {Client[]} behind the clients with the longest queues
+ * The dropped messages of a point, without those that the ACL withheld.
+ * @param {Point} p
  */
-function concerns(reasons, alarms, minute, behind) {
-  /** @type {HTMLElement[]} */
-  const list = reasons.map((reason) => h('li', { class: 'bad' }, `Not ready: ${reason}`));
-  list.push(...alarms.map((a) => h('li', { class: a.critical ? 'bad' : 'warn' }, `${a.name === 'silent_client' ? visible(a.text) : alarmText(a)}. `, h('small', {}, `Active since ${moment(a.since)}${a.help ? `; ${visible(a.help)}` : ''}.`),
-    a.name === 'silent_client' && a.subject !== undefined && [' Client: ', h('a', { class: 'id', href: toClient(a.subject) }, visible(a.subject)), '.'])));
-  const lost = Math.round(minute.reduce((sum, p) => sum + p.messages_dropped_rate, 0));
-  if (lost > 0) {
-    list.push(h('li', { class: 'bad' }, `${counted(lost, 'message')} dropped in the last minute. `, h('a', { href: to(['clients'], { sort: 'dropped' }) }, 'Show affected clients')));
-  }
-  for (const c of behind) {
-    const full = Math.max(c.queued / c.queued_maximum, c.queued_bytes / c.queued_bytes_maximum);
-    const stuck = c.connected && c.inflight >= c.inflight_maximum && c.queued >= 100;
-    if (full < 0.2 && !stuck) continue;
-    list.push(h('li', { class: 'warn' }, h('a', { class: 'id', href: toClient(c.client_id) }, visible(c.client_id)),
-      ` is falling behind: ${counted(c.queued, 'message')} queued (limit: ${count(c.queued_maximum)}).`));
-  }
-  if (list.length > 0) return h('ul', {}, list);
-  return h('p', { class: 'good' }, 'Healthy. The broker is ready, and no messages were dropped in the last minute.');
-}
+const lost = (p) => p.messages_dropped - (p.messages_withheld ?? 0);
 
 /** The statistics tiles at the top. */
 function tiles() {
@@ -168,7 +152,7 @@ function tiles() {
     tile('in', 'Messages in', to(['clients'], { sort: 'rate' })),
     tile('out', 'Messages out', to(['clients'], { sort: 'rate' })),
     tile('waiting', 'Queued', to(['clients'], { sort: 'queued' })),
-    tile('lost', 'Dropped', to(['clients'], { sort: 'dropped' })),
+    tile('lost', 'Dropped', to(['history', 'drops'])),
     tile('time', 'Delivery latency', to(['clients'], { sort: 'delivery_time' })),
     tile('disk', 'Free disk space', to(['server'])),
     tile('memory', 'Memory', to(['server'])));
@@ -214,8 +198,9 @@ function tiles() {
       showClients();
       show('in', `${rate(now.messages_received_rate)}/s`, `${bytes(now.bytes_received_rate)}/s`);
       show('out', `${rate(now.messages_sent_rate)}/s`, `${bytes(now.bytes_sent_rate)}/s`);
-      show('waiting', count(stats.queued), 'messages in queues');
-      show('lost', count(stats.messages_dropped), `messages in the last ${duration(stats.uptime_seconds)}`);
+      show('waiting', count(stats.queued), `plus ${count(stats.inflight)} in flight`);
+      const withheld = stats.messages_withheld ?? 0;
+      show('lost', count(stats.messages_dropped - withheld), `in the last ${duration(stats.uptime_seconds)}${withheld ? ` · ${count(withheld)} withheld` : ''}`);
       const measured = minute.filter((p) => p.hand_over.samples > 0);
       const slowest = Math.max(0, ...measured.map((p) => p.hand_over.p99_seconds));
       show('time', measured.length ? duration(slowest) : '–', measured.length ? 'p99, worst second of the last minute' : 'no messages in the last minute');

@@ -62,6 +62,8 @@ function store({ signal }) {
       ['Status', h('span', { class: s.up && !s.full ? 'good' : 'bad' }, s.full ? 'full: operations that need space are refused' : s.up ? 'healthy' : s.trouble || 'down')],
       ['Engine', s.engine],
       ['Size on disk', gauge('Store size', s.disk_bytes, s.maximum_bytes ?? 0, bytes)],
+      s.history_bytes > 0 && ['Message history', `${bytes(s.history_bytes)} before compression`],
+      s.backup_bytes > 0 && ['Backups on this disk', bytes(s.backup_bytes)],
       s.disk_free_bytes !== undefined && ['Free disk space', `${bytes(s.disk_free_bytes)} of ${bytes(s.disk_total_bytes)}`],
       ['Durability', s.synced ? 'survives a host crash' : 'survives a process crash'],
       ['Written', `${bytes(s.written_bytes)} in ${count(s.commits)} writes`],

@@ -5,7 +5,7 @@ import { h, put } from '../dom.js';
 import { visible } from '../format.js';
 import { remember, to, toClient } from '../route.js';
 
-/** @typedef {{check: string, ok: boolean, text: string}} Finding */
+/** @typedef {{check: string, ok: boolean, warning?: boolean, text: string}} Finding */
 
 /** @type {Record<string, [string, string]>} */
 const verdicts = {
@@ -20,6 +20,8 @@ const verdicts = {
 const names = {
   publisher: 'Publisher', session: 'Session', subscription: 'Subscription', shared: 'Shared subscription', connection: 'Connection', window: 'In-flight window',
   queue: 'Queue', size: 'Size', link: 'Link', stalled: 'Link', member: 'Member',
+  login: 'Login', refused_login: 'Login', refused_subscription: 'Subscription', refused_publish: 'Refused publish', acl: 'ACL', lost: 'Dropped messages',
+  lag: 'Lag', silence: 'Acknowledgments', alarm: 'Alarm', history: 'Message history', exclusive: 'Exclusive subscription',
 };
 
 /** @param {import('../main.js').View} view */
@@ -41,8 +43,8 @@ export function why({ root, query, signal, may }) {
       put(answer,
         h('div', { class: 'state' }, h('p', { class: kind }, text)),
         h('ul', { class: 'findings' }, found.findings.map((/** @type {Finding} */ f) => (
-          h('li', { class: f.ok ? 'good' : 'bad' },
-            h('b', {}, f.ok ? '✓ ' : '✗ ', names[f.check] ?? f.check), h('span', {}, visible(f.text)), f.ok ? null : mend(f, asked, may('admin')))))));
+          h('li', { class: f.warning ? 'warn' : f.ok ? 'good' : 'bad' },
+            h('b', {}, f.warning ? '! ' : f.ok ? '✓ ' : '✗ ', names[f.check] ?? f.check), h('span', {}, visible(f.text)), f.ok ? null : mend(f, asked, may('admin')))))));
     } catch (err) {
       if (!signal.aborted) put(answer, h('p', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
     }

@@ -39,12 +39,13 @@ type ReasonStats struct {
 
 // ClientSummary summarizes the past connections of one client.
 type ClientSummary struct {
-	ClientID    string        `json:"client_id"`
-	Last        time.Time     `json:"last"`
-	Admitted    bool          `json:"admitted" doc:"Whether at least one of the client's past connections was accepted."`
-	Connections int64         `json:"connections" doc:"The number of closed connections."`
-	Refusals    int64         `json:"refusals"`
-	Reasons     []ReasonStats `json:"reasons" nullable:"false" doc:"The matching reasons, most recent first. Up to four are stored for closed connections and four for refused connections."`
+	ClientID    string           `json:"client_id"`
+	Last        time.Time        `json:"last"`
+	Admitted    bool             `json:"admitted" doc:"Whether at least one of the client's past connections was accepted."`
+	Connections int64            `json:"connections" doc:"The number of closed connections."`
+	Refusals    int64            `json:"refusals"`
+	Dropped     map[string]int64 `json:"dropped,omitempty" doc:"The client's lost messages by reason, as in listDrops."`
+	Reasons     []ReasonStats    `json:"reasons" nullable:"false" doc:"The matching reasons, most recent first. Up to four are stored for closed connections and four for refused connections."`
 }
 
 // viewConnection describes a connection that is closed or refused now.

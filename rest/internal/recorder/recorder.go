@@ -6,6 +6,7 @@
 //   - series.go samples the statistics every second, and aggregates them by minute and by hour.
 //   - journal.go is the ring buffer behind each list of recent entries.
 //   - client_log.go summarizes the connections of each client, in LRU lists.
+//   - drop_log.go counts the lost messages of each client, and holds its latest refused topics and filters.
 //   - open_connections.go lets the next start record the connections that a crash cut off.
 //   - changes.go holds the changes, and completes them from the audit log after a crash.
 //
@@ -22,16 +23,19 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
-// Options configure a Recorder. All fields except AuditFile are required.
+// Options configure a Recorder. All fields except AuditFile and DiskFree are required.
 type Options struct {
 	Server *mqtt.Server
 	Logger *slog.Logger
 	// AuditFile is the audit log in JSON. Changes at its end that the store lacks are loaded too.
 	AuditFile string
+	// DiskFree returns the free disk space in bytes. It is called every second.
+	DiskFree func() int64
 	// OnSample is called every second, with the time of the sample.
 	OnSample func(time.Time)
 }
@@ -45,6 +49,7 @@ type Recorder struct {
 	ended, refused *journal[Connection]
 	clients        clientLog
 	open           *openConnections
+	drops          *dropLog
 	persister      *persister
 }
 
@@ -61,13 +66,18 @@ type FailedLogin struct {
 // New returns a Recorder. It accepts entries immediately, but loads and saves nothing until Run.
 func New(o Options) *Recorder {
 	r := &Recorder{
-		series: newSeries(o.Server, o.OnSample), changes: newChangeLog(o.AuditFile),
+		drops: newDropLog(o.Server.TakeDropReports), changes: newChangeLog(o.AuditFile),
 		failedLogins: newJournal[FailedLogin]("login", RecentLimit),
 		ended:        newJournal[Connection]("ended", RecentLimit), refused: newJournal[Connection]("refused", RecentLimit),
 	}
+	r.series = newSeries(o.Server, func(at time.Time) {
+		r.drops.collect()
+		o.OnSample(at)
+	})
+	r.series.diskFree = o.DiskFree
 	r.open = newOpenConnections(r.record)
 	r.persister = newPersister(o.Server, o.Logger,
-		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients)
+		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients, r.drops)
 	return r
 }
 
@@ -93,6 +103,9 @@ func (r *Recorder) Connected(cl *mqtt.Client) { r.open.add(cl) }
 func (r *Recorder) Disconnected(cl *mqtt.Client, err error, sessionEnded bool) {
 	c := viewConnection(cl, err)
 	c.ConnectedAt, c.Ended = format.OptionalTime(cl.ConnectedAt()), sessionEnded
+	if err != nil {
+		c.Reason = format.Truncate(hangup.Describe(err))
+	}
 	r.open.remove(cl)
 	r.AddConnection(&c, err)
 }
@@ -158,7 +171,25 @@ func (r *Recorder) Connections(clientID string, match func(*Connection) bool) []
 // reasons. It also returns the total number of matching clients.
 func (r *Recorder) Clients(limit int, match func(clientID string, reason *ReasonStats) bool) (found []ClientSummary, total int) {
 	r.persister.awaitLoaded()
-	return r.clients.find(limit, match)
+	found, total = r.clients.find(limit, match)
+	for i := range found {
+		found[i].Dropped = r.drops.client(found[i].ClientID).ByReason()
+	}
+	return found, total
+}
+
+// Drops returns the lost messages by reason, and the matching clients, the most recently affected first.
+func (r *Recorder) Drops(match func(*ClientDrops) bool) (totals []DropCount, clients []ClientDrops) {
+	r.persister.awaitLoaded()
+	r.drops.collect()
+	return r.drops.find(match)
+}
+
+// DropsOf returns the lost messages and refusals of one client.
+func (r *Recorder) DropsOf(clientID string) ClientDrops {
+	r.persister.awaitLoaded()
+	r.drops.collect()
+	return r.drops.client(format.Truncate(clientID))
 }
 
 // Changes returns the matching changes, newest first.

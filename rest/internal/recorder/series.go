@@ -14,6 +14,7 @@ import (
 type series struct {
 	server   *mqtt.Server
 	onSample func(time.Time)
+	diskFree func() int64 // may be nil
 
 	minutes, hours *journal[Point]
 
@@ -34,6 +35,7 @@ type sample struct {
 	connected, offline, subscriptions, retained                    int64
 	inflight, queued, queuedBytes, memory                          int64
 	messagesIn, messagesOut, dropped, packetsIn, bytesIn, bytesOut int64
+	withheld, diskFree                                             int64
 	handOver, acknowledgement                                      Latency // since the previous sample
 }
 
@@ -72,7 +74,10 @@ func (ts *series) takeSample(least time.Duration) bool {
 		at: st.Time, connected: st.ClientsConnected, offline: st.ClientsDisconnected, subscriptions: st.Subscriptions,
 		retained: st.Retained, inflight: st.Inflight, queued: st.Queued, queuedBytes: st.QueuedBytes, memory: st.MemoryAlloc,
 		messagesIn: st.MessagesReceived, messagesOut: st.MessagesSent, dropped: st.MessagesDropped,
-		packetsIn: st.PacketsReceived, bytesIn: st.BytesReceived, bytesOut: st.BytesSent,
+		packetsIn: st.PacketsReceived, bytesIn: st.BytesReceived, bytesOut: st.BytesSent, withheld: st.Withheld(),
+	}
+	if ts.diskFree != nil {
+		s.diskFree = ts.diskFree()
 	}
 	ts.onSample(st.Time)
 	timings := ts.server.Timings()
@@ -151,6 +156,8 @@ type Point struct {
 	MessagesSent     float64   `json:"messages_sent_rate"`
 	MessagesDropped  float64   `json:"messages_dropped_rate"`
 	Dropped          int64     `json:"messages_dropped" doc:"The number of messages dropped in this period."`
+	Withheld         int64     `json:"messages_withheld" doc:"The part of messages_dropped that the ACL withheld from subscribers. The rest was lost."`
+	DiskFreeBytes    int64     `json:"disk_free_bytes,omitzero" doc:"Free space on the disk that holds the data directory. Omitted if unknown or zero."`
 	PacketsReceived  float64   `json:"packets_received_rate"`
 	BytesReceived    float64   `json:"bytes_received_rate"`
 	BytesSent        float64   `json:"bytes_sent_rate"`
@@ -180,7 +187,7 @@ func (s *sample) point(before *sample) Point {
 		MessagesDropped: rate(s.dropped, before.dropped), PacketsReceived: rate(s.packetsIn, before.packetsIn),
 		BytesReceived: rate(s.bytesIn, before.bytesIn), BytesSent: rate(s.bytesOut, before.bytesOut),
 		Seconds: s.at.Sub(before.at).Round(time.Millisecond).Seconds(), Dropped: s.dropped - before.dropped,
-		HandOver: s.handOver, Acknowledgement: s.acknowledgement,
+		HandOver: s.handOver, Acknowledgement: s.acknowledgement, Withheld: s.withheld - before.withheld, DiskFreeBytes: s.diskFree,
 	}
 }
 
@@ -191,6 +198,8 @@ func summary(points []Point) Point {
 		p := &points[i]
 		sum.Seconds += p.Seconds
 		sum.Dropped += p.Dropped
+		sum.Withheld += p.Withheld
+		sum.DiskFreeBytes = p.DiskFreeBytes
 		sum.HandOver.add(p.HandOver)
 		sum.Acknowledgement.add(p.Acknowledgement)
 	}

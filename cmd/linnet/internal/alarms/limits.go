@@ -2,6 +2,8 @@ package alarms
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -18,6 +20,9 @@ const recentPeriod = 5 * time.Minute
 
 // update returns by how much the counter has risen since it was last unchanged for recentPeriod.
 func (r *recentCounter) update(value int64) int64 {
+	if value < r.last { // the counter was reset
+		r.before = 0
+	}
 	if value != r.last {
 		r.last, r.changed = value, time.Now()
 	}
@@ -71,4 +76,65 @@ func History(stats func() mqtt.MessageHistoryStats) Source {
 		}
 		return all
 	}
+}
+
+// lossCauses are the drop reasons that raise an alarm. The others are what the clients asked for: messages
+// that expired, that a subscriber rejected, or whose session ended. Rejections by a bridge's target have
+// their own alarms.
+var lossCauses = []struct {
+	reason mqtt.DropReason
+	text   string
+}{
+	{mqtt.DropQueueFull, "a queue was full or a quota was exceeded"},
+	{mqtt.DropSlowConnection, "a QoS 0 subscriber was too slow"},
+	{mqtt.DropTooLarge, "a size limit was exceeded"},
+	{mqtt.DropNoMember, "a shared subscription had no available subscriber"},
+	{mqtt.DropNotAuthorized, "the publisher was not authorized"},
+	{mqtt.DropByHook, "a limit or a hook rejected the publish"},
+	{mqtt.DropNotRetained, "there was no memory for retained messages"},
+	{mqtt.DropNotStored, "a write to the store failed"},
+}
+
+// Losses reports recently lost messages, by reason. Deliveries that the ACL withholds are not lost.
+func Losses(stats func() *mqtt.Stats) Source {
+	recent := make([]recentCounter, len(lossCauses))
+	return func() (all []rest.Alarm) {
+		lost := stats().Lost()
+		for i, cause := range lossCauses {
+			if n := recent[i].update(lost[cause.reason.String()]); n > 0 {
+				all = append(all, rest.Alarm{
+					Name: "messages_lost", Subject: cause.reason.String(), Text: fmt.Sprintf("the broker recently dropped %s because %s", messages(n), cause.text),
+					Help: "run linnet drops to see the affected clients",
+				})
+			}
+		}
+		return all
+	}
+}
+
+// FailingRules reports rules that recently could not be evaluated. failures returns their counts by name.
+func FailingRules(failures func() map[string]int64) Source {
+	var known map[string]recentCounter
+	return func() (all []rest.Alarm) {
+		before, counts := known, failures()
+		known = make(map[string]recentCounter, len(counts))
+		for _, name := range slices.Sorted(maps.Keys(counts)) {
+			counter := before[name]
+			if n := counter.update(counts[name]); n > 0 {
+				all = append(all, rest.Alarm{
+					Name: "rule_failing", Subject: name, Text: fmt.Sprintf("rule %s recently failed on %s", name, messages(n)),
+					Help: "run linnet rules to see the error and an example",
+				})
+			}
+			known[name] = counter
+		}
+		return all
+	}
+}
+
+func messages(n int64) string {
+	if n == 1 {
+		return "1 message"
+	}
+	return fmt.Sprintf("%d messages", n)
 }

@@ -190,7 +190,7 @@ func TestWebhook(t *testing.T) {
 		bodies <- body
 	}))
 	defer s.Close()
-	changes := []rest.Alarm{{Name: SilentClient, Subject: "@channel", Text: "it says <!here>", Help: "look"}}
+	changes := []rest.Alarm{{Name: "silent_client", Subject: "@channel", Text: "it says <!here>", Help: "look"}}
 	send := func(path string) error {
 		channels, err := Channels(&config.Config{AlarmWebhook: config.AlarmWebhook{URL: s.URL + path}}, "box")
 		if err != nil {

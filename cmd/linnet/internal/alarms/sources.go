@@ -3,31 +3,12 @@ package alarms
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
 )
-
-// Disk warns before the disk of a directory is full.
-func Disk(dir string) Source {
-	const least = 2 << 30
-	return func() []rest.Alarm {
-		disk, err := vfs.Default.GetDiskUsage(dir)
-		if err != nil || disk.AvailBytes >= min(least, disk.TotalBytes/10) {
-			return nil
-		}
-		return []rest.Alarm{{
-			Name: "disk_space", Subject: dir,
-			Text: fmt.Sprintf("only %s of %s is free on the disk that contains %s", size(disk.AvailBytes), size(disk.TotalBytes), dir),
-			Help: "free up disk space; when the disk is full, the broker refuses everything that it would have to store",
-		}}
-	}
-}
 
 // Memory warns before the memory budget is spent.
 func Memory(s *mqtt.Server) Source {
@@ -105,52 +86,21 @@ func Leaderless(leader func() string) Source {
 	}
 }
 
-// WithoutClients removes client IDs from a list, in place, and returns it.
-func WithoutClients(list []rest.Alarm) []rest.Alarm {
-	for i := range list {
-		if list[i].Name == SilentClient {
-			list[i].Subject = ""
-		}
-	}
-	return list
-}
+// crashPeriod is how long the alarm about a crash lasts.
+const crashPeriod = 15 * time.Minute
 
-// SilentClient is the name of the alarm about a client that acknowledges nothing. Its Subject is
-// the client.
-const SilentClient = "silent_client"
-
-// Clients reports connected clients that have acknowledged nothing they received for a minute; if
-// there are many, those silent the longest. It scans all sessions, so it does that only once per
-// interval.
-func Clients(s *mqtt.Server) Source {
-	const (
-		silence = time.Minute
-		limit   = 10
-	)
-	var (
-		connected = true
-		looked    time.Time
-		silent    []rest.Alarm
-	)
+// Crash reports that the previous process did not shut down cleanly. detected is when this one found out, or
+// zero. It is the subject, so that every crash has its own notification and its own entry in the past alarms.
+func Crash(detected time.Time) Source {
 	return func() []rest.Alarm {
-		if !looked.IsZero() && time.Since(looked) < interval-maxStaleness {
-			return slices.Clone(silent)
-		}
-		looked, silent = time.Now(), nil
-		page, err := s.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsBySilence, Connected: &connected, Limit: limit})
-		if err != nil {
+		if detected.IsZero() || time.Since(detected) >= crashPeriod {
 			return nil
 		}
-		for _, c := range page.Sessions {
-			if c.Silence >= silence {
-				silent = append(silent, rest.Alarm{
-					Name: SilentClient, Subject: c.ClientID,
-					Text: fmt.Sprintf("a client has not acknowledged a message for %v: %d messages are in flight, %d are queued", c.Silence.Round(time.Second), c.Inflight, c.Queued),
-					Help: "check the client; if it is unresponsive, force it to reconnect with linnet clients disconnect",
-				})
-			}
-		}
-		return slices.Clone(silent)
+		at := detected.UTC().Format(time.DateTime + " MST")
+		return []rest.Alarm{{
+			Name: "crash", Subject: at, Text: "the broker started at " + at + " after a crash: the previous process did not shut down cleanly",
+			Help: "check the broker's log and the system log for a panic, an out-of-memory kill or a power failure",
+		}}
 	}
 }
 

@@ -21,12 +21,19 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 	return all
 }
 
-// Alarms reports targets of bridges, rules and webhooks that refuse every message. Only the alarm of a bridge
-// has the reason, like its other alarm: a rule's reason may contain values of a message.
+// Alarms reports targets of bridges, rules and webhooks that refuse every message or have dead letters.
+// Only the alarm of a bridge has the reason, like its other alarm:
+// a rule's reason may contain values of a message.
 func (dlq Refused) Alarms() (all []rest.Alarm) {
 	for _, b := range dlq.all() {
 		s := b.Status()
 		if !s.Refusing {
+			if s.Refused > 0 {
+				all = append(all, rest.Alarm{
+					Name: "dead_letters", Subject: s.Name, Text: fmt.Sprintf("the dead-letter queue of %s is not empty (%d undelivered)", s.Name, s.Refused),
+					Help: "run linnet bridges refused " + s.Name + " to see the reasons, then resend or delete the messages",
+				})
+			}
 			continue
 		}
 		text := fmt.Sprintf("the target of %s refuses every message (%d in the dead-letter queue, %d queued)", s.Name, s.Refused, s.Waiting)
@@ -61,4 +68,13 @@ func (rs *Rules) Alarms() (all []rest.Alarm) {
 		}
 	}
 	return all
+}
+
+// Failures returns, for each rule, the number of messages that it could not be evaluated for.
+func (rs *Rules) Failures() map[string]int64 {
+	counts := make(map[string]int64)
+	for _, r := range rs.running() {
+		counts[r.name] = r.hook.Stats().Failed
+	}
+	return counts
 }

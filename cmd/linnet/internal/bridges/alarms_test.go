@@ -30,10 +30,10 @@ rules:
 			wait     time.Duration
 			want     string
 		}{
-			{2, "secret", 2 * time.Minute, ""},
+			{2, "secret", 2 * time.Minute, "dead_letters rule:wrong"},
 			{3, "secret", time.Second, "rule_limit few, bridge_refusing rule:wrong"},
 			{9, "secret", 11 * time.Minute, "bridge_refusing rule:wrong"},
-			{1, `{"id":1}`, time.Minute, ""},
+			{1, `{"id":1}`, time.Minute, "dead_letters rule:wrong"},
 		} {
 			for i := range step.messages {
 				if err := s.Publish(fmt.Sprint("in/", i), []byte(step.payload), false, 1); err != nil {

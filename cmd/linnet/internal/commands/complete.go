@@ -22,7 +22,7 @@ var flagValues = []struct {
 	{[]string{"pub", "sub", "why", "rules try", "subscriptions add"}, "qos", "0 1 2"},
 	{[]string{"pub", "sub"}, "will-qos", "0 1 2"},
 	{[]string{"sub"}, "decode", "auto cbor msgpack sparkplug"},
-	{[]string{"clients", "sessions"}, "sort", "client_id connected_at queued dropped delivery_time"},
+	{[]string{"clients", "sessions"}, "sort", "client_id connected_at queued dropped lost delivery_time"},
 	{[]string{"topics busiest"}, "sort", "received routed bytes"},
 	{[]string{"keys create"}, "scope", "metrics inspect read publish admin"},
 	{[]string{"passwd add"}, "hash", "argon2id bcrypt pbkdf2-sha512"},

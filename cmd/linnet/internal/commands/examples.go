@@ -122,6 +122,10 @@ var examples = map[string][]string{
 		"linnet connections --refused",
 		"linnet connections --search sensor1",
 	},
+	"drops": {
+		"linnet drops --search sensor1",
+		"linnet drops --by-reason",
+	},
 	"why": {
 		"linnet why --client dashboard --topic sensors/attic/temp",
 		"linnet why --client dashboard --topic camera/door --publisher camera1 --size 2MiB",

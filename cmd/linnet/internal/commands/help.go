@@ -23,7 +23,7 @@ var groupNames = []struct{ title, names string }{
 	{"Run and configure", "serve setup config reload upgrade service"},
 	{"Publish and subscribe", "pub sub bench"},
 	{"Clients and messages", "clients sessions subscriptions topics retained history delayed"},
-	{"Monitoring and troubleshooting", "stats top alarms healthcheck connections why trace changes diagnose"},
+	{"Monitoring and troubleshooting", "stats top alarms healthcheck connections drops why trace changes diagnose"},
 	{"Security", "users groups roles passwd acl certs keys bans"},
 	{"Data integration", "rules bridges sources"},
 	{"Clustering and storage", "cluster members backup backups store"},

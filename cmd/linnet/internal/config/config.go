@@ -35,6 +35,7 @@ type Config struct {
 	Sources         []Source
 	Mail            Mail // for alarms
 	AlarmWebhook    AlarmWebhook
+	SubscriberLag   time.Duration // for alarms
 	Tracing         Tracing
 	Metrics         Metrics
 	Sys             Sys

@@ -100,10 +100,14 @@ func (c *Config) keys() Keys {
 			"Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See docs/sources.md.",
 		},
 		{"alarms", restart, Group(Keys{
+			{
+				"subscriber_lag", restart, Duration(&c.SubscriberLag, 30*time.Second, time.Second, day, time.Second),
+				"How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm is raised.",
+			},
 			{"mail", restart, Group(c.Mail.keys()), "Email notifications, sent when an alarm is raised or cleared. At most ten are sent per hour; changes in " +
 				"between are included in the next email."},
 			{"webhook", restart, Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour."},
-		}), `Notifications for the alarms that "linnet alarms" lists.`},
+		}), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
 		{"tracing", restart, Group(c.Tracing.keys()), "OpenTelemetry tracing of messages. See docs/tracing.md."},
 		{"metrics", reload, Group(Keys{
 			{

@@ -22,7 +22,7 @@ func newListBans(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand(use, short, "List the active bans of a running broker, newest first.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			t := newTable(std.Out, f.json, "CLIENT", "USER", "NETWORK", "SINCE", "UNTIL", "BY", "REASON")
+			t := newTable(std.Out, f.json, "CLIENT", "USER", "NETWORK", "SINCE", "UNTIL", "BY", "REASON").ifEmpty(std.Err, "no active bans")
 			return printList(ctx, api, "/bans", t, banCells)
 		})
 }

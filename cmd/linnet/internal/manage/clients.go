@@ -35,6 +35,7 @@ type clientEntry struct {
 	Queued         int        `json:"queued"`
 	Inflight       int        `json:"inflight"`
 	Dropped        int64      `json:"dropped"`
+	Withheld       int64      `json:"withheld"`
 	Lost           counts     `json:"lost"`
 	MessagesIn     int64      `json:"messages_received"`
 	MessagesOut    int64      `json:"messages_sent"`
@@ -54,7 +55,7 @@ type clientFlags struct {
 
 func (f *clientFlags) selection(cmd *cobra.Command) {
 	f.selectors(cmd)
-	cmd.Flags().StringVar(&f.sort, "sort", "", "sort `order`: client_id, connected_at, queued, dropped or delivery_time (largest first)")
+	cmd.Flags().StringVar(&f.sort, "sort", "", "sort `order`: client_id, connected_at, queued, dropped, lost or delivery_time (largest first)")
 	cmd.Flags().BoolVar(&f.slow, "slow", false, "sort by the time taken to acknowledge messages, slowest first")
 	limitFlag(cmd, &f.limit)
 }
@@ -103,6 +104,9 @@ func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams,
 	if f.slow && f.sort != "" {
 		return cli.Usagef("--slow and --sort cannot be used together")
 	}
+	if orders := []string{"client_id", "connected_at", "queued", "dropped", "lost", "delivery_time"}; f.sort != "" && !slices.Contains(orders, f.sort) {
+		return cli.Usagef("invalid --sort %q; use one of %s. To sort by message rate, run linnet top and press m", f.sort, strings.Join(orders, ", "))
+	}
 	query, columns, cells := f.query(connected), clientColumns, (*clientEntry).cells
 	if api.coversMembers(ctx) {
 		query.Set("all_members", "true")
@@ -125,8 +129,17 @@ func (c *clientEntry) cells() []string {
 	}
 	return []string{
 		c.ClientID, c.Username, state, ago(since), c.Protocol, c.Remote, digits(c.Subscriptions), digits(c.Queued),
-		digits(c.Inflight), digits(c.MessagesIn), digits(c.MessagesOut), digits(c.Dropped), c.delivery(), c.Lost.String(),
+		digits(c.Inflight), digits(c.MessagesIn), digits(c.MessagesOut), digits(c.Dropped), c.delivery(), c.dropReasons().String(),
 	}
+}
+
+// dropReasons lists withheld deliveries apart from refused publishes.
+func (c *clientEntry) dropReasons() counts {
+	all := counts{"withheld": c.Withheld}
+	maps.Copy(all, c.Lost)
+	all["not_authorized"] -= c.Withheld
+	maps.DeleteFunc(all, func(_ string, n int64) bool { return n == 0 })
+	return all
 }
 
 // counts maps names to counters.

@@ -18,7 +18,7 @@ func newKeys(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	cmd := apiCommand("keys", "List, create and revoke API keys", "List the API keys of a running broker.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			return printList(ctx, api, "/keys", newTable(std.Out, f.json, "ID", "NAME", "SCOPES", "CREATED", "EXPIRES", "USED"), (*keyEntry).cells)
+			return printList(ctx, api, "/keys", newTable(std.Out, f.json, "ID", "NAME", "SCOPES", "CREATED", "EXPIRES", "USED").ifEmpty(std.Err, "no API keys"), (*keyEntry).cells)
 		})
 	cmd.AddCommand(newCreateKey(std), newRevokeKey())
 	return cmd

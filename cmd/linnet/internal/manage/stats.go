@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/internal/bytesize"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // showObject prints the fields of a JSON object, one on each line.
@@ -93,6 +94,9 @@ func newStats(std cli.Streams) *cobra.Command {
 				err = showObject(std.Out, f.json, raw)
 			default:
 				err = showStatsSummary(std, raw, countInternal(ctx, api, query))
+				if err == nil && !allMembers {
+					err = std.Print(diskSummary(ctx, api))
+				}
 			}
 			lacks := map[string]error{}
 			addOmissions(lacks, raw)
@@ -118,6 +122,7 @@ type statsSummary struct {
 	MessagesSent     int64            `json:"messages_sent"`
 	MessagesDropped  int64            `json:"messages_dropped"`
 	Dropped          map[string]int64 `json:"dropped"`
+	Withheld         int64            `json:"messages_withheld"`
 	Refused          map[string]int64 `json:"refused"`
 	BytesReceived    int64            `json:"bytes_received"`
 	BytesSent        int64            `json:"bytes_sent"`
@@ -192,7 +197,11 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage, internal *internalCo
 	}
 	line("subscriptions", digits(s.Subscriptions))
 	line("retained", fmt.Sprintf("%s (%s), including $SYS topics", plural(s.Retained, "message"), size(s.RetainedBytes)))
-	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped))
+	line("messages", fmt.Sprintf("%d received, %d sent, %d dropped", s.MessagesReceived, s.MessagesSent, s.MessagesDropped-s.Withheld))
+	if s.Withheld > 0 && s.Dropped != nil {
+		s.Dropped["not_authorized"] -= s.Withheld
+		line("withheld", plural(s.Withheld, "message")+" that the ACL does not allow a subscriber to receive")
+	}
 	delete(s.Dropped, "not_connected") // not part of MessagesDropped
 	line("dropped", byReason(s.Dropped))
 	line("refused", byReason(s.Refused))
@@ -206,6 +215,17 @@ func showStatsSummary(std cli.Streams, raw json.RawMessage, internal *internalCo
 		line("panics", digits(s.Panics))
 	}
 	return std.Print(b.String())
+}
+
+// diskSummary returns the summary's lines about the store and its disk, or "" if they are unknown.
+func diskSummary(ctx context.Context, api *apiClient) string {
+	var s rest.StoreState
+	if api.call(ctx, http.MethodGet, "/store", nil, nil, &s) != nil || s.DiskFreeBytes == nil {
+		return ""
+	}
+	size := bytesize.Format
+	return fmt.Sprintf("%-13s  %s on disk; histories hold %s before compression\n%-13s  %s free of %s; backups use %s\n",
+		"store", size(s.DiskBytes), size(s.HistoryBytes), "disk", size(*s.DiskFreeBytes), size(s.DiskTotalBytes), size(s.BackupBytes))
 }
 
 // byReason lists the counts that are not zero, largest first.

@@ -28,10 +28,19 @@ type table struct {
 	json  bool
 	width int // columns at the right that do not fit are left out; 0 is no limit
 	rows  [][]string
+	empty func() // called by flush if there are no rows; may be nil
 }
 
 func newTable(out io.Writer, asJSON bool, header ...string) *table {
 	return &table{out: out, json: asJSON, rows: [][]string{header}}
+}
+
+// ifEmpty sets a notice for a table without rows. It goes to stderr, so that scripts can count the lines.
+func (t *table) ifEmpty(stderr io.Writer, notice string) *table {
+	if !t.json {
+		t.empty = func() { cli.Eprintf(stderr, "%s\n", notice) }
+	}
+	return t
 }
 
 // row prints one row: v in JSON, or the cells.
@@ -49,6 +58,9 @@ func (t *table) row(v any, cells ...string) error {
 // flush prints what was gathered.
 func (t *table) flush() error {
 	if len(t.rows) == 1 {
+		if t.empty != nil {
+			t.empty()
+		}
 		return nil
 	}
 	tabs, n := tabwriter.NewWriter(t.out, 0, 0, gap, ' ', 0), t.fitting()

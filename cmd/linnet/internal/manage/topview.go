@@ -66,6 +66,9 @@ type topPoint struct {
 	Queued           int64   `json:"queued"`
 	QueuedBytes      int64   `json:"queued_bytes"`
 	MemoryBytes      int64   `json:"memory_bytes"`
+	DiskFreeBytes    int64   `json:"disk_free_bytes,omitzero"`
+	Withheld         int64   `json:"messages_withheld"`
+	Seconds          float64 `json:"seconds"`
 	MessagesReceived float64 `json:"messages_received_rate"`
 	MessagesSent     float64 `json:"messages_sent_rate"`
 	MessagesDropped  float64 `json:"messages_dropped_rate"`
@@ -166,10 +169,15 @@ func (v *topView) round(ctx context.Context) (string, error) {
 	}
 	fmt.Fprintf(&b, "linnet top  %s  %s  (q to quit)\n\n", time.Now().Format(time.TimeOnly), v.api.base)
 	fmt.Fprintf(&b, "clients   %d connected, %d offline, %d subscriptions, %d retained\n", p.ClientsConnected, p.SessionsOffline, p.Subscriptions, p.Retained)
-	fmt.Fprintf(&b, "messages  %.0f/s in, %.0f/s out, %.0f/s dropped\n", p.MessagesReceived, p.MessagesSent, p.MessagesDropped)
+	lost := max(0, p.MessagesDropped-float64(p.Withheld)/max(p.Seconds, 1e-3))
+	fmt.Fprintf(&b, "messages  %.0f/s in, %.0f/s out, %.0f/s dropped\n", p.MessagesReceived, p.MessagesSent, lost)
 	fmt.Fprintf(&b, "traffic   %s/s in, %s/s out\n", bytesize.Format(int64(p.BytesReceived)), bytesize.Format(int64(p.BytesSent)))
 	fmt.Fprintf(&b, "latency   delivery: %s (sampled)\n          acknowledgment: %s\n", p.HandOver.text(), p.Acknowledgement.text())
-	fmt.Fprintf(&b, "backlog   %d queued (%s), %d in flight; memory %s\n\n", p.Queued, bytesize.Format(p.QueuedBytes), p.Inflight, bytesize.Format(p.MemoryBytes))
+	disk := ""
+	if p.DiskFreeBytes > 0 {
+		disk = "; disk " + bytesize.Format(p.DiskFreeBytes) + " free"
+	}
+	fmt.Fprintf(&b, "backlog   %d queued (%s), %d in flight; memory %s%s\n\n", p.Queued, bytesize.Format(p.QueuedBytes), p.Inflight, bytesize.Format(p.MemoryBytes), disk)
 	if err := v.topics(&b, &busiest); err != nil {
 		return "", err
 	}

@@ -48,20 +48,26 @@ func showWhy(out io.Writer, asJSON bool, raw json.RawMessage) error {
 		Verdict  string
 		Findings []struct {
 			Check, Text string
-			OK          bool
+			OK, Warning bool
 		}
 	}
 	err := json.Unmarshal(raw, &v)
 	if asJSON && err == nil {
 		err = printJSON(out, raw)
 	}
+	width := len("subscription")
+	for _, finding := range v.Findings {
+		width = max(width, len(finding.Check))
+	}
 	for _, finding := range v.Findings {
 		mark := "ok"
 		if !finding.OK {
 			mark = "NO"
+		} else if finding.Warning {
+			mark = "!!"
 		}
 		if err == nil && !asJSON {
-			_, err = fmt.Fprintf(out, "%s  %-12s  %s\n", mark, finding.Check, printableText(finding.Text))
+			_, err = fmt.Fprintf(out, "%s  %-*s  %s\n", mark, width, finding.Check, printableText(finding.Text))
 		}
 	}
 	if err == nil && !asJSON {

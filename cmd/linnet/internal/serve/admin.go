@@ -81,7 +81,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	if b.members != nil {
 		collectors = append(collectors, b.members)
 	}
-	collectors = append(collectors, &b.handshakes, b.backups, b.acme)
+	collectors = append(collectors, &b.handshakes, b.backups, b.acme, stores.Disk(cfg.DataDir))
 	if r.process != nil {
 		collectors = append(collectors, r.process.starts)
 		if r.process.replica != nil {

@@ -106,6 +106,7 @@ func (in *instance) openDataDir() error {
 		return err
 	}
 	in.onClose(data.Close)
+	in.detectCrash()
 	if err := datadir.RestrictPermissions(in.config.DataDir); err != nil {
 		in.log.Warn("management api credential files may be readable by other users; make the broker's user their owner and set mode 600", "err", err)
 	}
@@ -190,6 +191,7 @@ func (in *instance) announceReady(why cause) *service {
 	in.stopOnClose(in.replica.Watch(in.log.Logger))
 	in.stopOnClose(in.replica.Shed(in.reload.config, in.broker.Server, in.log.Logger))
 	in.stopOnClose(in.alarms.Watch(in.broker.publishAlarms))
+	in.crashUnreported = false
 	return notifyStart(in.systemd, in.broker.Server, in.log.Logger)
 }
 

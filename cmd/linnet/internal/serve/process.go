@@ -42,6 +42,9 @@ type process struct {
 	followerAlarms *alarms.List     // the alarms raised since then, as a follower
 	acme           acme.Manager
 	inheritance
+
+	crashDetected   time.Time // when this process found that the previous one had crashed; zero if it had not
+	crashUnreported bool      // no alarm has been raised for it yet
 }
 
 // restartRequest ends the current instance and describes the next.
@@ -85,7 +88,7 @@ func runBroker(ctx context.Context, load func() (*config.Config, error), std cli
 // which must not block, each time the broker begins to take clients.
 func Run(ctx context.Context, load func() (*config.Config, error), std cli.Streams, ready func(*slog.Logger)) (err error) {
 	p := &process{
-		load: load, ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
+		load: serialized(load), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := load()
@@ -110,6 +113,16 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	notifyReload(p.reloads)
 	defer signal.Stop(p.reloads)
 	return cfg.WithPathHint(p.run(ctx, cfg))
+}
+
+// serialized lets reloads, restarts and the alarms about files call load concurrently.
+func serialized(load func() (*config.Config, error)) func() (*config.Config, error) {
+	var mu sync.Mutex
+	return func() (*config.Config, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return load()
+	}
 }
 
 // run runs one instance after another. If a new configuration fails to start, it falls back to the last one

@@ -1,11 +1,18 @@
 package serve
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // reloadMetrics count the outcomes of configuration reloads.
 type reloadMetrics struct {
 	total *prometheus.CounterVec // by outcome
 	last  prometheus.Gauge
+
+	reloads atomic.Int64
+	failed  atomic.Bool
 }
 
 func newReloadMetrics() *reloadMetrics {
@@ -32,4 +39,11 @@ func (m *reloadMetrics) count(err error) {
 	}
 	m.total.WithLabelValues(outcome).Inc()
 	m.last.Set(last)
+	m.failed.Store(err != nil)
+	m.reloads.Add(1)
+}
+
+// outcome returns the number of reloads, and whether the last one failed.
+func (m *reloadMetrics) outcome() (count int64, failed bool) {
+	return m.reloads.Load(), m.failed.Load()
 }

@@ -12,7 +12,7 @@ import (
 
 const (
 	fullText   = "the store is full, so anything that must be persisted is rejected"
-	fullRemedy = "free disk space, raise store.maximum_bytes, or delete unused sessions (see linnet sessions --sort queued)"
+	fullRemedy = "free disk space, raise store.maximum_bytes, or delete old backups, message histories or unused sessions (see linnet sessions --sort queued)"
 )
 
 // Alarms reports a store that does not accept what must be stored, or is near its size limit.

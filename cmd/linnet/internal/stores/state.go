@@ -44,6 +44,7 @@ type managed struct {
 func (m managed) Manage(o *rest.Options) {
 	o.NotReady = func() []string { return notReady(m.store) }
 	if current := stateFunc(m.config.Store.Engine, m.store); current != nil {
+		o.DiskFree = Disk(m.config.DataDir).free
 		o.Store = func() rest.StoreState { return m.withCapacity(current()) }
 	}
 }
@@ -51,6 +52,7 @@ func (m managed) Manage(o *rest.Options) {
 // withCapacity adds the store's size limit and the disk's capacity.
 func (m managed) withCapacity(s rest.StoreState) rest.StoreState {
 	s.MaximumBytes = m.config.Store.Maximum
+	s.BackupBytes = Disk(m.config.DataDir).backupBytes()
 	if disk, err := vfs.Default.GetDiskUsage(m.config.DataDir); err == nil {
 		s.DiskFreeBytes, s.DiskTotalBytes = new(int64(disk.AvailBytes)), int64(disk.TotalBytes)
 	}

@@ -1849,8 +1849,11 @@ sparkplug: false
   #     # Maximum size of a request body. Allowed: a size from 1KiB to 32MiB, such as 64KiB or 1MiB.
   #     maximum_size: 1MiB
 
-# Notifications for the alarms that "linnet alarms" lists.
+# Thresholds and notifications for the alarms that "linnet alarms" lists.
 alarms:
+  # How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm
+  # is raised. Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m, in whole seconds.
+  subscriber_lag: 30s
   # Email notifications, sent when an alarm is raised or cleared. At most ten are sent per hour; changes in
   # between are included in the next email.
   mail:

@@ -1,0 +1,215 @@
+package recorder
+
+import (
+	"cmp"
+	"container/list"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/format"
+)
+
+const (
+	maximumDropClients = 5000
+	maximumRefusals    = 4 // per client, separately for publishes and subscriptions
+
+	dropPrefix    = "drops/client/"
+	dropTotalsKey = "drops/totals"
+)
+
+// DropCount counts the messages that were lost for one reason.
+type DropCount struct {
+	Reason string    `json:"reason" example:"queue_full" doc:"As in lost in /stats."`
+	Count  int64     `json:"count"`
+	First  time.Time `json:"first"`
+	Last   time.Time `json:"last"`
+}
+
+// RefusedRequest counts a client's refused publishes to one topic, or subscriptions to one filter.
+type RefusedRequest struct {
+	Action string    `json:"action" enum:"publish,subscribe"`
+	Topic  string    `json:"topic" doc:"The first 256 bytes of the topic or filter."`
+	Reason string    `json:"reason"`
+	Count  int64     `json:"count"`
+	Last   time.Time `json:"last"`
+}
+
+// ClientDrops holds what one client has lost and was refused, over all of its sessions.
+type ClientDrops struct {
+	ClientID string           `json:"client_id"`
+	Last     time.Time        `json:"last"`
+	Lost     []DropCount      `json:"lost" nullable:"false" doc:"Largest count first."`
+	Refused  []RefusedRequest `json:"refused" nullable:"false" doc:"The last four topics and the last four filters, most recent first."`
+}
+
+// ByReason returns the counts of Lost.
+func (c ClientDrops) ByReason() map[string]int64 {
+	counts := make(map[string]int64, len(c.Lost))
+	for _, l := range c.Lost {
+		counts[l.Reason] = l.Count
+	}
+	return counts
+}
+
+// dropRecord is a client's entry in the log. Its slices are replaced and never modified, so copies can share them.
+type dropRecord struct {
+	ClientDrops
+	Slot int `json:"slot"` // its key in the notebook; a new client reuses the slot of the one that it evicts
+
+	element *list.Element
+	dirty   bool
+}
+
+// dropLog accumulates the server's drop reports. It is a dataset.
+type dropLog struct {
+	take func() []mqtt.DropReport
+
+	mu       sync.Mutex
+	records  map[string]*dropRecord // nil until load has run; the server holds the reports until then
+	lru      list.List
+	nextSlot int
+	totals   []DropCount
+	dirty    bool
+}
+
+func newDropLog(take func() []mqtt.DropReport) *dropLog {
+	take() // starts the collection
+	return &dropLog{take: take, totals: []DropCount{}}
+}
+
+// collect adds the latest reports.
+func (l *dropLog) collect() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.records == nil {
+		return
+	}
+	now := time.Now()
+	for _, report := range l.take() {
+		lost := report.Lost.ByReason()
+		l.totals, l.dirty = withDrops(l.totals, lost, now), true
+		if report.ClientID == "" {
+			continue
+		}
+		r := l.touchLocked(format.Truncate(report.ClientID))
+		r.Last, r.Lost, r.dirty = now, withDrops(r.Lost, lost, now), true
+		for _, refusal := range report.Refusals {
+			r.Refused = withRefusal(r.Refused, refusal, now)
+		}
+	}
+}
+
+// touchLocked returns a client's record as the most recent one. A new record may replace the oldest.
+func (l *dropLog) touchLocked(clientID string) *dropRecord {
+	r := l.records[clientID]
+	if r == nil {
+		if l.lru.Len() < maximumDropClients {
+			r = &dropRecord{Slot: l.nextSlot}
+			r.element = l.lru.PushBack(r)
+			l.nextSlot++
+		} else {
+			r, _ = l.lru.Front().Value.(*dropRecord) // the list holds only records
+			delete(l.records, r.ClientID)
+		}
+		r.ClientDrops = ClientDrops{ClientID: clientID, Refused: []RefusedRequest{}}
+		l.records[clientID] = r
+	}
+	l.lru.MoveToBack(r.element)
+	return r
+}
+
+func withDrops(old []DropCount, lost map[string]int64, now time.Time) []DropCount {
+	all := append([]DropCount{}, old...)
+	for reason, n := range lost {
+		if i := slices.IndexFunc(all, func(c DropCount) bool { return c.Reason == reason }); i >= 0 {
+			all[i].Count, all[i].Last = all[i].Count+n, now
+		} else {
+			all = append(all, DropCount{reason, n, now, now})
+		}
+	}
+	slices.SortFunc(all, func(a, b DropCount) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Reason, b.Reason))
+	})
+	return all
+}
+
+func withRefusal(old []RefusedRequest, r mqtt.Refusal, now time.Time) []RefusedRequest {
+	action := "publish"
+	if r.Subscribe {
+		action = "subscribe"
+	}
+	all, alike := []RefusedRequest{{action, strings.ToValidUTF8(r.Topic, ""), r.Reason, r.Count, now}}, 1
+	for _, o := range old {
+		switch {
+		case o.Action != action:
+			all = append(all, o)
+		case o.Topic == all[0].Topic:
+			all[0].Count += o.Count
+		case alike < maximumRefusals:
+			all, alike = append(all, o), alike+1
+		}
+	}
+	return all
+}
+
+func (l *dropLog) client(clientID string) ClientDrops {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r := l.records[clientID]; r != nil {
+		return r.ClientDrops
+	}
+	return ClientDrops{}
+}
+
+func (l *dropLog) find(match func(*ClientDrops) bool) (totals []DropCount, clients []ClientDrops) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clients = []ClientDrops{}
+	for e := l.lru.Back(); e != nil; e = e.Prev() {
+		if r, ok := e.Value.(*dropRecord); ok && match(&r.ClientDrops) {
+			clients = append(clients, r.ClientDrops)
+		}
+	}
+	return l.totals, clients
+}
+
+func (l *dropLog) load(book *mqtt.Notebook) error {
+	var stored []*dropRecord
+	totals := []DropCount{}
+	err := errors.Join(
+		readNotes(book, dropPrefix, func(r *dropRecord) { stored = append(stored, r) }),
+		readNotes(book, dropTotalsKey, func(t *[]DropCount) { totals = append(totals, *t...) }))
+	slices.SortFunc(stored, func(a, b *dropRecord) int { return b.Last.Compare(a.Last) })
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.records, l.totals = make(map[string]*dropRecord, len(stored)), totals
+	for _, r := range stored {
+		l.nextSlot = max(l.nextSlot, r.Slot+1)
+		if l.records[r.ClientID] == nil { // a crash during a save can leave a client in two slots
+			l.records[r.ClientID], r.element = r, l.lru.PushFront(r)
+		}
+	}
+	return err
+}
+
+func (l *dropLog) unsaved() []mqtt.Note {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.dirty {
+		return nil
+	}
+	l.dirty = false
+	notes := []mqtt.Note{jsonNote(dropTotalsKey, l.totals)}
+	for _, r := range l.records {
+		if r.dirty {
+			r.dirty = false
+			notes = append(notes, jsonNote(dropPrefix+strconv.Itoa(r.Slot), r))
+		}
+	}
+	return notes
+}

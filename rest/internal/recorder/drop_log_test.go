@@ -1,0 +1,42 @@
+package recorder
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+// The log and its stored copy are bounded, and keep the latest clients and refusals.
+func TestDropLogLimits(t *testing.T) {
+	t.Parallel()
+	book := mqtttest.NewServer(t).Notebook("test")
+	var l *dropLog
+	for _, run := range []string{"a", "b"} {
+		var reports []mqtt.DropReport
+		for i := range maximumDropClients/2 + 10 {
+			name := run + strconv.Itoa(i)
+			reports = append(reports, mqtt.DropReport{ClientID: name},
+				mqtt.DropReport{ClientID: "busy", Refusals: []mqtt.Refusal{{Topic: name, Count: 1, Subscribe: name == "a0"}}})
+		}
+		l = newDropLog(func() []mqtt.DropReport { return reports })
+		if err := l.load(book); err != nil {
+			t.Fatal(err)
+		}
+		l.collect()
+		if err := book.Write(t.Context(), l.unsaved()...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored := 0
+	if err := readNotes(book, dropPrefix, func(*dropRecord) { stored++ }); err != nil || stored != maximumDropClients || len(l.records) != stored {
+		t.Errorf("%d records stored and %d in memory: %v", stored, len(l.records), err)
+	}
+	if got := l.client("busy").Refused; len(got) != maximumRefusals+1 || got[maximumRefusals].Topic != "a0" {
+		t.Errorf("refusals: %+v", got)
+	}
+	if l.client("b0").ClientID == "" || len(l.unsaved()) > 0 {
+		t.Error("a recent client was evicted, or records are saved twice")
+	}
+}

@@ -1,0 +1,56 @@
+package rest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func TestWhyOfABacklogInFlight(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServer(t)
+		mqtttest.Dial(t, s, mqtttest.Connect("c")).Subscribe("t", 1)
+		mqtttest.Dial(t, s, mqtttest.Connect("p")).Publish("t", "x", 1, false)
+		page, _ := s.Subscriptions(mqtt.SubscriptionQuery{ClientID: "c"})
+		for _, want := range []string{"delivered", "queued"} {
+			d := diagnosis{server: s.Server, in: &whyInput{ClientID: "c", Topic: "t", QoS: 1}}
+			if d.run(page.Subscriptions); d.verdict() != want {
+				t.Errorf("%s %v, want %s", d.verdict(), d.findings, want)
+			}
+			<-time.After(2 * noticeableLag)
+		}
+	})
+}
+
+func TestWithheldIsNotLost(t *testing.T) {
+	t.Parallel()
+	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, denyDelivery{}), func(o *Options) {
+		o.Explain = func(context.Context, AccessQuestion) (AccessAnswer, error) {
+			return AccessAnswer{Decision: "deny", Rule: "acl.conf:12"}, nil
+		}
+	})
+	a.lasting("c").Subscribe("secret/#", 1)
+	a.lasting("a").Publish("secret/1", "x", 1, false)
+	if s := want[statsView](a, 200, "GET", "/api/v1/stats", ""); s.MessagesDropped != 1 || s.Withheld != 1 || s.Lost["not_authorized"] != 0 {
+		t.Errorf("statistics: %+v", s)
+	}
+	if c := want[clientPage](a, 200, "GET", "/api/v1/clients?sort=lost", "").Clients[1]; c.ClientID != "c" || c.Dropped != 1 || c.Withheld != 1 {
+		t.Errorf("second client: %+v", c)
+	}
+	if drops := want[dropList](a, 200, "GET", "/api/v1/drops", ""); drops.Total+len(drops.Reasons) > 0 {
+		t.Errorf("drops: %+v", drops)
+	}
+	for topic, last := range map[string]string{"secret/1": "do not allow the client to receive", "other": "would refuse a subscription"} {
+		all := want[whyView](a, 200, "GET", "/api/v1/why?client_id=c&topic="+topic, "").Findings
+		if !strings.Contains(fmt.Sprint(all[len(all)-1]), last) {
+			t.Errorf("%s: %v, want %q last", topic, all, last)
+		}
+	}
+}
