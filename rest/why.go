@@ -185,7 +185,7 @@ func (d *diagnosis) checkReconnect(info *mqtt.SessionInfo, subscribed bool) {
 	}
 	if receive := d.ask(info, "receive", d.in.Topic); receive.Decision == mqtt.Deny.String() {
 		d.uncertain = true // only the username and client ID of the next connection are known
-		d.findings = append(d.findings, finding{Check: "acl", Text: "the access rules (ACL) will drop the message when the client reconnects, " +
+		d.findings = append(d.findings, finding{Check: "acl", Text: "the ACL will drop the message when the client reconnects, " +
 			"unless its address, listener, certificate or token allows the topic: " + receive.Rule})
 	}
 }
@@ -228,7 +228,7 @@ func (d *diagnosis) checkPublisher() {
 		d.addFinding("publisher", true, "the publisher is allowed to publish to this topic")
 	default:
 		publisher, _ := d.server.Session(d.in.Publisher)
-		d.addFinding("publisher", false, "the access rules (ACL) do not allow the publisher to publish to this topic%s", d.rule(&publisher, "publish"))
+		d.addFinding("publisher", false, "the ACL does not allow the publisher to publish to this topic%s", d.rule(&publisher, "publish"))
 	}
 }
 
@@ -258,7 +258,7 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 			continue
 		}
 		if sub.Denied {
-			d.findings = append(d.findings, finding{Check: "subscription", Text: fmt.Sprintf("%q matches, but the access rules (ACL) do not allow the client to receive this topic%s", sub.Filter, d.rule(info, "receive"))})
+			d.findings = append(d.findings, finding{Check: "subscription", Text: fmt.Sprintf("%q matches, but the ACL does not allow the client to receive this topic%s", sub.Filter, d.rule(info, "receive"))})
 			continue
 		}
 		found = true

@@ -36,7 +36,7 @@ func (d *diagnosis) checkRefusedSubscriptions(info *mqtt.SessionInfo) {
 		return
 	}
 	if answer := d.ask(info, "subscribe", d.in.Topic); answer.Decision == mqtt.Deny.String() {
-		d.addFinding("acl", false, "the access rules (ACL) would refuse a subscription to this topic, unless the client's certificate or token allows it: %s", answer.Rule)
+		d.addFinding("acl", false, "the ACL would refuse a subscription to this topic, unless the client's certificate or token allows it: %s", answer.Rule)
 	}
 }
 
@@ -60,7 +60,7 @@ func (d *diagnosis) checkDrops() {
 	}
 }
 
-// checkAlarms reports the alarms that may affect the delivery: those about its clients, critical ones, and
+// checkAlarms reports the alarms that may affect the delivery: those about its clients or bridge, critical ones, and
 // an invalid file, which may be the ACL. alarms may be nil.
 func (d *diagnosis) checkAlarms(alarms Alarms) {
 	if alarms == nil {
@@ -72,7 +72,7 @@ func (d *diagnosis) checkAlarms(alarms Alarms) {
 		case subscriber && hasLag && (a.Name == "slow_subscriber" || a.Name == "silent_client"): // already reported
 		case subscriber, a.Client && a.Subject == d.in.Publisher:
 			d.addWarning("alarm", "%s for %q: %s", a.Name, a.Subject, a.Text)
-		case a.Critical, a.Name == "file_invalid":
+		case a.Critical, a.Name == "file_invalid", d.in.ClientID == mqtt.CollectorPrefix+"bridge:"+a.Subject:
 			d.addWarning("alarm", "%s: %s", a.Name, a.Text)
 		}
 	}

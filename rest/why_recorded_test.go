@@ -47,7 +47,7 @@ func TestWithheldIsNotLost(t *testing.T) {
 	if drops := want[dropList](a, 200, "GET", "/api/v1/drops", ""); drops.Total+len(drops.Reasons) > 0 {
 		t.Errorf("drops: %+v", drops)
 	}
-	for topic, last := range map[string]string{"secret/1": "do not allow the client to receive", "other": "would refuse a subscription"} {
+	for topic, last := range map[string]string{"secret/1": "does not allow the client to receive", "other": "would refuse a subscription"} {
 		all := want[whyView](a, 200, "GET", "/api/v1/why?client_id=c&topic="+topic, "").Findings
 		if !strings.Contains(fmt.Sprint(all[len(all)-1]), last) {
 			t.Errorf("%s: %v, want %q last", topic, all, last)

@@ -32,7 +32,7 @@ export const ratesSettled = ({ seconds }) => seconds >= 2.3;
  * A number from a payload, without floating-point noise.
  * @param {number} n
  */
-export const reading = (n) => String(Number(n.toPrecision(12)));
+export const reading = (n) => String(Number.isInteger(n) ? n : Number(n.toPrecision(15)));
 
 /** @param {number} n */
 export function bytes(n) {

@@ -64,10 +64,13 @@ func Clients(s *mqtt.Server) Source {
 	})
 }
 
-// SlowSubscribers reports connected clients that lag by at least limit, except for those that Clients reports.
+// SlowSubscribers reports connected clients that lag by at least limit, except for those that Clients reports. It also
+// reports the backlogs that such clients lose when their sessions end.
 func SlowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 	var known map[string]queueProgress
-	return cached(min(scanInterval, limit), func() (all []rest.Alarm) {
+	var backlogs lostBacklogs
+	return cached(min(scanInterval, limit), func() []rest.Alarm {
+		all := backlogs.check(s)
 		before := known
 		known = make(map[string]queueProgress)
 		for _, c := range append(firstSessions(s, mqtt.SessionsByLag, new(true)), firstSessions(s, mqtt.SessionsByQueued, new(true))...) {
@@ -77,6 +80,9 @@ func SlowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 			progress := before[c.ClientID]
 			lag := max(c.Lag, progress.update(&c, limit))
 			known[c.ClientID] = progress
+			if lag >= limit {
+				backlogs.lagging[c.ClientID] = c.ConnectedAt
+			}
 			if lag >= limit && c.Silence < silenceLimit {
 				all = append(all, rest.Alarm{
 					Name: "slow_subscriber", Subject: c.ClientID, Client: true,
@@ -87,6 +93,34 @@ func SlowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 		}
 		return all
 	})
+}
+
+// lostBacklogs detects a lagging subscriber that disconnects and loses its session. Messages that are dropped at the
+// end of other sessions are normal, and raise no alarm.
+type lostBacklogs struct {
+	lagging map[string]time.Time // when the clients that lagged at the last scan had connected
+	dropped int64                // at the end of any session, until the last scan
+	events  int64
+	recent  recentCounter
+}
+
+// check returns the alarm, if there is one, and empties lagging.
+func (b *lostBacklogs) check(s *mqtt.Server) []rest.Alarm {
+	reason := mqtt.DropSessionEnded.String()
+	dropped := s.Stats().Dropped[reason]
+	for id, connected := range b.lagging {
+		if now, exists := s.Session(id); dropped > b.dropped && (!exists || !now.ConnectedAt.Equal(connected)) {
+			b.events++
+		}
+	}
+	b.lagging, b.dropped = map[string]time.Time{}, dropped
+	if b.recent.update(b.events) == 0 {
+		return nil
+	}
+	return []rest.Alarm{{
+		Name: "messages_lost", Subject: reason, Text: "a slow subscriber recently lost its backlog because its session ended",
+		Help: "run linnet drops to see the client; speed it up, or give it a durable session",
+	}}
 }
 
 // queueProgress times a session's queue across scans. SessionInfo.Lag is too low for a long queue in the

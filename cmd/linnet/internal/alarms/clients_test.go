@@ -55,6 +55,23 @@ func TestSlowSubscriber(t *testing.T) {
 	}
 }
 
+func TestLostBacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
+		slow, publisher := SlowSubscribers(s.Server, 30*time.Second), mqtttest.Dial(t, s, mqtttest.Connect("p"))
+		for range 2 { // the first session ends before it lags
+			mqtttest.Dial(t, s, mqtttest.Connect("c")).Subscribe("t", 1)
+			publisher.Publish("t", "x", 1, false)
+			expect(t, slow, interval, "")
+		}
+		expect(t, slow, interval, "slow_subscriber c")
+		mqtttest.Dial(t, s, mqtttest.Connect("c"))
+		expect(t, slow, interval, "messages_lost session_ended")
+		expect(t, slow, recentPeriod, "")
+	})
+}
+
 // A queue that keeps its length has a lag of its length divided by the rate.
 func TestQueueProgress(t *testing.T) {
 	t.Parallel()

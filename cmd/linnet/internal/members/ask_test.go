@@ -178,7 +178,7 @@ func TestWhyAcrossMembers(t *testing.T) {
 	for _, m := range []*managed{a, b, c} {
 		m.answers(t, why+"orders", `"verdict":"delivered"`, `"member":"b"`, `"publisher_member":"a"`, "is allowed to publish", "linked to member b")
 	}
-	c.answers(t, why+"forbidden", `"verdict":"not_delivered"`, "do not allow the publisher")
+	c.answers(t, why+"forbidden", `"verdict":"not_delivered"`, "does not allow the publisher")
 	c.answers(t, why+"other", `"verdict":"not_delivered"`, "none of the client's subscriptions")
 	c.answers(t, why+"jobs", `"verdict":"perhaps"`, "only a shared subscription")
 	c.answers(t, "GET /api/v1/why?client_id=nobody&topic=orders", `"verdict":"not_delivered"`, "no session with this client ID")
