@@ -54,7 +54,7 @@ func LDAP(t testing.TB) *Server {
 		if err := os.WriteFile(path, []byte(slapdConfig), 0o600); err != nil {
 			return err
 		}
-		return unprivileged("chown", path)
+		return chownForServer(path)
 	}
 	s.args = func() []string {
 		return []string{find("slapd", "/usr/sbin"), "-d", "0", "-f", "slapd.conf", "-h", url + " ldaps://" + s.Address()}

@@ -54,7 +54,7 @@ func (s *Server) begin() error {
 	if s.dir, err = os.MkdirTemp("", "db"); err != nil { // short enough for a socket
 		return err
 	}
-	if err := unprivileged("chown", s.dir); err != nil {
+	if err := chownForServer(s.dir); err != nil {
 		return err
 	}
 	if err := s.encrypt(); err != nil {
@@ -92,13 +92,13 @@ func (s *Server) Run(statements ...string) error {
 	return nil
 }
 
-// unprivileged changes a directory's ownership to the user that the servers run as, since PostgreSQL does not
+// chownForServer changes a file's ownership to the user that the servers run as, since PostgreSQL does not
 // run as root.
-func unprivileged(command, dir string) error {
+func chownForServer(path string) error {
 	if os.Getuid() != 0 {
 		return nil
 	}
-	return exec.Command(command, "nobody", dir).Run() //nolint:gosec,noctx // a command of this package
+	return exec.Command("chown", "nobody", path).Run() //nolint:gosec,noctx // a command of this package
 }
 
 func command(args ...string) *exec.Cmd {

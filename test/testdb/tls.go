@@ -13,7 +13,7 @@ import (
 // encrypt gives the server a TLS port and a self-signed certificate.
 func (s *Server) encrypt() error {
 	certificate, key := testcert.Local().Write(s.dir, "tls")
-	err := errors.Join(unprivileged("chown", certificate), unprivileged("chown", key))
+	err := errors.Join(chownForServer(certificate), chownForServer(key))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 func TestACMESettings(t *testing.T) {
 	t.Parallel()
 	for settings, want := range map[string]string{
-		"acme: {domains: [MQTT.example.com., xn--bcher-kva.example]}":    "<nil>",
+		"acme: {domains: [Mqtt.example.com., xn--bcher-kva.example]}":    "<nil>",
 		"acme: {domains: ['*.a.example'], dns_command: [hook]}":          "<nil>",
 		"acme: {email: a@example.com}":                                   "at least one domain",
 		"acme: {domains: ['a.example:8883']}":                            "without a port",
