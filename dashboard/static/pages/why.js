@@ -70,7 +70,7 @@ export function why({ root, query, signal, may }) {
  * @param {boolean} admin
  */
 function mend({ check, text }, asked, admin) {
-  const rules = text.includes('access rules');
+  const rules = text.includes('the ACL ');
   if (rules && admin) {
     const [client, action] = check === 'publisher' ? [asked.publisher, 'publish'] : [asked.client, 'receive'];
     return h('a', { href: to(['access'], { client, topic: asked.topic, action }) }, 'Test the ACL');
