@@ -43,7 +43,7 @@ func (l *LDAP) keys() Keys {
 		{"subscribe_attribute", restart, AnyText(&l.SubscribeAttribute, "", attribute), "Attribute with the topic filters that a user may subscribe to."},
 		{"all_attribute", restart, AnyText(&l.AllAttribute, "", attribute), "Attribute with the topic filters that a user may publish and subscribe to."},
 		{"superuser_attribute", restart, AnyText(&l.SuperuserAttribute, "", attribute), "Attribute that is TRUE for users who may access all topics."},
-		{"connections", restart, Number(&l.Connections, 8, 1, 1000), "Maximum number of connections for searches. As many again are used to verify passwords."},
+		{"connections", restart, Number(&l.Connections, 8, 1, 1000), "Size of each of the two connection pools: one for searches, and one for password checks."},
 	}, l.timingKeys())
 }
 

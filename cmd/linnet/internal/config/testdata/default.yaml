@@ -508,7 +508,7 @@ access:
     #all_attribute: ""
     # Attribute that is TRUE for users who may access all topics. Allowed: an attribute name.
     #superuser_attribute: ""
-    # Maximum number of connections for searches. As many again are used to verify passwords. Allowed: an
+    # Size of each of the two connection pools: one for searches, and one for password checks. Allowed: an
     # integer from 1 to 1000.
     connections: 8
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
