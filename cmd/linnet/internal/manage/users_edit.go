@@ -99,6 +99,8 @@ func (f *objectFlags) define(cmd *cobra.Command, kind userdb.Kind, isNew bool) {
 	if kind == userdb.KindUser {
 		f.links("group", isNew, func(o *databaseObject) *[]userdb.Link { return &o.Groups })
 		f.text("client", "the only client `ID` with which the user can connect", func(o *databaseObject) *string { return &o.ClientID })
+		f.text("tenant", "`name` of the user's tenant", func(o *databaseObject) *string { return &o.Tenant })
+		f.boolean("operator", "let the user connect without a tenant, and see the topics of all tenants", func(o *databaseObject) *bool { return &o.Operator })
 		f.boolean("read-only", "do not allow the user to publish", func(o *databaseObject) *bool { return &o.ReadOnly })
 		f.change("expires", "`when` the user expires: "+expiryForms, setExpiry)
 	}

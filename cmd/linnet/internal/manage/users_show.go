@@ -15,7 +15,7 @@ import (
 )
 
 func (c objectCommands) list(use, short string) *cobra.Command {
-	f, search, role, group, limit := &apiFlags{}, "", "", "", 0
+	f, search, role, group, tenant, limit := &apiFlags{}, "", "", "", "", 0
 	header := map[userdb.Kind][]string{
 		userdb.KindUser:  {"NAME", "STATUS", "ROLES", "GROUPS", "RULES"},
 		userdb.KindGroup: {"NAME", "ROLES", "DESCRIPTION"},
@@ -26,6 +26,7 @@ func (c objectCommands) list(use, short string) *cobra.Command {
 		set(p.query, "search", search)
 		set(p.query, "role", role)
 		set(p.query, "group", group)
+		set(p.query, "tenant", tenant)
 		return printPages(ctx, api, c.std, p, newTable(c.std.Out, f.json, header...), func(o *databaseObject) []string {
 			switch c.kind {
 			case userdb.KindGroup:
@@ -43,6 +44,7 @@ func (c objectCommands) list(use, short string) *cobra.Command {
 	}
 	if c.kind == userdb.KindUser {
 		cmd.Flags().StringVar(&group, "group", "", "list only the members of this `group`")
+		cmd.Flags().StringVar(&tenant, "tenant", "", "list only the users of this `tenant`")
 	}
 	limitFlag(cmd, &limit)
 	return cmd
@@ -59,6 +61,8 @@ func (o *databaseObject) status() string {
 		{"enabled", o.Username != "" && !o.Disabled && !expired},
 		{"disabled", o.Disabled},
 		{"expired", expired},
+		{"tenant " + o.Tenant, o.Tenant != ""},
+		{"operator", o.Operator},
 		{"read-only", o.ReadOnly},
 		{"no password", o.Username != "" && !o.HasPassword},
 		{"denies wildcard subscriptions", o.DenyWildcards},

@@ -38,6 +38,8 @@ var columns = []column{
 	{"rules", func(a *account) any { return &a.Rules }},
 	{"display_name", func(a *account) any { return &a.DisplayName }},
 	{"description", func(a *account) any { return &a.Description }},
+	{"tenant", func(a *account) any { return &a.Tenant }},
+	{"operator", func(a *account) any { return &a.Operator }},
 	{"password", func(a *account) any { return &a.Password }},
 }
 

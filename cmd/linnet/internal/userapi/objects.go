@@ -98,6 +98,7 @@ type listInput struct {
 	Search string `query:"search" doc:"Only names that contain this string, ignoring case."`
 	Role   string `query:"role" doc:"Only those that have this role themselves."`
 	Group  string `query:"group" doc:"Only members of this group."`
+	Tenant string `query:"tenant" doc:"Only users of this tenant."`
 }
 
 type page[V any] struct {
@@ -208,7 +209,7 @@ func registerNamed[I, O any](api huma.API, op huma.Operation, handle func(contex
 
 func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], error) {
 	p, last := page[V]{Items: []V{}}, ""
-	q := userdb.Query{After: in.Cursor, Prefix: in.Prefix, Contains: in.Search, Role: in.Role, Group: in.Group, Limit: in.Limit + 1}
+	q := userdb.Query{After: in.Cursor, Prefix: in.Prefix, Contains: in.Search, Role: in.Role, Group: in.Group, Tenant: in.Tenant, Limit: in.Limit + 1}
 	for o, err := range c.list(ctx, q) {
 		if err != nil {
 			return p, err

@@ -135,7 +135,7 @@ func (db *DB) Role(name string) (*Role, error) {
 func (db *DB) Settings() (*Settings, error) { return fetch(db.get, settingsKey, (*record).settings) }
 
 func (db *DB) readMeta() (meta, error) {
-	m := meta{Format: format, Version: initialVersion}
+	m := meta{Format: initialFormat, Version: initialVersion}
 	raw, err := db.book.Get(metaKey)
 	if err == nil && raw != nil {
 		err = json.Unmarshal(raw, &m)

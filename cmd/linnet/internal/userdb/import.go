@@ -184,6 +184,7 @@ func (tx *Tx) finishImport() error {
 	db, next := tx.db, tx.db.meta
 	next.Import = 0
 	next.add(tx.added)
+	next.Format = max(next.Format, tx.format)
 	db.issued++
 	if err := db.write(next, nil, nil); err != nil {
 		return err

@@ -21,6 +21,8 @@ type Query struct {
 	// Role selects the users or groups that link to this role themselves, and Group the members of this group.
 	// Other objects are not read. If the role or group does not exist, the error is ErrNotFound.
 	Role, Group string
+	// Tenant selects the users of this tenant. Other objects are not read.
+	Tenant string
 	// Offset skips this many results, at a cost that grows with it. Limit, if positive, is the most to return.
 	Offset, Limit int
 }
@@ -114,7 +116,7 @@ func (db *DB) scan(ctx context.Context, kind Kind, q Query, visit func(targets g
 		}
 		targets := db.headers()
 		for _, n := range batch {
-			if !linksToAll(n, ids) { // the index may have entries that are out of date
+			if !linksToAll(n, ids, q.Tenant) { // the index may have entries that are out of date
 				continue
 			}
 			if position++; position <= q.Offset {
@@ -128,8 +130,11 @@ func (db *DB) scan(ctx context.Context, kind Kind, q Query, visit func(targets g
 	return nil
 }
 
-// requiredLinks returns the IDs of the group and role of a query.
+// requiredLinks returns the IDs of the tenant, group and role of a query.
 func (db *DB) requiredLinks(q *Query) (ids []uint64, err error) {
+	if q.Tenant != "" {
+		ids = append(ids, tenantID(q.Tenant))
+	}
 	for _, key := range []string{groupPrefix + q.Group, rolePrefix + q.Role} {
 		if len(key) == 1 {
 			continue
@@ -147,11 +152,15 @@ func (db *DB) requiredLinks(q *Query) (ids []uint64, err error) {
 	return ids, nil
 }
 
-func linksToAll(n mqtt.Note, ids []uint64) bool {
+func linksToAll(n mqtt.Note, ids []uint64, tenant string) bool {
 	if len(ids) == 0 {
 		return true
 	}
-	linked := linkedIn(n.Key, n.Value)
+	r, _ := decode(n.Key, n.Value)                      // a damaged record has no links
+	if r == nil || tenant != "" && r.Tenant != tenant { // two tenants can have the same ID
+		return false
+	}
+	linked := r.linkedIDs()
 	return !slices.ContainsFunc(ids, func(id uint64) bool { return !slices.Contains(linked, id) })
 }
 

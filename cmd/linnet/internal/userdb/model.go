@@ -66,6 +66,9 @@ type User struct {
 	// PasswordHash is in one of the formats of a password file; see passwd.Hash. A user without one must be
 	// authenticated by a certificate or by another backend.
 	PasswordHash string `json:"password_hash,omitempty"`
+	// Tenant is the tenant of the user's clients. An Operator has none, and sees the topics of all tenants.
+	Tenant   string `json:"tenant,omitempty"`
+	Operator bool   `json:"operator,omitempty"`
 	// ClientID, if set, is the only client ID with which the user can connect.
 	ClientID string `json:"client_id,omitempty"`
 	Disabled bool   `json:"disabled,omitempty"`

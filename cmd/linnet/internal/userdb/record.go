@@ -14,7 +14,7 @@ const (
 	notebook = "users"
 
 	groupPrefix  = "g" // and the name
-	indexPrefix  = "i" // and the ID of a role or group, and the key of an object that links to it
+	indexPrefix  = "i" // and the ID of a role, group or tenant, and the key of an object that links to it
 	markerPrefix = "k" // and the name
 	metaKey      = "m"
 	undoPrefix   = "o" // and the key of an object that an import has replaced
@@ -23,7 +23,9 @@ const (
 	userPrefix   = "u" // and the name
 
 	// format is raised by a release whose records an older release would misinterpret.
-	format = 1
+	format        = tenantFormat
+	initialFormat = 1
+	tenantFormat  = 2 // from the first user with a tenant, whose rules an older release would apply to all topics
 	// headerSize is the length of the version and the ID that precede the JSON of a record.
 	headerSize = 16
 )
@@ -75,6 +77,8 @@ type record struct {
 
 	Labels
 	Hash          string    `json:"hash,omitempty"`
+	Tenant        string    `json:"tenant,omitempty"`
+	Operator      bool      `json:"operator,omitempty"`
 	ClientID      string    `json:"client_id,omitempty"`
 	Disabled      bool      `json:"disabled,omitempty"`
 	ReadOnly      bool      `json:"read_only,omitempty"`
@@ -118,6 +122,9 @@ func (r *record) linkedIDs() (ids []uint64) {
 	if r != nil {
 		for _, l := range slices.Concat(r.Roles, r.Groups) {
 			ids = append(ids, l.ID)
+		}
+		if r.Tenant != "" {
+			ids = append(ids, tenantID(r.Tenant))
 		}
 	}
 	return ids
@@ -227,14 +234,14 @@ func (s *Settings) version() *uint64 { return &s.Version }
 func (u *User) record() (string, *record) {
 	return userPrefix + u.Name, &record{
 		Labels: u.Labels, Hash: u.PasswordHash, ClientID: u.ClientID, Disabled: u.Disabled, ReadOnly: u.ReadOnly, Expires: u.Expires.UTC(),
-		Rules: slices.Clone(u.Rules), Roles: storedLinks(u.Roles), Groups: storedLinks(u.Groups),
+		Rules: slices.Clone(u.Rules), Roles: storedLinks(u.Roles), Groups: storedLinks(u.Groups), Tenant: u.Tenant, Operator: u.Operator,
 	}
 }
 
 func (r *record) user(name string) *User {
 	return &User{
 		Name: name, Labels: r.Labels, PasswordHash: r.Hash, ClientID: r.ClientID, Disabled: r.Disabled, ReadOnly: r.ReadOnly, Expires: r.Expires,
-		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Version: r.version,
+		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Tenant: r.Tenant, Operator: r.Operator, Version: r.version,
 	}
 }
 

@@ -24,6 +24,7 @@ type Tx struct {
 	size    int               // bytes in changes
 	ids     map[string]uint64 // of the roles and groups that links were resolved to
 	added   Counts
+	format  int      // that its records require, or 0
 	deleted []uint64 // IDs of roles and groups
 }
 
@@ -170,6 +171,9 @@ func (tx *Tx) store(key string, current []byte, r *record) error {
 	if err := tx.resolveLinks(key, r); err != nil {
 		return err
 	}
+	if r.Tenant != "" {
+		tx.format = tenantFormat
+	}
 	r.sort()
 	r.version = tx.version
 	if _, r.id = header(current); r.id == 0 && key[:1] != userPrefix {
@@ -256,6 +260,7 @@ func (tx *Tx) commit() error {
 		}
 	}
 	next.add(tx.added)
+	next.Format = max(next.Format, tx.format)
 	db.issued++
 	if err := db.write(next, notes, previous); err != nil {
 		return err

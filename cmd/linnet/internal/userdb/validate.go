@@ -32,7 +32,7 @@ func (r *record) validate(key string) error {
 	for _, err := range []*InvalidError{
 		validText(nameField, key[1:], MaximumName), validText("client_id", r.ClientID, MaximumName),
 		validText("display_name", r.DisplayName, MaximumText), validText("description", r.Description, MaximumText),
-		validHash(r.Hash), validLinks("roles", r.Roles), validLinks("groups", r.Groups), validRules(r.Rules),
+		validHash(r.Hash), validLinks("roles", r.Roles), validLinks("groups", r.Groups), validRules(r.Rules), r.validTenant(),
 	} {
 		if err != nil {
 			return err
