@@ -107,7 +107,7 @@ failover: ## measure the outage after a cluster leader is killed, with a small a
 
 acceptance: ## long random runs, bridges to real servers that are killed under load, and every installation method
 	LINNET_LONG=1 $(GO) test -count 1 -v $(GOTESTFLAGS) ./test/crash/refusing
-	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore' -v $(GOTESTFLAGS) ./mqtt
+	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|TenantsSeeTheirOwn' -v $(GOTESTFLAGS) ./mqtt
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestCluster -v $(GOTESTFLAGS) ./test/crash
 	$(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge

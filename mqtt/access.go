@@ -15,12 +15,19 @@ type deliveryCheck func(topic string) bool
 // authorize returns an error if the client may not publish to the packet's topic. If sampled is set, the
 // check is timed.
 func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
-	c, topic := p.client, pk.Topic
+	c, topic, checked := p.client, pk.Topic, pk.Topic
+	if ns := c.ns; ns != nil {
+		if !ns.contains(topic) || ns.tenant.isDeleted() {
+			p.traffic.denied++
+			return errOutsideNamespace
+		}
+		topic, checked = topic[len(ns.prefix):], topic[len(ns.prefix)-len(ns.visible):]
+	}
 	if c.inline && (!c.isCollector || !isSystemTopic(topic)) {
 		return p.server.refuseCommandTopic(topic)
 	}
 	if isSystemTopic(topic) {
-		if c.isBridgeStateTopic(pk) {
+		if c.isBridgeStateTopic(topic, pk.Payload) {
 			return nil
 		}
 		p.traffic.denied++
@@ -31,9 +38,9 @@ func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) e
 		return err
 	}
 	if sampled || set.onAccessDecided != nil {
-		return p.authorizeObserved(set, topic, sampled)
+		return p.authorizeObserved(set, checked, sampled)
 	}
-	err := set.checkACL(c, topic, true)
+	err := set.checkACL(c, checked, true)
 	if err != nil {
 		p.traffic.denied++
 	}
@@ -98,9 +105,16 @@ func (set *hookSet) checkACL(c *Client, topic string, write bool) error {
 // errNotAuthorized is preallocated, so that a denial does not allocate.
 var errNotAuthorized = protocolErrorf(packets.ErrNotAuthorized, "no ACL rule allows this action")
 
-// deliveryCheck combines the hooks' delivery checks for a filter, given without its $share prefix. It returns
-// nil if there are none.
+// deliveryCheck returns the check for a full filter, given without its $share prefix, or nil if it needs none.
 func (set *hookSet) deliveryCheck(c *Client, filter string) *deliveryCheck {
+	if c.ns != nil {
+		return c.ns.confine(set, c, filter)
+	}
+	return set.hookDeliveryCheck(c, filter)
+}
+
+// hookDeliveryCheck combines the hooks' delivery checks for a filter. It returns nil if there are none.
+func (set *hookSet) hookDeliveryCheck(c *Client, filter string) *deliveryCheck {
 	var all deliveryCheck
 	for _, hook := range set.deliveryCheckers {
 		next := deliveryCheck(hook(c, filter))
@@ -161,7 +175,7 @@ func (s *Server) recheck(c *Client) {
 // are now denied.
 func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 	sess := c.session.Load()
-	if len(set.deliveryCheckers) == 0 || sess == nil {
+	if len(set.deliveryCheckers) == 0 && set.mounter == nil && c.ns == nil || sess == nil {
 		return
 	}
 	var subs []*subscription

@@ -6,7 +6,7 @@ package mqtt
 // the ACL for the originals also covers the copies. That hook is called again in the process, and must return
 // nil for this filter.
 func (c *Client) DeliveryCheck(filter string) func(topic string) bool {
-	if check := c.hooks().deliveryCheck(c, filter); check != nil {
+	if check := c.hooks().hookDeliveryCheck(c, filter); check != nil {
 		return *check
 	}
 	return nil

@@ -82,6 +82,9 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 	if err != nil {
 		return nil, err
 	}
+	if err := in.client.ns.localizeFilters(pk); err != nil {
+		return nil, fmt.Errorf("subscribe client %q: %w", clientID, err)
+	}
 	defer in.client.flush()
 	defer in.flush()
 	answer, err := in.applySubscribe(pk)
@@ -104,6 +107,9 @@ func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets
 	in, err := s.inboundFor(clientID)
 	if err != nil {
 		return nil, err
+	}
+	if err := in.client.ns.localizeFilters(pk); err != nil {
+		return nil, fmt.Errorf("unsubscribe client %q: %w", clientID, err)
 	}
 	defer in.flush()
 	answer, err := in.applyUnsubscribe(pk, nil)

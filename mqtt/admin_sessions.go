@@ -130,7 +130,8 @@ type SessionQuery struct {
 	Order  SessionOrder
 	// Search selects ClientIDs and usernames that contain it, ignoring case.
 	Search string
-	// Username and Listener, if not empty, select exact matches.
+	// Tenant, Username and Listener, if not empty, select exact matches.
+	Tenant   string
 	Username string
 	Listener string
 	// Network, if valid, selects sessions whose client address is in that network.
@@ -251,7 +252,7 @@ func (s *Server) Session(clientID string) (info SessionInfo, ok bool) {
 // matches reports whether the query selects the session. It takes the session's
 // lock only if the query requires it.
 func (q *SessionQuery) matches(s *session) bool {
-	if q.Username != "" && s.owner() != q.Username {
+	if !s.isOfTenant(q.Tenant) || q.Username != "" && s.owner() != q.Username {
 		return false
 	}
 	if q.Search != "" && !strings.Contains(strings.ToLower(s.clientID), q.Search) &&

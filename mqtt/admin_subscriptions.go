@@ -67,6 +67,8 @@ type SubscriptionQuery struct {
 	Topic string
 	// Search selects filters and ClientIDs that contain it, ignoring case.
 	Search string
+	// Tenant, if not empty, narrows the selection to the sessions of one tenant.
+	Tenant string
 }
 
 // SubscriptionPage is one page of a listing.
@@ -93,7 +95,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 		offset = max(0, q.Offset)
 	}
 	list := subscriptionList{
-		selection: selection[*subscription]{limit: offset + limit + 1, after: after}, order: q.Order, search: strings.ToLower(q.Search),
+		selection: selection[*subscription]{limit: offset + limit + 1, after: after}, order: q.Order, search: strings.ToLower(q.Search), tenant: q.Tenant,
 	}
 	switch {
 	case q.ClientID != "":
@@ -161,6 +163,7 @@ type subscriptionList struct {
 	selection[*subscription]
 	order   SubscriptionOrder
 	search  string // in lower case
+	tenant  string
 	total   int
 	partial bool // total is incomplete
 }
@@ -188,6 +191,9 @@ func (l *subscriptionList) entry(sub *subscription) {
 }
 
 func (l *subscriptionList) add(sub *subscription, shard int) {
+	if !sub.session.isOfTenant(l.tenant) {
+		return
+	}
 	at := rank{N: int64(shard), Filter: sub.filter}
 	if sub.session != nil {
 		at.ID = sub.session.clientID

@@ -20,6 +20,7 @@ type Client struct {
 	conn      net.Conn // nil for in-process clients
 	transport socket.Transport
 	listener  string
+	ns        *Namespace // nil for most clients
 
 	clientID     string
 	username     string
@@ -69,12 +70,11 @@ type Client struct {
 	endingFlag     atomic.Bool // set along with ending; the reader checks it after every packet
 	disconnectSent sync.Once   // guards sendDisconnect
 
-	mu       sync.Mutex
-	ending   error // why the connection is closing, nil until then
-	userData any
+	mu     sync.Mutex
+	ending error // why the connection is closing, nil until then
 }
 
-// ID returns the ClientID.
+// ID returns the ClientID. Once a tenant's client is authenticated, that is its full name, such as @acme/sensor1.
 func (c *Client) ID() string { return c.clientID }
 
 // Username returns the username of the CONNECT, "" if it had none.
@@ -132,19 +132,13 @@ func (c *Client) ConnectedAt() time.Time { return c.connectedAt }
 // Inline reports whether the client is in-process and therefore exempt from ACL checks.
 func (c *Client) Inline() bool { return c.inline }
 
+type userDataKey struct{}
+
 // UserData returns what SetUserData stored.
-func (c *Client) UserData() any {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.userData
-}
+func (c *Client) UserData() any { return c.Value(userDataKey{}) }
 
 // SetUserData attaches a value of the embedding program to the client.
-func (c *Client) SetUserData(v any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.userData = v
-}
+func (c *Client) SetUserData(v any) { c.SetValue(userDataKey{}, v) }
 
 // send queues a packet and flushes.
 func (c *Client) send(pk packets.Packet) error {

@@ -22,15 +22,15 @@ func (c *Client) asBridge(wanted packets.Subscription) packets.Subscription {
 // isBridgeStateTopic reports whether a bridge is publishing its connection state on the $SYS topic that
 // Mosquitto's bridges use. ClientIDs that would yield a different $SYS topic are rejected, so that a client
 // cannot forge another's presence event.
-func (c *Client) isBridgeStateTopic(pk *packets.Publish) bool {
-	name := c.clientID
+func (c *Client) isBridgeStateTopic(topic string, payload []byte) bool {
+	name := c.LocalID()
 	switch {
 	case c.isCollector: // our own bridges use the same name at both ends
-		name = strings.TrimSuffix(strings.TrimPrefix(pk.Topic, "$SYS/broker/connection/"), "/state")
+		name = strings.TrimSuffix(strings.TrimPrefix(topic, "$SYS/broker/connection/"), "/state")
 	case !c.bridge && c.version < packets.V5: // MQTT 5.0 has no bridge flag
 		return false
 	}
 	return name != "" && name != "clients" && !strings.ContainsAny(name, "/+#") &&
-		pk.Topic == "$SYS/broker/connection/"+name+"/state" &&
-		(string(pk.Payload) == "0" || string(pk.Payload) == "1")
+		topic == "$SYS/broker/connection/"+name+"/state" &&
+		(string(payload) == "0" || string(payload) == "1")
 }

@@ -18,7 +18,7 @@ func (c *Client) detachedValues() *[]clientValue {
 	var kept []clientValue
 	for _, v := range *list {
 		switch v.key.(type) {
-		case contextKey, remoteKey, tookOverKey, willRecordKey:
+		case contextKey, remoteKey, tookOverKey, userDataKey, willRecordKey:
 			continue
 		}
 		if d, ok := v.value.(Detacher); ok {

@@ -126,6 +126,9 @@ func (s *Server) PublishTo(clientID string, pk *packets.Publish) error {
 	if sess == nil || sess.collector != nil || sess.peer != nil {
 		return fmt.Errorf("publish to client %q: %w", clientID, ErrNoSession)
 	}
+	if t := sess.tenant(); t != nil && !t.ns.contains(pk.Topic) {
+		return fmt.Errorf("publish to client %q: %w", clientID, errOutsideNamespace)
+	}
 	wait, err := s.publishToSession(sess, pk)
 	if err == nil && wait != nil {
 		err = wait()
@@ -245,7 +248,7 @@ func (s *Server) NewClient(conn net.Conn, listener, id string, inline bool) *Cli
 
 // InjectPacket handles a packet as if c had sent it. c is an inline client or a connected one. PUBLISH,
 // SUBSCRIBE and UNSUBSCRIBE take effect without a reply to the client, DISCONNECT closes its connection, and
-// acknowledgements advance its QoS flows. The packet must be well-formed.
+// acknowledgements advance its QoS flows. The packet must be well-formed, and has the client's local names.
 func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	if err := s.checkInjected(pk); err != nil {
 		return err
@@ -263,6 +266,12 @@ func (s *Server) InjectPacket(c *Client, pk packets.Packet) error {
 	}
 	switch pk := pk.(type) {
 	case *packets.Publish:
+		if c.ns != nil {
+			pk = new(*pk)
+			if err := c.ns.qualify(&pk.Topic, &pk.Properties); err != nil {
+				return err
+			}
+		}
 		return s.injectPublish(c, c.hooks(), pk)
 	case *packets.Subscribe:
 		_, err := in.applySubscribe(pk)

@@ -74,16 +74,21 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 		if err := p.authorize(set, &later, pub.sampled); err != nil {
 			return err
 		}
+		later.Topic, _ = c.ns.Local(later.Topic) //arch:ok not a time
 		for _, hook := range set.onDelay {
 			if err := hook(c, &later); err != nil {
 				return err
 			}
 		}
+		later.Topic = c.ns.FullTopic(later.Topic)
 	case isSystemTopic(topic):
 		return errSystemTopic(topic)
 	}
 	if pub.storeFull {
 		return errDueNeedsStore
+	}
+	if err := c.tenant().checkDelayed(&later); err != nil {
+		return err
 	}
 	key, value, err := s.delayed.Admit(&delayed.Message{
 		Due: date, Publish: later, SentTo: sentTo,

@@ -23,8 +23,15 @@ type delayedHost struct {
 
 func newDelayedScheduler(s *Server) *delayed.Scheduler {
 	n, limits := s.delayedRecords, &s.options.Capabilities
+	var tenantOf func(string) string
+	if s.options.Tenants {
+		tenantOf = func(clientID string) string {
+			name, _ := SplitClientID(clientID)
+			return name
+		}
+	}
 	return delayed.New(delayed.Config{
-		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(),
+		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf,
 		Clock: s.clock, Log: s.log, AllowWarning: s.limitedWarnings.allows, ErrClosed: ErrServerClosed,
 		Limits: delayed.Limits{
 			Messages: int64(limits.MaximumDelayedMessages), Bytes: limits.MaximumDelayedBytes,
@@ -109,6 +116,9 @@ func (p *publisher) publishDelayed(m *delayed.Message, values *[]clientValue, st
 	p.client.username, p.client.version = m.Username, m.Version
 	if self := s.registry.find(m.ClientID); self != p.self { // No Local is based on the ClientID [MQTT-3.8.3-3]
 		p.self, p.routes, p.last = self, nil, nil
+	}
+	if err := p.client.restoreNamespace(); err != nil {
+		return false, err
 	}
 	set, rt := p.client.hooks(), p.lookup(m.Publish.Topic)
 	pub := publication{router: &p.router, from: p.client, due: true, storeFull: storeFull}

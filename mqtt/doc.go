@@ -63,10 +63,12 @@ package mqtt
 //	collector.go        internal durable consumers, for bridges and rules
 //	messagehistory.go   message history
 //	internal/delayed    delayed messages
+//	namespace.go        the topics of tenants and mount points
+//	tenant.go           tenants and their quotas
 //	member_link.go      links to other brokers that share the load
 //
-// Lock order: registryShard.mu, then session.mu, then a leaf lock. Never lock two sessions at once. Leaf
-// locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
+// Lock order: Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
+// Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
 // starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, retained, watches, ackQueue, completer,
 // storeRepair, the timers and topics.Index.

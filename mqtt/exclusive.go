@@ -67,7 +67,7 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 	if c.inline {
 		return nil
 	}
-	plain := topics.ExclusivePrefix.ParseFilter(filter).Topic
+	plain := c.ns.ACLName(topics.ExclusivePrefix.ParseFilter(filter).Topic)
 	for _, hook := range set.exclusiveCheckers {
 		if err := hook(c, plain); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (ex *exclusives) evict(filter string, claim *exclusiveClaim) bool {
 	var err error
 	if holder == nil {
 		holder = ex.offlineHolder(filter, claim)
-		err = holder.hooks().checkRevocation(holder)
+		err = errors.Join(holder.restoreNamespace(), holder.hooks().checkRevocation(holder))
 	}
 	if err == nil && holder.listener != "" { // ACLs may depend on the listener and address
 		err = holder.hooks().checkExclusive(holder, filter)

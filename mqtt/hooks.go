@@ -122,6 +122,12 @@ func (set *hookSet) add(hook any) error {
 	if checker, ok := hook.(filterChecker); ok {
 		set.filterChecker = checker
 	}
+	if resolver, ok := hook.(TenantResolver); ok {
+		set.tenantResolver = resolver
+	}
+	if m, ok := hook.(mounter); ok {
+		set.mounter = m
+	}
 	return addEvents(set, hook, hookName(hook))
 }
 
@@ -141,6 +147,10 @@ func addEvents(set *hookSet, hook any, name string) error {
 		return nil
 	}
 	found := false
+	switch hook.(type) {
+	case TenantResolver, mounter:
+		found = true
+	}
 	for m := range reflect.TypeOf(hook).Methods() {
 		if !isEvent(m.Name) {
 			continue

@@ -25,6 +25,7 @@ type inbound struct {
 
 	aliases     inboundAliases
 	publish     packets.Publish // reused for every PUBLISH
+	topicBuf    []byte          // its full topic, see enterNamespace
 	ackBatch    []shortAck      // consecutive acknowledgements from the client, not yet handled
 	ackBuf      []byte          // encoded acknowledgements to the client, not yet queued
 	groupedAcks pendingAck      // PUBACKs that wait for an ack group and are not yet in acks; empty if its ackGroup is nil
@@ -291,7 +292,7 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 		longest = max(longest, hook(in.client, publishes, bytes))
 	}
 	if longest > 0 {
-		in.resumeAt = in.server.clock.After(longest)
+		in.resumeAt = max(in.resumeAt, in.server.clock.After(longest))
 	}
 }
 

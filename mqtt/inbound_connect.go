@@ -162,8 +162,10 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 			return err
 		}
 	}
-	if limit, full := c.server.atClientLimit(); full && !c.server.replaces(pk.ClientID) {
-		return protocolErrorf(packets.ErrServerBusy, "connection limit of %d reached", limit)
+	if c.server.tenants == nil { // otherwise the full ClientID is not known yet
+		if err := c.server.checkClientLimit(pk.ClientID); err != nil {
+			return err
+		}
 	}
 	if pk.ClientID == "" {
 		c.clientID = capabilities.AssignedClientIDPrefix + newClientID()
@@ -171,10 +173,14 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 	return nil
 }
 
-// replaces reports whether a client with this ID would take over an existing connection.
-func (s *Server) replaces(clientID string) bool {
-	_, connected := s.Client(clientID)
-	return connected
+// checkClientLimit returns an error if the server is full, unless the client would take over a connection.
+func (s *Server) checkClientLimit(clientID string) error {
+	if limit, full := s.atClientLimit(); full {
+		if _, replaces := s.Client(clientID); !replaces {
+			return protocolErrorf(packets.ErrServerBusy, "connection limit of %d reached", limit)
+		}
+	}
+	return nil
 }
 
 // newClientID generates a unique ClientID [MQTT-3.1.3-6].
@@ -187,6 +193,9 @@ func newClientID() string {
 // establishSession attaches the client to its session and accepts it.
 func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error {
 	c, s := in.client, in.server
+	if err := c.assignNamespace(); err != nil {
+		return err
+	}
 	set := c.hooks()
 	for _, notify := range set.onSessionEstablish {
 		notify(c, pk)
@@ -210,7 +219,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
-		topic := s.Prefixes().ParseName(will.Topic).Topic
+		topic := c.ns.ACLName(s.Prefixes().ParseName(will.Topic).Topic)
 		c.willDenied = s.refuseCommandTopic(topic) != nil || set.checkACL(c, topic, true) != nil
 	}
 	var changes storeChanges
@@ -324,7 +333,7 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 	capabilities := &s.options.Capabilities
 	p := &ack.Properties
 	if pk.ClientID == "" {
-		p.AssignedClientID = c.clientID // [MQTT-3.2.2-16]
+		p.AssignedClientID = c.LocalID() // [MQTT-3.2.2-16]
 	}
 	if c.sessionExpiry != pk.Properties.SessionExpiryInterval {
 		p.SessionExpiryInterval = c.sessionExpiry

@@ -69,12 +69,18 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	ack := &packets.Suback{PacketID: pk.PacketID, Codes: make([]packets.Code, len(pk.Subscriptions))}
 	var granted []*subscription
 	var reasons reasonList
+	local, pk := pk, c.ns.fullSubscribe(pk)
 	defer in.session().releaseUnused(pk.Subscriptions)
+	defer in.session().releaseReserved()
 	quota := in.session().subscriptionQuota(len(pk.Subscriptions))
 	for i, wanted := range pk.Subscriptions {
 		var qos byte
-		request, err := c.parseFilterRequest(wanted, &pk.Properties)
+		request, err := c.parseFilterRequest(local.Subscriptions[i], &pk.Properties)
+		if wanted.Filter != local.Subscriptions[i].Filter && topics.ValidFilter(wanted.Filter) != nil {
+			err = errFilterPrefix
+		}
 		if err == nil {
+			request.plain.Filter = c.ns.filterForACL(request.plain.Filter)
 			qos, err = c.grant(set, request.plain)
 		}
 		if err == nil {
@@ -85,7 +91,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		}
 		if err != nil {
 			ack.Codes[i] = c.subackCode(err)
-			reasons.add(wanted.Filter, err)
+			reasons.add(local.Subscriptions[i].Filter, err)
 			s.stats.refuse(ack.Codes[i])
 			c.reportRefusedSubscription(wanted.Filter, err)
 			continue
@@ -93,7 +99,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
 		sub := newSubscription(c.asBridge(wanted), qos, pk.Properties.SubscriptionIDs)
 		sub.prefix, sub.replay = request.prefix, request.replay
-		if set.deliveryCheckers != nil && !c.inline {
+		if (set.deliveryCheckers != nil || c.ns != nil) && !c.inline {
 			_, filter, _ := topics.SplitShare(sub.plain())
 			sub.check.Store(set.deliveryCheck(c, filter))
 		}
@@ -109,7 +115,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		for i := range ack.Codes {
 			if !ack.Codes[i].Failed() {
 				ack.Codes[i] = codeFor(err)
-				reasons.add(pk.Subscriptions[i].Filter, err)
+				reasons.add(local.Subscriptions[i].Filter, err)
 				c.reportRefusedSubscription(pk.Subscriptions[i].Filter, err)
 			}
 		}
@@ -168,7 +174,7 @@ func (s *session) subscriptionQuota(wanted int) *subscriptionQuota {
 	s.mu.Lock()
 	defer s.unlock()
 	left := s.server.options.Capabilities.MaximumSubscriptionsPerClient - s.subscriptions.len()
-	return &subscriptionQuota{session: s, left: left, ample: left >= wanted || s.collector != nil}
+	return &subscriptionQuota{session: s, left: left, ample: left >= wanted && s.tenancy == nil || s.collector != nil}
 }
 
 // take charges one subscription, unless the session already has the filter.
@@ -183,6 +189,11 @@ func (p *subscriptionQuota) take(filter string) error {
 		return nil
 	}
 	if p.left > 0 {
+		if p.session.tenancy != nil {
+			if err := p.session.reserveSubscription(); err != nil {
+				return err
+			}
+		}
 		p.left--
 		if p.taken == nil {
 			p.taken = make(map[string]struct{})
@@ -337,12 +348,13 @@ func (in *inbound) applyUnsubscribe(pk *packets.Unsubscribe, checker filterCheck
 	var changes storeChanges
 	allowed := *pk // without the filters that the checker denies
 	allowed.Filters = make([]string, 0, len(pk.Filters))
-	for i, filter := range pk.Filters {
+	for i, local := range pk.Filters {
+		filter := c.ns.FullFilter(local)
 		switch err := topics.ValidFilter(filter); {
 		case err != nil:
 			ack.Codes[i] = packets.ErrTopicFilterInvalid
 			c.logRefused("unsubscribe refused", filter, err)
-		case checker != nil && !c.inline && !checker.MayUnsubscribe(c, filter):
+		case checker != nil && !c.inline && !checker.MayUnsubscribe(c, c.ns.filterForACL(local)):
 			ack.Codes[i] = packets.ErrNotAuthorized
 			c.logRefused("unsubscribe refused", filter, errNotAuthorized)
 			continue

@@ -250,7 +250,7 @@ func (s migratingSession) importSubscriptions(all []migration.Subscription, ende
 		wanted := packets.Subscription{Filter: x.Filter, NoLocal: x.NoLocal, RetainAsPublished: x.RetainAsPublished, RetainHandling: 2}
 		sub := newSubscription(wanted, x.QoS, []uint32{x.ID})
 		sub.prefix = server.prefixOf(x.Filter)
-		if c != nil && c.hooks().deliveryCheckers != nil {
+		if c != nil {
 			_, filter, _ := topics.SplitShare(sub.plain())
 			sub.check.Store(c.hooks().deliveryCheck(c, filter))
 		}

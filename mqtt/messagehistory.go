@@ -110,6 +110,7 @@ func (hs *messageHistories) init(s *Server) {
 		Flush: func() { _ = s.await(new(storeChanges), DurabilityOS) }, // a failed commit has finished too
 		Done:  s.done, ErrClosed: ErrServerClosed, ErrFull: ErrStoreFull, Log: s.log, AllowWarning: s.limitedWarnings.allows,
 		Member: hs.links.name, MaximumTopics: s.options.Capabilities.MaximumHistoryTopics, MemoryBudget: s.options.MemoryBudget,
+		CountUsage: s.options.Tenants,
 	}, nil)
 	hs.configure(s.options.MessageHistories)
 }

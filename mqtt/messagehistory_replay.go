@@ -350,7 +350,7 @@ func (s *session) queueReplayed(r *replay, messages []positionedMessage, before 
 	}
 	for _, pm := range messages {
 		m := pm.message
-		if sub.noLocal && m.Origin == s.clientID || !sub.delivers(m.Topic) {
+		if sub.noLocal && m.Origin == s.clientID || sub.isFalseMatch(m.Topic) || !sub.delivers(m.Topic) {
 			continue
 		}
 		s.tally.matched++

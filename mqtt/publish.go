@@ -23,10 +23,18 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 		}
 		return err
 	}
-	if e := in.server.commands.Load(); e != nil && pk.Topic == e.topic && !in.client.inline {
+	var rt *route
+	if ns := in.client.ns; ns != nil {
+		if rt, err = in.enterNamespace(ns, pk); err != nil {
+			in.traffic.unchecked++
+			in.countRefused(rt.watched)
+			return in.refuse(&pub, rt.topic, err)
+		}
+	} else if e := in.server.commands.Load(); e != nil && pk.Topic == e.topic && !in.client.inline {
 		return in.handleCommand(e, &pub, pk)
+	} else {
+		rt = in.lookup(pk.Topic)
 	}
-	rt := in.lookup(pk.Topic)
 	pk.Topic = rt.topic
 	receivers, err := in.distribute(in.client.hooks(), &pub, rt, pk, frame)
 	if err != nil {
@@ -146,6 +154,11 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 		return 0, err
 	}
 	to := p.selected(set, rt, pk)
+	if t := p.client.tenant(); t != nil {
+		if err := t.admit(rt, to, pub); err != nil {
+			return 0, err
+		}
+	}
 	if err := p.admit(to, pub); err != nil {
 		return 0, err
 	}
@@ -157,7 +170,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	if pub.isSparkplug() {
 		pub.recordBirth(provenance{})
 	}
-	if p.server.histories.enabled.Load() {
+	if p.server.histories.enabled.Load() && !pub.unrecorded {
 		to = p.appendToHistory(pub, rt, to, provenance{})
 	}
 	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector
@@ -183,7 +196,12 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 // runPublishHooks lets the OnPublish hooks modify the message, and returns the route for its resulting topic.
 func (p *publisher) runPublishHooks(set *hookSet, rt *route, pk *packets.Publish, sampled bool) (*route, *packets.Publish, error) {
 	start := p.startHookTimer(sampled)
-	pk, err := set.publish(p.client, pk)
+	var err error
+	if ns := p.client.ns; ns != nil {
+		pk, err = set.publishIn(ns, p.client, pk)
+	} else {
+		pk, err = set.publish(p.client, pk)
+	}
 	p.server.observeHooks(hookPublish, start)
 	if err != nil {
 		return nil, nil, err
@@ -216,7 +234,7 @@ func (p *publisher) applyProperties(pub *publication, pk *packets.Publish, frame
 		if maximum > 0 {
 			pub.expires = p.server.clock.After(time.Duration(maximum) * time.Second)
 		} else if pk.QoS == 0 && !pk.Retain && !pk.Dup && frame != nil {
-			pub.frame, pub.frameOf = frame, p.client.frameVersion
+			pub.frame, pub.frameOf, pub.frameIn = frame, p.client.frameVersion, p.client.ns
 		}
 		return nil
 	}

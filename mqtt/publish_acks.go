@@ -95,6 +95,8 @@ func (in *inbound) refuse(pub *publication, topic string, err error) error {
 // refusalReason returns the reason under which a rejected PUBLISH is counted.
 func refusalReason(err error) DropReason {
 	switch code := codeFor(err); {
+	case isQuotaError(err):
+		return DropTenantQuota
 	case errors.Is(err, errNoRoomRetained):
 		return DropNotRetained
 	case errors.Is(err, errQueueClosed):

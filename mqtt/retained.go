@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -17,6 +18,7 @@ type retained struct {
 	tree   topicTree
 	seq    uint64
 	bytes  atomic.Int64 // total size of all messages; changed under mu
+	usage  usage.Totals // nil without tenants
 }
 
 // retainedMessage is the retained message of one topic. From seq, a cursor can tell whether the message
@@ -31,10 +33,17 @@ type retainedMessage struct {
 // seqRemoved is the seq of a message that is no longer retained. It is later than every cursor.
 const seqRemoved = math.MaxUint64
 
-// retain stores the message as its topic's retained message, if the memory budget allows it. It returns the
+// retain stores the message as its topic's retained message, if the limits allow it. It returns the
 // receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
 func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
 	s, c := p.server, p.client
+	if err := s.tenants.checkRetained(c, pub.asMessage()); err != nil {
+		if pub.getsReasonCode() && !pub.due {
+			return nil, err
+		}
+		s.stats.drop(DropTenantQuota, c.session.Load())
+		return to, nil
+	}
 	if !s.memory.mayRetain(pub.asMessage()) {
 		if pub.getsReasonCode() {
 			return nil, errNoRoomRetained
@@ -93,7 +102,7 @@ func (r *retained) put(m *Message, published time.Time, store func(seq uint64)) 
 	seq = r.seq
 	entry.seq.Store(seq)
 	old := r.tree.put(entry)
-	r.bytes.Add(m.size() - old.size())
+	r.countLocked(m.Topic, m.size()-old.size())
 	store(seq)
 	r.mu.Unlock()
 	old.invalidate()
@@ -124,7 +133,7 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 	r.mu.Lock()
 	r.seq = max(r.seq, seq)
 	old := r.tree.append(entry)
-	r.bytes.Add(m.size() - old.size())
+	r.countLocked(m.Topic, m.size()-old.size())
 	r.mu.Unlock()
 	old.invalidate()
 	if entry.deadline != nil {
@@ -136,7 +145,7 @@ func (r *retained) load(from *StoredBody) (expired bool) {
 func (r *retained) clear(topic string, changes *storeChanges) int64 {
 	r.mu.Lock()
 	old := r.tree.delete(topic)
-	r.bytes.Add(-old.size())
+	r.countLocked(topic, -old.size())
 	r.deleteStored(topic, changes) // even if old is nil: an earlier deletion may have failed
 	r.mu.Unlock()
 	if old == nil {
@@ -196,7 +205,7 @@ func (e *retainedMessage) Expire(instant) {
 	gone := r.tree.get(topic) == e
 	if gone {
 		r.tree.delete(topic)
-		r.bytes.Add(-e.size())
+		r.countLocked(topic, -e.size())
 		r.deleteStored(topic, nil)
 	}
 	r.mu.Unlock()
@@ -222,6 +231,18 @@ func (r *retained) sizeOf(topic string) int64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.tree.get(topic).size()
+}
+
+func (r *retained) countLocked(topic string, bytes int64) {
+	r.bytes.Add(bytes)
+	r.usage.Add(topic, bytes)
+}
+
+// usageOf returns the size of a tenant's messages.
+func (r *retained) usageOf(tenant string) int64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.usage.Of(tenant)
 }
 
 func (r *retained) count() int {

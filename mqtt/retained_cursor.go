@@ -66,7 +66,7 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
 		cur.next++
-		if e.seq.Load() <= cur.newest && !e.message.expired(now) && (cur.sub == nil || cur.sub.delivers(e.message.Topic)) {
+		if e.seq.Load() <= cur.newest && !e.message.expired(now) && (cur.sub == nil || !cur.sub.isFalseMatch(e.message.Topic) && cur.sub.delivers(e.message.Topic)) {
 			return e.message, false
 		}
 	}

@@ -81,14 +81,16 @@ type publication struct {
 	message     *Message
 	queued      *Message // the copy for durable queues, if that must expire sooner
 
-	// frame is the packet's original encoding, if QoS 0 receivers with protocol version frameOf can be sent
-	// the same bytes; otherwise nil.
+	// frame is the packet's original encoding, if QoS 0 receivers with protocol version frameOf and namespace
+	// frameIn can be sent the same bytes; otherwise nil.
 	frame   []byte
+	frameIn *Namespace
 	frameOf packets.Version
 
 	// How it is handled.
 	sampled         bool        // it is timed for the statistics
 	admitted        bool        // it passed admit, so it can no longer be rejected
+	unrecorded      bool        // its tenant's history is full
 	due             bool        // it is a delayed message, which can be postponed
 	needsNoStore    bool        // it is a delayed message that writes nothing to the store
 	storeFull       bool        // it is a delayed message, and the store is full
@@ -263,7 +265,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		pub.countDropped(DropSlowConnection, rc.session)
 		return
 	}
-	if pub.frame != nil && pub.frameOf == c.frameVersion && !retain && len(rc.subscriptionIDs) == 0 &&
+	if pub.frame != nil && pub.frameOf == c.frameVersion && pub.frameIn == c.ns && !retain && len(rc.subscriptionIDs) == 0 &&
 		o.aliases.maximum == 0 && (c.maximumPacketSize == 0 || len(pub.frame) <= int(c.maximumPacketSize)) {
 		if !pub.mayBorrow(len(pub.frame)) || !c.borrowLocked(r, o.buf, pub.frame) {
 			o.setBufferLocked(append(o.growLocked(len(pub.frame)), pub.frame...))
@@ -282,6 +284,10 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 	}
 	o.mu.Unlock()
 	out := pub.outgoing(rc.subscriptionIDs, retain, r.server.clock)
+	if c.ns != nil && !c.ns.localize(&out) {
+		pub.countDropped(DropNotAuthorized, rc.session)
+		return
+	}
 	if c.refusesSize(&out) {
 		pub.countDropped(DropTooLarge, rc.session)
 		return
@@ -296,10 +302,15 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 // sendQoS0Observed is the slow path of sendQoS0, for hooks that observe sent or dropped packets.
 func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	r, set := pub.router, c.hooks()
-	out := pub.outgoing(rc.subscriptionIDs, retain, r.server.clock)
+	full := pub.outgoing(rc.subscriptionIDs, retain, r.server.clock)
+	out := full
+	if c.ns != nil && !c.ns.localize(&out) {
+		pub.countDropped(DropNotAuthorized, rc.session)
+		return
+	}
 	if reason, dropped := c.wouldDrop(&out); dropped {
 		pub.countDropped(reason, rc.session)
-		c.notifyDropped(set, out.packet(), reason)
+		c.notifyDropped(set, full.packet(), reason)
 		return
 	}
 	var err error
@@ -310,7 +321,7 @@ func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	}
 	if rc.session.countQoS0(err); err != nil {
 		pub.tally.countDropped()
-		c.notifyDropped(set, out.packet(), unsentReason(err))
+		c.notifyDropped(set, full.packet(), unsentReason(err))
 	}
 	r.flushIfLarge(c)
 }

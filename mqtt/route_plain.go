@@ -12,12 +12,17 @@ const plainOverhead = 5 + 2 + 2 + 1
 func (pub *publication) isPlainFor(c *Client, subscriptionIDs []uint32) bool {
 	n := len(pub.payload)
 	return len(pub.properties) == 0 && pub.expires == 0 && len(subscriptionIDs) == 0 && c.out.aliases.maximum == 0 && !pub.mayBorrow(n) &&
+		(c.ns == nil || c.ns.contains(pub.topic)) &&
 		(c.maximumPacketSize == 0 || uint64(len(pub.topic)+n+plainOverhead) <= uint64(c.maximumPacketSize))
 }
 
 // appendPlainLocked encodes a plain publication into an open outbound buffer. c.out.mu is held.
 func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, packetID uint16) {
-	o, first, size := &c.out, byte(packets.TypePublish)<<4|qos<<1, 2+len(pub.topic)+len(pub.payload)
+	topic := pub.topic
+	if c.ns != nil {
+		topic = topic[len(c.ns.prefix):]
+	}
+	o, first, size := &c.out, byte(packets.TypePublish)<<4|qos<<1, 2+len(topic)+len(pub.payload)
 	if retain {
 		first |= 1
 	}
@@ -29,7 +34,7 @@ func (pub *publication) appendPlainLocked(c *Client, qos byte, retain bool, pack
 	}
 	whole := 1 + varintSize(uint32(size)) + size
 	b := packets.AppendHeader(o.growLocked(whole), first, size)
-	b = append(append(b, byte(len(pub.topic)>>8), byte(len(pub.topic))), pub.topic...)
+	b = append(append(b, byte(len(topic)>>8), byte(len(topic))), topic...)
 	if qos > 0 {
 		b = append(b, byte(packetID>>8), byte(packetID))
 	}

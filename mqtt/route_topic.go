@@ -67,7 +67,7 @@ func (r *router) find(topic string) *route {
 			break
 		}
 	}
-	rt.fill(r.matched, r.self)
+	rt.fill(r.server.tenants.trueMatches(r.matched, topic), r.self)
 	clear(r.matched)
 	rt.watched, rt.history = r.server.watches.matching(topic), r.server.histories.Match(topic)
 	r.cache(rt)
@@ -191,6 +191,6 @@ func (r *router) lookupBefore(topic string, seq uint64) *route {
 	}
 	older := slices.DeleteFunc(r.server.index.Match(topic, nil), func(sub *subscription) bool { return sub.newest >= seq })
 	rt = &route{topic: rt.topic}
-	rt.fill(older, r.self)
+	rt.fill(r.server.tenants.trueMatches(older, topic), r.self)
 	return rt
 }

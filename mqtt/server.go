@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/delayed"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -39,6 +40,7 @@ type Server struct {
 	registry       *registry
 	collectors     collectors
 	members        *Members // nil unless the server is a member
+	tenants        *Tenants // nil without Options.Tenants
 	index          topics.Index[uint64, *subscription]
 	watches        watches
 	shares         shares
@@ -158,6 +160,7 @@ func New(opts *Options) *Server {
 	s.busyThreshold = s.options.Capabilities.busyThreshold()
 	s.retained.server, s.exclusives.server, s.collectors.server, s.pendingWills.server = s, s, s, s
 	s.completer.server, s.repair.server = s, s
+	s.tenants, s.retained.usage = newTenants(s), usage.New(s.options.Tenants)
 	s.memory.init(s)
 	s.histories.init(s)
 	s.delayedRecords = s.internalNotebook(delayedNotebook)
@@ -271,6 +274,9 @@ func (s *Server) serveLocked() error {
 		s.goroutines.Go(s.repair.run)
 	}
 	s.goroutines.Go(s.runDelayed)
+	if s.tenants != nil {
+		s.goroutines.Go(s.tenants.openQueues)
+	}
 	if s.histories.enabled.Load() {
 		s.goroutines.Go(s.histories.Run)
 	}

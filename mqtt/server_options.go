@@ -110,6 +110,10 @@ type Options struct {
 	// Members makes the server one of several that act as one broker; nil for a standalone server.
 	Members *MembersOptions
 
+	// Tenants enables [Server.Tenants], and requires a hook that implements [TenantResolver]. It cannot be
+	// combined with Members.
+	Tenants bool `json:",omitempty"`
+
 	// MessageHistories record the messages of some topics, so that they can be read later. They require a
 	// Store.
 	MessageHistories []MessageHistory `json:",omitempty"`
@@ -392,6 +396,9 @@ func (o *Options) validate() error {
 		if qos > o.maximumQoS("") {
 			return fmt.Errorf("options: ListenerMaximumQoS of %q is %d; must be 0 to MaximumQos", listener, qos)
 		}
+	}
+	if o.Tenants && o.Members != nil {
+		return errors.New("options: Tenants cannot be combined with Members, which do not share tenants or their usage")
 	}
 	return errors.Join(o.validateDurability(), o.validateMessageHistories())
 }

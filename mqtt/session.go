@@ -74,6 +74,7 @@ type session struct {
 	backlog   *backlog                // nil unless the session is in the store; never changes
 
 	collector *Collector // the collector that owns the session, or nil; never changes
+	tenancy   *tenancy   // nil unless it belongs to a tenant; the pointer never changes
 	dedup     *dedupSet  // nil unless its client may have a second session on a peer
 	peer      *peer      // the peer whose queue this session is, or nil; never changes
 
@@ -90,6 +91,9 @@ func (s *Server) newSession(clientID, username string) *session {
 	sess := &session{server: s, key: s.nextKey(), clientID: clientID, username: username, peer: s.members.peerOf(clientID)}
 	if sess.peer == nil {
 		sess.collector = s.collectors.get(clientID)
+	}
+	if t := s.tenants.ofClient(clientID); t != nil {
+		sess.tenancy = &tenancy{tenant: t}
 	}
 	sess.deadline.Owner = sess
 	return sess
@@ -111,6 +115,9 @@ func (s *session) unlockFor(r *router) {
 	}
 	s.updateQueueLevel()
 	s.flushTally()
+	if s.tenancy != nil {
+		s.updateTenancy()
+	}
 	if s.runningCallbacks {
 		s.mu.Unlock()
 		return
@@ -221,6 +228,9 @@ func (s *session) observedClient() *Client {
 
 func (s *session) offlineClient() *Client {
 	c := &Client{server: s.server, clientID: s.clientID, username: s.username, version: s.version, isCollector: s.collector != nil, inline: s.collector != nil || s.peer != nil}
+	if t := s.tenant(); t != nil {
+		c.ns = &t.ns
+	}
 	c.session.Store(s)
 	c.out.closed = true
 	return c

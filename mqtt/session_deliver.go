@@ -86,7 +86,7 @@ func (s *session) transmitZeroCopy(c *Client, pub *publication, rc *receiver, qo
 	var out *outgoing
 	if !pub.isPlainFor(c, rc.subscriptionIDs) {
 		whole := pub.outgoing(rc.subscriptionIDs, retain, s.server.clock)
-		if out, whole.qos = &whole, qos; c.refusesSize(out) {
+		if out, whole.qos = &whole, qos; c.ns != nil && !c.ns.localize(out) || c.refusesSize(out) {
 			return false
 		}
 	}

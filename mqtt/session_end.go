@@ -116,6 +116,7 @@ func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSe
 		return nil, nil, subs, false
 	}
 	s.ended = true
+	s.tenant().removeSession(s)
 	s.server.stats.disown(s)
 	if s.offlineCounted {
 		s.server.stats.offline.Add(-1)

@@ -17,6 +17,9 @@ func (s *session) limits(moves bool) queueLimits {
 	if s.server.memory.exhausted.Load() {
 		limits.bytes = min(limits.bytes, s.queuedBytes())
 	}
+	if t := s.tenant(); t != nil {
+		limits.bytes = min(limits.bytes, s.queuedBytes()+max(0, t.queueRoom()))
+	}
 	if s.server.memory.queuesFull() {
 		limits.messages = min(limits.messages, max(1, s.queued()))
 	}
@@ -136,6 +139,8 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return true
 	case n >= int(c.receiveMaximum) || s.server.memory.exhausted.Load():
 		return false
+	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < 0:
+		return false
 	case s.backlog != nil && s.inflightBytes >= minimumLoadedBytes &&
 		(s.inflightBytes >= maximumInflightBytes || s.server.memory.mustSpill()):
 		return false
@@ -228,6 +233,8 @@ func (s *session) limitReached() (key string, limit int64) {
 		return "queues.total_maximum_messages", s.server.options.Capabilities.MaximumQueuedMessages
 	case max(messages, bytes) < 1 && s.server.memory.exhausted.Load():
 		return "limits.memory_budget", s.server.options.MemoryBudget
+	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < limits.bytes-s.queuedBytes() && messages < 1:
+		return "tenants.quota.queued_bytes", s.tenancy.tenant.limits().QueuedBytes
 	case messages >= bytes:
 		return kind + "maximum_messages", int64(limits.messages)
 	}

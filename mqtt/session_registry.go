@@ -61,6 +61,11 @@ type replaced struct {
 // holding a lock. The first attempt passes no ticket. If it returns no session, the caller gets a ticket and
 // waits for the holder before retrying.
 func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTicket) (attachment, error) {
+	tenant := c.tenant()
+	if tenant != nil {
+		tenant.attaching.Lock()
+		defer tenant.attaching.Unlock()
+	}
 	sh := r.shard(c.clientID)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -79,6 +84,11 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	}
 	if c.isCollector && !s.collectors.isRegistered(c.clientID) { // Remove unregisters first, then looks for the session
 		return a, protocolErrorf(packets.ErrClientIdentifierNotValid, "the collector was removed")
+	}
+	if tenant != nil {
+		if err := tenant.checkAttach(existing); err != nil {
+			return a, err
+		}
 	}
 	if existing != nil {
 		if holder := existing.current(); holder != nil && !at.hasAwaited(holder) {
@@ -102,6 +112,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 			sh.sessions = make(map[string]*session)
 		}
 		sh.sessions[c.clientID] = a.session
+		tenant.addSession(a.session)
 	}
 	a.replaced = a.session.attach(c, c.sessionExpiry)
 	return a, nil
@@ -179,6 +190,7 @@ func (r *registry) add(sess *session) bool {
 		sh.sessions = make(map[string]*session)
 	}
 	sh.sessions[sess.clientID] = sess
+	sess.tenant().addSession(sess)
 	return true
 }
 

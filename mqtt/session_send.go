@@ -179,8 +179,12 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	if out.dup = dup; dup {
 		s.tally.resent++
 	}
+	if c.ns != nil && !c.ns.localize(&out) {
+		s.dropUnsent(d, DropNotAuthorized)
+		return
+	}
 	if c.refusesSize(&out) {
-		s.tooLarge(d)
+		s.dropUnsent(d, DropTooLarge)
 		return
 	}
 	if s.dedup != nil && s.dedup.skipDuplicate(c, d, dup) {
@@ -188,6 +192,7 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 	}
 	if set.onQosPublish != nil && d.qos > 0 {
 		pk, resends := out.packet().Clone(), int(d.resends)
+		pk.Topic = d.msg.Topic // the full name
 		s.later(func() {
 			for _, f := range set.onQosPublish {
 				f(c, pk, time.Now(), resends)
@@ -238,12 +243,12 @@ func (d *delivery) packet(now instant) *packets.Publish {
 	return out.packet()
 }
 
-func (s *session) tooLarge(d *delivery) {
+func (s *session) dropUnsent(d *delivery, reason DropReason) {
 	gone := *d
 	if d.qos > 0 {
 		s.withdrawUnsent(d)
 	}
-	s.discardUncounted(gone, DropTooLarge)
+	s.discardUncounted(gone, reason)
 }
 
 // withdrawUnsent removes a delivery that was about to be sent from the window.
@@ -263,7 +268,7 @@ func (s *session) unsendable(c *Client, id uint16, err error) {
 	}
 	s.mu.Lock()
 	if d := s.window.find(id); d != nil && d.state == awaitAck && s.client == c {
-		s.tooLarge(d)
+		s.dropUnsent(d, DropTooLarge)
 	}
 	s.unlock()
 	s.pump(c) // there is room for another

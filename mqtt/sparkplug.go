@@ -58,11 +58,23 @@ func (s *Server) attachBirthRecorder(hook any) {
 
 // isSparkplug reports whether a publication is in the Sparkplug namespace and there is a birthRecorder.
 func (pub *publication) isSparkplug() bool {
-	return strings.HasPrefix(pub.topic, sparkplugNamespace) && pub.router.server.births.Load() != nil
+	s := pub.router.server
+	return (strings.HasPrefix(pub.topic, sparkplugNamespace) || s.tenants != nil && tenantSparkplug(pub.topic) != "") && s.births.Load() != nil
+}
+
+// tenantSparkplug returns a topic without its first level if the rest is in the Sparkplug namespace, otherwise "".
+func tenantSparkplug(topic string) string {
+	if rest := topic[strings.IndexByte(topic, '/')+1:]; strings.HasPrefix(rest, sparkplugNamespace) {
+		return rest
+	}
+	return ""
 }
 
 // isRecordedBirth reports whether the messages on a topic are births that must be reported.
 func (s *Server) isRecordedBirth(topic string) bool {
+	if s.tenants != nil && !strings.HasPrefix(topic, sparkplugNamespace) {
+		topic = tenantSparkplug(topic)
+	}
 	return strings.HasPrefix(topic, sparkplugNamespace) && s.births.Load() != nil &&
 		(topics.Match(birthFilters[0], topic) || topics.Match(birthFilters[1], topic))
 }

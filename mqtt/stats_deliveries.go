@@ -142,6 +142,9 @@ const (
 	// DropNotConnected: a QoS 0 message for a session without a connection, or
 	// whose connection was ending.
 	DropNotConnected
+	// DropTenantQuota: its tenant had reached a quota. If that was for retained or recorded messages and the
+	// publisher could not receive a Reason Code, the message was still delivered to current subscribers.
+	DropTenantQuota
 
 	dropReasons = iota
 )
@@ -150,6 +153,6 @@ const (
 func (r DropReason) String() string {
 	return [...]string{
 		"queue_full", "slow_connection", "expired", "too_large", "session_ended",
-		"refused", "no_member", "not_authorized", "hook", "not_retained", "not_stored", "not_connected",
+		"refused", "no_member", "not_authorized", "hook", "not_retained", "not_stored", "not_connected", "tenant_quota",
 	}[r]
 }

@@ -125,7 +125,7 @@ func (s *Server) loadStore() error {
 	start := time.Now()
 	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.members.loadConnectTimes()
-	if err := errors.Join(err, s.histories.Load(), s.delayed.Load()); err != nil {
+	if err := errors.Join(err, s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
 	}
 	var state *StoredState

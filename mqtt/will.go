@@ -126,6 +126,10 @@ func (s *Server) publishWill(c *Client, will *packets.Will) {
 }
 
 func (s *Server) runWill(c *Client, will *packets.Will) {
+	if c.conn == nil && c.restoreNamespace() != nil {
+		s.stats.drop(DropNotAuthorized, c.session.Load())
+		return
+	}
 	set := c.hooks()
 	if set.onWill != nil {
 		will = new(*will) // hooks may modify it while willInfo reads the original

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -26,6 +28,8 @@ type Config struct {
 	// ErrClosed is the error with which Host and Bucket report that the server is stopping.
 	ErrClosed error
 	Limits    Limits
+	// TenantOf returns the tenant of a ClientID. It is nil without tenants, which disables Usage.
+	TenantOf func(clientID string) string
 }
 
 // Limits bound the pending messages. For all but Messages and Bytes, 0 means no limit.
@@ -51,7 +55,8 @@ type Scheduler struct {
 
 	mu       sync.Mutex
 	byID     map[int64]*entry // includes entries that are being stored, published or deleted
-	byOwner  map[owner]usage
+	byOwner  map[owner]total
+	byLevel  usage.Totals
 	schedule schedule
 	lastID   int64
 	stats    Stats
@@ -65,6 +70,7 @@ type entry struct {
 	due    clock.Instant
 	index  int // position in the schedule, or -1
 	owner  owner
+	level  string // see usage.Level
 	stream stream
 	login  any // see Admit; nil after a restart
 
@@ -78,10 +84,10 @@ const entryOverhead = 1 << 10
 
 // owner identifies whose limits a message counts against: its publisher's username or, without one, its
 // ClientID. It is zero for the program's own messages.
-type owner struct{ username, clientID string }
+type owner struct{ tenant, username, clientID string }
 
-// usage is the total of one owner's pending messages.
-type usage struct{ messages, bytes int64 }
+// total is the sum of one owner's pending messages.
+type total struct{ messages, bytes int64 }
 
 // stream identifies messages that must stay in order: those from one client to one topic or, if topic is 0, all
 // from that client. Both are hashes; a collision only makes a message wait for unrelated ones.
@@ -90,7 +96,10 @@ type stream struct{ client, topic uint64 }
 var streamSeed = maphash.MakeSeed()
 
 // identify sets the owner and the stream of e from its message.
-func (e *entry) identify(m *Message) {
+func (s *Scheduler) identify(e *entry, m *Message) {
+	if s.cfg.TenantOf != nil {
+		e.owner.tenant, e.level = s.cfg.TenantOf(m.ClientID), strings.Clone(usage.Level(m.Publish.Topic))
+	}
 	switch {
 	case m.Inline:
 	case m.Username != "":
@@ -105,7 +114,7 @@ func (e *entry) identify(m *Message) {
 func New(cfg Config) *Scheduler {
 	return &Scheduler{
 		cfg: cfg, wake: make(chan struct{}, 1), postponed: make(map[stream]clock.Instant),
-		byID: make(map[int64]*entry), byOwner: make(map[owner]usage),
+		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byLevel: usage.New(cfg.TenantOf != nil),
 	}
 }
 
@@ -121,7 +130,7 @@ func (s *Scheduler) Load() error {
 		case len(key) == keySize && s.byID[id] == nil:
 			e := &entry{id: id, key: key, size: int64(len(key) + len(value)), due: s.cfg.Clock.Restored(bucket.Ordered(key))}
 			if m, ok := decode(key, value); ok {
-				e.identify(m)
+				s.identify(e, m)
 			}
 			s.addLocked(e)
 			s.scheduleLocked(e)
@@ -140,7 +149,7 @@ func (s *Scheduler) Admit(m *Message, due clock.Instant, login any) (key string,
 		return "", nil, err
 	}
 	e := &entry{size: int64(keySize + len(value)), due: due, index: -1, login: login}
-	e.identify(m)
+	s.identify(e, m)
 	if err := s.admit(e, m.Due); err != nil {
 		if s.cfg.AllowWarning() {
 			s.cfg.Log.Warn("delayed message refused", "client_id", m.ClientID, "username", m.Username, "topic", m.Publish.Topic, "err", err)
@@ -263,6 +272,25 @@ func (s *Scheduler) Stats() Stats {
 	return s.stats
 }
 
+// Usage returns the size of the pending messages whose topics are below a first level.
+func (s *Scheduler) Usage(level string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.byLevel.Of(level)
+}
+
+// IDs returns the messages that Usage counts.
+func (s *Scheduler) IDs(level string) (ids []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, e := range s.byID {
+		if e.level == level {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // Memory returns the bytes that the pending messages count against the memory budget.
 func (s *Scheduler) Memory() int64 {
 	stats := s.Stats()
@@ -303,6 +331,7 @@ func (s *Scheduler) removeLocked(e *entry) {
 func (s *Scheduler) countLocked(e *entry, sign int64) {
 	s.stats.Messages += sign
 	s.stats.Bytes += sign * e.size
+	s.byLevel.AddToLevel(e.level, sign*e.size)
 	own := s.byOwner[e.owner]
 	own.messages, own.bytes = own.messages+sign, own.bytes+sign*e.size
 	if own.messages == 0 {

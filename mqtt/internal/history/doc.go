@@ -20,4 +20,5 @@
 //	iterator.go   merging segments in time order
 //	index.go      finding duplicates while fetching from a peer
 //	retention.go  limits, compaction and deletion
+//	usage.go      the size of each tenant's messages
 package history

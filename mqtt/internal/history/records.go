@@ -27,6 +27,7 @@ type segment struct {
 	began            Time // time of its first message, while it is open
 	messages, bytes  int64
 	sealed           bool // its totals are in the store
+	counted          bool // it is included in Set.usage
 }
 
 // A segment is closed at this size, or when it reaches its share of the history's size or age limit.
@@ -63,7 +64,7 @@ func (h *History) segmentLocked(at, time Time) *segment {
 	if n := len(h.segments) - openSegments; n >= 0 {
 		h.closeLocked(func(seg *segment) bool { return seg.first <= h.segments[n].first })
 	}
-	*open = &segment{first: at, earliest: time, began: time}
+	*open = &segment{first: at, earliest: time, began: time, counted: h.owner.opts.CountUsage}
 	h.segments = append(h.segments, *open)
 	select {
 	case h.owner.wake <- struct{}{}:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -22,6 +23,9 @@ const (
 func (hs *Set) Run() {
 	ticker := time.NewTicker(trimInterval)
 	defer ticker.Stop()
+	if err := hs.countLoaded(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) {
+		hs.opts.Log.Warn("cannot read message history; tenants' usage is too low until the next restart", "err", err)
+	}
 	for {
 		for _, h := range hs.configured() {
 			if err := h.maintain(context.Background()); err != nil && !errors.Is(err, hs.opts.ErrClosed) && hs.opts.AllowWarning() {
@@ -98,6 +102,7 @@ func (h *History) drop(ctx context.Context, segments ...*segment) error {
 	for _, seg := range segments {
 		doomed[seg] = true
 	}
+	freed := h.usageOf(segments)
 	var runs []struct{ first, last Time }
 	hs.mu.Lock()
 	all := slices.Clone(h.segments)
@@ -121,6 +126,7 @@ func (h *History) drop(ctx context.Context, segments ...*segment) error {
 	}
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
+	hs.usage.Merge(freed, -1)
 	h.segments = slices.DeleteFunc(h.segments, func(seg *segment) bool { return doomed[seg] })
 	return nil
 }
@@ -214,7 +220,7 @@ func (h *History) removeIn(ctx context.Context, seg *segment, filter string, cho
 		return 0, err
 	}
 	var runs []struct{ first, last string }
-	left, inRun := *seg, false
+	left, inRun, freed := *seg, false, usage.New(seg.counted)
 	err = h.each(seg.first, filter, 0, func(r *storedMessage) {
 		was := inRun
 		if inRun = chosen(r); !inRun {
@@ -226,6 +232,7 @@ func (h *History) removeIn(ctx context.Context, seg *segment, filter string, cho
 		runs[len(runs)-1].last = r.key
 		removed++
 		left.bytes -= r.size
+		freed.Add(r.topic, r.size)
 	})
 	<-hs.readSlots
 	if left.messages -= removed; err != nil || removed == 0 {
@@ -252,6 +259,7 @@ func (h *History) removeIn(ctx context.Context, seg *segment, filter string, cho
 	}
 	hs.mu.Lock()
 	seg.messages, seg.bytes = left.messages, left.bytes
+	hs.usage.Merge(freed, -1)
 	hs.mu.Unlock()
 	if left.messages <= 0 && h.isEmpty(seg) {
 		err = h.drop(ctx, seg)

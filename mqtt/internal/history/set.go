@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -36,6 +37,8 @@ type Options struct {
 	MaximumTopics int
 	// MemoryBudget is the server's budget, of which readers may use half; 0 means no limit.
 	MemoryBudget int64
+	// CountUsage enables Set.Usage.
+	CountUsage bool
 }
 
 // Config has the fields of mqtt.MessageHistory, which documents them. MaximumBytes must be set.
@@ -68,9 +71,10 @@ type Set struct {
 	tailBytes atomic.Int64  // sum of all tailMemory
 
 	mu        sync.Mutex
-	all       []*History      // the active histories, then those that exist only in the store
-	last      Time            // the latest sequence timestamp issued
-	corrected Time            // the latest time that correctTime issued; 0 while sequence timestamps match the clock
+	all       []*History // the active histories, then those that exist only in the store
+	last      Time       // the latest sequence timestamp issued
+	corrected Time       // the latest time that correctTime issued; 0 while sequence timestamps match the clock
+	usage     usage.Totals
 	pending   []pendingAppend // in order; the first one's commit has not finished
 }
 
@@ -100,7 +104,7 @@ type History struct {
 func New(opts Options, configs []Config) *Set {
 	hs := &Set{
 		opts: opts, readSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		writeSlot: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		writeSlot: make(chan struct{}, 1), wake: make(chan struct{}, 1), usage: usage.New(opts.CountUsage),
 	}
 	hs.Configure(configs)
 	return hs
@@ -161,12 +165,12 @@ func (h *History) Append(dst []byte, m *Message, from Provenance) Record {
 		from = h.owner.correctTime()
 	}
 	value := h.encode(dst, m, from)
-	seg, at := h.allocate(int64(h.keySize(m.Topic)+len(value)), from)
+	seg, at := h.allocate(m.Topic, int64(h.keySize(m.Topic)+len(value)), from)
 	return Record{Key: h.messageKey(seg, m.Topic, at), Value: value, At: at, From: from}
 }
 
 // allocate assigns a segment and a sequence timestamp to a message. The sequence timestamp is pending until Committed is called.
-func (h *History) allocate(size int64, from Provenance) (seg, at Time) {
+func (h *History) allocate(topic string, size int64, from Provenance) (seg, at Time) {
 	hs := h.owner
 	now := TimeOf(hs.opts.Clock.WallNow())
 	hs.mu.Lock()
@@ -176,13 +180,14 @@ func (h *History) allocate(size int64, from Provenance) (seg, at Time) {
 	published := from.TimeOf(hs.last)
 	open := h.segmentLocked(hs.last, published)
 	open.count(hs.last, published, size)
+	hs.usage.Add(topic, size)
 	return open.first, hs.last
 }
 
 // Committed reports the result of writing a record from Append. size is the length of its key and value.
 func (h *History) Committed(key string, size int64, stored bool) {
 	hs := h.owner
-	seg, _, at, _ := h.parseKey(key)
+	seg, topic, at, _ := h.parseKey(key)
 	if !stored {
 		hs.unstored.Add(1)
 	}
@@ -193,6 +198,7 @@ func (h *History) Committed(key string, size int64, stored bool) {
 	} else if i := h.indexLocked(seg); i < len(h.segments) && h.segments[i].first == seg {
 		h.segments[i].messages--
 		h.segments[i].bytes -= size
+		hs.usage.Add(topic, -size)
 	}
 	if i, found := slices.BinarySearchFunc(hs.pending, at, func(p pendingAppend, at Time) int { return cmp.Compare(p.at, at) }); found {
 		hs.pending[i].done = true

@@ -1,0 +1,169 @@
+package mqtt
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// A tenant is a namespace (namespace.go) with its own ClientIDs and quotas. Its data is stored like any other, under
+// full names, so the only new record is that of its settings.
+//
+//	tenant.go           one tenant
+//	tenant_registry.go  creating, storing and deleting tenants
+//	tenant_quota.go     the quotas that apply to a PUBLISH
+//	tenant_sessions.go  the quotas that apply to sessions
+
+// Tenant is a group of clients with their own topics, ClientIDs and quotas. See [Server.Tenants].
+type Tenant struct {
+	name  string
+	ns    Namespace
+	state atomic.Pointer[tenantState]
+
+	messages, bytes                         atomic.Int64 // published since the server started
+	connections, subscriptions, queuedBytes atomic.Int64
+	refused                                 [quotaKinds]atomic.Int64
+	warnedAt                                [quotaKinds]atomic.Int64
+
+	attaching  sync.Mutex   // held while a client attaches to a session; taken before registryShard.mu
+	publishing sync.RWMutex // read-locked by Publish, so that Delete can wait for it
+
+	mu                    sync.Mutex // a leaf
+	sessions              map[*session]struct{}
+	messageRate, byteRate ratelimit.Bucket
+}
+
+// tenantRecord is the stored form of a tenant.
+type tenantRecord struct {
+	TenantSettings
+	CreatedAt time.Time `json:"created_at"`
+	Deleting  bool      `json:"deleting,omitempty"`
+}
+
+// tenantState is a tenant's record and the resulting limits. It is immutable.
+type tenantState struct {
+	tenantRecord
+	limits TenantQuota // 0 means unlimited
+}
+
+// TenantSettings is what can be changed about a tenant.
+type TenantSettings struct {
+	// Suspended disconnects and rejects the tenant's clients. Its data stays.
+	Suspended bool        `json:"suspended"`
+	Quota     TenantQuota `json:"quota"`
+}
+
+// TenantInfo is a snapshot of a tenant.
+type TenantInfo struct {
+	Name      string
+	CreatedAt time.Time
+	// Deleting reports whether Delete is in progress or was interrupted.
+	Deleting bool
+	TenantSettings
+	// Limits is the quota with the defaults filled in; 0 means unlimited.
+	Limits TenantQuota
+	Usage  TenantUsage
+	// Refused counts how often each quota was exceeded since the server started, by its name in JSON.
+	Refused map[string]int64
+}
+
+// TenantUsage is what a tenant uses of its [TenantQuota]. After a restart, QueuedBytes and HistoryBytes are too low
+// until the server has read the store in the background.
+type TenantUsage struct {
+	Connections   int64 `json:"connections"`
+	Sessions      int64 `json:"sessions"`
+	Subscriptions int64 `json:"subscriptions"`
+	QueuedBytes   int64 `json:"queued_bytes"`
+	RetainedBytes int64 `json:"retained_bytes"`
+	HistoryBytes  int64 `json:"history_bytes"`
+	DelayedBytes  int64 `json:"delayed_bytes"`
+	// Messages and Bytes count what the tenant has sent within its rates since the server started.
+	Messages int64 `json:"messages"`
+	Bytes    int64 `json:"bytes"`
+}
+
+const maximumTenantName = 64
+
+// ValidTenantName returns an error unless name has 1 to 64 ASCII letters, digits, dots, hyphens and underscores, and
+// begins with a letter or digit. Names are case-sensitive.
+func ValidTenantName(name string) error {
+	valid := name != "" && len(name) <= maximumTenantName
+	for i := 0; valid && i < len(name); i++ {
+		c := name[i]
+		valid = 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || i > 0 && strings.IndexByte("._-", c) >= 0
+	}
+	if !valid {
+		return fmt.Errorf("%.80q is not a valid tenant name; use 1 to %d ASCII letters, digits, dots, hyphens and underscores, starting with a letter or digit",
+			name, maximumTenantName)
+	}
+	if name == sparkplugNamespace[:len(sparkplugNamespace)-1] {
+		return errors.New("the tenant name " + name + " is reserved for Sparkplug")
+	}
+	return nil
+}
+
+// Name returns the tenant's name, which is the first level of its topics.
+func (t *Tenant) Name() string { return t.name }
+
+// Namespace returns the namespace of the tenant's clients.
+func (t *Tenant) Namespace() *Namespace { return &t.ns }
+
+// Info returns the tenant's settings and usage.
+func (t *Tenant) Info() TenantInfo {
+	s, state := t.ns.server, t.state.Load()
+	info := TenantInfo{
+		Name: t.name, CreatedAt: state.CreatedAt, Deleting: state.Deleting, TenantSettings: state.TenantSettings, Limits: state.limits,
+		Usage: TenantUsage{
+			Connections: t.connections.Load(), Sessions: t.sessionCount(), Subscriptions: t.subscriptions.Load(), QueuedBytes: t.queuedBytes.Load(),
+			RetainedBytes: s.retained.usageOf(t.name), HistoryBytes: s.histories.Usage(t.name), DelayedBytes: s.delayed.Usage(t.name),
+			Messages: t.messages.Load(), Bytes: t.bytes.Load(),
+		},
+		Refused: make(map[string]int64, quotaKinds),
+	}
+	for kind, name := range quotaNames {
+		info.Refused[name] = t.refused[kind].Load()
+	}
+	return info
+}
+
+// Publish is [Server.PublishExternal] for a message from the tenant: it has local names, and the quotas apply.
+func (t *Tenant) Publish(pk *packets.Publish) error {
+	s := t.ns.server
+	if err := s.validateExternal(pk); err != nil {
+		return err
+	}
+	t.publishing.RLock()
+	defer t.publishing.RUnlock()
+	err := t.checkActive()
+	if err == nil {
+		err = t.charge(s.clock.Now(), len(pk.Topic)+len(pk.Payload))
+	}
+	if err != nil {
+		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
+	}
+	c := s.NewClient(nil, s.inline.listener, t.ns.FullID(s.inline.clientID), true)
+	c.ns = &t.ns
+	return s.InjectPacket(c, pk)
+}
+
+// checkActive returns an error if the tenant is suspended or being deleted.
+func (t *Tenant) checkActive() error {
+	switch state := t.state.Load(); {
+	case state.Deleting:
+		return protocolErrorf(packets.ErrNotAuthorized, "tenant %s is being deleted", t.name)
+	case state.Suspended:
+		return protocolErrorf(packets.ErrNotAuthorized, "tenant %s is suspended", t.name)
+	}
+	return nil
+}
+
+// isDeleted reports whether the tenant is deleted or being deleted; t may be nil.
+func (t *Tenant) isDeleted() bool { return t != nil && t.state.Load().Deleting }
+
+func (t *Tenant) limits() *TenantQuota { return &t.state.Load().limits }

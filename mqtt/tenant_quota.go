@@ -1,0 +1,196 @@
+package mqtt
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// TenantQuota limits what all clients of a tenant use together. In each field, 0 selects the default from
+// [Tenants.SetDefaultQuota], and -1 means unlimited. What exceeds a quota is rejected with Reason Code 0x97.
+// Lowering a quota removes nothing.
+type TenantQuota struct {
+	Connections int64 `json:"connections"`
+	// Sessions includes those with a connection.
+	Sessions      int64 `json:"sessions"`
+	Subscriptions int64 `json:"subscriptions"`
+	// MessagesPerSecond and BytesPerSecond limit what the tenant publishes, with bursts of one second's worth.
+	// The bytes are those of topics and payloads.
+	MessagesPerSecond int64 `json:"messages_per_second"`
+	BytesPerSecond    int64 `json:"bytes_per_second"`
+	// QueuedBytes limits the messages that are queued for its sessions or in flight to them.
+	QueuedBytes int64 `json:"queued_bytes"`
+	// RetainedBytes, HistoryBytes and DelayedBytes limit what is stored under its topics. The messages of
+	// operators count too, but are not rejected.
+	RetainedBytes int64 `json:"retained_bytes"`
+	HistoryBytes  int64 `json:"history_bytes"`
+	DelayedBytes  int64 `json:"delayed_bytes"`
+}
+
+// quotaKind identifies a field of TenantQuota.
+type quotaKind int
+
+const (
+	quotaConnections quotaKind = iota
+	quotaSessions
+	quotaSubscriptions
+	quotaMessageRate
+	quotaByteRate
+	quotaQueued
+	quotaRetained
+	quotaHistory
+	quotaDelayed
+
+	quotaKinds = iota
+)
+
+var quotaNames = [quotaKinds]string{
+	"connections", "sessions", "subscriptions", "messages_per_second", "bytes_per_second", "queued_bytes", "retained_bytes", "history_bytes", "delayed_bytes",
+}
+
+func (q *TenantQuota) fields() [quotaKinds]*int64 {
+	return [...]*int64{
+		&q.Connections, &q.Sessions, &q.Subscriptions, &q.MessagesPerSecond, &q.BytesPerSecond, &q.QueuedBytes, &q.RetainedBytes, &q.HistoryBytes, &q.DelayedBytes,
+	}
+}
+
+func (q TenantQuota) validate() error {
+	for kind, limit := range q.fields() {
+		if *limit < -1 {
+			return fmt.Errorf("quota %s is %d; use a positive number, 0 for the default, or -1 for unlimited", quotaNames[kind], *limit)
+		}
+	}
+	return nil
+}
+
+// withDefaults returns the limits in effect, with 0 for unlimited.
+func (q TenantQuota) withDefaults(defaults TenantQuota) TenantQuota {
+	for kind, limit := range q.fields() {
+		*limit = max(0, cmp.Or(*limit, *defaults.fields()[kind]))
+	}
+	return q
+}
+
+// quotaError marks the rejections that count as DropTenantQuota.
+type quotaError struct{ error }
+
+func (e *quotaError) Unwrap() error { return e.error }
+
+// quotaErrors are preallocated, so that a flood of rejected messages does not allocate.
+var quotaErrors = func() (all [quotaKinds]error) {
+	for kind, name := range quotaNames {
+		all[kind] = &quotaError{protocolErrorf(packets.ErrQuotaExceeded, "the tenant has reached its %s quota", name)}
+	}
+	return all
+}()
+
+func isQuotaError(err error) bool {
+	_, is := errors.AsType[*quotaError](err)
+	return is
+}
+
+// exceeded counts an exceeded quota, logs it at most once a minute, and returns the error for the client.
+func (t *Tenant) exceeded(kind quotaKind) error {
+	s := t.ns.server
+	t.refused[kind].Add(1)
+	now, last := max(1, int64(s.clock.Now())), t.warnedAt[kind].Load()
+	if (last == 0 || now-last >= int64(time.Minute)) && t.warnedAt[kind].CompareAndSwap(last, now) && s.limitedWarnings.allows() {
+		s.log.Warn("tenant quota reached", "tenant", t.name, "quota", quotaNames[kind], "limit", *t.limits().fields()[kind])
+	}
+	return quotaErrors[kind]
+}
+
+// refusedPause is how long a connection is not read after it has exceeded a rate. Rejecting a flood would otherwise
+// take as much CPU time from other tenants as accepting it.
+const refusedPause = 100 * time.Millisecond
+
+// charge counts a message against both rates, or against neither if it exceeds one.
+func (t *Tenant) charge(now instant, bytes int) error {
+	if limits := t.limits(); limits.MessagesPerSecond > 0 || limits.BytesPerSecond > 0 {
+		if kind, ok := t.takeRates(limits, t.ns.server.started.Add(time.Duration(now)), float64(bytes)); !ok {
+			return t.exceeded(kind)
+		}
+	}
+	t.messages.Add(1)
+	t.bytes.Add(int64(bytes))
+	return nil
+}
+
+func (t *Tenant) takeRates(limits *TenantQuota, now time.Time, bytes float64) (exceeded quotaKind, ok bool) {
+	perSecond := func(n int64) ratelimit.Rate { return ratelimit.Rate{PerSecond: float64(n), Burst: float64(n)} }
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.messageRate.Wait(perSecond(limits.MessagesPerSecond), 1, now) > 0 {
+		return quotaMessageRate, false
+	}
+	if !t.byteRate.Take(perSecond(limits.BytesPerSecond), bytes, now) {
+		return quotaByteRate, false
+	}
+	t.messageRate.Add(perSecond(limits.MessagesPerSecond), 1, now)
+	return 0, true
+}
+
+// admit applies the quotas for queues and histories to a message from the tenant. If the history is full and the
+// publisher cannot be told, the message is delivered without being recorded.
+func (t *Tenant) admit(rt, to *route, pub *publication) error {
+	s, limits := t.ns.server, t.limits()
+	if limits.QueuedBytes > 0 && pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending() && t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) {
+		return t.exceeded(quotaQueued)
+	}
+	if limits.HistoryBytes > 0 && rt.history != nil && s.histories.Usage(t.name)+int64(len(pub.topic)+len(pub.payload)+len(pub.properties)) > limits.HistoryBytes {
+		if err := t.exceeded(quotaHistory); pub.getsReasonCode() && !pub.due && !pub.clearsRetained() {
+			return err
+		}
+		pub.unrecorded = true
+		s.stats.drop(DropTenantQuota, pub.from.session.Load())
+	}
+	return nil
+}
+
+func (pub *publication) clearsRetained() bool { return pub.retain && len(pub.payload) == 0 }
+
+// anyFull is route.anyFull for the tenant's own receivers.
+func (t *Tenant) anyFull(to *route, size int64) bool {
+	for i := range to.receivers {
+		switch rc := &to.receivers[i]; {
+		case rc.session != nil && rc.session.tenant() == t && rc.qos > 0 && rc.session.full(size, false):
+			return true
+		case rc.session == nil && rc.group != nil && t.ns.contains(rc.group.filter) && rc.group.full(to.topic, size):
+			return true
+		}
+	}
+	return false
+}
+
+// checkRetained applies the quota for retained messages; ts may be nil. It covers the tenant's own messages and those
+// on its $ topics, which the server derives from them, such as Sparkplug certificates.
+func (ts *Tenants) checkRetained(from *Client, m *Message) error {
+	if ts == nil || len(m.Payload) == 0 {
+		return nil
+	}
+	t := from.tenant()
+	if name := usage.Level(m.Topic); t == nil && name != "" && m.Topic[len(name)+1] == '$' {
+		t = ts.Get(name)
+	}
+	if t == nil || t.limits().RetainedBytes == 0 {
+		return nil
+	}
+	r := &ts.server.retained
+	if growth := m.size() - r.sizeOf(m.Topic); growth > 0 && r.usageOf(t.name)+growth > t.limits().RetainedBytes {
+		return t.exceeded(quotaRetained)
+	}
+	return nil
+}
+
+// checkDelayed applies the quota for delayed messages; t may be nil.
+func (t *Tenant) checkDelayed(pk *packets.Publish) error {
+	if t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(len(pk.Topic)+len(pk.Payload)) > t.limits().DelayedBytes {
+		return t.exceeded(quotaDelayed)
+	}
+	return nil
+}

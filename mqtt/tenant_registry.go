@@ -1,0 +1,353 @@
+package mqtt
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+const (
+	tenantsNotebook = "$tenants"
+	maximumTenants  = 100_000
+)
+
+// The errors of [Tenants].
+var (
+	ErrNoTenant       = errors.New("no such tenant")
+	ErrTenantExists   = errors.New("the tenant already exists")
+	ErrTopicsInUse    = errors.New("topics under this name are in use")
+	ErrTooManyTenants = fmt.Errorf("the limit of %d tenants is reached", maximumTenants)
+)
+
+// Tenants holds the tenants of a server, in its Store if it has one. Stored tenants are loaded by Serve, or by the
+// first change before that.
+type Tenants struct {
+	server   *Server
+	notebook *Notebook
+
+	changing sync.Mutex // held while a record is written
+	deleting sync.Mutex // held by Delete; taken before changing
+
+	mu       sync.RWMutex // a leaf
+	byName   map[string]*Tenant
+	defaults TenantQuota
+	onDelete []func(ctx context.Context, name string) error
+}
+
+// Tenants returns the server's tenants, or nil without Options.Tenants.
+func (s *Server) Tenants() *Tenants { return s.tenants }
+
+func newTenants(s *Server) *Tenants {
+	if !s.options.Tenants {
+		return nil
+	}
+	return &Tenants{server: s, notebook: s.internalNotebook(tenantsNotebook), byName: make(map[string]*Tenant)}
+}
+
+// load reads the stored tenants; ts may be nil.
+func (ts *Tenants) load() (damaged error) {
+	if ts == nil {
+		return nil
+	}
+	err := ts.notebook.Range("", "", func(name string, value []byte) bool {
+		var record tenantRecord
+		if err := json.Unmarshal(value, &record); err != nil {
+			damaged = fmt.Errorf("the record of tenant %q is damaged; restore a backup: %w", name, err)
+			return false
+		}
+		if ts.apply(name, record); record.Deleting {
+			ts.server.log.Warn("deleting a tenant was interrupted; delete it again", "tenant", name)
+		}
+		return true
+	})
+	return errors.Join(damaged, err)
+}
+
+// apply creates or changes a tenant in memory.
+func (ts *Tenants) apply(name string, record tenantRecord) *Tenant {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	t := ts.byName[name]
+	if t == nil {
+		t = &Tenant{name: strings.Clone(name), sessions: make(map[*session]struct{})}
+		t.ns = Namespace{server: ts.server, tenant: t, prefix: name + "/"}
+		ts.byName[t.name] = t
+	}
+	t.state.Store(&tenantState{record, record.Quota.withDefaults(ts.defaults)})
+	return t
+}
+
+// write stores a record. It does not give up when ctx ends, since memory and the store would then differ.
+func (ts *Tenants) write(ctx context.Context, name string, record tenantRecord) error {
+	value, err := json.Marshal(record)
+	if err := errors.Join(err, record.Quota.validate(), ctx.Err()); err != nil {
+		return err
+	}
+	return ts.notebook.Write(context.WithoutCancel(ctx), Note{Key: name, Value: value})
+}
+
+// Get returns a tenant, or nil if it does not exist.
+func (ts *Tenants) Get(name string) *Tenant {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	return ts.byName[name]
+}
+
+// ofClient returns the tenant of a full ClientID, or nil; ts may be nil.
+func (ts *Tenants) ofClient(clientID string) *Tenant {
+	if ts == nil {
+		return nil
+	}
+	name, _ := SplitClientID(clientID)
+	return ts.Get(name)
+}
+
+// All returns the tenants, sorted by name.
+func (ts *Tenants) All() []*Tenant {
+	ts.mu.RLock()
+	all := slices.Collect(maps.Values(ts.byName))
+	ts.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *Tenant) int { return strings.Compare(a.name, b.name) })
+	return all
+}
+
+// DefaultQuota returns what SetDefaultQuota has set.
+func (ts *Tenants) DefaultQuota() TenantQuota {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	return ts.defaults
+}
+
+// SetDefaultQuota sets the limits for tenants that have none of their own; 0 means unlimited. It is not stored.
+func (ts *Tenants) SetDefaultQuota(q TenantQuota) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.defaults = q
+	for _, t := range ts.byName {
+		record := t.state.Load().tenantRecord
+		t.state.Store(&tenantState{record, record.Quota.withDefaults(q)})
+	}
+}
+
+// Create adds a tenant. If there are retained, recorded or delayed messages or subscriptions below its name, the
+// tenant would gain access to those topics. The error then matches ErrTopicsInUse, unless adopt is set.
+func (ts *Tenants) Create(ctx context.Context, name string, settings TenantSettings, adopt bool) (*Tenant, error) {
+	if err := errors.Join(ValidTenantName(name), ts.server.prepare()); err != nil {
+		return nil, err
+	}
+	ts.changing.Lock()
+	defer ts.changing.Unlock()
+	record := tenantRecord{TenantSettings: settings, CreatedAt: ts.server.clock.WallNow()}
+	err := ts.checkNew(name)
+	if err == nil && !adopt {
+		err = ts.checkUnused(ctx, name)
+	}
+	if err == nil {
+		err = ts.write(ctx, name, record)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create tenant %s: %w", name, err)
+	}
+	ts.server.log.Info("tenant created", "tenant", name)
+	return ts.apply(name, record), nil
+}
+
+func (ts *Tenants) checkNew(name string) error {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	switch {
+	case ts.byName[name] != nil:
+		return ErrTenantExists
+	case len(ts.byName) >= maximumTenants:
+		return ErrTooManyTenants
+	}
+	return nil
+}
+
+// allTopicsOf returns the filter for a tenant's topics. Unlike name/#, it does not match the name itself.
+func allTopicsOf(name string) string { return name + "/+/#" }
+
+func (ts *Tenants) checkUnused(ctx context.Context, name string) error {
+	s := ts.server
+	var found []string
+	if s.retained.usageOf(name) > 0 {
+		found = append(found, "retained messages")
+	}
+	if s.delayed.Usage(name) > 0 {
+		found = append(found, "delayed messages")
+	}
+	if s.hasSubscribersBelow(name + "/") {
+		found = append(found, "subscriptions")
+	}
+	recorded, err := s.histories.Has(ctx, name+"/")
+	if recorded {
+		found = append(found, "message history")
+	}
+	if found == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s/ has %s", ErrTopicsInUse, name, strings.Join(found, ", "))
+}
+
+// hasSubscribersBelow reports whether a client's filter begins with a prefix. Rules and bridges do not count, since
+// they may be configured together with a new tenant.
+func (s *Server) hasSubscribersBelow(prefix string) (found bool) {
+	s.index.Children(prefix, func(level string, _ int, more bool) bool {
+		s.index.Values(prefix+level, func(_ uint64, sub *subscription) bool {
+			found = sub.group != nil || sub.session != nil && sub.session.collector == nil
+			return !found
+		})
+		found = found || more && s.hasSubscribersBelow(prefix+level+"/")
+		return !found
+	})
+	return found
+}
+
+// Update changes the settings of a tenant. change must not call the methods of Tenants.
+func (ts *Tenants) Update(ctx context.Context, name string, change func(*TenantSettings)) error {
+	t, err := ts.update(ctx, name, func(record *tenantRecord) { change(&record.TenantSettings) })
+	if err != nil {
+		return fmt.Errorf("change tenant %.100s: %w", name, err)
+	}
+	suspended := t.state.Load().Suspended
+	ts.server.log.Info("tenant changed", "tenant", name, "suspended", suspended)
+	for _, sess := range t.allSessions() {
+		if c := sess.current(); c != nil && suspended {
+			c.stop(administrative(packets.ErrAdministrativeAction, "the tenant is suspended"))
+		}
+	}
+	return nil
+}
+
+func (ts *Tenants) update(ctx context.Context, name string, change func(*tenantRecord)) (*Tenant, error) {
+	if err := ts.server.prepare(); err != nil {
+		return nil, err
+	}
+	ts.changing.Lock()
+	defer ts.changing.Unlock()
+	t := ts.Get(name)
+	if t == nil {
+		return nil, ErrNoTenant
+	}
+	record := t.state.Load().tenantRecord
+	change(&record)
+	// A full store accepts only deletions, and deleting a tenant is a way to free it.
+	if err := ts.write(ctx, name, record); err != nil && (!record.Deleting || !errors.Is(err, ErrStoreFull)) {
+		return nil, err
+	}
+	return ts.apply(name, record), nil
+}
+
+// OnDelete registers a function that deletes the program's own data about a tenant. Delete calls it after the
+// tenant's clients are gone, and fails if it fails.
+func (ts *Tenants) OnDelete(f func(ctx context.Context, name string) error) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.onDelete = append(ts.onDelete, f)
+}
+
+// Delete removes a tenant with its sessions and its retained, recorded and delayed messages. Its Wills are not
+// published. After an error or a crash, the tenant's clients stay locked out until Delete is called again. Hooks must
+// not call it.
+func (ts *Tenants) Delete(ctx context.Context, name string) error {
+	ts.deleting.Lock()
+	defer ts.deleting.Unlock()
+	t, err := ts.update(ctx, name, func(record *tenantRecord) { record.Deleting = true })
+	if err == nil {
+		t.endSessions()
+		err = t.deleteMessages(ctx)
+	}
+	if err == nil {
+		err = ts.remove(ctx, name)
+	}
+	if err != nil {
+		return fmt.Errorf("delete tenant %.100s: %w", name, err)
+	}
+	ts.server.log.Info("tenant deleted", "tenant", name)
+	return nil
+}
+
+// remove runs the OnDelete functions, and then deletes the record.
+func (ts *Tenants) remove(ctx context.Context, name string) error {
+	ts.mu.RLock()
+	cleanups := ts.onDelete
+	ts.mu.RUnlock()
+	for _, f := range cleanups {
+		if err := f(ctx, name); err != nil {
+			return err
+		}
+	}
+	ts.changing.Lock()
+	defer ts.changing.Unlock()
+	if err := ts.notebook.Write(context.WithoutCancel(ctx), Note{Key: name}); err != nil {
+		return err
+	}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	delete(ts.byName, name)
+	return nil
+}
+
+// endSessions deletes the sessions and Wills of a tenant that is being deleted, and waits until it publishes nothing.
+func (t *Tenant) endSessions() {
+	s, reason := t.ns.server, administrative(packets.ErrAdministrativeAction, "the tenant was deleted")
+	t.publishing.Lock()
+	defer t.publishing.Unlock()
+	for _, sess := range t.allSessions() {
+		if c := sess.current(); c != nil {
+			c.withdrawWill() // also waits for the packets that are being handled
+		}
+		s.deleteSession(sess, reason)
+	}
+	for _, c := range s.pendingWills.overdue(instant(forever)) {
+		if c.session.Load().tenant() == t {
+			c.withdrawWill()
+			s.deleteWill(c)
+		}
+	}
+}
+
+func (t *Tenant) deleteMessages(ctx context.Context) error {
+	s := t.ns.server
+	if err := t.deleteDelayed(ctx); err != nil {
+		return err
+	}
+	var changes storeChanges
+	err := s.EachRetained(allTopicsOf(t.name), func(m RetainedMessage) bool {
+		s.retained.clear(m.Topic, &changes)
+		s.awaitPending()
+		return ctx.Err() == nil
+	})
+	if err == nil && s.options.Store != nil {
+		err = s.await(&changes, DurabilityOS)
+	}
+	if err == nil {
+		_, err = s.histories.Delete(ctx, allTopicsOf(t.name))
+	}
+	return err
+}
+
+// deleteDelayed repeats until no message is left, since one that is being stored or published cannot be deleted.
+func (t *Tenant) deleteDelayed(ctx context.Context) error {
+	s := t.ns.server
+	for range 100 {
+		if s.delayed.Usage(t.name) == 0 {
+			return nil
+		}
+		if _, err := s.delayed.Delete(ctx, s.delayed.IDs(t.name)); err != nil {
+			return err
+		}
+		if s.delayed.Usage(t.name) > 0 && !s.wait(100*time.Millisecond) {
+			return ErrServerClosed
+		}
+	}
+	return errors.New("its delayed messages are still in use; try again")
+}

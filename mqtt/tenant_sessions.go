@@ -1,0 +1,146 @@
+package mqtt
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// tenancy is what one session contributes to its tenant's usage. session.unlock brings it up to date, so the code
+// that changes a session need not know about tenants. session.mu guards it.
+type tenancy struct {
+	tenant                                  *Tenant
+	connections, subscriptions, queuedBytes int64
+	reserved                                int64 // the subscriptions that it will have after the current SUBSCRIBE
+}
+
+func (s *session) tenant() *Tenant {
+	if s.tenancy == nil {
+		return nil
+	}
+	return s.tenancy.tenant
+}
+
+// isOfTenant reports whether a query for a tenant, or for all if name is "", selects the session; s may be nil.
+func (s *session) isOfTenant(name string) bool {
+	return name == "" || s != nil && s.tenancy != nil && s.tenancy.tenant.name == name
+}
+
+// updateTenancy applies the session's changes to its tenant's usage. s.mu is held.
+func (s *session) updateTenancy() {
+	own := s.tenancy
+	var connections, subscriptions, queuedBytes int64
+	if !s.ended {
+		subscriptions, queuedBytes = max(own.reserved, int64(s.subscriptions.len())), s.queuedBytes()+s.inflightBytes
+	}
+	if s.client != nil {
+		connections = 1
+	}
+	if connections != own.connections || subscriptions != own.subscriptions {
+		own.tenant.connections.Add(connections - own.connections)
+		own.tenant.subscriptions.Add(subscriptions - own.subscriptions)
+		own.connections, own.subscriptions = connections, subscriptions
+	}
+	if queuedBytes != own.queuedBytes {
+		own.tenant.queuedBytes.Add(queuedBytes - own.queuedBytes)
+		own.queuedBytes = queuedBytes
+	}
+}
+
+// addSession lists a session that was just registered; t may be nil.
+func (t *Tenant) addSession(s *session) {
+	if t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.sessions[s] = struct{}{}
+	}
+}
+
+// removeSession is the inverse of addSession.
+func (t *Tenant) removeSession(s *session) {
+	if t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.sessions, s)
+	}
+}
+
+func (t *Tenant) sessionCount() int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return int64(len(t.sessions))
+}
+
+// allSessions returns the tenant's sessions, including any that a CONNECT is attaching to.
+func (t *Tenant) allSessions() []*session {
+	t.attaching.Lock()
+	defer t.attaching.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.sessions))
+}
+
+// checkAttach returns an error if the tenant cannot have another client. existing is the session with its ClientID,
+// or nil. Resuming or replacing that needs no additional room. t.attaching is held.
+func (t *Tenant) checkAttach(existing *session) error {
+	if err := t.checkActive(); err != nil {
+		return err
+	}
+	switch limits := t.limits(); {
+	case existing != nil && existing.tenant() != t:
+		return protocolErrorf(packets.ErrNotAuthorized, "the session %.200q is older than the tenant; delete the session", existing.clientID)
+	case limits.Connections > 0 && t.connections.Load() >= limits.Connections && (existing == nil || existing.current() == nil):
+		return t.exceeded(quotaConnections)
+	case limits.Sessions > 0 && existing == nil && t.sessionCount() >= limits.Sessions:
+		return t.exceeded(quotaSessions)
+	}
+	return nil
+}
+
+// reserveSubscription charges the tenant for a subscription that the current SUBSCRIBE will add.
+func (s *session) reserveSubscription() error {
+	s.mu.Lock()
+	defer s.unlock()
+	own, t := s.tenancy, s.tenancy.tenant
+	if total, limit := t.subscriptions.Add(1), t.limits().Subscriptions; limit > 0 && total > limit {
+		t.subscriptions.Add(-1)
+		return t.exceeded(quotaSubscriptions)
+	}
+	own.subscriptions++
+	own.reserved = own.subscriptions
+	return nil
+}
+
+// releaseReserved ends the reservations of a SUBSCRIBE.
+func (s *session) releaseReserved() {
+	if s.tenancy != nil {
+		s.mu.Lock()
+		defer s.unlock()
+		s.tenancy.reserved = 0
+	}
+}
+
+// queueRoom returns how many more bytes the tenant's sessions may hold. It is negative above the quota.
+func (t *Tenant) queueRoom() int64 {
+	if limit := t.limits().QueuedBytes; limit > 0 {
+		return limit - t.queuedBytes.Load()
+	}
+	return math.MaxInt64 / 2
+}
+
+// openQueues opens the tenants' stored queues, which count only once they are open.
+func (ts *Tenants) openQueues() {
+	ts.server.registry.each(func(sess *session) bool {
+		if sess.tenancy != nil {
+			_ = sess.openQueue() // a failure is logged
+		}
+		select {
+		case <-ts.server.stopping:
+			return false
+		default:
+			return true
+		}
+	})
+}
