@@ -79,6 +79,7 @@ func TestBrokerThatHangsUp(t *testing.T) {
 	device.Publish("t", "bad", 1, false)
 	b.Resume()
 	var taken []string
+	recovered := false
 	for connections := 0; !slices.Contains(taken, "last"); connections++ {
 		if connections == 5 { // a witness of QoS 0 must not count when it is merely written
 			device.Publish("t", "good", 0, false)
@@ -87,7 +88,9 @@ func TestBrokerThatHangsUp(t *testing.T) {
 		c, _ := p.accept(packets.V311, new(packets.Connack))
 		for !slices.Contains(taken, "last") {
 			pk := mqtttest.Expect[*packets.Publish](c)
-			if connections < 14 || string(pk.Payload) == "bad" {
+			bad := string(pk.Payload) == "bad"
+			recovered = recovered || bad && connections >= 14 // between two probes, the second could rightly arrive first
+			if !recovered || bad {
 				break
 			}
 			if taken = append(taken, string(pk.Payload)); pk.QoS > 0 {
