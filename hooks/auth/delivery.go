@@ -29,9 +29,9 @@ func unavailableError(err error) error {
 }
 
 // OnSessionEstablish disconnects a client that another hook has authenticated if the sources cannot yet
-// decide on its Will or subscriptions.
+// decide on its Will or subscriptions. The same goes for a client with a namespace, whose session was unknown at login.
 func (h *Hook) OnSessionEstablish(cl *mqtt.Client, pk *packets.Connect) {
-	if id := h.identity(cl); id.by == nil && !cl.Inline() { // otherwise it was checked at login
+	if id := h.identity(cl); (id.by == nil || cl.Namespace() != nil) && !cl.Inline() { // otherwise it was checked at login
 		if err := h.ready(id, pk); err != nil {
 			cl.HoldBack(err)
 		}
@@ -45,8 +45,9 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 	if !h.chain.mayBlock || server == nil {
 		return nil
 	}
+	cl := id.request.Client
 	if pk.WillFlag {
-		topic := server.Prefixes().ParseName(pk.Will.Topic).Topic
+		topic := cl.Namespace().ACLName(server.Prefixes().ParseName(pk.Will.Topic).Topic)
 		v, err := h.decide(id, cacheKey{topic, Publish})
 		if isUnavailable(err) {
 			return unavailableError(err)
@@ -58,8 +59,8 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 	if pk.CleanStart {
 		return nil
 	}
-	for filter := range FiltersOf(server, id.request.ClientID) {
-		if _, err := h.deliversAll(id, filter); isUnavailable(err) {
+	for filter := range FiltersOf(server, cl.ID()) {
+		if _, err := h.deliversAll(id, cl.Namespace().ACLName(filter)); isUnavailable(err) {
 			return unavailableError(err)
 		}
 	}

@@ -93,7 +93,7 @@ type Request struct {
 // RequestOf describes a client, without its password.
 func RequestOf(cl *mqtt.Client) Request {
 	r := Request{
-		ClientID: cl.ID(), Username: cl.Username(), Remote: cl.Remote(), Listener: cl.Listener(), Certificate: clientcert.Of(cl.Conn()), Client: cl,
+		ClientID: cl.LocalID(), Username: cl.Username(), Remote: cl.Remote(), Listener: cl.Listener(), Certificate: clientcert.Of(cl.Conn()), Client: cl,
 	}
 	if r.Remote != (mqtt.Remote{}) {
 		return r

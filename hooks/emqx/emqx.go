@@ -129,14 +129,14 @@ func (h *Hook) subscriptionsOf(c *mqtt.Client) (all []packets.Subscription) {
 		return nil
 	}
 	host, port, _ := net.SplitHostPort(c.RemoteAddr()) // empty for a Unix socket
-	values := []string{"${clientid}", c.ID(), "${username}", c.Username(), "${host}", host, "${port}", port}
+	values := []string{"${clientid}", c.LocalID(), "${username}", c.Username(), "${host}", host, "${port}", port}
 	fill := strings.NewReplacer(values...)
 	for _, sub := range h.options.Subscriptions {
 		fits := true
 		for pair := range slices.Chunk(values, 2) {
 			fits = fits && (isLevel(pair[1]) || !strings.Contains(sub.Filter, pair[0]))
 		}
-		if sub.Filter = fill.Replace(sub.Filter); fits {
+		if sub.Filter = c.Namespace().FullFilter(fill.Replace(sub.Filter)); fits {
 			all = append(all, sub)
 		} else {
 			h.logSkipped(c, sub.Filter)

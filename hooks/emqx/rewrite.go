@@ -78,7 +78,7 @@ func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 		if groups == nil {
 			break
 		}
-		values := []string{"${clientid}", c.ID()}
+		values := []string{"${clientid}", c.LocalID()}
 		if c.Username() != "" { // else EMQX leaves the placeholder
 			values = append(values, "${username}", c.Username())
 		}

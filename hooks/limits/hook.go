@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -35,8 +36,9 @@ type Hook struct {
 
 var hashSeed = maphash.MakeSeed()
 
-// quotaKey identifies what connections are counted for. Exactly one field is set.
+// quotaKey identifies what connections are counted for. Exactly one of user, listener and address is set.
 type quotaKey struct {
+	tenant   string // of the user
 	user     string
 	listener string
 	address  netip.Prefix
@@ -58,7 +60,7 @@ func (*connection) Detach() any { return nil }
 
 // quotaKeys returns the quotas that cl's connection counts against.
 func (c *connection) quotaKeys(cl *mqtt.Client) [3]quotaKey {
-	return [3]quotaKey{{user: c.user}, {listener: cl.Listener()}, {address: ratelimit.SourcePrefix(c.addr)}}
+	return [3]quotaKey{{tenant: cl.Tenant(), user: c.user}, {listener: cl.Listener()}, {address: ratelimit.SourcePrefix(c.addr)}}
 }
 
 // ID returns the hook's ID.
@@ -153,12 +155,31 @@ func (h *Hook) Bans() *Bans { return h.options.Bans }
 func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	c := h.connection(cl)
 	c.user = pk.Username // an earlier hook may have set the username
-	if ban, banned := h.options.Bans.Find(cl.ID(), pk.Username, c.addr); banned {
-		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
+	clientID, tenants := cl.ID(), h.server.Tenants() != nil
+	if tenants { // the full ClientID is not known until OnSessionEstablish
+		clientID = ""
+	}
+	if err := h.checkBans(clientID, c); err != nil {
+		return err
 	}
 	if from := ratelimit.SourcePrefix(c.addr); from.IsValid() && !h.ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
 		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connection attempts from this address"}
 	}
+	if tenants {
+		return nil
+	}
+	return h.checkConnections(cl, c)
+}
+
+func (h *Hook) checkBans(clientID string, c *connection) error {
+	if ban, banned := h.options.Bans.Find(clientID, c.user, c.addr); banned {
+		return &packets.Error{Code: packets.ErrBanned, Detail: ban.describe()}
+	}
+	return nil
+}
+
+// checkConnections returns an error if the client would exceed a connection limit.
+func (h *Hook) checkConnections(cl *mqtt.Client, c *connection) error {
 	old, replaces := h.server.Client(cl.ID())
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -233,8 +254,16 @@ func (h *Hook) connection(cl *mqtt.Client) *connection {
 }
 
 // OnSessionEstablish refuses and bans a client that connects too often. The
-// client is authenticated by now, so nobody can get someone else banned.
+// client is authenticated by now, so nobody can get someone else banned. With
+// tenants, it also makes the checks of OnConnect that need the full ClientID.
 func (h *Hook) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
+	if h.server.Tenants() != nil {
+		c := h.connection(cl)
+		if err := cmp.Or(h.checkBans(cl.ID(), c), h.checkConnections(cl, c)); err != nil {
+			cl.HoldBack(err)
+			return
+		}
+	}
 	f := &h.options.Flapping
 	if f.Count == 0 {
 		return

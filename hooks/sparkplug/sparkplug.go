@@ -56,13 +56,14 @@ func (*Hook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, e
 
 // OnPublished retains a birth message as a certificate.
 func (h *Hook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
-	if !matches(pk.Topic, namespace+"/+/NBIRTH/+") && !matches(pk.Topic, namespace+"/+/DBIRTH/+/+") {
+	topic, _ := c.Namespace().Local(pk.Topic)
+	if !matches(topic, namespace+"/+/NBIRTH/+") && !matches(topic, namespace+"/+/DBIRTH/+/+") {
 		return
 	}
 	if len(pk.Payload) == 0 {
 		return // no birth, and it would remove the certificate
 	}
-	certificate := &packets.Publish{Topic: certificates + pk.Topic, Payload: pk.Payload, QoS: pk.QoS, Retain: true}
+	certificate := &packets.Publish{Topic: c.Namespace().FullTopic(certificates + topic), Payload: pk.Payload, QoS: pk.QoS, Retain: true}
 	if err := h.server.PublishFrom(h, certificate); err != nil {
 		h.server.Options().Logger.Warn("cannot store sparkplug birth certificate", "client_id", c.ID(), "topic", pk.Topic, "err", err)
 	}
@@ -75,20 +76,25 @@ func matches(topic, filter string) bool {
 
 // OnDeliveryCheck gives a certificate only to clients that may receive the birth itself.
 func (*Hook) OnDeliveryCheck(c *mqtt.Client, filter string) func(topic string) bool {
-	if !topics.Overlaps(filter, certificates+namespace+"/#") {
+	// ACLs may see a mount point before all of the client's topics.
+	ns := c.Namespace()
+	mount := strings.TrimSuffix(ns.ACLName(ns.FullTopic(namespace)), namespace)
+	filter = strings.TrimPrefix(filter, mount)
+	// Below a mount point, wildcards match topics that begin with $.
+	if !topics.Overlaps(filter, certificates+namespace+"/#") && (ns == nil || strings.IndexAny(filter, "+#") != 0) {
 		return nil
 	}
 	births, below := strings.CutPrefix(filter, certificates)
 	if !below || topics.FirstLevel(births) != namespace {
 		births = namespace + "/#"
 	}
-	allowed := c.DeliveryCheck(births)
+	allowed := c.DeliveryCheck(mount + births)
 	if allowed == nil {
 		return nil
 	}
 	return func(topic string) bool {
-		birth, certificate := strings.CutPrefix(topic, certificates)
-		return !certificate || allowed(birth)
+		birth, certificate := strings.CutPrefix(strings.TrimPrefix(topic, mount), certificates)
+		return !certificate || allowed(mount+birth)
 	}
 }
 

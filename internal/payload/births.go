@@ -20,6 +20,7 @@ import (
 // each of the two. All times are microseconds since 1970.
 type Births struct {
 	opened  atomic.Bool
+	tenants atomic.Bool
 	unknown atomic.Int64 // see BirthStats
 	log     *slog.Logger // nil until Open
 
@@ -122,7 +123,7 @@ func (s *Births) Stats() BirthStats {
 // Record records a birth. It must also be called for data messages that are stored with a timestamp, to
 // detect when the clock was set back. It does not block.
 func (s *Births) Record(a Arrival) {
-	device, kind := sparkplugTopic(a.Topic)
+	device, kind := s.sparkplugTopic(a.Topic)
 	key, at := timelineKey{device, a.InHistory}, a.At.UnixMicro()
 	if len(device) > maxDeviceBytes || len(a.Payload) == 0 || kind != birthMessage && (kind != dataMessage || a.Late) {
 		return
@@ -155,7 +156,7 @@ func (s *Births) Record(a Arrival) {
 
 // Has reports whether any birth has been recorded for the device of a topic.
 func (s *Births) Has(topic string) bool {
-	device, _ := sparkplugTopic(topic)
+	device, _ := s.sparkplugTopic(topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.timelines[timelineKey{device: device}] != nil

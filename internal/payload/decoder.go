@@ -44,7 +44,7 @@ func (d *Decoder) FormatOf(topic, contentType string) Format {
 	if c := d.choice(topic, ""); c != nil {
 		return c.Format
 	}
-	if trimmed := strings.TrimPrefix(topic, sparkplugCertificates); strings.HasPrefix(trimmed, "spBv1.0/") && topics.Match(sparkplugFilter, trimmed) {
+	if _, rest := d.births.trimSparkplug(topic); rest != "" {
 		return FormatSparkplug
 	}
 	return formatOfType(contentType)
@@ -123,7 +123,7 @@ func (d *Decoder) exactSparkplug(topic string, b []byte, when birthSelector) (an
 
 // birthOf returns the definitions that apply to a message, nil if there are none. d may be nil.
 func (d *Decoder) birthOf(topic string, when birthSelector) *scope {
-	device, kind := sparkplugTopic(topic)
+	device, kind := d.births.sparkplugTopic(topic)
 	if d == nil || kind == notSparkplug || kind == birthMessage {
 		return nil
 	}

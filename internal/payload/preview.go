@@ -41,7 +41,7 @@ func (d *Decoder) preview(format, topic, contentType string, b []byte, when birt
 // DecodeTime returns a time with which PreviewAt selects the birth that applies to a topic now, even
 // after a rebirth. It is zero unless the topic is that of a Sparkplug message that needs a birth.
 func (d *Decoder) DecodeTime(topic string) time.Time {
-	device, kind := sparkplugTopic(topic)
+	device, kind := d.births.sparkplugTopic(topic)
 	if kind == notSparkplug || kind == birthMessage {
 		return time.Time{}
 	}
@@ -52,7 +52,7 @@ func (d *Decoder) DecodeTime(topic string) time.Time {
 // programs that read messages in order, such as "linnet sub", and does nothing after Births.Open.
 // It implements rest.Payloads.
 func (d *Decoder) Witness(topic string, b []byte) {
-	if _, kind := sparkplugTopic(topic); kind == birthMessage && !d.births.opened.Load() {
+	if _, kind := d.births.sparkplugTopic(topic); kind == birthMessage && !d.births.opened.Load() {
 		d.births.Record(Arrival{Topic: topic, Payload: b, At: time.UnixMicro(1)})
 	}
 }

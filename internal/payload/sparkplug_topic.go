@@ -23,11 +23,52 @@ const (
 	otherMessage // a command or a death certificate
 )
 
-// sparkplugTopic returns group, node and device of a topic as one string, and the kind of its messages.
-func sparkplugTopic(topic string) (device string, kind messageKind) {
-	topic = strings.TrimPrefix(topic, sparkplugCertificates)
-	if !strings.HasPrefix(topic, "spBv1.0/") || !topics.Match(sparkplugFilter, topic) {
+// trimSparkplug returns the part of a topic that begins with spBv1.0, or "" if it is not that of a Sparkplug message.
+// tenant is the level before it, with its slash, or "".
+func (s *Births) trimSparkplug(topic string) (tenant, rest string) {
+	rest = strings.TrimPrefix(topic, sparkplugCertificates)
+	if !strings.HasPrefix(rest, "spBv1.0/") && s.tenants.Load() {
+		tenant = topic[:strings.IndexByte(topic, '/')+1]
+		rest = strings.TrimPrefix(topic[len(tenant):], sparkplugCertificates)
+	}
+	if !strings.HasPrefix(rest, "spBv1.0/") || !topics.Match(sparkplugFilter, rest) {
+		return "", ""
+	}
+	return tenant, rest
+}
+
+// tenantMark begins the names of tenants' devices. No topic has it, so a tenant cannot be mistaken for a group.
+const tenantMark = "+"
+
+// EnableTenants also recognizes Sparkplug topics below any first level, and keeps the devices of each level apart.
+func (s *Births) EnableTenants() { s.tenants.Store(true) }
+
+// DeleteTenant deletes the births of a tenant's devices.
+func (s *Births) DeleteTenant(name string) {
+	prefix := tenantMark + name + "/"
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, t := range s.timelines {
+		if !strings.HasPrefix(key.device, prefix) {
+			continue
+		}
+		for len(t.births) > 0 {
+			s.remove(t, len(t.births)-1)
+		}
+		s.lru.Remove(t.lruElement)
+		delete(s.timelines, key)
+	}
+	s.flush(true)
+}
+
+// sparkplugTopic returns tenant, group, node and device of a topic as one string, and the kind of its messages.
+func (s *Births) sparkplugTopic(topic string) (device string, kind messageKind) {
+	tenant, topic := s.trimSparkplug(topic)
+	if topic == "" {
 		return "", notSparkplug
+	}
+	if tenant != "" {
+		tenant = tenantMark + tenant
 	}
 	group, _ := topics.Level(topic, 1)
 	name, _ := topics.Level(topic, 2)
@@ -39,5 +80,5 @@ func sparkplugTopic(topic string) (device string, kind messageKind) {
 	default:
 		kind = otherMessage
 	}
-	return group + topic[len("spBv1.0//")+len(group)+len(name):], kind
+	return tenant + group + topic[len("spBv1.0//")+len(group)+len(name):], kind
 }

@@ -145,7 +145,7 @@ func (s *session) retained(ctx context.Context, topic string) (*packets.Publish,
 	if err := s.subscribe(ctx, r.subscription, withRetained); err != nil {
 		return nil, err
 	}
-	if m, has := s.device.server.RetainedMessage(topic); has && len(m.Payload) <= maxPayload {
+	if m, has := s.device.server.RetainedMessage(s.namespace.Load().FullTopic(topic)); has && len(m.Payload) <= maxPayload {
 		select { // MQTT does not signal the end of retained messages
 		case pk := <-r.found:
 			return pk, s.release(ctx, topic)

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/plgd-dev/go-coap/v3/message/codes"
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -24,10 +26,11 @@ const (
 
 // session is the MQTT client of one login of a device.
 type session struct {
-	device *device
-	client *client.Client
-	conn   net.Conn
-	lastID uint32 // the last Subscription Identifier used
+	device    *device
+	client    *client.Client
+	conn      net.Conn
+	namespace atomic.Pointer[mqtt.Namespace]
+	lastID    uint32 // the last Subscription Identifier used
 
 	mu           sync.Mutex // guards the fields below, which the client's goroutine also uses
 	observations []*observation
@@ -38,8 +41,12 @@ type session struct {
 // serverConn is the server's end of a session's connection.
 type serverConn struct {
 	net.Conn
-	path datagram.Path
+	path    datagram.Path
+	session *session
 }
+
+// SetNamespace is called by the server when it has authenticated the client.
+func (c serverConn) SetNamespace(ns *mqtt.Namespace) { c.session.namespace.Store(ns) }
 
 // RemoteAddr returns the device's address.
 func (c serverConn) RemoteAddr() net.Addr { return c.path.RemoteAddr() }
@@ -67,12 +74,12 @@ func (d *device) logIn(ctx context.Context, who login) (*session, error) {
 		return nil, &refusal{codes.TooManyRequests, "too many logins from this port"}
 	}
 	near, far := net.Pipe()
-	conn := net.Conn(serverConn{far, d.link.path})
+	s := &session{device: d, conn: near}
+	conn := net.Conn(serverConn{far, d.link.path, s})
 	if d.tls != nil {
-		conn = secureServerConn{serverConn{far, d.link.path}, d.tls}
+		conn = secureServerConn{serverConn{far, d.link.path, s}, d.tls}
 	}
 	d.goroutines.Go(func() { _ = d.establish(conn) }) // the MQTT client sees any error
-	s := &session{device: d, conn: near}
 	o := client.Options{ClientID: who.clientID, Username: who.username, Password: []byte(who.password), KeepAlive: -1, OnMessage: s.receive}
 	o.Properties.MaximumPacketSize = maxPayload + maxDatagram
 	var err error

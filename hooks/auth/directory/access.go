@@ -13,7 +13,7 @@ import (
 // Authorize decides from the data cached at login. It queries the Backend only for clients that another
 // source has authenticated, and for topics that a Decider must decide.
 func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
-	key := s.backend.Key(r)
+	key := s.keyOf(r)
 	if s.o.WithoutRights || key == "" {
 		return auth.Verdict{NoRules: s.o.WithoutRights}, nil
 	}
@@ -47,7 +47,7 @@ func (s *Source) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, 
 
 // Roles returns the cached User.Roles of a client. Call it after Authorize, which fills the cache.
 func (s *Source) Roles(r *auth.Request) []string {
-	if e := s.cached(s.backend.Key(r)); e != nil && e.user != nil {
+	if e := s.cached(s.keyOf(r)); e != nil && e.user != nil {
 		return e.user.Roles
 	}
 	return nil
@@ -60,7 +60,7 @@ var errNotCached = fmt.Errorf("%w: the backend has not been queried for this cli
 // Explain shows the user's permissions that were evaluated, and their age.
 func (s *Source) Explain(r *auth.Request) []auth.Step {
 	state := auth.Step{Rule: s.o.Name, Why: "the client provides no identity"}
-	e := s.cached(s.backend.Key(r))
+	e := s.cached(s.keyOf(r))
 	switch {
 	case s.o.WithoutRights && r.Action != auth.Connect:
 		state.Why = "this backend provides no permissions"

@@ -60,4 +60,6 @@ type User struct {
 	Reason string
 	// Roles names roles that are defined elsewhere. A Source only caches them; see Source.Roles.
 	Roles []string
+	// Tenant is the name of the user's tenant, or "". A Source only caches it; see Source.Tenant.
+	Tenant string
 }

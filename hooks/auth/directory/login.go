@@ -19,7 +19,7 @@ import (
 // Backend and for a hashing slot. For a connected client it keeps waiting after ctx is done, since
 // Options.Timeout bounds each query.
 func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decision, string, error) {
-	key := s.backend.Key(r)
+	key := s.keyOf(r)
 	if key == "" {
 		return mqtt.Pass, "", nil
 	}
@@ -41,6 +41,9 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 		return mqtt.Deny, e.where + ": incorrect password", nil
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
+	}
+	if isLogin(r) && s.hasTenants() {
+		r.Client.SetValue(s, loginTenant(e.user.Tenant))
 	}
 	return mqtt.Allow, e.where, nil
 }
@@ -73,7 +76,7 @@ func (u *User) refusal() string {
 
 // Expires returns when a client's login expires.
 func (s *Source) Expires(r *auth.Request) time.Time {
-	if e := s.cached(s.backend.Key(r)); e != nil && e.user != nil {
+	if e := s.cached(s.keyOf(r)); e != nil && e.user != nil {
 		return e.user.Expires
 	}
 	return time.Time{}
@@ -221,7 +224,7 @@ func (s *Source) loginAtBackend(ctx context.Context, verifier Judge, key string,
 		if e.decisions, err = s.prefetch(e, &q, r.Packet != nil && r.Packet.CleanStart); err != nil {
 			return nil, err
 		}
-		s.store(key, e).proof.put(&q, fetchedAt)
+		s.store(s.withTenant(key, user.Tenant), e).proof.put(&q, fetchedAt)
 		return e, nil
 	})
 	return e, e != nil, err
@@ -229,7 +232,7 @@ func (s *Source) loginAtBackend(ctx context.Context, verifier Judge, key string,
 
 // Recheck decides whether a connected client would still be allowed to connect.
 func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
-	e := s.cached(s.backend.Key(r))
+	e := s.cached(s.keyOf(r))
 	switch {
 	case e == nil || e.user == nil:
 		return mqtt.Pass, "", nil
@@ -243,7 +246,7 @@ func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 
 // CheckUser reports whether the user exists and is allowed. A Judge must be Searchable for that.
 func (s *Source) CheckUser(ctx context.Context, r *auth.Request) (bool, error) {
-	key := s.backend.Key(r)
+	key := s.keyOf(r)
 	switch {
 	case key == "":
 		return false, nil
@@ -257,7 +260,7 @@ func (s *Source) CheckUser(ctx context.Context, r *auth.Request) (bool, error) {
 // Foretell predicts the outcome for a user, apart from the password.
 func (s *Source) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 	step.Rule = s.o.Name
-	key := s.backend.Key(r)
+	key := s.keyOf(r)
 	if key == "" {
 		step.Why = "the client provides no identity"
 		return step, false

@@ -106,7 +106,7 @@ func (s *Source) connected() map[string]*auth.Request {
 	requests := map[string]*auth.Request{}
 	for cl := range s.server.Load().Clients() {
 		r := auth.RequestOf(cl)
-		if key := s.backend.Key(&r); key != "" {
+		if key := s.keyOf(&r); key != "" {
 			requests[key] = &r
 		}
 	}

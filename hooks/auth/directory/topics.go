@@ -159,7 +159,12 @@ func (s *Source) held(e *entry, r *auth.Request) map[cacheKey]bool {
 	if server == nil {
 		return all
 	}
-	for filter := range auth.FiltersOf(server, r.ClientID) {
+	var ns *mqtt.Namespace
+	if r.Client != nil {
+		ns = r.Client.Namespace()
+	}
+	for full := range auth.FiltersOf(server, ns.FullID(r.ClientID)) {
+		filter := ns.ACLName(full)
 		about := &auth.Request{ClientID: r.ClientID, Username: r.Username, Action: auth.Subscribe, Topic: filter}
 		if e.rules.Authorize(about).Decision == mqtt.Pass {
 			all[cacheKey{filter, auth.Subscribe}] = true

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/internal/placeholder"
+	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -143,6 +144,7 @@ type emqxResponse struct {
 	Superuser any    `json:"is_superuser"`
 	Expires   *int64 `json:"expire_at"` // seconds since 1970
 	ACL       auth.Rights
+	Tenant    tenantfield.Name // not part of EMQX's protocol
 }
 
 // query makes one request; more holds values in addition to the client's. A 4xx response means that the
@@ -185,7 +187,7 @@ func parseFormResponse(form url.Values) (emqxResponse, error) {
 	if form.Has("acl") || form.Has("expire_at") {
 		return emqxResponse{}, fmt.Errorf("%w: the service must send acl and expire_at in JSON", directory.ErrNoAnswer)
 	}
-	return emqxResponse{Result: form.Get("result"), Superuser: form.Get("is_superuser")}, nil
+	return emqxResponse{Result: form.Get("result"), Superuser: form.Get("is_superuser"), Tenant: tenantfield.Name(form.Get("tenant"))}, nil
 }
 
 // Login verifies the password.
@@ -194,7 +196,7 @@ func (e *emqx) Login(ctx context.Context, r *auth.Request) (*directory.User, err
 	if err != nil {
 		return nil, err
 	}
-	user := &directory.User{Refused: a.Result == "deny", Rights: a.ACL, ByLogin: true}
+	user := &directory.User{Refused: a.Result == "deny", Rights: a.ACL, ByLogin: true, Tenant: string(a.Tenant)}
 	if !user.Refused && a.Result != "allow" {
 		return nil, nil
 	}

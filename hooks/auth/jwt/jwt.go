@@ -25,6 +25,7 @@ import (
 	token "github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
 	"github.com/linnetmq/linnet/internal/hosts"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -57,6 +58,8 @@ type Options struct {
 	// Rights is the claim that holds the client's permissions; default acl. None leaves authorization to
 	// other sources.
 	Rights string
+	// Tenant is the claim that Source.Tenant returns; by default there is none.
+	Tenant string
 	// LenientTimes reads times as EMQX does: exp and nbf may be strings that hold a number, and iat is
 	// ignored. Otherwise all three must be numbers, as RFC 7519 requires, and iat must not be in the future.
 	LenientTimes bool
@@ -137,6 +140,7 @@ type grant struct {
 	err     error // why the token could not be checked
 	refused error // why the token is rejected
 	expires time.Time
+	tenant  tenantfield.Name
 	rules   *auth.UserRules // nil if the token has no permissions
 }
 
@@ -219,6 +223,10 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	case subject == "":
 		g.refused = fmt.Errorf("the username claim %s is missing", s.o.User)
 		return g, ""
+	}
+	if claim, ok := all[s.o.Tenant]; ok && s.o.Tenant != "" {
+		text, _ := json.Marshal(claim)   // it was JSON
+		_ = g.tenant.UnmarshalJSON(text) // it accepts any value
 	}
 	if claim, ok := all[s.o.Rights]; ok && s.o.Rights != None {
 		g.rules, g.refused = rulesOf(claim, "jwt "+subject)
@@ -319,6 +327,15 @@ func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 		return mqtt.Deny, "jwt: the token has expired", nil
 	}
 	return mqtt.Allow, "jwt " + r.Username, nil
+}
+
+// Tenant returns the claim Options.Tenant of a client's token, or "". ok reports whether it has a valid token.
+func (s *Source) Tenant(cl *mqtt.Client) (name string, ok bool) {
+	g, ok := cl.Value(s).(*grant)
+	if !ok || g.err != nil || g.refused != nil {
+		return "", false
+	}
+	return string(g.tenant), true
 }
 
 // Expires returns when the token expires.

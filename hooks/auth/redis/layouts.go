@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
+	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
 )
 
 // Layout selects the keys that hold users and permissions. Each is named after the broker that defined it.
@@ -64,11 +65,12 @@ func (k keys) comqtt(ctx context.Context, p client.Pipeliner, name string) func(
 		var stored struct {
 			Password string
 			Allow    bool
+			Tenant   tenantfield.Name
 		}
 		if err := json.Unmarshal([]byte(user.Val()), &stored); err != nil {
 			return nil, fmt.Errorf("%w: hash %s, field %s is not a JSON object with password and allow", directory.ErrNoAnswer, k.users, name)
 		}
-		out := &directory.User{Password: stored.Password, Refused: !stored.Allow}
+		out := &directory.User{Password: stored.Password, Refused: !stored.Allow, Tenant: string(stored.Tenant)}
 		for filter, access := range permissions.Val() {
 			out.Rights.AddFilter(filter, access)
 		}
@@ -85,7 +87,7 @@ func (k keys) emqx(ctx context.Context, p client.Pipeliner, name string) func() 
 		if len(fields) == 0 {
 			return nil, nil
 		}
-		out := &directory.User{Password: cmp.Or(fields["password_hash"], fields["password"]), Salt: fields["salt"]}
+		out := &directory.User{Password: cmp.Or(fields["password_hash"], fields["password"]), Salt: fields["salt"], Tenant: fields["tenant"]}
 		out.Rights.Everything = fields["is_superuser"] == "1" || fields["is_superuser"] == "true"
 		for _, filter := range slices.Sorted(maps.Keys(permissions.Val())) {
 			if rule, ok := emqxRule(filter, permissions.Val()[filter]); ok {

@@ -1,6 +1,7 @@
 package bridges
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
@@ -31,6 +32,13 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 	}
 	if err := set.births.Open(store, log); err != nil {
 		log.Warn("cannot load Sparkplug birth certificates; device metrics are unknown until the next birth", "err", err)
+	}
+	if tenants := srv.Tenants(); tenants != nil {
+		set.births.EnableTenants()
+		tenants.OnDelete(func(_ context.Context, name string) error {
+			set.births.DeleteTenant(name)
+			return nil
+		})
 	}
 	return set, srv.AddHook(set, nil)
 }

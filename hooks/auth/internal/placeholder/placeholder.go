@@ -62,7 +62,7 @@ var absent = map[string]string{
 	"zone":         "Linnet has no zones",
 	"client_attrs": "clients have no attributes",
 	"cert_pem":     "the certificate itself is not available",
-	"mountpoint":   "Linnet has no mountpoints",
+	"mountpoint":   "use ${listener}, which determines the mount point",
 	"proto_name":   "it is the same for all clients",
 }
 

@@ -168,6 +168,7 @@ func (b *Backend) userOf(r *Result, of *auth.Request) (*directory.User, error) {
 	}
 	return &directory.User{
 		Password: string(password), Salt: string(r.column(row, "salt")),
+		Tenant:  strings.TrimRight(string(r.column(row, "tenant")), " "), // CHAR is padded
 		Refused: r.has("allow") && !isTrue(r.column(row, "allow")),
 		Rights:  auth.Rights{Everything: isTrue(r.column(row, "is_superuser"))},
 	}, nil
