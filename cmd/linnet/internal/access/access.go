@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,6 +79,7 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 	addRules := func() error { return a.addRules(sources) }
 	for _, add := range []func() error{
 		a.importInitialUsers, a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, a.addDynamicSecurity, addRules,
+		a.addTenants, a.addMountPoints,
 	} {
 		if err := add(); err != nil {
 			a.closeDatabases()
@@ -142,7 +144,7 @@ func Check(cfg *config.Config) (warnings []string, err error) {
 	if ldapauth.Unencrypted(&cfg.Access.LDAP) {
 		warnings = append(warnings, ldapUnencrypted)
 	}
-	return warnings, err
+	return append(warnings, cfg.TenantWarnings()...), err
 }
 
 // chain returns the backends, ending with the one for anonymous clients.
@@ -231,8 +233,10 @@ func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
 		}
 	}
 	return func() {
+		operators := a.live.Load().Tenants.Operators
 		listeners()
-		changed := a.anonymous.use(next)
+		a.applyTenants()
+		changed := a.anonymous.use(next) || !slices.Equal(operators, next.Tenants.Operators)
 		if a.passwords != nil {
 			a.passwords.reload()
 			changed = true

@@ -21,7 +21,7 @@ func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 	o := jwt.Options{
 		Secret: []byte(secret), JWKS: c.JWKS, Refresh: c.Refresh, Algorithms: c.Algorithms, InUsername: c.In == "username",
 		Issuer: c.Issuer, Audience: c.Audience, Claims: pairs(c.Claims), User: c.User, Rights: c.Rights, Logger: log,
-		LenientTimes: c.LenientTimes,
+		LenientTimes: c.LenientTimes, Tenant: c.Tenant,
 	}
 	if c.PublicKeyFile != "" {
 		if o.PublicKey, err = os.ReadFile(c.PublicKeyFile); err != nil {

@@ -92,6 +92,7 @@ var lossCauses = []struct {
 	{mqtt.DropNotAuthorized, "the publisher was not authorized"},
 	{mqtt.DropByHook, "a limit or a hook rejected the publish"},
 	{mqtt.DropNotRetained, "there was no memory for retained messages"},
+	{mqtt.DropTenantQuota, "a tenant had reached a quota"},
 	{mqtt.DropNotStored, "a write to the store failed"},
 }
 

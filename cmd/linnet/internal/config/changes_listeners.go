@@ -51,6 +51,8 @@ func ListenersNeedRestart(from, to *Config) string {
 	case (from.AdminAt() == nil) != (result.AdminAt() == nil):
 		return "the listener shares its port with the management API"
 	case from.Cluster.IsEdge(): // the leader authenticates its clients
+	case restartValues(from.Tenants.keys()) != restartValues(to.Tenants.keys()):
+		return "settings under tenants require a restart, and a new listener must not accept clients without them"
 	case from.accessBackends() != result.accessBackends():
 		return "the change adds or removes an authentication or ACL backend, which affects the clients of all listeners"
 	case len(to.ListenersNotIn(from)) > 0 && restartValues(from.Access.keys()) != restartValues(to.Access.keys()):

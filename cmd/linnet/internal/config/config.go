@@ -20,6 +20,7 @@ type Config struct {
 	Queues          Queues
 	Store           Store
 	Backups         Backups
+	Tenants         Tenants
 	History         []MessageHistory
 	Delayed         Delayed
 	Cluster         Cluster

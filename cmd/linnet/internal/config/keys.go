@@ -56,6 +56,7 @@ func (c *Config) keys() Keys {
 		}), "The management API."},
 		{"capabilities", restart, Group(c.Capabilities.keys()), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", restart, Group(c.Limits.keys()), "Resource and rate limits that protect the broker."},
+		{"tenants", restart, Group(c.Tenants.keys()), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
 		{"sessions", restart, Group(c.Sessions.keys()), "Behavior of sessions and shared subscriptions."},
 		{"queues", restart, Group(c.Queues.keys()), "Limits on the messages queued for slow or offline clients."},
 		{"store", restart, Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},

@@ -82,6 +82,7 @@ type Tokens struct {
 	Issuer, Audience string
 	Claims           []string // name=value
 	User, Rights     string
+	Tenant           string
 	LenientTimes     bool
 }
 
@@ -104,6 +105,7 @@ func (t *Tokens) keys() Keys {
 		{"user_claim", restart, AnyText(&t.User, "sub", "a string, or none"), "Claim that is used as the username, regardless of the name that the client " +
 			"sends. With none, the client can send any name."},
 		{"rights_claim", restart, AnyText(&t.Rights, "acl", "a string, or none"), "Claim that contains the client's permissions. With none, acl_file and the other backends decide."},
+		{"tenant_claim", restart, AnyText(&t.Tenant, defaultTenantClaim, "a string"), "Claim that names the client's tenant, if tenants.from lists jwt."},
 		{"lenient_times", restart, Boolean(&t.LenientTimes, false), "Accept quoted numbers in the exp and nbf claims, and ignore iat, as EMQX does."},
 	}...)
 }
@@ -186,7 +188,7 @@ func (s *SQLUsers) keys(url, users, rights string) Keys {
 	return append(append(secret("url", &s.URL, "Database URL, "+url+"."), Keys{
 		{
 			"users_query", restart, AnyText(&s.Users, "SELECT username, password, allow FROM "+users+" WHERE username = ${username}", "a query"),
-			"Query that looks up a user. It returns the column password, and optionally salt, allow and is_superuser. It can contain ${username}, ${clientid}, " +
+			"Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and tenant. It can contain ${username}, ${clientid}, " +
 				"${cert_common_name} and the other placeholders listed in docs/databases.md.",
 		},
 		{

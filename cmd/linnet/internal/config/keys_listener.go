@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/origin"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 func (l *Listener) keys() Keys {
@@ -46,6 +47,20 @@ func (l *Listener) keys() Keys {
 			"client_ids", restart, Checked(&l.ClientIDs, "", clientIDsWant, validClientIDs),
 			"Pattern that client IDs must match on this listener, used instead of access.client_ids. * allows any client ID.",
 		},
+		{
+			"tenant", restart, Checked(&l.Tenant, "", "1 to 64 ASCII letters, digits, dots, hyphens and underscores", mqtt.ValidTenantName),
+			"Tenant of all clients of this listener. It is created at startup or reload. See docs/tenants.md.",
+		},
+		{
+			"operators", restart, Boolean(&l.Operators, false),
+			"Treat the clients of this listener as operators, who see the topics of all tenants. This does not apply to logins from a backend that returns tenants.",
+		},
+		{
+			"mount_point", restart, Checked(&l.MountPoint, "", "a topic prefix such as site1/ or users/%u/", ValidMountPoint),
+			"Prefix that is added to the topics of this listener's clients, and removed from the messages that they receive. %u stands for the username and " +
+				"%c for the client ID. See docs/tenants.md.",
+		},
+		{"mount_point_in_acl", restart, Boolean(&l.MountPointInACL, false), "Match ACL rules against topics that include the mount point, as Mosquitto does."},
 		{"path", restart, Checked(&l.Path, "", "a path such as /mqtt, or * for any path", ValidPath), "URL path that WebSocket clients connect to (ws and wss " +
 			"only). * accepts any path. Default: /mqtt."},
 		{
@@ -104,6 +119,9 @@ func (c *Certificates) keys() Keys {
 	}, Key{
 		"ignore_username", restart, Boolean(&c.IgnoreUsername, false),
 		"Ignore the username and password in CONNECT when identity is set.",
+	}, Key{
+		"tenant_from", restart, Choice(&c.TenantFrom, "", Organization, OrganizationalUnit, CommonName),
+		"Field of the client certificate's subject that names the client's tenant. See docs/tenants.md.",
 	}, Key{
 		"ticket_keys_in_memory", restart, Boolean(&c.TicketsInMemory, false),
 		"Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients then cannot resume TLS sessions after a " +

@@ -24,6 +24,10 @@ type Listener struct {
 	Protocol         string // one of the constants
 	Address          string // host:port, or the path of the Unix socket
 	Anonymous        string // one of the constants, "": as Access says
+	Tenant           string
+	Operators        bool // clients without a source of tenants are operators
+	MountPoint       string
+	MountPointInACL  bool
 	IgnoreUsers      bool   // clients are treated as having no credentials
 	PasswordFile     string // overrides the one in Access, as does the next
 	ACLFile          string
@@ -54,6 +58,7 @@ type Certificates struct {
 	CAFile            string            // CAs for client certificates
 	VerifyClient      string            // Optional, Required, "": they are not asked
 	Identity          string            // which part of their certificate is the username; "": none
+	TenantFrom        string            // the field that names the tenant
 	IgnoreUsername    bool              // of a CONNECT; else one that is not Identity is refused
 	CRLFile           string            // of revoked certificates
 	MinimumVersion    string            // "1.2", "1.3"

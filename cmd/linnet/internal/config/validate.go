@@ -30,6 +30,7 @@ func (c *Config) Validate() error {
 	v.databases()
 	v.ldap()
 	v.backups()
+	v.tenants()
 	v.order()
 	v.dynamicSecurity()
 	v.emqx()
@@ -149,6 +150,7 @@ func (v *validation) rates(path string, connects, messages, bytes Rate) {
 func (v *validation) listener(path string, l *Listener) {
 	v.address(path+".address", l)
 	v.certificates(path+".tls", l)
+	v.listenerTenants(path, l)
 	if !l.IsWebSocket() {
 		v.rejectInapplicable(path+".path", l.Path != "", l, "ws and wss")
 		v.rejectInapplicable(path+".origins", len(l.Origins) > 0, l, "ws and wss")

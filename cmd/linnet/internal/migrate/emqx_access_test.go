@@ -136,7 +136,7 @@ func TestEMQXDecisions(t *testing.T) {
 		{"LDAP", installation{conf: "authentication = [{mechanism = password_based, backend = ldap}, " + builtIn + "]", exported: true}, true, nobody},
 		{"no export", installation{conf: "authentication = [" + builtIn + "]"}, true, nobody},
 		{"no data directory", installation{conf: "node.data_dir = elsewhere"}, true, nobody},
-		{"a mountpoint", installation{conf: `listeners.tcp.default.mountpoint = "${username}/"`}, true, nobody},
+		{"a mountpoint with an attribute", installation{conf: `listeners.tcp.default.mountpoint = "${client_attrs.tns}/"`}, true, nobody},
 		{"a listener's own authentication", installation{conf: "listeners.tcp.default.authentication = [" + tokens + "]"}, true, nobody},
 		{"a hook", installation{conf: "exhook.servers = [{name = a}]"}, true, nobody},
 	} {
@@ -214,7 +214,7 @@ func TestEMQXServiceIsNotAskedAtEveryListener(t *testing.T) {
 	for setting, want := range map[string]decisions{
 		"enable_authn = true":  {allowed: "+publish a", denied: "refused"},
 		"enable_authn = false": {allowed: "-publish a", denied: "-publish a"},
-		"mountpoint = m":       {allowed: "refused"},
+		`mountpoint = "$m"`:    {allowed: "refused"},
 	} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()

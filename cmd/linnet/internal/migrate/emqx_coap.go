@@ -21,8 +21,8 @@ func (im *emqxImporter) coapListener(l *emqxListener) {
 	if n := gateway.Get("authentication"); !n.Empty() {
 		l.unsupportedRestriction(n, "the gateway's own authentication", "the listener's password_file")
 	}
-	if n := gateway.Get("mountpoint"); !n.Empty() {
-		l.unsupportedRestriction(n, "mountpoint", "an acl_file that restricts each client to its own topics")
+	if n := gateway.Get("mountpoint"); l.from.Get("mountpoint").Empty() {
+		im.mountPoint(l, n)
 	}
 	if n := cmp.Or(gateway.Get("clientinfo_override.username"), gateway.Get("clientinfo_override.clientid")); !n.Empty() {
 		l.unsupportedRestriction(n, "clientinfo_override", "client_ids")

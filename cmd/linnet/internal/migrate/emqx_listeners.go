@@ -256,11 +256,9 @@ func (im *emqxImporter) listenerAccess(l *emqxListener) {
 	if rules := n.Get("access_rules").Take(); len(rules.List()) > 0 && strings.Join(strings.Fields(rules.List()[0].Text("")), " ") != "allow all" {
 		l.unsupportedRestriction(rules, "access_rules", "a firewall, or linnet bans")
 	}
-	if m := n.Get("mountpoint"); !m.Empty() {
-		l.unsupportedRestriction(m, "mountpoint", "an acl_file that restricts each client to its own topics")
-	}
+	im.mountPoint(l, n.Get("mountpoint"))
 	if m := im.mqtt(l.zone, "namespace_as_mountpoint"); im.boolean(m, false) {
-		l.unsupportedRestriction(m, "namespace_as_mountpoint", "an acl_file that restricts each tenant to its own topics")
+		l.unsupportedRestriction(m, "namespace_as_mountpoint", "tenants")
 	}
 }
 

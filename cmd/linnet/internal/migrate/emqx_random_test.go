@@ -98,7 +98,7 @@ func randomModel(r *rand.Rand) *model {
 	m.asks, settings = chain[0], append(settings, "authentication = ["+chain[1]+"]")
 	if r.IntN(8) == 0 {
 		m.closed = true
-		settings = append(settings, pick(r, `listeners.tcp.default.access_rules = ["deny all"]`, "listeners.tcp.default.mountpoint = m", "plugins.states = [{enable = true}]"))
+		settings = append(settings, pick(r, `listeners.tcp.default.access_rules = ["deny all"]`, `listeners.tcp.default.mountpoint = "${zone}/"`, "plugins.states = [{enable = true}]"))
 	}
 	for _, i := range r.Perm(3)[:1+r.IntN(3)] {
 		kind := []string{"file", "built_in_database", "mongodb"}[i]

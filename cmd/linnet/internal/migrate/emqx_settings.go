@@ -46,7 +46,7 @@ var emqxDefaults = []emqxDefault{
 	{"mqtt.subscription_max_qos_rules", "", "Linnet has one maximum QoS for all topics, capabilities.maximum_qos"},
 	{"flapping_detect.enable", "false", "Linnet has one setting for all listeners, limits.flapping"},
 	{"authorization.deny_action", "ignore", "Linnet refuses requests that the ACL denies, but does not disconnect the client"},
-	{"authorization.include_mountpoint", "false true", "Linnet has no mountpoints"},
+	{"authorization.include_mountpoint", "false true", "no listener has a mountpoint"},
 	{"authorization.topic_template_allow", "false", "An allow rule never matches if a placeholder's value contains /, + or #"},
 	{"authorization|authentication_settings.ignore_backend_failures", "false", "While a backend is unreachable, Linnet refuses the requests that depend on it"},
 	{"durable_sessions.enable", "false true", "Linnet always stores durable sessions"},

@@ -186,12 +186,17 @@ func TestEMQXSettings(t *testing.T) {
 		}, []string{"emqx.rewrite[0].to = $delayed/5/$1"}},
 		{"QUIC and CoAP", installation{
 			conf: `listeners {tcp.mine.bind = 1883, ws.default = marked_for_deletion, ssl.default.enable = false, wss.default.enable = false, quic.q.ssl_options.verify = verify_peer}
-				gateway {stomp.enable = true, coap.listeners {udp.u.bind = 5683, dtls.d {mountpoint = m, dtls_options.versions = ["dtlsv1.2"]}}}`,
+				gateway {stomp.enable = true, coap.listeners {udp.u.bind = 5683, dtls.d {mountpoint = "${endpoint_name}/", dtls_options.versions = ["dtlsv1.2"]}}}`,
 			files: map[string]string{"etc/certs/cert.pem": ""},
 		}, []string{
 			"listeners[0].id = tcp:mine", "listeners[1].protocol = quic", "listeners[1].tls.verify_client = required", "listeners[2].id = coap:udp:u", "listeners[2].anonymous = everybody",
 			"listeners[3].address = 127.0.0.1:5684", "listener coap:dtls:d: all clients are refused", "the stomp gateway",
 		}},
+		{"a mountpoint", installation{conf: `listeners.tcp.default.mountpoint = "a/${username}/${clientid}/"`}, []string{"listeners[0].mount_point = a/%u/%c/"}},
+		{"a mountpoint that ACLs see", installation{conf: `authorization.include_mountpoint = true, gateway.coap {mountpoint = "c/", listeners.udp.u.bind = 5683}`}, []string{
+			"listeners[2].mount_point = c/", "listeners[2].mount_point_in_acl = true",
+		}},
+		{"a mountpoint that lets users reach each other", installation{conf: `listeners.tcp.default.mountpoint = "${username}"`}, []string{"listener tcp:default: all clients are refused"}},
 		{"CoAP with logins of its own", installation{conf: "gateway.coap {authentication {mechanism = jwt}, listeners.udp.u.bind = 5683}"}, []string{
 			"listeners[2].anonymous = nobody", "listener coap:udp:u: all clients are refused",
 		}},

@@ -74,6 +74,7 @@ type mosquittoListener struct {
 	connections        int
 	qos                byte
 	security           mosquittoSecurity
+	mountPoint         string
 	usernameAsClientID bool     // use_username_as_clientid
 	restrictions       []string // as in mosquittoSecurity
 }

@@ -113,6 +113,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	if m.perListener {
 		out.PasswordFile, out.ACLFile = s.passwordFile, s.aclFile
 	}
+	out.MountPoint, out.MountPointInACL = l.mountPoint, l.mountPoint != ""
 	if l.usernameAsClientID && what == "" {
 		out.ClientIDs = "%u"
 		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their username, whereas Mosquitto replaces "+

@@ -73,7 +73,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		"disable_client_cert_date_checks": ifOn(warnedSetting("expired certificates are always refused")),
 
 		"psk_hint":                      unsupportedRestriction("certificates"),
-		"mount_point":                   unsupportedRestriction(useRules),
+		"mount_point":                   mosquittoMountPoint,
 		"use_subject_as_username":       ifOn(unsupportedRestriction("use_identity_as_username")),
 		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.usernameAsClientID = on }),
 		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port on which the proxy accepts only TLS")),

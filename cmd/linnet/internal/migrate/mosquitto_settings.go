@@ -16,7 +16,6 @@ const (
 	noEngine  = "private keys are read only from PEM files"
 
 	useFiles    = "password_file and acl_file"
-	useRules    = "an acl_file with %u and %c"
 	useDatabase = "a database; see docs/databases.md"
 )
 

@@ -76,7 +76,7 @@ func TestMosquittoListeners(t *testing.T) {
 			[]string{"tcp 127.0.0.1:1883 shut", "tcp :1884 nobody p"},
 			"use_username_as_clientid without authentication",
 		},
-		{"a mount point", "listener 1883\nmount_point site1/\nlistener 1884\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut", "tcp :1884 everybody"}, "mount_point site1/"},
+		{"a mount point that is reserved", "listener 1883\nmount_point $SYS/\nlistener 1884\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut", "tcp :1884 everybody"}, "mount_point $SYS/"},
 		{"a plugin", "plugin /usr/lib/other.so\nplugin_opt_config_file x\nlistener 1883\nallow_anonymous false\n", []string{"tcp 127.0.0.1:1883 shut"}, "plugin /usr"},
 		{"a plugin beside certificates", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_identity_as_username true\nplugin x.so\n", []string{"tls 127.0.0.1:8883 shut"}, "plugin x.so"},
 		{"a plugin by its name", "plugin_load acl x.so\nlistener 1883\nplugin_use acl\nlistener 1884\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut", "tcp :1884 everybody"}, "plugin_use acl"},

@@ -29,6 +29,7 @@ func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 	return &mqtt.Options{
 		Logger:                   log,
 		Version:                  cli.Release(),
+		Tenants:                  cfg.Tenants.Enabled,
 		Capabilities:             capabilities(cfg),
 		SysTopicResendInterval:   sysSeconds(cfg.Sys.Interval),
 		ClientNetReadBufferSize:  l.ReadBufferSize,

@@ -57,6 +57,18 @@ listeners:
   #   # Pattern that client IDs must match on this listener, used instead of access.client_ids. * allows any
   #   # client ID. Allowed: a pattern such as %u:*, with * only at the end.
   #   client_ids: ""
+  #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/tenants.md.
+  #   # Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
+  #   tenant: ""
+  #   # Treat the clients of this listener as operators, who see the topics of all tenants. This does not
+  #   # apply to logins from a backend that returns tenants.
+  #   operators: false
+  #   # Prefix that is added to the topics of this listener's clients, and removed from the messages that they
+  #   # receive. %u stands for the username and %c for the client ID. See docs/tenants.md. Allowed: a topic
+  #   # prefix such as site1/ or users/%u/.
+  #   mount_point: ""
+  #   # Match ACL rules against topics that include the mount point, as Mosquitto does.
+  #   mount_point_in_acl: false
   #   # URL path that WebSocket clients connect to (ws and wss only). * accepts any path. Default: /mqtt.
   #   # Allowed: a path such as /mqtt, or * for any path.
   #   path: ""
@@ -147,6 +159,9 @@ listeners:
   #     identity: ""
   #     # Ignore the username and password in CONNECT when identity is set.
   #     ignore_username: false
+  #     # Field of the client certificate's subject that names the client's tenant. See docs/tenants.md.
+  #     # Allowed: organization, organizational_unit or common_name.
+  #     tenant_from: ""
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
   #     # then cannot resume TLS sessions after a restart or failover. See docs/reconnects.md.
   #     ticket_keys_in_memory: false
@@ -273,9 +288,9 @@ access:
     #url: ""
     # File that contains the value of url on a single line.
     #url_file: ""
-    # Query that looks up a user. It returns the column password, and optionally salt, allow and is_superuser.
-    # It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed in
-    # docs/databases.md. Allowed: a query.
+    # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
+    # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
+    # in docs/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM mqtt_user WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -321,9 +336,9 @@ access:
     #url: ""
     # File that contains the value of url on a single line.
     #url_file: ""
-    # Query that looks up a user. It returns the column password, and optionally salt, allow and is_superuser.
-    # It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed in
-    # docs/databases.md. Allowed: a query.
+    # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
+    # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
+    # in docs/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM auth WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -553,6 +568,8 @@ access:
     # Claim that contains the client's permissions. With none, acl_file and the other backends decide.
     # Allowed: a string, or none.
     rights_claim: acl
+    # Claim that names the client's tenant, if tenants.from lists jwt.
+    tenant_claim: tenant
     # Accept quoted numbers in the exp and nbf claims, and ignore iat, as EMQX does.
     lenient_times: false
 
@@ -901,6 +918,44 @@ limits:
   # Number of bytes buffered for a client during a batch before they are written. Allowed: a size from 512B to
   # 1GiB, such as 64KiB or 1MiB.
   write_buffer_size: 256KiB
+
+# Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md.
+tenants:
+  # Give each tenant its own topics, client IDs and quotas. Every client must then belong to a tenant or be an
+  # operator.
+  enabled: false
+  # Authentication backends that return the tenant of each login. The user database always does. Allowed:
+  # postgresql, mysql, redis, http or jwt.
+  #from: []
+  # Users who see the topics of all tenants, unless their login has a tenant. Allowed: usernames.
+  #operators: []
+  # Create a tenant when its first client logs in, unless topics under its name are in use.
+  create_on_login: false
+  # Default quota for each tenant. Use linnet tenants to change it for one tenant.
+  quota:
+    # Maximum number of connections. Allowed: an integer from 1 to 2147483647, or none.
+    connections: none
+    # Maximum number of sessions, connected or not. Allowed: an integer from 1 to 2147483647, or none.
+    sessions: none
+    # Maximum number of subscriptions. Allowed: an integer from 1 to 2147483647, or none.
+    subscriptions: none
+    # Maximum number of messages published per second. Allowed: an integer from 1 to 2147483647, or none.
+    messages_per_second: none
+    # Maximum size of the topics and payloads published per second. Allowed: a size from 1B to 1048576GiB,
+    # such as 64KiB or 1MiB, or none.
+    bytes_per_second: none
+    # Maximum size of the messages that are queued or in flight. Allowed: a size from 1B to 1048576GiB, such
+    # as 64KiB or 1MiB, or none.
+    queued_bytes: none
+    # Maximum size of the retained messages. Allowed: a size from 1B to 1048576GiB, such as 64KiB or 1MiB, or
+    # none.
+    retained_bytes: none
+    # Maximum size of the messages in histories. Allowed: a size from 1B to 1048576GiB, such as 64KiB or 1MiB,
+    # or none.
+    history_bytes: none
+    # Maximum size of the delayed messages. Allowed: a size from 1B to 1048576GiB, such as 64KiB or 1MiB, or
+    # none.
+    delayed_bytes: none
 
 # Behavior of sessions and shared subscriptions.
 sessions:

@@ -1,0 +1,168 @@
+package access
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// tenantLogins is the hook that derives a client's tenant from its listener and its credentials.
+type tenantLogins struct{ a *Access }
+
+func (a *Access) addTenants() error {
+	if a.server.Tenants() == nil {
+		return nil
+	}
+	return a.server.AddHook(tenantLogins{a}, nil)
+}
+
+// applyTenants applies the current default quota, and creates the tenants that listeners name.
+func (a *Access) applyTenants() {
+	cfg, tenants := a.live.Load(), a.server.Tenants()
+	if tenants == nil {
+		return
+	}
+	tenants.SetDefaultQuota(cfg.Tenants.Quota)
+	for _, warning := range cfg.TenantWarnings() {
+		a.log.Warn("tenants are not isolated", "why", warning)
+	}
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		if err := a.ensureTenant(context.Background(), l.Tenant); err != nil {
+			a.log.Warn("cannot create the tenant of a listener; its clients are refused", "listener", l.ID, "err", err, "cure", "linnet tenants create "+l.Tenant)
+		}
+	}
+}
+
+// ensureTenant creates a tenant unless it exists or name is "".
+func (a *Access) ensureTenant(ctx context.Context, name string) error {
+	if name == "" || a.server.Tenants().Get(name) != nil {
+		return nil
+	}
+	if _, err := a.server.Tenants().Create(ctx, name, mqtt.TenantSettings{}, false); !errors.Is(err, mqtt.ErrTenantExists) {
+		return err
+	}
+	return nil
+}
+
+// ID names the hook.
+func (tenantLogins) ID() string { return "tenant-logins" }
+
+// OnStarting is called once the stored tenants are loaded.
+func (h tenantLogins) OnStarting() { h.a.applyTenants() }
+
+// ResolveTenant returns the tenant of an authenticated client.
+func (h tenantLogins) ResolveTenant(cl *mqtt.Client) (string, error) {
+	name, err := h.tenantOf(cl)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", packets.ErrNotAuthorized, err)
+	}
+	if h.a.live.Load().Tenants.CreateOnLogin {
+		err = h.a.ensureTenant(cl.Context(), name)
+	}
+	switch {
+	case errors.Is(err, mqtt.ErrTopicsInUse), errors.Is(err, mqtt.ErrTooManyTenants):
+		return "", fmt.Errorf("%w: %w", packets.ErrNotAuthorized, err)
+	case err != nil:
+		return "", fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
+	}
+	return name, nil
+}
+
+// OnReadmit disconnects a client that would now get another tenant, or none.
+func (h tenantLogins) OnReadmit(cl *mqtt.Client) error {
+	if cl.Inline() {
+		return nil
+	}
+	if name, err := h.tenantOf(cl); err != nil || name != cl.Tenant() {
+		return fmt.Errorf("%w: the tenant of this login has changed", packets.ErrNotAuthorized)
+	}
+	return nil
+}
+
+// tenantClaim is the tenant that one source gives a login. The name may be empty or malformed.
+type tenantClaim struct{ source, name string }
+
+// tenantOf returns a client's tenant, or "" for an operator. All sources that apply to the client must agree.
+func (h tenantLogins) tenantOf(cl *mqtt.Client) (string, error) {
+	if isDashboardClient(cl) {
+		return "", nil
+	}
+	l := h.a.live.listener(cl.Listener())
+	claims, operator := h.claimsOf(cl, l)
+	var first tenantClaim
+	for _, c := range claims {
+		switch err := mqtt.ValidTenantName(c.name); {
+		case c.name == "" && operator:
+		case c.name == "":
+			return "", fmt.Errorf("%s has no tenant for this login; assign one, or mark the user as an operator", c.source)
+		case err != nil:
+			return "", fmt.Errorf("%s: %w", c.source, err)
+		case first.name == "":
+			first = c
+		case c.name != first.name:
+			return "", fmt.Errorf("%s has the tenant %s, but %s has %s", first.source, first.name, c.source, c.name)
+		}
+	}
+	if first.name == "" && !operator && !l.Operators {
+		return "", errors.New("the login has no tenant; set tenant or operators on the listener, or list the backend in tenants.from or the user in tenants.operators")
+	}
+	return first.name, nil
+}
+
+// tenantBackend is an authentication backend that tenants.from can list.
+type tenantBackend interface {
+	Name() string
+	Tenant(cl *mqtt.Client) (name string, authenticated bool)
+}
+
+// claimsOf asks the sources that apply to a client. operator reports whether its user is marked as an operator.
+func (h tenantLogins) claimsOf(cl *mqtt.Client, l *config.Listener) (claims []tenantClaim, operator bool) {
+	a, cfg := h.a, &h.a.live.Load().Tenants
+	operator = cl.Username() != "" && slices.Contains(cfg.Operators, cl.Username())
+	if l.Tenant != "" {
+		claims = append(claims, tenantClaim{"listener " + l.ID, l.Tenant})
+	}
+	if l.TLS.TenantFrom != "" {
+		if cert := auth.RequestOf(cl).Certificate; cert != nil {
+			claims = append(claims, tenantClaim{"the certificate's " + l.TLS.TenantFrom, certificateTenant(cert, l.TLS.TenantFrom)})
+		}
+	}
+	ask := func(backend tenantBackend) {
+		if name, ok := backend.Tenant(cl); ok && slices.Contains(cfg.From, backend.Name()) {
+			claims = append(claims, tenantClaim{"access." + backend.Name(), name})
+		}
+	}
+	if a.tokens != nil {
+		ask(a.tokens)
+	}
+	for _, d := range a.databases {
+		ask(d)
+	}
+	return claims, operator
+}
+
+// certificateTenant returns a field of the subject. Several values make an invalid name.
+func certificateTenant(cert *x509.Certificate, field string) string {
+	switch field {
+	case config.Organization:
+		return strings.Join(cert.Subject.Organization, ", ")
+	case config.OrganizationalUnit:
+		return strings.Join(cert.Subject.OrganizationalUnit, ", ")
+	}
+	return cert.Subject.CommonName
+}
+
+var (
+	_ mqtt.TenantResolver = tenantLogins{}
+	_ mqtt.OnReadmit      = tenantLogins{}
+	_ mqtt.OnStarting     = tenantLogins{}
+)
