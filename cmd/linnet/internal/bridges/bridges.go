@@ -1,6 +1,7 @@
 package bridges
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"reflect"
@@ -81,6 +82,9 @@ func bridgeOptions(b *config.Bridge, log *slog.Logger) (bridge.Options, error) {
 	}
 	if t, ok := o.Target.(interface{ Filters() []string }); ok {
 		o.Filters = t.Filters()
+	}
+	if settings := b.HTTP; b.Target() == "http" {
+		o.Target = &checkedTarget{Target: o.Target, check: func(ctx context.Context) error { return checkPort(ctx, &settings) }}
 	}
 	return o, nil
 }

@@ -87,8 +87,7 @@ func probeHTTP(ctx context.Context, h *config.BridgeHTTP, log *slog.Logger) (str
 	if err != nil {
 		return "", err
 	}
-	scheme, rest, _ := strings.Cut(h.URL, "://")
-	host := rest[:strings.IndexAny(rest+"/", "/?#")]
+	scheme, host := splitOrigin(h.URL)
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, scheme+"://"+host+"/", nil)
 	if err != nil {
 		return "", err

@@ -56,6 +56,11 @@ func (set *Set) Try(ctx context.Context, name string) (rest.BridgeAttempt, error
 			return rest.BridgeAttempt{Error: err.Error()}, nil
 		}
 	}
+	if b.config.Target() == "http" && (before.Waiting == 0 || before.Paused) { // no request will be sent
+		if err := checkPort(ctx, &b.config.HTTP); err != nil {
+			return rest.BridgeAttempt{Error: err.Error(), Seconds: time.Since(began).Seconds()}, nil
+		}
+	}
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {

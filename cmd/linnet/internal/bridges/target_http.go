@@ -24,11 +24,10 @@ func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	if h.Format != "auto" {
 		o.Format = webhook.Format(h.Format)
 	}
-	secretURL, err := h.SecretURL.Reveal()
-	if err != nil {
-		return nil, fmt.Errorf("url_file: %w", err)
+	var err error
+	if o.URL, err = urlOf(h); err != nil {
+		return nil, err
 	}
-	o.URL = cmp.Or(h.URL, strings.TrimSpace(secretURL))
 	if o.Secret, err = h.Secret.Reveal(); err != nil {
 		return nil, err
 	}
@@ -54,6 +53,21 @@ func newHTTP(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the package's name, which is not a setting of a bridge
 	}
 	return t, nil
+}
+
+// urlOf returns the URL template, which may be secret.
+func urlOf(h *config.BridgeHTTP) (string, error) {
+	secretURL, err := h.SecretURL.Reveal()
+	if err != nil {
+		return "", fmt.Errorf("url_file: %w", err)
+	}
+	return cmp.Or(h.URL, strings.TrimSpace(secretURL)), nil
+}
+
+// splitOrigin returns the parts of a URL template that cannot contain placeholders.
+func splitOrigin(template string) (scheme, authority string) {
+	scheme, rest, _ := strings.Cut(template, "://")
+	return scheme, rest[:strings.IndexAny(rest+"/", "/?#")]
 }
 
 func oauthOf(c *config.BridgeOAuth) (o *webhook.OAuth, err error) {
