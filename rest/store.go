@@ -29,8 +29,9 @@ type StoreState struct {
 	MaximumBytes   int64  `json:"maximum_bytes,omitzero" doc:"The limit for disk_bytes. Omitted if there is no limit."`
 	DiskFreeBytes  *int64 `json:"disk_free_bytes,omitempty" doc:"Free space on the disk that holds the data directory. Omitted if unknown."`
 	DiskTotalBytes int64  `json:"disk_total_bytes,omitzero" doc:"The size of the disk that holds the data directory."`
+	QueueBytes     int64  `json:"queue_bytes,omitzero" doc:"The approximate part of disk_bytes that holds the queues of sessions, bridges and rules. It lags behind recent writes and deletions. Omitted if zero, and with engines other than pebble."`
 	HistoryBytes   int64  `json:"history_bytes" doc:"The size of all message histories, before compression."`
-	BackupBytes    int64  `json:"backup_bytes" doc:"The size of the backups in the data directory. It is not part of disk_bytes."`
+	BackupBytes    int64  `json:"backup_bytes" doc:"The size of the backups in the backup directory, which may be on another disk. It is not part of disk_bytes."`
 }
 
 func (api *nodeAPI) storeOperations(a huma.API) {

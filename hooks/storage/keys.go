@@ -24,6 +24,10 @@ const (
 	prefixNote         = 'N' // notebook, key
 )
 
+// QueuePrefixes returns the first bytes of the keys that hold queued messages, for engines that report
+// kv.Stats.QueueBytes.
+func QueuePrefixes() []byte { return []byte{prefixBody, prefixReference, prefixReceivers} }
+
 // ignorable reports whether a release that does not know a key's kind may run without its record. The
 // prefixes of such kinds are capital letters.
 func ignorable(key []byte) bool { return key[0] >= 'A' && key[0] <= 'Z' }

@@ -70,6 +70,7 @@ type Stats struct {
 	MemoryBytes      uint64 // caches and write buffers
 	Corruptions      uint64 // damaged blocks encountered since open
 	BackgroundErrors uint64 // errors outside of any call since open
+	QueueBytes       uint64 // the approximate part of DiskBytes that holds queued messages
 }
 
 // FreeSpacer is implemented by engines that know how much they can still store.

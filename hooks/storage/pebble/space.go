@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
@@ -20,6 +21,16 @@ func (s *Store) disk() space.Disk {
 		Maximum: s.opts.MaximumBytes,
 		Used:    func() uint64 { return s.db.Metrics().DiskSpaceUsage() },
 	}
+}
+
+// queueBytes returns the size of the tables that hold queued messages. It needs only their metadata, because
+// tableEnd gives each kind of record its own tables.
+func (s *Store) queueBytes() (sum uint64) {
+	for _, prefix := range storage.QueuePrefixes() {
+		size, _ := s.db.EstimateDiskUsage([]byte{prefix}, []byte{prefix, 0xff}) // zero if unknown; the end is inclusive
+		sum += size
+	}
+	return sum
 }
 
 // makeRoom releases the space reserved for removals if the disk is full: Pebble needs some

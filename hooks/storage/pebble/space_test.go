@@ -110,3 +110,25 @@ func TestManifestDoesNotFillTheStore(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestQueueBytesExcludeOtherRecords(t *testing.T) {
+	t.Parallel()
+	s, err := Open(Options{Dir: "store", FS: vfs.NewMem(), Reserve: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	const size = 64 << 10
+	var b kv.Batch
+	for _, prefix := range []byte("mqw" + "Nnrsu") {
+		value := make([]byte, size)
+		rand.Read(value)
+		b.Put([]byte{prefix, 0, 1}, value)
+	}
+	if err := errors.Join(s.Apply(&b, true), s.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Stats().QueueBytes; got/size != 3 {
+		t.Errorf("three queue records of %d bytes take %d bytes", size, got)
+	}
+}

@@ -315,12 +315,14 @@ func (s *Store) compact(ctx context.Context) error {
 // Stats implements kv.Stater.
 func (s *Store) Stats() kv.Stats {
 	var m *pebble.Metrics
-	read := func() error { m = s.db.Metrics(); return nil } // it waits for a write, which may hang forever
+	var queues uint64
+	read := func() error { m, queues = s.db.Metrics(), s.queueBytes(); return nil } // it waits for a write, which may hang forever
 	if s.runFenced("read statistics of", read) != nil {
 		return kv.Stats{}
 	}
 	return kv.Stats{
 		DiskBytes:        m.DiskSpaceUsage(),
+		QueueBytes:       queues,
 		MemoryBytes:      m.MemTable.Size + uint64(m.BlockCache.Size),
 		Corruptions:      s.events.corruptions.Load(),
 		BackgroundErrors: s.events.background.Load(),

@@ -57,11 +57,27 @@ func Dir(cfg *config.Config) string {
 	return cmp.Or(cfg.Backups.Directory, filepath.Join(cfg.DataDir, datadir.BackupDir))
 }
 
-// Manage adds the backups to the management API's options.
+// Manage adds the backups to the management API's options, and their size to the store's state if that is already set.
 func (m *Manager) Manage(o *rest.Options) {
 	if o.Backups = m; m.copy != nil {
 		o.Backup = m.createManual
 	}
+	if store := o.Store; store != nil {
+		o.Store = func() rest.StoreState {
+			state := store()
+			state.BackupBytes = m.size()
+			return state
+		}
+	}
+}
+
+// size returns the total size of the backups that can be read.
+func (m *Manager) size() (bytes int64) {
+	all, _ := m.List()
+	for _, b := range all {
+		bytes += b.Bytes
+	}
+	return bytes
 }
 
 func (m *Manager) createManual(ctx context.Context, name string) (rest.Backup, error) {

@@ -141,3 +141,17 @@ func TestMaximumAge(t *testing.T) {
 		f.after(1, "", "no good backup")
 	})
 }
+
+func TestSizeCountsOnlyBackupsInTheConfiguredDirectory(t *testing.T) {
+	dir := t.TempDir()
+	withFixture(t, config.Backups{Directory: dir}, func(f *fixture) {
+		o := rest.Options{Store: func() rest.StoreState { return rest.StoreState{} }}
+		f.Manage(&o)
+		_, errBackup := o.Backup(f.t.Context(), "monday")
+		want, errSize := stores.DirSize(dir)
+		err := errors.Join(errBackup, errSize, os.WriteFile(filepath.Join(dir, "notes.txt"), []byte("not a backup"), 0o600))
+		if got := o.Store().BackupBytes; err != nil || got != want || got == 0 {
+			f.t.Errorf("backups use %d bytes, want %d: %v", got, want, err)
+		}
+	})
+}

@@ -49,6 +49,7 @@ func (m *Manager) Alarms() []rest.Alarm {
 
 var (
 	lastGoodDesc = prometheus.NewDesc("linnet_backup_last_success_timestamp_seconds", "Unix time of the last good backup, or 0 if there is none.", nil, nil)
+	sizeDesc     = prometheus.NewDesc("linnet_disk_backup_bytes", "Size of the backups in the backup directory.", nil, nil)
 	failuresDesc = prometheus.NewDesc("linnet_backup_failures_total", "Scheduled backups that failed.", nil, nil)
 )
 
@@ -57,6 +58,7 @@ func (m *Manager) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCol
 
 // Collect implements prometheus.Collector.
 func (m *Manager) Collect(c chan<- prometheus.Metric) {
+	c <- prometheus.MustNewConstMetric(sizeDesc, prometheus.GaugeValue, float64(m.size()))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c <- prometheus.MustNewConstMetric(lastGoodDesc, prometheus.GaugeValue, float64(max(0, m.lastGood.Unix())))

@@ -223,9 +223,12 @@ func diskSummary(ctx context.Context, api *apiClient) string {
 	if api.call(ctx, http.MethodGet, "/store", nil, nil, &s) != nil || s.DiskFreeBytes == nil {
 		return ""
 	}
-	size := bytesize.Format
-	return fmt.Sprintf("%-13s  %s on disk; histories hold %s before compression\n%-13s  %s free of %s; backups use %s\n",
-		"store", size(s.DiskBytes), size(s.HistoryBytes), "disk", size(*s.DiskFreeBytes), size(s.DiskTotalBytes), size(s.BackupBytes))
+	size, queues := bytesize.Format, ""
+	if s.QueueBytes > 0 {
+		queues = ", including about " + size(s.QueueBytes) + " for queues"
+	}
+	return fmt.Sprintf("%-13s  %s on disk%s; histories hold %s before compression\n%-13s  %s free of %s; backups use %s\n",
+		"store", size(s.DiskBytes), queues, size(s.HistoryBytes), "disk", size(*s.DiskFreeBytes), size(s.DiskTotalBytes), size(s.BackupBytes))
 }
 
 // byReason lists the counts that are not zero, largest first.

@@ -111,7 +111,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	}
 	b.adminAuth.Manage(&options)
 	rules := &listFile{reloader: r, bridges: b.bridges}
-	for _, part := range []managed{log, b.backups, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.files, r, rules, b.members} {
+	for _, part := range []managed{log, b.access, b.certs, b.bridges, b.rules, b.sources, refused, stores.Managed(cfg, srv.Options().Store), b.backups, b.files, r, rules, b.members} {
 		part.Manage(&options)
 	}
 	if a.handler, err = rest.New(options); err != nil {

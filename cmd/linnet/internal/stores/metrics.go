@@ -34,6 +34,7 @@ func Collectors(store mqtt.Store) []prometheus.Collector {
 		"pending_bytes":             "Bytes queued for writing to the engine.",
 		"corruptions_total":         "Records that could not be read.",
 		"disk_bytes":                "Size of the store on disk.",
+		"queue_bytes":               "Approximate size of the queues on disk. Always 0 with engines other than pebble.",
 		"memory_bytes":              "Memory used by the engine's caches and write buffers.",
 		"commit_duration_seconds":   "Time from the first transaction of a write until the write completes.",
 		"write_duration_seconds":    "Time the engine takes for a write, including the sync.",
@@ -66,6 +67,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	gauge("synced", boolToFloat(st.Durability == kv.Disk))
 	gauge("pending_bytes", float64(n.Pending))
 	gauge("disk_bytes", float64(st.Engine.DiskBytes))
+	gauge("queue_bytes", float64(st.Engine.QueueBytes))
 	gauge("memory_bytes", float64(st.Engine.MemoryBytes))
 	count("commits_total", n.Commits)
 	count("transactions_total", n.Submissions)

@@ -39,7 +39,7 @@ func TestStoreMetrics(t *testing.T) {
 	}
 	lines := scrape(page)
 	for _, want := range []string{
-		"linnet_store_up 1", "linnet_store_synced 1", "linnet_store_full 0", "linnet_store_corruptions_total 0",
+		"linnet_store_up 1", "linnet_store_synced 1", "linnet_store_full 0", "linnet_store_queue_bytes 0", "linnet_store_corruptions_total 0",
 		"linnet_store_commit_duration_seconds_bucket", "linnet_store_commit_batch_transactions_count",
 	} {
 		if !strings.Contains(lines, want) {

@@ -27,7 +27,7 @@ func stateFunc(engine string, store mqtt.Store) func() rest.StoreState {
 			Trouble: strings.Join(trouble, "; "),
 			Commits: n.Commits, Transactions: n.Submissions, WrittenBytes: n.Bytes,
 			Refused: n.Refused, Failed: n.Failed, Reopens: n.Reopens, Corruptions: st.Corruptions + st.Engine.Corruptions,
-			PendingBytes: n.Pending, DiskBytes: int64(st.Engine.DiskBytes), MemoryBytes: int64(st.Engine.MemoryBytes),
+			PendingBytes: n.Pending, DiskBytes: int64(st.Engine.DiskBytes), QueueBytes: int64(st.Engine.QueueBytes), MemoryBytes: int64(st.Engine.MemoryBytes),
 		}
 	}
 }
@@ -52,7 +52,6 @@ func (m managed) Manage(o *rest.Options) {
 // withCapacity adds the store's size limit and the disk's capacity.
 func (m managed) withCapacity(s rest.StoreState) rest.StoreState {
 	s.MaximumBytes = m.config.Store.Maximum
-	s.BackupBytes = Disk(m.config.DataDir).backupBytes()
 	if disk, err := vfs.Default.GetDiskUsage(m.config.DataDir); err == nil {
 		s.DiskFreeBytes, s.DiskTotalBytes = new(int64(disk.AvailBytes)), int64(disk.TotalBytes)
 	}
