@@ -41,6 +41,7 @@ type finding struct {
 	Text  string `json:"text"`
 
 	Warning bool   `json:"warning,omitzero" doc:"Whether a check that passed has found a problem that does not prevent this delivery."`
+	Denied  string `json:"denied,omitzero" enum:"publish,subscribe,receive" doc:"The action that the ACL denies, if that is why the check failed."`
 	Member  string `json:"member,omitzero" doc:"The member concerned, for the link, stalled and member checks."`
 }
 
@@ -185,7 +186,7 @@ func (d *diagnosis) checkReconnect(info *mqtt.SessionInfo, subscribed bool) {
 	}
 	if receive := d.ask(info, "receive", d.in.Topic); receive.Decision == mqtt.Deny.String() {
 		d.uncertain = true // only the username and client ID of the next connection are known
-		d.findings = append(d.findings, finding{Check: "acl", Text: "the ACL will drop the message when the client reconnects, " +
+		d.findings = append(d.findings, finding{Check: "acl", Denied: "receive", Text: "the ACL will drop the message when the client reconnects, " +
 			"unless its address, listener, certificate or token allows the topic: " + receive.Rule})
 	}
 }
@@ -228,8 +229,14 @@ func (d *diagnosis) checkPublisher() {
 		d.addFinding("publisher", true, "the publisher is allowed to publish to this topic")
 	default:
 		publisher, _ := d.server.Session(d.in.Publisher)
-		d.addFinding("publisher", false, "the ACL does not allow the publisher to publish to this topic%s", d.rule(&publisher, "publish"))
+		d.addDenial("publisher", "publish", "the ACL does not allow the publisher to publish to this topic%s", d.rule(&publisher, "publish"))
 	}
+}
+
+// addDenial adds a check that failed because the ACL denies an action.
+func (d *diagnosis) addDenial(check, action, format string, args ...any) {
+	d.addFinding(check, false, format, args...)
+	d.findings[len(d.findings)-1].Denied = action
 }
 
 func (d *diagnosis) ask(info *mqtt.SessionInfo, action, topic string) AccessAnswer {
@@ -258,7 +265,7 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 			continue
 		}
 		if sub.Denied {
-			d.findings = append(d.findings, finding{Check: "subscription", Text: fmt.Sprintf("%q matches, but the ACL does not allow the client to receive this topic%s", sub.Filter, d.rule(info, "receive"))})
+			d.findings = append(d.findings, finding{Check: "subscription", Denied: "receive", Text: fmt.Sprintf("%q matches, but the ACL does not allow the client to receive this topic%s", sub.Filter, d.rule(info, "receive"))})
 			continue
 		}
 		found = true

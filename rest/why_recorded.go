@@ -36,7 +36,7 @@ func (d *diagnosis) checkRefusedSubscriptions(info *mqtt.SessionInfo) {
 		return
 	}
 	if answer := d.ask(info, "subscribe", d.in.Topic); answer.Decision == mqtt.Deny.String() {
-		d.addFinding("acl", false, "the ACL would refuse a subscription to this topic, unless the client's certificate or token allows it: %s", answer.Rule)
+		d.addDenial("acl", "subscribe", "the ACL would refuse a subscription to this topic, unless the client's certificate or token allows it: %s", answer.Rule)
 	}
 }
 

@@ -42,6 +42,9 @@ func TestTopicBrowser(t *testing.T) {
 	p.see(".detail", "No messages since you opened")
 	p.see(".detail", "Delete retained message")
 
+	p.fill("Search topics", "home/#/door")
+	p.gone(".tree", "Front door")
+
 	p.fill("Search topics", "air/# hpa")
 	p.click("air/roof")
 	p.see(".payload", "1013")

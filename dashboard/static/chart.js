@@ -2,7 +2,7 @@
 
 import { durationStep, roundStep, timeTicks, valueTicks } from './axis.js';
 import { h, put, svg } from './dom.js';
-import { duration, moment } from './format.js';
+import { duration, moment, visible } from './format.js';
 import { Table } from './table.js';
 
 /** @typedef {import('./types.js').Point} Point */
@@ -31,6 +31,7 @@ export class Chart {
     /** @type {Point[]} */
     this.points = [];
     this.drawing = svg('svg', { role: 'img' });
+    this.heading = h('h2', {}, title);
     this.reading = h('span', { class: 'reading' });
     const legend = lines.map((line, i) => h('span', { class: `legend line${i}` }, line.name));
     this.table = new Table(/** @type {import('./table.js').Options<[number, Point]>} */ ({
@@ -43,12 +44,17 @@ export class Chart {
     this.toggle = h('button', { type: 'button', class: 'plain', 'aria-label': `Table: ${title}`, onclick: () => this.showTable(Boolean(this.table.element.hidden)) }, 'Table');
     this.showTable(values);
     this.element = h('figure', { class: 'card chart' },
-      h('figcaption', {}, h('h2', {}, title), this.reading, lines.length > 1 ? legend : null, this.toggle),
+      h('figcaption', {}, this.heading, this.reading, lines.length > 1 ? legend : null, this.toggle),
       h('div', { class: 'plot' }, this.drawing, this.table.element));
     this.drawing.addEventListener('pointermove', (e) => this.read(e.offsetX));
     this.drawing.addEventListener('pointerleave', () => this.read(-1));
     this.size = new ResizeObserver(() => this.draw());
     this.size.observe(this.drawing);
+  }
+
+  /** @param {string} field the plotted field of the payloads, or "." for the entire payload */
+  nameField(field) {
+    this.heading.textContent = field === '.' ? this.title : `${this.title}: ${visible(field)}`;
   }
 
   /** @param {Point[]} points oldest first */

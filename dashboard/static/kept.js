@@ -20,8 +20,9 @@ const periods = [['1h', 'Last hour'], ['1d', 'Last day'], ['7d', 'Last week'], [
  * @param {boolean} admin
  * @param {(m: Message, previous: Message | undefined) => void} choose called for a message that the user clicks
  * @param {(m: Message, previous: Message | undefined) => void} onLatest called with the last message
+ * @param {(field: string) => void} onField called with the plotted field
  */
-export function keptOf(topic, signal, admin, choose, onLatest) {
+export function keptOf(topic, signal, admin, choose, onLatest, onField) {
   const period = h('select', { 'aria-label': 'Period', onchange: () => refresh() }, periods.map(([value, name]) => h('option', { value }, name)));
   const field = h('select', { 'aria-label': 'Field', onchange: () => refresh() });
   const state = h('p', { class: 'quiet' });
@@ -58,6 +59,8 @@ export function keptOf(topic, signal, admin, choose, onLatest) {
     if (element.hidden && curve.messages === 0 && (await get('history/curve', { topic, to: '1h', points: 2 }, signal)).messages === 0) return;
     element.hidden = false;
     offer(curve.fields, curve.field);
+    chart.nameField(curve.field);
+    onField(curve.field);
     state.textContent = `${counted(curve.messages, 'message')} in this period${curve.messages > 0 && curve.points.length === 0 ? ', with no numeric values to plot' : ''}.`;
     download.href = `api/v1/history?${new URLSearchParams({ filter: topic, from: period.value, format: 'csv' })}`;
     chart.element.hidden = curve.points.length === 0;

@@ -97,7 +97,21 @@ export function watchTopic(filter, signal, may) {
     }
     state.textContent = received === 0 ? 'No messages since you opened this topic.'
       : `${counted(received, 'message')} since you opened this topic${skipped ? `, plus ${count(skipped)} skipped because of the high rate` : ''}.`;
-    const numbers = many ? [] : messages.filter((m) => !m.retain).map((m) => ({ at: m.at, number: numberIn(readable(m)) })).filter((p) => p.number !== undefined);
+    if (!many) drawChart();
+  }
+
+  let field = '';
+  /** @param {string} chosen the field of the history's chart, which the live chart follows */
+  function onField(chosen) {
+    field = chosen || field;
+    drawChart();
+  }
+
+  function drawChart() {
+    const live = messages.filter((m) => !m.retain).map((m) => ({ at: m.at, fields: numbersIn(readable(m)) }));
+    const plotted = field || firstField(live.find((m) => m.fields.size > 0)?.fields);
+    const numbers = live.map((m) => ({ at: m.at, number: m.fields.get(plotted) })).filter((p) => p.number !== undefined);
+    chart.nameField(plotted);
     chart.element.hidden = numbers.length < 2;
     if (numbers.length >= 2) chart.update(/** @type {any} */ (numbers));
   }
@@ -152,24 +166,36 @@ export function watchTopic(filter, signal, may) {
         may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
         remove)),
     chart.element,
-    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored),
+    !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, onField),
     h('section', { class: 'card' }, h('h2', {}, 'Subscribers'), readers),
     h('section', { class: 'card' }, h('h2', {}, 'Messages (newest first)'), list),
     tracer({ topic: filter }, signal, may('admin')));
 }
 
 /**
- * The payload as a number, or the first number in its JSON. For Sparkplug, the first numeric metric.
+ * The numbers in a JSON payload, by the field names that the API uses for the curve of a history.
  * @param {string | undefined} payload
- * @returns {number | undefined}
+ * @returns {Map<string, number>}
  */
-function numberIn(payload) {
-  if (!payload || payload.length > 10_000) return undefined;
+function numbersIn(payload) {
+  const numbers = new Map();
+  const visit = (/** @type {unknown} */ value, /** @type {string} */ path) => {
+    if (Number.isFinite(value)) numbers.set(path || '.', value);
+    else if (value && typeof value === 'object') for (const [name, inner] of Object.entries(value)) visit(inner, path ? `${path}.${name}` : name);
+  };
   try {
-    const value = JSON.parse(payload);
-    const found = typeof value === 'object' && value !== null ? Object.values(value.metrics ?? value).find((v) => typeof v === 'number') : value;
-    return Number.isFinite(found) ? found : undefined;
+    if (payload && payload.length <= 10_000) visit(JSON.parse(payload), '');
   } catch {
-    return undefined;
+    // not JSON
   }
+  return numbers;
+}
+
+/**
+ * The field to plot for a topic without a history: the first number, or for Sparkplug the first numeric metric.
+ * @param {Map<string, number>} [numbers]
+ */
+function firstField(numbers) {
+  const fields = [...numbers?.keys() ?? []];
+  return fields.find((f) => f.startsWith('metrics.')) ?? fields.find((f) => !f.includes('.')) ?? fields[0] ?? '';
 }

@@ -83,16 +83,22 @@ export function topics({ root, query, signal, may }) {
     return { matches: found.topics, notes: [total, ...found.warnings ?? []] };
   }
 
+  let shown = ''; // the search whose results are in the table
   const refresh = every(2000, signal, async () => {
     const text = search.value;
     try {
       const { matches, notes } = await load(text);
       if (text !== search.value) return;
+      shown = text;
       tree.matches = matches;
       tree.draw();
       say(note, notes.join(' '));
     } catch (err) {
-      if (err instanceof DOMException && err.name === 'AbortError') return;
+      if (text !== search.value || (err instanceof DOMException && err.name === 'AbortError')) return;
+      if (text !== shown) {
+        tree.matches = text ? [] : undefined;
+        tree.draw();
+      }
       for (const branch of tree.open.values()) branch.cursors = []; // they may be from before a restart
       say(note, err instanceof Error ? err.message : String(err));
     }

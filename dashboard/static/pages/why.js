@@ -5,7 +5,7 @@ import { h, put } from '../dom.js';
 import { visible } from '../format.js';
 import { remember, to, toClient } from '../route.js';
 
-/** @typedef {{check: string, ok: boolean, warning?: boolean, text: string}} Finding */
+/** @typedef {{check: string, ok: boolean, warning?: boolean, denied?: string, text: string}} Finding */
 
 /** @type {Record<string, [string, string]>} */
 const verdicts = {
@@ -69,11 +69,10 @@ export function why({ root, query, signal, may }) {
  * @param {{client: string, topic: string, publisher: string}} asked
  * @param {boolean} admin
  */
-function mend({ check, text }, asked, admin) {
-  const rules = text.includes('the ACL ');
-  if (rules && admin) {
-    const [client, action] = check === 'publisher' ? [asked.publisher, 'publish'] : [asked.client, 'receive'];
-    return h('a', { href: to(['access'], { client, topic: asked.topic, action }) }, 'Test the ACL');
+function mend({ check, denied }, asked, admin) {
+  if (denied && admin) {
+    const client = denied === 'publish' ? asked.publisher : asked.client;
+    return h('a', { href: to(['access'], { client, topic: asked.topic, action: denied }) }, 'Test the ACL');
   }
   if (check === 'link' || check === 'member') return h('a', { href: to(['server']) }, 'View members');
   if (check === 'session') return h('a', { href: to(['clients'], { search: asked.client }) }, 'Search for similar client IDs');
