@@ -71,22 +71,38 @@ func (s *Store) compactDeadRanges(ctx context.Context) {
 		d.mu.Lock()
 		spans := maps.Clone(d.byRun)
 		d.mu.Unlock()
+		var pause time.Duration
 		for run, span := range spans {
-			size, err := s.db.EstimateDiskUsage([]byte(span.from), []byte(span.to))
-			if err != nil || size < max(deadBytes, s.db.Metrics().DiskSpaceUsage()/deadFraction) || s.fence.compactions.outOfSpace() {
-				continue // a full disk is left to reclaim
-			}
-			d.mu.Lock()
-			span = d.byRun[run]
-			delete(d.byRun, run)
-			d.mu.Unlock()
-			if span.from == "" {
-				continue
-			}
-			if err := s.db.Compact(ctx, []byte(span.from), []byte(span.to), false); err != nil && ctx.Err() == nil && !errors.Is(err, errNoRoom) {
-				s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
+			if errors.Is(s.compactDeadRun(ctx, run, span), errNoRoom) {
+				pause = minBackoff
 			}
 		}
-		retry.Wait(ctx.Done(), deadPause*time.Since(began))
+		retry.Wait(ctx.Done(), max(pause, deadPause*time.Since(began)))
 	}
+}
+
+// compactDeadRun compacts the span of a run if it is large enough. After errNoRoom, the span is scheduled again.
+func (s *Store) compactDeadRun(ctx context.Context, run string, span keySpan) error {
+	d := &s.dead
+	size, err := s.db.EstimateDiskUsage([]byte(span.from), []byte(span.to))
+	if err != nil || size < max(deadBytes, s.db.Metrics().DiskSpaceUsage()/deadFraction) {
+		return err
+	}
+	d.mu.Lock()
+	span = d.byRun[run]
+	delete(d.byRun, run)
+	d.mu.Unlock()
+	if span.from == "" {
+		return nil
+	}
+	err = errNoRoom
+	if s.mayCompact() {
+		err = s.db.Compact(ctx, []byte(span.from), []byte(span.to), false)
+	}
+	if errors.Is(err, errNoRoom) {
+		d.extend(run, span)
+	} else if err != nil && ctx.Err() == nil {
+		s.opts.Logger.Error("cannot reclaim space from deleted records", "store", s.opts.Dir, "err", err)
+	}
+	return err
 }

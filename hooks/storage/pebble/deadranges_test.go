@@ -14,6 +14,12 @@ import (
 // Nothing is written after the deletion, so Pebble has no reason of its own to compact.
 func TestDeletedRangeOfNotesFreesItsSpace(t *testing.T) {
 	t.Parallel()
+	t.Run("with free space", func(t *testing.T) { testDeletedRange(t, true) })
+	t.Run("after a compaction ran out of space", func(t *testing.T) { testDeletedRange(t, false) })
+}
+
+func testDeletedRange(t *testing.T, hadRoom bool) {
+	t.Parallel()
 	s, err := Open(Options{Dir: filepath.Join(t.TempDir(), "store"), Reserve: -1})
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +42,7 @@ func TestDeletedRangeOfNotesFreesItsSpace(t *testing.T) {
 	if err := s.db.Compact(t.Context(), key(0), key(deleted), false); err != nil {
 		t.Fatal(err)
 	}
+	s.fence.compactions.ended(hadRoom)
 	b.Reset()
 	b.DeleteRange(key(0), key(deleted))
 	if err := s.Apply(&b, true); err != nil {

@@ -57,10 +57,15 @@ func (s *Store) Room(b *kv.Batch) error {
 // stalls every write, even removals, at 12.
 const maxSublevels = 8
 
+// mayCompact reports whether a manual compaction is safe. On a full disk, each attempt adds a table to L0.
+func (s *Store) mayCompact() bool {
+	return !s.fence.compactions.outOfSpace() || s.db.Metrics().Levels[0].Sublevels < maxSublevels
+}
+
 // reclaim compacts deleted data away. The fence may block it forever.
 func (s *Store) reclaim(ctx context.Context) {
-	if s.fence.compactions.outOfSpace() && s.db.Metrics().Levels[0].Sublevels >= maxSublevels {
-		return // each attempt adds a table; Pebble itself tries again when there is room
+	if !s.mayCompact() {
+		return // Pebble itself tries again when there is room
 	}
 	err := s.compact(ctx)
 	if errors.Is(err, errNoRoom) {
