@@ -13,8 +13,10 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/retry"
 )
+
+// portCheckInterval is the pause after a failed check.
+const portCheckInterval = 5 * time.Second
 
 // checkPort opens and closes a TCP connection to an HTTP target. It sends no request, which might have effects.
 // A target behind a proxy is not checked.
@@ -55,12 +57,14 @@ func (t *checkedTarget) Open(link bridge.Link) error {
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	t.checking.Go(func() {
-		pauses := retry.Backoff{First: time.Second, Longest: 30 * time.Second}
 		for ctx.Err() == nil {
 			if err := t.check(ctx); ctx.Err() != nil || !shared.report(err) {
 				return
 			}
-			retry.Wait(ctx.Done(), pauses.Next())
+			select {
+			case <-ctx.Done():
+			case <-time.After(portCheckInterval):
+			}
 		}
 	})
 	return nil
