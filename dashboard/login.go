@@ -23,7 +23,8 @@ const maximumLogin = 64 << 10
 type userView struct {
 	Name   string   `json:"name"`
 	Scopes []string `json:"scopes"`
-	Proxy  bool     `json:"proxy,omitzero"` // authenticated by a proxy, so the dashboard cannot log the user out
+	Tenant string   `json:"tenant,omitzero"` // that the login is confined to
+	Proxy  bool     `json:"proxy,omitzero"`  // authenticated by a proxy, so the dashboard cannot log the user out
 }
 
 // serveLogin returns the current user (GET), logs in (POST) or logs out (DELETE). DELETE with ?everybody=true
@@ -90,6 +91,9 @@ func (h *Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch everybody := r.URL.Query().Get("everybody") == "true"; {
 	case login == nil: // already logged out
+	case everybody && login.Tenant() != "":
+		writeProblem(w, http.StatusForbidden, "this request is available only to operators")
+		return
 	case everybody && !login.May(rest.ScopeAdmin):
 		writeProblem(w, http.StatusForbidden, "this request requires the scope admin")
 		return
@@ -114,7 +118,7 @@ func (h *Handler) newCookie(r *http.Request, value string) *http.Cookie {
 }
 
 func viewUser(l *rest.Login) userView {
-	v := userView{Name: l.Name(), Scopes: []string{}}
+	v := userView{Name: l.Name(), Tenant: l.Tenant(), Scopes: []string{}}
 	for _, scope := range rest.Scopes() {
 		if l.May(scope) {
 			v.Scopes = append(v.Scopes, string(scope))

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	idleTimeout     = 12 * time.Hour
 	maximumLifetime = 7 * 24 * time.Hour
 	maximumSessions = 1000
+	// maximumTenantSessions keeps one tenant from logging out everyone else.
+	maximumTenantSessions = 50
 )
 
 const (
@@ -84,6 +87,7 @@ func (ss *sessions) create(login *rest.Login) (token string) {
 	token = rand.Text()
 	now := time.Now()
 	ss.mu.Lock()
+	ss.evictOfTenant(login.Tenant())
 	ss.evict(now)
 	s := ss.add(sha256.Sum256([]byte(token)), storedSession{Sealed: login.Seal(token), Began: now, Used: now})
 	s.login = login
@@ -105,6 +109,19 @@ func (ss *sessions) evict(now time.Time) {
 	}
 	if len(ss.list) >= maximumSessions {
 		ss.remove(oldest)
+	}
+}
+
+// evictOfTenant removes the least recently used session of a tenant that is at its limit. The caller must hold ss.mu.
+func (ss *sessions) evictOfTenant(tenant string) {
+	var own []*session
+	for _, s := range ss.list {
+		if tenant != "" && s.login != nil && s.login.Tenant() == tenant {
+			own = append(own, s)
+		}
+	}
+	if len(own) >= maximumTenantSessions {
+		ss.remove(slices.MinFunc(own, func(a, b *session) int { return a.used.Compare(b.used) }))
 	}
 }
 

@@ -148,6 +148,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	describeTimings(ch)
 	describeWatched(ch)
 	describeHistory(ch)
+	describeTenants(ch)
 	c.connections.describe(ch)
 }
 
@@ -171,5 +172,6 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	collectTimings(ch, c.server.Timings())
 	collectWatched(ch, c.server.Watched())
 	collectHistory(ch, c.server)
+	collectTenants(ch, c.server.Tenants())
 	c.connections.collect(ch, st.ClientsConnecting)
 }

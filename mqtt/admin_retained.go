@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -68,6 +69,9 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 		return RetainedPage{}, err
 	}
 	if after != nil {
+		if after.ID != cur.parent && !strings.HasPrefix(after.ID, cur.prefix) { // the result would reveal topics outside the filter
+			return RetainedPage{}, nil
+		}
 		cur.begun, cur.last = true, after.ID
 	}
 	var page RetainedPage

@@ -88,6 +88,14 @@ func (ns *Namespace) FullID(clientID string) string {
 	return tenantIDPrefix + ns.tenant.ns.prefix + clientID
 }
 
+// HiddenPrefix returns the beginning of the full names that ACLs do not see. It can exclude a mount point.
+func (ns *Namespace) HiddenPrefix() string {
+	if ns == nil {
+		return ""
+	}
+	return ns.prefix[:len(ns.prefix)-len(ns.visible)]
+}
+
 func (ns *Namespace) contains(topic string) bool {
 	return len(topic) > len(ns.prefix) && topic[:len(ns.prefix)] == ns.prefix
 }

@@ -3,8 +3,11 @@ package rest
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // AccessQuestion describes a client and an action to check against the ACL.
@@ -38,6 +41,37 @@ type AccessStep struct {
 // explainer is the type of Options.Explain.
 type explainer func(context.Context, AccessQuestion) (AccessAnswer, error)
 
+// withFullNames returns an explainer that accepts a full client ID and topic, although the ACL has local names. It knows
+// the mount point only of a connected client.
+func (explain explainer) withFullNames(server *mqtt.Server) explainer {
+	if explain == nil {
+		return nil
+	}
+	return func(ctx context.Context, q AccessQuestion) (AccessAnswer, error) {
+		hidden, denial := "", AccessAnswer{Decision: mqtt.Deny.String()}
+		if cl, ok := server.Client(q.ClientID); ok && cl.Namespace() != nil {
+			hidden, q.ClientID = cl.Namespace().HiddenPrefix(), cl.LocalID()
+		} else if tenant, localID := mqtt.SplitClientID(q.ClientID); tenant != "" && server.Tenants() != nil {
+			if t, _ := activeTenant(server.Tenants(), tenant); t == nil { // the error is addressed to tenants
+				denial.Rule = "tenant " + tenant + " is suspended or does not exist"
+				return denial, nil
+			}
+			hidden, q.ClientID = tenant+"/", localID
+		}
+		parsed := server.Prefixes().ParseFilter(q.Topic)
+		if q.Action == "publish" {
+			parsed = server.Prefixes().ParseName(q.Topic)
+		}
+		local, inside := strings.CutPrefix(parsed.Topic, hidden)
+		if !inside && q.Topic != "" {
+			denial.Rule = "the client can access only the topics of its tenant or mount point, which begin with " + hidden
+			return denial, nil
+		}
+		q.Topic = parsed.Prefix + local
+		return explain(ctx, q)
+	}
+}
+
 // rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
 func (explain explainer) rule(q AccessQuestion) string { return explain.answer(q).Rule }
 
@@ -56,13 +90,13 @@ func (explain explainer) answer(q AccessQuestion) AccessAnswer {
 func (api *diagnosisAPI) accessOperations(a huma.API) {
 	register(a, operation{
 		id: "explainAccess", method: http.MethodGet, path: "/access/explain", scope: ScopeAdmin, tag: "access",
-		summary: "Explain which ACL rule allows or denies a client action", description: "The client does not need to exist.",
+		summary: "Explain which ACL rule allows or denies a client action", description: "The client does not need to exist. For a client ID such as @acme/sensor1, the topic is a full name too.",
 		errors: []int{http.StatusNotImplemented},
 	}, func(ctx context.Context, in *AccessQuestion) (*body[AccessAnswer], error) {
 		if api.explain == nil {
 			return nil, huma.Error501NotImplemented("this server does not support explaining ACL decisions")
 		}
-		v, err := api.explain(ctx, *in)
+		v, err := api.explain.withFullNames(api.server)(ctx, *in)
 		if err != nil {
 			return nil, problemOf(err)
 		}

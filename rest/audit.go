@@ -89,6 +89,9 @@ func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, st
 // auditAttrs names a caller in the audit log.
 func (i *identity) auditAttrs() []slog.Attr {
 	attrs := []slog.Attr{slog.String("who", i.name)}
+	if i.tenant != "" {
+		attrs = append(attrs, slog.String("confined_to", i.tenant))
+	}
 	if i.external != nil && i.external.Subject != "" {
 		attrs = append(attrs, slog.String("sub", i.external.Subject))
 	}

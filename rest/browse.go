@@ -30,7 +30,8 @@ func (api *browseAPI) register(a huma.API) {
 			"is being polled. Histories are read at most every 10 seconds.",
 		errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *listTopicsInput) (*body[browse.TopicBranch], error) {
-		branch, err := api.browser.Branch(ctx, in.Prefix, in.Cursor, in.Limit)
+		branch, err := api.browser.Branch(ctx, viewOf(ctx).root()+in.Prefix, in.Cursor, in.Limit)
+		viewOf(ctx).localizeTopics(branch.Levels, &branch.Warnings)
 		return respond(branch), problemOf(err)
 	})
 	register(a, operation{
@@ -43,8 +44,19 @@ func (api *browseAPI) register(a huma.API) {
 			return nil, problemOf(err)
 		}
 		found, err := scan.Run(ctx, api.scans, nil, false, func() (browse.TopicMatches, error) {
-			return api.browser.Search(ctx, in.Filter, in.Search, in.Limit)
+			return api.browser.Search(ctx, viewOf(ctx).root(), viewOf(ctx).selector(in.Filter), in.Search, in.Limit)
 		})
+		viewOf(ctx).localizeTopics(found.Topics, &found.Warnings)
 		return respond(found), problemOf(err)
 	})
+}
+
+// localizeTopics converts the paths of a result, and replaces its warnings, which describe the whole broker.
+func (v tenantView) localizeTopics(nodes []browse.TopicNode, warnings *[]string) {
+	for i := range nodes {
+		nodes[i].Path = v.localTopic(nodes[i].Path)
+	}
+	if v.confined() && len(*warnings) > 0 {
+		*warnings = []string{"Some topics may be missing."}
+	}
 }

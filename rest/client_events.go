@@ -32,20 +32,20 @@ type clientEvents struct {
 	recorder *recorder.Recorder
 
 	mu    sync.RWMutex
-	feeds map[*feed]struct{}
+	feeds map[*feed]tenantView
 }
 
 func newClientEvents(r *recorder.Recorder) *clientEvents {
-	return &clientEvents{recorder: r, feeds: make(map[*feed]struct{})}
+	return &clientEvents{recorder: r, feeds: make(map[*feed]tenantView)}
 }
 
 // ID names the hook.
 func (*clientEvents) ID() string { return "management-api" }
 
-func (ce *clientEvents) join(f *feed) {
+func (ce *clientEvents) join(f *feed, v tenantView) {
 	ce.mu.Lock()
 	defer ce.mu.Unlock()
-	ce.feeds[f] = struct{}{}
+	ce.feeds[f] = v
 }
 
 func (ce *clientEvents) leave(f *feed) {
@@ -70,8 +70,15 @@ func (ce *clientEvents) broadcast(event string, cl *mqtt.Client, fill func(*clie
 	if fill != nil {
 		fill(&e)
 	}
-	for f := range ce.feeds {
-		f.offer(event, e, 256+len(e.ClientID)+len(e.Username)+len(e.Reason))
+	for f, v := range ce.feeds {
+		seen := e
+		if v.confined() {
+			if cl.Tenant() != v.name() {
+				continue
+			}
+			seen.ClientID, seen.Filters = cl.LocalID(), mapNames(e.Filters, v.local)
+		}
+		f.offer(event, seen, 256+len(e.ClientID)+len(e.Username)+len(e.Reason))
 	}
 }
 

@@ -108,12 +108,16 @@ type ClientSelection struct {
 	Username  string `query:"username" maxLength:"65535"`
 	Listener  string `query:"listener" maxLength:"256"`
 	Address   string `query:"address" maxLength:"100" example:"10.0.0.0/8" doc:"Select only clients connected from this IP address or network."`
+	Tenant    string `query:"tenant" maxLength:"256" doc:"Select only this tenant's clients."`
 	Connected string `query:"connected" enum:"true,false" doc:"true selects only connected clients; false selects only offline clients."`
 }
 
 // query converts the selection to a server query.
-func (s *ClientSelection) query(page PageInput) (mqtt.SessionQuery, error) {
-	q := mqtt.SessionQuery{After: page.Cursor, Limit: page.Limit, Search: s.Search, Username: s.Username, Listener: s.Listener}
+func (s *ClientSelection) query(v tenantView, page PageInput) (q mqtt.SessionQuery, err error) {
+	q = mqtt.SessionQuery{After: page.Cursor, Limit: page.Limit, Search: s.Search, Username: s.Username, Listener: s.Listener}
+	if q.Tenant, err = v.selectTenant(s.Tenant); err != nil {
+		return q, err
+	}
 	if s.Connected != "" {
 		connected := s.Connected == "true"
 		q.Connected = &connected
@@ -191,11 +195,11 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		summary: "Get a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "Searches all members for the session. Returns 503 if the session was not found and a member did not respond.",
 	}, func(ctx context.Context, in *ClientInput) (*body[clientView], error) {
-		info, ok := api.server.Session(in.ClientID)
+		info, ok := api.server.Session(viewOf(ctx).fullID(in.ClientID))
 		if !ok {
 			return api.findOnPeers(ctx, in.ClientID)
 		}
-		return respond(viewClient(&info, api.members.name())), nil
+		return respond(viewOf(ctx).client(&info, api.members.name())), nil
 	})
 	register(a, operation{
 		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",
@@ -205,7 +209,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 	}, func(ctx context.Context, in *disconnectInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID), slog.Int("reason_code", in.Body.ReasonCode))
 		code := packets.Code(in.Body.ReasonCode)
-		return nil, api.problemOfClient(ctx, in.ClientID, api.server.Disconnect(in.ClientID, code, in.Body.Reason))
+		return nil, api.problemOfClient(ctx, in.ClientID, api.server.Disconnect(viewOf(ctx).fullID(in.ClientID), code, in.Body.Reason))
 	})
 	register(a, operation{
 		id: "deleteClient", method: http.MethodDelete, path: "/clients/{client_id}", scope: ScopeAdmin, tag: "clients",
@@ -214,13 +218,13 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
-		return nil, api.problemOfClient(ctx, in.ClientID, api.server.DeleteSession(in.ClientID))
+		return nil, api.problemOfClient(ctx, in.ClientID, api.server.DeleteSession(viewOf(ctx).fullID(in.ClientID)))
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
 		summary: "Delete the sessions that match a selection",
 		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
-			"search, username, listener, address and connected is required.",
+			"search, username, listener, address, tenant and connected is required.",
 	}, api.deleteClients)
 }
 
@@ -228,7 +232,7 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 	if in.ClientSelection == (ClientSelection{}) {
 		return nil, huma.Error422UnprocessableEntity("select the sessions to delete with search, username, listener, address or connected")
 	}
-	q, err := in.query(in.PageInput)
+	q, err := in.query(viewOf(ctx), in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -242,17 +246,20 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 			out.Deleted++
 		}
 	}
+	if in.Tenant != "" {
+		addAudit(ctx, slog.String("tenant", in.Tenant))
+	}
 	addAudit(ctx, slog.String("search", in.Search), slog.String("username", in.Username), slog.String("listener", in.Listener),
 		slog.String("address", in.Address), slog.String("connected", in.Connected), slog.Int("deleted", out.Deleted))
 	return respond(out), nil
 }
 
 func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*body[clientPage], error) {
-	q, err := in.query(in.PageInput)
+	q, err := in.query(viewOf(ctx), in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	if in.AllMembers {
+	if in.AllMembers && in.Tenant == "" { // members have no tenants
 		if peers := api.members.peers(ctx); len(peers) > 0 {
 			return api.listClientsOfAll(ctx, in, peers)
 		}
@@ -267,7 +274,7 @@ func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*b
 		out.Total = &page.Total
 	}
 	for i := range page.Sessions {
-		out.Clients[i] = viewClient(&page.Sessions[i], api.members.name())
+		out.Clients[i] = viewOf(ctx).client(&page.Sessions[i], api.members.name())
 	}
 	return respond(out), nil
 }

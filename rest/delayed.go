@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -41,8 +43,8 @@ type DelayedPublisherInput struct {
 	Username  string `query:"username" maxLength:"65535" doc:"Select only messages from this user."`
 }
 
-func (in *DelayedPublisherInput) selects(m *mqtt.DelayedMessage) bool {
-	return (in.Publisher == "" || in.Publisher == m.ClientID) && (in.Username == "" || in.Username == m.Username)
+func (in *DelayedPublisherInput) selects(clientID, username string) bool {
+	return (in.Publisher == "" || in.Publisher == clientID) && (in.Username == "" || in.Username == username)
 }
 
 type delayedInput struct {
@@ -54,15 +56,16 @@ const delayedPageBytes = 4 << 20
 
 // delayedAPI implements the operations for delayed messages.
 type delayedAPI struct {
-	server *mqtt.Server
+	server   *mqtt.Server
+	scanning sync.Mutex // limits eachOfTenant to one CPU
 }
 
 func (api *delayedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
 		summary: "List pending delayed messages",
-	}, func(_ context.Context, in *listDelayedInput) (*body[delayedPage], error) {
-		page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
+	}, func(ctx context.Context, in *listDelayedInput) (*body[delayedPage], error) {
+		page, err := api.delayedPage(viewOf(ctx), in.Filter, &in.DelayedPublisherInput, in.PageInput)
 		return respond(page), problemOf(err)
 	})
 	register(a, operation{
@@ -70,7 +73,7 @@ func (api *delayedAPI) register(a huma.API) {
 		summary: "Delete a delayed message", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *delayedInput) (*struct{}, error) {
 		addAudit(ctx, slog.Int64("id", in.ID))
-		deleted, err := api.server.DeleteDelayed(ctx, in.ID)
+		deleted, err := api.deleteOne(ctx, in.ID)
 		if err == nil && deleted == 0 {
 			return nil, huma.Error404NotFound("no delayed message has this ID; it may already have been published")
 		}
@@ -84,7 +87,7 @@ func (api *delayedAPI) register(a huma.API) {
 	}, api.clearDelayed)
 }
 
-func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
+func (api *delayedAPI) delayedPage(v tenantView, filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
 	if err := validatePlainFilter(filter); filter != "" && err != nil {
 		return page, err
 	}
@@ -97,9 +100,19 @@ func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, i
 		due = time.Unix(0, nanoseconds)
 	}
 	page = delayedPage{Messages: []delayedView{}, Total: api.server.DelayedStats().Messages}
-	bytes := 0
+	if v.confined() {
+		page.Total = 0
+		if err := api.eachOfTenant(v, func(int64) { page.Total++ }); err != nil {
+			return page, err
+		}
+	}
+	filter, bytes := v.selector(filter), 0
 	err = api.server.DelayedMessages(due, id, func(m *mqtt.DelayedMessage) bool {
-		if filter != "" && !topics.Match(filter, m.Publish.Topic) || !from.selects(m) {
+		clientID, username := v.localID(m.ClientID), m.Username
+		if v.confined() && clientID == "" { // an operator has published it
+			username = ""
+		}
+		if filter != "" && !topics.Match(filter, m.Publish.Topic) || !from.selects(clientID, username) {
 			return true
 		}
 		if n := len(page.Messages); n == in.Limit || bytes >= delayedPageBytes {
@@ -107,7 +120,7 @@ func (api *delayedAPI) delayedPage(filter string, from *DelayedPublisherInput, i
 			return false
 		}
 		bytes += len(m.Publish.Payload)
-		page.Messages = append(page.Messages, delayedView{ID: m.ID, Due: m.Due, MessageView: viewMessage(&m.Publish), Publisher: m.ClientID, Username: m.Username})
+		page.Messages = append(page.Messages, delayedView{ID: m.ID, Due: m.Due, MessageView: v.message(&m.Publish), Publisher: clientID, Username: username})
 		return true
 	})
 	return page, err
@@ -117,7 +130,7 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
 		return nil, huma.Error422UnprocessableEntity("filter, publisher or username is required")
 	}
-	page, err := api.delayedPage(in.Filter, &in.DelayedPublisherInput, in.PageInput)
+	page, err := api.delayedPage(viewOf(ctx), in.Filter, &in.DelayedPublisherInput, in.PageInput)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -128,4 +141,27 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 	deleted, err := api.server.DeleteDelayed(ctx, ids...)
 	addAudit(ctx, slog.String("filter", in.Filter), slog.String("publisher", in.Publisher), slog.String("username", in.Username), slog.Int("deleted", deleted))
 	return respond(deletedPage{Deleted: deleted, Next: page.Next}), problemOf(err)
+}
+
+func (api *delayedAPI) deleteOne(ctx context.Context, id int64) (deleted int, err error) {
+	if v := viewOf(ctx); v.confined() {
+		own := false
+		if err := api.eachOfTenant(v, func(other int64) { own = own || other == id }); err != nil || !own {
+			return 0, err
+		}
+	}
+	return api.server.DeleteDelayed(ctx, id)
+}
+
+// eachOfTenant calls f with the ID of each of a tenant's messages. It has to read those of all tenants.
+func (api *delayedAPI) eachOfTenant(v tenantView, f func(id int64)) error {
+	api.scanning.Lock()
+	defer api.scanning.Unlock()
+	root := v.root()
+	return api.server.DelayedMessages(time.Time{}, 0, func(m *mqtt.DelayedMessage) bool {
+		if strings.HasPrefix(m.Publish.Topic, root) {
+			f(m.ID)
+		}
+		return true
+	})
 }

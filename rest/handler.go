@@ -41,6 +41,8 @@ type Handler struct {
 	origins     *http.CrossOriginProtection
 	auditor     *auditor
 
+	tenantRequests tenantRequests
+
 	mux     *http.ServeMux
 	routed  http.Handler // mux, with compression
 	api     huma.API
@@ -90,6 +92,9 @@ func New(o Options) (*Handler, error) {
 	if err != nil {
 		cancel()
 		return nil, fmt.Errorf("rest: %w", err)
+	}
+	if tenants := o.Server.Tenants(); tenants != nil {
+		tenants.OnDelete(h.forgetTenant)
 	}
 	h.tasks.Go(func() { h.recorder.Run(ctx) })
 	return h, nil
@@ -157,15 +162,24 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out.unlimited = isChange(r) || strings.HasPrefix(r.URL.Path, profilePath)
-	if h.options.Away != "" && !isPublicPath(r.URL.Path) && !slices.Contains(standbyPaths, r.URL.Path) {
+	if h.options.Away != "" && !isPublicPath(r.URL.Path) && (who.tenant != "" || !slices.Contains(standbyPaths, r.URL.Path)) {
+		why := h.options.Away + `; see "linnet cluster status" or /api/v1/cluster for details`
+		if who.tenant != "" { // the reason may name nodes
+			why = "the broker is temporarily unavailable"
+		}
 		header.Set("Retry-After", "1")
-		writeError(out, r, &httpError{http.StatusServiceUnavailable, h.options.Away + `; see "linnet cluster status" or /api/v1/cluster for details`})
+		writeError(out, r, &httpError{http.StatusServiceUnavailable, why})
 		return
 	}
 	ctx := context.WithValue(withIdentity(r.Context(), who), auditKey, rec)
 	r = r.WithContext(ctx)
-	if _, pattern := h.mux.Handler(r); pattern == "" && isV1Path(r.URL.Path) {
+	_, pattern := h.mux.Handler(r)
+	if pattern == "" && isV1Path(r.URL.Path) {
 		writeError(out, r, h.noRoute(out, r))
+		return
+	}
+	if who.tenant != "" {
+		h.serveConfined(out, r, who, pattern)
 		return
 	}
 	if h.members.isForPeer(r) {

@@ -2,11 +2,14 @@ package rest
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // keyList lists all API keys.
@@ -24,6 +27,7 @@ type createKeyInput struct {
 	Body struct {
 		Name    string    `json:"name" minLength:"1" maxLength:"100"`
 		Scopes  []Scope   `json:"scopes" minItems:"1" maxItems:"5" enum:"metrics,inspect,read,publish,admin" nullable:"false"`
+		Tenant  *string   `json:"tenant,omitempty" minLength:"1" maxLength:"256" nullable:"false" doc:"Confines the API key to this tenant, which must exist."`
 		Expires time.Time `json:"expires,omitzero"`
 	}
 }
@@ -34,7 +38,8 @@ type keyInput struct {
 
 // keyAPI implements the operations for API keys.
 type keyAPI struct {
-	keys *Keys
+	keys    *Keys
+	tenants *mqtt.Tenants // nil if they are disabled
 }
 
 func (api *keyAPI) register(a huma.API) {
@@ -49,7 +54,7 @@ func (api *keyAPI) register(a huma.API) {
 	})
 	register(a, operation{
 		id: "createKey", method: http.MethodPost, path: "/keys", scope: ScopeAdmin, tag: "keys", summary: "Create an API key",
-		status: http.StatusCreated, errors: []int{http.StatusNotImplemented},
+		status: http.StatusCreated, errors: []int{http.StatusNotFound, http.StatusNotImplemented},
 	}, api.createKey)
 	register(a, operation{
 		id: "revokeKey", method: http.MethodDelete, path: "/keys/{id}", scope: ScopeAdmin, tag: "keys",
@@ -67,10 +72,31 @@ func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[new
 	if api.keys == nil {
 		return nil, huma.Error501NotImplemented("API keys are disabled because no file is configured to store them")
 	}
-	key, token, err := api.keys.Create(in.Body.Name, in.Body.Scopes, in.Body.Expires)
+	tenant := ""
+	if in.Body.Tenant != nil {
+		tenant = *in.Body.Tenant
+		addAudit(ctx, slog.String("tenant", tenant))
+	}
+	key, token, err := api.keys.CreateForTenant(tenant, in.Body.Name, in.Body.Scopes, in.Body.Expires)
 	if err != nil {
 		return nil, problemOf(err)
 	}
+	if err := api.checkTenant(tenant); err != nil { // afterward, so that a concurrent deletion cannot miss the key
+		return nil, problemOf(errors.Join(err, api.keys.Revoke(key.ID)))
+	}
 	addAudit(ctx, slog.String("key", key.ID), slog.String("name", key.Name), slog.Any("scopes", key.Scopes))
 	return respond(newKey{key, token}), nil
+}
+
+func (api *keyAPI) checkTenant(name string) error {
+	switch {
+	case name == "":
+		return nil
+	case api.tenants == nil:
+		return errTenantsOff
+	}
+	if t := api.tenants.Get(name); t == nil || t.Info().Deleting {
+		return mqtt.ErrNoTenant
+	}
+	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base32"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -56,6 +58,7 @@ type Key struct {
 	ID      string    `json:"id" doc:"The ID of the API key, which is also the public part of its token."`
 	Name    string    `json:"name" doc:"The purpose of the API key."`
 	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access."`
+	Tenant  string    `json:"tenant,omitzero" doc:"The tenant that the API key is confined to. Omitted for an operator's key."`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
 	Used    time.Time `json:"used,omitzero" doc:"When the API key was last used since the broker started, to the minute."`
@@ -118,14 +121,19 @@ func (k *Keys) Share(f func() error) { k.share = f }
 // Create generates a key and returns its token, which is not stored anywhere. If expires is zero, the key
 // never expires.
 func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, string, error) {
+	return k.CreateForTenant("", name, scopes, expires)
+}
+
+// CreateForTenant is like Create for a key that is confined to a tenant, unless that is empty.
+func (k *Keys) CreateForTenant(tenant, name string, scopes []Scope, expires time.Time) (Key, string, error) {
 	if err := validKey(name, scopes, expires); err != nil {
 		return Key{}, "", err
 	}
 	id, secret := randomText(keyIDBytes), randomText(keySecretSize)
 	key := &storedKey{Key: Key{
-		ID: id, Name: name, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
+		ID: id, Name: name, Tenant: tenant, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
 		Created: time.Now().UTC().Truncate(time.Second), Expires: expires,
-	}, Hash: hashToken(secret)}
+	}, Hash: hashToken(secret, tenant)}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.list) >= maximumKeys {
@@ -177,6 +185,21 @@ func (k *Keys) Revoke(id string) error {
 	return k.changeLocked(func() { k.list[id] = old })
 }
 
+// revokeTenant revokes all keys of a tenant. k may be nil.
+func (k *Keys) revokeTenant(tenant string) error {
+	if k == nil {
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	before := maps.Clone(k.list)
+	maps.DeleteFunc(k.list, func(_ string, key *storedKey) bool { return key.Tenant == tenant })
+	if len(k.list) == len(before) {
+		return nil
+	}
+	return k.changeLocked(func() { k.list = before })
+}
+
 // List returns all keys, the oldest first.
 func (k *Keys) List() []Key {
 	k.mu.RLock()
@@ -202,7 +225,7 @@ func (k *Keys) check(token string) (key Key, ok bool) {
 	k.mu.RLock()
 	stored := k.list[id]
 	k.mu.RUnlock()
-	if stored == nil || subtle.ConstantTimeCompare([]byte(stored.Hash), []byte(hashToken(secret))) != 1 {
+	if stored == nil || subtle.ConstantTimeCompare([]byte(stored.Hash), []byte(hashToken(secret, stored.Tenant))) != 1 {
 		return key, false
 	}
 	now := time.Now()
@@ -216,6 +239,9 @@ func (k *Keys) check(token string) (key Key, ok bool) {
 // stillValid reports whether an identity is still valid. The identity of an API key becomes invalid when the
 // key is revoked or expires.
 func (k *Keys) stillValid(who *identity) bool {
+	if !who.view.active() {
+		return false
+	}
 	if user := who.external; user != nil {
 		return user.Expires.IsZero() || time.Now().Before(user.Expires)
 	}
@@ -262,8 +288,13 @@ func (k *Keys) saveLocked() error {
 	return nil
 }
 
-func hashToken(secret string) string {
+// hashToken returns the stored hash of a key. A confined key uses another hash function, so that releases that ignore
+// its tenant reject it.
+func hashToken(secret, tenant string) string {
 	sum := sha256.Sum256([]byte(secret))
+	if tenant != "" {
+		sum = sha512.Sum512_256([]byte(secret))
+	}
 	return hex.EncodeToString(sum[:])
 }
 

@@ -19,6 +19,9 @@ type identity struct {
 	proof     string // the hash of the password or key
 	alone     bool   // see MemberQuestion.Alone
 
+	tenant string     // that the identity is confined to; "" for an operator
+	view   tenantView // set by bindTenant
+
 	external *ExternalUser // nil for a local user or an API key
 }
 
@@ -39,6 +42,7 @@ type password struct {
 	random bool
 	local  bool // valid only for requests from localhost
 	scopes []Scope
+	tenant string
 	slow   *slowHash // nil unless the password is configured as a hash
 }
 
@@ -101,7 +105,7 @@ func (p *password) matches(ctx context.Context, text string, throttled func() bo
 
 func (p *password) identity(name string) *identity {
 	proof := string(p.hash[:]) + strconv.FormatBool(p.local) // making a password local invalidates remote logins
-	return &identity{name: name, scopes: p.scopes, guessable: !p.random, proof: proof}
+	return &identity{name: name, scopes: p.scopes, guessable: !p.random, proof: proof, tenant: p.tenant}
 }
 
 func (l *credentials) key(token string) *identity {
@@ -123,7 +127,7 @@ func (k *Keys) identity(id string) *identity {
 	if key == nil {
 		return nil
 	}
-	return &identity{name: "key " + key.ID + " (" + key.Name + ")", scopes: key.Scopes, key: key.ID, proof: key.Hash}
+	return &identity{name: "key " + key.ID + " (" + key.Name + ")", scopes: key.Scopes, key: key.ID, proof: key.Hash, tenant: key.Tenant}
 }
 
 // all returns the identities of a user, one for each password, or the identity of a key.

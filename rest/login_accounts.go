@@ -22,6 +22,8 @@ type Account struct {
 	Scopes []Scope
 	// Local restricts the user to localhost, like Options.LocalUsers.
 	Local bool
+	// Tenant, if set, confines the user to that tenant.
+	Tenant string
 }
 
 func (a *Account) validate(o *Options) error {
@@ -41,7 +43,7 @@ func (a *Account) validate(o *Options) error {
 
 func (a *Account) password() password {
 	p := newPassword(a.Password)
-	p.local, p.scopes = a.Local, slices.Clone(a.Scopes)
+	p.local, p.scopes, p.tenant = a.Local, slices.Clone(a.Scopes), a.Tenant
 	if a.Verify != nil {
 		p.random, p.slow = false, &slowHash{verify: a.Verify, running: make(chan struct{}, 1)}
 	}

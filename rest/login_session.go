@@ -22,11 +22,15 @@ type Login struct {
 // Name is the username, or the name of the API key.
 func (l *Login) Name() string { return l.who.name }
 
-// May reports whether the login has a scope.
+// Tenant returns the tenant that the login is confined to, or "" for an operator.
+func (l *Login) Tenant() string { return l.who.tenant }
+
+// May reports whether the login has a scope. If it has a tenant, the scope applies only to that tenant.
 func (l *Login) May(scope Scope) bool { return l.who.may(scope) }
 
 // Valid reports whether the login is still valid. The login of an API key becomes invalid when the key is
-// revoked or expires, and that of an ExternalUser when it expires.
+// revoked or expires, and that of an ExternalUser when it expires. A login with a tenant is invalid while that
+// is suspended, and after it is deleted.
 func (l *Login) Valid() bool { return l.keys.stillValid(l.who) }
 
 // ErrWrongLogin is returned by LogIn for a wrong username, password or API key.
@@ -56,6 +60,10 @@ func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, err
 	case who == nil:
 		h.auditor.recordFailedLogin(r, username, http.StatusUnauthorized)
 		return nil, ErrWrongLogin
+	}
+	if err := h.bindTenant(who); err != nil {
+		h.auditor.recordFailedLogin(r, who.name, http.StatusForbidden)
+		return nil, err
 	}
 	return h.newLogin(r, who), nil
 }
@@ -111,7 +119,7 @@ func (h *Handler) Unseal(token string, sealed []byte) *Login {
 		candidates = []*identity{who}
 	}
 	for _, who := range candidates {
-		if l := (&Login{who: who, keys: h.options.Keys}); hmac.Equal(who.mac(token), s.MAC) && l.Valid() {
+		if l := (&Login{who: who, keys: h.options.Keys}); h.bindTenant(who) == nil && hmac.Equal(who.mac(token), s.MAC) && l.Valid() {
 			return l
 		}
 	}

@@ -96,7 +96,7 @@ func (api *historyAPI) register(a huma.API) {
 		summary:     "Delete the message history of topics that match a filter",
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[deletedHistory], error) {
-		deleted, err := api.server.DeleteMessageHistory(ctx, in.Filter)
+		deleted, err := api.server.DeleteMessageHistory(ctx, viewOf(ctx).selector(in.Filter))
 		api.browser.ForgetHistory()
 		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
 		return respond(deletedHistory{deleted}), problemOf(err)
@@ -148,8 +148,9 @@ func validatePlainFilter(filter string) error {
 	return nil
 }
 
-func (api *historyAPI) readHistory(_ context.Context, in *readHistoryInput) (*huma.StreamResponse, error) {
-	q, err := in.query(in.Filter)
+func (api *historyAPI) readHistory(ctx context.Context, in *readHistoryInput) (*huma.StreamResponse, error) {
+	v := viewOf(ctx)
+	q, err := in.query(v.selector(in.Filter))
 	if q.Last = in.Last; err != nil {
 		return nil, err
 	}
@@ -162,7 +163,7 @@ func (api *historyAPI) readHistory(_ context.Context, in *readHistoryInput) (*hu
 		written := 0
 		err := api.server.ReadMessageHistory(ctx.Context(), q, func(m *mqtt.HistoryMessage) bool {
 			written++
-			return write(viewHistoryLine(m)) == nil && written != in.Limit
+			return write(v.historyLine(m)) == nil && written != in.Limit
 		})
 		if err != nil && written == 0 { // nothing has been sent yet, so the status can still report the error
 			refused := &httpError{http.StatusServiceUnavailable, err.Error()}
@@ -178,10 +179,10 @@ func (api *historyAPI) readHistory(_ context.Context, in *readHistoryInput) (*hu
 	}}, nil
 }
 
-func viewHistoryLine(m *mqtt.HistoryMessage) *historyLine {
+func (v tenantView) historyLine(m *mqtt.HistoryMessage) *historyLine {
 	pk := &packets.Publish{Topic: m.Topic, Payload: m.Payload, QoS: m.QoS, Retain: m.Retain}
 	pk.Properties, _ = m.Properties()
-	return &historyLine{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: viewMessage(pk), Publisher: m.Origin}}
+	return &historyLine{m.At.Format(mqtt.HistoryTimeLayout), receivedView{MessageView: v.message(pk), Publisher: v.localID(m.Origin)}}
 }
 
 // historyWriter returns the Content-Type of the named format and a function that writes one message in it. w must

@@ -17,6 +17,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 )
 
 // call is a request that an operation must answer with success.
@@ -85,6 +87,11 @@ var validCalls = map[string]call{
 	"listKeys":                {path: "/keys"},
 	"createKey":               {path: "/keys", body: `{"name":"n","scopes":["read"],"expires":"2999-01-01T00:00:00Z"}`, status: 201},
 	"revokeKey":               {path: "/keys/{key}", status: 204},
+	"listTenants":             {path: "/tenants?search=a"},
+	"getTenant":               {path: "/tenants/acme"},
+	"createTenant":            {path: "/tenants", body: `{"name":"new","quota":{"sessions":5}}`, status: 201},
+	"changeTenant":            {path: "/tenants/acme", body: `{"suspended":true,"quota":{"sessions":5}}`},
+	"deleteTenant":            {path: "/tenants/acme", status: 204},
 	"listBans":                {path: "/bans"},
 	"addBan":                  {path: "/bans", body: `{"client_id":"c","network":"10.0.0.0/8","until":"2999-01-01T00:00:00Z"}`, status: 204},
 	"removeBan":               {path: "/bans?username=banned", status: 204},
@@ -152,7 +159,13 @@ func operations(h *Handler) map[string]*huma.Operation {
 
 // populated is an API with something of everything.
 func populated(t *testing.T) *testAPI {
-	a := newTestAPI(t, func(o *Options) {
+	server := mqtttest.NewServerWith(t, &mqtt.Options{
+		Tenants: true, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumPacketSize: 1 << 20},
+	}, tenantByUsername{})
+	if _, err := server.Tenants().Create(t.Context(), "acme", mqtt.TenantSettings{}, false); err != nil {
+		t.Fatal(err)
+	}
+	a := newTestAPIWith(t, server, func(o *Options) {
 		o.Restart = func(context.Context) error { return nil }
 		o.Leave = func() error { return nil }
 		o.Upgrade = func(context.Context) (string, error) { return "0.3.0", nil }

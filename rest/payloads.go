@@ -83,6 +83,9 @@ func (api *payloadAPI) register(a huma.API) {
 		if api.payloads == nil {
 			return nil, huma.Error501NotImplemented("this server does not support payload decoding")
 		}
+		for i := range in.Body.Payloads { // the topic selects the schema and the birth certificate
+			in.Body.Payloads[i].Topic = viewOf(ctx).root() + in.Body.Payloads[i].Topic
+		}
 		select {
 		case slot <- struct{}{}:
 			defer func() { <-slot }()

@@ -60,7 +60,7 @@ func (api *publishAPI) register(a huma.API) {
 		errors: []int{http.StatusRequestEntityTooLarge}, maxBody: maximumMessageBody,
 	}, func(ctx context.Context, in *publishInput) (*body[publishResult], error) {
 		addAudit(ctx, slog.String("topic", in.Body.Topic))
-		p, err := api.publish(&in.Body)
+		p, err := api.publish(viewOf(ctx), &in.Body)
 		if err != nil {
 			return nil, problemOf(err)
 		}
@@ -74,7 +74,7 @@ func (api *publishAPI) register(a huma.API) {
 		out := bulkResult{Results: make([]publishResult, len(in.Body.Messages))}
 		for i := range in.Body.Messages {
 			var err error
-			if out.Results[i], err = api.publish(&in.Body.Messages[i]); err != nil {
+			if out.Results[i], err = api.publish(viewOf(ctx), &in.Body.Messages[i]); err != nil {
 				out.Results[i].Error = err.Error()
 				out.Failed++
 			}
@@ -84,14 +84,14 @@ func (api *publishAPI) register(a huma.API) {
 	})
 }
 
-func (api *publishAPI) publish(m *MessageView) (publishResult, error) {
+func (api *publishAPI) publish(v tenantView, m *MessageView) (publishResult, error) {
 	p := publishResult{Topic: m.Topic}
 	pk, err := m.packet()
 	if err == nil {
-		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Topic: m.Topic, Limit: 1}); err == nil {
+		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: v.name(), Topic: v.fullTopic(m.Topic), Limit: 1}); err == nil {
 			p.Subscriptions = page.Total
 		}
-		err = api.server.PublishExternal(pk)
+		err = v.publish(api.server, pk)
 	}
 	p.OK = err == nil
 	return p, err

@@ -72,12 +72,12 @@ func (api *retainedAPI) register(a huma.API) {
 	register(a, operation{
 		id: "getRetained", method: http.MethodGet, path: "/retained/message", scope: ScopeRead, tag: "retained",
 		summary: "Get the retained message of a topic", errors: []int{http.StatusNotFound},
-	}, func(_ context.Context, in *retainedInput) (*body[receivedView], error) {
-		m, ok := api.server.RetainedMessage(in.Topic)
+	}, func(ctx context.Context, in *retainedInput) (*body[receivedView], error) {
+		m, ok := api.server.RetainedMessage(viewOf(ctx).fullTopic(in.Topic))
 		if !ok {
 			return nil, huma.Error404NotFound("this topic has no retained message")
 		}
-		return respond(viewRetained(m)), nil
+		return respond(viewOf(ctx).retained(m)), nil
 	})
 	register(a, operation{
 		id: "deleteRetained", method: http.MethodDelete, path: "/retained/message", scope: ScopeAdmin, tag: "retained",
@@ -121,9 +121,9 @@ func (api *retainedAPI) retainedStreams(a huma.API) {
 	})
 }
 
-func viewRetained(m mqtt.RetainedMessage) receivedView {
+func (v tenantView) retained(m mqtt.RetainedMessage) receivedView {
 	pk := m.Packet()
-	return receivedView{MessageView: viewMessage(pk), Publisher: m.Origin, PublishedAt: m.PublishedAt.UTC(), ExpiresAt: format.OptionalTime(m.ExpiresAt)}
+	return receivedView{MessageView: v.message(pk), Publisher: v.localID(m.Origin), PublishedAt: m.PublishedAt.UTC(), ExpiresAt: format.OptionalTime(m.ExpiresAt)}
 }
 
 // retainedSearchTime is how long listRetained looks for a match before it returns a cursor instead.
@@ -132,17 +132,17 @@ const retainedSearchTime = 250 * time.Millisecond
 // retainedSearchBytes is the total payload size at which a page of matches is cut off.
 const retainedSearchBytes = 4 << 20
 
-func (api *retainedAPI) listRetained(_ context.Context, in *listRetainedInput) (*body[retainedPage], error) {
+func (api *retainedAPI) listRetained(ctx context.Context, in *listRetainedInput) (*body[retainedPage], error) {
 	out, size := retainedPage{Messages: []receivedView{}, Next: in.Cursor}, 0
-	matcher, began := browse.NewMatcher(in.Search), time.Now()
+	v, matcher, began := viewOf(ctx), browse.NewMatcher(in.Search), time.Now()
 	for {
-		page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: out.Next, Limit: in.Limit - len(out.Messages)})
+		page, err := api.server.Retained(mqtt.RetainedQuery{Filter: v.selector(in.Filter), After: out.Next, Limit: in.Limit - len(out.Messages)})
 		if err != nil {
 			return nil, problemOf(err)
 		}
 		for _, m := range page.Messages {
-			if matcher.Match(m.Topic, m.Payload) {
-				out.Messages = append(out.Messages, viewRetained(m))
+			if matcher.Match(v.localTopic(m.Topic), m.Payload) {
+				out.Messages = append(out.Messages, v.retained(m))
 				size += len(m.Payload)
 			}
 		}
@@ -155,7 +155,7 @@ func (api *retainedAPI) listRetained(_ context.Context, in *listRetainedInput) (
 
 func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {
 	addAudit(ctx, slog.String("topic", in.Topic))
-	cleared, err := api.server.ClearRetained(in.Topic)
+	cleared, err := api.server.ClearRetained(viewOf(ctx).fullTopic(in.Topic))
 	if err == nil && !cleared {
 		err = huma.Error404NotFound("this topic has no retained message")
 		return nil, err
@@ -164,7 +164,7 @@ func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (
 }
 
 func (api *retainedAPI) clearRetained(ctx context.Context, in *deleteRetainedInput) (*body[deletedPage], error) {
-	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, After: in.Cursor, Limit: in.Limit})
+	page, err := api.server.Retained(mqtt.RetainedQuery{Filter: viewOf(ctx).selector(in.Filter), After: in.Cursor, Limit: in.Limit})
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -182,7 +182,9 @@ func (api *retainedAPI) clearRetained(ctx context.Context, in *deleteRetainedInp
 	return respond(out), nil
 }
 
-func (api *retainedAPI) exportRetained(_ context.Context, in *exportInput) (*huma.StreamResponse, error) {
+func (api *retainedAPI) exportRetained(ctx context.Context, in *exportInput) (*huma.StreamResponse, error) {
+	v := viewOf(ctx)
+	in.Filter = v.selector(in.Filter)
 	if _, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
 		return nil, problemOf(err)
 	}
@@ -194,9 +196,9 @@ func (api *retainedAPI) exportRetained(_ context.Context, in *exportInput) (*hum
 		enc := json.NewEncoder(b)
 		enc.SetEscapeHTML(false)
 		err := api.server.EachRetained(in.Filter, func(m mqtt.RetainedMessage) bool {
-			return ctx.Context().Err() == nil && enc.Encode(viewRetained(m)) == nil
+			return ctx.Context().Err() == nil && enc.Encode(v.retained(m)) == nil
 		})
-		if err = errors.Join(err, b.Flush(), out.err); err != nil {
+		if err = errors.Join(err, ctx.Context().Err(), b.Flush(), out.err); err != nil {
 			panic(http.ErrAbortHandler) // the reader must not mistake it for a complete response
 		}
 	}}, nil
@@ -235,7 +237,7 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 				err = logPanic(api.log, r, p)
 			}
 		}()
-		return api.server.PublishExternal(pk)
+		return viewOf(ctx.Context()).publish(api.server, pk)
 	})
 	for n := 1; !x.failed() && lines.Scan(); n++ {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {

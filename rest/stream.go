@@ -30,6 +30,8 @@ const (
 	maximumStreams     = 64
 )
 
+var streamLimits = slotLimits{operators: maximumStreams, tenants: 2 * maximumStreams, perTenant: 8}
+
 // errKeyInvalid terminates a request whose API key is no longer valid.
 var errKeyInvalid = errors.New("the login or API key was revoked or has expired")
 
@@ -100,8 +102,8 @@ type streamAPI struct {
 	auditor  *auditor
 	done     <-chan struct{} // closed when the Handler closes
 
-	open      atomic.Int64 // open streams
-	traces    atomic.Int64 // open streams that are traces
+	open      streamSlots // open streams
+	traces    streamSlots // open streams that are traces
 	streamIDs atomic.Uint32
 }
 
@@ -144,8 +146,8 @@ func registerStream[I any](a huma.API, op operation, data *huma.Schema, f func(c
 
 func (api *streamAPI) streamEvents(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
 	own := api.members.name()
-	return api.stream(func(f *feed) (stop func(), err error) {
-		api.events.join(f)
+	return api.stream(ctx, func(f *feed) (stop func(), err error) {
+		api.events.join(f, viewOf(ctx))
 		stopPeers := api.relayPeerEvents(ctx, in, f)
 		return func() {
 			stopPeers()
@@ -161,14 +163,16 @@ func (api *streamAPI) streamEvents(ctx context.Context, in *eventsInput) (*huma.
 	})
 }
 
-func (api *streamAPI) streamMessages(_ context.Context, in *messagesInput) (*huma.StreamResponse, error) {
-	if _, err := api.server.Retained(mqtt.RetainedQuery{Filter: in.Filter, Limit: 1}); err != nil {
+func (api *streamAPI) streamMessages(ctx context.Context, in *messagesInput) (*huma.StreamResponse, error) {
+	v := viewOf(ctx)
+	filter := v.selector(in.Filter)
+	if _, err := api.server.Retained(mqtt.RetainedQuery{Filter: filter, Limit: 1}); err != nil {
 		return nil, huma.Error422UnprocessableEntity(fmt.Sprintf("filter %q: %v", in.Filter, err))
 	}
 	limit := &messageLimiter{perSecond: in.Most}
 	begin := func(f *feed) (stop func(), err error) {
 		id := int(api.streamIDs.Add(1)) + 1<<30 // above the IDs that an embedding application uses
-		err = api.server.Subscribe(in.Filter, id, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
+		err = api.server.Subscribe(filter, id, func(_ *mqtt.Client, _ packets.Subscription, pk *packets.Publish) {
 			if pk.Retain || f.stopped.Load() { // retained messages are sent below, at the reader's pace
 				return
 			}
@@ -176,16 +180,16 @@ func (api *streamAPI) streamMessages(_ context.Context, in *messagesInput) (*hum
 				api.payloads.Witness(pk.Topic, pk.Payload)
 			}
 			if skipped, wanted := limit.allow(time.Now()); wanted {
-				f.offer("message", receivedView{MessageView: viewMessage(pk.Clone()), Skipped: skipped, DecodeAt: api.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
+				f.offer("message", receivedView{MessageView: v.message(pk.Clone()), Skipped: skipped, DecodeAt: api.decodeTime(pk.Topic)}, 256+len(pk.Topic)+2*len(pk.Payload))
 			}
 		})
-		return func() { _ = api.server.Unsubscribe(in.Filter, id) }, err // it never fails
+		return func() { _ = api.server.Unsubscribe(filter, id) }, err // it never fails
 	}
 	var first func(*eventWriter) error
 	if in.Retained {
-		first = func(w *eventWriter) error { return api.sendRetained(w, in.Filter) }
+		first = func(w *eventWriter) error { return api.sendRetained(ctx, w, filter) }
 	}
-	return api.stream(begin, first, nil)
+	return api.stream(ctx, begin, first, nil)
 }
 
 // messageLimiter allows a fixed number of messages per second.
@@ -217,10 +221,13 @@ func (l *messageLimiter) allow(now time.Time) (skipped int, wanted bool) {
 	return skipped, true
 }
 
-func (api *streamAPI) sendRetained(w *eventWriter, filter string) error {
+func (api *streamAPI) sendRetained(ctx context.Context, w *eventWriter, filter string) error {
 	var failed error
 	err := api.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
-		if failed = w.event("message", viewRetained(m)); failed == nil && w.buf.Len() > 32<<10 {
+		if failed = ctx.Err(); failed != nil {
+			return false
+		}
+		if failed = w.event("message", viewOf(ctx).retained(m)); failed == nil && w.buf.Len() > 32<<10 {
 			failed = w.flush()
 		}
 		return failed == nil
@@ -234,19 +241,19 @@ func (api *streamAPI) sendRetained(w *eventWriter, filter string) error {
 // stream responds with the events that begin routes into a feed, until the reader disconnects or falls
 // behind, or the handler closes. If first is not nil, it writes before the feed is read. If wanted is not
 // nil, it filters the events.
-func (api *streamAPI) stream(begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
-	if api.open.Add(1) > maximumStreams {
-		api.open.Add(-1)
-		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the limit of %d open streams has been reached", maximumStreams))
+func (api *streamAPI) stream(ctx context.Context, begin func(*feed) (stop func(), err error), first func(*eventWriter) error, wanted func(*feedEvent) bool) (*huma.StreamResponse, error) {
+	tenant := viewOf(ctx).name()
+	if limit := api.open.acquire(tenant, streamLimits); limit > 0 {
+		return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the limit of %d open streams has been reached", limit))
 	}
 	f := newFeed()
 	stop, err := begin(f)
 	if err != nil {
-		api.open.Add(-1)
+		api.open.release(tenant)
 		return nil, problemOf(err)
 	}
 	return &huma.StreamResponse{Body: func(ctx huma.Context) {
-		defer api.open.Add(-1)
+		defer api.open.release(tenant)
 		defer stop()
 		_, rw := humago.Unwrap(ctx)
 		rw.Header().Set("Content-Type", "text/event-stream")
@@ -268,6 +275,9 @@ func (api *streamAPI) serveFeed(ctx context.Context, w *eventWriter, f *feed, fi
 	for {
 		select {
 		case <-ctx.Done():
+			if errors.Is(context.Cause(ctx), errTenantInactive) {
+				w.cut(errTenantInactive.Error())
+			}
 			return
 		case <-api.done:
 			w.cut("the server is shutting down")
@@ -283,7 +293,7 @@ func (api *streamAPI) serveFeed(ctx context.Context, w *eventWriter, f *feed, fi
 			w.buf.WriteString(": still here\n\n")
 		case e := <-f.events:
 			f.bytes.Add(-int64(e.size))
-			if wanted != nil && !wanted(&e) {
+			if ctx.Err() != nil || wanted != nil && !wanted(&e) {
 				continue
 			}
 			if w.event(e.name, e.data) != nil {

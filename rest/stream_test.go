@@ -28,9 +28,9 @@ type events struct {
 }
 
 // stream opens a stream and waits until it has begun.
-func (a *testAPI) stream(t *testing.T, path string) *events {
+func (a *testAPI) stream(t *testing.T, path string, change ...func(*http.Request)) *events {
 	t.Helper()
-	resp := a.do("GET", path, "")
+	resp := a.do("GET", path, "", change...)
 	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "text/event-stream" {
 		t.Fatalf("%s: %d %s", path, resp.StatusCode, resp.Header.Get("Content-Type"))
 	}
@@ -149,17 +149,17 @@ func TestStreamsEndWithTheHandler(t *testing.T) {
 func TestTooManyStreams(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
-	a.handler.streams.open.Store(maximumStreams)
+	a.handler.streams.open.fill(maximumStreams)
 	if status, text := a.text("GET", "/api/v1/events", ""); status != 503 {
 		t.Errorf("%d %s", status, text)
 	}
 	if status, text := a.text("GET", "/api/v1/trace?client_id=c", ""); status != 503 {
 		t.Errorf("a trace: %d %s", status, text)
 	}
-	if n := a.handler.streams.open.Load(); n != maximumStreams {
+	if n := a.handler.streams.open.ofOperators(); n != maximumStreams {
 		t.Errorf("%d streams are counted", n)
 	}
-	if n := a.handler.streams.traces.Load(); n != 0 {
+	if n := a.handler.streams.traces.ofOperators(); n != 0 {
 		t.Errorf("%d traces are counted", n)
 	}
 }
@@ -396,7 +396,7 @@ func TestTrace(t *testing.T) {
 		t.Errorf("%q %s", name, data)
 	}
 	a.awaitNoTraces(t)
-	a.handler.streams.traces.Store(maximumTraces)
+	a.handler.streams.traces.fill(maximumTraces)
 	if got, _ := a.text("GET", "/api/v1/trace?client_id=c", ""); got != 503 {
 		t.Errorf("too many traces: %d", got)
 	}
@@ -405,9 +405,21 @@ func TestTrace(t *testing.T) {
 // awaitNoTraces waits until the traces whose streams have ended are over.
 func (a *testAPI) awaitNoTraces(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(mqtttest.Patience); a.handler.streams.traces.Load() != 0; runtime.Gosched() {
+	for end := time.Now().Add(mqtttest.Patience); a.handler.streams.traces.ofOperators() != 0; runtime.Gosched() {
 		if time.Now().After(end) {
 			t.Fatal("traces that ended are still there")
 		}
 	}
+}
+
+func (s *streamSlots) fill(n int) {
+	for range n {
+		s.acquire("", slotLimits{operators: n})
+	}
+}
+
+func (s *streamSlots) ofOperators() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open[""]
 }

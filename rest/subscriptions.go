@@ -53,6 +53,7 @@ type listSubscriptionsInput struct {
 	Filter   string `query:"filter" maxLength:"65535" doc:"Return only subscriptions with exactly this filter, including any $share prefix."`
 	Topic    string `query:"topic" maxLength:"65535" doc:"Return only subscriptions that match this topic."`
 	Search   string `query:"search" maxLength:"256" doc:"A substring of the filter or client ID. Case-insensitive."`
+	Tenant   string `query:"tenant" maxLength:"256" doc:"Select only this tenant's subscriptions."`
 	Sort     string `query:"sort" enum:"at" doc:"Sort oldest first. Each page scans all subscriptions."`
 
 	AllMembers bool `query:"all_members" doc:"List the subscriptions of all members. Without sort, results are grouped by member. Only the first page has a total."`
@@ -114,12 +115,19 @@ func (api *clientAPI) subscriptionOperations(a huma.API) {
 }
 
 func (api *clientAPI) listSubscriptions(ctx context.Context, in *listSubscriptionsInput) (*body[subscriptionPage], error) {
-	if in.AllMembers {
+	if in.AllMembers && in.Tenant == "" { // members have no tenants
 		if peers := api.members.peers(ctx); len(peers) > 0 {
 			return api.listSubscriptionsOfAll(ctx, in, peers)
 		}
 	}
-	q := mqtt.SubscriptionQuery{After: in.Cursor, Limit: in.Limit, ClientID: in.ClientID, Filter: in.Filter, Topic: in.Topic, Search: in.Search}
+	v := viewOf(ctx)
+	tenant, err := v.selectTenant(in.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	q := mqtt.SubscriptionQuery{
+		After: in.Cursor, Limit: in.Limit, Tenant: tenant, ClientID: v.fullID(in.ClientID), Filter: v.fullFilter(in.Filter), Topic: v.fullTopic(in.Topic), Search: in.Search,
+	}
 	if in.Sort == "at" {
 		q.Order = mqtt.SubscriptionsByTime
 	}
@@ -132,8 +140,9 @@ func (api *clientAPI) listSubscriptions(ctx context.Context, in *listSubscriptio
 		out.Total = &page.Total
 	}
 	for i := range page.Subscriptions {
-		out.Subscriptions[i] = viewSubscription(&page.Subscriptions[i])
-		out.Subscriptions[i].Member = api.members.name()
+		s := viewSubscription(&page.Subscriptions[i])
+		s.ClientID, s.Filter, s.Member = v.localID(s.ClientID), v.local(s.Filter), api.members.name()
+		out.Subscriptions[i] = s
 	}
 	return respond(out), nil
 }
@@ -144,12 +153,12 @@ func (api *clientAPI) subscribeClient(ctx context.Context, in *subscribeInput) (
 	for i, w := range in.Body.Subscriptions {
 		filters[i] = w.Filter
 		subs[i] = packets.Subscription{
-			Filter: w.Filter, QoS: w.QoS, NoLocal: w.NoLocal,
+			Filter: viewOf(ctx).fullFilter(w.Filter), QoS: w.QoS, NoLocal: w.NoLocal,
 			RetainAsPublished: w.RetainAsPublished, RetainHandling: w.RetainHandling,
 		}
 	}
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", filters))
-	codes, err := api.server.SubscribeClient(in.ClientID, subs, in.Body.SubscriptionID)
+	codes, err := api.server.SubscribeClient(viewOf(ctx).fullID(in.ClientID), subs, in.Body.SubscriptionID)
 	if err != nil {
 		return nil, api.problemOfClient(ctx, in.ClientID, err)
 	}
@@ -158,7 +167,7 @@ func (api *clientAPI) subscribeClient(ctx context.Context, in *subscribeInput) (
 
 func (api *clientAPI) unsubscribeClient(ctx context.Context, in *unsubscribeInput) (*body[filterResults], error) {
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.Any("filters", in.Body.Filters))
-	codes, err := api.server.UnsubscribeClient(in.ClientID, in.Body.Filters)
+	codes, err := api.server.UnsubscribeClient(viewOf(ctx).fullID(in.ClientID), mapNames(in.Body.Filters, viewOf(ctx).fullFilter))
 	if err != nil {
 		return nil, api.problemOfClient(ctx, in.ClientID, err)
 	}

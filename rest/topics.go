@@ -53,14 +53,15 @@ func (api *trafficAPI) topicOperations(a huma.API) {
 		id: "listTopics", method: http.MethodGet, path: "/topics", scope: ScopeInspect, tag: "topics",
 		summary:     "List one level of topics",
 		description: "Returns one level of the topic tree, which is built from subscription filters and the topics of retained messages.",
-	}, func(_ context.Context, in *listTopicsInput) (*body[levelPage], error) {
-		page, err := api.server.TopicLevels(mqtt.TopicQuery{Prefix: in.Prefix, After: in.Cursor, Limit: in.Limit})
+	}, func(ctx context.Context, in *listTopicsInput) (*body[levelPage], error) {
+		page, err := api.server.TopicLevels(mqtt.TopicQuery{Prefix: viewOf(ctx).root() + in.Prefix, After: in.Cursor, Limit: in.Limit})
 		if err != nil {
 			return nil, problemOf(err)
 		}
 		out := levelPage{Levels: make([]levelView, len(page.Levels)), Next: page.Next}
 		for i, l := range page.Levels {
 			out.Levels[i] = api.viewLevel(&l)
+			out.Levels[i].Path = viewOf(ctx).localTopic(l.Path)
 		}
 		return respond(out), nil
 	})

@@ -24,6 +24,8 @@ const (
 	maximumTraceSteps = 100_000
 )
 
+var traceLimits = slotLimits{operators: maximumTraces, tenants: 2 * maximumTraces, perTenant: 2}
+
 const traceIsOver = "the time of the trace is over"
 
 type traceInput struct {
@@ -61,8 +63,9 @@ type traceStep struct {
 type trace struct {
 	server  *mqtt.Server
 	explain explainer
-	member  string // name of this member; "" if the broker is not a member
-	in      *traceInput
+	member  string      // name of this member; "" if the broker is not a member
+	in      *traceInput // with full names
+	view    tenantView
 	feed    *feed
 	steps   atomic.Int64
 }
@@ -80,8 +83,6 @@ func (api *streamAPI) traceOperations(a huma.API) {
 	}, typeSchema[traceStep](a), api.streamTrace)
 }
 
-var errTooManyTraces = fmt.Errorf("the limit of %d concurrent traces has been reached", maximumTraces)
-
 func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.StreamResponse, error) {
 	switch {
 	case in.ClientID == "" && in.Username == "" && in.IP == "" && in.Topic == "":
@@ -93,14 +94,17 @@ func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.St
 	}
 	api.log.Info("trace", "who", identityOf(ctx).name, "client_id", in.ClientID, "username", in.Username, "ip", in.IP, "topic", in.Topic, "payload", in.Payload)
 	addAudit(ctx, slog.String("client_id", in.ClientID))
+	v := viewOf(ctx)
+	if in.ClientID = v.fullID(in.ClientID); in.Topic != "" {
+		in.Topic = v.selector(in.Topic)
+	}
 	begin := func(f *feed) (stop func(), err error) {
-		if api.traces.Add(1) > maximumTraces {
-			api.traces.Add(-1)
-			return nil, errTooManyTraces
+		if limit := api.traces.acquire(v.name(), traceLimits); limit > 0 {
+			return nil, huma.Error503ServiceUnavailable(fmt.Sprintf("the limit of %d concurrent traces has been reached", limit))
 		}
-		t := &trace{server: api.server, explain: api.explain, member: api.members.name(), in: in, feed: f}
+		t := &trace{server: api.server, explain: api.explain, member: api.members.name(), in: in, view: v, feed: f}
 		if err := api.server.AddHook(t, nil); err != nil {
-			api.traces.Add(-1)
+			api.traces.release(v.name())
 			return nil, err
 		}
 		stopPeers := api.tracePeers(ctx, t)
@@ -109,14 +113,17 @@ func (api *streamAPI) streamTrace(ctx context.Context, in *traceInput) (*huma.St
 			timer.Stop()
 			stopPeers()
 			_ = api.server.RemoveHook(t) // a closed server has already removed it
-			api.traces.Add(-1)
+			api.traces.release(v.name())
 		}, nil
 	}
-	return api.stream(begin, nil, nil)
+	return api.stream(ctx, begin, nil, nil)
 }
 
 // OnlyFor reports whether the trace covers a client.
 func (t *trace) OnlyFor(cl *mqtt.Client) bool {
+	if t.view.confined() && cl.Tenant() != t.view.name() {
+		return false
+	}
 	if t.in.ClientID != "" && cl.ID() != t.in.ClientID || t.in.Username != "" && cl.Username() != t.in.Username {
 		return false
 	}
@@ -133,25 +140,38 @@ func (t *trace) wantsTopic(topic string) bool {
 }
 
 // wantsPacket reports whether the trace covers a packet. In a trace by topic, only a PUBLISH can match.
-func (t *trace) wantsPacket(pk packets.Packet) bool {
+func (t *trace) wantsPacket(ns *mqtt.Namespace, pk packets.Packet) bool {
 	if t.in.Topic == "" {
 		return true
 	}
 	p, ok := pk.(*packets.Publish)
-	return ok && t.wantsTopic(p.Topic)
+	return ok && t.wantsTopic(fullTopic(ns, p.Topic))
 }
 
 // step reports a client's packet, if the trace covers it.
 func (t *trace) step(name string, cl *mqtt.Client, pk packets.Packet, reason string) {
-	if !t.wantsPacket(pk) {
+	var ns *mqtt.Namespace
+	if name == "received" || name == "sent" { // these hooks see the client's own names
+		ns = cl.Namespace()
+	}
+	if !t.wantsPacket(ns, pk) {
 		return
 	}
 	s := newStep(name, cl, reason)
 	if pk != nil {
 		s.Packet = pk.Type().String()
 		s.describe(t, pk)
+		s.Topic, s.Filters = fullTopic(ns, s.Topic), mapNames(s.Filters, ns.FullFilter)
 	}
 	t.emit(s)
+}
+
+// fullTopic converts a client's topic, which is empty in a packet with only a Topic Alias.
+func fullTopic(ns *mqtt.Namespace, topic string) string {
+	if topic == "" {
+		return ""
+	}
+	return ns.FullTopic(topic)
 }
 
 func newStep(name string, cl *mqtt.Client, reason string) traceStep {
@@ -168,6 +188,9 @@ func (t *trace) emit(s traceStep) {
 		t.feed.stop("the trace has reached its step limit")
 		return
 	}
+	if v := t.view; v.confined() {
+		s.ClientID, s.Topic, s.Filters = v.localID(s.ClientID), v.local(s.Topic), mapNames(s.Filters, v.local)
+	}
 	s.Member = cmp.Or(s.Member, t.member)
 	t.feed.offer("step", s, 512+len(s.Topic)+len(s.Payload)+len(s.Reason))
 }
@@ -182,7 +205,7 @@ func (s *traceStep) describe(t *trace, pk packets.Packet) {
 			s.Payload = append([]byte(nil), pk.Payload...)
 		}
 		if s.Step == "routed" {
-			if page, err := t.server.Subscriptions(mqtt.SubscriptionQuery{Topic: s.Topic, Limit: 1}); err == nil {
+			if page, err := t.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: t.view.name(), Topic: s.Topic, Limit: 1}); err == nil {
 				s.Matched = &page.Total
 			}
 			if t.member != "" {
@@ -259,7 +282,9 @@ func (t *trace) OnPublishDropped(cl *mqtt.Client, pk *packets.Publish, reason mq
 
 // OnAccessDecided reports an ACL decision and the rule that made it.
 func (t *trace) OnAccessDecided(cl *mqtt.Client, topic string, write bool, err error) {
-	if write && !t.wantsTopic(topic) || !write && t.in.Topic != "" {
+	parsed := topics.SharePrefix.ParseFilter(topic)
+	full := parsed.Prefix + cl.Namespace().HiddenPrefix() + parsed.Topic
+	if write && !t.wantsTopic(full) || !write && t.in.Topic != "" {
 		return
 	}
 	name, packet := "authorized", packets.TypePublish
@@ -270,7 +295,7 @@ func (t *trace) OnAccessDecided(cl *mqtt.Client, topic string, write bool, err e
 		packet = packets.TypeSubscribe
 	}
 	s := newStep(name, cl, t.rule(cl, topic, write))
-	s.Packet, s.Topic = packet.String(), string([]byte(topic))
+	s.Packet, s.Topic = packet.String(), strings.Clone(full)
 	if !write {
 		s.Topic, s.Filters = "", []string{s.Topic}
 	}
@@ -279,7 +304,10 @@ func (t *trace) OnAccessDecided(cl *mqtt.Client, topic string, write bool, err e
 
 // rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
 func (t *trace) rule(cl *mqtt.Client, topic string, write bool) string {
-	q := AccessQuestion{Action: "subscribe", ClientID: cl.ID(), Username: cl.Username(), Listener: cl.Listener(), Topic: topic}
+	if t.view.confined() { // it would name the operator's files
+		return ""
+	}
+	q := AccessQuestion{Action: "subscribe", ClientID: cl.LocalID(), Username: cl.Username(), Listener: cl.Listener(), Topic: topic}
 	if write {
 		q.Action = "publish"
 	}

@@ -86,11 +86,11 @@ func (api *streamAPI) serveTry(w http.ResponseWriter, r *http.Request) {
 		writeError(w, r, &httpError{http.StatusUpgradeRequired, "this endpoint requires a WebSocket connection"})
 		return
 	}
-	defer api.open.Add(-1)
-	if api.open.Add(1) > maximumStreams {
+	if api.open.acquire("", streamLimits) > 0 {
 		writeError(w, r, &httpError{http.StatusServiceUnavailable, fmt.Sprintf("the limit of %d open streams has been reached", maximumStreams)})
 		return
 	}
+	defer api.open.release("")
 	conn, _, _, err := ws.UpgradeHTTP(r, w)
 	if err != nil {
 		return // UpgradeHTTP has sent the error

@@ -136,6 +136,7 @@ func (api *userAPI) register(a huma.API) {
 	if extension, ok := api.userFile.(restext.Extension); ok {
 		extension.Register(restext.Host{
 			API: a, Handle: api.handle, Audit: requireAudit, SkipAudit: skipAudit, RecordChange: api.auditor.recordChange, Problem: problemOf, Matches: etagMatches,
+			Tenant: func(ctx context.Context) string { return identityOf(ctx).tenant },
 			Describe: func(id, method, path, summary string) huma.Operation {
 				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: "user-database"}).describe(a)
 			},

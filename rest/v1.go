@@ -89,7 +89,8 @@ func (h *Handler) operationGroups() []operationGroup {
 		&delayedAPI{server: o.Server},
 		&publishAPI{server: o.Server},
 		h.node,
-		&keyAPI{keys: o.Keys},
+		&keyAPI{keys: o.Keys, tenants: o.Server.Tenants()},
+		&tenantAPI{tenants: o.Server.Tenants(), requests: &h.tenantRequests},
 		&banAPI{bans: o.Bans},
 		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
@@ -142,7 +143,12 @@ func register[I, O any](a huma.API, op operation, f func(context.Context, *I) (*
 	if _, has := reflect.TypeFor[I]().FieldByName("Body"); has {
 		op.errors = append(op.errors, http.StatusBadRequest, http.StatusUnsupportedMediaType)
 	}
-	huma.Register(a, op.describe(a), f)
+	huma.Register(a, op.describe(a), func(ctx context.Context, in *I) (*O, error) {
+		if !viewOf(ctx).active() { // the body may have arrived long after the login was checked
+			return nil, huma.Error403Forbidden(errTenantInactive.Error())
+		}
+		return f(ctx, in)
+	})
 }
 
 func (op *operation) describe(a huma.API) huma.Operation {
@@ -171,6 +177,9 @@ func (op *operation) describe(a huma.API) huma.Operation {
 			next(ctx)
 		}},
 	}
+	if confinedRoutes[op.method+" "+described.Path] {
+		described.Extensions = map[string]any{"x-tenant-access": true}
+	}
 	if op.edits != nil {
 		op.edits.describe(a, &described)
 	}
@@ -190,14 +199,19 @@ func writeProblem(a huma.API, ctx huma.Context, err error) {
 // already been answered with 400; here, a request that parses but has an invalid
 // value gets 422, as it does when the schema forbids the value.
 func problemOf(err error) error {
+	if p, ok := errors.AsType[huma.StatusError](err); ok {
+		return p
+	}
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, mqtt.ErrNoSession), errors.Is(err, ErrNoSuchKey), errors.Is(err, ErrNoBridge), errors.Is(err, ErrNotRefused):
+	case errors.Is(err, mqtt.ErrNoSession), errors.Is(err, ErrNoSuchKey), errors.Is(err, ErrNoBridge), errors.Is(err, ErrNotRefused), errors.Is(err, mqtt.ErrNoTenant):
 		return huma.Error404NotFound(err.Error())
-	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches):
+	case errors.Is(err, errTenantsOff):
+		return huma.Error501NotImplemented(err.Error())
+	case errors.Is(err, mqtt.ErrNotConnected), errors.Is(err, mqtt.ErrManyWatches), errors.Is(err, mqtt.ErrTenantExists):
 		return huma.Error409Conflict(err.Error())
-	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, errTooManyTraces), errors.Is(err, scan.ErrBusy),
+	case errors.Is(err, mqtt.ErrServerClosed), errors.Is(err, scan.ErrBusy),
 		errors.Is(err, mqtt.ErrStoreFull), errors.Is(err, mqtt.ErrStoreDown), errors.Is(err, mqtt.ErrMemberAway):
 		return huma.Error503ServiceUnavailable(err.Error())
 	}

@@ -80,7 +80,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		d := diagnosis{server: api.server, explain: api.explain, recorder: api.recorder, in: in, member: api.members.name()}
+		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), recorder: api.recorder, in: in, member: api.members.name()}
 		d.run(page.Subscriptions)
 		d.checkDrops()
 		d.checkAlarms(api.alarms)

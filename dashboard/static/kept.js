@@ -6,6 +6,7 @@ import { ask, attempt } from './dialog.js';
 import { h, put } from './dom.js';
 import { counted, reading, visible } from './format.js';
 import { messageItems, previousOf } from './messages.js';
+import { tenancy } from './tenants/tenancy.js';
 
 /** @typedef {import('./messages.js').Message} Message */
 
@@ -52,7 +53,7 @@ export function keptOf(topic, signal, admin, choose, onLatest, onField) {
   }
 
   const refresh = every(10_000, signal, async () => {
-    if (element.hidden && (await get('histories', {}, signal)).histories.length === 0) return;
+    if (element.hidden && !tenancy.own && (await get('histories', {}, signal)).histories.length === 0) return;
     const asked = { topic, from: period.value, field: field.value };
     const curve = await get('history/curve', asked, signal);
     if (asked.from !== period.value || asked.field !== field.value) return;

@@ -3,7 +3,7 @@
 import { APIError, request } from './api.js';
 import { h, put } from './dom.js';
 
-/** @typedef {{name: string, scopes: string[], proxy?: boolean}} Who */
+/** @typedef {{name: string, scopes: string[], tenant?: string, proxy?: boolean}} Who */
 
 const retryDelay = 2000;
 

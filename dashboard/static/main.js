@@ -23,7 +23,10 @@ import { histories } from './pages/histories.js';
 import { rule } from './pages/rule.js';
 import { rules } from './pages/rules.js';
 import { past } from './pages/history.js';
+import { tenant } from './pages/tenant.js';
+import { tenants } from './pages/tenants.js';
 import { server } from './pages/server.js';
+import { managesTenants, setOwnTenant } from './tenants/tenancy.js';
 
 /**
  * The arguments of a page: its root element, route, permission check, and a
@@ -47,7 +50,7 @@ import { server } from './pages/server.js';
 
 /** @type {Record<string, Page>} */
 const pages = {
-  overview: { title: 'Overview', open: overview },
+  overview: { title: 'Overview', open: (view) => (who.tenant ? tenant : overview)(view) },
   clients: { title: 'Clients', group: 'Connections', open: clients, help: 'operating.html#clients-and-sessions' },
   client: { title: 'Client', open: client, below: 'clients', help: 'operating.html#clients-and-sessions' },
   subscriptions: { title: 'Subscriptions', group: 'Connections', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
@@ -65,8 +68,16 @@ const pages = {
   why: { title: 'Diagnose', group: 'Tools', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
   access: { title: 'Access', group: 'Administration', open: access, help: 'security.html' },
   users: { title: 'Users', group: 'Administration', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => who.scopes.includes('admin') && hasDatabase() },
+  tenants: { title: 'Tenants', group: 'Administration', open: tenants, help: 'tenants-management.html', useful: managesTenants },
+  tenant: { title: 'Tenant', open: tenant, below: 'tenants', help: 'tenants-management.html' },
   server: { title: 'Server', group: 'Administration', open: server },
 };
+
+/** The only pages for a login that is confined to a tenant. */
+const confinedPages = ['overview', 'clients', 'client', 'subscriptions', 'topics', 'retained', 'delayed', 'try', 'users'];
+
+/** @param {string} name */
+const offered = (name) => !who.tenant || confinedPages.includes(name);
 
 /** @type {import('./login.js').Who} */
 let who = { name: '', scopes: [] };
@@ -107,7 +118,7 @@ function frame() {
   put(document.body,
     h('a', { class: 'skip', href: '#main', onclick: skip }, 'Skip to content'),
     h('header', {},
-      h('a', { class: 'brand', href: to(['overview']) }, 'Linnet'),
+      h('a', { class: 'brand', href: to(['overview']) }, 'Linnet', who.tenant && h('small', { class: 'detail-line' }, who.tenant)),
       memberChoice,
       h('nav', { 'aria-label': 'Pages' }, groups),
       h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
@@ -127,7 +138,8 @@ const centered = { block: 'nearest', inline: 'center' };
 function choosePages() {
   for (const link of links) {
     const useful = pages[link.dataset['page'] ?? '']?.useful;
-    if (!useful) continue;
+    link.hidden = !offered(link.dataset['page'] ?? '');
+    if (!useful || link.hidden) continue;
     link.hidden = true;
     useful().then((is) => {
       link.hidden = !is;
@@ -157,7 +169,7 @@ function open() {
   current = new AbortController();
   const { page: name, rest, query } = here();
   const page = pages[name];
-  if (!page) {
+  if (!page || !offered(name)) {
     location.replace(to(['overview']));
     return;
   }
@@ -190,10 +202,11 @@ function open() {
  */
 export function enter(login) {
   who = login;
+  setOwnTenant(who.tenant ?? '');
   frame();
   person.textContent = who.name;
   choosePages();
-  offerMembers();
+  if (!who.tenant) offerMembers();
   open();
 }
 

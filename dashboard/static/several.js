@@ -6,6 +6,7 @@ import { ask, attempt } from './dialog.js';
 import { h, say } from './dom.js';
 import { isOwn } from './facts.js';
 import { count, counted, visible } from './format.js';
+import { tenancy } from './tenants/tenancy.js';
 
 /** @typedef {import('./types.js').Client} Client */
 
@@ -31,7 +32,7 @@ export function several(signal, changed) {
   const element = h('fieldset', { class: 'bar chosen', hidden: true, 'aria-label': 'Selected clients' }, state, all,
     h('button', { type: 'button', onclick: disconnect }, 'Disconnect'),
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete sessions'),
-    h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'),
+    !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'),
     h('button', { type: 'button', class: 'plain', onclick: () => choose([...chosen], false) }, 'Clear selection'));
 
   /** @param {string[]} ids @param {boolean} yes */

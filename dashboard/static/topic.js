@@ -14,6 +14,7 @@ import { PayloadView, readable } from './payload.js';
 import { to } from './route.js';
 import { hasWildcard } from './search.js';
 import { tracer } from './trace.js';
+import { tenancy } from './tenants/tenancy.js';
 
 /** @typedef {import('./messages.js').Message} Message */
 
@@ -139,7 +140,7 @@ export function watchTopic(filter, signal, may) {
     put(readers, others.length === 0 ? h('p', { class: 'quiet' }, many ? 'No subscriptions use this exact filter.' : 'No clients subscribe to this topic.')
       : h('ul', { class: 'plain-list' }, others.map((s) => h('li', {},
         clientLink(s.client_id, s.connected), s.member !== undefined && ` on member ${s.member}`, ' via ', h('span', { class: 'id' }, visible(s.filter)), s.denied && h('b', { class: 'bad' }, ' denied by the ACL'),
-        !many && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Diagnose')]))),
+        !many && !tenancy.own && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: filter }) }, 'Diagnose')]))),
     lacking(found.partial), total > 20 && h('p', { class: 'quiet' }, 'Showing the first 20. ', h('a', { href: to(['subscriptions'], { [many ? 'search' : 'topic']: filter }) }, `See all ${count(total)}`)));
   });
 
@@ -163,7 +164,7 @@ export function watchTopic(filter, signal, may) {
       h('h2', { class: 'id' }, visible(filter)), whose, state, payload.element, properties, changes.element,
       h('div', { class: 'actions' }, resume,
         !many && may('publish') && h('a', { class: 'button', href: to(['try'], { topic: filter }) }, 'Publish to this topic'),
-        may('admin') && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
+        may('admin') && !tenancy.own && h('a', { class: 'button', href: to(['rule'], { filter }) }, 'Create rule'),
         remove)),
     chart.element,
     !many && filter.length <= longestInURL && keptOf(filter, signal, may('admin'), choose, onStored, onField),

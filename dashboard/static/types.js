@@ -239,6 +239,8 @@
  * @property {string} [description]
  * @property {string} [password]
  * @property {boolean} [has_password]
+ * @property {string} [tenant]
+ * @property {boolean} [operator]
  * @property {string} [client_id]
  * @property {boolean} [disabled]
  * @property {boolean} [read_only]

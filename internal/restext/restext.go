@@ -23,6 +23,8 @@ type Host struct {
 	SkipAudit func(ctx context.Context)
 	// RecordChange writes an audit log line for a change that was not requested over HTTP.
 	RecordChange func(ctx context.Context, status int, attrs ...slog.Attr)
+	// Tenant returns the tenant that a request's login is confined to, or "". Package rest lists the routes that accept such logins.
+	Tenant func(ctx context.Context) string
 	// Problem converts an error to a response.
 	Problem func(error) error
 	// Matches reports whether an If-Match header contains a version.

@@ -10,6 +10,7 @@ import { remember, to } from '../route.js';
 import { Table } from '../table.js';
 import { endSessions, newPassword } from '../users/account.js';
 import { hasDatabase } from '../users/database.js';
+import { withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {{client_id?: string, username?: string, network?: string, until?: string, reason?: string, automatic?: boolean}} Ban */
 /** @typedef {{rule: string, text: string, decision: string, why: string}} Step */
@@ -195,7 +196,7 @@ function passwordFile({ signal }, note) {
 
 /** @param {import('../main.js').View} view */
 function keys({ signal }) {
-  /** @typedef {{id: string, name: string, scopes: string[], created: string, expires?: string, last_used?: string}} Key */
+  /** @typedef {{id: string, name: string, scopes: string[], tenant?: string, created: string, expires?: string, last_used?: string}} Key */
   const revoke = async (/** @type {Key} */ k) => {
     if (!await ask('Revoke this API key?', `Programs and browsers that use ${visible(k.name)} will lose access.`, 'Revoke')) return;
     attempt(async () => {
@@ -207,22 +208,23 @@ function keys({ signal }) {
   const table = new Table(/** @type {import('../table.js').Options<Key>} */ ({
     label: 'API keys', key: (k) => k.id,
     columns: [
-      { title: 'Name', text: (k) => visible(k.name) }, { title: 'Scopes', text: (k) => k.scopes.join(', ') }, { title: 'Created', kind: 'wide', text: (k) => date(k.created) },
+      { title: 'Name', text: (k) => visible(k.name) }, { title: 'Scopes', text: (k) => k.scopes.join(', ') + (k.tenant ? ` (tenant ${k.tenant})` : '') }, { title: 'Created', kind: 'wide', text: (k) => date(k.created) },
       { title: 'Actions', kind: 'number', text: () => 'x', draw: (k) => h('button', { type: 'button', class: 'plain', 'aria-label': `Revoke ${k.name}`, onclick: () => revoke(k) }, 'Revoke') },
     ],
   }));
   const refresh = every(10_000, signal, async () => table.update((await get('keys', {}, signal)).keys, 'No API keys. Create one for a program or for a read-only login.'));
   const name = h('input', { 'aria-label': 'Key name', placeholder: 'Name', required: true });
   const scope = h('select', { 'aria-label': 'Key permissions' }, [['read', 'Read-only'], ['inspect', 'Read-only, no payloads'], ['metrics', 'Metrics and health'], ['read publish', 'Read and publish'], ['publish', 'Publish only'], ['admin', 'Admin']].map(([value, text]) => h('option', { value }, text)));
+  const tenant = withTenants(h('input', { 'aria-label': 'Confine to tenant', placeholder: 'Tenant (empty: all)', autocapitalize: 'none', spellcheck: 'false' }));
   const token = h('p', { role: 'status' });
   const make = (/** @type {Event} */ event) => {
     event.preventDefault();
     attempt(async () => {
-      const made = await send('POST', 'keys', { body: { name: name.value, scopes: scope.value.split(' ') } });
+      const made = await send('POST', 'keys', { body: { name: name.value, scopes: scope.value.split(' '), tenant: tenant.value || undefined } });
       put(token, 'Copy the key now. It will not be shown again: ', h('code', {}, made.token));
       name.value = '';
       refresh();
     });
   };
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'API keys'), h('form', { class: 'inline', onsubmit: make }, name, scope, h('button', {}, 'Create key'))), token, table.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'API keys'), h('form', { class: 'inline', onsubmit: make }, name, scope, tenant, h('button', {}, 'Create key'))), token, table.element);
 }

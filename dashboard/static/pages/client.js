@@ -12,6 +12,7 @@ import { reasonText } from '../past.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
 import { tracer } from '../trace.js';
+import { tenancy } from '../tenants/tenancy.js';
 
 /** @typedef {import('../types.js').Client} Client */
 /** @typedef {import('../types.js').Subscription} Subscription */
@@ -36,8 +37,8 @@ export function client({ root, rest, signal, may }) {
     tracer({ client_id: id }, signal, may('admin')));
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),
-    h('h1', { class: 'id' }, visible(id)), state, pages, dropCards(signal, id), tally,
-    h('section', { class: 'card' }, h('h2', {}, 'Previous connections'), ended.element));
+    h('h1', { class: 'id' }, visible(id)), state, pages,
+    !tenancy.own && dropCards(signal, id), tally, !tenancy.own && h('section', { class: 'card' }, h('h2', {}, 'Previous connections'), ended.element));
 
   every(2000, signal, async () => {
     let found;
@@ -56,16 +57,17 @@ export function client({ root, rest, signal, may }) {
     }
     pages.hidden = false;
     put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, disconnected ${ago(found.disconnected_at)}`),
-      h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), actions);
+      !tenancy.own && h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), actions);
     about.update(connectionFacts(found));
     queue.update(messageFacts(found));
   });
   every(5000, signal, async () => {
-    const [subs, connections, connectionSummaries] = await Promise.all([
-      get('subscriptions', { client_id: id, limit: 200 }, signal), get('connections/ended', { client_id: id, limit: 10 }, signal),
-      get('connections/clients', { client_id: id }, signal),
-    ]);
+    const subs = await get('subscriptions', { client_id: id, limit: 200 }, signal);
     subscriptions.table.update(subs.subscriptions, 'This client has no subscriptions, so it receives no messages.');
+    if (tenancy.own) return;
+    const [connections, connectionSummaries] = await Promise.all([
+      get('connections/ended', { client_id: id, limit: 10 }, signal), get('connections/clients', { client_id: id }, signal),
+    ]);
     ended.update(connections.connections, 'No previous connections recorded.');
     reasons.update(connectionSummaries.clients[0]?.reasons ?? []);
     tally.hidden = connectionSummaries.clients.length === 0;
@@ -129,7 +131,7 @@ function buttons(id) {
   return h('span', { class: 'actions' },
     h('button', { type: 'button', onclick: disconnect }, 'Disconnect'),
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete session'),
-    h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'));
+    !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'));
 }
 
 /**

@@ -8,6 +8,7 @@ import { remember, to } from '../route.js';
 import { several } from '../several.js';
 import { pager, Table } from '../table.js';
 import { clientsOfOthers } from './members.js';
+import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {import('../types.js').Client & {rate?: number}} Client */
 
@@ -41,7 +42,8 @@ const columns = [
 
 /** @param {import('../main.js').View} view */
 export function clients({ root, query, signal, may }) {
-  let sort = columns.some((c) => c.sort === query.get('sort')) ? String(query.get('sort')) : 'client_id';
+  const shown = columns.filter((c) => !tenancy.own || c.sort !== 'rate');
+  let sort = shown.some((c) => c.sort === query.get('sort')) ? String(query.get('sort')) : 'client_id';
   const fields = selectors(query, signal, () => {
     chosen.select(selection());
     changed();
@@ -50,7 +52,7 @@ export function clients({ root, query, signal, may }) {
   const chosen = several(signal, () => refresh());
   chosen.select(selection());
   const table = new Table({
-    label: 'Clients', columns: may('admin') ? [chosen.column, ...columns] : columns, sorted: sort, key: (c) => c.client_id,
+    label: 'Clients', columns: may('admin') ? [chosen.column, ...shown] : shown, sorted: sort, key: (c) => c.client_id,
     onSort: (by) => {
       sort = by;
       changed();
@@ -73,7 +75,7 @@ export function clients({ root, query, signal, may }) {
   const refresh = every(3000, signal, async () => {
     const selected = selection();
     const narrowed = Object.values(selected).some((value) => value !== '' && value !== 'true');
-    const busiest = await get('stats/clients', { limit: 100 }, signal);
+    const busiest = tenancy.own ? { clients: [], seconds: 0 } : await get('stats/clients', { limit: 100 }, signal);
     /** @type {Map<string, number>} */
     const rates = new Map(busiest.clients.map((/** @type {any} */ c) => [c.client.client_id, c.received_rate + c.sent_rate]));
     if (sort === 'rate' && !narrowed) { // rates are known only for the busiest clients
@@ -99,7 +101,7 @@ export function clients({ root, query, signal, may }) {
 
   /** @param {string} search may be for a client that is missing because it was refused */
   async function showRefused(search) {
-    const found = search ? (await get('connections/clients', { search, refused: true, limit: 1 }, signal)).total : 0;
+    const found = search && !tenancy.own ? (await get('connections/clients', { search, refused: true, limit: 1 }, signal)).total : 0;
     elsewhere.hidden = found === 0;
     put(elsewhere, h('a', { href: to(['history', 'refused'], { search }) }, `${counted(found, 'refused client')} match${found === 1 ? 'es' : ''} this search.`));
   }
@@ -134,16 +136,16 @@ function selectors(query, signal, changed) {
   });
   const option = (/** @type {string} */ value, text = value) => h('option', { value }, text);
   const named = query.get('listener') ?? '';
-  const listener = h('select', { 'aria-label': 'Listener', onchange: changed }, option('', 'All listeners'), named !== '' && option(named));
+  const listener = h('select', { 'aria-label': 'Listener', hidden: Boolean(tenancy.own) && !named, onchange: changed }, option('', 'All listeners'), named !== '' && option(named));
   listener.value = named;
-  get('node', {}, signal).then((/** @type {{listeners: {id: string, protocol: string}[]}} */ node) => {
+  if (!tenancy.own) get('node', {}, signal).then((/** @type {{listeners: {id: string, protocol: string}[]}} */ node) => {
     listener.append(...node.listeners.filter((l) => l.id !== named && !['memory', 'http', 'https'].includes(l.protocol)).map((l) => option(l.id)));
   }, () => {}); // the frame reports an unreachable broker
   const connected = h('select', { 'aria-label': 'State', onchange: changed }, option('', 'All states'), option('true', 'Connected'), option('false', 'Offline'));
   connected.value = query.get('connected') ?? '';
   return {
     search: input('search', 'Search clients', 'Search client ID or user'), username: input('username', 'User', 'User'),
-    address: input('address', 'Address or network', 'Address or network'), listener, connected,
+    address: input('address', 'Address or network', 'Address or network'), tenant: withTenants(input('tenant', 'Tenant', 'Tenant')), listener, connected,
   };
 }
 

@@ -1,6 +1,6 @@
 // The Test client page: subscribe, publish, and see which subscriptions matched.
 
-import { getSubscriptions } from '../api.js';
+import { getSubscriptions, send } from '../api.js';
 import { attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { lacking } from '../facts.js';
@@ -8,6 +8,7 @@ import { count, counted, now, timeOfDay, visible } from '../format.js';
 import { oneLine, PayloadView } from '../payload.js';
 import { to, toClient } from '../route.js';
 import { Trial } from '../trial.js';
+import { tenancy } from '../tenants/tenancy.js';
 
 /** @typedef {import('../types.js').Message} Message */
 
@@ -25,6 +26,13 @@ function history() {
 
 /** @param {import('../main.js').View} view */
 export function tryOut({ root, query, signal, may }) {
+  const publishCard = (/** @type {(m: Message) => Promise<unknown>} */ publish) => (may('publish') ? publisher(query.get('topic') ?? '', publish, may('read'))
+    : h('section', { class: 'card' }, h('h2', {}, 'Publish'), h('p', { class: 'quiet' }, 'Your login is read-only. Publishing requires the publish scope.')));
+  if (tenancy.own) { // the test client's connection has access to all topics
+    put(root, h('h1', {}, 'Test client'), may('read') && h('p', {}, 'To watch messages, open a topic or filter under ', h('a', { href: to(['topics'], { topic: '#' }) }, 'Topics'), '.'),
+      publishCard((body) => send('POST', 'publish', { body })));
+    return;
+  }
   const received = receiver();
   const trial = new Trial(received.add, (reason) => {
     if (!signal.aborted) received.end(`Disconnected: ${reason}.`);
@@ -33,7 +41,7 @@ export function tryOut({ root, query, signal, may }) {
   put(root, h('h1', {}, 'Test client'),
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Subscribe'), subscriber(query.get('filter') ?? query.get('topic') ?? '#', trial, received), received.element),
-      may('publish') ? publisher(query.get('topic') ?? '', trial, may('read')) : h('section', { class: 'card' }, h('h2', {}, 'Publish'), h('p', { class: 'quiet' }, 'Your login is read-only. Publishing requires the publish scope.'))));
+      publishCard((publish) => trial.ask({ publish }))));
 }
 
 /** The received messages and active subscriptions. */
@@ -113,10 +121,10 @@ function subscriber(first, trial, received) {
 /**
  * A form with all message properties.
  * @param {string} first the initial topic
- * @param {Trial} trial
+ * @param {(m: Message) => Promise<unknown>} publish
  * @param {boolean} looks whether the login may see the matching subscriptions
  */
-function publisher(first, trial, looks) {
+function publisher(first, publish, looks) {
   const last = history()[0];
   const input = (/** @type {import('../dom.js').Attributes} */ attributes = {}) => h('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes });
   const fields = {
@@ -170,7 +178,7 @@ function publisher(first, trial, looks) {
     event.preventDefault();
     attempt(async () => {
       const m = message();
-      await trial.ask({ publish: m });
+      await publish(m);
       const others = history().filter((old) => JSON.stringify(old) !== JSON.stringify(m));
       sessionStorage.setItem('published', JSON.stringify([m, ...others].slice(0, remembered)));
       showEarlier();
@@ -186,8 +194,8 @@ function publisher(first, trial, looks) {
     const { total = 0, ...found } = await getSubscriptions({ topic: m.topic, limit: 10 });
     put(outcome, h('p', {}, `${published} `, total ? `${counted(total, 'subscription')} matched.` : 'No subscriptions match this topic.'),
       h('ul', { class: 'plain-list' }, found.subscriptions.filter((s) => !s.inline).map((s) => h('li', {},
-        h('a', { class: 'id', href: toClient(s.client_id) }, visible(s.client_id)), ' · ',
-        h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Diagnose')))),
+        h('a', { class: 'id', href: toClient(s.client_id) }, visible(s.client_id)),
+        !tenancy.own && [' · ', h('a', { href: to(['why'], { client: s.client_id, topic: m.topic, qos: m.qos }) }, 'Diagnose')]))),
       lacking(found.partial), total > 10 && h('p', { class: 'quiet' }, `Showing the first 10 of ${count(total)}.`));
   }
 

@@ -9,14 +9,16 @@ import { editor } from '../users/editor.js';
 import { errorText } from '../users/fields.js';
 import { list } from '../users/list.js';
 import { transfer } from '../users/transfer.js';
+import { tenancy } from '../tenants/tenancy.js';
 
 const tabs = { users: 'Users', groups: 'Groups', roles: 'Roles', defaults: 'Defaults', transfer: 'Import and export' };
 
 /** @param {import('../main.js').View} view */
 export function users(view) {
-  const { root, rest: [tab = 'users', name = ''], signal } = view;
+  const { root, rest: [requested = 'users', name = ''], signal } = view;
+  const tab = tenancy.own ? 'users' : requested;
   const kind = tab === 'groups' ? 'group' : tab === 'roles' ? 'role' : 'user';
-  const heading = h('h1', {}, name ? [`Edit ${kind} `, h('span', { class: 'id' }, visible(name))] : 'User database');
+  const heading = h('h1', {}, name ? [`Edit ${kind} `, h('span', { class: 'id' }, visible(name))] : tenancy.own ? 'Users' : 'User database');
   const navigation = h('nav', { class: 'tabs', 'aria-label': 'User database' },
     Object.entries(tabs).map(([key, title]) => h('a', { href: to(['users', key]), 'aria-current': key === tab && 'true' }, title)));
   function content() {
@@ -29,7 +31,7 @@ export function users(view) {
   const loaded = new AbortController();
   every(2000, AbortSignal.any([signal, loaded.signal]), () => hasDatabase().then((enabled) => {
     loaded.abort();
-    if (enabled) put(body, navigation, content());
+    if (enabled) put(body, !tenancy.own && navigation, content());
     else put(body, h('p', {}, 'The user database is not enabled. To enable it, set ', h('code', {}, 'access.user_database: true'), '. Manage a password file on the ', h('a', { href: to(['access']) }, 'Access page'), '.'));
   }, (err) => put(body, errorText(err))));
 }

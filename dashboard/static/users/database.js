@@ -10,7 +10,7 @@ import { to } from '../route.js';
 /** Whether the broker has a user database. */
 export async function hasDatabase() {
   try {
-    await get('user-database/settings');
+    await get('user-database/users', { limit: 1 });
     return true;
   } catch (err) {
     if (err instanceof APIError && (err.status === 404 || err.status === 501)) return false;

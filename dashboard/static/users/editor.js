@@ -10,6 +10,7 @@ import { read, remove, replace } from './database.js';
 import { errorText, submitting } from './fields.js';
 import { forms } from './forms.js';
 import { tester } from './tester.js';
+import { tenancy } from '../tenants/tenancy.js';
 
 /** @typedef {import('./database.js').Kind} Kind */
 /** @typedef {import('./database.js').Tagged} Tagged */
@@ -69,7 +70,7 @@ export function editor(kind, name, signal) {
       kind !== 'settings' && h('button', { type: 'button', class: 'danger', onclick: () => askDelete(kind, draft) }, `Delete ${kind}`), unsaved));
     const test = tester(kind, draft.value, () => form.reportValidity());
     put(problem);
-    put(root, form, test.element);
+    put(root, form, !tenancy.own && test.element);
   }
 
   /** @param {Kind} named @param {Draft} draft */

@@ -5,6 +5,7 @@ import { to } from '../route.js';
 import { aclEditor } from './acl.js';
 import { checkbox, expiryField, textField } from './fields.js';
 import { groupSetting, linksEditor } from './links.js';
+import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {import('../types.js').Entry} Entry */
 
@@ -18,11 +19,12 @@ export const forms = {
     details(user,
       h('div', { class: 'form' },
         h('label', {}, 'Required client ID', textField(user, 'client_id', { placeholder: 'Any' })), h('label', {}, 'Expires (local time)', expiryField(user))),
+      withTenants(h('div', { class: 'form' }, h('label', {}, 'Tenant', textField(user, 'tenant')), checkbox(user, 'operator', 'Operator (all tenants)'))),
       h('div', { class: 'form' }, password),
       h('p', { class: 'quiet' }, user.has_password ? 'Changing the password disconnects the clients that logged in with the old one.'
         : 'This user has no password, and must be authenticated by a certificate or by another backend.'),
       h('div', { class: 'form' }, checkbox(user, 'disabled', 'Disabled'), checkbox(user, 'read_only', 'Read-only (cannot publish)'))),
-    aclEditor(user), linksEditor(user, 'role'), linksEditor(user, 'group'),
+    aclEditor(user), ...tenancy.own ? [] : [linksEditor(user, 'role'), linksEditor(user, 'group')],
   ],
   group: (group) => [
     details(group, h('p', {}, h('a', { href: to(['users', 'users'], { group: group.name }) }, 'Members of this group'))),

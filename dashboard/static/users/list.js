@@ -10,6 +10,7 @@ import { nameOf, read, replace, toEntry } from './database.js';
 import { submitting, verbatim } from './fields.js';
 import { linkTo } from './links.js';
 import { searcher, typingDelay } from './search.js';
+import { tenancy, withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {import('../types.js').Entry} Entry */
 /** @typedef {import('./database.js').Kind} Kind */
@@ -35,11 +36,12 @@ export function list(kind, { query, signal }) {
   const [role, group] = [query.get('role') ?? '', query.get('group') ?? ''];
   const text = h('input', { type: 'search', 'aria-label': `Search ${kind}s`, placeholder: 'Name', value: query.get('prefix') ?? query.get('search'), ...verbatim });
   const mode = h('select', { 'aria-label': 'Search mode' }, h('option', { value: 'search' }, 'Contains'), h('option', { value: 'prefix', selected: query.has('prefix') }, 'Starts with'));
-  const filter = () => ({ [mode.value]: text.value, role, group });
+  const tenant = h('input', { 'aria-label': 'Filter by tenant', placeholder: 'Tenant', value: query.get('tenant'), ...verbatim });
+  const filter = () => ({ [mode.value]: text.value, role, group, tenant: tenant.value });
   const table = new Table({ label: `List of ${kind}s`, key: nameOf, columns: columns(kind, load) });
   const pages = pager(() => load());
   const { search, status } = searcher(kind, signal, ({ items, next }) => {
-    table.update(items, text.value || role || group || pages.cursor ? `No matching ${kind}s.` : empty[kind]);
+    table.update(items, text.value || tenant.value || role || group || pages.cursor ? `No matching ${kind}s.` : tenancy.own ? 'No users.' : empty[kind]);
     pages.update(next, '');
   });
   function load(delay = 0) {
@@ -60,7 +62,7 @@ export function list(kind, { query, signal }) {
   load();
   return [
     h('form', { class: 'bar', onsubmit: submitting(restart), oninput: () => restart(typingDelay) },
-      text, mode, h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
+      text, mode, kind === 'user' && withTenants(tenant), h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
     (role || group) && h('p', {}, group ? ['Members of ', linkTo('group', group)] : ['Directly assigned the role ', linkTo('role', role)], '. ', h('a', { href: to(['users', `${kind}s`]) }, 'Show all')),
     table.element, pages.element,
   ];
@@ -84,7 +86,7 @@ function columns(kind, changed) {
     rules: { title: 'ACL rules', kind: 'number wide', text: (e) => count(e.rules?.length ?? 0) },
   };
   if (kind !== 'user') return [name, description, kind === 'group' ? roles : rules];
-  const status = (/** @type {Entry} */ u) => [refusal(u) || 'enabled', u.read_only && 'read-only', !u.has_password && 'no password'].filter(Boolean).join(', ');
+  const status = (/** @type {Entry} */ u) => [refusal(u) || 'enabled', !tenancy.own && u.tenant && `tenant ${u.tenant}`, u.operator && 'operator', u.read_only && 'read-only', !u.has_password && 'no password'].filter(Boolean).join(', ');
   const verb = (/** @type {Entry} */ u) => (u.disabled ? 'Enable' : 'Disable');
   return [
     name, { title: 'Status', text: status, draw: (u) => h('span', { class: refusal(u) && 'warn' }, status(u)) },

@@ -56,8 +56,9 @@ type TopicMatches struct {
 	Warnings  []string    `json:"warnings,omitempty" nullable:"false" doc:"Reasons why topics may be missing."`
 }
 
-// Search returns up to limit topics that match a filter, and whose name or last message contains text.
-func (b *Browser) Search(ctx context.Context, filter, text string, limit int) (TopicMatches, error) {
+// Search returns up to limit topics that match a filter, and whose name or last message contains text. The prefix root
+// of the names is not searched.
+func (b *Browser) Search(ctx context.Context, root, filter, text string, limit int) (TopicMatches, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	live, full, err := b.traffic.LastValues()
@@ -67,7 +68,7 @@ func (b *Browser) Search(ctx context.Context, filter, text string, limit int) (T
 	nodes, matcher, history := nodeSet{}, NewMatcher(text), b.history.get(ctx)
 	out := TopicMatches{Warnings: warnings(history, full)}
 	err = b.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
-		if matcher.Match(m.Topic, m.Payload) {
+		if matcher.Match(strings.TrimPrefix(m.Topic, root), m.Payload) {
 			nodes.at(m.Topic).offer(preview("retained", traffic.ValueOf(m.Message, m.PublishedAt)))
 		}
 		return len(nodes) <= limit && ctx.Err() == nil
@@ -79,7 +80,7 @@ func (b *Browser) Search(ctx context.Context, filter, text string, limit int) (T
 		out.Warnings = append(out.Warnings, "The search timed out before it had read all retained messages. Narrow it with a topic filter.")
 	}
 	consider := func(topic string, v *TopicPreview) {
-		if topics.Match(filter, topic) && matcher.matchPreview(topic, v) {
+		if topics.Match(filter, topic) && matcher.matchPreview(strings.TrimPrefix(topic, root), v) {
 			nodes.at(topic).offer(v)
 		}
 	}

@@ -164,6 +164,18 @@ func (l *clientLog) touchLocked(r *clientRecord) {
 	}
 }
 
+func (l *clientLog) forget(match func(clientID string) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, r := range l.records {
+		if match(id) {
+			l.byClass[r.Class].Remove(r.element)
+			delete(l.records, id)
+			l.dirty[id] = struct{}{}
+		}
+	}
+}
+
 func (l *clientLog) load(book *mqtt.Notebook) error {
 	var stored []*clientRecord
 	err := readNotes(book, recordPrefix, func(r *clientRecord) {

@@ -73,6 +73,7 @@ type dropLog struct {
 	records  map[string]*dropRecord // nil until load has run; the server holds the reports until then
 	lru      list.List
 	nextSlot int
+	freed    []int // slots to delete from the notebook
 	totals   []DropCount
 	dirty    bool
 }
@@ -178,6 +179,18 @@ func (l *dropLog) find(match func(*ClientDrops) bool) (totals []DropCount, clien
 	return l.totals, clients
 }
 
+func (l *dropLog) forget(match func(clientID string) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, r := range l.records {
+		if match(id) {
+			l.lru.Remove(r.element)
+			delete(l.records, id)
+			l.freed, l.dirty = append(l.freed, r.Slot), true
+		}
+	}
+}
+
 func (l *dropLog) load(book *mqtt.Notebook) error {
 	var stored []*dropRecord
 	totals := []DropCount{}
@@ -205,6 +218,10 @@ func (l *dropLog) unsaved() []mqtt.Note {
 	}
 	l.dirty = false
 	notes := []mqtt.Note{jsonNote(dropTotalsKey, l.totals)}
+	for _, slot := range l.freed {
+		notes = append(notes, mqtt.Note{Key: dropPrefix + strconv.Itoa(slot)})
+	}
+	l.freed = nil
 	for _, r := range l.records {
 		if r.dirty {
 			r.dirty = false

@@ -54,6 +54,18 @@ func (j *journal[T]) put(v T, replaces func(last *T) bool) {
 	j.entries[j.oldest], j.oldest = v, (j.oldest+1)%j.size
 }
 
+// erase replaces the matching entries with zero values, which readers must skip.
+func (j *journal[T]) erase(match func(*T) bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var zero T
+	for i := range j.entries {
+		if v := j.atLocked(i); match(v) {
+			*v, j.saved = zero, min(j.saved, j.next-int64(len(j.entries)-i))
+		}
+	}
+}
+
 // atLocked returns an entry; 0 is the oldest.
 func (j *journal[T]) atLocked(i int) *T { return &j.entries[(j.oldest+i)%len(j.entries)] }
 

@@ -154,7 +154,9 @@ func (r *Recorder) Series(resolution time.Duration, since time.Time) []Point {
 func (r *Recorder) Connections(clientID string, match func(*Connection) bool) []Connection {
 	r.persister.awaitLoaded()
 	clientID = format.Truncate(clientID)
-	selected := func(c *Connection) bool { return (clientID == "" || c.ClientID == clientID) && match(c) }
+	selected := func(c *Connection) bool {
+		return !c.At.IsZero() && (clientID == "" || c.ClientID == clientID) && match(c)
+	}
 	list := append(r.ended.list(selected), r.refused.list(selected)...)
 	if record, ok := r.clients.record(clientID); ok && clientID != "" {
 		for _, c := range record.connections() {

@@ -140,7 +140,7 @@ type sessionKey struct {
 // Sessions lists sessions, under the limiter if the query visits all of them.
 func (l *Limiter) Sessions(ctx context.Context, q mqtt.SessionQuery) (mqtt.SessionPage, error) {
 	query := func() (mqtt.SessionPage, error) { return l.server.Sessions(q) }
-	if q.Order == mqtt.SessionsAnyOrder && q.Search == "" && q.Username == "" && q.Listener == "" && q.Connected == nil && !q.Network.IsValid() {
+	if q.Order == mqtt.SessionsAnyOrder && q.Search == "" && q.Username == "" && q.Listener == "" && q.Tenant == "" && q.Connected == nil && !q.Network.IsValid() {
 		return query()
 	}
 	key := sessionKey{query: q}

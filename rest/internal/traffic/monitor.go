@@ -78,3 +78,12 @@ func (m *Monitor) CountsTopics() bool {
 	defer m.topics.mu.Unlock()
 	return m.topics.counter != nil
 }
+
+// ForgetValues discards the last messages of the topics under a prefix.
+func (m *Monitor) ForgetValues(prefix string) {
+	m.topics.mu.Lock()
+	defer m.topics.mu.Unlock()
+	if c := m.topics.counter; c != nil {
+		c.forgetValues(prefix)
+	}
+}

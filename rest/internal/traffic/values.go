@@ -185,3 +185,17 @@ func (c *topicCounter) values(now time.Time, prefix string, limit int) BusyLevel
 	slices.SortFunc(out.Levels, func(a, b BusyLevel) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
+
+func (c *topicCounter) forgetValues(prefix string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last == nil {
+		return
+	}
+	for topic := range c.last.byTopic {
+		if strings.HasPrefix(topic, prefix) {
+			delete(c.last.byTopic, topic)
+			c.last.bytes -= len(topic) + ValueBytes
+		}
+	}
+}

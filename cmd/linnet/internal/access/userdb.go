@@ -177,7 +177,7 @@ func (h *userStatus) check(cl *mqtt.Client) error {
 	if h.db == nil || isDashboardClient(cl) {
 		return nil
 	}
-	why, err := h.db.Refusal(&auth.Request{Client: cl, ClientID: cl.ID(), Username: cl.Username()})
+	why, err := h.db.Refusal(&auth.Request{Client: cl, ClientID: cl.LocalID(), Username: cl.Username()})
 	if why != "" {
 		return fmt.Errorf("%w (%s)", packets.ErrNotAuthorized, why)
 	}

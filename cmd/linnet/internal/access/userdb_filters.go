@@ -77,7 +77,7 @@ func (f filterRules) MayUnsubscribe(cl *mqtt.Client, filter string) bool {
 
 // mayKeep reports whether a subscription is still allowed. A disabled user keeps all, to resume them later.
 func (f filterRules) mayKeep(cl *mqtt.Client, filter string) bool {
-	if why, _ := f.users.Refusal(&auth.Request{Client: cl, ClientID: cl.ID(), Username: cl.Username()}); why != "" {
+	if why, _ := f.users.Refusal(&auth.Request{Client: cl, ClientID: cl.LocalID(), Username: cl.Username()}); why != "" {
 		return true
 	}
 	d, ok := f.decide(cl, userdb.Subscribe, filter)

@@ -18,7 +18,7 @@ func accounts(c *config.Admin) (all []rest.Account, err error) {
 		return nil, err
 	}
 	for i, u := range c.Users {
-		a := rest.Account{Name: u.Name, Password: cmp.Or(passwords[u.Name], localPasswords[u.Name]), Local: u.Loopback}
+		a := rest.Account{Name: u.Name, Password: cmp.Or(passwords[u.Name], localPasswords[u.Name]), Local: u.Loopback, Tenant: u.Tenant}
 		for _, scope := range u.Scopes {
 			a.Scopes = append(a.Scopes, rest.Scope(scope))
 		}

@@ -159,6 +159,11 @@ var examples = map[string][]string{
 		"linnet roles add device --publish 'sensors/%u/#' --subscribe 'commands/%u/#'",
 		"linnet roles show device",
 	},
+	"tenants": {
+		"linnet tenants create acme --connections 1000 --queued-bytes 100MiB",
+		"linnet tenants show acme",
+		"linnet keys create portal --tenant acme --scope admin",
+	},
 	"passwd": {
 		"linnet passwd add users alice",
 		"linnet passwd list users",

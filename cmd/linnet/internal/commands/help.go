@@ -24,7 +24,7 @@ var groupNames = []struct{ title, names string }{
 	{"Publish and subscribe", "pub sub bench"},
 	{"Clients and messages", "clients sessions subscriptions topics retained history delayed"},
 	{"Monitoring and troubleshooting", "stats top alarms healthcheck connections drops why trace changes diagnose"},
-	{"Security", "users groups roles passwd acl certs keys bans"},
+	{"Security", "users groups roles tenants passwd acl certs keys bans"},
 	{"Data integration", "rules bridges sources"},
 	{"Clustering and storage", "cluster members backup backups store"},
 	{"Other commands", "completion version"},

@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Admin says where the management API listens; an empty address switches it off.
@@ -26,6 +28,7 @@ type AdminUser struct {
 
 	PasswordHash Secret   // in place of Password
 	Scopes       []string // none means full access
+	Tenant       string   // "" for an operator
 }
 
 // MinPasswordLength is the minimum length of an administrator's password.
@@ -130,6 +133,11 @@ func (v *validation) adminUsers(users []AdminUser) {
 			v.add(path+".password", "password or password_file is required, unless password_hash is set")
 		case plain && hashed:
 			v.add(path+".password_hash", "set either a password or its hash, not both")
+		}
+		if _, given := v.c.positions[path+".tenant"]; given || users[i].Tenant != "" {
+			if err := mqtt.ValidTenantName(users[i].Tenant); err != nil {
+				v.add(path+".tenant", "%v", err)
+			}
 		}
 		if _, given := v.c.positions[path+".scopes"]; given && len(users[i].Scopes) == 0 {
 			v.add(path+".scopes", "list at least one scope, or remove this setting for full access")

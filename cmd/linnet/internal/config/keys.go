@@ -138,6 +138,8 @@ func (u *AdminUser) keys() Keys {
 		"scopes", restart, Words(&u.Scopes, "scopes: "+Either(AdminScopes[:]), validAdminScope),
 		"The user's permissions, as for API keys. Default: admin, which is full access.",
 	}, Key{
+		"tenant", restart, AnyText(&u.Tenant, "", "the name of a tenant"), "Confine the user to this tenant. Default: the user manages the whole broker.",
+	}, Key{
 		"loopback", restart, Boolean(&u.Loopback, false),
 		"Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password length does not apply.",
 	})

@@ -99,7 +99,7 @@ func (a *API) RunCommand(cl *mqtt.Client, payload []byte) (reply []byte, done fu
 }
 
 func (a *API) allows(cl *mqtt.Client, action userdb.Action, topic string) (bool, error) {
-	if !a.options.Authenticated(cl) {
+	if cl.Tenant() != "" || !a.options.Authenticated(cl) { // tenants write the rules of their own users
 		return false, nil
 	}
 	return a.db.AllowedByRule(cl, action, topic)
@@ -154,7 +154,7 @@ func (a *API) unsubscribeDenied(cl *mqtt.Client) error {
 		page, err := a.server.Subscriptions(q)
 		var denied []string
 		for _, sub := range page.Subscriptions {
-			if !a.options.MaySubscribe(cl, sub.Filter) {
+			if filter, ok := cl.Namespace().Local(sub.Filter); ok && !a.options.MaySubscribe(cl, filter) {
 				denied = append(denied, sub.Filter)
 			}
 		}

@@ -48,9 +48,9 @@ var clientColumns = []string{"CLIENT", "USER", "STATE", "SINCE", "MQTT", "REMOTE
 // clientFlags select and order clients.
 type clientFlags struct {
 	apiFlags
-	search, username, listener, sort string
-	slow                             bool
-	limit                            int
+	search, username, listener, tenant, sort string
+	slow                                     bool
+	limit                                    int
 }
 
 func (f *clientFlags) selection(cmd *cobra.Command) {
@@ -65,6 +65,7 @@ func (f *clientFlags) selectors(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&f.search, "search", "s", "", "only clients whose client ID or username contains this `text`")
 	cmd.Flags().StringVarP(&f.username, "username", "u", "", "only clients of this `user`")
 	cmd.Flags().StringVar(&f.listener, "listener", "", "only clients that connected through this `listener`")
+	cmd.Flags().StringVar(&f.tenant, "tenant", "", "only clients of this `tenant`")
 }
 
 func (f *clientFlags) query(connected string) url.Values {
@@ -72,6 +73,7 @@ func (f *clientFlags) query(connected string) url.Values {
 	set(q, "search", f.search)
 	set(q, "username", f.username)
 	set(q, "listener", f.listener)
+	set(q, "tenant", f.tenant)
 	set(q, "sort", f.sort)
 	if f.slow {
 		q.Set("sort", "delivery_time")

@@ -26,7 +26,7 @@ func newKeys(std cli.Streams) *cobra.Command {
 
 // keyEntry is an API key as the API shows it.
 type keyEntry struct {
-	ID, Name               string
+	ID, Name, Tenant       string
 	Scopes                 []string
 	Created, Expires, Used *time.Time
 }
@@ -36,16 +36,24 @@ func (k *keyEntry) cells() []string {
 	if k.Expires != nil {
 		expires = k.Expires.Format(time.DateOnly)
 	}
-	return []string{k.ID, k.Name, strings.Join(k.Scopes, ","), ago(k.Created), expires, ago(k.Used)}
+	scopes := strings.Join(k.Scopes, ",")
+	if k.Tenant != "" {
+		scopes += "@" + k.Tenant
+	}
+	return []string{k.ID, k.Name, scopes, ago(k.Created), expires, ago(k.Used)}
 }
 
 func newCreateKey(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var scopes []string
+	var tenant *string // an empty name is sent and refused, so that an unset variable cannot create an operator's key
 	var duration time.Duration
 	cmd := apiCommand("create NAME", "Create an API key and print it; it cannot be shown again", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := map[string]any{"name": args[0], "scopes": scopes}
+			if tenant != nil {
+				in["tenant"] = *tenant
+			}
 			if duration > 0 {
 				in["expires"] = time.Now().Add(duration)
 			}
@@ -64,6 +72,10 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			return err
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish or admin")
+	cmd.Flags().Func("tenant", "confine the key to this `tenant`", func(name string) error {
+		tenant = &name
+		return nil
+	})
 	cli.DurationVar(cmd.Flags(), &duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
 	return cmd
 }

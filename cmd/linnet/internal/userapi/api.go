@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,8 @@ type routes struct {
 	restext.Host
 	db        *userdb.DB
 	importing atomic.Pointer[importer] // nil unless an import is running
+
+	tenantHashing sync.Mutex // confined logins hash one password at a time
 }
 
 // Register adds the operations under /api/v1/user-database, and comqtt's under /api/v1/auth.
@@ -60,6 +63,8 @@ func (r *routes) problem(err error) error {
 	switch {
 	case errors.Is(err, userdb.ErrNotFound):
 		return huma.Error404NotFound(err.Error())
+	case errors.Is(err, errConfined):
+		return huma.Error403Forbidden(err.Error())
 	case errors.Is(err, userdb.ErrExists):
 		return huma.Error409Conflict(err.Error())
 	case errors.Is(err, userdb.ErrChanged):

@@ -1,6 +1,7 @@
 package userapi
 
 import (
+	"cmp"
 	"io"
 	"log/slog"
 	"net/http/httptest"
@@ -20,6 +21,7 @@ type testAPI struct {
 	API
 	t       testing.TB
 	handler *rest.Handler
+	login   string // "" for admin
 	audit   strings.Builder
 }
 
@@ -31,12 +33,13 @@ func must(t testing.TB, err error) {
 }
 
 func newTestAPI(t testing.TB) *testAPI {
-	server := mqtt.New(nil)
+	server := mqtt.New(&mqtt.Options{Tenants: true})
 	db, err := userdb.Open(server, userdb.Options{})
 	must(t, err)
 	a := &testAPI{API: API{db}, t: t}
 	a.handler, err = rest.New(rest.Options{
 		Server: server, Secret: "secret", UserFile: a, Logger: slog.New(slog.DiscardHandler), Audit: slog.New(slog.NewTextHandler(&a.audit, nil)),
+		Accounts: []rest.Account{{Name: "customer", Password: "secret", Scopes: []rest.Scope{rest.ScopeAdmin}, Tenant: "acme"}},
 	})
 	must(t, err)
 	t.Cleanup(func() { a.handler.Close(); db.Stop(); server.Close() })
@@ -50,7 +53,7 @@ func (a *testAPI) do(request, kind string, body io.Reader) *httptest.ResponseRec
 		path = "/user-database/" + path
 	}
 	r, w := httptest.NewRequestWithContext(a.t.Context(), method, "/api/v1"+path, body), httptest.NewRecorder()
-	r.SetBasicAuth("admin", "secret")
+	r.SetBasicAuth(cmp.Or(a.login, "admin"), "secret")
 	r.Header.Set("Content-Type", kind)
 	a.handler.ServeHTTP(w, r)
 	return w

@@ -47,7 +47,7 @@ type collection[T, V any] struct {
 	identify func(*T) (name string, version uint64)
 	view     func(*T) V // without secrets
 	// parse does the slow work, before the transaction.
-	parse func(*V) (*T, error)
+	parse func(context.Context, *V) (*T, error)
 	// merge returns what to store; previous may be nil.
 	merge func(next, previous *T) userdb.Object
 }
@@ -61,7 +61,7 @@ func (r *routes) users() *collection[userdb.User, account] {
 			a.PasswordHash = ""
 			return a
 		},
-		parse: func(a *account) (*userdb.User, error) { return &a.User, a.hash() },
+		parse: r.parseAccount,
 		merge: func(next, previous *userdb.User) userdb.Object {
 			if previous != nil {
 				next.PasswordHash = cmp.Or(next.PasswordHash, previous.PasswordHash)
@@ -76,7 +76,7 @@ func (r *routes) groups() *collection[userdb.Group, userdb.Group] {
 		kind: userdb.KindGroup, list: r.db.Groups, get: r.db.Group,
 		identify: func(g *userdb.Group) (string, uint64) { return g.Name, g.Version },
 		view:     func(g *userdb.Group) userdb.Group { return *g },
-		parse:    func(g *userdb.Group) (*userdb.Group, error) { return g, nil },
+		parse:    func(_ context.Context, g *userdb.Group) (*userdb.Group, error) { return g, nil },
 		merge:    func(next, _ *userdb.Group) userdb.Object { return next },
 	}
 }
@@ -86,7 +86,7 @@ func (r *routes) roles() *collection[userdb.Role, userdb.Role] {
 		kind: userdb.KindRole, list: r.db.Roles, get: r.db.Role,
 		identify: func(o *userdb.Role) (string, uint64) { return o.Name, o.Version },
 		view:     func(o *userdb.Role) userdb.Role { return *o },
-		parse:    func(o *userdb.Role) (*userdb.Role, error) { return o, nil },
+		parse:    func(_ context.Context, o *userdb.Role) (*userdb.Role, error) { return o, nil },
 		merge:    func(next, _ *userdb.Role) userdb.Object { return next },
 	}
 }
@@ -165,12 +165,12 @@ func (c *collection[T, V]) register(r *routes) {
 	one := all + "/{name}"
 	huma.Register(r.API, r.operation("list"+id+"s", http.MethodGet, all, "List the "+kind+"s by name"),
 		func(ctx context.Context, in *listInput) (*struct{ Body page[V] }, error) {
-			p, err := c.page(ctx, in)
+			p, err := c.page(ctx, r, in)
 			return &struct{ Body page[V] }{p}, r.problem(err)
 		})
 	registerNamed(r.API, r.operation("get"+id, http.MethodGet, one, "Get a "+kind),
-		func(_ context.Context, in *NameInput) (*tagged[V], error) {
-			o, err := c.get(in.Name)
+		func(ctx context.Context, in *NameInput) (*tagged[V], error) {
+			o, err := c.find(ctx, r, in.Name)
 			if err != nil {
 				return nil, r.problem(err)
 			}
@@ -183,7 +183,12 @@ func (c *collection[T, V]) register(r *routes) {
 			if err != nil {
 				return nil, r.problem(err)
 			}
-			return nil, r.update(ctx, func(tx *userdb.Tx) error { return tx.Create(c.merge(o, nil)) })
+			return nil, r.update(ctx, func(tx *userdb.Tx) error {
+				if err := r.confineChange(ctx, o, nil); err != nil {
+					return err
+				}
+				return tx.Create(c.merge(o, nil))
+			})
 		})
 	registerNamed(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
 		func(ctx context.Context, in *putInput[V]) (*struct{}, error) { return nil, c.put(ctx, r, in) })
@@ -191,8 +196,8 @@ func (c *collection[T, V]) register(r *routes) {
 		func(ctx context.Context, in *deleteInput) (*struct{}, error) {
 			r.Audit(ctx, nameAttr(in.Name))
 			return nil, r.update(ctx, func(tx *userdb.Tx) error {
-				if _, err := c.current(r, in.Name, in.IfMatch); err != nil {
-					return err
+				if o, err := c.current(ctx, r, in.Name, in.IfMatch); o == nil || err != nil {
+					return cmp.Or(err, c.notFound(in.Name))
 				}
 				return tx.Delete(c.kind, in.Name)
 			})
@@ -207,9 +212,12 @@ func registerNamed[I, O any](api huma.API, op huma.Operation, handle func(contex
 	huma.Register(api, op, handle)
 }
 
-func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], error) {
+func (c *collection[T, V]) page(ctx context.Context, r *routes, in *listInput) (page[V], error) {
 	p, last := page[V]{Items: []V{}}, ""
 	q := userdb.Query{After: in.Cursor, Prefix: in.Prefix, Contains: in.Search, Role: in.Role, Group: in.Group, Tenant: in.Tenant, Limit: in.Limit + 1}
+	if err := r.confineQuery(ctx, &q); err != nil {
+		return p, err
+	}
 	for o, err := range c.list(ctx, q) {
 		if err != nil {
 			return p, err
@@ -226,7 +234,7 @@ func (c *collection[T, V]) page(ctx context.Context, in *listInput) (page[V], er
 
 // accept parses a request's object, and adds it to the audit log without its secrets.
 func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, error) {
-	o, err := c.parse(v)
+	o, err := c.parse(ctx, v)
 	if err == nil {
 		name, _ := c.identify(o)
 		r.Audit(ctx, nameAttr(name), slog.String("content", auditText(c.view(o))))
@@ -246,7 +254,10 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 		return huma.Error422UnprocessableEntity("the name in the body must be the same as in the path")
 	}
 	return r.update(ctx, func(tx *userdb.Tx) error {
-		previous, err := c.current(r, in.Name, in.IfMatch)
+		previous, err := c.current(ctx, r, in.Name, in.IfMatch)
+		if err == nil {
+			err = r.confineChange(ctx, o, previous)
+		}
 		if err != nil {
 			return err
 		}
@@ -255,8 +266,8 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 }
 
 // current returns an object or nil, and applies an If-Match header. Call it in a transaction.
-func (c *collection[T, V]) current(r *routes, name, ifMatch string) (*T, error) {
-	o, err := c.get(name)
+func (c *collection[T, V]) current(ctx context.Context, r *routes, name, ifMatch string) (*T, error) {
+	o, err := c.find(ctx, r, name)
 	if errors.Is(err, userdb.ErrNotFound) {
 		return nil, r.checkVersion(ifMatch, 0)
 	}
@@ -265,4 +276,17 @@ func (c *collection[T, V]) current(r *routes, name, ifMatch string) (*T, error) 
 	}
 	_, version := c.identify(o)
 	return o, r.checkVersion(ifMatch, version)
+}
+
+// find returns an object. One that the caller may not see gives the same error as one that does not exist.
+func (c *collection[T, V]) find(ctx context.Context, r *routes, name string) (*T, error) {
+	o, err := c.get(name)
+	if errors.Is(err, userdb.ErrNotFound) || err == nil && !r.visible(ctx, o) {
+		return nil, c.notFound(name)
+	}
+	return o, err
+}
+
+func (c *collection[T, V]) notFound(name string) error {
+	return fmt.Errorf("%s %.200q %w", c.kind, name, userdb.ErrNotFound)
 }

@@ -80,6 +80,9 @@ func Open(server *mqtt.Server, o Options) (*DB, error) {
 	}
 	db.issued = db.meta.Version
 	db.lifetime, db.stop = context.WithCancel(context.Background())
+	if tenants := server.Tenants(); tenants != nil {
+		tenants.OnDelete(db.DeleteTenant)
+	}
 	db.background.Go(db.runRechecks)
 	db.background.Go(db.runMaintenance)
 	signal(db.tidyWanted)

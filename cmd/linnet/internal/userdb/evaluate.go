@@ -40,7 +40,7 @@ type Decision struct {
 
 // Decide returns the decision for a client. It does not read the store if the client is connected.
 func (db *DB) Decide(cl *mqtt.Client, action Action, topic string) (Decision, error) {
-	q := &Request{Username: cl.Username(), ClientID: cl.ID(), Action: action, Topic: topic}
+	q := &Request{Username: cl.Username(), ClientID: cl.LocalID(), Action: action, Topic: topic}
 	q.splitShare()
 	return db.decide(cl, q, false)
 }

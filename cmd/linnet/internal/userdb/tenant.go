@@ -52,5 +52,11 @@ func (r *record) validTenant() *InvalidError {
 	if r.Tenant != "" && r.Operator {
 		return invalid("operator", "cannot be combined with tenant, because an operator has access to all tenants")
 	}
-	return validText("tenant", r.Tenant, MaximumName)
+	if r.Tenant == "" {
+		return nil
+	}
+	if err := mqtt.ValidTenantName(r.Tenant); err != nil {
+		return invalid("tenant", "%v", err)
+	}
+	return nil
 }

@@ -1,0 +1,13 @@
+package recorder
+
+// ForgetClients removes the connections and lost messages of the matching clients, and soon afterward from the store too.
+func (r *Recorder) ForgetClients(match func(clientID string) bool) {
+	r.persister.awaitLoaded()
+	for _, j := range []*journal[Connection]{r.ended, r.refused} {
+		j.erase(func(c *Connection) bool { return match(c.ClientID) })
+	}
+	r.clients.forget(match)
+	r.drops.collect()
+	r.drops.forget(match)
+	r.persister.saveSoon()
+}

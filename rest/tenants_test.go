@@ -1,0 +1,168 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/memory"
+	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// tenantByUsername takes a client's tenant from a username such as of-acme.
+type tenantByUsername struct{}
+
+func (tenantByUsername) ResolveTenant(cl *mqtt.Client) (string, error) {
+	_, tenant, _ := strings.Cut(cl.Username(), "of-")
+	return tenant, nil
+}
+
+// MountPoint gives two clients a mount point, which the ACL sees for one of them.
+func (tenantByUsername) MountPoint(cl *mqtt.Client) (prefix string, inACL bool, err error) {
+	if strings.HasPrefix(cl.LocalID(), "mounted") {
+		prefix = "m/"
+	}
+	return prefix, cl.LocalID() == "mounted-acl", nil
+}
+
+// otherTenant begins with the name of the tenant acme. Everything that acme must not see contains "hidden".
+const otherTenant = "acme-hidden"
+
+// newTenantAPI has the empty tenants acme and otherTenant, and the account "customer" of acme.
+func newTenantAPI(t *testing.T) *testAPI {
+	t.Helper()
+	store, err := memory.NewStore(storage.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := mqtttest.NewServerWith(t, &mqtt.Options{
+		Tenants: true, SysTopicResendInterval: -1, Store: store, MessageHistories: []mqtt.MessageHistory{{Name: "hidden", Filters: []string{"#"}}},
+	}, tenantByUsername{})
+	a := newTestAPIWith(t, server, func(o *Options) {
+		o.Payloads, o.Metrics, o.Profiles = new(payload.Decoder), http.NotFoundHandler(), http.NotFoundHandler()
+		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
+		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
+			return AccessAnswer{Decision: "deny", Rule: "hidden rule for " + q.ClientID + " on " + q.Topic}, nil
+		}
+	})
+	for _, name := range []string{"acme", otherTenant} {
+		a.expect("POST /tenants", `{"name":"`+name+`"}`, 201, `"state":"active"`)
+	}
+	return a
+}
+
+// expect sends a request such as "GET /tenants", and checks its status and a part of its response, which it returns.
+func (a *testAPI) expect(request, body string, status int, part string, change ...func(*http.Request)) string {
+	a.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	got, text := a.text(method, "/api/v1"+path, body, change...)
+	if got != status || !strings.Contains(text, part) {
+		a.t.Errorf("%s %s: got %d %.1000s, want %d %s", request, body, got, text, status, part)
+	}
+	return text
+}
+
+func (a *testAPI) keyOf(tenant string) func(*http.Request) {
+	a.t.Helper()
+	return as(want[newKey](a, 201, "POST", "/api/v1/keys", `{"name":"k","scopes":["admin"],"tenant":"`+tenant+`"}`).Token)
+}
+
+func (a *testAPI) clientOf(tenant, clientID string) *mqtttest.Client {
+	a.t.Helper()
+	pk := mqtttest.Login(clientID, "of-"+tenant, "")
+	pk.Properties.SessionExpiryInterval, pk.KeepAlive, pk.WillFlag, pk.Will = 3600, 0, true, packets.Will{Topic: "will"}
+	return mqtttest.Dial(a.t, a.server, pk)
+}
+
+func TestManageTenants(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	a.clientOf("acme", "c")
+	a.clientOf("", "operator").Publish("used/t", "x", 1, true)
+	for _, step := range []struct {
+		request, body string
+		status        int
+		want          string
+	}{
+		{"POST /tenants", `{"name":"acme"}`, 409, "already exists"},
+		{"POST /tenants", `{"name":"a/b"}`, 422, "not a valid tenant name"},
+		{"POST /tenants", `{"name":"used"}`, 428, "adopt"},
+		{"POST /tenants", `{"name":"used","adopt":true,"quota":{"connections":3}}`, 201, `"limits":{"connections":3,`},
+		{"PATCH /tenants/used", `{"quota":{"sessions":-1}}`, 200, `"quota":{"connections":3,"sessions":-1,`},
+		{"PATCH /tenants/used", `{"suspended":true,"quota":{"connections":0}}`, 200, `"suspended","quota":{"connections":0,"sessions":-1,`},
+		{"PATCH /tenants/used", `{}`, 200, `"suspended"`},
+		{"PATCH /tenants/used", `{"quota":{"sessions":-2}}`, 422, "sessions"},
+		{"PATCH /tenants/none", `{}`, 404, "no such tenant"},
+		{"GET /tenants?limit=2", "", 200, `"next":"acme-hidden/","total":3`},
+		{"GET /tenants?cursor=acme-hidden/", "", 200, `"tenants":[{"name":"used"`},
+		{"GET /tenants?search=ACME", "", 200, `"total":2`},
+		{"GET /tenants/acme", "", 200, `"usage":{"connections":1,`},
+		{"GET /clients?tenant=acme&sort=client_id", "", 200, `"total":1`},
+		{"POST /keys", `{"name":"k","scopes":["read"],"tenant":"none"}`, 404, "no such tenant"},
+		{"POST /keys", `{"name":"k","scopes":["read"],"tenant":""}`, 422, "tenant"},
+		{"GET /keys", "", 200, `"keys":[]`},
+		{"DELETE /tenants/used", "", 204, ""},
+		{"DELETE /tenants/used", "", 404, ""},
+		{"GET /changes", "", 200, "deleteTenant"},
+	} {
+		a.expect(step.request, step.body, step.status, step.want)
+	}
+}
+
+func TestOperatorDiagnosesTenant(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	for _, tt := range []struct{ clientID, full, inACL string }{{"c", "acme/t", "t"}, {"mounted", "acme/m/t", "t"}, {"mounted-acl", "acme/m/t", "m/t"}} {
+		query, rule := "?client_id=@acme/"+tt.clientID+"&topic="+tt.full, "hidden rule for "+tt.clientID+" on "+tt.inACL
+		steps := a.stream(t, "/api/v1/trace"+query)
+		c := a.clientOf("acme", tt.clientID)
+		c.Publish("t", "x", 1, false)
+		for _, name := range []string{"received", "authorized", "routed"} {
+			if s := nextAs[traceStep](steps, "step"); s.Step != name || s.Topic != tt.full || name == "authorized" && s.Reason != rule {
+				t.Fatalf("%s: got %+v", name, s)
+			}
+		}
+		a.expect("GET /access/explain"+query+"&action=publish", "", 200, rule)
+		a.expect("GET /why"+query, "", 200, rule)
+		c.Subscribe("t", 1)
+		a.expect("GET /why"+query+"&publisher=@acme/c", "", 200, `"verdict":"delivered"`)
+	}
+	a.expect("GET /why?client_id=@acme/c&topic=t", "", 200, "which begin with acme/")
+	a.expect("GET /access/explain?action=subscribe&client_id=@acme/new&topic=$share/g/acme/t", "", 200, "rule for new on $share/g/t")
+}
+
+func TestNewTenantInheritsNothing(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	key, otherKey := a.keyOf("acme"), a.keyOf(otherTenant)
+	login, err := a.handler.LogIn(&http.Request{Header: http.Header{}}, "customer", "password")
+	if err != nil || a.handler.Unseal("token", login.Seal("token")).Tenant() != "acme" {
+		t.Fatal(err)
+	}
+	a.expect("GET /topics/tree", "", 200, "", key) // starts recording live messages
+	stream := a.stream(t, "/api/v1/events?event=disconnected", key)
+	old := a.clientOf("acme", "old")
+	old.Publish("old", "old", 1, true)
+	old.Close()
+	nextAs[clientEvent](stream, "disconnected")
+	a.expect("GET /connections/ended", "", 200, "@acme/old")
+
+	a.expect("DELETE /tenants/acme", "", 204, "")
+	if name, _ := stream.next(); name != "cut" {
+		t.Errorf("the stream continues with %q", name)
+	}
+	a.expect("POST /tenants", `{"name":"acme"}`, 201, "")
+	a.expect("GET /clients", "", 401, "", key)
+	a.expect("GET /clients", "", 200, "", otherKey)
+	if login.Valid() || a.handler.Unseal("token", login.Seal("token")) != nil {
+		t.Error("the login of the deleted tenant is valid")
+	}
+	a.expect("GET /connections/ended", "", 200, `"connections":[]`)
+	a.expect("GET /connections/clients", "", 200, `"clients":[]`)
+	a.expect("GET /topics/tree", "", 200, `"levels":[]`, a.keyOf("acme"))
+}
