@@ -136,6 +136,11 @@ func (h tenantLogins) claimsOf(cl *mqtt.Client, l *config.Listener) (claims []te
 			claims = append(claims, tenantClaim{"the certificate's " + l.TLS.TenantFrom, certificateTenant(cert, l.TLS.TenantFrom)})
 		}
 	}
+	if a.userDB != nil {
+		if name, marked, ok := a.userDB.TenantOf(cl); ok {
+			claims, operator = append(claims, tenantClaim{"the user database", name}), operator || marked
+		}
+	}
 	ask := func(backend tenantBackend) {
 		if name, ok := backend.Tenant(cl); ok && slices.Contains(cfg.From, backend.Name()) {
 			claims = append(claims, tenantClaim{"access." + backend.Name(), name})
