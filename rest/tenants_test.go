@@ -148,7 +148,7 @@ func TestNewTenantInheritsNothing(t *testing.T) {
 	stream := a.stream(t, "/api/v1/events?event=disconnected", key)
 	old := a.clientOf("acme", "old")
 	old.Publish("old", "old", 1, true)
-	old.Close()
+	old.Disconnect(packets.CodeSuccess)
 	nextAs[clientEvent](stream, "disconnected")
 	a.expect("GET /connections/ended", "", 200, "@acme/old")
 

@@ -36,7 +36,7 @@ export function list(kind, { query, signal }) {
   const [role, group] = [query.get('role') ?? '', query.get('group') ?? ''];
   const text = h('input', { type: 'search', 'aria-label': `Search ${kind}s`, placeholder: 'Name', value: query.get('prefix') ?? query.get('search'), ...verbatim });
   const mode = h('select', { 'aria-label': 'Search mode' }, h('option', { value: 'search' }, 'Contains'), h('option', { value: 'prefix', selected: query.has('prefix') }, 'Starts with'));
-  const tenant = h('input', { 'aria-label': 'Filter by tenant', placeholder: 'Tenant', value: query.get('tenant'), ...verbatim });
+  const tenant = h('input', { placeholder: 'All', value: query.get('tenant'), ...verbatim });
   const filter = () => ({ [mode.value]: text.value, role, group, tenant: tenant.value });
   const table = new Table({ label: `List of ${kind}s`, key: nameOf, columns: columns(kind, load) });
   const pages = pager(() => load());
@@ -62,7 +62,7 @@ export function list(kind, { query, signal }) {
   load();
   return [
     h('form', { class: 'bar', onsubmit: submitting(restart), oninput: () => restart(typingDelay) },
-      text, mode, kind === 'user' && withTenants(tenant), h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
+      text, mode, kind === 'user' && withTenants(h('label', { class: 'check' }, 'Tenant', tenant)), h('button', { type: 'button', class: 'main', onclick: addOne }, `Add ${kind}`), status),
     (role || group) && h('p', {}, group ? ['Members of ', linkTo('group', group)] : ['Directly assigned the role ', linkTo('role', role)], '. ', h('a', { href: to(['users', `${kind}s`]) }, 'Show all')),
     table.element, pages.element,
   ];

@@ -672,6 +672,9 @@ admin:
     #   # The user's permissions, as for API keys. Default: admin, which is full access. Allowed: scopes:
     #   # metrics, inspect, read, publish or admin.
     #   scopes: []
+    #   # Confine the user to this tenant. Default: the user manages the whole broker. Allowed: the name of a
+    #   # tenant.
+    #   tenant: ""
     #   # Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password
     #   # length does not apply.
     #   loopback: false
