@@ -45,7 +45,9 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 	a.session.save(changes)
 	a.session.unlock()
 	if err == nil {
+		c.setConnectWait(waiting) // in a reconnect storm, a slow disk is no fault of the client
 		err = s.await(changes, c.durability())
+		c.setConnectWait(hasWaited)
 	}
 	if err == nil || a.present && errors.Is(err, ErrStoreFull) {
 		return nil

@@ -39,7 +39,7 @@ var importRules = []importRule{
 	{packages: "listeners/tlsconf", may: []string{"internal/wholefile", "internal/filewatch", "internal/pemfile", "internal/textfile"}},
 	{packages: "mqtttest", may: []string{"mqtt", "packets", "topics", "listeners", "hooks/auth", "internal/client"}},
 
-	{packages: "hooks/auth/directory", may: append([]string{"hooks/auth", "hooks/auth/internal/cachecheck", "hooks/auth/passwd", "hooks/auth/verified", "internal/ratelimit"}, core...), modules: []string{"golang.org/x/sync"}},
+	{packages: "hooks/auth/directory", may: append([]string{"hooks/auth", "hooks/auth/internal/cachecheck", "hooks/auth/passwd", "hooks/auth/verified", "internal/ratelimit", "internal/yield"}, core...), modules: []string{"golang.org/x/sync"}},
 	{packages: "hooks/auth/verified", may: core},
 	{packages: "hooks/auth/internal/cachecheck", may: []string{"internal/ratelimit"}},
 	{packages: "hooks/auth/internal/*", may: []string{"hooks/auth", "hooks/auth/directory", "hooks/auth/internal/placeholder"}},
@@ -69,7 +69,7 @@ var importRules = []importRule{
 	{packages: "hooks/rules", may: append([]string{"hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it filters a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
-	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/cachecheck", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit"}, core...)},
+	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/cachecheck", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit", "internal/yield"}, core...)},
 	{packages: "hooks/*", may: core, modules: []string{"**"}},
 
 	{packages: "metrics", may: core, modules: []string{"**"}},

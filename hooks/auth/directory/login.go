@@ -149,10 +149,12 @@ func (s *Source) verify(ctx context.Context, e *entry, r *auth.Request) (ok bool
 		return true, nil
 	}
 	if e.stored == nil {
-		s.dummyHash.Load().Matches(r.Password)
+		s.cores.Run(func() { s.dummyHash.Load().Matches(r.Password) })
 		return false, nil
 	}
-	if !e.stored.Matches(r.Password) || len(r.Password) == 0 {
+	matches := false
+	s.cores.Run(func() { matches = e.proof.is(r) || e.stored.Matches(r.Password) }) // Run may wait for the same password
+	if !matches || len(r.Password) == 0 {
 		return false, nil
 	}
 	e.proof.put(r, e.fetchedAt)

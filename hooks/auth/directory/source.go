@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/yield"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -73,7 +74,8 @@ type Source struct {
 	o           Options
 	backend     Backend
 	log         *slog.Logger
-	hashing     *ratelimit.Queue              // one slot per password being hashed
+	hashing     *ratelimit.Queue // one slot per password being hashed
+	cores       *yield.Cores
 	querying    *ratelimit.Queue              // one slot per login that queries the Backend
 	cacheChecks *ratelimit.Counter[uint64]    // counts the cache checks that are not known to be correct
 	dummyHash   atomic.Pointer[passwd.Stored] // compared against for unknown users
@@ -136,7 +138,7 @@ func New(backend Backend, o Options) (*Source, error) {
 	}
 	s := &Source{
 		o: o, backend: backend, log: o.Logger, users: map[string]*entry{}, notify: func() {},
-		hashing: ratelimit.NewQueue(max(1, runtime.GOMAXPROCS(0)/2)), querying: ratelimit.NewQueue(concurrentLogins),
+		hashing: ratelimit.NewQueue(runtime.GOMAXPROCS(0)), cores: yield.NewCores(runtime.GOMAXPROCS(0)), querying: ratelimit.NewQueue(concurrentLogins),
 		cacheChecks: ratelimit.NewCounter[uint64](ratelimit.Rate{PerSecond: 1 / cachecheck.Every.Seconds(), Burst: cachecheck.Burst}, maxTrackedUsers),
 		wake:        make(chan struct{}, 1), changed: make(chan struct{}, 1), pingNow: make(chan struct{}, 1),
 	}

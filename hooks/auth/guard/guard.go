@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/yield"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -72,7 +73,8 @@ type Options struct {
 	// cached in memory only.
 	Verified *verified.Passwords
 
-	// Workers is how many passwords are hashed at a time; default half the cores.
+	// Workers is how many passwords are hashed at a time. By default, hashes use the cores that connected clients
+	// do not need.
 	Workers int
 	// Queue is how many logins may wait for a hashing slot; the others are rejected at once. By default all
 	// wait, each on its connection's goroutine.
@@ -127,7 +129,11 @@ type Guard struct {
 
 // New returns a Guard. Its error names the invalid field.
 func New(o Options) (*Guard, error) {
-	setDefault(&o.Workers, max(1, runtime.GOMAXPROCS(0)/2))
+	var cores *yield.Cores
+	if o.Workers == 0 {
+		o.Workers = runtime.GOMAXPROCS(0)
+		cores = yield.NewCores(o.Workers)
+	}
 	setDefault(&o.Queue, math.MaxInt)
 	setDefault(&o.PerAddress, Rate{50, time.Second / 5})
 	setDefault(&o.PerUser, Rate{cachecheck.Burst, cachecheck.Every})
@@ -152,6 +158,7 @@ func New(o Options) (*Guard, error) {
 	g := &Guard{
 		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue),
 	}
+	g.hasher.cores = cores
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}

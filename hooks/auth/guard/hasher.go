@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/yield"
 )
 
 // hasher limits how many verifications run and how many wait. Identical ones
@@ -15,6 +16,7 @@ import (
 type hasher struct {
 	source  Source
 	slots   *ratelimit.Queue // one per concurrent hash
+	cores   *yield.Cores     // nil if the number of slots is configured
 	queue   int64
 	waiting atomic.Int64
 

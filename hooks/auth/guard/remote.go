@@ -32,20 +32,26 @@ func (h *hasher) workerFor(cl *mqtt.Client) worker {
 	remote, isRemote := cl.Conn().(remoteHasher)
 	source, compares := h.source.(comparer)
 	if !isRemote || !compares || remote.HashSlots() == nil {
-		return worker{h.slots, h.source.Verify}
+		return worker{h.slots, h.verifyLocally}
 	}
 	return worker{remote.HashSlots(), func(username string, password []byte) (ok, known bool, err error) {
 		encoded, known := source.HashFor(username)
 		if encoded == "" {
-			return h.source.Verify(username, password)
+			return h.verifyLocally(username, password)
 		}
 		ok, err = remote.MatchPassword(encoded, password)
 		switch {
 		case errors.Is(err, errors.ErrUnsupported):
-			return h.source.Verify(username, password)
+			return h.verifyLocally(username, password)
 		case err != nil: // the client's connection has ended
 			return false, known, errAbandoned
 		}
 		return ok && known, known, nil
 	}}
+}
+
+// verifyLocally hashes a password in this process.
+func (h *hasher) verifyLocally(username string, password []byte) (ok, known bool, err error) {
+	h.cores.Run(func() { ok, known, err = h.source.Verify(username, password) })
+	return ok, known, err
 }

@@ -119,7 +119,7 @@ func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *s
 	}
 	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping()}
 	if hello.Node != m.conf.Address {
-		o.Hashers = max(hello.Cores/2/hello.Links, 1) // half of the node's cores, as on a single broker
+		o.Hashers = max((hello.Cores-1)/hello.Links, 1) // one core is left to the node's connected clients
 	}
 	link := edge.NewDownlink(conn, o)
 	defer link.Close()
