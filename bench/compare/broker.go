@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed" // for brokers.json
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +35,8 @@ type broker struct {
 	Version []string `json:"version,omitempty"`
 	// Variant restricts the broker to the cases that name it.
 	Variant bool `json:"variant,omitempty"`
+	// WarmupSeconds is the least time for which it runs a durable case before the measurement, for a JIT compiler.
+	WarmupSeconds int `json:"warmup_seconds,omitempty"`
 	// Transports are those it is set up for: tcp, tls, ws; none means all.
 	Transports []string `json:"transports,omitempty"`
 	// Cannot maps the patterns that the broker does not support to the reason.
@@ -61,7 +65,8 @@ func (b *broker) cannot(c *testCase) string {
 // templateData holds the values that a broker's command and configuration may refer to.
 type templateData struct {
 	shared
-	Bin, Dir, Config    string
+	Bin, BinDir         string
+	Dir, Config         string
 	Transport           string
 	TCP, TLS, WS, Other int // ports
 }
@@ -147,9 +152,10 @@ func (b *contender) version(ctx context.Context) string {
 		return "unknown"
 	}
 	out, _ := exec.CommandContext(ctx, b.bin, b.Version...).CombinedOutput() //nolint:gosec // what the user configured; some end with an error
-	first, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	return first
+	return cmp.Or(string(versionNumber.Find(out)), "unknown")
 }
+
+var versionNumber = regexp.MustCompile(`\d+(\.\d+)+(-\w+)?`)
 
 // instance is a running broker.
 type instance struct {
@@ -162,7 +168,7 @@ type instance struct {
 }
 
 // startTimeout is how long a broker may take until it accepts connections.
-const startTimeout = 15 * time.Second
+const startTimeout = time.Minute
 
 // start starts the broker on free ports of the loopback and waits until it
 // accepts connections.
@@ -185,7 +191,7 @@ func (b *contender) launch(ctx context.Context, i *instance, transport string) e
 		return err
 	}
 	p := templateData{
-		shared: b.shared, Bin: b.bin, Dir: i.dir, Config: filepath.Join(i.dir, "broker.conf"), Transport: transport,
+		shared: b.shared, Bin: b.bin, BinDir: filepath.Dir(b.bin), Dir: i.dir, Config: filepath.Join(i.dir, "broker.conf"), Transport: transport,
 		TCP: ports[0], TLS: ports[1], WS: ports[2], Other: ports[3],
 	}
 	config, err := p.expand(strings.Join(b.Config, "\n") + "\n")

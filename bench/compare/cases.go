@@ -29,6 +29,8 @@ type testCase struct {
 	Before func(context.Context, *instance) error
 	// Beside, if not nil, runs during the measurement.
 	Beside disturbance
+	// QueueFor, if not 0, replaces Config.Count with the number of messages that the broker queues in that time.
+	QueueFor time.Duration
 	// Restart restarts the broker before a wave.
 	Restart bool
 	Targets []target
@@ -54,10 +56,10 @@ func (c *testCase) transport() string {
 // times holds the durations of measurements.
 type times struct{ duration, idle time.Duration }
 
-// cases returns all cases in the order of the page.
+// cases returns all cases in the order in which they run.
 func cases(t times) []testCase {
 	return slices.Concat(
-		pairCases(), groupCases(), filterCases(), connectCases(t), transportCases(),
+		durableCases(t), pairCases(), groupCases(), filterCases(), connectCases(t), transportCases(),
 		latencyCases(), retainedCases(), queueCases(), memoryCases(t), ownCases(), overloadCases(), scalingCases(t), waveCases(), tailCases(),
 	)
 }
@@ -92,9 +94,9 @@ func pairCases() []testCase {
 		targets []target
 	}{
 		{0, 16, []int{1, 10, 100}, []target{{Column: rate, Factor: 2}, {Column: cpu, Factor: 0.5}}},
-		{0, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 1.5}, {Column: cpu, Factor: 0.5}}},
-		{1, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 1.3}}},
-		{2, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 1.3}}},
+		{0, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 2, Broker: "flashmq"}, {Column: cpu, Factor: 0.5}}},
+		{1, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 2, Broker: "flashmq"}}},
+		{2, 256, []int{1, 10, 100}, []target{{Column: rate, Factor: 2, Broker: "flashmq"}}},
 		{0, 16 << 10, []int{10}, []target{{Column: rate, Factor: 1.1}}},
 		{1, 16 << 10, []int{10}, []target{{Column: rate, Factor: 1.1}}},
 	} {
@@ -132,12 +134,12 @@ func groupCases() []testCase {
 		factor float64
 	}{
 		{"fan-out 1 to 1,000, 64 B", loadgen.Config{Pattern: "fanout", Size: 64, Subscribers: 1000}, 2},
-		{"fan-in 1,000 to 1, 64 B", loadgen.Config{Pattern: "fanin", Size: 64, Publishers: 1000}, 1.05},
-		{"$share 1,000 to 4 members, 64 B", loadgen.Config{Pattern: "shared", Size: 64, Publishers: 1000, Subscribers: 4}, 1.05},
+		{"fan-in 1,000 to 1, 64 B", loadgen.Config{Pattern: "fanin", Size: 64, Publishers: 1000}, 1.3},
+		{"$share 1,000 to 4 members, 64 B", loadgen.Config{Pattern: "shared", Size: 64, Publishers: 1000, Subscribers: 4}, 1.3},
 	} {
 		for qos := range byte(2) {
 			k.config.QoS = qos
-			targets := []target{{Column: rate, Factor: k.factor}, {Column: cpu, Factor: 1}}
+			targets := []target{{Column: rate, Factor: k.factor, Broker: "flashmq"}, {Column: cpu, Factor: 1}}
 			all = append(all, testCase{Name: fmt.Sprintf("%s, QoS %d", k.name, qos), Config: k.config, Targets: targets})
 		}
 	}
@@ -159,7 +161,7 @@ func filterCases() []testCase {
 
 // connectCases open connections as fast as possible.
 func connectCases(times) []testCase {
-	target := []target{{Column: connected, Factor: 0.95}}
+	target := []target{{Column: connected, Factor: 1.1}}
 	return []testCase{
 		{Name: "connect", Config: loadgen.Config{Pattern: "connect", Subscribers: 10_000}, Targets: target},
 		{Name: "connect by TLS 1.3, ECDSA P-256, X25519", Config: loadgen.Config{Pattern: "connect", Subscribers: 2000}, Transport: "tls", Targets: target},
@@ -184,7 +186,7 @@ func latencyCases() []testCase {
 		all = append(all, testCase{
 			Name:    fmt.Sprintf("open loop 20,000 msg/s, 100 to 100, QoS %d", qos),
 			Config:  loadgen.Config{Pattern: "latency", QoS: qos, Size: 64, Publishers: 100, Rate: 20_000, Duration: 8 * time.Second},
-			Targets: []target{{Column: p99, Factor: 1}, {Column: p999, Factor: 1}},
+			Targets: []target{{Column: cpu, Factor: 0.8, Broker: "mosquitto"}, {Column: p99, Factor: 1, Broker: "mosquitto"}, {Column: p999, Factor: 1}},
 		})
 	}
 	return all
@@ -302,7 +304,7 @@ func thousands(n int) string {
 }
 
 // selectCases returns the cases whose pattern or name is in a list separated by
-// semicolons; all for an empty one.
+// semicolons; all for an empty one. "page" selects those on the page.
 func selectCases(all []testCase, list string) ([]testCase, error) {
 	if list == "" {
 		return all, nil
@@ -311,7 +313,7 @@ func selectCases(all []testCase, list string) ([]testCase, error) {
 	for want := range strings.SplitSeq(list, ";") {
 		found := false
 		for i, c := range all {
-			if c.Config.Pattern == want || strings.HasPrefix(c.Name, want) {
+			if c.Config.Pattern == want || strings.HasPrefix(c.Name, want) || want == "page" && isOnPage(c.Name) {
 				found, chosen[i] = true, true
 			}
 		}

@@ -122,6 +122,32 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
+func TestPage(t *testing.T) {
+	t.Parallel()
+	r := sampled()
+	page := string(r.page(nil))
+	for _, want := range []string{
+		"| QoS 0, CPU µs per message | **1.00** ±0% | 1.50 ±0% | - | 0.667, ahead |",
+		"| QoS 0, median latency in µs | 10 ±0% | **5** ±0% | - | 2, behind |",
+		"| New TCP connections per second | **2,000** ±50% | 1,250 ±0% | - | 2.22e-07, behind |", // the one that loses messages
+	} {
+		if !strings.Contains(page, want) {
+			t.Errorf("page without %q:\n%s", want, page)
+		}
+	}
+	r.Results = slices.DeleteFunc(r.Results, func(m measurement) bool { return m.Broker == "five" })
+	if got := r.ratioCell(r.named(t, "connect"), columnNamed(connected)); got != "1.6, within noise" {
+		t.Errorf("overlapping ranges: %s", got)
+	}
+	for _, s := range sections {
+		for _, row := range s.rows {
+			if !slices.ContainsFunc(columns(r.named(t, row.name)), func(c column) bool { return c.name == row.column }) {
+				t.Errorf("%s has no column %s", row.name, row.column)
+			}
+		}
+	}
+}
+
 func TestUsualRuns(t *testing.T) {
 	r := new(report)
 	if got := r.usualRuns(); got != 0 {
@@ -403,7 +429,7 @@ func TestCompare(t *testing.T) {
 		t.Errorf("runs %v, want 8 of linnet and 2 of its twin, which cannot do but one case", n)
 	}
 	page, err := os.ReadFile(filepath.Join(out, "README.md"))
-	for _, want := range []string{"| case | linnet | twin |", "(throughput.svg)", "\n| p2p QoS 0, 16 B, 1 pair | ", "\n| TLS p2p QoS 0, 256 B, 10 pairs | **"} {
+	for _, want := range []string{"| Case | Linnet | twin | Ratio |", "(throughput.svg)", "\n| 1,000 publishers to a shared subscription, 64 B, QoS 1, msg/s | **"} {
 		if err != nil || !strings.Contains(string(page), want) {
 			t.Errorf("error %v, page without %q:\n%s", err, want, page)
 		}

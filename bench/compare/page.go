@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -85,18 +87,20 @@ const introduction = `# Benchmarks
 
 Measured on %s with %s. Host: %s.
 
-Each result is the median of %d runs of %s. Every run starts a new broker with logging off and high queue limits. Nothing is stored on
-disk unless the row says so; see [the cost of durability](../sizing.md#the-cost-of-durability) for durable messages.
+Each result is the median of %d runs, and ± is half of their range. The brokers take turns, and every run starts a new process with logging off and high
+queue limits. Message rates are measured for about %s.
 
-- **Bold** marks the best result in a row. Parentheses mean that messages were lost, duplicated or reordered, or that a run failed.
-  A dash means that the broker does not support the case, or that no run completed.
-- "p2p" pairs each publisher with one subscriber. "Fan-out" has many subscribers, and "fan-in" many publishers. "Open loop" sends at a
-  fixed rate; all other cases send as fast as the broker accepts messages.
-- The load generator competes with the broker for CPU, so CPU time per message is a more stable measure than throughput.
+- **Bold** marks the best result in a row. *Ratio* is Linnet's result divided by the best other one, and says whether Linnet is ahead, behind, or within the
+  noise, which means that the ranges overlap.
+- Parentheses mean that messages were lost, duplicated or reordered, or that a run failed. Such a result is never bold, but counts for the ratio.
+  A dash means that no run completed.
 
-To reproduce the results, run ` + "`go run ./bench/compare`" + ` in a clone. It measures every broker that it finds, and prints more metrics
-than this page shows. ` + "`-help`" + ` lists its flags, and ` + "`-page`" + ` prints the [saved results](results.json) without measuring. To run a single
-case, use ` + "`linnet bench`" + ` with the flags from [its definition](../../bench/compare/cases.go).
+`
+
+const closing = `## Reproduce the results
+
+[results.json](results.json) has every run, with more metrics. To measure again, run ` + "`go run ./bench/compare -cases page`" + ` in a clone; see
+[Running benchmarks](../dev/benchmarks.md).
 
 `
 
@@ -113,46 +117,40 @@ func (r *report) usualRuns() int {
 	return runs[len(runs)/2]
 }
 
-// sections lists the tables of the page, each with its heading and metrics.
-var sections = []struct {
-	title   string
-	columns []string
-}{
-	{"Messages per second", []string{rate}},
-	{"Latency at a fixed rate in microseconds", []string{p50, p99, p999}},
-	{"Memory in bytes", []string{eachIdle, eachStored}},
-	{"Connections, subscriptions and retained messages per second", []string{connected, subscribed, stored}},
-	{"Broker CPU time per message or connection in microseconds", []string{cpu}},
-}
-
 // page is the Markdown page.
 func (r *report) page(plots []string) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, introduction, r.Date, r.Go, r.Machine, r.usualRuns(), r.Duration)
-	compared := r.compared()
-	rows := [][]string{{"broker", "version"}}
-	for _, name := range compared {
-		rows = append(rows, []string{name, r.Versions[name]})
-	}
-	writeTable(&b, rows)
-	if r.notes != "" {
-		fmt.Fprintf(&b, "%s\n\n", strings.TrimSpace(r.notes))
-	}
-	for _, s := range sections {
-		if rows := r.comparison(compared, s.columns); len(rows) > 1 {
-			fmt.Fprintf(&b, "## %s\n\n", s.title)
-			writeTable(&b, rows)
+	for i := range sections {
+		s := &sections[i]
+		rows := r.comparison(s)
+		if len(rows) == 1 {
+			continue
+		}
+		fmt.Fprintf(&b, "## %s\n\n%s\n\n", s.title, s.about)
+		writeTable(&b, rows)
+		if s.notes && r.notes != "" {
+			fmt.Fprintf(&b, "%s\n\n", strings.TrimSpace(r.notes))
 		}
 	}
-	if rows := r.linnetOnly(); len(rows) > 1 {
-		b.WriteString("## Linnet with slow clients, rules and hooks\n\n")
-		writeTable(&b, rows)
+	b.WriteString(closing)
+	var versions [][]string
+	for _, name := range sortedKeys(r.Versions) {
+		versions = append(versions, []string{product(name), r.Versions[name]})
 	}
-	b.WriteString("## Plots\n\n")
+	writeTable(&b, slices.Insert(slices.CompactFunc(versions, slices.Equal), 0, []string{"Broker", "Version"}))
 	for _, name := range plots {
-		fmt.Fprintf(&b, "![%s](%s)\n\n", strings.TrimSuffix(name, ".svg"), name)
+		fmt.Fprintf(&b, "- Plot: [%s](%s)\n", strings.TrimSuffix(name, ".svg"), name)
 	}
 	return append(bytes.TrimRight(b.Bytes(), "\n"), '\n')
+}
+
+var products = map[string]string{"linnet": "Linnet", "mosquitto": "Mosquitto", "flashmq": "FlashMQ", "nats": "NATS JetStream", "hivemq": "HiveMQ CE"}
+
+// product returns the name on the page of a broker and its variants.
+func product(broker string) string {
+	base, _, _ := strings.Cut(broker, "-")
+	return cmp.Or(products[base], broker)
 }
 
 // compared returns the names of the brokers that were measured, without variants.
@@ -166,65 +164,69 @@ func (r *report) compared() []string {
 	return names
 }
 
-// comparison returns a table with a column for each broker, and a row for each case that has one of the
-// metrics. Scaling cases appear only in the plots.
-func (r *report) comparison(brokers, metrics []string) [][]string {
-	rows := [][]string{append([]string{"case"}, brokers...)}
-	for _, c := range r.shown() {
-		if len(c.Brokers) > 0 || c.Growth {
+// comparison returns a section's table, with a column for each broker and the rows that were measured.
+func (r *report) comparison(s *section) [][]string {
+	brokers, head := s.brokers, []string{"Case"}
+	if brokers == nil {
+		brokers = r.compared()
+	}
+	for _, name := range brokers {
+		head = append(head, product(name))
+	}
+	rows, shown := [][]string{append(head, "Ratio")}, r.shown()
+	for _, p := range s.rows {
+		i := slices.IndexFunc(shown, func(c testCase) bool { return c.Name == p.name })
+		if i < 0 {
 			continue
 		}
-		for _, col := range columns(&c) {
-			if !slices.Contains(metrics, col.name) || col.name == p99 && c.Config.Rate == 0 {
-				continue
-			}
-			row := []string{c.Name}
-			if strings.HasPrefix(col.name, "p") {
-				row[0] += ", " + strings.TrimSuffix(col.name, " us")
-			}
-			for _, name := range brokers {
-				row = append(row, r.comparisonCell(name, &c, col))
-			}
-			rows = append(rows, row)
+		row, col := []string{p.label}, columnNamed(p.column)
+		for _, name := range brokers {
+			row = append(row, r.comparisonCell(name, &shown[i], col))
 		}
+		rows = append(rows, append(row, r.ratioCell(&shown[i], col)))
 	}
 	return rows
 }
 
-// comparisonCell returns one cell of a comparison.
+// comparisonCell returns a broker's median and its noise.
 func (r *report) comparisonCell(broker string, c *testCase, col column) string {
 	v, ok := r.median(broker, c.Name, col)
-	switch {
-	case !ok || v == 0:
+	if !ok || v <= 0 {
 		return "-"
-	case r.faultsOf(broker, c.Name) != "":
-		return "(" + col.text(v) + ")"
-	case v == r.best(c, col):
-		return "**" + col.text(v) + "**"
 	}
-	return col.text(v)
+	unit := math.Pow(10, math.Floor(math.Log10(v))-2) // more than three digits would be noise
+	text := col.text(math.Round(v/unit) * unit)
+	switch {
+	case r.faultsOf(broker, c.Name) != "":
+		text = "(" + text + ")"
+	case v == r.best(c, col):
+		text = "**" + text + "**"
+	}
+	all := r.values(broker, c.Name, col)
+	if len(all) > 1 {
+		text += fmt.Sprintf(" ±%.0f%%", 50*(slices.Max(all)-slices.Min(all))/v)
+	}
+	if !c.Once && len(all) < r.usualRuns() {
+		text += fmt.Sprintf(", n=%d", len(all))
+	}
+	return text
 }
 
-// linnetOnly returns the table of the cases that only variants of Linnet run.
-func (r *report) linnetOnly() [][]string {
-	metrics := []string{rate, p99, peak, cpu}
-	rows := [][]string{append([]string{"case"}, metrics...)}
-	for _, c := range r.shown() {
-		own := r.own(&c)
-		if len(c.Brokers) == 0 || own == "" {
-			continue
-		}
-		row := []string{c.Name}
-		for _, name := range metrics {
-			cell := "-"
-			if slices.ContainsFunc(columns(&c), func(col column) bool { return col.name == name }) {
-				cell = r.comparisonCell(own, &c, columnNamed(name))
-			}
-			row = append(row, strings.Trim(cell, "*"))
-		}
-		rows = append(rows, row)
+// ratioCell compares Linnet with the best other broker.
+func (r *report) ratioCell(c *testCase, col column) string {
+	own, ok := r.faultlessMedian(r.own(c), c.Name, col)
+	other, name := r.bestOther(c, col, r.median) // leaving out one with faults would flatter Linnet
+	if !ok || other == 0 {
+		return "-"
 	}
-	return rows
+	ours, theirs, rank := r.values(r.own(c), c.Name, col), r.values(name, c.Name, col), "behind"
+	switch {
+	case slices.Min(ours) <= slices.Max(theirs) && slices.Min(theirs) <= slices.Max(ours):
+		rank = "within noise"
+	case (own < other) == col.less:
+		rank = "ahead"
+	}
+	return fmt.Sprintf("%.3g, %s", own/other, rank)
 }
 
 // writeTable writes rows as a Markdown table. The first row is the header.

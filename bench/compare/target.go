@@ -10,7 +10,8 @@ import (
 type target struct {
 	Column string
 	Factor float64
-	// Case names the baseline case. It is measured with Broker or, if that is empty, with the same broker.
+	// Case names the baseline case. It is measured with Broker or, if that is empty, with the same broker. Without a
+	// Case, Broker replaces the best other broker.
 	Case, Broker string
 	Limit        float64 // in place of a factor
 }
@@ -35,11 +36,20 @@ func (r *report) reference(c *testCase, t target, col column) (value float64, na
 		v, _ := r.median(broker, t.Case, col)
 		return v, "own baseline"
 	}
+	if t.Broker != "" {
+		v, _ := r.median(t.Broker, c.Name, col)
+		return v, t.Broker
+	}
+	return r.bestOther(c, col, r.faultlessMedian)
+}
+
+// bestOther returns the best median of the brokers other than Linnet, and that broker's name.
+func (r *report) bestOther(c *testCase, col column, median func(broker, name string, col column) (float64, bool)) (value float64, name string) {
 	for _, b := range r.brokersFor(c) {
 		if b.isOurs() {
 			continue
 		}
-		if v, ok := r.faultlessMedian(b.Name, c.Name, col); ok && v > 0 && (value == 0 || (v < value) == col.less) {
+		if v, ok := median(b.Name, c.Name, col); ok && v > 0 && (value == 0 || (v < value) == col.less) {
 			value, name = v, b.Name
 		}
 	}

@@ -28,7 +28,7 @@ func waveCases() []testCase {
 			resume, restart bool
 			factor          float64
 		}{
-			{"full handshakes, after a restart", false, true, 1},
+			{"full handshakes, after a restart", false, true, 0.9},
 			{"resumed TLS, after a restart", true, true, 0.5},
 			{"resumed TLS, after a network outage", true, false, 0.5},
 		} {
@@ -40,7 +40,7 @@ func waveCases() []testCase {
 					IdleTimeout: 70 * time.Second, // a dropped SYN is repeated after up to a minute
 				},
 			}
-			if devices == 19_000 {
+			if devices >= 5000 {
 				c.Targets = []target{{Column: lastServed, Factor: k.factor}}
 			}
 			all = append(all, c)

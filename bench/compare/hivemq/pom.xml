@@ -1,0 +1,13 @@
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>linnet</groupId>
+  <artifactId>compare</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>com.hivemq</groupId>
+      <artifactId>hivemq-community-edition-embedded</artifactId>
+      <version>2025.5</version>
+    </dependency>
+  </dependencies>
+</project>

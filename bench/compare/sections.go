@@ -1,0 +1,81 @@
+package main
+
+import "slices"
+
+// section is one table of the page.
+type section struct {
+	title, about string
+	brokers      []string // Linnet first; nil: all that are not variants
+	notes        bool     // notes.md follows the table
+	rows         []pageRow
+}
+
+// pageRow is one metric of one case.
+type pageRow struct{ label, name, column string }
+
+// sections is the content of the page. Rows are chosen for what users do, whichever broker wins them.
+var sections = []section{
+	{
+		title: "Durable messages", brokers: durableBrokers, notes: true,
+		about: "QoS 1 messages of 256 bytes are queued on disk for an offline session, and then delivered. Every broker is warmed up first, and HiveMQ for longer, because of its JIT compiler.",
+		rows: []pageRow{
+			{"16 publishers with 64 in flight each, msg/s", "durable, 16 publishers with 64 in flight", queued},
+			{"Delivering that queue, msg/s", "durable, 16 publishers with 64 in flight", drained},
+			{"1 publisher that waits for each PUBACK, msg/s", "durable, 1 publisher with 1 in flight", queued},
+		},
+	},
+	{
+		title: "Single messages",
+		about: "Devices send one message at a time. Here, 100 publishers send 20,000 messages of 64 bytes per second to 100 subscribers, in memory.",
+		rows: []pageRow{
+			{"QoS 0, CPU µs per message", "open loop 20,000 msg/s, 100 to 100, QoS 0", cpu},
+			{"QoS 0, median latency in µs", "open loop 20,000 msg/s, 100 to 100, QoS 0", p50},
+			{"QoS 0, p99 latency in µs", "open loop 20,000 msg/s, 100 to 100, QoS 0", p99},
+			{"QoS 1, CPU µs per message", "open loop 20,000 msg/s, 100 to 100, QoS 1", cpu},
+			{"QoS 1, median latency in µs", "open loop 20,000 msg/s, 100 to 100, QoS 1", p50},
+			{"QoS 1, p99 latency in µs", "open loop 20,000 msg/s, 100 to 100, QoS 1", p99},
+		},
+	},
+	{
+		title: "Batches",
+		about: "Gateways and backends send several messages per write. Here, publishers send as fast as the broker delivers, in memory. A pair is a publisher with its own subscriber.",
+		rows: []pageRow{
+			{"1,000 publishers to 1 subscriber, 64 B, QoS 0, msg/s", "fan-in 1,000 to 1, 64 B, QoS 0", rate},
+			{"1,000 publishers to 1 subscriber, 64 B, QoS 1, msg/s", "fan-in 1,000 to 1, 64 B, QoS 1", rate},
+			{"1,000 publishers to a shared subscription, 64 B, QoS 1, msg/s", "$share 1,000 to 4 members, 64 B, QoS 1", rate},
+			{"1 publisher to 1,000 subscribers, 64 B, QoS 0, msg/s", "fan-out 1 to 1,000, 64 B, QoS 0", rate},
+			{"10 pairs, 256 B, QoS 0, msg/s", "p2p QoS 0, 256 B, 10 pairs", rate},
+			{"10 pairs, 256 B, QoS 1, msg/s", "p2p QoS 1, 256 B, 10 pairs", rate},
+			{"10 pairs, 256 B, QoS 2, msg/s", "p2p QoS 2, 256 B, 10 pairs", rate},
+			{"10 pairs, 256 B, QoS 0, CPU µs per message", "p2p QoS 0, 256 B, 10 pairs", cpu},
+			{"10 pairs, 256 B, QoS 1, CPU µs per message", "p2p QoS 1, 256 B, 10 pairs", cpu},
+		},
+	},
+	{
+		title: "Reconnect storms", brokers: []string{"linnet-wave", "mosquitto-wave", "flashmq-wave"},
+		about: "5,000 devices with TLS, passwords and queued messages [reconnect at once](../reconnects.md). Only Linnet writes their sessions to disk as they connect.",
+		rows: []pageRow{
+			{"After a restart, full handshakes: seconds until all are served", "wave of 5,000, full handshakes, after a restart", lastServed},
+			{"Meanwhile, p99 latency of connected clients in µs", "wave of 5,000, full handshakes, after a restart", p99During},
+			{"After a network outage, resumed TLS: seconds until all are served", "wave of 5,000, resumed TLS, after a network outage", lastServed},
+		},
+	},
+	{
+		title: "Connections and memory",
+		about: "An idle connection has one subscription. Its memory is measured in a single run.",
+		rows: []pageRow{
+			{"New TCP connections per second", "connect", connected},
+			{"New TLS connections per second", "connect by TLS 1.3, ECDSA P-256, X25519", connected},
+			{"Bytes per idle TCP connection", "19,000 idle connections", eachIdle},
+			{"Bytes per idle TLS connection", "5,000 idle TLS connections", eachIdle},
+			{"Bytes per retained message of 64 B", "200k retained of 64 B", eachStored},
+		},
+	},
+}
+
+// isOnPage reports whether the page shows a case.
+func isOnPage(name string) bool {
+	return slices.ContainsFunc(sections, func(s section) bool {
+		return slices.ContainsFunc(s.rows, func(row pageRow) bool { return row.name == name })
+	})
+}
