@@ -33,7 +33,15 @@ func control(raw syscall.RawConn, idle time.Duration) error {
 
 type option struct{ level, name, value int }
 
+// The kernel would accept megabytes for a slow link, and a PINGRESP would wait behind them. TCP_NOTSENT_LOWAT limits the
+// bytes that are not sent yet, but not those in flight, so it does not slow down a link with a high latency.
+const (
+	tcpNotsentLowat = 25
+	maxUnsentBytes  = 64 << 10
+)
+
 func setOptions(fd int, idle time.Duration) error {
+	_ = syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, tcpNotsentLowat, maxUnsentBytes) // a sandbox may not have it
 	options := []option{{syscall.IPPROTO_TCP, syscall.TCP_NODELAY, 1}}
 	if seconds := int((idle + time.Second - 1) / time.Second); seconds > 0 {
 		options = append(options,

@@ -41,6 +41,9 @@ func TestTCPSocketOptions(t *testing.T) {
 			if option(syscall.IPPROTO_TCP, syscall.TCP_NODELAY) != 1 {
 				t.Error("TCP_NODELAY is off")
 			}
+			if got := option(syscall.IPPROTO_TCP, tcpNotsentLowat); got != maxUnsentBytes {
+				t.Errorf("TCP_NOTSENT_LOWAT is %d, want %d", got, maxUnsentBytes)
+			}
 			if got := option(syscall.SOL_SOCKET, syscall.SO_KEEPALIVE); got != tt.on {
 				t.Errorf("keep-alive %d, want %d", got, tt.on)
 			}

@@ -35,6 +35,7 @@ type Client struct {
 
 	// Declared by the client in CONNECT.
 	receiveMaximum     uint16
+	adaptiveWindow     bool        // it declared no Receive Maximum; see session_window_limit.go
 	connectWait        connectWait // not from CONNECT; placed here to fill padding; guarded by mu
 	maximumPacketSize  uint32      // 0: no limit
 	sessionExpiry      uint32

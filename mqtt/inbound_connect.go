@@ -80,6 +80,7 @@ func (c *Client) identify(pk *packets.Connect) {
 	if asked := pk.Properties.ReceiveMaximum; asked > 0 {
 		c.receiveMaximum = min(c.receiveMaximum, asked)
 	}
+	c.adaptiveWindow = pk.Properties.ReceiveMaximum == 0 && !c.isCollector && c.server.options.Capabilities.InitialInflight < c.receiveMaximum
 	if pk.WillFlag {
 		c.will.Store(&pk.Will)
 	}

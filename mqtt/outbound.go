@@ -23,14 +23,15 @@ import (
 //  3. A flush writes without blocking. Whoever sets outbound.writing is the only writer, and also writes what
 //     others append meanwhile.
 //  4. If the kernel does not accept everything, a writer goroutine takes over with blocking writes, and exits
-//     when the buffer is empty.
+//     when the buffer is empty. On a slow link, it sends replies ahead of messages (outbound_slow.go).
 //
 // So a slow subscriber never blocks a publisher. Its buffer is limited by
 // Capabilities.MaximumClientWritesPending: above half of that, QoS 1 and 2 messages stay in the session's
 // queue, and above the limit QoS 0 messages are dropped.
 
 // outbound is the write buffer of one Network Connection. Any goroutine may append under mu. Only the
-// goroutine that set writing writes, without the lock. Bytes are sent in the order they were appended.
+// goroutine that set writing writes, without the lock. Bytes are sent in the order they were appended, except on a
+// slow link.
 type outbound struct {
 	mu      sync.Mutex
 	output      // appended, not yet passed to the transport
@@ -247,16 +248,11 @@ func (c *Client) startWriter(l output, written int) {
 func (c *Client) writeRest(l output, written int) {
 	o := &c.out
 	for {
-		size, err := l.size(), c.writeAll(l, written)
-		l.release()
-		if err != nil {
+		if err := c.writeAll(l, written); err != nil {
 			c.writeFailed(err)
 			return
 		}
 		o.mu.Lock()
-		c.observeWriteLocked()
-		o.pending -= size
-		o.pendingHint.Store(int64(o.pending))
 		if o.emptyLocked() {
 			if c.idleAndUnlock() {
 				c.resume()
@@ -268,22 +264,29 @@ func (c *Client) writeRest(l output, written int) {
 	}
 }
 
-// writeAll writes l from offset written on, blocking as needed.
+// writeAll writes l from offset written on, blocking as needed, and releases it.
 func (c *Client) writeAll(l output, written int) error {
-	if l.external == nil {
-		return c.transport.WriteAll(l.buf[written:])
+	written, err := c.writeUntilSlow(l, written)
+	switch {
+	case err != nil:
+		l.release()
+	case written < l.size():
+		err = c.writeSlowly(l, written)
+	default:
+		c.finishWrite(l)
 	}
-	for _, part := range l.parts() {
-		if written > len(part) {
-			written -= len(part)
-			continue
-		}
-		if err := c.transport.WriteAll(part[written:]); err != nil {
-			return err
-		}
-		written = 0
-	}
-	return nil
+	return err
+}
+
+// finishWrite releases an output that a writer goroutine has written.
+func (c *Client) finishWrite(l output) {
+	o, size := &c.out, l.size()
+	l.release()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	c.observeWriteLocked()
+	o.pending -= size
+	o.pendingHint.Store(int64(o.pending))
 }
 
 // writeFailed closes the connection after a write error. The caller is the writer.

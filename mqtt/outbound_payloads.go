@@ -149,6 +149,9 @@ func (l *output) copyBorrowed(r *router) {
 
 // parts returns everything in order, without copying. The slice is valid until the next call.
 func (l *output) parts() [][]byte {
+	if l.external == nil {
+		return [][]byte{l.buf}
+	}
 	parts, from := l.external.scratch[:0], 0
 	for _, item := range l.external.list {
 		if item.at > from {

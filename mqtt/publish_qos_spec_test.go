@@ -36,7 +36,7 @@ func TestQoS0HasNoDup(t *testing.T) {
 func TestFirstSending(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
 		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 		c.Subscribe("t", 2)
 		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))

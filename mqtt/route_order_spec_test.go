@@ -75,7 +75,7 @@ func TestAcksLeaveInTheOrderOfTheirMessages(t *testing.T) {
 func TestPubrelsLeaveInTheOrderOfTheirPubrecs(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
 		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
 		c.Subscribe("t", 2)
 		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))

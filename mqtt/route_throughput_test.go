@@ -45,7 +45,7 @@ func newFlow(tb testing.TB, subscribers int, qos byte, size int, hooks ...any) *
 // newFlowOf is newFlow with subscribers of a filter, whose sessions survive or not.
 func newFlowOf(tb testing.TB, filter string, subscribers int, cleanStart bool, qos byte, size int, hooks ...any) *flow {
 	tb.Helper()
-	s := mqtt.New(&mqtt.Options{SysTopicResendInterval: -1})
+	s := mqtt.New(&mqtt.Options{SysTopicResendInterval: -1, Capabilities: openWindow}) // the steady state
 	for _, hook := range append(hooks, new(auth.AllowHook)) {
 		if err := s.AddHook(hook, nil); err != nil {
 			tb.Fatal(err)

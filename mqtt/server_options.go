@@ -190,6 +190,9 @@ type Capabilities struct {
 	// MaximumClientWritesPending. For a durable session in a Store, more are sent only while they total less
 	// than 4 MiB.
 	MaximumInflight uint16
+	// InitialInflight is the first size of the in-flight window of a client that announces no Receive Maximum; default
+	// 20. The window grows up to MaximumInflight while the client keeps up. With 65,535 it is fully open from the start.
+	InitialInflight uint16
 	// MaximumQos is 1 or 2 (default), or QoS0Only.
 	MaximumQos byte
 	// MaximumPacketSize limits packets from clients, in bytes; default 16 MiB.
@@ -326,6 +329,7 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.MaximumSessionExpiryInterval, expiryNever)
 	setDefault(&c.ReceiveMaximum, 1024)
 	setDefault(&c.MaximumInflight, math.MaxUint16)
+	setDefault(&c.InitialInflight, 20)
 	setDefault(&c.MaximumQos, 2)
 	setDefault(&c.MaximumPacketSize, 16<<20) // gateways' device lists and camera images exceed 1 MiB
 	setDefault(&c.ExclusiveSubAvailable, Available)

@@ -22,6 +22,7 @@ import (
 //	session_limits.go         queue limits and flow control
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window
+//	session_window_limit.go   its size, for a client without a Receive Maximum
 //	session_acks.go           acknowledgements from the client
 //	session_qos2.go           QoS 2 messages from the client
 //	session_end.go            ending a session
@@ -59,6 +60,7 @@ type session struct {
 	subscriptions    subscriptionSet
 	queue            queue
 	window           window
+	windowLimit      *windowLimit
 	inflightBytes    int64    // total size of the deliveries in the window
 	outstanding      int      // deliveries in the window that count against this connection's Receive Maximum
 	resend           []uint16 // packet identifiers to resend on this connection, in order

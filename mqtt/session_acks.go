@@ -88,6 +88,7 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 	s.countInflight(-1, gone)
 	if gone.state != unsent {
 		s.outstanding--
+		s.windowLimit.countAck()
 	}
 	if code.Failed() {
 		gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]

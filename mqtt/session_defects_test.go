@@ -115,7 +115,7 @@ func TestPacketIDsOfBothDirectionsAreSeparate(t *testing.T) {
 
 func TestAnOfflineQueueComesInOrder(t *testing.T) {
 	forBoth(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
 		offline(t, s, persistent(v, "c"), "n", 2)
 		const n = 300
 		for i := range n {

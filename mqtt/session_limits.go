@@ -7,7 +7,11 @@ import (
 // limits returns the effective limits for adding a message. If moves is set, the message comes from another
 // session's queue, so the server-wide limits do not apply.
 func (s *session) limits(moves bool) queueLimits {
-	limits := s.ownLimits()
+	return s.adjustLimits(s.addWithheld(s.ownLimits()), moves)
+}
+
+// adjustLimits applies what does not depend on the session's connection.
+func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 	if s.dedup != nil {
 		limits = s.dedup.raise(limits)
 	}
@@ -140,6 +144,9 @@ func (s *session) windowHasRoom(c *Client) bool {
 	case n >= int(c.receiveMaximum) || s.server.memory.exhausted.Load():
 		return false
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < 0:
+		return false
+	case c.adaptiveWindow && n >= s.adaptiveSize():
+		s.beginRound(c)
 		return false
 	case s.backlog != nil && s.inflightBytes >= minimumLoadedBytes &&
 		(s.inflightBytes >= maximumInflightBytes || s.server.memory.mustSpill()):

@@ -67,7 +67,7 @@ func TestInflightBytes(t *testing.T) {
 	t.Parallel()
 	const pending = 256 << 10
 	for size, want := range map[int]int{1: pending/(128+len("t")+1) + 1, 1000: 1024} {
-		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: pending}}
+		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: pending, InitialInflight: 65535}}
 		s, c, pub := flowServer(t, opts, durableConnect(packets.V5, "c"))
 		payload := strings.Repeat("x", size)
 		for range want {

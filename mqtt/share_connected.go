@@ -41,6 +41,7 @@ func (g *shareGroup) connected(sh *shares) []atomic.Pointer[subscription] {
 func (s *session) setOnline(c *Client) {
 	old := s.online.Swap(c)
 	if old != c {
+		s.resetWindowLimit()
 		s.server.shares.connectionEpoch.Add(1)
 	}
 	switch m := s.server.members; {

@@ -213,6 +213,7 @@ func (c *Client) Message() *packets.Publish {
 
 // Ping makes a round trip: everything the server had queued for this client
 // before it has been received, so a PUBLISH that nobody expected fails the test.
+// Only a backlog that the client has been slow to read may be overtaken.
 func (c *Client) Ping() {
 	c.t.Helper()
 	c.Send(&packets.Pingreq{})

@@ -130,7 +130,8 @@ func (r *frameReader) fill() error {
 	return err
 }
 
-// A stream starts with a small window in each direction, which doubles while the client uses it up quickly.
+// A stream starts with a small window in each direction, which doubles while the client uses it up quickly. It shrinks
+// when the client is slow, because the leader cannot send a PINGRESP ahead of data that is already at the edge.
 const (
 	initialWindow = 32 << 10
 	maxWindow     = 1 << 20
@@ -160,6 +161,10 @@ func (w *window) consume(n int, period uint32) (grant uint32) {
 	if period == w.period && w.size < maxWindow {
 		grant += uint32(w.size)
 		w.size *= 2
+	}
+	for took := period - w.period; took > 1 && w.size > initialWindow && grant >= uint32(w.size/2); took /= 2 {
+		w.size /= 2
+		grant -= uint32(w.size)
 	}
 	w.consumed, w.period = 0, period
 	return grant

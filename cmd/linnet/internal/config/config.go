@@ -146,6 +146,7 @@ type Capabilities struct {
 	MaximumSessionExpiryInterval    time.Duration // 0: never
 	MaximumMessageExpiryInterval    time.Duration // 0: never
 	ReceiveMaximum                  uint16
+	InitialInflight                 uint16
 	MaximumInflight                 uint16
 	MaximumQoS                      byte
 	MaximumPacketSize               uint32

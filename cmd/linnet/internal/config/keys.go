@@ -231,6 +231,8 @@ func (c *Capabilities) keys() Keys {
 		{"receive_maximum", restart, Number(&c.ReceiveMaximum, 1024, 1, math.MaxUint16), "Maximum number of unacknowledged QoS 1 and 2 messages from a client."},
 		{"maximum_inflight", restart, Number(&c.MaximumInflight, math.MaxUint16, 1, math.MaxUint16), "Maximum number of unacknowledged QoS 1 and 2 messages sent " +
 			"to a client, unless the client sets a lower limit. More than 1,024 are sent only while their total size is less than limits.maximum_client_writes_pending."},
+		{"initial_inflight", restart, Number(&c.InitialInflight, 20, 1, math.MaxUint16), "Number of unacknowledged messages sent at first to a client that " +
+			"sets no Receive Maximum, such as an MQTT 3.x client. The number grows up to maximum_inflight while the client keeps up."},
 		{"maximum_qos", restart, Number(&c.MaximumQoS, 2, 0, 2), "Highest QoS that clients can publish with."},
 		{"maximum_packet_size", restart, Size(&c.MaximumPacketSize, 16<<20, 16, MaxPacketSize), "Maximum size of a packet from a client. A client that sends " +
 			"a larger packet is disconnected."},

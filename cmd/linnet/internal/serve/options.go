@@ -78,6 +78,7 @@ func capabilities(cfg *config.Config) mqtt.Capabilities {
 		MaximumSessionExpiryInterval: uint32(c.MaximumSessionExpiryInterval / time.Second),
 		MaximumMessageExpiryInterval: int64(c.MaximumMessageExpiryInterval / time.Second),
 		ReceiveMaximum:               c.ReceiveMaximum,
+		InitialInflight:              c.InitialInflight,
 		MaximumInflight:              c.MaximumInflight,
 		MaximumQos:                   c.MaximumQoS,
 		MaximumPacketSize:            c.MaximumPacketSize,

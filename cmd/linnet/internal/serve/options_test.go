@@ -18,6 +18,7 @@ capabilities:
   maximum_message_expiry_interval: 2d
   receive_maximum: 3
   maximum_inflight: 4
+  initial_inflight: 2
   maximum_qos: 0
   maximum_packet_size: 5KiB
   maximum_payload_size: 4KiB
@@ -77,7 +78,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 		ListenerPacketSize: map[string]uint32{"one": 1 << 10},
 		MemoryBudget:       8 << 20, ResponseInformation: "info", ServerReference: "other",
 		Capabilities: mqtt.Capabilities{
-			MaximumSessionExpiryInterval: 3600, MaximumMessageExpiryInterval: 172_800, ReceiveMaximum: 3, MaximumInflight: 4, MaximumQos: mqtt.QoS0Only,
+			MaximumSessionExpiryInterval: 3600, MaximumMessageExpiryInterval: 172_800, ReceiveMaximum: 3, MaximumInflight: 4, InitialInflight: 2, MaximumQos: mqtt.QoS0Only,
 			MaximumPacketSize: 5 << 10, MaximumPayloadSize: 4 << 10, NoTopicAliases: true, RetainAvailable: mqtt.Unavailable, WildcardSubAvailable: mqtt.Unavailable,
 			SubIDAvailable: mqtt.Unavailable, SharedSubAvailable: mqtt.Unavailable, MinimumProtocolVersion: 4, MaximumClients: 7, MaximumSubscriptionsPerClient: 19,
 			MaximumClientWritesPending: 11 << 10, MaximumQueueMessages: 15, MaximumQueueBytes: 16 << 10, MaximumDurableQueueMessages: 17,

@@ -1,0 +1,133 @@
+package mqtt_test
+
+import (
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// openWindow is for tests whose clients receive many messages before they acknowledge any.
+var openWindow = mqtt.Capabilities{InitialInflight: 65535}
+
+// windowClient is a subscriber that reads at once, and acknowledges when it is told to. It needs fake time.
+type windowClient struct {
+	*mqtttest.Client
+	t        *testing.T
+	server   *mqtttest.Server
+	received int
+	acks     []packets.Packet // not sent yet
+}
+
+// withBurst connects a subscriber, and publishes n messages for it.
+func withBurst(t *testing.T, limits mqtt.Capabilities, connect *packets.Connect, n int) *windowClient {
+	t.Helper()
+	s, c, pub := flowServer(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: limits}, connect)
+	publishMany(t, pub, "t", "", n, 1)
+	return &windowClient{Client: c, t: t, server: s}
+}
+
+// inflight reads what has been sent, and returns how many messages are unacknowledged.
+func (c *windowClient) inflight() int {
+	c.t.Helper()
+	synctest.Wait()
+	for c.Send(&packets.Pingreq{}); ; c.received++ {
+		pk, ok := c.Receive().(*packets.Publish)
+		if !ok {
+			return len(c.acks)
+		}
+		if string(pk.Payload) != strconv.Itoa(c.received) {
+			c.t.Fatalf("received message %s, want %d", pk.Payload, c.received)
+		}
+		c.acks = append(c.acks, &packets.Puback{PacketID: pk.PacketID})
+	}
+}
+
+func (c *windowClient) expectInflight(want int) {
+	c.t.Helper()
+	if got := c.inflight(); got != want {
+		c.t.Fatalf("%d messages are in flight, want %d", got, want)
+	}
+}
+
+func (c *windowClient) acknowledge(n int) {
+	c.Send(c.acks[:n]...)
+	c.acks = c.acks[n:]
+}
+
+func TestWindowGrowsAtAnyLatency(t *testing.T) {
+	inVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
+		for _, roundTrip := range []time.Duration{0, 700 * time.Millisecond} {
+			c := withBurst(t, mqtt.Capabilities{MaximumInflight: 100}, durableConnect(v, "c"), 400)
+			for _, want := range []int{20, 40, 80, 100, 100} {
+				c.expectInflight(want)
+				advance(roundTrip)
+				c.acknowledge(want)
+			}
+			c.expectInflight(60)
+			c.Client, c.received, c.acks = mqtttest.Dial(t, c.server, durableConnect(v, "c")), 340, nil
+			c.expectInflight(20) // a new connection starts again, also with the messages that are resent
+		}
+	})
+}
+
+func TestFirstWindow(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ initial, maximum, announced, want uint16 }{
+		{0, 0, 0, 20}, {0, 0, 50, 50}, {0, 5, 0, 5}, {3, 0, 0, 3}, {65535, 0, 0, 60},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			connect := cleanConnect(packets.V5, "c")
+			connect.Properties.ReceiveMaximum = tt.announced
+			withBurst(t, mqtt.Capabilities{InitialInflight: tt.initial, MaximumInflight: tt.maximum}, connect, 60).expectInflight(int(tt.want))
+		})
+	}
+}
+
+func TestWindowOfASlowDeviceStaysSmall(t *testing.T) {
+	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c, most := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 500), 0
+		for range 500 {
+			most = max(most, c.inflight())
+			advance(30 * time.Millisecond)
+			c.acknowledge(1)
+		}
+		if most != 40 {
+			t.Errorf("up to %d messages were in flight, want 40", most)
+		}
+	})
+}
+
+func TestWindowGrowsToTheClientsBatch(t *testing.T) {
+	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 1500)
+		for i := range 3 {
+			c.expectInflight(20 << i)
+			advance(time.Second << i)
+		}
+		for range 15 {
+			if n := c.inflight(); n < 100 {
+				t.Fatalf("%d messages are in flight, too few for a batch of 100", n)
+			}
+			advance(300 * time.Millisecond)
+			c.acknowledge(100)
+		}
+	})
+}
+
+// A session holds as many messages as with a window that is fully open, and no more.
+func TestSmallWindowDoesNotOverflowTheQueue(t *testing.T) {
+	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{MaximumInflight: 200, MaximumQueueMessages: 10}, cleanConnect(v, "c"), 250)
+		for c.inflight() > 0 {
+			c.acknowledge(len(c.acks))
+		}
+		if c.received != 210 {
+			t.Errorf("received %d messages, want 210", c.received)
+		}
+	})
+}
