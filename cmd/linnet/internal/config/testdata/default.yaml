@@ -767,6 +767,10 @@ capabilities:
   # limit. More than 1,024 are sent only while their total size is less than
   # limits.maximum_client_writes_pending. Allowed: an integer from 1 to 65535.
   maximum_inflight: 65535
+  # Number of unacknowledged messages sent at first to a client that sets no Receive Maximum, such as an MQTT
+  # 3.x client. The number grows up to maximum_inflight while the client keeps up. Allowed: an integer from 1
+  # to 65535.
+  initial_inflight: 20
   # Highest QoS that clients can publish with. Allowed: an integer from 0 to 2.
   maximum_qos: 2
   # Maximum size of a packet from a client. A client that sends a larger packet is disconnected. Allowed: a
