@@ -163,9 +163,7 @@ func (in *inbound) enterNamespace(ns *Namespace, pk *packets.Publish) (rt *route
 		rt = in.lookup(unsafe.String(&in.topicBuf[0], len(in.topicBuf))) //nolint:gosec // see above
 	}
 	if err = ns.qualifyResponse(rt.topic, &pk.Properties); err == nil && ns.tenant != nil {
-		if err = ns.tenant.charge(in.now, size); err != nil {
-			in.resumeAt = in.now + instant(refusedPause)
-		}
+		err = ns.tenant.charge(in.now, size)
 	}
 	return rt, err
 }

@@ -26,9 +26,7 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	var rt *route
 	if ns := in.client.ns; ns != nil {
 		if rt, err = in.enterNamespace(ns, pk); err != nil {
-			in.traffic.unchecked++
-			in.countRefused(rt.watched)
-			return in.refuse(&pub, rt.topic, err)
+			return in.refuseAndPause(&pub, rt, err)
 		}
 	} else if e := in.server.commands.Load(); e != nil && pk.Topic == e.topic && !in.client.inline {
 		return in.handleCommand(e, &pub, pk)

@@ -105,9 +105,26 @@ func (t *Tenant) exceeded(kind quotaKind) error {
 	return quotaErrors[kind]
 }
 
-// refusedPause is how long a connection is not read after it has exceeded a rate. Rejecting a flood would otherwise
-// take as much CPU time from other tenants as accepting it.
-const refusedPause = 100 * time.Millisecond
+// A connection that exceeds a rate is not read for a while. Rejecting a flood would otherwise take as much CPU time
+// from other tenants as accepting it. A longer pause than the burst would keep the tenant below its rate.
+const (
+	pausePerRefusal = instant(10 * time.Millisecond)
+	maximumPause    = instant(time.Second)
+)
+
+// refuseAndPause rejects a PUBLISH that enterNamespace has not accepted.
+func (in *inbound) refuseAndPause(pub *publication, rt *route, err error) error {
+	in.traffic.unchecked++
+	in.countRefused(rt.watched)
+	flooding := in.resumeAt >= in.now+maximumPause
+	in.resumeAt = min(max(in.resumeAt, in.now)+pausePerRefusal, in.now+maximumPause)
+	if flooding && pub.sentQoS == 0 { // the log and the reports have enough examples
+		in.server.stats.drop(DropTenantQuota, in.self)
+		in.server.stats.refuse(packets.ErrQuotaExceeded)
+		return nil
+	}
+	return in.refuse(pub, rt.topic, err)
+}
 
 // charge counts a message against both rates, or against neither if it exceeds one.
 func (t *Tenant) charge(now instant, bytes int) error {
