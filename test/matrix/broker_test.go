@@ -95,6 +95,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		text = strings.Replace(text, "password_file: DIR/users, acl_file: DIR/acl", "user_database: true, dynamic_security: {enabled: true, import: DIR/dynsec.json}", 1)
 		b.writeDynamicSecurity()
 	}
+	if ctl.hasPrefix() {
+		text = ctl.withPrefix(text)
+	}
 	if ctl.late != nil {
 		text += fmt.Sprintf("store: {engine: redis, redis_url: %q}\n", b.startRedis())
 	}
@@ -117,6 +120,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		b.startEdge()
 	}
 	b.start()
+	if ctl.tenant != "" {
+		b.createTenants()
+	}
 	b.await("the end marker", func() bool { return b.publish(endTopic, false) == accepted })
 	if ctl.early != nil {
 		ctl.early(b)
@@ -265,7 +271,11 @@ func (b *broker) mustCall(method, path string, body any) []byte {
 // key creates an API key.
 func (b *broker) key(scope string) string {
 	var key struct{ Token string }
-	if err := json.Unmarshal(b.mustCall(http.MethodPost, "/keys", map[string]any{"name": scope, "scopes": []string{scope}}), &key); err != nil {
+	body := map[string]any{"name": scope, "scopes": []string{scope}}
+	if b.ctl.tenant != "" && scope != "metrics" { // metrics cover the whole broker
+		body["tenant"] = b.ctl.tenant
+	}
+	if err := json.Unmarshal(b.mustCall(http.MethodPost, "/keys", body), &key); err != nil {
 		b.t.Fatal(err)
 	}
 	return key.Token
@@ -275,6 +285,9 @@ func (b *broker) key(scope string) string {
 func (b *broker) publish(topic string, retain bool) answer { return b.publishWith("", topic, retain) }
 
 func (b *broker) publishWith(key, topic string, retain bool) answer {
+	if topic[0] != '$' && !strings.Contains(topic, "/for/") { // rules read the latter
+		topic = b.prefixFor(key) + topic
+	}
 	ok, _ := b.call(key, http.MethodPost, "/publish", map[string]any{"topic": topic, "payload": payload, "qos": 1, "retain": retain})
 	return answerOf(ok)
 }

@@ -14,6 +14,7 @@ const (
 	refuses
 	moves  // messages arrive under other topics
 	defers // they are refused until the control is released
+	hides  // they are accepted, but stay in another tenant
 )
 
 // control restricts the users of all cells.
@@ -40,6 +41,10 @@ type control struct {
 	ldap bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool
+	// tenant is that of the cells' users and API keys. It needs userDatabase.
+	tenant string
+	// mountPoint gives all listeners one.
+	mountPoint bool
 }
 
 var controls = []control{
@@ -54,6 +59,10 @@ var controls = []control{
 	{name: "role deleted by a command", write: refuses, read: refuses, dynamicSecurity: true, apply: deleteRoleByCommand},
 	{name: "LDAP", ldap: true},
 	{name: "role of an LDAP group restricted", write: refuses, read: refuses, ldap: true, apply: restrictRole},
+	{name: "tenant", userDatabase: true, tenant: home},
+	{name: "another tenant", write: hides, read: refuses, userDatabase: true, tenant: away},
+	{name: "user deleted from a tenant", write: refuses, read: refuses, userDatabase: true, tenant: home, apply: deleteStoredUsers},
+	{name: "mount point", mountPoint: true},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
 	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},

@@ -40,7 +40,7 @@ func topicsUnder(e effect, numbers ...string) (topics []string) {
 			topics = append(topics, "m/"+n)
 		case moves:
 			topics = append(topics, "moved/"+n)
-		case refuses:
+		case refuses, hides:
 		}
 	}
 	return topics

@@ -31,6 +31,8 @@ type readWay struct {
 	topic string
 	// successor inverts the oracle: the reader is another user, who takes over when the cell's user is refused.
 	successor bool
+	// notForTenants is set if a key that is confined to a tenant must get nothing.
+	notForTenants bool
 }
 
 var historyProperty = packets.Properties{User: []packets.UserProperty{{Key: "history", Value: "1h"}}}
@@ -66,7 +68,9 @@ func init() {
 			readWay{name: "REST /messages with the scope " + scope, access: a, before: key, live: get("/messages")},
 			readWay{name: "REST /retained with the scope " + scope, access: a, before: key, after: get("/retained")},
 			readWay{name: "REST /history with the scope " + scope, access: a, before: key, after: get("/history")},
-			readWay{name: "REST /try with the scope " + scope, access: a, before: key, live: func(c *cell, _ *readWay) { c.b.try(c.key, c.topic("#"), c.receive) }},
+			readWay{name: "REST /try with the scope " + scope, access: a, before: key, notForTenants: true, live: func(c *cell, _ *readWay) {
+				c.b.try(c.key, c.b.prefixFor(c.key)+c.topic("#"), c.receiveByKey)
+			}},
 		)
 	}
 }
@@ -99,12 +103,12 @@ var topicInJSON = regexp.MustCompile(`"topic":"([^"]+)"`)
 // get reads the answer to a request for the cell's topics in the background.
 func get(path string) func(*cell, *readWay) {
 	return func(c *cell, _ *readWay) {
-		answer := c.b.request(c.key, http.MethodGet, path+"?filter="+url.QueryEscape(c.topic("#")), nil)
+		answer := c.b.request(c.key, http.MethodGet, path+"?filter="+url.QueryEscape(c.b.prefixFor(c.key)+c.topic("#")), nil)
 		var reader sync.WaitGroup
 		reader.Go(func() {
 			for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
 				for _, match := range topicInJSON.FindAllStringSubmatch(lines.Text(), -1) {
-					c.receive(match[1])
+					c.receiveByKey(match[1])
 				}
 			}
 		})
@@ -186,6 +190,12 @@ func (r *readers) feed(numbers ...string) {
 		}
 		for _, prefix := range prefixes {
 			for _, n := range numbers {
+				if readWays[i].topic != "" && r.ctl.hasPrefix() { // a birth needs a publisher in the namespace
+					node := &cell{b: r.broker, user: root}
+					node.connect(client.Options{ClientID: "node"})
+					node.publish(&packets.Publish{Topic: c.expand(prefix) + n, Payload: []byte(payload)})
+					continue
+				}
 				// The queue of a holder who never returns would stay full.
 				if topic := c.expand(prefix) + n; r.publish(topic, true) == refused && !readWays[i].successor {
 					r.refused = append(r.refused, topic)
@@ -209,7 +219,7 @@ func (w *readWay) hasNamespaces() bool { return w.access == asClient && w.topic 
 func (r *readers) expected(w *readWay) []string {
 	e := r.ctl.read
 	switch {
-	case w.access == never, w.successor && e != refuses:
+	case w.access == never, w.successor && e != refuses, w.notForTenants && r.ctl.tenant != "", w.access == asOperator && r.ctl.tenant == away:
 		e = refuses
 	case w.access == asOperator, w.successor, e == moves && w.topic != "":
 		e = delivers

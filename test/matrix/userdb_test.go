@@ -20,14 +20,18 @@ func (b *broker) storeUsers(cells []*cell) {
 		return mqtt.Note{Key: key, Value: fmt.Appendf(header, text, args...)}
 	}
 	const rule = `{"allow":true,"action":%q,"topic":%q}`
+	rootTenant := ""
+	if b.ctl.tenant != "" {
+		rootTenant = home
+	}
 	notes := []mqtt.Note{
 		{Key: "m", Value: fmt.Appendf(nil, `{"format":1,"version":2,"users":%d,"roles":1}`, len(cells)+1)},
-		record("u"+root, 0, `{"hash":%q,"rules":[`+rule+","+rule+`]}`, passwordHash, "all", "#", "subscribe", "$sparkplug/#"),
+		record("u"+root, 0, `{"hash":%q,"tenant":%q,"rules":[`+rule+","+rule+`]}`, passwordHash, rootTenant, "all", "#", "subscribe", "$sparkplug/#"),
 		record("rown", 7, `{"rules":[`+rule+","+rule+","+rule+","+rule+","+rule+`]}`,
 			"subscribe", endTopic, "subscribe", "$sparkplug/#", "all", "m/%u/#", "all", "moved/%u/#", "all", "spBv1.0/%u/#"),
 	}
 	for _, c := range cells {
-		notes = append(notes, record("u"+c.user, 0, `{"hash":%q,"roles":[{"name":"own","id":7}]}`, passwordHash),
+		notes = append(notes, record("u"+c.user, 0, `{"hash":%q,"roles":[{"name":"own","id":7}],"tenant":%q}`, passwordHash, b.ctl.tenant),
 			mqtt.Note{Key: "i\x00\x00\x00\x00\x00\x00\x00\x07u" + c.user, Value: []byte{}})
 	}
 	store, err := pebble.NewStore(pebble.Options{Dir: filepath.Join(b.dir, "data", "store")}, storage.Options{})

@@ -124,8 +124,12 @@ func postToSource(c *cell) answer {
 }
 
 func publishWithScope(scope string, a access) writeWay {
+	var documented map[string]effect
+	if a == asOperator {
+		documented = map[string]effect{"another tenant": hides}
+	}
 	return writeWay{
-		name: "REST with the scope " + scope, access: a,
+		name: "REST with the scope " + scope, access: a, documented: documented,
 		before: func(c *cell, _ time.Time) answer { c.key = c.b.key(scope); return unconfirmed },
 		after:  func(c *cell) answer { return c.b.publishWith(c.key, c.topic("1"), false) },
 	}
@@ -205,7 +209,7 @@ func runWriters(t *testing.T, ctl *control, restart bool, window time.Duration) 
 	}
 	<-time.After(time.Until(due) + 1200*time.Millisecond) // so that all that was delayed by a second meets the control, too
 
-	if want := ctl.write == delivers || ctl.write == moves; (answers[0] == accepted) != want {
+	if want := ctl.write == delivers || ctl.write == moves || ctl.write == hides; (answers[0] == accepted) != want {
 		t.Errorf("the plain way is accepted: %t, want %t", !want, want)
 	}
 	required := make([][]string, len(cells))

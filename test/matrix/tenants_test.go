@@ -1,0 +1,48 @@
+package matrix
+
+import (
+	"net/http"
+	"strings"
+)
+
+// home is the tenant or mount point of root, and the one to which operators, rules and the source publish.
+const (
+	home = "home"
+	away = "away"
+)
+
+func (c *control) hasPrefix() bool { return c.tenant != "" || c.mountPoint }
+
+// withPrefix adapts the configuration to tenants or a mount point.
+func (c *control) withPrefix(text string) string {
+	if c.mountPoint {
+		for _, protocol := range []string{"protocol: tcp", "protocol: quic", "protocol: coap"} {
+			text = strings.Replace(text, protocol, protocol+", mount_point: "+home+"/", 1)
+		}
+	} else {
+		text += "tenants: {enabled: true}\n"
+	}
+	const automatic = `filter: "m/` // it has local names
+	return strings.NewReplacer(automatic, automatic, `"m/`, `"`+home+"/m/", "/1/m/", "/1/"+home+"/m/", "HISTORY", `+/end, "+/m/#"`).Replace(text)
+}
+
+func (b *broker) createTenants() {
+	for _, name := range []string{home, away} {
+		b.await("tenant "+name, func() bool {
+			ok, _ := b.call("", http.MethodPost, "/tenants", map[string]string{"name": name})
+			return ok
+		})
+	}
+	b.mustCall(http.MethodPost, "/publish", map[string]any{"topic": away + "/" + endTopic, "payload": payload, "qos": 1})
+}
+
+// prefixFor returns what an API key, or the administrator if key is "", puts before the cells' topics.
+func (b *broker) prefixFor(key string) string {
+	if b.ctl.mountPoint || b.ctl.tenant != "" && key == "" {
+		return home + "/"
+	}
+	return ""
+}
+
+// receiveByKey records a message that the cell's API key has read.
+func (c *cell) receiveByKey(topic string) { c.receive(strings.TrimPrefix(topic, c.b.prefixFor(c.key))) }
