@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -18,10 +19,32 @@ import (
 type tenantLogins struct{ a *Access }
 
 func (a *Access) addTenants() error {
-	if a.server.Tenants() == nil {
-		return nil
+	switch {
+	case a.server.Tenants() != nil:
+		return a.server.AddHook(tenantLogins{a}, nil)
+	case a.userDB != nil:
+		return a.server.AddHook(tenantsDisabled{a.userDB}, nil)
 	}
-	return a.server.AddHook(tenantLogins{a}, nil)
+	return nil
+}
+
+// tenantsDisabled is the hook that refuses tenants' users while tenants are off. Their rules, which a customer may
+// have written, would apply to all topics.
+type tenantsDisabled struct{ users *userdb.Backend }
+
+// OnReadmit refuses a client whose user has a tenant.
+func (h tenantsDisabled) OnReadmit(cl *mqtt.Client) error {
+	if name, _, _ := h.users.TenantOf(cl); name != "" {
+		return fmt.Errorf("%w: the user belongs to tenant %s, but tenants.enabled is false", packets.ErrNotAuthorized, name)
+	}
+	return nil
+}
+
+// OnSessionEstablish makes the same check at login.
+func (h tenantsDisabled) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
+	if err := h.OnReadmit(cl); err != nil {
+		cl.HoldBack(err)
+	}
 }
 
 // applyTenants applies the current default quota, and creates the tenants that listeners name.

@@ -145,6 +145,13 @@ func TestTenantFromUserDatabase(t *testing.T) {
 	}
 }
 
+func TestUserWithTenantNeedsTenants(t *testing.T) {
+	t.Parallel()
+	b := newUserBroker(t, "")
+	b.put(ann(func(u *userdb.User) { u.Tenant = "a" }))
+	b.wantTenant(b.login("ann", databasePassword), "refused")
+}
+
 // certifiedConn is a connection on which TLS has verified a certificate.
 type certifiedConn struct {
 	net.Conn
