@@ -5,6 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
+RELEASED ?= 9db36a3e
 QUICK    ?= ./packets/... ./topics/... ./mqtt/... ./mqtttest ./listeners/... ./internal/... ./test/arch ./test/conformance
 
 .DEFAULT_GOAL := test
@@ -13,7 +14,7 @@ QUICK    ?= ./packets/... ./topics/... ./mqtt/... ./mqtttest ./listeners/... ./i
 # is idle at the end.
 PARTS := test-raced test-programs test-core test-browser test-stored test-unraced test-clients test-examples test-deploy
 
-.PHONY: test test-build $(PARTS) quick check lint fuzz cover crash upgrade restart failover acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+.PHONY: test test-build $(PARTS) quick check lint fuzz cover crash upgrade restart failover regression acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
 
 # Every package is compiled in just two variants: without cgo, like a release, and with the race
 # detector, which needs cgo.
@@ -105,7 +106,16 @@ restart: ## measure the start time with 1,000,000 retained messages and 100,000 
 failover: ## measure the outage after a cluster leader is killed, with a small and a large store
 	LINNET_LONG=1 $(GO) test -count 1 -run TestFailover -v ./test/crash
 
-acceptance: ## long random runs, bridges to real servers that are killed under load, and every installation method
+regression: ## compare the instructions per message with the last release, or with RELEASED=commit; needs valgrind
+	rm -rf bin/regression
+	mkdir -p bin/regression/source
+	git archive $(RELEASED) | tar -x -C bin/regression/source
+	CGO_ENABLED=0 $(GO) build -C bin/regression/source -buildvcs=false -o ../released ./cmd/linnet
+	rm -rf bin/regression/source
+	CGO_ENABLED=0 $(GO) build -buildvcs=false -o bin/regression/current ./cmd/linnet
+	$(GO) run ./bench/regression bin/regression/released bin/regression/current
+
+acceptance: regression ## long random runs, bridges to real servers that are killed under load, and every installation method
 	LINNET_LONG=1 $(GO) test -count 1 -v $(GOTESTFLAGS) ./test/crash/refusing
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|TenantsSeeTheirOwn' -v $(GOTESTFLAGS) ./mqtt
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash

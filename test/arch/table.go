@@ -170,6 +170,7 @@ var importRules = []importRule{
 	{packages: "bench/compare", may: []string{"test/brokerproc", "bench/loadgen", "internal/client", "packets", "test/testcert", "test/testport"}},
 	{packages: "bench/bridge", may: append([]string{"test/brokerproc", "bench/internal/rawclient", "internal/mysqlurl", "listeners", "hooks/auth", "rest", "test/testdb", "test/testport"}, core...), modules: []string{"github.com/jackc/pgx/v5/pgconn", "github.com/rabbitmq/amqp091-go", "github.com/twmb/franz-go"}},
 	{packages: "bench/rules", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets", "test/testport"}},
+	{packages: "bench/regression", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets", "test/testport"}},
 	{packages: "bench/growth", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets"}},
 	{packages: "bench/cluster", may: []string{"test/brokerproc", "bench/internal/rawclient", "bench/loadgen", "packets", "test/testport"}},
 	{packages: "bench/cost", may: []string{"test/brokerproc", "test/testport"}},
