@@ -217,12 +217,12 @@ func validTextSlow(b []byte) bool {
 // plainTopic reports whether b is ASCII without NUL and wildcards: a Topic Name
 // that needs no closer look.
 func plainTopic(b []byte) bool {
-	for len(b) >= 8 {
-		x := binary.LittleEndian.Uint64(b)
-		if (x|(x-ones)|((x^pluses)-ones)|((x^hashes)-ones))&highs != 0 {
-			return false
+	if len(b) >= 8 {
+		unusual := unusualInTopic(b[len(b)-8:]) // it may overlap the previous word
+		for ; len(b) > 8; b = b[8:] {
+			unusual |= unusualInTopic(b)
 		}
-		b = b[8:]
+		return unusual == 0
 	}
 	for _, c := range b {
 		if c == 0 || c == '+' || c == '#' || c >= utf8.RuneSelf {
@@ -230,6 +230,12 @@ func plainTopic(b []byte) bool {
 		}
 	}
 	return true
+}
+
+// unusualInTopic returns 0 if the first eight bytes of b are ASCII without NUL and wildcards.
+func unusualInTopic(b []byte) uint64 {
+	x := binary.LittleEndian.Uint64(b)
+	return (x | (x - ones) | ((x ^ pluses) - ones) | ((x ^ hashes) - ones)) & highs
 }
 
 // textError validates a string before it is encoded.
