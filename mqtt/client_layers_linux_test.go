@@ -36,6 +36,7 @@ func TestLayersPark(t *testing.T) {
 					clients[i].Ping()
 				}
 			}
+			mqtt.KeepLoopBusy(s.Server)
 			done := make(chan struct{})
 			var sweeper, wg sync.WaitGroup
 			sweeper.Go(func() {

@@ -16,7 +16,8 @@ import (
 // Idle connections are parked to save memory. The reader goroutine exits, and a single poller that watches
 // all parked sockets starts a new one when input arrives. Only the Client, the session and the socket remain
 // (for TCP, just the file descriptor). Parking requires a real socket, possibly with TLS or WebSocket on top,
-// and an operating system for which there is a poller.
+// and an operating system for which there is a poller. Under load, active connections are parked too: see
+// inbound_loop.go.
 
 // parkAfter is how long a connection must be idle before it is parked. It is short because the Go runtime
 // never frees goroutine descriptors: they cost half a KiB each, for the peak number of goroutines.
@@ -65,7 +66,10 @@ type parkable interface {
 type parker struct {
 	server *Server
 	poller *socket.Poller
+	loop   socket.Loop
 	failed atomic.Bool // the poller no longer watches parked connections
+
+	clockOffset time.Duration // socket.Now minus the server's clock, which saves readers a second look at the clock
 
 	mu             sync.Mutex
 	slots          []parkSlot // indexed by file descriptor
@@ -79,6 +83,7 @@ type parker struct {
 type parkSlot struct {
 	client     *Client
 	generation uint32
+	missed     bool // an event arrived while the connection was being read
 }
 
 // startParker starts the parker for the first raw socket. Until then a server has neither the poller nor its
@@ -94,7 +99,8 @@ func (s *Server) startParker() *parker {
 			return // no poller on this system
 		}
 		p := &parker{server: s, poller: poller, awake: make(map[*Client]struct{})}
-		if s.spawn(p.pollLoop) && s.spawn(p.scanLoop) {
+		if s.spawn(p.scanLoop) {
+			p.startLoop()
 			s.parker.Store(p)
 		} else {
 			poller.Close()
@@ -103,23 +109,18 @@ func (s *Server) startParker() *parker {
 	return s.parker.Load()
 }
 
-// pollLoop is the goroutine that wakes parked connections. It exits when the poller fails or is closed, which
-// scanLoop does on exit.
-func (p *parker) pollLoop() {
-	var last *wakeTicket
-	err := p.poller.Wait(func(fd int32, generation uint32) {
-		if c := p.releaseSlot(fd, generation); c != nil {
-			ticket := &wakeTicket{previous: last}
-			last = ticket
-			c.wake(ticket)
-			// The runtime starts the newest goroutine first, so without this the first
-			// sender would be served last.
-			runtime.Gosched()
+// startLoop starts waking parked connections. The loop stops when the poller fails or is closed, which scanLoop does
+// on exit.
+func (p *parker) startLoop() {
+	p.clockOffset = socket.Now() - time.Duration(p.server.clock.Now())
+	p.loop.Poller, p.loop.Go = p.poller, p.server.spawn
+	p.loop.NewHandler = func() socket.Handler { return &loopHandler{parker: p} }
+	p.loop.Stopped = func(err error) {
+		if err != nil {
+			p.disable(err)
 		}
-	})
-	if err != nil {
-		p.disable(err)
 	}
+	p.loop.Start()
 }
 
 // releaseSlot removes and returns the client parked on a descriptor, or nil if the event is stale.
@@ -128,7 +129,7 @@ func (p *parker) releaseSlot(fd int32, generation uint32) (c *Client) {
 	defer p.mu.Unlock()
 	if int(fd) < len(p.slots) && p.slots[fd].generation == generation {
 		c = p.slots[fd].client
-		p.slots[fd].client = nil
+		p.slots[fd].client, p.slots[fd].missed = nil, c == nil
 	}
 	return c
 }
@@ -193,7 +194,7 @@ func (p *parker) requestParkAll(list []*Client, now instant) (_ []*Client, asked
 	return list, asked
 }
 
-// appendAwake appends the connections that have a goroutine.
+// appendAwake appends the connections that have a reader.
 func (p *parker) appendAwake(list []*Client) []*Client {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -248,7 +249,7 @@ func (c *Client) recordPark(now instant) {
 		return
 	}
 	if last := c.parkedAt.Swap(int64(now)); last != 0 && now-instant(last) < instant(parkAfter) {
-		c.shortParks++
+		c.shortParks = min(c.shortParks+1, maximumShortParks)
 	} else {
 		c.shortParks = 0
 	}
@@ -263,9 +264,14 @@ func (c *Client) parksTooOften(now instant) bool {
 // requestPark wakes the reader of a connection that has been idle since before, so that it parks. After a
 // failed attempt, the full idle time must pass again.
 func (c *Client) requestPark(before instant) (asked bool) {
-	if c.parked.Load() || !c.parkable || c.session.Load() == nil || c.stopReason() != nil || // a connection closed by its peer must keep reading to see the EOF
+	parked := c.parked.Load()
+	if parked && c.reader.Load() == nil || !c.parkable || c.session.Load() == nil || c.stopReason() != nil || // a connection closed by its peer must keep reading to see the EOF
 		instant(max(c.lastReceived.Load(), c.parkedAt.Load())) > before {
 		return false
+	}
+	if parked {
+		c.wake(nil) // it parks again without its reader
+		return true
 	}
 	return c.conn.SetReadDeadline(time.Now()) == nil
 }
@@ -300,6 +306,10 @@ func (in *inbound) park() bool {
 		return true // another goroutine woke it and now owns it
 	}
 	p.markAwake(c)
+	if c.reader.Load() != nil { // it was woken and parked again meanwhile, and has a newer reader
+		c.continueAlone(0)
+		return true
+	}
 	return false
 }
 
@@ -340,10 +350,14 @@ func (p *parker) claimSlot(fd int32, c *Client, fresh bool) (generation uint32) 
 	for int(fd) >= len(p.slots) {
 		p.slots = append(p.slots, parkSlot{})
 	}
-	delete(p.awake, c)
 	slot := &p.slots[fd]
-	slot.client = c
+	slot.client, slot.missed = c, false
 	slot.generation++
+	if c.reader.Load() != nil {
+		p.awake[c] = struct{}{}
+		return slot.generation
+	}
+	delete(p.awake, c)
 	if fresh && len(p.awake) >= minimumAwakeForWave || c.parks < firstParks {
 		p.wave++
 	}
@@ -367,8 +381,26 @@ func (c *Client) wake(ticket *wakeTicket) {
 	}
 }
 
-// resumeReading creates the reader for a connection that was parked.
+// continueAlone passes the reader's role to a new goroutine, which first pauses until resumeAt. If the server has
+// stopped, the caller itself ends the connection.
+func (c *Client) continueAlone(resumeAt instant) {
+	s := c.server
+	serve := func() {
+		in := s.resumeReading(c, nil)
+		in.resumeAt = resumeAt
+		in.serve()
+	}
+	if !s.spawn(serve) {
+		s.guard(serve)
+	}
+}
+
+// resumeReading returns the reader for a connection that was parked.
 func (s *Server) resumeReading(c *Client, ticket *wakeTicket) *inbound {
+	if in := c.reader.Swap(nil); in != nil {
+		in.ticket = ticket
+		return in
+	}
 	in := s.newInbound(c)
 	in.ticket = ticket
 	in.aliases, c.inbound = c.inbound, inboundAliases{}

@@ -64,21 +64,7 @@ func (t *streamClient) release() {
 	c := t.client
 	c.parked.Store(true)
 	if c.needsReader() && c.parked.CompareAndSwap(true, false) {
-		t.continueAlone(0)
-	}
-}
-
-// continueAlone passes the reader's role to a new goroutine, which first pauses until resumeAt. If the server has
-// stopped, the caller itself ends the connection.
-func (t *streamClient) continueAlone(resumeAt instant) {
-	s := t.client.server
-	serve := func() {
-		in := s.resumeReading(t.client, nil)
-		in.resumeAt = resumeAt
-		in.serve()
-	}
-	if !s.spawn(serve) {
-		s.guard(serve)
+		c.continueAlone(0)
 	}
 }
 
@@ -149,7 +135,7 @@ func (t *streamClient) Consume(r socket.LinkReader, b []byte) bool {
 	if current && resumeAt == 0 {
 		t.release()
 	} else {
-		t.continueAlone(resumeAt) // a new reader may have queued more input
+		c.continueAlone(resumeAt) // a new reader may have queued more input
 	}
 	if current && clean {
 		in.detach()
@@ -196,7 +182,7 @@ func (in *inbound) detach() {
 	in.dropLargeBuffers()
 }
 
-// isRoutine reports whether b consists of complete packets that a link's reader may handle.
+// isRoutine reports whether b consists of complete packets that a link's reader or the event loop may handle.
 func isRoutine(b []byte) bool {
 	for len(b) > 0 {
 		first, n, size, err := packets.ScanHeader(b)

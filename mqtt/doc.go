@@ -39,7 +39,8 @@
 // it calls one. The exception is [DeliveryChecker], whose method and returned functions are called with locks
 // held: they must return promptly and must not call the server.
 //
-// If a hook that decides or changes something blocks, it holds up the client it was called for.
+// If a hook that decides or changes something blocks, it holds up the client it was called for. Under load,
+// other clients may wait with it for about 10 ms.
 // [OnPacketEncode], [OnPacketSent] and delivery events, such as [OnPublishQueued] and [OnQosPublish], run on
 // any goroutine, including another client's: they must not block.
 //
@@ -55,6 +56,7 @@ package mqtt
 // an overview of a mechanism:
 //
 //	route.go            from a PUBLISH to its receivers
+//	inbound_loop.go     reading many connections on one goroutine
 //	outbound.go         writing to connections
 //	session.go          sessions, their queues and their lock
 //	store_commit.go     from a PUBLISH to the disk and its acknowledgement

@@ -22,6 +22,7 @@ type inbound struct {
 	buf               []byte // input that has been read but not yet handled
 	maximumPacketSize int    // in bytes
 	handle            func(*inbound, byte, []byte, []byte) error
+	feed              socket.Feeder // onData, bound once
 
 	aliases     inboundAliases
 	publish     packets.Publish // reused for every PUBLISH
@@ -44,6 +45,7 @@ type inbound struct {
 	epoch           uint64      // Server.accessEpoch when the CONNECT arrived
 	resumeAt        instant     // end of the pause that an OnRead hook requested; 0 if not paused
 	preConnectBytes int         // the amount that reservePreConnect has charged
+	loop            loopState
 }
 
 func (in *inbound) session() *session { return in.client.session.Load() }
@@ -72,19 +74,23 @@ func (s *Server) newInjector(c *Client, sess *session) *inbound {
 // recycle returns the reader to the pool. Nothing else may refer to it.
 func (in *inbound) recycle() {
 	in.releaseMemory()
-	*in = inbound{}
+	*in = inbound{feed: in.feed}
 	inboundPool.Put(in)
 }
 
 // serve reads until the connection ends or is parked. After parking, another goroutine resumes reading later.
 func (in *inbound) serve() {
-	c, s := in.client, in.server
+	c, s, ticket := in.client, in.server, in.ticket
 	err := in.run()
-	in.ticket.markStarted() // there may have been nothing to read
+	ticket.markStarted() // there may have been nothing to read
+	if errors.Is(err, errParkedInLoop) {
+		return
+	}
 	if errors.Is(err, errParked) {
 		in.recycle()
 		return
 	}
+	in.leaveLoop()
 	if to, ok := errors.AsType[*proxyError](err); ok {
 		in.proxy(to)
 		return
@@ -108,8 +114,7 @@ func (in *inbound) run() (err error) {
 			err = in.recovered(p)
 		}
 	}()
-	in.server.memory.throttle()
-	in.awaitPause()
+	in.throttle()
 	for {
 		err := in.read()
 		if reason := in.client.stopReason(); reason != nil {
@@ -149,8 +154,13 @@ func (in *inbound) handleIdle(silence error) error {
 			return reason
 		}
 		if !in.releaseInputWait(0) {
+			in.leaveLoop()
 			return nil
 		}
+		if in.parkInLoop() {
+			return errParkedInLoop
+		}
+		in.leaveLoop()
 		often := errors.Is(silence, socket.ErrWouldBlock) && c.parksTooOften(in.server.clock.Now())
 		if !often && in.park() {
 			return errParked
@@ -170,13 +180,16 @@ func isTimeout(err error) bool {
 	if err == nil {
 		return false
 	}
-	var ne net.Error
-	return errors.As(err, &ne) && ne.Timeout() && !errors.Is(err, net.ErrClosed)
+	ne, ok := errors.AsType[net.Error](err)
+	return ok && ne.Timeout() && !errors.Is(err, net.ErrClosed)
 }
 
 // read reads and handles packets until an error or a timeout occurs.
 func (in *inbound) read() (err error) {
-	in.buf, err = in.client.transport.Serve(in.buf, in.onData)
+	if in.feed == nil {
+		in.feed = in.onData
+	}
+	in.buf, err = in.client.transport.Serve(in.buf, in.feed)
 	return err
 }
 
@@ -190,8 +203,7 @@ func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 	}
 	if err == nil {
 		in.releaseInputWait(fresh)
-		in.server.memory.throttle()
-		in.awaitPause()
+		in.throttle()
 	}
 	buf, in.buf = in.buf, nil
 	return buf, err
@@ -212,6 +224,8 @@ func (in *inbound) processInput(fresh int) error {
 		if err := in.refuseOtherProtocol(); err != nil {
 			return err
 		}
+	} else {
+		in.recordRead(fresh)
 	}
 	b := in.buf
 	used, err := in.handleBatch(b, silence)
@@ -224,11 +238,13 @@ func (in *inbound) processInput(fresh int) error {
 	if len(in.buf) == 0 || in.session() != nil {
 		in.releasePreConnect()
 	}
-	if len(in.touched) > 0 {
-		runtime.Gosched() // lets other readers append to the same receivers, so that one write carries more
+	if !in.deferFlush() {
+		if len(in.touched) > 0 {
+			runtime.Gosched() // lets other readers append to the same receivers, so that one write carries more
+		}
+		in.flush()
+		c.flush()
 	}
-	in.flush()
-	c.flush()
 	if err == nil {
 		err = c.checkUnreadReplies()
 	}
@@ -242,8 +258,18 @@ func (in *inbound) processInput(fresh int) error {
 // connection that takes over waits for the batch to end, see Client.awaitHandled. silence is how long the
 // connection was idle before the batch.
 func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err error) {
+	if in.loop.turn != nil {
+		if in.server.arrivals.changing.Load() == 0 {
+			silence = 0 // the loop handles connections in order of arrival, so a PUBLISH need not yield
+		} else if packets.Type(b[0]>>4) == packets.TypePublish {
+			in.leaveLoop()
+		}
+	}
 	in.changingSubscriptions = in.server.arrivals.enter(packets.Type(b[0]>>4), silence, in.ticket)
 	defer in.endSubscriptionChange()
+	if in.loop.turn != nil && !isRoutine(b) {
+		in.leaveLoop()
+	}
 	c := in.client
 	c.handling.Lock()
 	defer c.handling.Unlock()
@@ -293,6 +319,15 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 	}
 	if longest > 0 {
 		in.resumeAt = max(in.resumeAt, in.server.clock.After(longest))
+	}
+}
+
+// throttle delays the next read if the server is overloaded or a hook has requested a pause.
+func (in *inbound) throttle() {
+	if in.resumeAt != 0 || in.server.memory.mustThrottle() {
+		in.leaveLoop()
+		in.server.memory.throttle()
+		in.awaitPause()
 	}
 }
 

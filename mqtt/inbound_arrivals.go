@@ -14,6 +14,7 @@ import (
 // first PUBLISH after an idle period yields to connections that became readable at the same time. It then
 // waits for connections woken before it, and for readers that are handling a SUBSCRIBE or UNSUBSCRIBE, though
 // not for their commits. Both waits are bounded, and a connection that publishes continuously is not delayed.
+// The event loop keeps the order among parked connections, but does not yield to others.
 type arrivals struct {
 	changing atomic.Int32 // readers handling a SUBSCRIBE or UNSUBSCRIBE
 }

@@ -42,7 +42,7 @@ type outbound struct {
 	closed           bool // no more appends: DISCONNECT is queued or the connection has ended
 	starved          bool // the session is waiting for room in the buffer
 	transportPending bool // the transport has buffered bytes of its own to write
-	listed           bool // it is on the flushCoalescer's list
+	listed           bool // it is on the list of the flushCoalescer or of a loopHandler
 	drained          chan struct{}
 
 	// lastRouter is the router that appended last. It has this client on its touched list already, and need

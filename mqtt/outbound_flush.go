@@ -216,7 +216,7 @@ func (j *flushCoalescer) take(turn *[coalesceChunk]*Client, budget int) (n int, 
 	return n, false
 }
 
-// enlist marks the connection as being on the coalescer's list, and reports whether it was not already.
+// enlist marks the connection as being on a list that will be flushed, and reports whether it was not already.
 func (o *outbound) enlist() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -62,7 +62,7 @@ func (p *publisher) intern(topic string) string { return p.lookup(topic).topic }
 // inboundAliases holds the Topic Aliases that a publisher has set on its connection. Only its reader uses
 // them.
 type inboundAliases struct {
-	topics []string
+	topics *[]string // nil until the first alias; a pointer, to keep Client small
 }
 
 // resolve fills in the Topic Name of a packet that has only an alias, or records the alias if the packet has
@@ -72,18 +72,22 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 	if alias > maximum { // [MQTT-3.3.2-8] [MQTT-3.3.2-9]
 		return protocolErrorf(packets.ErrTopicAliasInvalid, "Topic Alias %d is greater than the maximum of %d", alias, maximum)
 	}
+	if a.topics == nil {
+		a.topics = new([]string)
+	}
+	known := *a.topics
 	if pk.Topic == "" {
-		if int(alias) > len(a.topics) || a.topics[alias-1] == "" {
+		if int(alias) > len(known) || known[alias-1] == "" {
 			return protocolErrorf(packets.ErrProtocolError, "Topic Alias %d was not set on this connection", alias)
 		}
-		pk.Topic = a.topics[alias-1]
+		pk.Topic = known[alias-1]
 		return nil
 	}
-	for int(alias) > len(a.topics) {
-		a.topics = append(a.topics, "")
+	for int(alias) > len(known) {
+		known = append(known, "")
 	}
 	pk.Topic = intern(pk.Topic)
-	a.topics[alias-1] = pk.Topic
+	known[alias-1], *a.topics = pk.Topic, known
 	return nil
 }
 
@@ -165,7 +169,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 			return 0, err
 		}
 	}
-	if pub.isSparkplug() {
+	if pub.mayBeSparkplug() && pub.isSparkplug() {
 		pub.recordBirth(provenance{})
 	}
 	if p.server.histories.enabled.Load() && !pub.unrecorded {

@@ -200,6 +200,7 @@ func (in *inbound) awaitRoom() {
 	if in.acks == nil || in.acks.len() < maximumPendingAcks || in.client.isLink() { // a link is limited by its window, and must keep answering pings
 		return
 	}
+	in.leaveLoop()
 	in.flush()
 	in.client.flush()
 	for in.acks.len() >= maximumPendingAcks/2 {

@@ -62,6 +62,11 @@ func (pub *publication) isSparkplug() bool {
 	return (strings.HasPrefix(pub.topic, sparkplugNamespace) || s.tenants != nil && tenantSparkplug(pub.topic) != "") && s.births.Load() != nil
 }
 
+// mayBeSparkplug is a precondition of isSparkplug that the compiler can inline.
+func (pub *publication) mayBeSparkplug() bool {
+	return pub.router.server.tenants != nil || strings.HasPrefix(pub.topic, sparkplugNamespace)
+}
+
 // tenantSparkplug returns a topic without its first level if the rest is in the Sparkplug namespace, otherwise "".
 func tenantSparkplug(topic string) string {
 	if rest := topic[strings.IndexByte(topic, '/')+1:]; strings.HasPrefix(rest, sparkplugNamespace) {

@@ -319,7 +319,7 @@ func (c *Conn) openForDeadline(t time.Time, expired *bool) (*Open, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if t.After(time.Now()) || c.open.Load() != nil || c.closed {
+	if !t.IsZero() && t.After(time.Now()) || c.open.Load() != nil || c.closed {
 		return c.openLocked()
 	}
 	*expired = !t.IsZero()

@@ -22,7 +22,8 @@ type client struct {
 	out       sender
 
 	// Owned by the goroutine that reads.
-	poller     *poller
+	turn       *socket.Turn // nil unless the reader runs inline
+	activity   socket.Activity
 	fd         int32
 	shortParks uint8         // consecutive parks that were too short to be worth it
 	active     bool          // there has been input since the last idle check
@@ -34,6 +35,7 @@ type client struct {
 	drain  *drain // nil unless the leader waits for the socket's remaining input
 	closed bool   // the leader has closed the stream, or the link has ended
 	linger bool
+	missed bool // the poller reported input while the connection was being read
 
 	in      window
 	pending []byte        // from the leader, not yet written
@@ -139,6 +141,7 @@ func (c *client) read(last error) {
 			buffer.Release(buf)
 		}
 		if ne, ok := errors.AsType[net.Error](err); !ok || !ne.Timeout() || errors.Is(err, net.ErrClosed) {
+			c.leaveLoop()
 			c.finish(err)
 			return
 		}
@@ -150,6 +153,7 @@ func (c *client) read(last error) {
 func (c *client) forward(buf []byte, _ int) ([]byte, error) {
 	defer buffer.Release(buf)
 	c.active = true
+	c.recordRead(len(buf))
 	for rest := buf; ; {
 		n, wait, ok := c.link.w.sendData(&c.out, rest)
 		if !ok {
@@ -158,6 +162,7 @@ func (c *client) forward(buf []byte, _ int) ([]byte, error) {
 		if rest = rest[n:]; len(rest) == 0 {
 			break
 		}
+		c.leaveLoop()
 		select {
 		case <-wait:
 		case <-c.link.w.done:
@@ -205,6 +210,7 @@ func (c *client) idle(last error) (isParked bool, err error) {
 		}
 	}
 	if c.drain != nil {
+		c.leaveLoop()
 		c.drain.lastReads++
 		return false, c.conn.SetReadDeadline(time.Now().Add(lastReadTime))
 	}
@@ -212,13 +218,15 @@ func (c *client) idle(last error) (isParked bool, err error) {
 	if err := c.conn.SetReadDeadline(time.Time{}); err != nil || !canPark || c.link.pollers == nil {
 		return false, errors.Join(err, unpark(c.transport))
 	}
-	if s, ok := c.transport.(interface{ IsBare() bool }); ok && last == nil && s.IsBare() {
+	if last == nil && socket.IsBare(c.transport) {
 		return false, nil // the read does not block
 	}
-	if last != nil && !c.writing && c.shouldPark(last) && c.link.pollers.park(c, t) {
-		c.state = parked
+	if last != nil && c.shouldPark(last) && c.link.pollers.park(c, t) {
+		c.state, c.turn = parked, nil
 		return true, nil
 	}
+	c.leaveLoop()
+	c.activity.Reset()
 	c.active = false
 	return false, c.conn.SetReadDeadline(time.Now().Add(parkAfter)) // which also makes the socket block
 }
@@ -237,23 +245,25 @@ func (c *client) shouldPark(last error) bool {
 	if !errors.Is(last, socket.ErrWouldBlock) {
 		more, _ := c.transport.Unread() // TLS and WebSocket may hold input that the poller cannot see
 		c.shortParks = 0
-		return !more && (!c.active || errors.Is(last, errNotRead))
+		return !more && (!c.active || c.activity.PrefersLoop() || errors.Is(last, errNotRead))
 	}
 	if now-c.parkedAt >= parkAfter {
 		c.shortParks = 0
 	}
 	c.shortParks, c.parkedAt = min(c.shortParks+1, maxShortParks+1), now
-	return c.shortParks <= maxShortParks
+	return c.shortParks <= maxShortParks || c.turn != nil || c.activity.PrefersLoop()
 }
 
-// wake starts a reader for a parked connection that has input.
-func (c *client) wake() {
+// claimReader makes the caller the reader of a connection that has input, if it is parked.
+func (c *client) claimReader() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.state == parked {
-		c.state = running
-		c.link.wg.Go(func() { c.read(nil) })
+	if c.state != parked {
+		c.missed = true
+		return false
 	}
+	c.state = running
+	return true
 }
 
 // interruptLocked makes the reader call idle, and starts one if necessary. c.mu is held.
@@ -337,7 +347,7 @@ func endBody(err error) []byte {
 // shutDown closes the connection. It runs once, after the stream is closed and the reader has stopped.
 func (c *client) shutDown() {
 	defer c.link.wg.Done() // for Uplink.open
-	c.poller.remove(c)
+	c.link.pollers.remove(c)
 	c.mu.Lock()
 	var written <-chan struct{}
 	if c.writing {

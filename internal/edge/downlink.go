@@ -59,7 +59,7 @@ func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
 	if o.Hashers > 0 {
 		l.hashSlots = ratelimit.NewQueue(o.Hashers)
 	}
-	l.guard.replace, l.guard.began = l.startReader, time.Now()
+	l.guard.Replace, l.guard.began = l.replaceReader, time.Now()
 	l.wg.Go(l.w.run)
 	l.startReader(nil)
 	return l
@@ -90,7 +90,7 @@ func (l *Downlink) Close() {
 // end interrupts the remaining streams. The last reader calls it.
 func (l *Downlink) end(r *reader, err error) {
 	l.w.close(0)
-	l.guard.stop()
+	l.guard.Stop()
 	l.lost = l.Clients()
 	interrupted := fmt.Errorf("%w: the link to the client's node has ended: %s", hangup.ErrInterrupted, err.Error())
 	for _, s := range l.streams {

@@ -3,7 +3,6 @@ package edge
 import (
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,12 +13,11 @@ import (
 // lets the broker handle the input of parked streams directly. That runs hooks, which may be slow or block, and three
 // rules keep them from delaying other clients:
 //
-//   - A reader that is blocked for stallTime is left to that client, and a new one continues (stallGuard).
+//   - A reader that is blocked for socket.StallTime is left to that client, and a new one continues (stallGuard).
 //   - A stream whose input took longer than slowTime twice within watchedFrames frames gets a goroutine for its next
 //     divertedFrames frames. Once is not enough, since the reader may just have been preempted.
 //   - If more than about one frame in nine is that slow, all frames get goroutines for divertTime.
 const (
-	stallTime      = 5 * time.Millisecond
 	slowTime       = 250 * time.Microsecond
 	watchedFrames  = 4
 	divertedFrames = 16
@@ -29,66 +27,24 @@ const (
 	maxScore    = 4 * slowPenalty
 )
 
-// stallGuard replaces a reader that is blocked. Its timer runs only while the link is in use.
+// stallGuard replaces a reader that is blocked, and tracks slow frames.
 type stallGuard struct {
-	replace func(rest []byte) // starts a new reader
-	began   time.Time
-
-	// turn is odd between Begin and End. Whoever makes it even again owns the link.
-	turn   atomic.Uint64
-	armed  atomic.Bool
+	socket.StallGuard
+	began  time.Time
 	stalls atomic.Uint64
 
 	// Owned by the owner of the link.
 	rest        []byte // the input after the frame of this turn
 	score       int
 	divertUntil time.Duration // see clock
-
-	mu      sync.Mutex
-	timer   *time.Timer
-	seen    uint64 // turn at the last check
-	stopped bool
 }
 
-// arm schedules a check, unless one is pending.
-func (g *stallGuard) arm() {
-	if g.armed.Load() || !g.armed.CompareAndSwap(false, true) {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.seen = g.turn.Load()
-	switch {
-	case g.stopped:
-	case g.timer == nil:
-		g.timer = time.AfterFunc(stallTime, g.check)
-	default:
-		g.timer.Reset(stallTime)
-	}
-}
-
-// check replaces the reader if it is in the same turn as at the last check.
-func (g *stallGuard) check() {
-	g.mu.Lock()
-	seen := g.seen
-	g.mu.Unlock()
-	if seen&1 == 1 && g.turn.CompareAndSwap(seen, seen+1) {
-		g.stalls.Add(1)
-		g.recordSlow(g.clock())
-		g.replace(g.rest)
-	}
-	g.armed.Store(false)
-	if g.turn.Load() != seen {
-		g.arm()
-	}
-}
-
-func (g *stallGuard) stop() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.stopped = true; g.timer != nil {
-		g.timer.Stop()
-	}
+// replaceReader continues with a new reader after a stall.
+func (l *Downlink) replaceReader() {
+	g := &l.guard
+	g.stalls.Add(1)
+	g.recordSlow(g.clock())
+	l.startReader(g.rest)
 }
 
 // clock returns the age of the link, which costs half as much as time.Now.
@@ -119,13 +75,12 @@ func (l *Downlink) startReader(rest []byte) {
 func (r *reader) Begin() {
 	g := &r.link.guard
 	g.rest = r.frames.rest
-	r.turn = g.turn.Add(1)
-	g.arm()
+	r.turn = g.Begin()
 }
 
 // End implements socket.LinkReader.
 func (r *reader) End() (current bool) {
-	r.replaced = !r.link.guard.turn.CompareAndSwap(r.turn, r.turn+1)
+	r.replaced = !r.link.guard.End(r.turn)
 	return !r.replaced
 }
 

@@ -3,7 +3,7 @@ package edge
 import (
 	"runtime"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/socket"
 )
@@ -14,16 +14,11 @@ type parkable interface {
 	Unpark() error
 }
 
-// Pollers watch the sockets of idle clients, so that those need no goroutine. One set serves all links of a process.
+// Pollers watch the sockets of parked clients, so that those need no goroutine. Under load they also read them, see
+// socket.Loop. One instance serves all links of a process.
 type Pollers struct {
-	all  []*poller
-	next atomic.Uint32
+	loop socket.Loop
 	wg   sync.WaitGroup
-}
-
-// poller is one epoll instance and its goroutine.
-type poller struct {
-	*socket.Poller
 
 	mu         sync.Mutex
 	clients    map[int32]registration // by file descriptor
@@ -36,43 +31,39 @@ type registration struct {
 	generation uint32
 }
 
-// coresPerPoller is how many cores one poller can keep busy.
-const coresPerPoller = 4
-
 // NewPollers starts the pollers. It returns nil on a system that has none.
 func NewPollers() (*Pollers, error) {
-	ps := new(Pollers)
-	for range (runtime.GOMAXPROCS(0) + coresPerPoller - 1) / coresPerPoller {
-		epoll, err := socket.NewPoller()
-		if epoll == nil {
-			ps.Close()
-			return nil, err
-		}
-		p := &poller{Poller: epoll, clients: map[int32]registration{}}
-		ps.all = append(ps.all, p)
-		ps.wg.Go(p.run)
+	epoll, err := socket.NewPoller()
+	if epoll == nil {
+		return nil, err
 	}
-	return ps, nil
+	p := &Pollers{clients: map[int32]registration{}}
+	p.loop.Poller, p.loop.Stopped = epoll, p.stopped
+	p.loop.NewHandler = func() socket.Handler { return loopHandler{p} }
+	p.loop.Go = func(f func()) bool { p.wg.Go(f); return true }
+	p.wg.Add(1) // until stopped
+	p.loop.Start()
+	return p, nil
 }
 
-// Close stops the pollers. ps may be nil.
-func (ps *Pollers) Close() {
-	if ps == nil {
-		return
+// Close stops the pollers, once their links are closed. p may be nil.
+func (p *Pollers) Close() {
+	if p != nil {
+		p.loop.Poller.Close()
+		p.wg.Wait()
 	}
-	for _, p := range ps.all {
-		p.Close()
-	}
-	ps.wg.Wait()
 }
 
-// park has a poller wake the client when its socket has input, and reports whether that worked. c.mu is held.
-func (ps *Pollers) park(c *client, t parkable) bool {
-	if c.poller == nil {
-		c.poller = ps.all[ps.next.Add(1)%uint32(len(ps.all))]
+// park has the loop wake the client when its socket has input, and reports whether that worked. c.mu is held.
+func (p *Pollers) park(c *client, t parkable) bool {
+	if c.turn != nil && !c.missed && socket.IsBare(c.transport) {
+		return true // it is still registered
 	}
-	p := c.poller
-	return t.Park(p.Poller, func(fd int32, _ bool) uint32 {
+	if c.writing {
+		return false
+	}
+	c.missed = false
+	return t.Park(p.loop.Poller, func(fd int32, _ bool) uint32 {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if c.fd != fd {
@@ -85,7 +76,7 @@ func (ps *Pollers) park(c *client, t parkable) bool {
 }
 
 // remove forgets a client. p may be nil.
-func (p *poller) remove(c *client) {
+func (p *Pollers) remove(c *client) {
 	if p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -93,29 +84,63 @@ func (p *poller) remove(c *client) {
 	}
 }
 
-func (p *poller) removeLocked(c *client) {
+func (p *Pollers) removeLocked(c *client) {
 	if p.clients[c.fd].client == c {
 		delete(p.clients, c.fd)
 	}
 }
 
-// run wakes clients until the poller is closed or fails. It then wakes all, which keep their goroutines from then on.
-func (p *poller) run() {
-	_ = p.Wait(func(fd int32, generation uint32) { // after an error the clients are served without the poller
-		p.mu.Lock()
-		r := p.clients[fd]
-		p.mu.Unlock()
-		if r.client != nil && r.generation == generation {
-			r.client.wake()
-			runtime.Gosched() // the runtime starts the newest goroutine first, which would reorder the clients
-		}
-	})
-	p.Close()
+// stopped wakes all clients after the poller was closed or has failed. They keep their goroutines from then on.
+func (p *Pollers) stopped(error) {
+	defer p.wg.Done()
+	p.loop.Poller.Close()
 	p.mu.Lock()
 	all := p.clients
 	p.clients = map[int32]registration{}
 	p.mu.Unlock()
 	for _, r := range all {
-		r.client.wake()
+		if c := r.client; c.claimReader() {
+			c.link.wg.Go(func() { c.read(nil) })
+		}
+	}
+}
+
+// loopHandler implements socket.Handler.
+type loopHandler struct{ *Pollers }
+
+// Ready reads the client's input, inline or on a new goroutine.
+func (h loopHandler) Ready(t *socket.Turn, e socket.Event) {
+	h.mu.Lock()
+	r := h.clients[e.FD]
+	h.mu.Unlock()
+	switch c := r.client; {
+	case c == nil || r.generation != e.Generation || !c.claimReader():
+	case t.MayRun(e, c.transport):
+		c.turn = t
+		c.activity.BeginEvent()
+		t.Run(func() { c.read(nil) })
+	default:
+		c.link.wg.Go(func() { c.read(nil) })
+		runtime.Gosched() // the runtime starts the newest goroutine first, which would reorder the clients
+	}
+}
+
+// Flush has nothing to do, since each link has a goroutine that writes.
+func (loopHandler) Flush() {}
+
+// leaveLoop allows the reader to block. It does nothing unless the reader runs inline.
+func (c *client) leaveLoop() {
+	c.turn.Leave()
+	c.turn = nil
+}
+
+// recordRead moves the client into or out of the loop, depending on the load and the size of its reads.
+func (c *client) recordRead(n int) {
+	switch p := c.link.pollers; {
+	case p == nil || !socket.CanBeBare(c.transport):
+	case !c.activity.Record(&p.loop.Load, socket.Now(), n, c.turn != nil):
+		c.leaveLoop()
+	case c.turn == nil:
+		_ = c.conn.SetReadDeadline(time.Now()) // leads to idle; an error surfaces on the next read
 	}
 }

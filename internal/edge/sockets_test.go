@@ -64,7 +64,13 @@ func TestSockets(t *testing.T) {
 			sub := dial(t, s, "sub")
 			sub.Subscribe("#", 0)
 			for i := range 20 {
+				if i == 10 {
+					pollers.KeepBusy()
+				}
 				c, payload := dialWithWill(t, s, "c"), strings.Repeat(strconv.Itoa(i), 1+i*i*100)
+				for range i { // with enough of them, the event loop reads the client
+					c.Ping()
+				}
 				c.Publish("t", payload, 0, false)
 				c.Send(&packets.Disconnect{})
 				next := dial(t, s, "c")

@@ -85,10 +85,9 @@ func findDivertible(conn net.Conn) divertible {
 }
 
 // IsBare reports whether Serve returns ErrWouldBlock instead of waiting.
-func (t *layeredTransport) IsBare() bool {
-	s, ok := t.parkableTransport.(interface{ IsBare() bool })
-	return ok && s.IsBare()
-}
+func (t *layeredTransport) IsBare() bool { return IsBare(t.parkableTransport) }
+
+func (t *layeredTransport) canBeBare() bool { return CanBeBare(t.parkableTransport) }
 
 // OnPendingWrite sets the function called when the layers have written on their own,
 // such as the answer to a ping. The reader calls it.

@@ -8,16 +8,20 @@ import (
 	"unsafe"
 )
 
-// Poller is an epoll instance for parked sockets. It is level-triggered, so that bytes that arrived before a
-// socket was armed are reported, and one-shot. Go's own poller waits for the epoll descriptor like for any
-// socket, so a parked connection wakes as quickly as one with a blocked reader.
+// Poller is an epoll instance for parked sockets. Bytes that arrived before a socket was armed are reported too.
+// Go's own poller waits for the epoll descriptor like for any socket, so a parked connection wakes as quickly as one
+// with a blocked reader.
 type Poller struct {
 	file   *os.File
 	raw    syscall.RawConn
 	closed atomic.Bool
 }
 
-const parkEvents = syscall.EPOLLIN | syscall.EPOLLRDHUP | syscall.EPOLLONESHOT
+// A socket is armed for one event, or for each arrival of input.
+const (
+	oneEvent  = syscall.EPOLLONESHOT
+	eachEvent = 1 << 31 // EPOLLET
+)
 
 // NewPoller returns a poller with no sockets yet.
 func NewPoller() (*Poller, error) {
@@ -38,13 +42,13 @@ func NewPoller() (*Poller, error) {
 	return &Poller{file: file, raw: raw}, nil
 }
 
-// arm makes Wait report the descriptor once; again says whether it was armed before.
-func (p *Poller) arm(fd int32, generation uint32, again bool) error {
+// arm registers a descriptor for oneEvent or eachEvent; again says whether it was armed before.
+func (p *Poller) arm(fd int32, generation, trigger uint32, again bool) error {
 	op := syscall.EPOLL_CTL_ADD
 	if again {
 		op = syscall.EPOLL_CTL_MOD
 	}
-	event := syscall.EpollEvent{Events: parkEvents, Fd: fd, Pad: int32(generation)}
+	event := syscall.EpollEvent{Events: syscall.EPOLLIN | syscall.EPOLLRDHUP | trigger, Fd: fd, Pad: int32(generation)}
 	var err error
 	closed := p.raw.Control(func(epoll uintptr) {
 		err = os.NewSyscallError("epoll_ctl", syscall.EpollCtl(int(epoll), op, int(fd), &event))
@@ -52,7 +56,7 @@ func (p *Poller) arm(fd int32, generation uint32, again bool) error {
 	return errors.Join(closed, err)
 }
 
-// remove undoes arm, for a descriptor that is closed while its socket stays open under another descriptor.
+// remove undoes arm.
 func (p *Poller) remove(fd int32) {
 	_ = p.raw.Control(func(epoll uintptr) { // a closed poller has nothing to remove
 		_ = syscall.EpollCtl(int(epoll), syscall.EPOLL_CTL_DEL, int(fd), nil)
@@ -61,24 +65,55 @@ func (p *Poller) remove(fd int32) {
 
 // Wait calls ready for each ready descriptor. It returns nil after Close, or an error if polling fails.
 func (p *Poller) Wait(ready func(fd int32, generation uint32)) error {
-	events := make([]syscall.EpollEvent, 128)
-	n, err := 0, error(nil)
-	poll := func(epoll uintptr) bool {
-		for n, err = 0, syscall.EINTR; errors.Is(err, syscall.EINTR); {
-			n, err = readyNow(epoll, events)
-		}
-		return n > 0 || err != nil
-	}
-	for {
-		if readErr := p.raw.Read(poll); p.closed.Load() {
-			return nil
-		} else if err = errors.Join(readErr, os.NewSyscallError("epoll_wait", err)); err != nil {
+	for b := new(eventBuffer); ; {
+		events, more, err := p.poll(b, true)
+		if !more {
 			return err
 		}
-		for _, e := range events[:n] {
-			ready(e.Fd, uint32(e.Pad))
+		for _, e := range events {
+			ready(e.FD, e.Generation)
 		}
 	}
+}
+
+// eventBuffer holds the result of a poll, and its prebound callbacks.
+type eventBuffer struct {
+	onControl func(epoll uintptr)
+	onReady   func(epoll uintptr) bool
+
+	raw    [maxEvents]syscall.EpollEvent
+	events [maxEvents]Event
+	n      int
+	err    error
+}
+
+func (b *eventBuffer) fill(epoll uintptr) {
+	for b.err = syscall.EINTR; errors.Is(b.err, syscall.EINTR); {
+		b.n, b.err = readyNow(epoll, b.raw[:])
+	}
+}
+
+// poll returns the next events. more is false after Close or an error.
+func (p *Poller) poll(b *eventBuffer, wait bool) (events []Event, more bool, err error) {
+	if b.onControl == nil {
+		b.onControl = b.fill
+		b.onReady = func(epoll uintptr) bool { b.fill(epoll); return b.n > 0 || b.err != nil }
+	}
+	if wait {
+		err = p.raw.Read(b.onReady)
+	} else {
+		err = p.raw.Control(b.onControl)
+	}
+	if p.closed.Load() {
+		return nil, false, nil
+	}
+	if err != nil || b.err != nil {
+		return nil, false, errors.Join(err, os.NewSyscallError("epoll_wait", b.err))
+	}
+	for i, e := range b.raw[:b.n] {
+		b.events[i] = Event{FD: e.Fd, Generation: uint32(e.Pad), Hangup: e.Events != syscall.EPOLLIN}
+	}
+	return b.events[:b.n], true, nil
 }
 
 // readyNow calls epoll_wait with a zero timeout. It bypasses Go's scheduler, because in an idle program

@@ -8,7 +8,13 @@ type Poller struct{}
 // NewPoller returns nil.
 func NewPoller() (*Poller, error) { return nil, nil }
 
-func (*Poller) arm(int32, uint32, bool) error { return nil }
+const oneEvent = 0
+
+type eventBuffer struct{}
+
+func (*Poller) arm(int32, uint32, uint32, bool) error { return nil }
+
+func (*Poller) poll(*eventBuffer, bool) ([]Event, bool, error) { return nil, false, nil }
 
 // Wait returns at once.
 func (*Poller) Wait(func(fd int32, generation uint32)) error { return nil }

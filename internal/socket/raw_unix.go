@@ -135,7 +135,7 @@ func (c *rawCall) readReady(fd uintptr) bool {
 // Park registers the socket with the poller.
 func (t *rawTransport) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
 	var err error
-	closed := t.raw.Control(func(fd uintptr) { err = poller.arm(int32(fd), register(int32(fd), t.polled), t.polled) })
+	closed := t.raw.Control(func(fd uintptr) { err = poller.arm(int32(fd), register(int32(fd), t.polled), oneEvent, t.polled) })
 	t.polled = t.polled || closed == nil && err == nil
 	return errors.Join(closed, err)
 }

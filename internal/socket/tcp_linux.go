@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/linnetmq/linnet/internal/bare"
@@ -16,8 +17,8 @@ import (
 // written without waiting, and opened for anything else.
 type socket struct {
 	*bare.Conn
-	size   int32 // maximum bytes per read
-	polled bool  // the descriptor is registered with the poller; owned by the caller of Park
+	size   int32                  // maximum bytes per read
+	poller atomic.Pointer[Poller] // where the descriptor is registered, or nil
 }
 
 // socketOf takes ownership of a TCP connection. It returns nil for any other connection.
@@ -40,18 +41,23 @@ func bareTransport(conn net.Conn, size int) parkableTransport {
 // Park makes the socket bare and registers it with the poller, with the generation that register returns.
 // again is true if the poller already has the descriptor. There must be no concurrent write.
 func (s *socket) Park(poller *Poller, register func(fd int32, again bool) (generation uint32)) error {
-	forget := func(fd int) {
-		if s.polled {
-			poller.remove(int32(fd))
+	return s.Strip(s.unregister, func(fd int) error {
+		again := s.poller.Swap(poller) != nil
+		err := poller.arm(int32(fd), register(int32(fd), again), eachEvent, again)
+		if err != nil {
+			s.unregister(fd)
 		}
-		s.polled = false
-	}
-	return s.Strip(forget, func(fd int) error {
-		err := poller.arm(int32(fd), register(int32(fd), s.polled), s.polled)
-		s.polled = s.polled || err == nil
 		return err
 	})
 }
+
+func (s *socket) unregister(fd int) {
+	if poller := s.poller.Swap(nil); poller != nil {
+		poller.remove(int32(fd))
+	}
+}
+
+func (*socket) canBeBare() bool { return true }
 
 // IsBare reports whether Serve returns ErrWouldBlock instead of waiting.
 func (s *socket) IsBare() bool { return s.Opened() == nil }
@@ -100,6 +106,9 @@ func (s *socket) Serve(buf []byte, feed Feeder) ([]byte, error) {
 		open, err = s.serveBare(call)
 	}
 	if open != nil {
+		if s.poller.Load() != nil { // it would report all further input
+			_ = s.Control(func(fd int) error { s.unregister(fd); return nil }) // Serve reports a closed socket
+		}
 		err = s.Conn.Serve(open, call.onReady)
 	}
 	if call.err != nil {

@@ -47,7 +47,7 @@ func strip(t *testing.T, s *socket) {
 			t.Fatalf("it is not parked: %v", err)
 		}
 	}
-	s.polled = false // this poller goes
+	s.poller.Store(nil) // this poller goes
 }
 
 // readOnce returns what the socket gives first.

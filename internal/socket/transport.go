@@ -29,6 +29,18 @@ type Transport interface {
 	WriteAll(b []byte) error
 }
 
+// IsBare reports whether a transport's Serve returns ErrWouldBlock instead of waiting.
+func IsBare(t Transport) bool {
+	s, ok := t.(interface{ IsBare() bool })
+	return ok && s.IsBare()
+}
+
+// CanBeBare reports whether parking makes a transport bare, which a Loop needs to read it inline.
+func CanBeBare(t Transport) bool {
+	s, ok := t.(interface{ canBeBare() bool })
+	return ok && s.canBeBare()
+}
+
 // Feeder handles what was read; see Transport.
 type Feeder func(buf []byte, fresh int) ([]byte, error)
 

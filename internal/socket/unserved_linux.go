@@ -42,7 +42,7 @@ func (u *Unserved) Keep(t Transport, finalBytes []byte) bool {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.poller.arm(int32(fd), uint32(len(u.conns)), false) != nil {
+	if u.poller.arm(int32(fd), uint32(len(u.conns)), oneEvent, false) != nil {
 		_ = syscall.Close(fd) // the other descriptor is still there
 		return false
 	}

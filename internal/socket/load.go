@@ -1,0 +1,140 @@
+package socket
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Load decides when a Loop runs readers inline: while many connections send small packets, and handling them is
+// quick. With few connections, large reads or slow hooks, a goroutine for each connection is faster.
+type Load struct {
+	interval  atomic.Int64 // the number of the current busyInterval
+	senders   atomic.Int32 // connections with a small read in that interval
+	busyUntil atomic.Int64
+	resumeAt  atomic.Int64 // the end of the suspension
+
+	mu         sync.Mutex
+	delay      time.Duration // a leaky bucket of the time spent in slow readers
+	delayedAt  time.Duration
+	suspension time.Duration // the length of the last one
+}
+
+const (
+	// The loop is busy for busyTime after busySenders connections have had a small read within one busyInterval.
+	busySenders  = 32
+	busyInterval = 10 * time.Millisecond
+	busyTime     = 250 * time.Millisecond
+
+	// smallRead is the most bytes that an inline reader handles for one event.
+	smallRead = 2 << 10
+	// readsToJoin is the number of consecutive small reads after which a connection gives up its goroutine.
+	readsToJoin = 8
+	// readsAfterStall is how many more it needs after it has blocked the loop.
+	readsAfterStall = 100
+
+	// Readers that take longer than slowReader may use one part in delayShare of the time, with bursts of maxDelay.
+	// Beyond that, inline reading is suspended. The suspension doubles if the next one follows soon.
+	slowReader    = 100 * time.Microsecond
+	delayShare    = 5
+	maxDelay      = 30 * time.Millisecond
+	minSuspension = 250 * time.Millisecond
+	maxSuspension = 30 * time.Second
+)
+
+var processStart = time.Now()
+
+// Now returns the monotonic time that Load uses. It costs half as much as time.Now.
+func Now() time.Duration { return time.Since(processStart) }
+
+// Busy reports whether readers run inline.
+func (l *Load) Busy(now time.Duration) bool {
+	return int64(now) < l.busyUntil.Load() && int64(now) >= l.resumeAt.Load()
+}
+
+// SetBusy makes the loop busy until the given time at least, unless it is suspended.
+func (l *Load) SetBusy(until time.Duration) { l.busyUntil.Store(max(l.busyUntil.Load(), int64(until))) }
+
+// countSender counts a connection, once per interval. Concurrent calls may lose a few counts.
+func (l *Load) countSender(now time.Duration, a *Activity) {
+	interval := int64(now / busyInterval)
+	if a.interval == uint32(interval) {
+		return
+	}
+	a.interval = uint32(interval)
+	if l.interval.Load() < interval {
+		l.interval.Store(interval)
+		l.senders.Store(0)
+	}
+	if l.senders.Load() < busySenders && l.senders.Add(1) == busySenders {
+		l.SetBusy(now + busyTime)
+	}
+}
+
+// recordDelay records how long an inline reader has kept other connections waiting.
+func (l *Load) recordDelay(now, took time.Duration) {
+	if took <= slowReader {
+		return
+	}
+	l.mu.Lock()
+	l.delay = max(l.delay-(now-l.delayedAt)/delayShare, 0) + min(took, 2*StallTime) // if it took longer, the whole process was paused
+	l.delayedAt = now
+	exceeded := l.delay > maxDelay
+	l.mu.Unlock()
+	if exceeded {
+		l.Suspend(now)
+	}
+}
+
+// Suspend stops inline reading for a while.
+func (l *Load) Suspend(now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch since := now - time.Duration(l.resumeAt.Load()); {
+	case since < 0:
+		return
+	case since < l.suspension:
+		l.suspension = min(2*l.suspension, maxSuspension)
+	default:
+		l.suspension = minSuspension
+	}
+	l.delay = 0
+	l.resumeAt.Store(int64(now + l.suspension))
+}
+
+// Activity is the recent input of one connection. Its reader owns it.
+type Activity struct {
+	interval   uint32 // the last busyInterval in which it was counted
+	inline     uint16 // bytes read for the current event
+	smallReads int8   // consecutive, while the loop was busy
+}
+
+// Record counts a read of n bytes. inline says whether the reader runs inline. If Record returns false, the
+// connection is better served by its own goroutine.
+func (a *Activity) Record(l *Load, now time.Duration, n int, inline bool) bool {
+	if inline {
+		n += int(a.inline)
+		a.inline = uint16(min(n, smallRead))
+	}
+	if n <= smallRead {
+		l.countSender(now, a)
+	}
+	if n > smallRead || !l.Busy(now) {
+		a.Reset()
+		return false
+	}
+	a.smallReads = min(a.smallReads+1, readsToJoin)
+	return inline || a.PrefersLoop()
+}
+
+// BeginEvent is called before the reader runs inline.
+func (a *Activity) BeginEvent() { a.inline = 0 }
+
+// PrefersLoop reports whether the connection should be parked even though it is active.
+func (a *Activity) PrefersLoop() bool { return a.smallReads == readsToJoin }
+
+// Reset makes PrefersLoop false for the next few reads.
+func (a *Activity) Reset() { a.smallReads = min(a.smallReads, 0) }
+
+// Stalled makes PrefersLoop false for many reads, because the reader has blocked the loop.
+func (a *Activity) Stalled() { a.smallReads = -readsAfterStall }

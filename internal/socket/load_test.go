@@ -1,0 +1,71 @@
+package socket
+
+import (
+	"testing"
+	"time"
+)
+
+func TestLoadIsBusyWithManySmallReads(t *testing.T) {
+	for _, tt := range []struct {
+		name                     string
+		connections, reads, size int
+		gap                      time.Duration
+		want                     bool
+	}{
+		{"many connections", busySenders, 1, smallRead, 0, true},
+		{"few connections", busySenders - 1, 100, 1, 0, false},
+		{"large reads", 100, 1, smallRead + 1, 0, false},
+		{"low rate", 100, 1, 1, time.Millisecond, false},
+	} {
+		var l Load
+		now := time.Hour
+		for range tt.connections {
+			var a Activity
+			for range tt.reads {
+				now += tt.gap
+				a.Record(&l, now, tt.size, false)
+			}
+		}
+		if got, later := l.Busy(now), l.Busy(now+busyTime); got != tt.want || later {
+			t.Errorf("%s: busy is %t and later %t, want %t and false", tt.name, got, later, tt.want)
+		}
+	}
+}
+
+func TestInlineReadsAreLimited(t *testing.T) {
+	var l Load
+	var a Activity
+	l.SetBusy(time.Hour)
+	for range 2 {
+		a.BeginEvent()
+		if !a.Record(&l, 0, smallRead, true) || a.Record(&l, 0, 1, true) {
+			t.Errorf("a reader must leave the loop after exactly %d bytes", smallRead)
+		}
+	}
+}
+
+func TestSlowReadersSuspendTheLoop(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		took, every time.Duration
+		least, most float64 // the share of readers that run inline
+	}{
+		{"fast", slowReader, slowReader, 1, 1},
+		{"rare pauses", time.Second, 2 * time.Second, 1, 1},
+		{"slow", time.Millisecond, time.Millisecond, 0.001, 0.01},
+		{"often blocked", 2 * StallTime, 4 * StallTime, 0.001, 0.02},
+	} {
+		var l Load
+		l.SetBusy(time.Hour)
+		inline, all := 0.0, 0.0
+		for now := time.Duration(0); now < time.Minute; now += tt.every {
+			if all++; l.Busy(now) {
+				inline++
+				l.recordDelay(now, tt.took)
+			}
+		}
+		if share := inline / all; share < tt.least || share > tt.most {
+			t.Errorf("%s: %.4f of the readers ran inline, want %g to %g", tt.name, share, tt.least, tt.most)
+		}
+	}
+}

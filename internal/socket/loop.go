@@ -1,0 +1,207 @@
+package socket
+
+import (
+	"runtime"
+	"sync"
+	"time"
+)
+
+// Loop is the event loop of a Poller. Under light load its handler starts a goroutine for each connection that has
+// input. When many connections send small packets (see Load), waking goroutines and threads would cost more than the
+// packets. The handler then runs the connection's reader inline, on the loop's goroutine, and writes the output for
+// all events of one poll together.
+//
+// An inline reader may still block, because the loop is not tied to a goroutine. A reader that expects to block calls
+// Turn.Leave, and a StallGuard does the same for one that blocks unexpectedly, as in a hook. Either way the reader
+// keeps the goroutine, and the loop continues on a new one.
+//
+// One worker waits for events. While it cannot keep up, more workers poll too, up to one per CPU.
+type Loop struct {
+	Load
+
+	// These are set before Start.
+	Poller     *Poller
+	NewHandler func() Handler      // called once for each worker
+	Go         func(f func()) bool // starts a goroutine, or returns false if the owner has stopped
+	Stopped    func(err error)     // called after the last worker has stopped; err is nil if the poller was closed
+
+	mu      sync.Mutex
+	running int       // workers
+	idle    []*worker // additional workers that are not running
+	err     error
+}
+
+// Handler handles the events of one worker of a Loop.
+type Handler interface {
+	// Ready handles an event. It must not block, except inside t.Run.
+	Ready(t *Turn, e Event)
+	// Flush is called after the events of one poll. It must not block.
+	Flush()
+}
+
+// Event reports that a parked socket has new input. It may also arrive while the socket is being read. Input that
+// is left unread is reported again only if the socket is parked again.
+type Event struct {
+	FD         int32
+	Generation uint32 // as passed to Park
+	Hangup     bool   // the peer has closed or reset the connection
+}
+
+const (
+	// maxEvents is the number of events per poll.
+	maxEvents = 128
+	// longPass is how long the events of one poll must take for another worker to start, or to keep running.
+	longPass = 500 * time.Microsecond
+)
+
+// worker polls and handles events. One goroutine at a time owns it.
+type worker struct {
+	loop       *Loop
+	handler    Handler
+	additional bool // it stops instead of waiting for events
+	guard      StallGuard
+	buffer     eventBuffer
+	events     []Event       // not handled yet
+	polledAt   time.Duration // see Now
+	inline     bool          // the loop was busy at that time
+}
+
+// Start starts the loop, which runs until the poller is closed or fails.
+func (l *Loop) Start() {
+	l.running = 1
+	l.newWorker(false).start()
+}
+
+func (l *Loop) newWorker(additional bool) *worker {
+	w := &worker{loop: l, handler: l.NewHandler(), additional: additional}
+	w.guard.Replace = func() {
+		l.recordDelay(Now(), 2*StallTime)
+		w.start()
+	}
+	return w
+}
+
+// addWorker starts another worker if there is a CPU for it.
+func (l *Loop) addWorker() {
+	l.mu.Lock()
+	if l.running >= runtime.GOMAXPROCS(0) {
+		l.mu.Unlock()
+		return
+	}
+	l.running++
+	var w *worker
+	if last := len(l.idle) - 1; last >= 0 {
+		w, l.idle = l.idle[last], l.idle[:last]
+	}
+	l.mu.Unlock()
+	if w == nil {
+		w = l.newWorker(true)
+	}
+	w.start()
+}
+
+// start passes the worker to a new goroutine.
+func (w *worker) start() {
+	if !w.loop.Go(w.run) {
+		w.stop(nil)
+	}
+}
+
+func (w *worker) stop(err error) {
+	l := w.loop
+	l.mu.Lock()
+	if w.polledAt = 0; w.additional {
+		l.idle = append(l.idle, w)
+	} else {
+		l.err = err
+	}
+	l.running--
+	last, err := l.running == 0, l.err
+	l.mu.Unlock()
+	if last {
+		l.Stopped(err)
+	}
+}
+
+// run handles events until the worker stops or passes to another goroutine.
+func (w *worker) run() {
+	for t := (&Turn{worker: w}); ; {
+		for len(w.events) > 0 {
+			e := w.events[0]
+			w.events = w.events[1:]
+			if w.handler.Ready(t, e); t.left {
+				return
+			}
+		}
+		w.handler.Flush()
+		if more, err := w.poll(); !more {
+			w.stop(err)
+			return
+		}
+	}
+}
+
+// poll gets the next events. It returns false if the worker must stop.
+func (w *worker) poll() (more bool, err error) {
+	l, now := w.loop, Now()
+	switch {
+	case w.polledAt == 0: // it has just started
+	case w.inline && now-w.polledAt >= longPass:
+		l.addWorker()
+		runtime.Gosched() // other goroutines would otherwise wait until the runtime preempts this one
+	case w.additional:
+		return false, nil
+	}
+	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional)
+	w.polledAt = Now()
+	w.inline = l.Busy(w.polledAt)
+	return more, err
+}
+
+// Turn is a goroutine's ownership of a worker. Only that goroutine may use it.
+type Turn struct {
+	worker *worker
+	number uint64 // from StallGuard.Begin
+	left   bool
+}
+
+// MayRun reports whether the reader for an event should run inline.
+func (t *Turn) MayRun(e Event, transport Transport) bool {
+	return t.worker.inline && !e.Hangup && IsBare(transport)
+}
+
+// Run calls a connection's reader inline. From then on the worker may pass to another goroutine, so the caller must
+// not use its Handler's state again, except through Locked.
+func (t *Turn) Run(read func()) {
+	w, began := t.worker, Now()
+	t.number = w.guard.Begin()
+	read()
+	if t.end() {
+		now := Now()
+		w.loop.recordDelay(now, now-began)
+	}
+}
+
+// Locked lets an inline reader use the worker's Handler. f must not block. If the loop has continued on another
+// goroutine, Locked returns false without calling f.
+func (t *Turn) Locked(f func(Handler)) bool {
+	if !t.end() {
+		return false
+	}
+	f(t.worker.handler)
+	t.number = t.worker.guard.Begin()
+	return true
+}
+
+// Leave continues the loop on another goroutine, so that the inline reader may block. t may be nil.
+func (t *Turn) Leave() {
+	if t != nil && t.end() {
+		t.left = true
+		t.worker.start()
+	}
+}
+
+func (t *Turn) end() (current bool) {
+	t.left = t.left || !t.worker.guard.End(t.number)
+	return !t.left
+}

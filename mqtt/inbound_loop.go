@@ -1,0 +1,199 @@
+package mqtt
+
+import (
+	"errors"
+	"runtime"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// While many connections send small packets, they stay parked between packets, and the parker's event loop runs their
+// readers inline (see socket.Loop). It takes the reader's role by clearing Client.parked, as wake does, and runs the
+// same code as a goroutine would. So ordering, takeover and shutdown need no special cases. The differences are:
+//
+//   - Output is flushed once for all the connections of one poll.
+//   - The reader calls leaveLoop before anything that is likely to block, and then has the goroutine to itself.
+//   - An active connection keeps its reader while it is parked, with the cached routes and pending acknowledgments.
+//     It counts as awake, so the parker's scan releases the reader once the connection is idle.
+
+// loopHandler handles the events of one worker of the loop. It implements socket.Handler.
+type loopHandler struct {
+	parker *parker
+	last   *wakeTicket // of the last connection that got a goroutine
+
+	receivers, senders []*Client // connections that have yet to be flushed
+}
+
+// loopState is the part of a reader that concerns the loop.
+type loopState struct {
+	turn     *socket.Turn // nil unless the reader runs inline
+	event    socket.Event // the event that it runs for
+	awake    bool         // the inline reader's connection is in parker.awake
+	activity socket.Activity
+}
+
+// errParkedInLoop replaces errParked if the reader must not be used anymore, not even to recycle it.
+var errParkedInLoop = errors.New("the connection is parked in the event loop")
+
+// Ready implements socket.Handler.
+func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
+	c, s := h.parker.releaseSlot(e.FD, e.Generation), h.parker.server
+	switch {
+	case c == nil:
+	case !t.MayRun(e, c.transport) || c.session.Load() == nil:
+		h.Flush()
+		h.last = &wakeTicket{previous: h.last}
+		c.wake(h.last)
+		runtime.Gosched() // the runtime starts the newest goroutine first, so the first sender would be served last
+	case c.parked.CompareAndSwap(true, false):
+		awake := c.reader.Load() != nil
+		in := s.resumeReading(c, nil)
+		in.loop.turn, in.loop.event, in.loop.awake = t, e, awake
+		in.loop.activity.BeginEvent()
+		t.Run(func() { s.guard(in.serve) })
+	}
+}
+
+// Flush implements socket.Handler.
+func (h *loopHandler) Flush() {
+	if len(h.senders) == 0 {
+		return
+	}
+	for _, c := range h.receivers {
+		c.out.unlist()
+	}
+	all := append(h.receivers, h.senders...)
+	h.parker.server.guard(func() { flushEach(all, nil) })
+	clear(all)
+	clear(h.senders)
+	h.receivers, h.senders = all[:0], h.senders[:0]
+}
+
+// leaveLoop allows the reader to block. It does nothing unless the reader runs inline.
+func (in *inbound) leaveLoop() {
+	if t := in.loop.turn; t != nil {
+		in.loop.turn = nil
+		t.Leave()
+		in.server.parker.Load().markAwake(in.client)
+	}
+}
+
+// ackWeight scales the size of a read that starts with an acknowledgment. Four bytes stand for a whole message, and a
+// subscriber that acknowledges large batches is cheaper to serve on its own goroutine.
+const ackWeight = 64
+
+// recordRead moves the connection into or out of the loop, depending on the load and the size of its reads.
+func (in *inbound) recordRead(fresh int) {
+	c, inline := in.client, in.loop.turn != nil
+	if !c.parkable {
+		return
+	}
+	if t := packets.Type(in.buf[0] >> 4); t >= packets.TypePuback && t <= packets.TypePubcomp {
+		fresh = min(fresh, buffer.Small) * ackWeight
+	}
+	switch p := in.server.parker.Load(); {
+	case !in.loop.activity.Record(&p.loop.Load, time.Duration(in.now)+p.clockOffset, fresh, inline):
+		in.leaveLoop()
+	case inline:
+	case socket.CanBeBare(c.transport):
+		_ = c.conn.SetReadDeadline(time.Now()) // leads to handleIdle; an error surfaces on the next read
+	default:
+		in.loop.activity.Reset()
+	}
+}
+
+// deferFlush leaves it to the loop to flush the client and its receivers, and reports whether it could.
+func (in *inbound) deferFlush() bool {
+	if len(in.touched) >= coalesceMinimum { // so many writes would delay the other connections
+		in.loop.activity.Reset()
+		in.leaveLoop()
+	}
+	if in.loop.turn == nil {
+		return false
+	}
+	deferred := in.loop.turn.Locked(func(handler socket.Handler) {
+		h, _ := handler.(*loopHandler) // the loop has no other handlers
+		for _, c := range in.touched {
+			if c.out.enlist() {
+				h.receivers = append(h.receivers, c)
+			}
+		}
+		h.senders = append(h.senders, in.client)
+	})
+	if !deferred {
+		in.loop.activity.Stalled()
+		in.leaveLoop()
+		return false
+	}
+	clear(in.touched)
+	in.touched = in.touched[:0]
+	in.flush()
+	return true
+}
+
+// parkInLoop parks a connection that the loop serves or should serve. Once it returns true, the reader may belong to
+// another goroutine.
+func (in *inbound) parkInLoop() bool {
+	c, p, state := in.client, in.server.parker.Load(), in.loop
+	if state.turn == nil && !state.activity.PrefersLoop() {
+		return false
+	}
+	now := in.server.clock.Now()
+	t, ok := c.transport.(parkable)
+	idle := now-instant(c.lastReceived.Load()) >= instant(parkFirstAfter)
+	if !ok || p.failed.Load() || len(in.buf) > 0 || in.auth != nil || state.turn == nil && (idle || !p.loop.Busy(socket.Now())) {
+		in.loop.activity.Reset()
+		return false
+	}
+	c.recordPark(now)
+	buffer.Release(in.buf)
+	in.buf, in.loop.turn = nil, nil
+	keep := state.turn == nil || state.awake || c.parksTooOften(now) || in.acks != nil && !in.acks.isIdle()
+	if keep {
+		c.reader.Store(in)
+	} else {
+		in.session().trim()
+		c.inbound = in.aliases
+	}
+	tried, armed := true, true
+	if state.turn == nil || !socket.IsBare(c.transport) || !p.reclaimSlot(state.event, c, keep && !state.awake) {
+		tried, armed = p.arm(c, t)
+	}
+	if !tried {
+		c.reader.Store(nil)
+		in.loop.turn = state.turn
+		in.loop.activity.Reset()
+		return false
+	}
+	if !keep {
+		in.recycle()
+	}
+	if !armed {
+		p.loop.Suspend(socket.Now()) // so that the next reader does not try again
+	}
+	if (!armed || c.needsReader()) && c.parked.CompareAndSwap(true, false) {
+		p.markAwake(c)
+		c.continueAlone(0)
+	}
+	return true
+}
+
+// reclaimSlot parks a connection again after an event, without a system call. It fails if another event has been
+// missed meanwhile.
+func (p *parker) reclaimSlot(e socket.Event, c *Client, markAwake bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	slot := &p.slots[e.FD]
+	if slot.generation != e.Generation || c.fd != e.FD || slot.missed || p.failed.Load() {
+		return false
+	}
+	if markAwake {
+		p.awake[c] = struct{}{}
+	}
+	slot.client = c
+	c.parked.Store(true)
+	return true
+}

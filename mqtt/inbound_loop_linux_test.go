@@ -1,0 +1,180 @@
+package mqtt
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// KeepLoopBusy makes the event loop run readers inline, whatever the load.
+func KeepLoopBusy(s *Server) { s.startParker().loop.SetBusy(math.MaxInt64) }
+
+// inlineHook is called for messages to the topic "inline" that the event loop handles. It rejects those that it does not.
+type inlineHook func()
+
+func (h inlineHook) OnPublish(_ *Client, pk *packets.Publish) (*packets.Publish, error) {
+	if pk.Topic != "inline" {
+		return pk, nil
+	}
+	if !bytes.Contains(debug.Stack(), []byte("(*Turn).Run")) {
+		return nil, packets.ErrNotAuthorized
+	}
+	h()
+	return pk, nil
+}
+
+// joinLoop sends packets until the client is parked with its reader.
+func joinLoop(t *testing.T, s *Server, p *socketPeer, clientID string) *Client {
+	t.Helper()
+	c, _ := s.Client(clientID)
+	eventually(t, clientID+" joins the loop", func() bool {
+		if c.parked.Load() && c.reader.Load() != nil {
+			return true
+		}
+		p.send(&packets.Pingreq{})
+		p.expect(packets.TypePingresp)
+		return false
+	})
+	return c
+}
+
+func TestLoopContinuesWithoutABlockedHook(t *testing.T) {
+	t.Parallel()
+	blocked, release := make(chan struct{}), make(chan struct{})
+	s, addr := parkServer(t, inlineHook(sync.OnceFunc(func() { close(blocked); <-release })))
+	unblock := sync.OnceFunc(func() { close(release) })
+	defer unblock()
+	KeepLoopBusy(s)
+	slow := dialPeer(t, addr, packets.Connect{ClientID: "slow", CleanStart: true})
+	other := dialPeer(t, addr, packets.Connect{ClientID: "other", CleanStart: true})
+	other.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "#"}}})
+	other.expect(packets.TypeSuback)
+	eventually(t, "the hook blocks the loop", func() bool {
+		slow.send(&packets.Publish{Topic: "inline"})
+		select {
+		case <-blocked:
+			return true
+		default:
+			return false
+		}
+	})
+	slow.send(&packets.Publish{Topic: "last"}) // its event arrives while the reader is blocked
+	park(t, s, "other")
+	other.send(&packets.Pingreq{})
+	other.expect(packets.TypePingresp)
+	unblock()
+	next := func() string { return other.expect(packets.TypePublish).(*packets.Publish).Topic }
+	topic := next()
+	if topic != "inline" {
+		t.Errorf("%s overtook the blocked message", topic)
+	}
+	for topic != "last" {
+		topic = next()
+	}
+}
+
+func TestConnectionEndsInTheLoop(t *testing.T) {
+	t.Parallel()
+	connect := packets.Connect{ClientID: "p", CleanStart: true}
+	for name, end := range map[string]func(*Server, *socketPeer){
+		"DISCONNECT": func(_ *Server, p *socketPeer) { p.send(&packets.Disconnect{}) },
+		"malformed":  func(_ *Server, p *socketPeer) { p.Write([]byte{0x30, 0}) },
+		"close":      func(_ *Server, p *socketPeer) { p.Close() },
+		"reset":      func(_ *Server, p *socketPeer) { p.Conn.(*net.TCPConn).SetLinger(0); p.Close() },
+		"panic":      func(_ *Server, p *socketPeer) { p.send(&packets.Publish{Topic: "panic"}) },
+		"takeover":   func(_ *Server, p *socketPeer) { dialPeer(p.t, p.RemoteAddr().String(), connect) },
+		"shutdown":   func(s *Server, _ *socketPeer) { s.Shutdown(context.Background()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, addr := parkServer(t, panicOnTopic{})
+			KeepLoopBusy(s)
+			p := dialPeer(t, addr, connect)
+			c := joinLoop(t, s, p, "p")
+			p.send(&packets.Publish{Topic: "t"})
+			end(s, p)
+			eventually(t, "the connection ends", func() bool { return c.inputWait.Load() == endedInputWait })
+			if name != "shutdown" && name != "reset" && name != "panic" && c.received.messages.Load() == 0 {
+				t.Error("its last message was not handled")
+			}
+			p.Close()
+			eventually(t, "the parker forgets it", func() bool { return !slices.Contains(s.parker.Load().appendAwake(nil), c) })
+		})
+	}
+}
+
+type panicOnTopic struct{}
+
+func (panicOnTopic) OnPublished(_ *Client, pk *packets.Publish) {
+	if pk.Topic == "panic" {
+		panic("a hook of a test")
+	}
+}
+
+func TestIdleConnectionReleasesItsReader(t *testing.T) {
+	t.Parallel()
+	s, addr := parkServer(t)
+	KeepLoopBusy(s)
+	c := joinLoop(t, s, dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true}), "p")
+	eventually(t, "it is parked without a reader", func() bool { return c.isIdle() && len(s.parker.Load().appendAwake(nil)) == 0 })
+}
+
+// Publishers enter and leave the loop because of large packets, split packets and takeovers.
+func TestLoopKeepsOrder(t *testing.T) {
+	t.Parallel()
+	s, addr := parkServer(t)
+	KeepLoopBusy(s)
+	dial := func(id any) *socketPeer {
+		return dialPeer(t, addr, packets.Connect{ClientID: fmt.Sprint(id), CleanStart: true})
+	}
+	sub := dial("sub")
+	sub.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "#"}}})
+	sub.expect(packets.TypeSuback)
+	var publishers []*socketPeer
+	for i := range 40 {
+		publishers = append(publishers, dial(i))
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for round := range 30 {
+		want := map[string][]string{}
+		for n := range 3 * len(publishers) {
+			i, choice := n%len(publishers), random.IntN(60)
+			topic, payload := fmt.Sprint(i), fmt.Sprint(round, n)
+			if choice == 0 {
+				payload = strings.Repeat(payload, 5000)
+			}
+			want[topic] = append(want[topic], payload)
+			b, _ := (&packets.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, PacketID: uint16(n + 1)}).Append(nil, packets.V5)
+			if choice == 1 {
+				publishers[i].Write(b[:3])
+				b = b[3:]
+			}
+			publishers[i].Write(b)
+			if choice == 2 && len(want[topic]) == 1 {
+				publishers[i] = dial(i)
+			}
+		}
+		for range 3 * len(publishers) {
+			pk := sub.expect(packets.TypePublish).(*packets.Publish)
+			if next := want[pk.Topic]; len(next) == 0 || string(pk.Payload) != next[0] {
+				t.Fatalf("publisher %s: got %.20q, want the first of %.20q", pk.Topic, pk.Payload, next)
+			}
+			want[pk.Topic] = want[pk.Topic][1:]
+		}
+		for i, p := range publishers {
+			for id := 0; id != 2*len(publishers)+i+1; {
+				id = int(p.expect(packets.TypePuback).(*packets.Puback).PacketID)
+			}
+		}
+	}
+}
