@@ -16,10 +16,12 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// config keeps the defaults, including the store, since most users run with them.
+// config keeps the defaults, including the store, since most users run with them. $SYS is off, because its cost
+// depends on how long a run takes.
 const config = `data_dir: data
 listeners: [{protocol: tcp, address: "%s"}]
 admin: {address: "off"}
+sys: {interval: "off"}
 log: {level: error}
 `
 

@@ -31,7 +31,7 @@ var scenarios = []scenario{
 	{"QoS 1", packets.V311, 1, 100, 600},
 	{"QoS 2", packets.V311, 2, 100, 400},
 	{"QoS 1, MQTT 5.0", packets.V5, 1, 100, 600},
-	{"QoS 1, single messages", packets.V311, 1, 1, 5000},
+	{"QoS 1, single messages", packets.V311, 1, 1, 20_000},
 }
 
 func main() {
