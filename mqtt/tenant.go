@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -34,9 +33,9 @@ type Tenant struct {
 	attaching  sync.Mutex   // held while a client attaches to a session; taken before registryShard.mu
 	publishing sync.RWMutex // read-locked by Publish, so that Delete can wait for it
 
-	mu                    sync.Mutex // a leaf
-	sessions              map[*session]struct{}
-	messageRate, byteRate ratelimit.Bucket
+	mu       sync.Mutex // a leaf
+	sessions map[*session]struct{}
+	rates    tenantRates
 }
 
 // tenantRecord is the stored form of a tenant.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -129,7 +128,7 @@ func (in *inbound) refuseAndPause(pub *publication, rt *route, err error) error 
 // charge counts a message against both rates, or against neither if it exceeds one.
 func (t *Tenant) charge(now instant, bytes int) error {
 	if limits := t.limits(); limits.MessagesPerSecond > 0 || limits.BytesPerSecond > 0 {
-		if kind, ok := t.takeRates(limits, t.ns.server.started.Add(time.Duration(now)), float64(bytes)); !ok {
+		if kind, ok := t.takeRates(limits, now, float64(bytes)); !ok {
 			return t.exceeded(kind)
 		}
 	}
@@ -138,17 +137,33 @@ func (t *Tenant) charge(now instant, bytes int) error {
 	return nil
 }
 
-func (t *Tenant) takeRates(limits *TenantQuota, now time.Time, bytes float64) (exceeded quotaKind, ok bool) {
-	perSecond := func(n int64) ratelimit.Rate { return ratelimit.Rate{PerSecond: float64(n), Burst: float64(n)} }
+// tenantRates are two leaky buckets that hold one second's worth. Two ratelimit.Buckets would add a third to the
+// cost of a message, whereas these drain only once for each read.
+type tenantRates struct {
+	messages, bytes float64
+	drainedAt       instant
+}
+
+func (t *Tenant) takeRates(limits *TenantQuota, now instant, bytes float64) (exceeded quotaKind, ok bool) {
+	r, messageRate, byteRate := &t.rates, float64(limits.MessagesPerSecond), float64(limits.BytesPerSecond)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.messageRate.Wait(perSecond(limits.MessagesPerSecond), 1, now) > 0 {
-		return quotaMessageRate, false
+	if now > r.drainedAt {
+		seconds := time.Duration(now - r.drainedAt).Seconds()
+		*r = tenantRates{max(0, r.messages-seconds*messageRate), max(0, r.bytes-seconds*byteRate), now}
 	}
-	if !t.byteRate.Take(perSecond(limits.BytesPerSecond), bytes, now) {
+	switch {
+	case messageRate > 0 && r.messages+1 > messageRate:
+		return quotaMessageRate, false
+	case byteRate > 0 && r.bytes > 0 && r.bytes+bytes > byteRate: // a larger message fits into an empty bucket
 		return quotaByteRate, false
 	}
-	t.messageRate.Add(perSecond(limits.MessagesPerSecond), 1, now)
+	if messageRate > 0 {
+		r.messages++
+	}
+	if byteRate > 0 {
+		r.bytes += bytes
+	}
 	return 0, true
 }
 
