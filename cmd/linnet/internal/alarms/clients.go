@@ -109,7 +109,7 @@ func (b *lostBacklogs) check(s *mqtt.Server) []rest.Alarm {
 	reason := mqtt.DropSessionEnded.String()
 	dropped := s.Stats().Dropped[reason]
 	for id, connected := range b.lagging {
-		if now, exists := s.Session(id); dropped > b.dropped && (!exists || !now.ConnectedAt.Equal(connected)) {
+		if now, exists := s.Session(id); dropped > b.dropped && (!exists || now.CleanStart && !now.ConnectedAt.Equal(connected)) {
 			b.events++
 		}
 	}
