@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	errTooManyPending  = errors.New("too many connections from this address have not completed the MQTT handshake")
+	errTooManyPending  = errors.New("too many connections from this address have not completed the MQTT handshake; raise limits.connections_per_address or the open file limit")
 	errHandshakeMemory = errors.New("too many simultaneous new connections for the memory limit (GOMEMLIMIT)")
 )
 

@@ -33,7 +33,7 @@ func TestTenantColumn(t *testing.T) {
 		case "mysql":
 			source, err = mysql.New(mysql.Options{URL: d.URL(), Users: users, Options: o})
 		default:
-			must(t, d.Run("HSET mqtt_user:of-acme password_hash secret tenant acme"))
+			must(t, d.Run("HSET\nmqtt_user:of-acme\npassword_hash\nsecret\ntenant\nacme"))
 			source, err = redis.New(redis.Options{URL: d.URL(), Layout: redis.EMQX, Options: o})
 		}
 		must(t, err)

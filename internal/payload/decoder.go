@@ -44,7 +44,7 @@ func (d *Decoder) FormatOf(topic, contentType string) Format {
 	if c := d.choice(topic, ""); c != nil {
 		return c.Format
 	}
-	if _, rest := d.births.trimSparkplug(topic); rest != "" {
+	if _, rest := trimSparkplug(topic, d != nil && d.births.tenants.Load()); rest != "" {
 		return FormatSparkplug
 	}
 	return formatOfType(contentType)
@@ -123,8 +123,11 @@ func (d *Decoder) exactSparkplug(topic string, b []byte, when birthSelector) (an
 
 // birthOf returns the definitions that apply to a message, nil if there are none. d may be nil.
 func (d *Decoder) birthOf(topic string, when birthSelector) *scope {
+	if d == nil {
+		return nil
+	}
 	device, kind := d.births.sparkplugTopic(topic)
-	if d == nil || kind == notSparkplug || kind == birthMessage {
+	if kind == notSparkplug || kind == birthMessage {
 		return nil
 	}
 	return d.births.find(device, when).scope()

@@ -25,9 +25,9 @@ const (
 
 // trimSparkplug returns the part of a topic that begins with spBv1.0, or "" if it is not that of a Sparkplug message.
 // tenant is the level before it, with its slash, or "".
-func (s *Births) trimSparkplug(topic string) (tenant, rest string) {
+func trimSparkplug(topic string, tenants bool) (tenant, rest string) {
 	rest = strings.TrimPrefix(topic, sparkplugCertificates)
-	if !strings.HasPrefix(rest, "spBv1.0/") && s.tenants.Load() {
+	if !strings.HasPrefix(rest, "spBv1.0/") && tenants {
 		tenant = topic[:strings.IndexByte(topic, '/')+1]
 		rest = strings.TrimPrefix(topic[len(tenant):], sparkplugCertificates)
 	}
@@ -63,7 +63,7 @@ func (s *Births) DeleteTenant(name string) {
 
 // sparkplugTopic returns tenant, group, node and device of a topic as one string, and the kind of its messages.
 func (s *Births) sparkplugTopic(topic string) (device string, kind messageKind) {
-	tenant, topic := s.trimSparkplug(topic)
+	tenant, topic := trimSparkplug(topic, s.tenants.Load())
 	if topic == "" {
 		return "", notSparkplug
 	}

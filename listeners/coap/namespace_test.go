@@ -19,8 +19,8 @@ func TestGetInANamespace(t *testing.T) {
 		w.Publish("site/own", []byte("x"), true, 0)
 		w.Publish("foreign", []byte("y"), true, 0)
 		start := time.Now()
-		d.ask(codes.Content, codes.GET, "/ps/own", "")
-		d.ask(codes.NotFound, codes.GET, "/ps/foreign", "")
+		d.ask(codes.Content, codes.GET, "/ps/own"+ann, "")
+		d.ask(codes.NotFound, codes.GET, "/ps/foreign"+ann, "")
 		if took := time.Since(start); took >= retainedTimeout {
 			t.Errorf("waiting for %v reveals a topic outside the namespace", took)
 		}

@@ -89,7 +89,7 @@ func (v *validation) tenants() {
 	}
 	for _, name := range t.From {
 		switch {
-		case !slices.Contains(a.Databases(), name):
+		case !slices.Contains(a.Databases(), "access."+name):
 			v.add("tenants.from", "access.%s is not configured", name)
 		case name == "http" && a.HTTP.Format != "emqx":
 			v.add("tenants.from", "only a service with access.http.format emqx can return a tenant")
@@ -127,7 +127,9 @@ func (v *validation) listenerTenants(path string, l *Listener) {
 
 // TenantWarnings reports listeners on which the same user would get different tenants.
 func (c *Config) TenantWarnings() (all []string) {
-	shared := c.Access.LedgerFile != "" || slices.ContainsFunc(c.Access.Databases(), func(name string) bool { return !slices.Contains(c.Tenants.From, name) })
+	shared := c.Access.LedgerFile != "" || slices.ContainsFunc(c.Access.Databases(), func(name string) bool {
+		return !slices.Contains(c.Tenants.From, strings.TrimPrefix(name, "access."))
+	})
 	assigns := func(l *Listener) bool {
 		return (l.Tenant != "" || l.Operators) && !l.IgnoreUsers && l.TLS.TenantFrom == ""
 	}

@@ -114,6 +114,9 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 		out.PasswordFile, out.ACLFile = s.passwordFile, s.aclFile
 	}
 	out.MountPoint, out.MountPointInACL = l.mountPoint, l.mountPoint != ""
+	if l.mountPoint != "" && what == "" {
+		m.im.warn("listener %s: mount_point: clients cannot publish to $SYS or other reserved topics, whereas Mosquitto accepts them below the mount point.", name)
+	}
 	if l.usernameAsClientID && what == "" {
 		out.ClientIDs = "%u"
 		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their username, whereas Mosquitto replaces "+
