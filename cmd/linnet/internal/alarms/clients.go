@@ -109,7 +109,9 @@ func (b *lostBacklogs) check(s *mqtt.Server) []rest.Alarm {
 	reason := mqtt.DropSessionEnded.String()
 	dropped := s.Stats().Dropped[reason]
 	for id, connected := range b.lagging {
-		if now, exists := s.Session(id); dropped > b.dropped && (!exists || now.CleanStart && !now.ConnectedAt.Equal(connected)) {
+		now, exists := s.Session(id)
+		replaced := (now.CleanStart || now.SessionExpiryInterval == 0) && !now.ConnectedAt.Equal(connected)
+		if dropped > b.dropped && (!exists || replaced) {
 			b.events++
 		}
 	}

@@ -69,6 +69,19 @@ func TestLostBacklog(t *testing.T) {
 		mqtttest.Dial(t, s, mqtttest.Connect("c"))
 		expect(t, slow, interval, "messages_lost session_ended")
 		expect(t, slow, recentPeriod, "")
+
+		connect := mqtttest.Connect("durable")
+		connect.Properties.SessionExpiryInterval = 3600
+		durable, other := mqtttest.Dial(t, s, connect), mqtttest.Dial(t, s, mqtttest.Connect("other"))
+		durable.Subscribe("t", 1)
+		publisher = mqtttest.Dial(t, s, mqtttest.Connect("p"))
+		publisher.Publish("t", "x", 1, false)
+		expect(t, slow, 2*interval, "slow_subscriber durable")
+		other.Subscribe("t", 1)
+		publisher.Publish("t", "x", 1, false)
+		other.Close()
+		durable.Close()
+		expect(t, slow, interval, "") // only the other session has ended
 	})
 }
 

@@ -310,7 +310,11 @@ func (c *caller) await(answer packets.Type) packets.Packet {
 		if err != nil {
 			return nil
 		}
-		if message, ok := got.(*packets.Publish); ok && slices.Contains(triedTopics, message.Topic) { // not the figures of $SYS
+		message, ok := got.(*packets.Publish)
+		if ok { // Mosquitto 2.0.11 does not remove the mount point: https://github.com/eclipse-mosquitto/mosquitto/issues/2244
+			message.Topic = strings.TrimPrefix(message.Topic, "site/")
+		}
+		if ok && slices.Contains(triedTopics, message.Topic) { // not the figures of $SYS
 			what := "receive "
 			if string(message.Payload) == "will" {
 				what = "receive the Will to "
