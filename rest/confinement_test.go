@@ -33,8 +33,10 @@ var confinedCalls = map[string][]confinedCall{
 	"deleteClient":     {{"/clients/c", "", 204, ""}, {otherClient, "", 404, ""}},
 	"deleteClients":    {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?connected=true", "", 200, `"deleted":1`}},
 	"listSubscriptions": {
-		{"/subscriptions?sort=at", "", 200, `"total":1`}, {"/subscriptions?topic=s", "", 200, `"total":1`},
-		{"/subscriptions?filter=$share/g/s", "", 200, `"client_id":"c","filter":"$share/g/s"`}, {"/subscriptions?client_id=@acme-hidden/c", "", 200, "[]"},
+		{"/subscriptions?sort=at", "", 200, `"total":1`},
+		{"/subscriptions?topic=s", "", 200, `"total":1`},
+		{"/subscriptions?filter=$share/g/s", "", 200, `"client_id":"c","filter":"$share/g/s"`},
+		{"/subscriptions?client_id=@acme-hidden/c", "", 200, "[]"},
 	},
 	"subscribeClient": {
 		{"/clients/c/subscribe", `{"subscriptions":[{"filter":"x/#"}]}`, 200, `"ok":true`}, {otherClient + "/subscribe", `{"subscriptions":[{"filter":"#"}]}`, 404, ""},

@@ -37,6 +37,8 @@ type tenantByUsername struct{ auth.AllowHook }
 
 func (*tenantByUsername) ResolveTenant(c *mqtt.Client) (string, error) { return c.Username(), nil }
 
+var _ mqtt.TenantResolver = (*tenantByUsername)(nil)
+
 // serve is the broker's process. It prints its address, and then its CPU time for each line of input.
 func serve(ctx context.Context, kind string) error {
 	l := listeners.NewTCP("tcp", "127.0.0.1:0", nil)

@@ -100,6 +100,7 @@ func (tr *trial) run(t *testing.T) (theirs, ours []allowed, found bool) {
 	cfg, err := migrate.Load(file, nil)
 	if tr.silent = false; err == nil {
 		tr.forgetNames(cfg)
+		tr.unshareMounted(cfg)
 		tr.silent = cfg.Validate() == nil && len(cfg.Imported.Missing)+len(cfg.Imported.Warnings) == 0
 	}
 	if theirs, found = tr.askMosquitto(t, file); !found {
@@ -119,6 +120,20 @@ func (tr *trial) forgetNames(cfg *config.Config) {
 		for j := range tr.visitors {
 			if v := &tr.visitors[j]; l.IgnoreUsers && cfg.AnonymousAt(l) == config.Everybody && strings.HasSuffix(v.url, l.Address) {
 				v.login = nil
+			}
+		}
+	}
+}
+
+// unshareMounted replaces the shared subscriptions under a mount point with ordinary ones. Mosquitto puts the mount
+// point before $share, so they never match there.
+func (tr *trial) unshareMounted(cfg *config.Config) {
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		port := l.Address[strings.LastIndexByte(l.Address, ':')+1:]
+		for j := range tr.visitors {
+			if v := &tr.visitors[j]; l.MountPoint != "" && strings.Contains(v.url, ":"+port) && strings.HasPrefix(v.filters[0], "$share/") {
+				v.filters = []string{"#"}
 			}
 		}
 	}
