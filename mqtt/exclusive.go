@@ -67,7 +67,7 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 	if c.inline {
 		return nil
 	}
-	plain := c.ns.ACLName(topics.ExclusivePrefix.ParseFilter(filter).Topic)
+	plain := c.ns.topicForACL(topics.ExclusivePrefix.ParseFilter(filter).Topic)
 	for _, hook := range set.exclusiveCheckers {
 		if err := hook(c, plain); err != nil {
 			return err

@@ -220,7 +220,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		c.will.Store(&own)
 	}
 	if will := c.will.Load(); will != nil && s.options.Store != nil {
-		topic := c.ns.ACLName(s.Prefixes().ParseName(will.Topic).Topic)
+		topic := c.ns.topicForACL(s.Prefixes().ParseName(will.Topic).Topic)
 		c.willDenied = s.refuseCommandTopic(topic) != nil || set.checkACL(c, topic, true) != nil
 	}
 	var changes storeChanges

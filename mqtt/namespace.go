@@ -100,9 +100,9 @@ func (ns *Namespace) contains(topic string) bool {
 	return len(topic) > len(ns.prefix) && topic[:len(ns.prefix)] == ns.prefix
 }
 
-// ACLName returns what access hooks see of a full name that has no $ prefix. That is its local name, unless a
+// topicForACL returns what access hooks see of a full name that has no $ prefix. That is its local name, unless a
 // mount point is configured to be part of it.
-func (ns *Namespace) ACLName(full string) string {
+func (ns *Namespace) topicForACL(full string) string {
 	if ns == nil || !ns.contains(full) {
 		return full
 	}
@@ -213,9 +213,9 @@ func (ns *Namespace) confine(set *hookSet, c *Client, filter string) *deliveryCh
 	if !ns.contains(filter) { // the session was created under another mount point
 		filter = ns.prefix + "#"
 	}
-	allowed := set.hookDeliveryCheck(c, ns.ACLName(filter))
+	allowed := set.hookDeliveryCheck(c, ns.topicForACL(filter))
 	return new(deliveryCheck(func(topic string) bool {
-		return ns.contains(topic) && (allowed == nil || (*allowed)(ns.ACLName(topic)))
+		return ns.contains(topic) && (allowed == nil || (*allowed)(ns.topicForACL(topic)))
 	}))
 }
 

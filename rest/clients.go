@@ -230,7 +230,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 
 func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput) (*body[deletedPage], error) {
 	if in.ClientSelection == (ClientSelection{}) {
-		return nil, huma.Error422UnprocessableEntity("select the sessions to delete with search, username, listener, address or connected")
+		return nil, huma.Error422UnprocessableEntity("select the sessions to delete with search, username, listener, address, tenant or connected")
 	}
 	q, err := in.query(viewOf(ctx), in.PageInput)
 	if err != nil {

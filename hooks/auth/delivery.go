@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -46,8 +47,9 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 		return nil
 	}
 	cl := id.request.Client
+	hidden := cl.Namespace().HiddenPrefix()
 	if pk.WillFlag {
-		topic := cl.Namespace().ACLName(server.Prefixes().ParseName(pk.Will.Topic).Topic)
+		topic := strings.TrimPrefix(server.Prefixes().ParseName(pk.Will.Topic).Topic, hidden)
 		v, err := h.decide(id, cacheKey{topic, Publish})
 		if isUnavailable(err) {
 			return unavailableError(err)
@@ -60,7 +62,7 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 		return nil
 	}
 	for filter := range FiltersOf(server, cl.ID()) {
-		if _, err := h.deliversAll(id, cl.Namespace().ACLName(filter)); isUnavailable(err) {
+		if _, err := h.deliversAll(id, strings.TrimPrefix(filter, hidden)); isUnavailable(err) {
 			return unavailableError(err)
 		}
 	}

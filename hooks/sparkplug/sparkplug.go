@@ -78,7 +78,7 @@ func matches(topic, filter string) bool {
 func (*Hook) OnDeliveryCheck(c *mqtt.Client, filter string) func(topic string) bool {
 	// ACLs may see a mount point before all of the client's topics.
 	ns := c.Namespace()
-	mount := strings.TrimSuffix(ns.ACLName(ns.FullTopic(namespace)), namespace)
+	mount := strings.TrimSuffix(strings.TrimPrefix(ns.FullTopic(namespace), ns.HiddenPrefix()), namespace)
 	filter = strings.TrimPrefix(filter, mount)
 	// Below a mount point, wildcards match topics that begin with $.
 	if !topics.Overlaps(filter, certificates+namespace+"/#") && (ns == nil || strings.IndexAny(filter, "+#") != 0) {

@@ -164,7 +164,7 @@ func (s *Source) held(e *entry, r *auth.Request) map[cacheKey]bool {
 		ns = r.Client.Namespace()
 	}
 	for full := range auth.FiltersOf(server, ns.FullID(r.ClientID)) {
-		filter := ns.ACLName(full)
+		filter := strings.TrimPrefix(full, ns.HiddenPrefix())
 		about := &auth.Request{ClientID: r.ClientID, Username: r.Username, Action: auth.Subscribe, Topic: filter}
 		if e.rules.Authorize(about).Decision == mqtt.Pass {
 			all[cacheKey{filter, auth.Subscribe}] = true

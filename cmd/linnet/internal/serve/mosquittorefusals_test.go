@@ -329,7 +329,7 @@ func (c *caller) await(answer packets.Type) packets.Packet {
 		if ok { // Mosquitto 2.0.11 does not remove the mount point: https://github.com/eclipse-mosquitto/mosquitto/issues/2244
 			message.Topic = strings.TrimPrefix(message.Topic, "site/")
 		}
-		if ok && slices.Contains(triedTopics, message.Topic) { // not the figures of $SYS
+		if ok && slices.Contains(triedTopics, message.Topic) { // not the $SYS statistics
 			what := "receive "
 			if string(message.Payload) == "will" {
 				what = "receive the Will to "
