@@ -21,8 +21,9 @@ import (
 
 // loopHandler handles the events of one worker of the loop. It implements socket.Handler.
 type loopHandler struct {
-	parker *parker
-	last   *wakeTicket // of the last connection that got a goroutine
+	parker  *parker
+	last    *wakeTicket   // of the last connection that got a goroutine
+	yieldAt time.Duration // the earliest time for the next yield; see socket.Now
 
 	receivers, senders []*Client // connections that have yet to be flushed
 }
@@ -47,13 +48,27 @@ func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 		h.Flush()
 		h.last = &wakeTicket{previous: h.last}
 		c.wake(h.last)
-		runtime.Gosched() // the runtime starts the newest goroutine first, so the first sender would be served last
+		h.yield()
 	case c.parked.CompareAndSwap(true, false):
 		awake := c.reader.Load() != nil
 		in := s.resumeReading(c, nil)
 		in.loop.turn, in.loop.event, in.loop.awake = t, e, awake
 		in.loop.activity.BeginEvent()
 		t.Run(func() { s.guard(in.serve) })
+	}
+}
+
+// slowYield is the duration of a yield that shows that the CPUs are saturated.
+const slowYield = time.Millisecond
+
+// yield lets a connection's new goroutine start. The runtime starts the newest one first, so the first sender would
+// otherwise be served last. On saturated CPUs a yield waits for all other goroutines, so the next events do without.
+func (h *loopHandler) yield() {
+	if began := socket.Now(); began >= h.yieldAt {
+		runtime.Gosched()
+		if now := socket.Now(); now-began >= slowYield {
+			h.yieldAt = now + slowYield
+		}
 	}
 }
 

@@ -12,11 +12,13 @@ import (
 //
 //   - If the network's latency limits the rate, a round takes the same time at any size, and the window doubles.
 //   - If the client or its bandwidth does, twice the size takes twice the time, and the window is halved.
+//   - If all acknowledgments arrive together, the client was waiting for the network or for a busy server, and the
+//     window doubles however long the round took.
 //   - A client that acknowledges nothing may be waiting for a batch that is larger than the window. So the window
 //     doubles after firstStallTimeout, and again after twice that time, and never gets smaller than that again.
 
 const (
-	// quickRound is the duration below which a round always doubles the window. Shorter times are mostly noise.
+	// quickRound is the time within which the acknowledgments of a round count as arriving together.
 	quickRound        = 50 * time.Millisecond
 	firstStallTimeout = time.Second
 )
@@ -27,8 +29,9 @@ type windowLimit struct {
 	session                *session
 	size, minimum, maximum int
 
-	awaited   int           // acknowledgments until the end of the round; 0 between rounds
-	began     instant       // the start of the round
+	awaited   int     // acknowledgments until the end of the round; 0 between rounds
+	began     instant // the start of the round
+	firstAck  instant
 	lastRound time.Duration // the duration of the previous round
 	grew      bool          // the window was smaller in the previous round
 
@@ -91,7 +94,9 @@ func (w *windowLimit) countAck() {
 	if w == nil || w.awaited == 0 {
 		return
 	}
-	w.progressed = true
+	if w.progressed = true; w.awaited == w.size {
+		w.firstAck = w.session.server.clock.Now()
+	}
 	if w.awaited--; w.awaited == 0 {
 		w.endRound()
 	}
@@ -99,12 +104,13 @@ func (w *windowLimit) countAck() {
 
 // endRound compares the last two rounds, and moves the size in the direction of the better one.
 func (w *windowLimit) endRound() {
-	took := time.Duration(w.session.server.clock.Now() - w.began)
+	now := w.session.server.clock.Now()
+	took := time.Duration(now - w.began)
 	withSmaller, withLarger := took, w.lastRound
 	if w.grew {
 		withSmaller, withLarger = withLarger, withSmaller
 	}
-	w.lastRound, w.grew = took, took < quickRound || withLarger < withSmaller*3/2
+	w.lastRound, w.grew = took, time.Duration(now-w.firstAck) < quickRound || withLarger < withSmaller*3/2
 	if w.grew {
 		w.size = min(2*w.size, w.maximum)
 	} else {

@@ -75,6 +75,17 @@ func TestWindowGrowsAtAnyLatency(t *testing.T) {
 	})
 }
 
+func TestWindowGrowsWhileLatencyRises(t *testing.T) {
+	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 400)
+		for i := range 4 {
+			c.expectInflight(20 << i)
+			advance(100 * time.Millisecond << i)
+			c.acknowledge(20 << i)
+		}
+	})
+}
+
 func TestFirstWindow(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ initial, maximum, announced, want uint16 }{
