@@ -32,17 +32,28 @@ func (a *Access) addTenants() error {
 // have written, would apply to all topics.
 type tenantsDisabled struct{ users *userdb.Backend }
 
-// OnReadmit refuses a client whose user has a tenant.
+func (h tenantsDisabled) check(cl *mqtt.Client) error {
+	if isDashboardClient(cl) || cl.Username() == "" {
+		return nil
+	}
+	user, err := h.users.MembershipOf(cl)
+	if user.Tenant != "" {
+		return fmt.Errorf("%w: the user belongs to tenant %s, but tenants.enabled is false", packets.ErrNotAuthorized, user.Tenant)
+	}
+	return err
+}
+
+// OnReadmit disconnects a client whose user has a tenant. Clients stay connected while the store is down.
 func (h tenantsDisabled) OnReadmit(cl *mqtt.Client) error {
-	if name, _, _ := h.users.TenantOf(cl); name != "" {
-		return fmt.Errorf("%w: the user belongs to tenant %s, but tenants.enabled is false", packets.ErrNotAuthorized, name)
+	if err := h.check(cl); !errors.Is(err, packets.ErrServerUnavailable) {
+		return err
 	}
 	return nil
 }
 
 // OnSessionEstablish makes the same check at login.
 func (h tenantsDisabled) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
-	if err := h.OnReadmit(cl); err != nil {
+	if err := h.check(cl); err != nil {
 		cl.HoldBack(err)
 	}
 }
@@ -60,7 +71,11 @@ func (a *Access) applyTenants() {
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
 		if err := a.ensureTenant(context.Background(), l.Tenant); err != nil {
-			a.log.Warn("cannot create the tenant of a listener; its clients are refused", "listener", l.ID, "err", err, "cure", "linnet tenants create "+l.Tenant)
+			fix := "linnet tenants create " + l.Tenant
+			if errors.Is(err, mqtt.ErrTopicsInUse) {
+				fix += " --adopt"
+			}
+			a.log.Warn("cannot create the tenant of a listener; its clients are refused", "listener", l.ID, "err", err, "cure", fix)
 		}
 	}
 }
@@ -85,6 +100,9 @@ func (h tenantLogins) OnStarting() { h.a.applyTenants() }
 // ResolveTenant returns the tenant of an authenticated client.
 func (h tenantLogins) ResolveTenant(cl *mqtt.Client) (string, error) {
 	name, err := h.tenantOf(cl)
+	if errors.Is(err, packets.ErrServerUnavailable) {
+		return "", err
+	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", packets.ErrNotAuthorized, err)
 	}
@@ -100,12 +118,12 @@ func (h tenantLogins) ResolveTenant(cl *mqtt.Client) (string, error) {
 	return name, nil
 }
 
-// OnReadmit disconnects a client that would now get another tenant, or none.
+// OnReadmit disconnects a client that would now get another tenant, or none. Clients stay connected while the store is down.
 func (h tenantLogins) OnReadmit(cl *mqtt.Client) error {
 	if cl.Inline() {
 		return nil
 	}
-	if name, err := h.tenantOf(cl); err != nil || name != cl.Tenant() {
+	if name, err := h.tenantOf(cl); (err != nil || name != cl.Tenant()) && !errors.Is(err, packets.ErrServerUnavailable) {
 		return fmt.Errorf("%w: the tenant of this login has changed", packets.ErrNotAuthorized)
 	}
 	return nil
@@ -120,13 +138,17 @@ func (h tenantLogins) tenantOf(cl *mqtt.Client) (string, error) {
 		return "", nil
 	}
 	l := h.a.live.listener(cl.Listener())
-	claims, operator := h.claimsOf(cl, l)
+	user, err := h.membershipOf(cl)
+	if err != nil {
+		return "", err
+	}
+	claims, operator := h.claimsOf(cl, l, user)
 	var first tenantClaim
 	for _, c := range claims {
 		switch err := mqtt.ValidTenantName(c.name); {
 		case c.name == "" && operator:
 		case c.name == "":
-			return "", fmt.Errorf("%s has no tenant for this login; assign one, or mark the user as an operator", c.source)
+			return "", fmt.Errorf("found no tenant in %s; assign one, or mark the user as an operator", c.source)
 		case err != nil:
 			return "", fmt.Errorf("%s: %w", c.source, err)
 		case first.name == "":
@@ -135,10 +157,20 @@ func (h tenantLogins) tenantOf(cl *mqtt.Client) (string, error) {
 			return "", fmt.Errorf("%s has the tenant %s, but %s has %s", first.source, first.name, c.source, c.name)
 		}
 	}
+	if user.Tenant != "" && first.name != user.Tenant { // its rules apply by username, and were written for that tenant
+		return "", fmt.Errorf("this username belongs to tenant %s in the user database; log in with that user's password or certificate", user.Tenant)
+	}
 	if first.name == "" && !operator && !l.Operators {
 		return "", errors.New("the login has no tenant; set tenant or operators on the listener, or list the backend in tenants.from or the user in tenants.operators")
 	}
 	return first.name, nil
+}
+
+func (h tenantLogins) membershipOf(cl *mqtt.Client) (userdb.Membership, error) {
+	if h.a.userDB == nil || cl.Username() == "" {
+		return userdb.Membership{}, nil
+	}
+	return h.a.userDB.MembershipOf(cl)
 }
 
 // tenantBackend is an authentication backend that tenants.from can list.
@@ -148,21 +180,18 @@ type tenantBackend interface {
 }
 
 // claimsOf asks the sources that apply to a client. operator reports whether its user is marked as an operator.
-func (h tenantLogins) claimsOf(cl *mqtt.Client, l *config.Listener) (claims []tenantClaim, operator bool) {
+func (h tenantLogins) claimsOf(cl *mqtt.Client, l *config.Listener, user userdb.Membership) (claims []tenantClaim, operator bool) {
 	a, cfg := h.a, &h.a.live.Load().Tenants
 	operator = cl.Username() != "" && slices.Contains(cfg.Operators, cl.Username())
 	if l.Tenant != "" {
 		claims = append(claims, tenantClaim{"listener " + l.ID, l.Tenant})
 	}
-	if l.TLS.TenantFrom != "" {
-		if cert := auth.RequestOf(cl).Certificate; cert != nil {
-			claims = append(claims, tenantClaim{"the certificate's " + l.TLS.TenantFrom, certificateTenant(cert, l.TLS.TenantFrom)})
-		}
+	cert := auth.RequestOf(cl).Certificate
+	if l.TLS.TenantFrom != "" && cert != nil {
+		claims = append(claims, tenantClaim{"the certificate's " + l.TLS.TenantFrom, certificateTenant(cert, l.TLS.TenantFrom)})
 	}
-	if a.userDB != nil {
-		if name, marked, ok := a.userDB.TenantOf(cl); ok {
-			claims, operator = append(claims, tenantClaim{"the user database", name}), operator || marked
-		}
+	if user.Authenticated || l.TLS.Identity != "" && cert != nil && user.Tenant != "" {
+		claims, operator = append(claims, tenantClaim{"the user database", user.Tenant}), operator || user.Operator
 	}
 	ask := func(backend tenantBackend) {
 		if name, ok := backend.Tenant(cl); ok && slices.Contains(cfg.From, backend.Name()) {

@@ -178,6 +178,31 @@ func TestTenantFromCertificate(t *testing.T) {
 	}
 }
 
+// A user's rules apply by username, so they must never apply outside its tenant.
+func TestUserKeepsItsTenantWithoutItsPassword(t *testing.T) {
+	t.Parallel()
+	cert, key := testcert.Local().Write(t.TempDir(), "local")
+	byCertificate := fmt.Sprintf(", protocol: tls, tls: {cert_file: %[1]s, key_file: %[2]s, client_ca_file: %[1]s, verify_client: required, identity: common_name}", cert, key)
+	for _, tc := range []struct{ listener, withCertificate, withToken string }{
+		{"operators: true", "a", "refused"}, {"tenant: a", "a", "a"}, {"tenant: b", "refused", "refused"},
+	} {
+		b := newTenantBroker(t, tc.listener, "user_database: true, jwt: {secret: "+tokenSecret+"}", "")
+		b.put(&userdb.User{Name: "fay", Tenant: "a"})
+		b.wantTenant(b.login("fay", tenantToken("")), tc.withToken)
+
+		b = newTenantBroker(t, tc.listener+byCertificate, "user_database: true", "")
+		b.put(&userdb.User{Name: "fay", Tenant: "a"})
+		near, far := net.Pipe()
+		go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: "fay"}}}})
+		c := mqtttest.NewClient(t, near, packets.V5)
+		c.Send(&packets.Connect{Version: packets.V5, ClientID: "fay", CleanStart: true})
+		if mqtttest.Expect[*packets.Connack](c).Code.Failed() {
+			c = nil
+		}
+		b.wantTenant(c, tc.withCertificate)
+	}
+}
+
 // The clients differ only in their passwords.
 func TestTenantsShareNeitherPermissionsNorBans(t *testing.T) {
 	t.Parallel()

@@ -31,7 +31,7 @@ func (b *Backend) Authenticate(_ context.Context, r *auth.Request) (mqtt.Decisio
 	}
 	d, err := b.Guard.Verify(r.Client, r.Packet)
 	if d == mqtt.Allow { // if the password has changed meanwhile, Recheck disconnects the client
-		r.Client.SetValue(b.DB, &binding{user: bound.user, hash: s.Hash, tenant: s.Tenant, operator: s.Operator})
+		r.Client.SetValue(b.DB, &binding{user: bound.user, hash: s.Hash})
 	}
 	return d, sourceName, err
 }

@@ -15,10 +15,6 @@ const sourceName = "user database"
 type binding struct {
 	user *node
 	hash string // that the client's password has matched, if any
-
-	// Those of the user at that time.
-	tenant   string
-	operator bool
 }
 
 // Detach keeps the delayed messages of a client from holding its user in memory.

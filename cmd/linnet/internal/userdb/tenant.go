@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // tenantID returns the ID under which a tenant's users are in the index. It is even, unlike those of roles and groups.
@@ -14,21 +16,26 @@ func tenantID(tenant string) uint64 {
 	return binary.BigEndian.Uint64(sum[:]) &^ 1
 }
 
-// TenantOf returns the current tenant of a client's user, and whether that is an operator. ok reports whether the
-// database has authenticated the client. A deleted user has neither. It does not read the store.
-func (b *Backend) TenantOf(cl *mqtt.Client) (tenant string, operator, ok bool) {
-	bound, ok := cl.Value(b.DB).(*binding)
-	if !ok || bound.hash == "" {
-		return "", false, false
+// Membership is the tenant of a client's user, or its mark as an operator.
+type Membership struct {
+	Tenant   string
+	Operator bool
+	// Authenticated reports whether the database has verified the client's password. Otherwise only the username
+	// links the client to the user.
+	Authenticated bool
+}
+
+// MembershipOf returns the current membership of a client. An unknown or deleted user has none.
+func (b *Backend) MembershipOf(cl *mqtt.Client) (Membership, error) {
+	bound, s, err := b.userOf(cl, cl.Username())
+	if err != nil {
+		return Membership{}, fmt.Errorf("%w: %s: %w", packets.ErrServerUnavailable, sourceName, err)
 	}
-	switch s := b.cache.stateOf(bound.user); {
-	case s.err != nil: // clients stay connected while the store is down
-		return bound.tenant, bound.operator, true
-	case s.record == nil:
-		return "", false, true
-	default:
-		return s.Tenant, s.Operator, true
+	m := Membership{Authenticated: bound.hash != ""}
+	if s.record != nil {
+		m.Tenant, m.Operator = s.Tenant, s.Operator
 	}
+	return m, nil
 }
 
 // DeleteTenant deletes the users of a tenant, in batches. After an error, call it again.
