@@ -130,7 +130,7 @@ type SessionQuery struct {
 	Order  SessionOrder
 	// Search selects ClientIDs and usernames that contain it, ignoring case.
 	Search string
-	// Tenant, Username and Listener, if not empty, select exact matches.
+	// Tenant, Username and Listener, if not empty, select exact matches. With Tenant, Search applies to local names.
 	Tenant   string
 	Username string
 	Listener string
@@ -177,8 +177,9 @@ func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
 		page.Total = 0
 	}
 	var shard []*session
+	appendShard := s.shardReader(q.Tenant)
 	for i := first; i < registryShards; i++ {
-		shard = s.registry.appendShard(shard[:0], i)
+		shard = appendShard(shard[:0], i)
 		for _, sess := range shard {
 			if !q.matches(sess) {
 				continue
@@ -255,7 +256,11 @@ func (q *SessionQuery) matches(s *session) bool {
 	if !s.isOfTenant(q.Tenant) || q.Username != "" && s.owner() != q.Username {
 		return false
 	}
-	if q.Search != "" && !strings.Contains(strings.ToLower(s.clientID), q.Search) &&
+	clientID := s.clientID
+	if q.Tenant != "" {
+		_, clientID = SplitClientID(clientID)
+	}
+	if q.Search != "" && !strings.Contains(strings.ToLower(clientID), q.Search) &&
 		!strings.Contains(strings.ToLower(s.owner()), q.Search) {
 		return false
 	}

@@ -67,7 +67,7 @@ type SubscriptionQuery struct {
 	Topic string
 	// Search selects filters and ClientIDs that contain it, ignoring case.
 	Search string
-	// Tenant, if not empty, narrows the selection to the sessions of one tenant.
+	// Tenant, if not empty, narrows the selection to the sessions of one tenant. Search then applies to local names.
 	Tenant string
 }
 
@@ -145,8 +145,9 @@ func (s *Server) allSubscriptions(list *subscriptionList) {
 		first = int(min(max(list.after.N, 0), registryShards))
 	}
 	var shard []*session
+	appendShard := s.shardReader(list.tenant)
 	for i := first; i < registryShards; i++ {
-		shard = s.registry.appendShard(shard[:0], i)
+		shard = appendShard(shard[:0], i)
 		for _, sess := range shard {
 			list.session(sess, i, "")
 		}
@@ -190,6 +191,16 @@ func (l *subscriptionList) entry(sub *subscription) {
 	}
 }
 
+// finds reports whether the search text is in a subscription's filter or ClientID.
+func (l *subscriptionList) finds(sub *subscription, clientID string) bool {
+	filter := sub.filter
+	if l.tenant != "" {
+		filter, _ = sub.session.tenant().ns.Local(filter)
+		_, clientID = SplitClientID(clientID)
+	}
+	return strings.Contains(strings.ToLower(filter), l.search) || strings.Contains(strings.ToLower(clientID), l.search)
+}
+
 func (l *subscriptionList) add(sub *subscription, shard int) {
 	if !sub.session.isOfTenant(l.tenant) {
 		return
@@ -200,7 +211,7 @@ func (l *subscriptionList) add(sub *subscription, shard int) {
 	} else if sub.inline != nil {
 		at.N = -int64(sub.inline.key)
 	}
-	if l.search != "" && !strings.Contains(strings.ToLower(at.Filter), l.search) && !strings.Contains(strings.ToLower(at.ID), l.search) {
+	if l.search != "" && !l.finds(sub, at.ID) {
 		return
 	}
 	l.total++

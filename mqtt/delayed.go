@@ -133,11 +133,19 @@ func (s *Server) DelayedStats() DelayedStats { return DelayedStats(s.delayed.Sta
 // after the message with the given Due and ID, or at the first if due is zero. f may keep the message, but
 // must not block.
 func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage) bool) error {
-	return s.delayed.List(due, id, func(m *delayed.Message) bool {
-		return f(&DelayedMessage{
-			ID: m.ID, Due: m.Due, Publish: m.Publish, ClientID: m.ClientID, Username: m.Username, Listener: m.Listener, Remote: remoteOf(m),
-		})
-	})
+	return s.delayed.List(due, id, func(m *delayed.Message) bool { return f(exportDelayed(m)) })
+}
+
+// DelayedMessages is [Server.DelayedMessages] for the messages to the tenant's topics. They have full names.
+func (t *Tenant) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage) bool) error {
+	return t.ns.server.delayed.ListLevel(t.name, due, id, func(m *delayed.Message) bool { return f(exportDelayed(m)) })
+}
+
+// DelayedIDs returns the IDs of the tenant's delayed messages, in any order, without reading the store.
+func (t *Tenant) DelayedIDs() []int64 { return t.ns.server.delayed.IDs(t.name) }
+
+func exportDelayed(m *delayed.Message) *DelayedMessage {
+	return &DelayedMessage{ID: m.ID, Due: m.Due, Publish: m.Publish, ClientID: m.ClientID, Username: m.Username, Listener: m.Listener, Remote: remoteOf(m)}
 }
 
 func remoteOf(m *delayed.Message) Remote {

@@ -190,6 +190,7 @@ func (s *session) openQueueLocked() error {
 	b.from, b.fromTotal = b.next, b.total
 	if last.Place > 0 {
 		b.from, b.fromTotal = first.Place, min(first.Total, last.Total)
+		b.fromTotal -= min(b.fromTotal, s.firstStoredSize(first.Place))
 		s.countSpilled(int(b.next - b.from))
 		s.server.stats.restored.Add(int64(b.spilled))
 		b.shared = b.spilled

@@ -275,7 +275,7 @@ func (s *Server) serveLocked() error {
 	}
 	s.goroutines.Go(s.runDelayed)
 	if s.tenants != nil {
-		s.goroutines.Go(s.tenants.openQueues)
+		s.goroutines.Go(s.tenants.maintainQueues)
 	}
 	if s.histories.enabled.Load() {
 		s.goroutines.Go(s.histories.Run)

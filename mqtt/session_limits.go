@@ -79,12 +79,17 @@ func (s *session) full(size int64, moves bool) bool {
 	if fits() {
 		return false
 	}
+	s.expireQueued(fits)
+	return !fits()
+}
+
+// expireQueued drops expired messages; see expireDurable. s.mu is held; it may be released briefly.
+func (s *session) expireQueued(fits func() bool) {
 	if s.backlog != nil {
 		s.expireDurable(fits)
 	} else {
 		s.queue.dropExpired(s.server.clock.Now(), s.discardLocked)
 	}
-	return !fits()
 }
 
 // refuses is like full, and also logs the warning, since the publisher will be rejected.

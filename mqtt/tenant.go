@@ -18,6 +18,7 @@ import (
 //	tenant_registry.go  creating, storing and deleting tenants
 //	tenant_quota.go     the quotas that apply to a PUBLISH
 //	tenant_sessions.go  the quotas that apply to sessions
+//	tenant_queues.go    the usage of their queues
 
 // Tenant is a group of clients with their own topics, ClientIDs and quotas. See [Server.Tenants].
 type Tenant struct {

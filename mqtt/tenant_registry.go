@@ -342,7 +342,7 @@ func (t *Tenant) deleteDelayed(ctx context.Context) error {
 		if s.delayed.Usage(t.name) == 0 {
 			return nil
 		}
-		if _, err := s.delayed.Delete(ctx, s.delayed.IDs(t.name)); err != nil {
+		if _, err := s.delayed.Delete(ctx, t.DelayedIDs()); err != nil {
 			return err
 		}
 		if s.delayed.Usage(t.name) > 0 && !s.wait(100*time.Millisecond) {

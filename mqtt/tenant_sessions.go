@@ -2,7 +2,6 @@ package mqtt
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/linnetmq/linnet/packets"
@@ -77,9 +76,32 @@ func (t *Tenant) sessionCount() int64 {
 func (t *Tenant) allSessions() []*session {
 	t.attaching.Lock()
 	defer t.attaching.Unlock()
+	return t.listedSessions()
+}
+
+func (t *Tenant) listedSessions() []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Keys(t.sessions))
+}
+
+// shardReader returns registry.appendShard for a listing, so that listing a small tenant does not scan the sessions
+// of all. The caller must still check isOfTenant.
+func (s *Server) shardReader(tenant string) func(list []*session, i int) []*session {
+	if tenant == "" || s.tenants == nil {
+		return s.registry.appendShard
+	}
+	byShard := make(map[*registryShard][]*session)
+	if t := s.tenants.Get(tenant); t != nil {
+		if t.sessionCount() > maximumPage { // copying them for each page would cost more than the scan
+			return s.registry.appendShard
+		}
+		for _, sess := range t.listedSessions() {
+			shard := s.registry.shard(sess.clientID)
+			byShard[shard] = append(byShard[shard], sess)
+		}
+	}
+	return func(list []*session, i int) []*session { return append(list, byShard[&s.registry.shards[i]]...) }
 }
 
 // checkAttach returns an error if the tenant cannot have another client. existing is the session with its ClientID,
@@ -120,27 +142,4 @@ func (s *session) releaseReserved() {
 		defer s.unlock()
 		s.tenancy.reserved = 0
 	}
-}
-
-// queueRoom returns how many more bytes the tenant's sessions may hold. It is negative above the quota.
-func (t *Tenant) queueRoom() int64 {
-	if limit := t.limits().QueuedBytes; limit > 0 {
-		return limit - t.queuedBytes.Load()
-	}
-	return math.MaxInt64 / 2
-}
-
-// openQueues opens the tenants' stored queues, which count only once they are open.
-func (ts *Tenants) openQueues() {
-	ts.server.registry.each(func(sess *session) bool {
-		if sess.tenancy != nil {
-			_ = sess.openQueue() // a failure is logged
-		}
-		select {
-		case <-ts.server.stopping:
-			return false
-		default:
-			return true
-		}
-	})
 }

@@ -116,7 +116,7 @@ func TestTenantMessageQuotas(t *testing.T) {
 	}{
 		{"messages_per_second", "x/", false, mqtt.TenantQuota{MessagesPerSecond: 3}, func(tenantScenario) { advance(time.Second) }},
 		{"bytes_per_second", "x/", false, mqtt.TenantQuota{BytesPerSecond: 3500}, func(tenantScenario) { advance(time.Second) }},
-		{"queued_bytes", "q/", false, mqtt.TenantQuota{QueuedBytes: 3700}, func(sc tenantScenario) { receiveMessages(sc.t, sc.login("a", "sub"), 4) }},
+		{"queued_bytes", "q/", false, mqtt.TenantQuota{QueuedBytes: 3700}, func(sc tenantScenario) { receiveMessages(sc.t, sc.login("a", "sub"), 3) }},
 		{"retained_bytes", "x/", true, mqtt.TenantQuota{RetainedBytes: 3500}, func(sc tenantScenario) { sc.login("a", "other").Publish("x/0", "", 1, true) }},
 		{"history_bytes", "h/", false, mqtt.TenantQuota{HistoryBytes: 3500}, func(tenantScenario) { advance(2 * time.Hour) }},
 		{"delayed_bytes", "$delayed/60/", false, mqtt.TenantQuota{DelayedBytes: 3500}, func(tenantScenario) { advance(time.Minute) }},
@@ -137,7 +137,6 @@ func TestTenantMessageQuotas(t *testing.T) {
 					sub := sc.login(tenant, "sub")
 					sub.Subscribe("q/#", 1)
 					sub.Disconnect(packets.CodeSuccess)
-					sc.publish(tenant+"/q/first", "", 1) // the size of a stored queue is known without its first message
 					for i := range 4 {
 						publish(tenant, i, tenant == "a" && i == 3)
 					}
@@ -155,6 +154,34 @@ func TestTenantMessageQuotas(t *testing.T) {
 				tc.release(sc)
 				publish("a", 6, false)
 			})
+		})
+	}
+}
+
+func TestExpiredMessagesFreeTheQueueQuota(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		withTenants(t, mqtt.TenantQuota{QueuedBytes: 3700}, func(t *testing.T, sc tenantScenario) {
+			sub, pub := sc.login("a", "sub"), sc.login("a", "pub")
+			sub.Subscribe("q", 1)
+			sub.Disconnect(packets.CodeSuccess)
+			synctest.Wait()
+			for _, seconds := range []uint32{30, 30, 3600} {
+				pub.Send(&packets.Publish{
+					Topic: "q", Payload: make([]byte, 1000), QoS: 1, PacketID: 1,
+					Properties: packets.Properties{MessageExpiryInterval: seconds},
+				})
+				mqtttest.Expect[*packets.Puback](pub)
+			}
+			full := sc.usage("a").QueuedBytes
+			if restart {
+				sc.crash()
+			}
+			before := sc.usage("a").QueuedBytes
+			advance(time.Minute)
+			if after := sc.usage("a").QueuedBytes; before != full || after != full/3 {
+				t.Errorf("restart %t: of %d bytes, %d count before the expiry and %d after it", restart, full, before, after)
+			}
+			receiveMessages(t, sc.login("a", "sub"), 1)
 		})
 	}
 }

@@ -3,6 +3,7 @@ package rest
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -31,9 +32,11 @@ var confinedCalls = map[string][]confinedCall{
 	"getClient":        {{"/clients/c", "", 200, `"topic":"will"`}, {otherClient, "", 404, ""}, {"/clients/hidden", "", 404, ""}},
 	"disconnectClient": {{"/clients/c/disconnect", "{}", 202, ""}, {otherClient + "/disconnect", "{}", 404, ""}},
 	"deleteClient":     {{"/clients/c", "", 204, ""}, {otherClient, "", 404, ""}},
-	"deleteClients":    {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?connected=true", "", 200, `"deleted":1`}},
+	"deleteClients":    {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?search=me/", "", 200, `"deleted":0`}, {"/clients?connected=true", "", 200, `"deleted":1`}},
 	"listSubscriptions": {
 		{"/subscriptions?sort=at", "", 200, `"total":1`},
+		{"/subscriptions?sort=at&search=acme", "", 200, `"total":0`},
+		{"/subscriptions?sort=at&search=g/s", "", 200, `"total":1`},
 		{"/subscriptions?topic=s", "", 200, `"total":1`},
 		{"/subscriptions?filter=$share/g/s", "", 200, `"client_id":"c","filter":"$share/g/s"`},
 		{"/subscriptions?client_id=@acme-hidden/c", "", 200, "[]"},
@@ -159,6 +162,36 @@ func TestConfinedOperations(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestConfinedPaging(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	for _, tenant := range []string{otherTenant, "acme"} {
+		for i := range 7 {
+			name := fmt.Sprint("item", i)
+			c := a.clientOf(tenant, name)
+			c.Subscribe("s", 0)
+			c.Publish(name, tenant, 1, true)
+			c.Publish(fmt.Sprint("$delayed/", 3600-60*i, "/", name), tenant, 1, false)
+		}
+	}
+	key, next := a.keyOf("acme"), regexp.MustCompile(`"next":"([^"]+)"`)
+	for path, field := range map[string]string{"/clients": "client_id", "/subscriptions": "client_id", "/retained": "topic", "/delayed": "topic"} {
+		var all strings.Builder
+		for cursor := []string{"", ""}; cursor != nil; {
+			page := a.expect("GET "+path+"?limit=2&cursor="+url.QueryEscape(cursor[1]), "", 200, "", key)
+			all.WriteString(page)
+			cursor = next.FindStringSubmatch(page)
+		}
+		for i := range 7 {
+			if n := strings.Count(all.String(), fmt.Sprintf(`%q:"item%d"`, field, i)); n != 1 || strings.Contains(all.String(), "hidden") {
+				t.Errorf("%s lists item%d %d times, or another tenant's: %s", path, i, n, &all)
+			}
+		}
+	}
+	foreign := next.FindStringSubmatch(a.expect("GET /retained?limit=1", "", 200, "next", a.keyOf(otherTenant)))
+	a.expect("GET /retained?cursor="+url.QueryEscape(foreign[1]), "", 200, `"messages":[]`, key)
 }
 
 func TestAllOtherRoutesRefuseConfinedKeys(t *testing.T) {

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -55,10 +54,7 @@ type delayedInput struct {
 const delayedPageBytes = 4 << 20
 
 // delayedAPI implements the operations for delayed messages.
-type delayedAPI struct {
-	server   *mqtt.Server
-	scanning sync.Mutex // limits eachOfTenant to one CPU
-}
+type delayedAPI struct{ server *mqtt.Server }
 
 func (api *delayedAPI) register(a huma.API) {
 	register(a, operation{
@@ -100,14 +96,12 @@ func (api *delayedAPI) delayedPage(v tenantView, filter string, from *DelayedPub
 		due = time.Unix(0, nanoseconds)
 	}
 	page = delayedPage{Messages: []delayedView{}, Total: api.server.DelayedStats().Messages}
+	each := api.server.DelayedMessages
 	if v.confined() {
-		page.Total = 0
-		if err := api.eachOfTenant(v, func(int64) { page.Total++ }); err != nil {
-			return page, err
-		}
+		page.Total, each = int64(len(v.tenant.DelayedIDs())), v.tenant.DelayedMessages
 	}
 	filter, bytes := v.selector(filter), 0
-	err = api.server.DelayedMessages(due, id, func(m *mqtt.DelayedMessage) bool {
+	err = each(due, id, func(m *mqtt.DelayedMessage) bool {
 		clientID, username := v.localID(m.ClientID), m.Username
 		if v.confined() && clientID == "" { // an operator has published it
 			username = ""
@@ -144,24 +138,8 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 }
 
 func (api *delayedAPI) deleteOne(ctx context.Context, id int64) (deleted int, err error) {
-	if v := viewOf(ctx); v.confined() {
-		own := false
-		if err := api.eachOfTenant(v, func(other int64) { own = own || other == id }); err != nil || !own {
-			return 0, err
-		}
+	if v := viewOf(ctx); v.confined() && !slices.Contains(v.tenant.DelayedIDs(), id) {
+		return 0, nil
 	}
 	return api.server.DeleteDelayed(ctx, id)
-}
-
-// eachOfTenant calls f with the ID of each of a tenant's messages. It has to read those of all tenants.
-func (api *delayedAPI) eachOfTenant(v tenantView, f func(id int64)) error {
-	api.scanning.Lock()
-	defer api.scanning.Unlock()
-	root := v.root()
-	return api.server.DelayedMessages(time.Time{}, 0, func(m *mqtt.DelayedMessage) bool {
-		if strings.HasPrefix(m.Publish.Topic, root) {
-			f(m.ID)
-		}
-		return true
-	})
 }

@@ -56,7 +56,7 @@ type Scheduler struct {
 	mu       sync.Mutex
 	byID     map[int64]*entry // includes entries that are being stored, published or deleted
 	byOwner  map[owner]total
-	byLevel  usage.Totals
+	byLevel  map[string]*levelEntries // empty without tenants
 	schedule schedule
 	lastID   int64
 	stats    Stats
@@ -114,7 +114,7 @@ func (s *Scheduler) identify(e *entry, m *Message) {
 func New(cfg Config) *Scheduler {
 	return &Scheduler{
 		cfg: cfg, wake: make(chan struct{}, 1), postponed: make(map[stream]clock.Instant),
-		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byLevel: usage.New(cfg.TenantOf != nil),
+		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byLevel: make(map[string]*levelEntries),
 	}
 }
 
@@ -213,11 +213,18 @@ func (s *Scheduler) Committed(key string, _ int64, stored bool) {
 // List calls f for the pending messages, ordered by due time, until f returns false. It starts after the message
 // with the given due time and ID, or at the first if due is zero.
 func (s *Scheduler) List(due time.Time, id int64, f func(*Message) bool) error {
-	from := ""
-	if !due.IsZero() {
-		from = keyOf(due, id+1)
+	return s.listRange(keyAfter(due, id), "", f)
+}
+
+func keyAfter(due time.Time, id int64) string {
+	if due.IsZero() {
+		return ""
 	}
-	return s.cfg.Bucket.Range(from, "", func(key string, value []byte) bool {
+	return keyOf(due, id+1)
+}
+
+func (s *Scheduler) listRange(from, to string, f func(*Message) bool) error {
+	return s.cfg.Bucket.Range(from, to, func(key string, value []byte) bool {
 		m, ok := decode(key, value)
 		return !ok || f(m)
 	})
@@ -272,25 +279,6 @@ func (s *Scheduler) Stats() Stats {
 	return s.stats
 }
 
-// Usage returns the size of the pending messages whose topics are below a first level.
-func (s *Scheduler) Usage(level string) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.byLevel.Of(level)
-}
-
-// IDs returns the messages that Usage counts.
-func (s *Scheduler) IDs(level string) (ids []int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for id, e := range s.byID {
-		if e.level == level {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // Memory returns the bytes that the pending messages count against the memory budget.
 func (s *Scheduler) Memory() int64 {
 	stats := s.Stats()
@@ -318,11 +306,13 @@ func (s *Scheduler) scheduleLocked(e *entry) {
 func (s *Scheduler) addLocked(e *entry) {
 	s.byID[e.id], s.lastID = e, max(s.lastID, e.id)
 	s.countLocked(e, 1)
+	s.addToLevelLocked(e)
 }
 
 func (s *Scheduler) removeLocked(e *entry) {
 	delete(s.byID, e.id)
 	s.countLocked(e, -1)
+	s.removeFromLevelLocked(e)
 	if e.postponements > 0 {
 		s.stats.Postponed--
 	}
@@ -331,7 +321,6 @@ func (s *Scheduler) removeLocked(e *entry) {
 func (s *Scheduler) countLocked(e *entry, sign int64) {
 	s.stats.Messages += sign
 	s.stats.Bytes += sign * e.size
-	s.byLevel.AddToLevel(e.level, sign*e.size)
 	own := s.byOwner[e.owner]
 	own.messages, own.bytes = own.messages+sign, own.bytes+sign*e.size
 	if own.messages == 0 {

@@ -30,12 +30,11 @@ func Level(topic string) string {
 // Add adds bytes, which may be negative, for a topic.
 func (t Totals) Add(topic string, bytes int64) {
 	if t != nil {
-		t.AddToLevel(Level(topic), bytes)
+		t.addToLevel(Level(topic), bytes)
 	}
 }
 
-// AddToLevel is Add for a result of Level.
-func (t Totals) AddToLevel(level string, bytes int64) {
+func (t Totals) addToLevel(level string, bytes int64) {
 	if t == nil || level == "" {
 		return
 	}
@@ -52,7 +51,7 @@ func (t Totals) AddToLevel(level string, bytes int64) {
 // Merge adds other, multiplied by sign.
 func (t Totals) Merge(other Totals, sign int64) {
 	for level, total := range other {
-		t.AddToLevel(level, sign**total)
+		t.addToLevel(level, sign**total)
 	}
 }
 
