@@ -29,6 +29,10 @@ type control struct {
 	// late is applied after the restart, and undone by release. The broker then runs on Redis, whose
 	// memory limit can be changed at run time.
 	late, release func(*broker)
+	// lift undoes the control when all ways have run, if it would keep the test from collecting their results.
+	lift func(*broker)
+	// only names the one test to which the control applies, if not to both.
+	only string
 	// onlineReceiver gives writers a connected receiver with a clean session, instead of an offline, durable one.
 	onlineReceiver bool
 	// exhaustRate has each connection begin with a message that uses up its rate for ten minutes.
@@ -62,6 +66,13 @@ var controls = []control{
 	{name: "tenant", userDatabase: true, tenant: home},
 	{name: "another tenant", write: hides, read: refuses, userDatabase: true, tenant: away},
 	{name: "user deleted from a tenant", write: refuses, read: refuses, userDatabase: true, tenant: home, apply: deleteStoredUsers},
+	{name: suspended, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: setSuspended(true), lift: setSuspended(false)},
+	{name: rateQuota, only: "TestWrite", write: refuses, userDatabase: true, tenant: home, early: setQuota("bytes_per_second", 1), exhaustRate: true},
+	{name: "subscription quota", only: "TestRead", read: refuses, userDatabase: true, tenant: home, early: useUpSubscriptions, lift: setQuota("subscriptions", -1)},
+	{
+		name: "queue quota", write: defers, userDatabase: true, tenant: home, config: "queues: {policy: reject_publish}",
+		early: setQuota("queued_bytes", 1), apply: fillQueues,
+	},
 	{name: "mount point", mountPoint: true},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},

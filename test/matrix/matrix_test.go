@@ -18,6 +18,9 @@ const (
 func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool)) {
 	t.Helper()
 	for _, ctl := range controls {
+		if ctl.only != "" && ctl.only != t.Name() {
+			continue
+		}
 		ctl.edge = ctl.edge || *throughEdge && ctl.late == nil // a cluster cannot use Redis
 		restarted := ctl
 		restarted.name += withRestart

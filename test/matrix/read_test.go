@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -162,6 +163,9 @@ func runReaders(t *testing.T, ctl *control, restart bool) {
 	r.each(func(w *readWay) func(*cell, *readWay) { return w.after })
 	r.retry()
 	r.awaitRequired(func(*readWay) bool { return true })
+	if ctl.lift != nil {
+		ctl.lift(r.broker)
+	}
 	for i := range readWays {
 		way, c := &readWays[i], cells[i]
 		c.drain(c.client)
@@ -221,6 +225,7 @@ func (r *readers) expected(w *readWay) []string {
 	switch {
 	case w.access == never, w.successor && e != refuses, w.notForTenants && r.ctl.tenant != "", w.access == asOperator && r.ctl.tenant == away:
 		e = refuses
+	case strings.HasPrefix(r.ctl.name, suspended), w.successor && r.ctl.lift != nil: // these apply to the whole tenant
 	case w.access == asOperator, w.successor, e == moves && w.topic != "":
 		e = delivers
 	}

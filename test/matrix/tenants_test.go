@@ -3,6 +3,9 @@ package matrix
 import (
 	"net/http"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // home is the tenant or mount point of root, and the one to which operators, rules and the source publish.
@@ -10,6 +13,29 @@ const (
 	home = "home"
 	away = "away"
 )
+
+// The controls that also restrict a tenant's API keys.
+const (
+	suspended = "tenant suspended"
+	rateQuota = "rate quota"
+)
+
+func setSuspended(on bool) func(*broker) {
+	return func(b *broker) { b.mustCall(http.MethodPatch, "/tenants/"+home, map[string]bool{"suspended": on}) }
+}
+
+func setQuota(name string, limit int) func(*broker) {
+	return func(b *broker) {
+		b.mustCall(http.MethodPatch, "/tenants/"+home, map[string]any{"quota": map[string]int{name: limit}})
+	}
+}
+
+func useUpSubscriptions(b *broker) {
+	holder := &cell{b: b, user: root}
+	holder.connect(client.Options{KeepSession: true})
+	holder.subscribe(holder.client, packets.Properties{}, "unused")
+	setQuota("subscriptions", 1)(b)
+}
 
 func (c *control) hasPrefix() bool { return c.tenant != "" || c.mountPoint }
 

@@ -35,10 +35,11 @@ var writeWays = []writeWay{
 	{name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
 		"ban": delivers, "user deleted": delivers, "rate limit and restart": delivers, // a rate belongs to its connection
+		suspended: delivers, rateQuota: delivers,
 	}},
-	{name: "$delayed", before: publishDelayed},
+	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers}},
 	{name: "Will to $delayed", before: setWill("$delayed/1/"), after: dropConnection, documented: map[string]effect{
-		"full store and nothing to store": defers, "rate limit and restart": delivers,
+		"full store and nothing to store": defers, "rate limit and restart": delivers, suspended: delivers, rateQuota: delivers,
 	}},
 	{name: "source", access: asOperator, after: postToSource},
 	{name: "rule", access: asOperator, after: func(c *cell) answer { return c.b.publish("now/for/"+c.user, false) }},
@@ -126,7 +127,7 @@ func postToSource(c *cell) answer {
 func publishWithScope(scope string, a access) writeWay {
 	var documented map[string]effect
 	if a == asOperator {
-		documented = map[string]effect{"another tenant": hides}
+		documented = map[string]effect{"another tenant": hides, suspended: refuses, rateQuota: refuses}
 	}
 	return writeWay{
 		name: "REST with the scope " + scope, access: a, documented: documented,
@@ -232,6 +233,9 @@ func runWriters(t *testing.T, ctl *control, restart bool, window time.Duration) 
 	}
 	if ctl.release != nil {
 		ctl.release(b)
+	}
+	if ctl.lift != nil {
+		ctl.lift(b)
 	}
 	connectReceivers()
 	awaitRequired()
