@@ -151,11 +151,15 @@ func Queues(s *mqtt.Server) Source {
 	return cached(scanInterval, func() (all []rest.Alarm) {
 		for _, c := range firstSessions(s, mqtt.SessionsByQueued, nil) {
 			used := max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
+			limits := "the limits under queues"
+			if tenant, _ := mqtt.SplitClientID(c.ClientID); tenant != "" && s.Tenants() != nil {
+				limits = "the tenant's queued_bytes quota or " + limits
+			}
 			if used >= 0.8 {
 				all = append(all, rest.Alarm{
 					Name: "queue_nearly_full", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, used), c.Queued),
-					Help: "check the client, raise the limits under queues, or remove an unused session with linnet sessions delete",
+					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete",
 				})
 			}
 		}

@@ -168,13 +168,14 @@ func (f *Files) state() fileState {
 // Alarms is a Source.
 func (f *Files) Alarms() (all []rest.Alarm) {
 	s := f.state()
+	_, stillFailed := f.Reloads()
 	switch {
 	case s.invalid != "":
 		all = append(all, rest.Alarm{
 			Name: "file_invalid", Text: "an invalid file is not in effect and would prevent the next start: " + s.invalid,
 			Help: "fix the error that the log and linnet config check show; until then, the previous version stays in effect",
 		})
-	case s.reloadFailed:
+	case s.reloadFailed && stillFailed:
 		all = append(all, rest.Alarm{
 			Name: "reload_failed", Text: "the last reload failed, so the configuration on disk may not be in effect",
 			Help: "run linnet reload to try again and see the error",
