@@ -118,7 +118,7 @@ func (l *load) pass(customer int, messages []byte, qos byte, n int) error {
 }
 
 func (l *load) cost(qos byte, batch int) (time.Duration, error) {
-	const writes = 60
+	const writes = 400
 	before, err := l.cpuTime()
 	var errs [active]error
 	var all sync.WaitGroup

@@ -11,6 +11,7 @@
 package sparkplug
 
 import (
+	"errors"
 	"strings"
 	"time"
 
@@ -64,7 +65,8 @@ func (h *Hook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 		return // no birth, and it would remove the certificate
 	}
 	certificate := &packets.Publish{Topic: c.Namespace().FullTopic(certificates + topic), Payload: pk.Payload, QoS: pk.QoS, Retain: true}
-	if err := h.server.PublishFrom(h, certificate); err != nil {
+	err := h.server.PublishFrom(h, certificate)
+	if overQuota := c.Tenant() != "" && errors.Is(err, packets.ErrQuotaExceeded); err != nil && !overQuota { // the server logs that, once a minute
 		h.server.Options().Logger.Warn("cannot store sparkplug birth certificate", "client_id", c.ID(), "topic", pk.Topic, "err", err)
 	}
 }

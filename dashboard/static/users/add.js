@@ -36,7 +36,7 @@ function userFields() {
   const noPassword = h('input', { type: 'checkbox', onchange: update });
   const topic = h('input', { required: true, value: '#', ...verbatim });
   const action = h('select', { onchange: update },
-    [['subscribe', 'Read-only: subscribe'], ['all', 'Publish and subscribe'], ['publish', 'Publish only'], ['', 'No rules: assign roles later']].map(([value, text]) => h('option', { value }, text)));
+    [['subscribe', 'Read-only: subscribe'], ['all', 'Publish and subscribe'], ['publish', 'Publish only'], ['', 'None yet']].map(([value, text]) => h('option', { value }, text)));
   const topicLabel = h('label', {}, 'Topic filter', topic, h('small', {}, '# matches all topics except those that begin with $.'));
   const tenant = h('input', verbatim);
   const operator = h('input', { type: 'checkbox', onchange: update });

@@ -93,6 +93,8 @@ func (v *validation) tenants() {
 			v.add("tenants.from", "access.%s is not configured", name)
 		case name == "http" && a.HTTP.Format != "emqx":
 			v.add("tenants.from", "only a service with access.http.format emqx can return a tenant")
+		case name == "postgresql" && !maySelectTenant(a.PostgreSQL.Users), name == "mysql" && !maySelectTenant(a.MySQL.Users):
+			v.add("tenants.from", "access.%s.users_query must return a column named tenant", name)
 		case name == "redis" && a.Redis.Layout == "go-auth":
 			v.add("tenants.from", "access.redis.layout go-auth has no field for a tenant; use comqtt or emqx")
 		}
@@ -100,6 +102,11 @@ func (v *validation) tenants() {
 	if len(t.Operators) > 0 && (a.JWT.Given() && a.JWT.User == None || a.Redis.ByClientID || a.HTTP.ByClientID) {
 		v.add("tenants.operators", "with user_claim none or by_client_id, clients choose their usernames; mark operators in the user database or on a listener instead")
 	}
+}
+
+// maySelectTenant reports whether a query names the column, or gets its columns from a wildcard or a procedure.
+func maySelectTenant(query string) bool {
+	return strings.Contains(strings.ToLower(query), "tenant") || strings.ContainsAny(query, "*(")
 }
 
 const defaultTenantClaim = "tenant"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -37,10 +38,13 @@ func (r *routes) confineQuery(ctx context.Context, q *userdb.Query) error {
 	return nil
 }
 
+// generatedHash matches the hashes of passwd.NewSecret, which are fast to verify.
+var generatedHash = regexp.MustCompile(`^\$7\$101\$[^$]{1,88}\$[^$]{88}$`)
+
 // parseAccount hashes the password of a request's user.
 func (r *routes) parseAccount(ctx context.Context, a *account) (*userdb.User, error) {
 	if r.Tenant(ctx) != "" {
-		if a.PasswordHash != "" { // its cost would slow down the logins of all tenants
+		if a.PasswordHash != "" && !generatedHash.MatchString(a.PasswordHash) { // its cost would slow down the logins of all tenants
 			return nil, fmt.Errorf("%w cannot set password_hash; use password", errConfined)
 		}
 		r.tenantHashing.Lock()

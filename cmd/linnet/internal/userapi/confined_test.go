@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
 )
 
 func TestConfinedLogin(t *testing.T) {
 	t.Parallel()
 	a := newTestAPI(t)
+	_, generated, _ := passwd.NewSecret()
 	a.expect("POST /tenants", jsonType, `{"name":"acme"}`, 201, "")
 	a.expect("POST roles", jsonType, `{"name":"device"}`, 204, "")
 	a.expect("POST import", csvType, "username,tenant,operator\nroot,,true\nother,globex,\ntaken@acme,globex,\n", 200, "")
@@ -35,7 +38,8 @@ func TestConfinedLogin(t *testing.T) {
 		{"POST users", `{"username":"a@acme","roles":[{"name":"device"}]}`, 403, "roles or groups"},
 		{"POST users", `{"username":"a@acme","password_hash":"$2a$31$"}`, 403, "password_hash"},
 		{"POST users", `{"username":"a@acme","rules":[` + strings.Repeat(rule+",", maximumTenantRules) + rule + `]}`, 403, "at most 100 rules"},
-		{"POST users", `{"username":"a@acme","rules":[` + rule + `]}`, 204, ""},
+		{"POST users", `{"username":"a@acme","password_hash":"` + strings.Replace(generated, "$101$", "$101000$", 1) + `"}`, 403, "password_hash"},
+		{"POST users", `{"username":"a@acme","password_hash":"` + generated + `","rules":[` + rule + `]}`, 204, ""},
 		{"GET users/a@acme", "", 200, `"tenant":"acme"`},
 		{"PUT users/a@acme", `{"username":"a@acme","tenant":"globex"}`, 403, "only users of that tenant"},
 		{"PUT users/own", `{"username":"own"}`, 403, "roles or groups"},
