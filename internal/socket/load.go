@@ -71,6 +71,23 @@ func (l *Load) countSender(now time.Duration, a *Activity) {
 	}
 }
 
+// delayAllowance keeps a thread that loses its CPU from being mistaken for a slow hook. That delays one reader in
+// hundreds, so each quick reader earns some time that a slow one may use.
+type delayAllowance time.Duration
+
+const allowancePerReader = 20 * time.Microsecond
+
+// excess returns the part of a reader's time that counts as a delay.
+func (a *delayAllowance) excess(took time.Duration) time.Duration {
+	if took <= slowReader {
+		*a = min(*a+delayAllowance(allowancePerReader), delayAllowance(maxDelay))
+		return 0
+	}
+	used := min(took, time.Duration(*a))
+	*a -= delayAllowance(used)
+	return took - used
+}
+
 // recordDelay records how long an inline reader has kept other connections waiting.
 func (l *Load) recordDelay(now, took time.Duration) {
 	if took <= slowReader {

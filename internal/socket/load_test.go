@@ -69,3 +69,23 @@ func TestSlowReadersSuspendTheLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestPreemptionDoesNotSuspendTheLoop(t *testing.T) {
+	for oneIn, wantBusy := range map[int]bool{500: true, 20: false} {
+		var l Load
+		var allowance delayAllowance
+		l.SetBusy(time.Hour)
+		now := time.Duration(0)
+		for i := 1; now < time.Second && l.Busy(now); i++ {
+			took := 5 * time.Microsecond
+			if i%oneIn == 0 {
+				took = 3 * time.Millisecond
+			}
+			now += took
+			l.recordDelay(now, allowance.excess(took))
+		}
+		if l.Busy(now) != wantBusy {
+			t.Errorf("with one slow reader in %d, busy is %t", oneIn, !wantBusy)
+		}
+	}
+}

@@ -60,6 +60,7 @@ type worker struct {
 	handler    Handler
 	additional bool // it stops instead of waiting for events
 	guard      StallGuard
+	allowance  delayAllowance
 	buffer     eventBuffer
 	events     []Event       // not handled yet
 	polledAt   time.Duration // see Now
@@ -75,7 +76,7 @@ func (l *Loop) Start() {
 func (l *Loop) newWorker(additional bool) *worker {
 	w := &worker{loop: l, handler: l.NewHandler(), additional: additional}
 	w.guard.Replace = func() {
-		l.recordDelay(Now(), 2*StallTime)
+		l.recordDelay(Now(), w.allowance.excess(2*StallTime))
 		w.start()
 	}
 	return w
@@ -178,7 +179,7 @@ func (t *Turn) Run(read func()) {
 	read()
 	if t.end() {
 		now := Now()
-		w.loop.recordDelay(now, now-began)
+		w.loop.recordDelay(now, w.allowance.excess(now-began))
 	}
 }
 
