@@ -48,8 +48,11 @@ type DelayedStats struct {
 }
 
 func (s *Server) isDelayed(topic string) bool {
-	return topic != "" && topic[0] == '$' && s.Prefixes().ParseName(topic).Kind != 0
+	return topic != "" && topic[0] == '$' && s.hasNamePrefix(topic)
 }
+
+// hasNamePrefix is separate so that isDelayed is inlined.
+func (s *Server) hasNamePrefix(topic string) bool { return s.Prefixes().ParseName(topic).Kind != 0 }
 
 // delay replaces distribute for a message to $delayed/. It checks the ACL for the target topic, unless a hook
 // has rewritten the topic to $delayed/. In that case sentTo is the original topic, which the ACL has already

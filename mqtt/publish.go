@@ -123,8 +123,8 @@ func (p *publisher) distribute(set *hookSet, pub *publication, rt *route, pk *pa
 		copyStrings(&pk.Properties) // the topic is already the route's copy
 	}
 	pub.sampled = p.sampleNext()
-	if !p.client.inline || p.client.isCollector {
-		if err := p.server.options.Capabilities.checkPayloadSize(pk.Payload); err != nil {
+	if limits := &p.server.options.Capabilities; limits.MaximumPayloadSize > 0 && (!p.client.inline || p.client.isCollector) {
+		if err := limits.checkPayloadSize(pk.Payload); err != nil {
 			p.traffic.unchecked++
 			return 0, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt/internal/history"
 	"github.com/linnetmq/linnet/mqtt/internal/interest"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // receiver is one recipient of a topic's messages: all of a session's matching
@@ -25,6 +26,7 @@ type receiver struct {
 // route is the cached result of an index lookup, for one topic and publisher.
 type route struct {
 	topic      string
+	tracker    topics.Tracker
 	generation uint64
 	receivers  []receiver
 	collectors []receiver       // the receivers that are collectors; they are not in receivers
@@ -46,7 +48,7 @@ func (r *router) lookup(topic string) *route {
 	if rt == nil {
 		return r.find(strings.Clone(topic))
 	}
-	if rt.generation != r.server.index.Generation(rt.topic) {
+	if rt.generation != rt.tracker.Generation() {
 		return r.find(rt.topic)
 	}
 	r.last = rt
@@ -59,11 +61,11 @@ func (r *router) lookup(topic string) *route {
 func (r *router) find(topic string) *route {
 	r.traffic.searched++
 	index := &r.server.index
-	rt := &route{topic: topic}
+	rt := &route{topic: topic, tracker: index.Track(topic)}
 	for range 4 {
-		rt.generation = index.Generation(topic)
+		rt.generation = rt.tracker.Generation()
 		r.matched = index.Match(topic, r.matched[:0])
-		if index.Generation(topic) == rt.generation {
+		if rt.tracker.Generation() == rt.generation {
 			break
 		}
 	}

@@ -43,6 +43,11 @@ func (s *Server) refuseReserved(topic string) error {
 	if topic == "" || topic[0] != '$' {
 		return nil
 	}
+	return s.refuseDollarTopic(topic)
+}
+
+// refuseDollarTopic is separate so that refuseReserved is inlined.
+func (s *Server) refuseDollarTopic(topic string) error {
 	if err := s.refuseCommandTopic(topic); err != nil {
 		return err
 	}

@@ -31,12 +31,24 @@ func (g *generations) changed(filter string) {
 	g.stripe(filter).Add(1)
 }
 
-// of returns the generation of topic. The sum of two counters that only grow
-// stays the same only if both do, though they are loaded one after the other.
-func (g *generations) of(topic string) uint64 {
-	n := g.stripe(topic).Load()
+// Tracker returns the [Index.Generation] of one topic without hashing the topic each time.
+type Tracker struct{ stripe, wild *atomic.Uint64 }
+
+// Track returns a Tracker for a topic. It holds no resources.
+func (idx *Index[K, V]) Track(topic string) Tracker {
+	t := Tracker{stripe: idx.gens.stripe(topic)}
 	if !startsDollar(topic) { // [MQTT-4.7.2-1]
-		n += g.wild.Load()
+		t.wild = &idx.gens.wild
+	}
+	return t
+}
+
+// Generation returns the topic's current generation.
+func (t Tracker) Generation() uint64 {
+	// The sum of two counters that only grow stays the same only if both do, though they are loaded one after the other.
+	n := t.stripe.Load()
+	if t.wild != nil {
+		n += t.wild.Load()
 	}
 	return n
 }
@@ -45,7 +57,7 @@ func (g *generations) of(topic string) uint64 {
 // Match(topic) may have changed; equal numbers mean an equal result. Read it
 // before calling Match, keep both, and match again when it differs. It
 // changes, too, for some filters that do not match topic.
-func (idx *Index[K, V]) Generation(topic string) uint64 { return idx.gens.of(topic) }
+func (idx *Index[K, V]) Generation(topic string) uint64 { return idx.Track(topic).Generation() }
 
 // Outdate changes the Generation of all topics. A caller that uses the
 // generation to cache more than Match's result calls it after that other data
