@@ -195,7 +195,7 @@ func (l *subscriptionList) entry(sub *subscription) {
 func (l *subscriptionList) finds(sub *subscription, clientID string) bool {
 	filter := sub.filter
 	if l.tenant != "" {
-		filter, _ = sub.session.tenant().ns.Local(filter)
+		filter, _ = sub.session.tenant().ns.Local(filter) //arch:ok not a time
 		_, clientID = SplitClientID(clientID)
 	}
 	return strings.Contains(strings.ToLower(filter), l.search) || strings.Contains(strings.ToLower(clientID), l.search)
