@@ -144,8 +144,23 @@ func (s *session) expireDurable(fits func() bool) {
 
 // dropDurable drops a delivery that was taken from the loaded part of the backlog.
 func (s *session) dropDurable(d delivery, reason DropReason) {
-	s.dequeue(d.seq)
+	if reason != DropExpired || !s.releaseExpired(&d) {
+		s.dequeue(d.seq)
+	}
 	s.discardLocked(d, reason)
+}
+
+// releaseExpired replaces an expired QoS 2 delivery with a PUBREL if it may have been sent before the restart, and
+// reports whether it did. The client could otherwise keep the packet identifier, and discard the next message with
+// it as a duplicate. The PUBLISH is not resent, because after a crash the whole queue counts as possibly sent.
+func (s *session) releaseExpired(d *delivery) bool {
+	b := s.backlog
+	if !b.sentEarlier(d) || s.ended || s.peer != nil || s.collector != nil || !s.resumeRelease(d.seq) {
+		return false
+	}
+	s.server.stats.restored.Add(1)
+	s.lockedTx().Release(b.sessionID, d.seq, b.total)
+	return true
 }
 
 // dequeue deletes a delivery from the store, either now or once its commit has finished. s.mu is held.
@@ -293,6 +308,7 @@ func (s *session) sendDurable(c *Client) bool {
 	}
 	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
 		s.dropDurable(b.loaded.pop(), DropExpired)
+		s.resendNext(c) // see releaseExpired
 		return true
 	}
 	if b.check != nil && !(*b.check)(next.msg.Topic) {

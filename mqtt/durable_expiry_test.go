@@ -1,0 +1,67 @@
+package mqtt_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		// queue is the limit. At 2, the messages expire to make room while the client is offline.
+		queue               int
+		crash, restartAgain bool
+	}{
+		{"shutdown", 10, false, false},
+		{"crash", 10, true, false},
+		{"full queue", 2, false, false},
+		{"full queue and second restart", 2, true, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: tc.queue}})
+				c := sc.connect("c")
+				c.Subscribe("t", 2)
+				var held []uint16
+				for range 2 {
+					pk := &packets.Publish{Topic: "t", Payload: []byte("old"), QoS: 2, Properties: packets.Properties{MessageExpiryInterval: 5}}
+					if err := sc.PublishPacket(pk); err != nil {
+						t.Fatal(err)
+					}
+					held = append(held, expectPublish(t, c, "old").PacketID)
+				}
+				if tc.crash {
+					sc.crash()
+				} else {
+					sc.shutDown()
+					sc.start()
+				}
+				advance(10 * time.Second)
+				sc.publish("t", "new", 1)
+				if tc.restartAgain {
+					sc.shutDown()
+					sc.start()
+				}
+				c = sc.connect("c")
+				for _, id := range held {
+					if got := mqtttest.Expect[*packets.Pubrel](c).PacketID; got != id {
+						t.Fatalf("PUBREL for %d, want %d", got, id)
+					}
+					c.Send(&packets.Pubcomp{PacketID: id})
+				}
+				expectMessages(t, c, "new")
+				if st := sc.Stats(); st.Inflight != 0 || st.Queued != 0 {
+					t.Errorf("%d in flight, %d queued", st.Inflight, st.Queued)
+				}
+				sc.shutDown()
+				sc.start()
+				nothing(t, sc.connect("c"))
+			})
+		})
+	}
+}
