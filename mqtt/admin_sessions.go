@@ -341,7 +341,7 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 func (s *session) info() SessionInfo {
 	s.mu.Lock()
 	c := s.client
-	limits := s.adjustLimits(s.ownLimits(), false)
+	limits := s.withTenantQuota(s.adjustLimits(s.ownLimits(), false), false)
 	info := SessionInfo{
 		ClientID: s.clientID, Username: s.username, Version: s.version, Connected: c != nil,
 		SessionExpiryInterval: s.expiry.Load(), Subscriptions: s.subscriptions.len(),

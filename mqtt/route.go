@@ -90,6 +90,7 @@ type publication struct {
 	// How it is handled.
 	sampled         bool        // it is timed for the statistics
 	admitted        bool        // it passed admit, so it can no longer be rejected
+	withinQuota     bool        // it passed its tenant's queue quota
 	unrecorded      bool        // its tenant's history is full
 	due             bool        // it is a delayed message, which can be postponed
 	needsNoStore    bool        // it is a delayed message that writes nothing to the store

@@ -4,8 +4,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// limits returns the effective limits for adding a message. If moves is set, the message comes from another
-// session's queue, so the server-wide limits do not apply.
+// limits returns the limits for adding a message, except for a tenant's quota. If moves is set, the message comes
+// from another session's queue, so the server-wide limits do not apply.
 func (s *session) limits(moves bool) queueLimits {
 	return s.adjustLimits(s.addWithheld(s.ownLimits()), moves)
 }
@@ -21,11 +21,16 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 	if s.server.memory.exhausted.Load() {
 		limits.bytes = min(limits.bytes, s.queuedBytes())
 	}
-	if t := s.tenant(); t != nil {
-		limits.bytes = min(limits.bytes, s.queuedBytes()+max(0, t.queueRoom()))
-	}
 	if s.server.memory.queuesFull() {
 		limits.messages = min(limits.messages, max(1, s.queued()))
+	}
+	return limits
+}
+
+// withTenantQuota applies the quota of the session's tenant, if it has one. A move adds nothing to its usage.
+func (s *session) withTenantQuota(limits queueLimits, moves bool) queueLimits {
+	if t := s.tenant(); t != nil && !moves {
+		limits.bytes = min(limits.bytes, s.queuedBytes()+max(0, t.queueRoom()))
 	}
 	return limits
 }
@@ -33,6 +38,9 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 // limitsFor returns the limits for d, a delivery of pub.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	limits := s.limits(pub.isMove)
+	if !pub.withinQuota || d.qos == 0 { // an accepted message reaches all queues, even if the first ones use up the quota
+		limits = s.withTenantQuota(limits, pub.isMove)
+	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
 	if pub.arrived && s.backlog == nil && s.server.memory.exhausted.Load() {      // the peer may have a large backlog to send
 		limits.admitted = false
@@ -74,7 +82,7 @@ func (s *session) full(size int64, moves bool) bool {
 	if s.openQueueLocked() != nil {
 		return false
 	}
-	limits := s.limits(moves)
+	limits := s.withTenantQuota(s.limits(moves), moves)
 	fits := func() bool { return limits.allow(s.queued()-s.queue.qos0, s.queuedBytes(), size) }
 	if fits() {
 		return false

@@ -171,8 +171,11 @@ func (t *Tenant) takeRates(limits *TenantQuota, now instant, bytes float64) (exc
 // publisher cannot be told, the message is delivered without being recorded.
 func (t *Tenant) admit(rt, to *route, pub *publication) error {
 	s, limits := t.ns.server, t.limits()
-	if limits.QueuedBytes > 0 && pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending() && t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) {
-		return t.exceeded(quotaQueued)
+	if limits.QueuedBytes > 0 && pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending() {
+		if t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) {
+			return t.exceeded(quotaQueued)
+		}
+		pub.withinQuota = true
 	}
 	if limits.HistoryBytes > 0 && rt.history != nil && s.histories.Usage(t.name)+int64(len(pub.topic)+len(pub.payload)+len(pub.properties)) > limits.HistoryBytes {
 		if err := t.exceeded(quotaHistory); pub.getsReasonCode() && !pub.due && !pub.clearsRetained() {

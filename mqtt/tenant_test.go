@@ -158,6 +158,28 @@ func TestTenantMessageQuotas(t *testing.T) {
 	}
 }
 
+// The quota is reached while the second message is being delivered.
+func TestAcknowledgedMessageReachesAllQueuesOfATenant(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{QueuedBytes: 6000}, func(t *testing.T, sc tenantScenario) {
+		ids := []string{"1", "2", "3", "4"}
+		for _, id := range ids {
+			sub := sc.login("a", id)
+			sub.Subscribe("q", 1)
+			sub.Disconnect(packets.CodeSuccess)
+		}
+		synctest.Wait()
+		pub, payload := sc.login("a", "pub"), strings.Repeat("x", 1000)
+		for i, want := range []packets.Code{packets.CodeSuccess, packets.CodeSuccess, packets.ErrQuotaExceeded} {
+			if got := answerTo(pub, "q", payload); got != want {
+				t.Fatalf("message %d: %v, want %v", i, got, want)
+			}
+		}
+		for _, id := range ids {
+			expectMessages(t, sc.login("a", id), payload, payload)
+		}
+	})
+}
+
 func TestExpiredMessagesFreeTheQueueQuota(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		withTenants(t, mqtt.TenantQuota{QueuedBytes: 3700}, func(t *testing.T, sc tenantScenario) {
