@@ -190,7 +190,9 @@ func (h tenantLogins) claimsOf(cl *mqtt.Client, l *config.Listener, user userdb.
 	if l.TLS.TenantFrom != "" && cert != nil {
 		claims = append(claims, tenantClaim{"the certificate's " + l.TLS.TenantFrom, certificateTenant(cert, l.TLS.TenantFrom)})
 	}
-	if user.Authenticated || l.TLS.Identity != "" && cert != nil && user.Tenant != "" {
+	// A certificate outlives its user, so on an operators' listener a missing user counts as a missing tenant.
+	byCertificate := a.userDB != nil && l.TLS.Identity != "" && cert != nil
+	if user.Authenticated || byCertificate && (user.Tenant != "" || l.Operators && l.TLS.TenantFrom == "") {
 		claims, operator = append(claims, tenantClaim{"the user database", user.Tenant}), operator || user.Operator
 	}
 	ask := func(backend tenantBackend) {

@@ -178,11 +178,28 @@ func TestTenantFromCertificate(t *testing.T) {
 	}
 }
 
+// certificateListener returns listener settings that take the username from the certificate.
+func certificateListener(t *testing.T) string {
+	t.Helper()
+	cert, key := testcert.Local().Write(t.TempDir(), "local")
+	return fmt.Sprintf(", protocol: tls, tls: {cert_file: %[1]s, key_file: %[2]s, client_ca_file: %[1]s, verify_client: required, identity: common_name}", cert, key)
+}
+
+// loginWithCertificate returns nil if the client is refused.
+func (b *userBroker) loginWithCertificate(name string) *mqtttest.Client {
+	near, far := net.Pipe()
+	go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: name}}}})
+	c := mqtttest.NewClient(b.t, near, packets.V5)
+	c.Send(&packets.Connect{Version: packets.V5, ClientID: name, CleanStart: true})
+	if mqtttest.Expect[*packets.Connack](c).Code.Failed() {
+		return nil
+	}
+	return c
+}
+
 // A user's rules apply by username, so they must never apply outside its tenant.
 func TestUserKeepsItsTenantWithoutItsPassword(t *testing.T) {
 	t.Parallel()
-	cert, key := testcert.Local().Write(t.TempDir(), "local")
-	byCertificate := fmt.Sprintf(", protocol: tls, tls: {cert_file: %[1]s, key_file: %[2]s, client_ca_file: %[1]s, verify_client: required, identity: common_name}", cert, key)
 	for _, tc := range []struct{ listener, withCertificate, withToken string }{
 		{"operators: true", "a", "refused"}, {"tenant: a", "a", "a"}, {"tenant: b", "refused", "refused"},
 	} {
@@ -190,16 +207,20 @@ func TestUserKeepsItsTenantWithoutItsPassword(t *testing.T) {
 		b.put(&userdb.User{Name: "fay", Tenant: "a"})
 		b.wantTenant(b.login("fay", tenantToken("")), tc.withToken)
 
-		b = newTenantBroker(t, tc.listener+byCertificate, "user_database: true", "")
+		b = newTenantBroker(t, tc.listener+certificateListener(t), "user_database: true", "")
 		b.put(&userdb.User{Name: "fay", Tenant: "a"})
-		near, far := net.Pipe()
-		go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: "fay"}}}})
-		c := mqtttest.NewClient(t, near, packets.V5)
-		c.Send(&packets.Connect{Version: packets.V5, ClientID: "fay", CleanStart: true})
-		if mqtttest.Expect[*packets.Connack](c).Code.Failed() {
-			c = nil
-		}
-		b.wantTenant(c, tc.withCertificate)
+		b.wantTenant(b.loginWithCertificate("fay"), tc.withCertificate)
+	}
+}
+
+// A certificate stays valid when its user or tenant is deleted.
+func TestCertificateAloneMakesNoOperator(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{"deleted": "refused", "plain": "refused", "marked": "operator", "listed": "operator"} {
+		b := newTenantBroker(t, "operators: true"+certificateListener(t), "user_database: true", "operators: [listed]")
+		b.put(&userdb.User{Name: "plain"})
+		b.put(&userdb.User{Name: "marked", Operator: true})
+		b.wantTenant(b.loginWithCertificate(name), want)
 	}
 }
 
