@@ -153,6 +153,8 @@ func (s *session) dropDurable(d delivery, reason DropReason) {
 // releaseExpired replaces an expired QoS 2 delivery with a PUBREL if it may have been sent before the restart, and
 // reports whether it did. The client could otherwise keep the packet identifier, and discard the next message with
 // it as a duplicate. The PUBLISH is not resent, because after a crash the whole queue counts as possibly sent.
+//
+// The PUBREL need not wait for the commit: if a crash restores the message, it is still expired.
 func (s *session) releaseExpired(d *delivery) bool {
 	b := s.backlog
 	if !b.sentEarlier(d) || s.ended || s.peer != nil || s.collector != nil || !s.resumeRelease(d.seq) {
@@ -308,7 +310,7 @@ func (s *session) sendDurable(c *Client) bool {
 	}
 	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
 		s.dropDurable(b.loaded.pop(), DropExpired)
-		s.resendNext(c) // see releaseExpired
+		s.resendNext(c) // sends the PUBREL, if releaseExpired added one
 		return true
 	}
 	if b.check != nil && !(*b.check)(next.msg.Topic) {
