@@ -5,7 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-RELEASED ?= 9db36a3e
+RELEASED ?= 8cd28430
 QUICK    ?= ./packets/... ./topics/... ./mqtt/... ./mqtttest ./listeners/... ./internal/... ./test/arch ./test/conformance
 
 .DEFAULT_GOAL := test

@@ -2,6 +2,8 @@
 # Records a release's compatibility baseline in test/released/testdata, using that release's source
 # code and binary:
 #   scripts/released.sh VERSION COMMIT
+# Then list the routes that the OpenAPI document does not describe: those of package rest in routes.txt,
+# and those that the binary adds in routes-binary.txt.
 # Wait a minute before running the tests: a Will and the delayed messages in the stores must be due.
 set -euo pipefail
 cd "$(dirname "$0")/.."

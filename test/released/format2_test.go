@@ -75,16 +75,16 @@ func TestStoresOfFormat2(t *testing.T) {
 	}
 }
 
-// writeFormat2 has a program write the stores that TestStoresOfFormat2 reads.
-func writeFormat2(t *testing.T, program, release string) {
+// writeDeployments has a program fill deployments, and archives them in a new folder.
+func writeDeployments(t *testing.T, program, folder string, all []deployment) {
 	t.Helper()
-	if err := os.Mkdir(filepath.Join(release, format2Dir), 0o750); err != nil {
+	if err := os.Mkdir(folder, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	for _, d := range deployments() {
+	for _, d := range all {
 		dir := t.TempDir()
 		d.fill(t, program, dir)
-		pack(t, dir, filepath.Join(release, format2Dir, d.name+".tar.gz"))
+		pack(t, dir, filepath.Join(folder, d.name+".tar.gz"))
 	}
 }
 
@@ -160,7 +160,7 @@ func hosts(t *testing.T, dir string) []string {
 	file := filepath.Join(dir, "hosts")
 	text, err := os.ReadFile(file)
 	if os.IsNotExist(err) {
-		text = fmt.Appendf(nil, "127.251.%[1]d.1 127.251.%[1]d.2 127.251.%[1]d.3", rand.IntN(250))
+		text = fmt.Appendf(nil, "%[1]s1 %[1]s2 %[1]s3", fmt.Sprintf("127.251.%d.%d", rand.IntN(250), 1+rand.IntN(25)))
 		err = os.WriteFile(file, text, 0o600)
 	}
 	if err != nil {
@@ -231,24 +231,38 @@ func checkMembers(t *testing.T, program, dir string) {
 	}
 }
 
-// startCluster starts three nodes and returns when one of them leads.
-func startCluster(t *testing.T, program, dir string) *server {
+func clusterPeers(t *testing.T, dir string) (peers []string) {
 	t.Helper()
-	var peers []string
 	for _, h := range hosts(t, dir) {
 		peers = append(peers, h+":7401")
 	}
+	return peers
+}
+
+// startCluster starts three nodes and returns when one of them leads.
+func startCluster(t *testing.T, program, dir string) *server {
+	t.Helper()
+	var nodes []*crash.Process
+	peers := clusterPeers(t, dir)
+	for i, peer := range peers {
+		nodes = append(nodes, &crash.Process{
+			Program: program, Dir: filepath.Join(dir, fmt.Sprint("node", i)), Patience: 2 * time.Minute,
+			Env:  []string{"LINNET_ADMIN_ADDRESS=off", "LINNET_SESSIONS_WILL_RESTART_DELAY=1s"},
+			Args: append(historyConfig(t), "--allow-anonymous", "--cluster", peer, "--cluster-peers", strings.Join(peers, ",")),
+		})
+	}
+	return startNodes(t, nodes)
+}
+
+// startNodes starts a cluster or a single broker, and returns the node that is ready. Killing it kills all.
+func startNodes(t *testing.T, nodes []*crash.Process) *server {
+	t.Helper()
 	cluster := &server{t: t, process: new(crash.Process)}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var starting sync.WaitGroup
-	dials, errs := make([]dialer, len(peers)), make([]error, len(peers))
-	for i, peer := range peers {
-		p := &crash.Process{
-			Program: program, Dir: filepath.Join(dir, fmt.Sprint("node", i)), Patience: 2 * time.Minute,
-			Env:  []string{"LINNET_ADMIN_ADDRESS=off", "LINNET_SESSIONS_WILL_RESTART_DELAY=1s"},
-			Args: append(historyConfig(t), "--allow-anonymous", "--cluster", peer, "--cluster-peers", strings.Join(peers, ",")),
-		}
+	dials, errs := make([]dialer, len(nodes)), make([]error, len(nodes))
+	for i, p := range nodes {
 		cluster.stop = append(cluster.stop, func() { _ = p.End() }) // it may not have started
 		starting.Go(func() {
 			defer cancel() // only the leader reports that it is ready
@@ -261,7 +275,7 @@ func startCluster(t *testing.T, program, dir string) *server {
 		cluster.kill()
 		t.Fatal(errors.Join(errs...))
 	}
-	cluster.dial = dials[leader]
+	cluster.process, cluster.dial = nodes[leader], dials[leader]
 	return cluster
 }
 

@@ -40,6 +40,7 @@ func recordRelease(t *testing.T, lists map[string][]string) {
 	for _, engine := range engines {
 		writeStore(t, engine, program.Linnet(t), filepath.Join(dir, engine+".tar.gz"))
 	}
-	writeFormat2(t, program.Linnet(t), dir)
-	writeOpenAPI(t, dir)
+	writeDeployments(t, program.Linnet(t), filepath.Join(dir, format2Dir), deployments())
+	writeDeployments(t, program.Linnet(t), filepath.Join(dir, managedDir), managedDeployments())
+	writeFile(t, filepath.Join(dir, "openapi.json"), string(binaryOpenAPI(t)))
 }

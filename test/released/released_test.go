@@ -26,6 +26,14 @@ func TestReleased(t *testing.T) {
 	}
 }
 
+// binaryREST names the list for the binary's management API, which adds the user database to that of package rest.
+const binaryREST = "rest-binary"
+
+// predatesManaged reports whether a release was recorded without binaryREST and managedDir.
+func predatesManaged(version string) bool {
+	return slices.Contains([]string{"0.1.0", "0.2.0", "0.3.0"}, version)
+}
+
 // describe returns what the code at hand promises: lists of facts, by their names in testdata.
 func describe(t *testing.T) map[string][]string {
 	t.Helper()
@@ -35,6 +43,7 @@ func describe(t *testing.T) map[string][]string {
 		"commands": listCommands,
 		"config":   func() ([]string, error) { return Config(program.Linnet(t)) },
 		"rest":     REST,
+		binaryREST: func() ([]string, error) { return describeREST(binaryOpenAPI(t)) },
 	} {
 		var err error
 		if lists[name], err = list(); err != nil {
@@ -74,11 +83,14 @@ func mustKeep(t *testing.T, version string, now map[string][]string) {
 	}
 	var broken []string
 	for list, facts := range now {
+		if list == binaryREST && predatesManaged(version) {
+			continue
+		}
 		broken = append(broken, Compare(strings.Split(read(list), "\n"), facts)...)
 	}
 	slices.Sort(broken)
 	allowed := filepath.Join("test/released/testdata", version, "allowed.txt")
-	left, err := Allow(broken, read("allowed"))
+	left, err := Allow(slices.Compact(broken), read("allowed"))
 	if err != nil {
 		t.Errorf("%s: %v", allowed, err)
 	}

@@ -13,7 +13,11 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/program"
 )
+
+// wildcard matches a parameter in the path of a route.
+var wildcard = regexp.MustCompile(`\{.*?\}`)
 
 // TestRoutes checks the released routes that the OpenAPI document does not describe, such as
 // those of gmqtt and comqtt. A release that adds one lists it in its routes.txt.
@@ -28,7 +32,6 @@ func TestRoutes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	wildcard := regexp.MustCompile(`\{.*?\}`)
 	for _, text := range recorded(t, "routes.txt") {
 		for route := range strings.Lines(string(text)) {
 			method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
@@ -43,14 +46,30 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
+// TestBinaryRoutes checks the routes outside of the OpenAPI document that the binary adds to those of
+// package rest. A release lists them in its routes-binary.txt.
+func TestBinaryRoutes(t *testing.T) {
+	t.Parallel()
+	m := layout{}.create(t, program.Linnet(t), t.TempDir())
+	defer m.kill()
+	if status, _, _ := m.send("admin", http.MethodGet, "/debug/pprof/", ""); status != http.StatusOK { // accepts any method
+		t.Errorf("GET /debug/pprof/: status %d", status)
+	}
+	for _, text := range recorded(t, "routes-binary.txt") {
+		for route := range strings.Lines(string(text)) {
+			method, path, _ := strings.Cut(strings.TrimSpace(route), " ")
+			status, header, _ := m.send("admin", http.MethodTrace, wildcard.ReplaceAllString(path, "x"), "") // see TestRoutes
+			if !strings.Contains(header.Get("Allow"), method) {
+				t.Errorf("%s %s is gone: status %d, Allow: %s", method, path, status, header.Get("Allow"))
+			}
+		}
+	}
+}
+
 // TestOpenAPINames checks the names that generated clients get from the OpenAPI document.
 func TestOpenAPINames(t *testing.T) {
 	t.Parallel()
-	text, err := openAPI()
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := openAPINames(t, text)
+	now := openAPINames(t, binaryOpenAPI(t))
 	for _, text := range recorded(t, "openapi.json") {
 		for _, gone := range Compare(openAPINames(t, text), now) {
 			t.Error(gone)
@@ -81,15 +100,12 @@ func openAPINames(t *testing.T, text []byte) []string {
 	return names.sorted()
 }
 
-func writeOpenAPI(t *testing.T, release string) {
+// binaryOpenAPI returns the OpenAPI document of a broker with the user database and tenants enabled.
+func binaryOpenAPI(t *testing.T) []byte {
 	t.Helper()
-	text, err := openAPI()
-	if err == nil {
-		err = os.WriteFile(filepath.Join(release, "openapi.json"), text, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := layout{tenants: true}.create(t, program.Linnet(t), t.TempDir())
+	defer m.kill()
+	return m.call("admin", "GET /openapi.json", "")
 }
 
 // recorded returns the contents of a file from every release that has it.

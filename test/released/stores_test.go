@@ -147,6 +147,16 @@ func (s *server) startRedis(dir string) string {
 // connect connects a client; present is whether the server must know its session.
 func (s *server) connect(pk *packets.Connect, present bool) *mqtttest.Client {
 	s.t.Helper()
+	c := s.tryConnect(pk)
+	if c.Connack.Code.Failed() || c.Connack.SessionPresent != present {
+		s.t.Fatalf("CONNECT of %s: %v, session present: %t", pk.ClientID, c.Connack.Code, c.Connack.SessionPresent)
+	}
+	return c
+}
+
+// tryConnect returns a client that has received its CONNACK, which may be a refusal.
+func (s *server) tryConnect(pk *packets.Connect) *mqtttest.Client {
+	s.t.Helper()
 	conn, err := s.dial(s.t.Context())
 	if err != nil {
 		s.t.Fatal(err)
@@ -155,9 +165,6 @@ func (s *server) connect(pk *packets.Connect, present bool) *mqtttest.Client {
 	c := mqtttest.NewClient(s.t, conn, pk.Version)
 	c.Send(pk)
 	c.Connack = mqtttest.Expect[*packets.Connack](c)
-	if c.Connack.Code.Failed() || c.Connack.SessionPresent != present {
-		s.t.Fatalf("CONNECT of %s: %v, session present: %t", pk.ClientID, c.Connack.Code, c.Connack.SessionPresent)
-	}
 	return c
 }
 

@@ -23,7 +23,7 @@ func NewVersionCommand(std Streams) *cobra.Command {
 }
 
 // nextRelease is the version that development builds lead up to.
-const nextRelease = "0.4.0-dev"
+const nextRelease = "0.5.0-dev"
 
 // Release is the release, or the next one and the commit that was built.
 func Release() string {
