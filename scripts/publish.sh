@@ -2,8 +2,8 @@
 # Pushes the images and the chart from scripts/dist.sh. podman and helm must be logged in:
 #   scripts/publish.sh DIR REGISTRY
 # REGISTRY is like ghcr.io/linnetmq. Each image is pushed as a multi-architecture manifest, tagged
-# with the version, and with "latest" unless it is a prerelease. The pushed chart refers to the
-# image in REGISTRY.
+# with the version, and with "latest" unless it is a prerelease or this clone has the tag of a higher
+# release. The pushed chart refers to the image in REGISTRY.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: $0 DIR REGISTRY" >&2; exit 2; }
 dir=$1 registry=$2
@@ -11,7 +11,8 @@ dir=$1 registry=$2
 (cd "$dir" && sha256sum --quiet --check SHA256SUMS)
 version=$(sed -n 's/.*  linnet-\(.*\)\.tgz$/\1/p' "$dir/SHA256SUMS")
 tags=("$version")
-[[ $version == *-* ]] || tags+=(latest)
+latest=$("$(dirname "$0")/is-latest.sh" "$version")
+[ "$latest" = false ] || tags+=(latest)
 
 list=localhost/linnet-publish:$$
 work=$(mktemp -d)
