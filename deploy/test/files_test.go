@@ -79,10 +79,17 @@ func TestArchiveUpgrade(t *testing.T) {
 	}
 }
 
+// TestSmokeTest starts the release files as the workflow does.
+func TestSmokeTest(t *testing.T) {
+	s := newContainers(t)
+	s.run(`"$DEPLOY/../scripts/smoke-test.sh" "$NEW" linux/$ARCH`)
+	s.nothingLeft()
+}
+
 // TestPublish pushes to a registry as the workflow does, and pulls.
 func TestPublish(t *testing.T) {
 	s := newShell(t)
-	s.run(`actionlint "$DEPLOY/../.github/workflows/release.yaml"`)
+	s.run(`cd "$DEPLOY/.."; actionlint`)
 	s.put("registry.yml", "{version: 0.1, http: {addr: '127.0.0.1:5000'}, storage: {filesystem: {rootdirectory: registry}}}")
 	s.put("registries.conf", "[[registry]]\nlocation = 'localhost:5000'\ninsecure = true\n")
 	t.Setenv("CONTAINERS_REGISTRIES_CONF", s.dir+"/registries.conf")
