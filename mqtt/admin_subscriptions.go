@@ -115,7 +115,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 			list.entry(sub)
 		}
 	default:
-		s.allSubscriptions(&list)
+		list.server(s)
 	}
 	return list.page(s, &q, limit, offset), nil
 }
@@ -137,26 +137,26 @@ func (q *SubscriptionQuery) validate() error {
 	return nil
 }
 
-// allSubscriptions adds the subscriptions of all sessions to list, starting at its cursor.
-func (s *Server) allSubscriptions(list *subscriptionList) {
-	ordered := list.order != SubscriptionsAnyOrder
+// server adds the subscriptions of all sessions, starting at the cursor.
+func (l *subscriptionList) server(s *Server) {
+	ordered := l.order != SubscriptionsAnyOrder
 	first := 0
-	if !ordered && list.after != nil {
-		first = int(min(max(list.after.N, 0), registryShards))
+	if !ordered && l.after != nil {
+		first = int(min(max(l.after.N, 0), registryShards))
 	}
 	var shard []*session
-	appendShard := s.shardReader(list.tenant)
+	appendShard := s.shardReader(l.tenant)
 	for i := first; i < registryShards; i++ {
 		shard = appendShard(shard[:0], i)
 		for _, sess := range shard {
-			list.session(sess, i, "")
+			l.session(sess, i, "")
 		}
-		if !ordered && list.full() {
-			list.partial = true
+		if !ordered && l.full() {
+			l.partial = true
 			return
 		}
 	}
-	list.partial = !ordered
+	l.partial = !ordered
 }
 
 // subscriptionList collects the subscriptions for one page, in sort order.

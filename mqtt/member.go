@@ -83,7 +83,7 @@ type Members struct {
 	durability      atomic.Uint32 // the Durability of links, which carry the messages of all listeners
 
 	localFilters *interest.Local
-	peerFilters  interest.Remote
+	peerFilters  remoteFilters
 	retained     *retainsync.Replica
 	coordinator  *migration.Coordinator // moves and merges sessions between members
 	dedupSets    dedupSets
@@ -113,7 +113,7 @@ type peer struct {
 	filtersSynced    atomic.Bool                    // all its filters have been received at least once
 	degradedReceived atomic.Uint64                  // sequence number of the last degraded copy received from the peer
 
-	fullFilters atomic.Pointer[fullFilters] // reported by the peer on the current link
+	fullFilters atomic.Value // reported by the peer on the current link; see fullFiltersOf
 
 	_        cacheLine // the fields above are read for each message, on all cores
 	sent     atomic.Int64
@@ -152,7 +152,7 @@ func newMembers(s *Server, o *MembersOptions) (*Members, error) {
 	}
 	m := &Members{
 		server: s, name: o.Name, proxy: o.HandOn, ready: make(chan struct{}), wake: make(chan struct{}, 1),
-		byName: make(map[string]*peer), localFilters: interest.NewLocal(s.clock),
+		byName: make(map[string]*peer), localFilters: interest.NewLocal(s.clock), peerFilters: new(interest.Remote),
 	}
 	m.retained = retainsync.New(retainedHost{m})
 	m.coordinator = migration.New(migration.Config{

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/interest"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -97,6 +98,15 @@ func (in *inbound) awaitMembers(answer *packets.Suback) bool {
 		}
 	})
 	return false
+}
+
+// remoteFilters is an [interest.Remote]. It is an interface for the same reason as filterIndex.
+type remoteFilters interface {
+	Add(filter string, peer, link uint32)
+	Remove(filter string, peer, before uint32)
+	RemoveStale(peer, before uint32)
+	Len(peer uint32) int
+	Match(topic string, c *interest.Cache) uint32
 }
 
 // matchingPeers returns the set of peers that have a filter matching the route's topic.

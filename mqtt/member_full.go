@@ -33,6 +33,12 @@ type fullQueue struct {
 // subscription.
 type fullFilters = topics.Index[uint64, bool]
 
+// fullFiltersOf returns a peer's full queues. Neither the field nor a method names their type: see filterIndex.
+func fullFiltersOf(p *peer) *fullFilters {
+	full, _ := p.fullFilters.Load().(*fullFilters) // set when the peer is created
+	return full
+}
+
 // sharedKey marks the key of a shared subscription, which is the same at all members.
 const sharedKey = 1 << 63
 
@@ -131,9 +137,9 @@ func (l *link) handleQueueFull(b []byte, full bool) error {
 		return linkproto.Unexpected("filter in a queue-full notification")
 	}
 	if key, filter := binary.BigEndian.Uint64(b), string(b[8:]); full {
-		l.fullFilters.Load().Put(filter, key, key&sharedKey == 0)
+		fullFiltersOf(l.peer).Put(filter, key, key&sharedKey == 0)
 	} else {
-		l.fullFilters.Load().Delete(filter, key)
+		fullFiltersOf(l.peer).Delete(filter, key)
 	}
 	return nil
 }
@@ -142,7 +148,7 @@ func (l *link) handleQueueFull(b []byte, full bool) error {
 // p may be nil.
 func (p *peer) isFullFor(g *shareGroup) (full bool) {
 	if p != nil {
-		_, full = p.fullFilters.Load().Get(g.filter, g.id|sharedKey)
+		_, full = fullFiltersOf(p).Get(g.filter, g.id|sharedKey)
 	}
 	return full
 }
@@ -155,7 +161,7 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 	}
 	var room [16]bool
 	for _, p := range *m.peers.Load() {
-		if full := p.fullFilters.Load(); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
+		if full := fullFiltersOf(p); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
 			return true
 		}
 		if p.queueLen.Load() > 0 && p.mayWant(m.matchingPeers(rt)) && p.session.refuses(size) {

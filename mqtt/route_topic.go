@@ -60,7 +60,7 @@ func (r *router) lookup(topic string) *route {
 // outdated.
 func (r *router) find(topic string) *route {
 	r.traffic.searched++
-	index := &r.server.index
+	index := r.server.index
 	rt := &route{topic: topic, tracker: index.Track(topic)}
 	for range 4 {
 		rt.generation = rt.tracker.Generation()

@@ -41,7 +41,7 @@ type Server struct {
 	collectors     collectors
 	members        *Members // nil unless the server is a member
 	tenants        *Tenants // nil without Options.Tenants
-	index          topics.Index[uint64, *subscription]
+	index          filterIndex[uint64, *subscription]
 	watches        watches
 	shares         shares
 	redistributor  redistributor
@@ -128,6 +128,8 @@ const (
 func New(opts *Options) *Server {
 	s := &Server{
 		registry:   newRegistry(),
+		index:      new(topics.Index[uint64, *subscription]),
+		watches:    watches{index: new(topics.Index[struct{}, *watch])},
 		started:    time.Now(),
 		serving:    make(chan struct{}),
 		stopping:   make(chan struct{}),

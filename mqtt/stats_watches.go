@@ -44,7 +44,7 @@ type TopicTraffic struct {
 // that other topics cost nothing.
 type watches struct {
 	mu    sync.Mutex // serializes updates
-	index topics.Index[struct{}, *watch]
+	index filterIndex[struct{}, *watch]
 }
 
 // watch counts the traffic of one filter.
