@@ -193,8 +193,10 @@ func parent(path string) string { return path[:max(strings.LastIndexAny(path, ".
 
 // environmentName is the environment variable of a path.
 func environmentName(path string) string {
-	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(path))
+	return envPrefix + strings.ToUpper(pathToEnvironment.Replace(path))
 }
+
+var pathToEnvironment = strings.NewReplacer(".", "_", "[", "_", "]", "")
 
 // walk calls f for every key below ks with its path; lists are walked element
 // by element.
