@@ -6,78 +6,27 @@ PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
 RELEASED ?= 8cd28430
-QUICK    ?= ./packets/... ./topics/... ./mqtt/... ./mqtttest ./listeners/... ./internal/... ./test/arch ./test/conformance
+PARTS    ?= all
 
 .DEFAULT_GOAL := test
 
-# The parts of "make test", in the order in which they start. Long ones come first, so that no core
-# is idle at the end.
-PARTS := test-raced test-programs test-core test-browser test-stored test-unraced test-clients test-examples test-deploy
+.PHONY: test test-all test-audit check lint fuzz cover crash upgrade restart failover regression acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
 
-.PHONY: test test-build $(PARTS) quick check lint fuzz cover crash upgrade restart failover regression acceptance paho paho-members sparkplug conformance config-docs site cross tidy generated deb dist pictures bench clean
+# test/suite/parts.go lists the parts. With RESULTS=directory, they store the result of each test there.
+SUITE = $(GO) run ./test/suite $(if $(RESULTS),-results "$(RESULTS)")
 
-# Every package is compiled in just two variants: without cgo, like a release, and with the race
-# detector, which needs cgo.
-test test-build $(PARTS) quick: export CGO_ENABLED := 0
+test: ## the short tests, which need only Go
+	@$(SUITE) short -- $(GOTESTFLAGS)
 
-# -count 1 turns off the result cache, which does not see the programs that a test starts. "make lint"
-# runs go vet on the main module. The timeout only catches hangs, and must hold on an overloaded machine.
-MODULEFLAGS = -count 1 -timeout 40m $(GOTESTFLAGS)
-TESTFLAGS   = -vet=off $(MODULEFLAGS)
+test-all: ## install what is missing, then run all tests in full; or some parts: make test-all PARTS="core stored"
+	@scripts/install-test-needs.sh
+	@$(SUITE) $(PARTS) -- $(GOTESTFLAGS)
 
-# The race detector normally sleeps for a second at the exit of each test binary.
-RACETEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test -race -exec 'env CGO_ENABLED=0' -shuffle=on $(TESTFLAGS)
-
-test: ## install what the tests need, then run them all
-	scripts/install-test-needs.sh
-	@$(MAKE) --no-print-directory -j 3 -k $(PARTS)
-
-quick: ## the core packages without the race detector, for the edit loop; or make quick QUICK=./hooks/rules
-	$(GO) test -vet=off $(GOTESTFLAGS) $(QUICK)
-
-# Builds the programs that tests start, in the place where test/program looks for them. This also compiles
-# both variants of nearly all packages, which concurrent go commands would otherwise each compile.
-test-build:
-	$(GO) build -buildvcs=false -o bin/test/ ./cmd/linnet ./bench/testbroker
-	CGO_ENABLED=1 $(GO) build -race -buildvcs=false -o bin/test/linnet-race ./cmd/linnet
-	$(GO) build -C examples -mod=mod -buildvcs=false -o ../bin/test/examples/ ./...
-
-$(PARTS): test-build
-
-# In-process tests, with the race detector. Package mqtt takes longest and is a separate part: "go test"
-# reports packages in order, so it would hold back the results of all others.
-test-raced:
-	$(RACETEST) $$($(GO) list ./... | grep -v -e /test/ -e '/linnet/mqtt$$') ./test/interop
-test-core:
-	$(RACETEST) ./mqtt
-
-# Tests that start programs, mostly linnet. TestKill starts the race-enabled build.
-test-programs:
-	$(GO) test -p 1 -shuffle=on $(TESTFLAGS) $$($(GO) list ./test/... | grep -v /interop)
-
-# Tests that cannot run under the race detector, which empties pools at random and is ten times slower.
-UNRACED := $(shell git grep -l '^//go:build !race' -- '*_test.go')
-test-unraced:
-	$(GO) test -run "^($$(grep -hoE '^func Test\w+' $(UNRACED) | cut -c6- | paste -sd'|'))$$" $(TESTFLAGS) $(addprefix ./,$(sort $(dir $(UNRACED))))
-
-# Package mqtt once more, with a store behind every server.
-test-stored:
-	LINNET_TEST_STORE=1 $(GO) test -shuffle=on $(TESTFLAGS) ./mqtt
-
-# Separate modules. -mod=mod updates their go.mod to match ours; "make tidy" detects an uncommitted
-# update. They run without the race detector, because some client libraries have races of their own.
-test-clients:
-	$(GO) test -C test/interop/clients -mod=mod $(MODULEFLAGS) ./...
-test-browser:
-	$(GO) test -C dashboard/browser -mod=mod $(MODULEFLAGS) ./...
-test-examples:
-	$(GO) test -C examples -mod=mod $(MODULEFLAGS) ./...
-test-deploy:
-	$(GO) test -C deploy/test $(MODULEFLAGS) ./...
-	$(GO) test -C tools/dist $(TESTFLAGS) ./...
+test-audit: ## fail if a test ran in neither of the above: make test test-all test-audit RESULTS=bin/results
+	@$(SUITE) -audit
 
 check: ## everything a change must pass
-	$(MAKE) tidy lint generated cross test
+	$(MAKE) tidy lint generated cross test test-all
 	scripts/fuzz.sh 2s
 
 lint: bin/golangci-lint ## run the linters of .golangci.yml, and the type checker on the dashboard
@@ -120,7 +69,7 @@ acceptance: regression ## long random runs, bridges to real servers that are kil
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|TenantsSeeTheirOwn' -v $(GOTESTFLAGS) ./mqtt
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestCluster -v $(GOTESTFLAGS) ./test/crash
-	$(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge
+	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge
 	LINNET_LONG=1 $(GO) test -count 1 -run 'TestFailoverWithHistory|TestUserDatabase|TestFormatRises' -v $(GOTESTFLAGS) ./test/crash ./test/released
 	LINNET_LONG=1 $(GO) test -count 1 -run TestRefusedOverKills -v $(GOTESTFLAGS) ./hooks/bridge/rabbitmq
 	GO=$(GO) scripts/acceptance-openapi.sh

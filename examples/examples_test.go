@@ -138,11 +138,8 @@ func (c *wsConn) Write(b []byte) (int, error) {
 
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	bin, err := filepath.Abs("../bin/test/examples") // up to date after "make test-build"
-	if err != nil {
-		t.Fatal(err)
-	}
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", bin+string(filepath.Separator), "./...")
+	bin := t.TempDir()
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", bin+string(filepath.Separator), "./...")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // page returns the page of a server's figures.
@@ -168,10 +169,7 @@ func TestCollectorOfItsOwn(t *testing.T) {
 // promtool runs Prometheus' own checks; its package is in scripts/test-packages.txt.
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
-	path, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is missing: install the package prometheus")
-	}
+	path := need.Program(t, "promtool")
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = "../deploy/prometheus"
 	cmd.Stdin = strings.NewReader(stdin)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/bench/loadgen"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -376,6 +377,7 @@ func TestBrokerThatDoesNotStart(t *testing.T) {
 // A real comparison, of the broker with the test broker; cut off, resumed, and
 // with another case later.
 func TestCompare(t *testing.T) {
+	need.FullRun(t)
 	t.Chdir("../..") // as the command is run
 	dir := t.TempDir()
 	file, out := filepath.Join(dir, "brokers.json"), filepath.Join(dir, "out")

@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // start starts a broker with hooks and returns the address of its listener.
@@ -240,6 +241,7 @@ func alter(f *faulty, pk *packets.Publish) (*packets.Publish, error) {
 
 func TestFaultsAreFound(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	tests := []struct {
 		name  string
 		spoil func(*faulty, *packets.Publish) (*packets.Publish, error)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -40,7 +41,7 @@ func run(m *testing.M) int {
 	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		return fail(fmt.Errorf("%w: install Debian's package chromium, as make test does", err))
+		return fail(fmt.Errorf("%w: install Debian's package chromium, as make test-all does", err))
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.WSURLReadTimeout(2*patience))
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)

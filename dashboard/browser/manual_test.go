@@ -162,7 +162,7 @@ func (p *tab) accessible(what string) {
 	p.t.Helper()
 	axe, err := os.ReadFile("../npmtest/node_modules/axe-core/axe.min.js")
 	if err != nil {
-		p.t.Fatalf("%v: run scripts/install-test-needs.sh npm, as make test does", err)
+		p.t.Fatalf("%v: run scripts/install-test-needs.sh npm, as make test-all does", err)
 	}
 	p.run(chromedp.Evaluate(string(axe), nil))
 	found := p.until("the findings of axe-core", `(await axe.run({ runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa'] })).violations

@@ -40,7 +40,7 @@ func behindNginx(t testing.TB, b *broker) string {
 	nginx := exec.CommandContext(ctx, "nginx", "-e", "stderr", "-c", filepath.Join(dir, "config"), "-g", "daemon off; master_process off; error_log stderr; pid "+filepath.Join(dir, "pid")+";")
 	nginx.Stderr = t.Output()
 	if err := nginx.Start(); err != nil {
-		t.Fatalf("%v: install Debian's package nginx, as make test does", err)
+		t.Fatalf("%v: install Debian's package nginx, as make test-all does", err)
 	}
 	t.Cleanup(func() { stop(); _ = nginx.Wait() }) // it was killed
 	page := "http://" + address + "/broker/"

@@ -170,7 +170,7 @@ func BenchmarkLogin(b *testing.B) {
 	const rights = "SELECT topic, access FROM %s WHERE username = 'bench' AND ${username} <> ''"
 	plain := directory.Options{Format: passwd.Format{Hash: "plain"}}
 	for _, d := range databases {
-		must(b, d.Begin())
+		d.Use(b)
 		must(b, d.Put(testdb.Account{Name: "bench", Password: "x", Filters: map[string]int{"a/#": 3, "b/#": 1}}))
 	}
 	must(b, databases[2].Run("EVAL\nfor i = 0, 49999 do redis.call('hset', 'bench', 'u' .. i, ARGV[1]) end return 1\n0\n{\"password\":\"x\",\"allow\":true}"))

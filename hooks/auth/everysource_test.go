@@ -43,7 +43,7 @@ func everySource(t *testing.T, lines []string, f func(t *testing.T, b *broker)) 
 	})
 	for _, d := range databases {
 		run(d.Name, func(t *testing.T) (auth.Source, error) {
-			must(t, d.Begin())
+			d.Use(t)
 			return rulesIn(t, d, lines)
 		})
 	}

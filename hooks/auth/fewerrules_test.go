@@ -55,7 +55,7 @@ func ruledDatabase(d *testdb.Server) ruled {
 	away := false
 	put := func(filters map[string]int) func(t *testing.T) {
 		return func(t *testing.T) {
-			must(t, d.Begin())
+			d.Use(t)
 			if away {
 				must(t, d.Start())
 				away = false

@@ -49,7 +49,7 @@ func (b *broker) loginCode(t *testing.T, name, password string) packets.Code {
 func TestFewerConnectionsAllowed(t *testing.T) {
 	t.Parallel()
 	d := databases[0]
-	must(t, d.Begin())
+	d.Use(t)
 	must(t, d.Run("DROP ROLE IF EXISTS modest", "CREATE ROLE modest LOGIN CONNECTION LIMIT 1"))
 	b := sqlBroker(t, strings.Replace(d.URL(), "mqtt@", "modest@", 1), "SELECT ${username}::text AS password FROM pg_sleep(0.005)", plainly)
 	var all sync.WaitGroup
@@ -108,7 +108,7 @@ func TestPasswordNotEscaped(t *testing.T) {
 func TestRedisLayouts(t *testing.T) {
 	t.Parallel()
 	d := databases[2]
-	must(t, d.Begin())
+	d.Use(t)
 	for layout, commands := range map[redis.Layout][]string{
 		redis.EMQX: {
 			"HSET mqtt_user:lay password_hash x", "HSET mqtt_user:boss password x is_superuser 1",

@@ -88,7 +88,7 @@ func TestDatabaseRestart(t *testing.T) { //nolint:paralleltest // see above
 func TestDatabaseSlow(t *testing.T) {
 	t.Parallel()
 	d := databases[0]
-	must(t, d.Begin())
+	d.Use(t)
 	source, err := postgresql.New(postgresql.Options{
 		URL: d.URL(), Connections: 1, Options: directory.Options{Timeout: 100 * time.Millisecond},
 		Users: "SELECT 'x' AS password, pg_sleep(60)::text || ${username} AS salt",
@@ -193,7 +193,7 @@ func services(t *testing.T) []service {
 	t.Helper()
 	var all []service
 	for _, d := range databases {
-		must(t, d.Begin())
+		d.Use(t)
 		must(t, d.Put(testdb.Account{Name: "dev", Password: mustBcrypt(t, "secret"), Filters: map[string]int{"#": 3}}))
 		all = append(all, service{d.Name, d.Kill, func() { must(t, d.Start()) }, func() auth.Source { return sourceOf(t, d, directory.Options{}) }})
 	}

@@ -10,14 +10,13 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/internal/wholefile"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestOwnerIsKept has files of some owner and group in a directory that gives new ones its own group.
 func TestOwnerIsKept(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		return // only root can give files away
-	}
+	need.Root(t, "change the owner of a file")
 	const group = 12345
 	for _, owner := range [][2]int{{0, os.Getegid()}, {0, group}, {group + 1, group + 2}} {
 		dir := t.TempDir()
@@ -48,9 +47,7 @@ func TestOwnerIsKept(t *testing.T) {
 // TestShare has root make files in directories of a group, as for a service.
 func TestShare(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		return // only root makes files for others
-	}
+	need.Root(t, "change the owner of a file")
 	const group = 12345
 	for _, tt := range []struct {
 		name string

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -30,9 +31,7 @@ func TestLibcoap(t *testing.T) {
 	} {
 		t.Run(tt.program, func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(tt.program); err != nil {
-				t.Skip("install libcoap3-bin")
-			}
+			need.Program(t, tt.program)
 			s := mqtttest.NewServer(t, logins(), new(rules))
 			l := New("coap", "127.0.0.1:0", s.Server, Options{TLSConfig: tt.config, HandshakeTimeout: time.Minute})
 			if err := s.AddListener(l); err != nil {

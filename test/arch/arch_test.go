@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/program"
 )
 
 // pkg holds the fields of "go list -json" that the tests use.
@@ -25,6 +27,9 @@ type pkg struct {
 // for a system: each one has files of its own.
 func list(t *testing.T, goos string) []pkg {
 	t.Helper()
+	if err := program.DependOnSource(); err != nil {
+		t.Fatal(err)
+	}
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Doc,GoFiles,Imports", module+"/...")
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH=amd64", "CGO_ENABLED=0")
 	cmd.Stderr = os.Stderr

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// unreached returns the reason why no test run covers a file, or "" if one does. "make test" runs on Linux
+// unreached returns the reason why no test run covers a file, or "" if one does. "make test-all" runs on Linux
 // with the race detector, and runs the files tagged !race without it. "make acceptance" runs those tagged
 // acceptance.
 func unreached(src string) string {

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// A test that "make test" cannot reach proves nothing: neither by its tags nor in a module that
-// the Makefile does not know.
+// A test that "make test-all" cannot reach proves nothing: neither by its tags nor in a module that
+// test/suite does not know.
 func TestEveryTestIsReached(t *testing.T) {
 	t.Parallel()
 	root := os.DirFS("../..")
-	makefile, err := fs.ReadFile(root, "Makefile")
+	parts, err := fs.ReadFile(root, "test/suite/parts.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,8 +36,8 @@ func TestEveryTestIsReached(t *testing.T) {
 		if why := unreached(string(src)); why != "" {
 			t.Errorf("%s: %s", name, why)
 		}
-		if module := moduleOf(root, path.Dir(name)); module != "." && !strings.Contains(string(makefile), "test -C "+module+" ") {
-			t.Errorf("%s: the Makefile does not test the module in %s", name, module)
+		if module := moduleOf(root, path.Dir(name)); module != "." && !strings.Contains(string(parts), `module: "`+module+`"`) {
+			t.Errorf("%s: test/suite/parts.go has no part for the module in %s", name, module)
 		}
 		return nil
 	})

@@ -15,10 +15,13 @@ func cluster(t *testing.T) *Cluster {
 	return &Cluster{Program: p.Program, Env: p.Env, Dir: p.Dir}
 }
 
-// network returns one that the machines have for themselves, nil where this process may not
-// make one.
+// network returns a private network for the nodes. It returns nil with -short, or if this process may not
+// create one.
 func network(t *testing.T) *Network {
 	t.Helper()
+	if testing.Short() {
+		return nil
+	}
 	n, err := NewNetwork()
 	if err != nil {
 		if os.Getenv("CI") != "" {

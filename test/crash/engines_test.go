@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // withEngine is linnet with its store in an engine.
@@ -25,10 +27,7 @@ func withEngine(t *testing.T, engine string, args ...string) *Process {
 // redisServer starts a server and returns its socket.
 func redisServer(t *testing.T) string {
 	t.Helper()
-	program, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Fatal("this test needs redis-server: install the Debian package redis-server, or the like")
-	}
+	program := need.Program(t, "redis-server")
 	dir, err := os.MkdirTemp("", "redis") //nolint:usetesting // the path of t.TempDir is too long for a socket
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // diskTrouble is how long clients work with a bad disk before their round may end: longer than members
@@ -46,6 +48,7 @@ func mountSmall(t *testing.T, dir string) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+	need.Root(t, "mount a small disk")
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=256m,mode=700", "tmpfs", dir).CombinedOutput(); err != nil {
 		t.Skipf("only root on Linux may mount the small disk that this test fills: %v: %s", err, out)
 	}
@@ -75,9 +78,7 @@ func fill(name string) error {
 // membersWithSlowDisks has strace delay each sync of one member in each round: a little, or for longer
 // than the others wait for its answers.
 func membersWithSlowDisks(t *testing.T) {
-	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skip("strace slows the disk in this test:", err)
-	}
+	need.Program(t, "strace")
 	m := planMembers(t, new(Members))
 	var delayed atomic.Int64
 	for _, delay := range []time.Duration{200 * time.Millisecond, diskTrouble} {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -23,10 +23,7 @@ import (
 // TestProxyBeforeMembers runs the file of docs/members.md, with the words of docs/proxy.md for
 // certificates: each identifier always reaches the same broker, under the name of its certificate.
 func TestProxyBeforeMembers(t *testing.T) {
-	path, err := exec.LookPath("haproxy")
-	if err != nil {
-		t.Skip("haproxy is not installed: see scripts/test-packages.txt")
-	}
+	path := need.Program(t, "haproxy")
 	page, err := os.ReadFile("../../docs/members.md")
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -47,10 +48,7 @@ func TestBehindProxies(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, err := exec.LookPath(name)
-			if err != nil {
-				t.Skip(name + " is not installed: see scripts/test-packages.txt")
-			}
+			path := need.Program(t, name)
 			behindProxy(t, path, command)
 		})
 	}
@@ -73,10 +71,7 @@ func documentedProxies(t *testing.T) map[string][]string {
 // TestProxyBeforeMachines proves that haproxy, as docs/proxy.md has it for a cluster, ends the
 // connections to a machine that serves nobody any more, and finds another one.
 func TestProxyBeforeMachines(t *testing.T) {
-	path, err := exec.LookPath("haproxy")
-	if err != nil {
-		t.Skip("haproxy is not installed: see scripts/test-packages.txt")
-	}
+	path := need.Program(t, "haproxy")
 	config, proxyPort := documentedProxies(t)["haproxy"][1], testport.Address(t)
 	machines := map[*mqtttest.Server]*listeners.Websocket{}
 	for _, name := range []string{"a", "b"} {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os/exec"
 	"testing"
 
 	"github.com/gobwas/ws"
@@ -17,16 +16,14 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
 // Clients of nginx on this machine come from a loopback address and may ask for localhost. They
 // are no clients of this machine, for MQTT and for the management API.
 func TestStrangersBehindNginx(t *testing.T) {
-	path, err := exec.LookPath("nginx")
-	if err != nil {
-		t.Skip("nginx is not installed: see scripts/test-packages.txt")
-	}
+	path := need.Program(t, "nginx")
 	for _, tt := range []struct {
 		name, headers string
 		trusted       []netip.Prefix

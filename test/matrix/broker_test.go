@@ -22,6 +22,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
@@ -188,11 +189,12 @@ func (b *broker) restart() {
 }
 
 func (b *broker) startRedis() (address string) {
+	need.Program(b.t, "redis-server")
 	address = testport.Address(b.t)
 	_, port, _ := strings.Cut(address, ":")
 	cmd := exec.CommandContext(context.WithoutCancel(b.t.Context()), "redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", b.dir, "--save", "")
 	if err := cmd.Start(); err != nil {
-		b.t.Fatalf("%v: install the Debian package redis-server", err)
+		b.t.Fatal(err)
 	}
 	b.redis = redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
 	b.t.Cleanup(func() {

@@ -3,6 +3,8 @@ package matrix
 import (
 	"slices"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // access says which controls apply to a way.
@@ -27,6 +29,9 @@ func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool
 		for _, variant := range []*control{&ctl, &restarted} {
 			t.Run(variant.name, func(t *testing.T) {
 				t.Parallel()
+				if !slices.Contains(shortControls, variant.name) {
+					need.FullRun(t)
+				}
 				run(t, variant, variant == &restarted)
 			})
 		}
@@ -34,6 +39,9 @@ func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool
 }
 
 const withRestart = " and restart"
+
+// shortControls are those that also run with -short.
+var shortControls = []string{"allow" + withRestart, "deny", "permission revoked" + withRestart, "another tenant", "full queue"}
 
 // topicsUnder returns the topics that arrive when messages with the given numbers meet an effect.
 func topicsUnder(e effect, numbers ...string) (topics []string) {

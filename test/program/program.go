@@ -1,6 +1,6 @@
-// Package program provides the programs that tests start. "make test" builds them in bin/test before any
-// test runs. The functions here still call "go build", which returns at once if a program is up to date,
-// so a plain "go test" works too. Other modules in the repository may use this package.
+// Package program provides the programs that tests start. "make test" and "make test-all" build them in a
+// temporary directory before any test runs. Under a plain "go test", this package builds them in bin/test.
+// Other modules in the repository may use it.
 package program
 
 import (
@@ -9,23 +9,50 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
-// Linnet returns the path of a linnet that is built like a release.
+const (
+	// Module is the path of the main module.
+	Module = "github.com/linnetmq/linnet"
+	// DirVariable is the environment variable with the directory of programs that are already built.
+	DirVariable = "LINNET_TEST_PROGRAMS"
+	// RacedName is the name of the program that [Raced] returns.
+	RacedName = "linnet-race"
+)
+
+// RaceFlags are the flags of the go command for everything that is built with the race detector.
+var RaceFlags = []string{
+	"-race",
+	"-tags=pebblegozstd", // the Go implementation of zstd, as in a release, although cgo is enabled
+}
+
+// prebuilt is read before the tests start, because the result cache depends on the variables that a test reads,
+// and this one differs in each run.
+var prebuilt = os.Getenv(DirVariable)
+
+// Linnet returns the path of linnet.
 func Linnet(t testing.TB) string {
 	t.Helper()
-	return must(t, release)
+	return must(t, linnet)
 }
 
 // LinnetPath is [Linnet] for a TestMain.
-func LinnetPath() (string, error) { return release() }
+func LinnetPath() (string, error) { return linnet() }
 
-// Raced returns the path of a linnet that is built with the race detector.
+// Raced returns the path of a linnet that is built with the race detector. That takes minutes, so only
+// "make test-all" and runs with LINNET_LONG=1 build it. Otherwise, Raced returns the ordinary build.
 func Raced(t testing.TB) string {
 	t.Helper()
+	if testing.Short() || prebuilt == "" && os.Getenv("LINNET_LONG") != "1" {
+		return Linnet(t)
+	}
 	return must(t, raced)
 }
 
@@ -38,7 +65,8 @@ func TestBroker(t testing.TB) string {
 // Commit returns the path of linnet as it was at a commit.
 func Commit(t testing.TB, commit string) string {
 	t.Helper()
-	root, dir, source := must(t, moduleRoot), t.TempDir(), t.TempDir()
+	need.Program(t, "git")
+	root, dir, source := repository.root, t.TempDir(), t.TempDir()
 	archive, path := filepath.Join(dir, "source.tar.gz"), filepath.Join(dir, "linnet")
 	for _, args := range [][]string{{"git", "-C", root, "archive", "-o", archive, commit}, {"tar", "-xzf", archive, "-C", source}} {
 		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil { //nolint:gosec // our own arguments
@@ -51,10 +79,18 @@ func Commit(t testing.TB, commit string) string {
 	return path
 }
 
+// Path returns the path of the executable with a name in dir.
+func Path(dir, name string) string {
+	if runtime.GOOS == "windows" {
+		name += ".exe"
+	}
+	return filepath.Join(dir, name)
+}
+
 var (
-	release    = sync.OnceValues(func() (string, error) { return build("linnet", "0", "./cmd/linnet") })
-	raced      = sync.OnceValues(func() (string, error) { return build("linnet-race", "1", "-race", "./cmd/linnet") }) // -race needs cgo
-	testBroker = sync.OnceValues(func() (string, error) { return build("testbroker", "0", "./bench/testbroker") })
+	linnet     = sync.OnceValues(func() (string, error) { return build("linnet", "./cmd/linnet") })
+	raced      = sync.OnceValues(func() (string, error) { return build(RacedName, "./cmd/linnet", RaceFlags...) })
+	testBroker = sync.OnceValues(func() (string, error) { return build("testbroker", "./bench/testbroker") })
 )
 
 func must(t testing.TB, built func() (string, error)) string {
@@ -66,30 +102,46 @@ func must(t testing.TB, built func() (string, error)) string {
 	return path
 }
 
-// Go runs the go command and returns its output. It uses the same settings as [Linnet], so that it can
-// reuse the compiled packages.
-func Go(args ...string) (string, error) { return command("0", args...) }
-
-const module = "github.com/linnetmq/linnet"
-
-func moduleRoot() (string, error) { return Go("list", "-m", "-f", "{{.Dir}}", module) }
-
-// build omits version control information. Otherwise a temporary file in the work tree would cause the
-// program to be rewritten while other tests start it ("text file busy").
-func build(name, cgo string, args ...string) (string, error) {
-	root, err := moduleRoot()
-	if err != nil {
+// build returns the path of a main package's executable. The tests of several packages may build it at the same
+// time, while others run it, so it is replaced atomically.
+func build(name, pkg string, flags ...string) (string, error) {
+	if err := DependOnSource(); err != nil {
 		return "", err
 	}
-	path := filepath.Join(root, "bin", "test", name)
-	_, err = command(cgo, append([]string{"build", "-C", root, "-buildvcs=false", "-o", path}, args...)...)
-	return path, err
+	if prebuilt != "" {
+		return Path(prebuilt, name), nil
+	}
+	dir := filepath.Join(repository.root, "bin", "test")
+	shared, private := Path(dir, name), Path(dir, fmt.Sprint(name, "-", os.Getpid()))
+	_ = os.Link(shared, private) // if it exists and is up to date, the go command does not link it again
+	defer os.Remove(private)     //nolint:errcheck // it is gone if it was renamed
+	if _, err := Go(slices.Concat([]string{"build", "-C", repository.root, "-buildvcs=false", "-o", private}, flags, []string{pkg})...); err != nil {
+		return "", err
+	}
+	if sameBuild(shared, private) { // Windows cannot replace a running program
+		return shared, nil
+	}
+	return shared, os.Rename(private, shared)
 }
 
-// command runs the go command and returns its output without surrounding white space.
-func command(cgo string, args ...string) (string, error) {
+func sameBuild(a, b string) bool {
+	first, err := os.ReadFile(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.ReadFile(b)
+	return err == nil && bytes.Equal(first, second)
+}
+
+// Go runs the go command and returns its output without surrounding white space.
+func Go(args ...string) (string, error) {
+	if err := DependOnSource(); err != nil {
+		return "", err
+	}
 	cmd := exec.Command("go", args...) //nolint:gosec,noctx // our own arguments; it exits when the build is done
-	cmd.Env = append(os.Environ(), "CGO_ENABLED="+cgo)
+	if slices.Contains(args, "-race") {
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
+	}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -8,12 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
 // newRunner returns a runner for this repository with a scratch folder.
 func newRunner(t *testing.T) *runner {
 	t.Helper()
+	if err := program.DependOnSource(); err != nil {
+		t.Fatal(err)
+	}
 	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -51,8 +55,9 @@ func TestPages(t *testing.T) {
 				installLinnet(t, r)
 			}
 			t.Run(b.String(), func(t *testing.T) {
-				if _, err := os.Stat("/etc/mosquitto/mosquitto.conf"); err != nil && strings.Contains(b.text, "/etc/mosquitto/") && b.mark != "" {
-					t.Skip("Debian's mosquitto is not installed")
+				if strings.Contains(b.text, "/etc/mosquitto/") && b.mark != "" {
+					need.Linux(t, "/etc/mosquitto")
+					need.Program(t, "mosquitto")
 				}
 				if err := r.do(t.Context(), b); err != nil {
 					t.Errorf("%s: %v", b, err)

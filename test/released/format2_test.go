@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -157,6 +158,7 @@ func (s *server) checkFormat2() {
 // hosts returns loopback addresses for the nodes in dir. They are part of the archive, since Raft stores them.
 func hosts(t *testing.T, dir string) []string {
 	t.Helper()
+	need.LoopbackAliases(t)
 	file := filepath.Join(dir, "hosts")
 	text, err := os.ReadFile(file)
 	if os.IsNotExist(err) {

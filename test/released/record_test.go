@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -21,6 +22,7 @@ const allowedHeader = `# Changes since this release that correct a wrong result,
 // recordRelease writes the folder that a release has in testdata.
 func recordRelease(t *testing.T, lists map[string][]string) {
 	t.Helper()
+	need.Program(t, "redis-server")
 	dir := *record
 	if dir == "" {
 		dir = filepath.Join(t.TempDir(), "unreleased")

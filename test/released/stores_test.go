@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -115,6 +116,7 @@ func (s *server) kill() {
 // when the server stops, and returns its URL.
 func (s *server) startRedis(dir string) string {
 	s.t.Helper()
+	need.Program(s.t, "redis-server")
 	at, err := os.MkdirTemp("", "redis") // the path of t.TempDir is too long for a socket
 	if err != nil {
 		s.t.Fatal(err)
@@ -122,7 +124,7 @@ func (s *server) startRedis(dir string) string {
 	socket := filepath.Join(at, "s")
 	cmd := exec.CommandContext(context.WithoutCancel(s.t.Context()), "redis-server", "--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "")
 	if err := cmd.Start(); err != nil {
-		s.t.Fatalf("%v: install the Debian package redis-server, or the like", err)
+		s.t.Fatal(err)
 	}
 	c := client.NewClient(&client.Options{Network: "unix", Addr: socket, MaxRetries: -1})
 	s.stop = append(s.stop, func() {

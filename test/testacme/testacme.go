@@ -21,6 +21,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/linnetmq/linnet/test/brokerproc"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -36,6 +37,7 @@ type CA struct {
 // Start starts a CA that runs until the test ends. settings are added to Pebble's configuration.
 func Start(t testing.TB, settings map[string]any) *CA {
 	t.Helper()
+	need.Program(t, "pebble")
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -43,8 +44,9 @@ overlay memberof
 // URL supports StartTLS, and Address is for ldaps.
 func LDAP(t testing.TB) *Server {
 	t.Helper()
+	need.Program(t, "ldapadd")
 	url := "ldap://" + testport.Address(t)
-	s := &Server{Name: "ldap", url: func() string { return url }, tables: []string{
+	s := &Server{Name: "ldap", program: "slapd", url: func() string { return url }, tables: []string{
 		"dn: dc=example,dc=com\nobjectClass: domain\n\n" +
 			"dn: ou=people,dc=example,dc=com\nobjectClass: organizationalUnit\n\n" +
 			"dn: ou=groups,dc=example,dc=com\nobjectClass: organizationalUnit\n",
@@ -57,7 +59,7 @@ func LDAP(t testing.TB) *Server {
 		return chownForServer(path)
 	}
 	s.args = func() []string {
-		return []string{find("slapd", "/usr/sbin"), "-d", "0", "-f", "slapd.conf", "-h", url + " ldaps://" + s.Address()}
+		return []string{find("slapd"), "-d", "0", "-f", "slapd.conf", "-h", url + " ldaps://" + s.Address()}
 	}
 	s.run = func(ldif string) error {
 		cmd := exec.CommandContext(t.Context(), "ldapadd", "-x", "-H", url, "-D", LDAPAdmin, "-w", LDAPPassword) //nolint:gosec // the test's own server
@@ -68,9 +70,7 @@ func LDAP(t testing.TB) *Server {
 		return nil
 	}
 	t.Cleanup(s.End)
-	if err := s.Begin(); err != nil {
-		t.Fatal(err)
-	}
+	s.Use(t)
 	return s
 }
 

@@ -23,9 +23,7 @@ func (all Servers) Each(t *testing.T, f func(t *testing.T, s *Server)) {
 	for _, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
-			if err := s.Begin(); err != nil {
-				t.Fatal(err)
-			}
+			s.Use(t)
 			f(t, s)
 		})
 	}

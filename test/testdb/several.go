@@ -13,6 +13,7 @@ import (
 
 	client "github.com/redis/go-redis/v9"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -40,6 +41,7 @@ type Node struct {
 
 func startNode(t testing.TB, configuration string, args ...string) *Node {
 	t.Helper()
+	need.Program(t, "redis-server")
 	dir, port := t.TempDir(), testport.Number(t)
 	file := filepath.Join(dir, "redis.conf") // which a Sentinel writes to
 	if err := os.WriteFile(file, fmt.Appendf(nil, "bind 127.0.0.1\nport %d\n%s", port, configuration), 0o600); err != nil {

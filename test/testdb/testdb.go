@@ -13,11 +13,14 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	_ "github.com/go-sql-driver/mysql" // for Run
 	"github.com/jackc/pgx/v5/pgconn"
 	client "github.com/redis/go-redis/v9"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Server is a private database server in a temporary directory.
@@ -25,6 +28,7 @@ type Server struct {
 	// Name is postgresql, mysql, redis or ldap.
 	Name string
 
+	program string          // the executable
 	prepare func() error    // creates the data files
 	args    func() []string // the command that runs it
 	run     func(text string) error
@@ -37,6 +41,15 @@ type Server struct {
 	port    int // for TLS
 	process *exec.Cmd
 	ended   chan struct{} // closed when the process has exited
+}
+
+// Use is Begin for a test, which is skipped if the server is not available. See [need.Program].
+func (s *Server) Use(t testing.TB) {
+	t.Helper()
+	need.Program(t, s.program, postgresDir)
+	if err := s.Begin(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Begin starts the server and creates its tables on the first call.
@@ -166,12 +179,13 @@ func (s *Server) Kill() {
 	s.process = nil
 }
 
-// find returns a program that may not be in the path.
-func find(name string, places ...string) string {
-	for _, place := range places {
-		if found, _ := filepath.Glob(filepath.Join(place, name)); len(found) > 0 {
-			return found[len(found)-1]
-		}
+// postgresDir is where Debian installs PostgreSQL's programs.
+const postgresDir = "/usr/lib/postgresql/*/bin"
+
+// find returns the path of a program, or its name, so that starting it reports the error.
+func find(name string) string {
+	if path, err := need.Find(name, postgresDir); err == nil {
+		return path
 	}
 	return name
 }
@@ -186,13 +200,12 @@ const (
 )
 
 func newPostgreSQL() *Server {
-	const bin = "/usr/lib/postgresql/*/bin"
-	s := &Server{Name: "postgresql", tables: []string{pgUsers, pgRights, rules}}
+	s := &Server{Name: "postgresql", program: "postgres", tables: []string{pgUsers, pgRights, rules}}
 	s.url = func() string {
 		return fmt.Sprintf("postgres://mqtt@/postgres?port=%d&host=%s", s.port, url.QueryEscape(s.dir))
 	}
 	s.prepare = func() error {
-		out, err := command(find("initdb", bin), "-D", filepath.Join(s.dir, "data"), "-U", "mqtt", "-A", "trust", "-E", "UTF8", "--locale=C", "-N").CombinedOutput()
+		out, err := command(find("initdb"), "-D", filepath.Join(s.dir, "data"), "-U", "mqtt", "-A", "trust", "-E", "UTF8", "--locale=C", "-N").CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("initdb: %w: %s", err, out)
 		}
@@ -200,7 +213,7 @@ func newPostgreSQL() *Server {
 	}
 	s.args = func() []string {
 		return []string{
-			find("postgres", bin), "-D", filepath.Join(s.dir, "data"), "-k", s.dir, "-c", "listen_addresses=127.0.0.1", "-c", fmt.Sprint("port=", s.port), "-c", "fsync=off",
+			find("postgres"), "-D", filepath.Join(s.dir, "data"), "-k", s.dir, "-c", "listen_addresses=127.0.0.1", "-c", fmt.Sprint("port=", s.port), "-c", "fsync=off",
 			"-c", "ssl=on", "-c", "ssl_cert_file=" + s.Certificate(), "-c", "ssl_key_file=" + s.Key(), "-c", "ssl_ca_file=" + s.Certificate(),
 			"-c", "max_connections=60", "-c", "shared_buffers=8MB",
 		}
@@ -217,13 +230,13 @@ func newPostgreSQL() *Server {
 }
 
 func newMariaDB() *Server {
-	s := &Server{Name: "mysql", tables: []string{myUsers, myRights, rules}}
+	s := &Server{Name: "mysql", program: "mariadbd", tables: []string{myUsers, myRights, rules}}
 	socket := func() string { return filepath.Join(s.dir, "s") }
 	s.url = func() string { return "mysql://mqtt@/mqtt?socket=" + url.QueryEscape(socket()) }
 	s.prepare = func() error { return command("mkdir", "-p", filepath.Join(s.dir, "data", "mqtt")).Run() }
 	s.args = func() []string {
 		return []string{
-			find("mariadbd", "/usr/sbin"), "--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--socket=" + socket(),
+			find("mariadbd"), "--no-defaults", "--datadir=" + filepath.Join(s.dir, "data"), "--socket=" + socket(),
 			"--skip-grant-tables", "--bind-address=127.0.0.1", fmt.Sprint("--port=", s.port), "--ssl-cert=" + s.Certificate(), "--ssl-key=" + s.Key(), "--ssl-ca=" + s.Certificate(),
 			"--innodb-buffer-pool-size=8M", "--innodb-log-file-size=4M", "--innodb-flush-log-at-trx-commit=2",
 		}
@@ -244,7 +257,7 @@ func newMariaDB() *Server {
 func (s *Server) dsn() string { return "mqtt@unix(" + filepath.Join(s.dir, "s") + ")/mqtt" }
 
 func newRedis() *Server {
-	s := &Server{Name: "redis"}
+	s := &Server{Name: "redis", program: "redis-server"}
 	s.url = func() string { return "unix://" + filepath.Join(s.dir, "s") }
 	s.args = func() []string {
 		return []string{

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // mustHash makes a cheap hash, which Hash does not.
@@ -229,10 +231,7 @@ func TestReloadWaitsForTheWriter(t *testing.T) {
 // TestMosquittoPasswd reads what Debian's mosquitto_passwd writes.
 func TestMosquittoPasswd(t *testing.T) {
 	t.Parallel()
-	program, err := exec.LookPath("mosquitto_passwd")
-	if err != nil {
-		t.Skip("mosquitto_passwd is not installed: apt-get install mosquitto")
-	}
+	program := need.Program(t, "mosquitto_passwd")
 	path := filepath.Join(t.TempDir(), "passwords")
 	for i, args := range [][]string{
 		{"-b", "-c", path, "alice", "secret 1"},

@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -29,13 +30,7 @@ type Mosquitto struct {
 // not installed.
 func StartMosquitto(t *testing.T, settings string) *Mosquitto {
 	t.Helper()
-	program, err := exec.LookPath("mosquitto")
-	if err != nil {
-		program = "/usr/sbin/mosquitto"
-		if _, err := os.Stat(program); err != nil {
-			t.Skip("mosquitto is not installed")
-		}
-	}
+	program := need.Program(t, "mosquitto")
 	m := &Mosquitto{t: t, program: program, dir: t.TempDir(), address: testport.Address(t)}
 	_, port, _ := net.SplitHostPort(m.address)
 	text := fmt.Sprintf("listener %s 127.0.0.1\nallow_anonymous true\npersistence true\npersistence_location %s/\nuser root\n%s",

@@ -26,6 +26,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
@@ -57,9 +58,7 @@ var begin = sync.OnceValue(shared.begin)
 // rabbit returns the server that the tests share. Its first use starts it.
 func rabbit(t testing.TB) *server {
 	t.Helper()
-	if _, err := exec.LookPath("rabbitmq-server"); err != nil {
-		t.Skip("rabbitmq-server is not installed: scripts/install-test-needs.sh does it")
-	}
+	need.Program(t, "rabbitmq-server")
 	if err := begin(); err != nil {
 		t.Fatal(err)
 	}

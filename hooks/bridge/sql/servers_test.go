@@ -104,7 +104,7 @@ func TestColumns(t *testing.T) {
 func TestStatementsOfABatch(t *testing.T) {
 	t.Parallel()
 	s := servers[0]
-	must(t, s.Begin())
+	s.Use(t)
 	must(t, s.Run("CREATE TABLE runs (name text)", "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO runs VALUES (TG_TABLE_NAME); RETURN NULL; END'"))
 	for i, tt := range []struct{ statement, runs, rows string }{
 		{"VALUES (${payload.k}, ${payload.v}) ON CONFLICT DO NOTHING;", "1", "b 1, a 2"},
@@ -158,7 +158,7 @@ func TestManyRowsRefused(t *testing.T) {
 func TestRowRefusedAtCommit(t *testing.T) {
 	t.Parallel()
 	s := servers[0]
-	must(t, s.Begin())
+	s.Use(t)
 	must(t, s.Run("CREATE TABLE deferred (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)"))
 	errs := sendTogether(t, s.URL(), "INSERT INTO deferred VALUES (${payload})", "1", "2", "1", "3", "4")
 	if have := rowsOf(t, s, "SELECT n FROM deferred ORDER BY n"); errs[2] == nil || !slices.Equal(have, []string{"1", "2", "3", "4"}) {
@@ -191,7 +191,7 @@ func TestReadOnlyServer(t *testing.T) {
 	servers.Each(t, func(t *testing.T, s *testdb.Server) {
 		replica := testdb.All()[slices.Index(servers, s)]
 		t.Cleanup(replica.End)
-		must(t, replica.Begin())
+		replica.Use(t)
 		must(t, errors.Join(s.Run("CREATE TABLE moved (n int)"), replica.Run("CREATE TABLE moved (n int)")))
 		url := "mysql://mqtt@" + replica.Address() + "," + s.Address() + "/mqtt"
 		if s.Name == "mysql" {
@@ -211,7 +211,7 @@ func TestReadOnlyServer(t *testing.T) {
 func TestOtherEncoding(t *testing.T) {
 	t.Parallel()
 	s := servers[0]
-	must(t, s.Begin())
+	s.Use(t)
 	must(t, s.Run("CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0"))
 	url := strings.Replace(s.URL(), "/postgres?", "/latin?", 1)
 	errs := sendTogether(t, url, "SELECT 1 / (${payload} = '21 ' || chr(176) || 'C')::int", "21 \u00b0C", "\u592a")

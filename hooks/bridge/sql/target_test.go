@@ -215,7 +215,7 @@ func TestFaultsFoundLate(t *testing.T) {
 func TestRowsRefusedLate(t *testing.T) {
 	t.Parallel()
 	s := servers[0]
-	must(t, s.Begin())
+	s.Use(t)
 	must(t, s.Run("CREATE ROLE guest LOGIN", "CREATE TABLE small (n int)", "GRANT INSERT ON small TO guest",
 		"ALTER TABLE small ENABLE ROW LEVEL SECURITY", "CREATE POLICY small ON small WITH CHECK (n < 9)",
 		"CREATE FUNCTION run() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN EXECUTE ''SELECT '' || NEW.n; RETURN NEW; END'",
@@ -239,7 +239,7 @@ func TestServerDown(t *testing.T) {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(s.End)
-			must(t, s.Begin())
+			s.Use(t)
 			must(t, s.Run("CREATE TABLE away (n int PRIMARY KEY)"))
 			passOver := map[string]string{"postgresql": "ON CONFLICT DO NOTHING", "mysql": "ON DUPLICATE KEY UPDATE n = n"}[s.Name]
 			target, _ := open(t, s, sql.Options{Statement: "INSERT INTO away (n) VALUES (${payload}) " + passOver, BatchSize: 100})
@@ -277,7 +277,7 @@ func BenchmarkRows(b *testing.B) {
 
 func benchmarkRows(b *testing.B, s *testdb.Server, payloads ...string) {
 	b.Helper()
-	must(b, s.Begin())
+	s.Use(b)
 	must(b, s.Run("DROP TABLE IF EXISTS speed", "CREATE TABLE speed (at "+map[string]string{"postgresql": "timestamptz", "mysql": "datetime(6)"}[s.Name]+", who varchar(64), topic varchar(255), qos int, value double precision)"))
 	target, link := open(b, s, sql.Options{Statement: "INSERT INTO speed VALUES (${at}, ${client_id}, ${topic}, ${qos}, ${payload})"})
 	link.AwaitUp(b)

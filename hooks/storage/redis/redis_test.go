@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/kv/kvtest"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // server is a redis-server of the test's own.
@@ -49,10 +50,7 @@ func (s *server) url() string { return "unix://" + filepath.Join(s.dir, "s") }
 
 func (s *server) start() {
 	s.t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		s.t.Fatal("these tests need redis-server: install the Debian package redis-server, or the like")
-	}
+	path := need.Program(s.t, "redis-server")
 	args := append([]string{
 		"--port", "0", "--unixsocket", filepath.Join(s.dir, "s"), "--dir", s.dir, "--save", "",
 		"--lua-time-limit", "60000",

@@ -115,7 +115,7 @@ var (
 
 func database(t *testing.T, s *testdb.Server, tables []string) system {
 	t.Cleanup(s.End)
-	must(t, s.Begin())
+	s.Use(t)
 	must(t, s.Run(tables...))
 	const statement = "INSERT INTO numbers (device, n) VALUES (${client_id}, ${payload})"
 	target, err := sql.New(sql.Options{URL: s.URL(), Statement: statement})

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestExamplesInTheManual runs the programs in docs/clients.md against a broker.
@@ -28,9 +30,7 @@ func TestExamplesInTheManual(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.language, func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(tt.command[0]); err != nil {
-				t.Skipf("%s is not installed: run scripts/install-test-needs.sh", tt.command[0])
-			}
+			need.Program(t, tt.command[0])
 			_, code, found := strings.Cut(string(page), "```"+tt.language+"\n")
 			if !found {
 				t.Fatal("the page has no such example")

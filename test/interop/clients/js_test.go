@@ -6,15 +6,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestJavaScriptClients runs the programs of npmtest under node.
 func TestJavaScriptClients(t *testing.T) {
 	t.Parallel()
-	node, err := exec.LookPath("node")
-	if err != nil {
-		t.Skip("node is not installed (Debian package nodejs)")
-	}
+	node := need.Program(t, "node")
 	if _, err := os.Stat("npmtest/node_modules"); err != nil {
 		t.Skip("the npm packages are not installed: run scripts/install-test-needs.sh")
 	}

@@ -5,7 +5,6 @@ package clients
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"io"
 	"os/exec"
 	"slices"
@@ -13,23 +12,21 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
-// mosquitto runs a mosquitto_ program against the broker by a protocol.
+// mosquitto runs a mosquitto_ program against the broker by a protocol. It may run until the test ends, however
+// slow the machine is.
 func mosquitto(t *testing.T, b *broker, program, protocol string, args ...string) *exec.Cmd {
 	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skipf("%s is not installed (Debian package mosquitto-clients)", program)
-	}
+	path := need.Program(t, program)
 	host, port := b.hostPort(t, protocol)
 	all := []string{"-h", host, "-p", port}
 	if protocol == "tls" {
 		all = append(all, "--cafile", b.caFile)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	t.Cleanup(cancel)
-	return exec.CommandContext(ctx, path, append(all, args...)...)
+	return exec.CommandContext(t.Context(), path, append(all, args...)...)
 }
 
 func mosquittoPub(t *testing.T, b *broker, protocol string, args ...string) {

@@ -29,9 +29,7 @@ func TestSQLPages(t *testing.T) {
 		t.Run(server.Name, func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(server.End)
-			if err := server.Begin(); err != nil {
-				t.Fatal(err)
-			}
+			server.Use(t)
 			if err := server.Run(tables[i][1], "CREATE TABLE averages (at timestamp, room varchar(99), watts int)"); err != nil {
 				t.Fatal(err)
 			}

@@ -1,6 +1,6 @@
 //go:build !race
 
-// Each of these tests writes for three machines what is large enough for one. "make test" runs
+// Each of these tests writes for three machines what is large enough for one. "make test-all" runs
 // them without the race detector; node_test.go has what it is for.
 
 package cluster
@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/storagetest"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // pool lends groups of three machines to tests, which leave them empty.
@@ -73,10 +74,12 @@ func (p *pool) giveBack(dir string) {
 }
 
 func TestContract(t *testing.T) {
+	need.FullRun(t)
 	kvtest.Run(t, newPool(t).open)
 }
 
 func TestStoreContract(t *testing.T) {
+	need.FullRun(t)
 	p := newPool(t)
 	storagetest.Run(t, func(t *testing.T, dir string) mqtt.Store {
 		store, err := storage.New(func() (kv.KV, error) { return p.open(t, dir), nil }, storage.Options{})
@@ -90,6 +93,7 @@ func TestStoreContract(t *testing.T) {
 // The check of TestCrashWithAWrongClock can fail: a broker that goes by its own clock loses sessions.
 func TestCrashCheckDetectsUseOfTheLocalClock(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	m := newNodes(t, ahead)
 	m.clock = (*Node).wallClock
 	r := run(t, m, crash.Config{Seed: 3, Kills: 100, Events: 300, Patience: time.Minute, Seek: crash.SessionLost})

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/crash"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // nodes is a broker on three machines for package crash. A kill is one of these in turn:
@@ -177,6 +178,7 @@ func run(t *testing.T, m *nodes, cfg crash.Config) *crash.Report {
 // is elected nothing comes; on a busy processor that may take longer than crash.Config expects.
 func TestCrash(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	m := newNodes(t, nil)
 	m.force = true
 	r := run(t, m, crash.Config{Seed: 1, Kills: 6, Events: 300, Patience: time.Minute})
@@ -188,6 +190,7 @@ func TestCrash(t *testing.T) {
 // The checks of TestCrash can fail: a leader that does not wait for the others loses messages.
 func TestCrashCheckDetectsALeaderThatSkipsTheQuorum(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	m := newNodes(t, func(o *Options) { o.ackEarly = true })
 	r := run(t, m, crash.Config{Seed: 2, Kills: 10, Events: 300, Patience: 300 * time.Millisecond, Seek: crash.MessageLost})
 	if r.Rules()[crash.MessageLost] == 0 {
@@ -206,6 +209,7 @@ func ahead(o *Options) {
 // unless the broker goes by that clock.
 func TestCrashWithAWrongClock(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	m := newNodes(t, ahead)
 	if r := run(t, m, crash.Config{Seed: 3, Kills: 6, Events: 300, Patience: time.Minute}); len(r.Violations) > 0 || r.Received == 0 {
 		t.Errorf("%s\nbroken: %v", r, r.Rules())

@@ -8,6 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // hangingDisk holds what is written while it is locked.
@@ -27,6 +29,7 @@ func (d *hangingDisk) MaybeError(op errorfs.Op) error {
 // machine gets what it missed.
 func TestDiskHangs(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for name, place := range map[string]int{"of the leader": 0, "of a follower": 1} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

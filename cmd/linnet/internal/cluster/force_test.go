@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func agree(ForcePreview) error { return nil }
@@ -97,6 +99,7 @@ func TestOnlySustainedServiceCounts(t *testing.T) {
 // those go on as if nothing had happened, and have nothing of what the forced one wrote.
 func TestForcedWhileTheClusterRuns(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	l, g := linked(t)
 	leader := g.write("a", 10)
 	forced := (leader + 1) % 3
@@ -165,6 +168,7 @@ func TestForcedWhileTheClusterRuns(t *testing.T) {
 // go on all the same, whatever their clocks show.
 func TestForcedWhileOthersRestart(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	l, g := linked(t)
 	g.stop(0, 1, 2)
 	for i := range g.opts {
@@ -197,6 +201,7 @@ func TestForcedWhileOthersRestart(t *testing.T) {
 // serve nobody alone, so the forced one goes on.
 func TestForcedWhileANodeIsSuspended(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)
@@ -223,6 +228,7 @@ func TestForcedWhileANodeIsSuspended(t *testing.T) {
 // decided, the other one and a new one join.
 func TestBothForced(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	g := newGroup(t, t.TempDir(), 3, quick)
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -74,8 +75,10 @@ bridges:
 	contains(t, text, "reserved")
 	b.await("the listeners' addresses", func() bool { return strings.Contains(b.Log(), `"urls"`) })
 	coap := regexp.MustCompile(`coap://127.0.0.1:\d+`).FindString(b.Log())
-	out, err := exec.CommandContext(t.Context(), "coap-client-notls", "-m", "put", "-e", create, coap+"/ps/"+Topic+"?u=ann&p="+password).CombinedOutput()
-	contains(t, fmt.Sprint(string(out), err), "4.03")
+	t.Run("CoAP", func(t *testing.T) {
+		out, err := exec.CommandContext(t.Context(), need.Program(t, "coap-client-notls"), "-m", "put", "-e", create, coap+"/ps/"+Topic+"?u=ann&p="+password).CombinedOutput()
+		contains(t, fmt.Sprint(string(out), err), "4.03")
+	})
 	contains(t, b.try(fields{"id": 1, "publish": fields{"topic": Topic, "payload": create, "qos": 1}}), `"ok":false`)
 	admin.Publish("via/$CONTROL", batch(`{"command":"createRole","rolename":"r"}`), 1, false)
 	will := mqtttest.Login("will", "admin", password)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -28,13 +29,14 @@ const plugin = "mosquitto_dynamic_security.so"
 // Mosquitto's own tool creates the file, and then manages Linnet.
 func TestMosquittoCtrl(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "mosquitto_ctrl")
 	b := newBroker(t, "").withConf(program.Linnet(t), plugin)
 	ctrl := func(args string) string {
 		cmd := exec.CommandContext(t.Context(), "mosquitto_ctrl", strings.Fields(args)...)
 		cmd.Dir, cmd.Env = b.dir, []string{"HOME=" + b.dir}
 		out, err := cmd.CombinedOutput()
 		if len(out) == 0 && err != nil {
-			t.Fatalf("%v: install the Debian package mosquitto", err)
+			t.Fatal(err)
 		}
 		return strings.Join(strings.Fields(string(out)), " ")
 	}
@@ -82,6 +84,7 @@ func TestSameAsMosquitto(t *testing.T) {
 	if *checkout != "" {
 		executable, library = filepath.Join(*checkout, "src", executable), filepath.Join(*checkout, "plugins", "dynamic-security", plugin)
 	}
+	executable = need.Program(t, executable)
 	outcomes := make([]string, *seeds)
 	t.Cleanup(func() { // the configurations must be varied enough
 		contains(t, strings.Join(outcomes, ""), "publish true", "publish false", "subscribe true", "subscribe false", "received [a")

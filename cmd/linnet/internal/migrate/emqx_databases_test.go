@@ -14,9 +14,7 @@ func TestEMQXDatabases(t *testing.T) {
 	for _, s := range testdb.All() {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Parallel()
-			if err := s.Begin(); err != nil {
-				t.Fatal(err)
-			}
+			s.Use(t)
 			t.Cleanup(s.End)
 			tryDatabase(t, s)
 		})

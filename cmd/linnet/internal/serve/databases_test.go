@@ -53,9 +53,7 @@ func TestDocumentedDatabases(t *testing.T) {
 		t.Run(server.Name, func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(server.End)
-			if err := server.Begin(); err != nil {
-				t.Fatal(err)
-			}
+			server.Use(t)
 			if err := server.Put(testdb.Account{Name: "ann", Password: string(hash), Filters: map[string]int{"a/#": 3}}); err != nil {
 				t.Fatal(err)
 			}

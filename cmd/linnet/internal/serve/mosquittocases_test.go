@@ -4,14 +4,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -59,9 +58,8 @@ var mosquittoCases = []struct{ name, conf, rules, told string }{
 // it is less.
 func TestMosquittoCases(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("mosquitto"); err != nil || runtime.GOOS != "linux" {
-		t.Skip("mosquitto is not installed, or this is not Linux, where every address 127.x is there")
-	}
+	need.Program(t, "mosquitto")
+	need.Linux(t, "loopback aliases and the timeout command")
 	for i, tt := range mosquittoCases {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 var (
@@ -36,9 +36,8 @@ var (
 // -args -trials 1000 -seed 7 makes others.
 func TestMosquittoRefusals(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("mosquitto"); err != nil || runtime.GOOS != "linux" {
-		t.Skip("mosquitto is not installed, or this is not Linux, where every address 127.x is there")
-	}
+	need.Program(t, "mosquitto")
+	need.Linux(t, "loopback aliases and the timeout command")
 	var mu sync.Mutex
 	compared, admitted := 0, 0
 	var wg sync.WaitGroup
@@ -145,7 +144,7 @@ func (tr *trial) askMosquitto(t *testing.T, file string) (answers []allowed, fou
 	if tr.port != "" {
 		args = append(args, "-p", tr.port)
 	}
-	cmd := exec.CommandContext(t.Context(), "timeout", append([]string{"60", "mosquitto"}, args...)...) // it ends, too, if this test is killed
+	cmd := exec.CommandContext(t.Context(), "timeout", append([]string{"60", need.Program(t, "mosquitto")}, args...)...) // it ends, too, if this test is killed
 	running := make(chan struct{}, 1)
 	cmd.Stderr = &watched{want: regexp.MustCompile(`mosquitto version .* running`), found: running}
 	if err := cmd.Start(); err != nil {

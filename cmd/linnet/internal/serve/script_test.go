@@ -23,6 +23,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -49,21 +50,35 @@ import (
 //	collected regexp                    wait for a line about what the collector got; with !, there is none so far
 //	certificates                        write ca.pem, cert.pem, key.pem, client.pem, client.key, expired.pem, expired.key
 //
-// and $name_PID for what was started.
+// and $name_PID for what was started. The condition [has:program] is [need.Has]; use it instead of [exec:program].
+// [paho] is the same for Eclipse Paho's Python client.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	path := filepath.Dir(program.Linnet(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
+	path := filepath.Dir(program.Linnet(t)) + string(os.PathListSeparator) + os.Getenv("PATH") + string(os.PathListSeparator) + "/usr/sbin"
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup:               func(env *testscript.Env) error { env.Setenv("PATH", path); return nil },
+		Condition:           condition,
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"start": start, "await": await, "says": says, "finish": finish, "signal": sendSignal, "exits": exits,
 			"urls": urls, "freeport": freePort, "certificates": makeCertificates, "eventually": eventually, "stallproof": stallProof,
 			"fillstore": fillStore, "storeversion": setStoreVersion, "damage": damage, "api": callAPI, "collector": startCollector, "collected": collected,
 		},
 	})
+}
+
+func condition(text string) (bool, error) {
+	if text == "paho" {
+		const python = "/usr/bin/python3"
+		return need.Has(python) && exec.Command(python, "-c", "import paho.mqtt").Run() == nil, nil
+	}
+	name, ok := strings.CutPrefix(text, "has:")
+	if !ok {
+		return false, fmt.Errorf("unknown condition %q", text)
+	}
+	return need.Has(name), nil
 }
 
 // patience bounds every wait for something that must happen.

@@ -1,0 +1,102 @@
+// Package need skips tests whose requirements are not met. With -short, as in "make test", a test may use only
+// Go and the base utilities, whatever else is installed, so that the result is the same on every machine.
+// Without -short, it is skipped only if something is missing. CI accepts no such skip.
+package need
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// Program returns the path of a third-party program, or skips the test. See [Find] for where it looks.
+func Program(t testing.TB, name string, dirs ...string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skipf("needs %s, which -short does not use", name)
+	}
+	path, err := Find(name, dirs...)
+	if err != nil {
+		t.Skip(err)
+	}
+	return path
+}
+
+// Has reports whether [Program] would return, for a test of which only one step uses the program.
+func Has(name string) bool {
+	if testing.Short() {
+		return false
+	}
+	_, err := Find(name)
+	return err == nil
+}
+
+// Find looks for a program in dirs, which may contain wildcards, then in PATH, and then in /usr/sbin, which is
+// not in an ordinary user's PATH on Debian.
+func Find(name string, dirs ...string) (string, error) {
+	var candidates []string
+	for _, dir := range dirs {
+		found, _ := filepath.Glob(filepath.Join(dir, name)) // a malformed pattern matches nothing
+		slices.Reverse(found)                               // the highest version first
+		candidates = append(candidates, found...)
+	}
+	for _, candidate := range append(candidates, name, filepath.Join("/usr/sbin", name)) {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not installed: run scripts/install-test-needs.sh", name)
+}
+
+// Root skips the test unless it runs as root on Linux, without -short. The purpose completes "needs root to".
+func Root(t testing.TB, purpose string) {
+	t.Helper()
+	if testing.Short() || runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		t.Skipf("needs root on Linux to %s, and does not run with -short", purpose)
+	}
+}
+
+// Linux skips the test on other systems. The feature is what they lack, such as "/proc".
+func Linux(t testing.TB, feature string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skipf("needs Linux for %s", feature)
+	}
+}
+
+// Unix skips the test on Windows. The feature is what it lacks, such as "signals".
+func Unix(t testing.TB, feature string) {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skipf("needs Unix for %s", feature)
+	}
+}
+
+// LoopbackAliases skips the test on systems where 127.0.0.1 is the only IPv4 loopback address, such as macOS.
+func LoopbackAliases(t testing.TB) {
+	t.Helper()
+	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+		t.Skip("needs loopback addresses other than 127.0.0.1")
+	}
+}
+
+// FullRun skips a slow test with -short. Where a smaller version still proves something, use [Size].
+func FullRun(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+}
+
+// Size returns short with -short, and full otherwise. It must not be called before the flags are parsed, as in
+// the initializer of a global variable.
+func Size[T any](short, full T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}

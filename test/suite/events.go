@@ -1,0 +1,129 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/linnetmq/linnet/test/program"
+)
+
+// Outcomes, as "go test -json" names them.
+const (
+	passed  = "pass"
+	failed  = "fail"
+	skipped = "skip"
+)
+
+// result is the outcome of a test in one part. If Test is empty, it is that of the package.
+type result struct {
+	testID
+	Part    string
+	Outcome string
+	Seconds float64
+	Reason  string `json:",omitempty"` // why it was skipped
+}
+
+// event is a line of "go test -json". See "go doc test2json" and "go help buildjson".
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64
+}
+
+// printer serializes the output of concurrent parts.
+type printer struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (p *printer) printf(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, _ = fmt.Fprintf(p.w, format, args...) // there is nowhere to report an error
+}
+
+// progress turns the events of one part into results and lines of output.
+type progress struct {
+	part     string
+	packages int
+	verbose  bool // print the output of all tests
+	out      *printer
+
+	done    int                 // packages
+	running map[testID][]string // the output of tests and packages that have no outcome yet
+	results []result
+}
+
+func (p *progress) read(r io.Reader) error {
+	p.running = map[testID][]string{}
+	for lines := bufio.NewReader(r); ; {
+		line, err := lines.ReadBytes('\n')
+		var e event
+		if json.Unmarshal(line, &e) == nil {
+			p.handle(e)
+		} else {
+			p.out.printf("%s", line) // a message from the go command
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (p *progress) handle(e event) {
+	id := testID{strings.TrimPrefix(e.Package, program.Module+"/"), e.Test}
+	switch e.Action {
+	case "build-output":
+		p.out.printf("%s", e.Output)
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") {
+			p.running[id] = append(p.running[id], e.Output)
+		}
+	case passed, failed, skipped:
+		p.finish(result{testID: id, Part: p.part, Outcome: e.Action, Seconds: e.Elapsed})
+	}
+}
+
+func (p *progress) finish(r result) {
+	lines := p.running[r.testID]
+	delete(p.running, r.testID)
+	output := strings.Join(lines, "")
+	if r.Outcome == skipped && len(lines) > 1 {
+		r.Reason = strings.TrimSpace(lines[len(lines)-2]) // the last line is "--- SKIP"
+	}
+	p.results = append(p.results, r)
+	if r.Outcome == failed || p.verbose {
+		p.out.printf("=== %s\n%s", r.testID, output)
+	}
+	if r.Test != "" {
+		return
+	}
+	verdict, duration := "ok", fmt.Sprintf("%.1fs", r.Seconds)
+	if strings.Contains(output, "\t(cached)") {
+		duration = "(cached)"
+	}
+	if r.Outcome == failed {
+		verdict = "FAIL"
+		p.printUnfinished(r.Dir)
+	}
+	p.done++
+	p.out.printf("%s %3d/%d  %-4s %s %s\n", p.part, p.done, p.packages, verdict, r.Dir, duration)
+}
+
+// printUnfinished prints the output of the tests that a crash or timeout has interrupted. It has the stack traces.
+func (p *progress) printUnfinished(dir string) {
+	for _, id := range slices.SortedFunc(maps.Keys(p.running), func(a, b testID) int { return strings.Compare(a.Test, b.Test) }) {
+		if id.Dir == dir {
+			p.out.printf("=== %s did not finish\n%s", id, strings.Join(p.running[id], ""))
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// part is one "go test" command.
+type part struct {
+	name    string
+	module  string // its directory, if it is not the main module
+	variant variant
+	env     []string
+	flags   []string
+	// selects reports whether the part includes a test of its module. The default is all tests.
+	selects func(declared) bool
+	// byName runs only the selected tests, instead of their whole packages.
+	byName bool
+	// startsRaced means that the tests start the race-enabled build of linnet.
+	startsRaced bool
+}
+
+// variant is a way to compile the packages. Each one costs minutes with an empty build cache.
+type variant int
+
+const (
+	likeRelease variant = iota // without cgo
+	likeGoRun                  // with the user's settings, to reuse what "go run ./cmd/linnet" has compiled
+	withRace
+)
+
+// short is "make test". It is the only part that uses Go's result cache, which does not see third-party programs.
+var short = part{name: "short", variant: likeGoRun, flags: []string{"-short"}}
+
+// full is "make test-all". Long parts come first, so that no core is idle at the end.
+var full = []part{
+	{
+		name: "raced", variant: withRace, flags: []string{"-shuffle=on"},
+		selects: func(d declared) bool { return d.Dir != "mqtt" && !startsPrograms(d) },
+	},
+	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true},
+	{name: "core", variant: withRace, flags: []string{"-shuffle=on"}, selects: inCore},
+	// The other modules run without the race detector, because some client libraries have races of their own.
+	// -mod=mod updates their go.mod to match ours, and "make tidy" detects an uncommitted update.
+	{name: "browser", module: "dashboard/browser", flags: []string{"-mod=mod"}},
+	// Package mqtt once more, with a store behind every server.
+	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
+	// Tests that cannot run under the race detector, which empties pools at random and is ten times slower.
+	{name: "unraced", selects: func(d declared) bool { return d.noRace }, byName: true},
+	{name: "clients", module: "test/interop/clients", flags: []string{"-mod=mod"}},
+	{name: "examples", module: "examples", flags: []string{"-mod=mod"}},
+	{name: "deploy", module: "deploy/test"},
+	{name: "dist", module: "tools/dist", flags: []string{"-vet=off"}},
+}
+
+func inCore(d declared) bool { return d.Dir == "mqtt" }
+
+// startsPrograms reports whether the broker under test runs in another process, where the test's race detector
+// would not see it.
+func startsPrograms(d declared) bool {
+	return strings.HasPrefix(d.Dir, "test/") && d.Dir != "test/interop"
+}
+
+// selectParts returns the parts with the given names. "all" stands for those of "make test-all".
+func selectParts(names []string) ([]part, error) {
+	switch {
+	case slices.Equal(names, []string{short.name}):
+		return []part{short}, nil
+	case slices.Equal(names, []string{"all"}):
+		return full, nil
+	}
+	var selected []part
+	var known []string
+	for _, p := range full {
+		known = append(known, p.name)
+		if slices.Contains(names, p.name) {
+			selected = append(selected, p)
+		}
+	}
+	if len(names) == 0 || len(selected) != len(names) {
+		return nil, fmt.Errorf("cannot run %q: specify short, all, or some of these parts: %s", strings.Join(names, " "), strings.Join(known, " "))
+	}
+	return selected, nil
+}
+
+// selection returns the part's packages, relative to its module, and the names of its tests.
+func (p part) selection(tests []declared) (packages, names []string) {
+	for _, d := range tests {
+		if d.module == p.module && (p.selects == nil || p.selects(d)) {
+			packages = append(packages, "./"+strings.TrimPrefix(strings.TrimPrefix(d.Dir, p.module), "/"))
+			names = append(names, d.Test)
+		}
+	}
+	slices.Sort(packages)
+	return slices.Compact(packages), names
+}

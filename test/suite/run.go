@@ -1,0 +1,162 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/test/program"
+)
+
+// concurrentParts is more than the two cores of a small machine, because many tests wait for other processes.
+const concurrentParts = 3
+
+type runner struct {
+	out        *printer
+	flags      []string // for "go test"
+	resultsDir string
+
+	tests    []declared
+	programs string // the temporary directory of the programs that tests start
+}
+
+func (r *runner) run(ctx context.Context, parts []part) error {
+	start := time.Now()
+	var err error
+	if r.tests, err = declaredTests(); err != nil {
+		return err
+	}
+	if r.programs, err = os.MkdirTemp("", "linnet-programs"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(r.programs) //nolint:errcheck // best effort
+	if err := r.build(ctx, parts); err != nil {
+		return err
+	}
+
+	results, errs := make([][]result, len(parts)), make([]error, len(parts))
+	slots := make(chan struct{}, concurrentParts)
+	var running sync.WaitGroup
+	for i, p := range parts {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			results[i], errs[i] = r.runPart(ctx, p)
+		})
+	}
+	running.Wait()
+	if ctx.Err() != nil {
+		return errors.New("the tests were interrupted")
+	}
+	summarize(r.out, slices.Concat(results...), time.Since(start))
+	if parts[0].name == short.name {
+		r.out.printf("\"make test-all\" adds the skipped tests, longer runs, the race detector, real servers, a browser and other MQTT clients.\n")
+	}
+	return errors.Join(errs...)
+}
+
+// build builds the programs that tests start. That also compiles nearly all packages, which concurrent parts
+// would otherwise each compile.
+func (r *runner) build(ctx context.Context, parts []part) error {
+	r.out.printf("Building linnet. The first build takes a few minutes.\n")
+	v := likeRelease
+	if parts[0].variant == likeGoRun {
+		v = likeGoRun
+	}
+	builds := []*exec.Cmd{r.goCommand(ctx, v, "build", "-buildvcs=false", "-ldflags=-w", "-o", r.programs, "./cmd/linnet", "./bench/testbroker")}
+	if slices.ContainsFunc(parts, func(p part) bool { return p.startsRaced }) {
+		builds = append(builds, r.goCommand(ctx, withRace, "build", "-buildvcs=false", "-ldflags=-w", "-o", program.Path(r.programs, program.RacedName), "./cmd/linnet"))
+	}
+	for _, cmd := range builds {
+		cmd.Stderr = os.Stderr
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("build linnet: %w", err)
+		}
+	}
+	return nil
+}
+
+func (r *runner) goCommand(ctx context.Context, v variant, verb string, args ...string) *exec.Cmd {
+	flags, env := []string{verb}, append(os.Environ(), program.DirVariable+"="+r.programs)
+	if runtime.GOOS != "windows" {
+		// The compiler and the linker are faster with fewer garbage collections. The tests keep the default.
+		flags = append(flags, "-toolexec=env GOGC=400")
+	}
+	switch v {
+	case likeGoRun:
+	case likeRelease:
+		env = append(env, "CGO_ENABLED=0")
+	case withRace:
+		// The race detector needs cgo, and normally sleeps for a second when a program exits.
+		flags, env = append(flags, program.RaceFlags...), append(env, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0")
+	}
+	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...) //nolint:gosec // our own and the user's arguments
+	cmd.Env = env
+	// After an interrupt, the go command removes its temporary files.
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, 10*time.Second
+	return cmd
+}
+
+func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
+	packages, names := p.selection(r.tests)
+	if len(packages) == 0 {
+		return nil, fmt.Errorf("part %s has no tests: run this command in the root of the repository", p.name)
+	}
+	args := []string{"-json", "-timeout=40m"} // the timeout only catches hangs, and must hold on an overloaded machine
+	if p.name == short.name {
+		args = append(args, fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)) // one more, since tests also wait
+	} else {
+		args = append(args, "-count=1")
+	}
+	if p.module == "" {
+		args = append(args, "-vet=off") // "make lint" runs go vet on the main module
+	}
+	if p.byName {
+		args = append(args, "-run=^("+strings.Join(names, "|")+")$")
+	}
+	cmd := r.goCommand(ctx, p.variant, "test", slices.Concat(args, p.flags, packages, r.flags)...)
+	cmd.Dir, cmd.Env = p.module, append(cmd.Env, p.env...)
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	report := &progress{part: p.name, packages: len(packages), verbose: slices.Contains(r.flags, "-v"), out: r.out}
+	if err = errors.Join(report.read(events), cmd.Wait()); err != nil {
+		err = fmt.Errorf("part %s failed: go test: %w", p.name, err)
+	}
+	if r.resultsDir != "" {
+		err = errors.Join(err, saveResults(r.resultsDir, p.name, report.results))
+	}
+	return report.results, err
+}
+
+// summarize lists the failures, the reasons for unexpected skips, and the counts.
+func summarize(out *printer, results []result, elapsed time.Duration) {
+	count, reasons := map[string]int{}, map[string]bool{}
+	out.printf("\n")
+	for _, r := range results {
+		if r.Test != "" {
+			count[r.Outcome]++
+		}
+		switch {
+		case r.Outcome == failed:
+			out.printf("FAIL %s (%s)\n", strings.TrimSpace(r.String()), r.Part)
+		case r.Outcome == skipped && r.Part != short.name && !reasons[r.Reason]:
+			reasons[r.Reason] = true
+			out.printf("SKIP %s: %s\n", r.testID, cmp.Or(r.Reason, "no reason given"))
+		}
+	}
+	out.printf("%d tests passed, %d failed, %d skipped in %s (subtests included).\n", count[passed], count[failed], count[skipped], elapsed.Round(time.Second))
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/test/program"
+)
+
+// repository makes a directory with the given files the working directory.
+func repository(t *testing.T, files map[string]string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	files["go.mod"] = "module " + program.Module + "\ngo 1.26\n"
+	for name, text := range files {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestDeclaredTests(t *testing.T) {
+	repository(t, map[string]string{
+		"a/a_test.go": "package a\nfunc TestMain() {}\nfunc TestA() {}\nfunc Testify() {}\nfunc FuzzA() {}\n" +
+			"func Example() {\n// Output: a\n}\nfunc Example_compiledOnly() {}\n",
+		"a/cost_test.go":       "//go:build !race\n\npackage a\nfunc TestCost() {}",
+		"a/long_test.go":       "//go:build acceptance\n\npackage a\nfunc TestLong() {}",
+		"a/typo_test.go":       "//go:build linuks\n\npackage a\nfunc TestTypo() {}",
+		"a/._a_test.go":        "metadata from macOS",
+		"a/testdata/x_test.go": "package x\nfunc TestData() {}",
+		"b/go.mod":             "module b",
+		"b/c/c_test.go":        "package c\nfunc TestC() {}",
+	})
+	got, err := declaredTests()
+	want := []declared{
+		{testID: testID{"a", "TestA"}},
+		{testID: testID{"a", "FuzzA"}},
+		{testID: testID{"a", "Example"}},
+		{testID: testID{"a", "TestCost"}, noRace: true},
+		{testID: testID{"a", "TestTypo"}},
+		{testID: testID{"b/c", "TestC"}, module: "b"},
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %#v, %v\nwant %#v", got, err, want)
+	}
+}
+
+func TestGaps(t *testing.T) {
+	t.Parallel()
+	in := func(part, test, outcome string) result {
+		return result{testID: testID{"a", test}, Part: part, Outcome: outcome}
+	}
+	for _, tt := range []struct {
+		name    string
+		results []result
+		want    string
+	}{
+		{"passed in the full run only", []result{in("short", "TestA", skipped), in("raced", "TestA", passed)}, ""},
+		{"never started", nil, "a TestA ran in no part"},
+		{"skipped by the only part", []result{in("short", "TestA", skipped)}, "a TestA ran in no part"},
+		{"subtest never ran", []result{in("short", "TestA/b", skipped), in("raced", "TestA", passed)}, "a TestA/b ran in no part"},
+		{"skipped in the full run", []result{in("short", "TestA", passed), in("raced", "TestA", skipped)}, "a TestA was skipped in part raced"},
+		{"failed once", []result{in("short", "TestA", failed), in("raced", "TestA", passed)}, "a TestA failed in part short"},
+	} {
+		got := strings.Join(gaps([]declared{{testID: testID{"a", "TestA"}}}, tt.results), "\n")
+		if problem, _, _ := strings.Cut(got, ":"); problem != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Every kind of failure must reach the output and the exit code.
+func TestRun(t *testing.T) {
+	const main, header = "package main\nfunc main() {}", "package p\nimport \"testing\"\n"
+	repository(t, map[string]string{
+		"cmd/linnet/main.go":       main,
+		"bench/testbroker/main.go": main,
+		"good/p_test.go":           header + `func TestPass(t *testing.T) { t.Log("noise") }; func TestSkip(t *testing.T) { t.Skip() }`,
+		"broken/p_test.go":         header + `func TestBroken(t *testing.T) { missing() }`,
+		"bad/p_test.go": header + `func TestFail(t *testing.T) { t.Error("wrong value") }
+			func TestCrash(t *testing.T) { go panic("crashed"); select {} }`,
+	})
+	var out strings.Builder
+	results := t.TempDir()
+	if err := command(t.Context(), []string{"-results", results, "short"}, &out); err == nil {
+		t.Error("the run succeeded")
+	}
+	for _, want := range []string{
+		"ok   good", "wrong value", "panic: crashed", "undefined: missing", "FAIL bad TestFail", "FAIL broken",
+		"1 tests passed, 1 failed, 1 skipped", "make test-all",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the output lacks %q:\n%s", want, &out)
+		}
+	}
+	if strings.Contains(out.String(), "noise") {
+		t.Errorf("the output has the log of a passed test:\n%s", &out)
+	}
+	if err := command(t.Context(), []string{"-results", results, "-audit"}, &out); err == nil || !strings.Contains(err.Error(), "part raced") {
+		t.Errorf("the audit of an incomplete run: %v", err)
+	}
+	if err := command(t.Context(), []string{"core", "cor"}, &out); err == nil || !strings.Contains(err.Error(), "specify short") {
+		t.Errorf("an unknown part: %v", err)
+	}
+}
