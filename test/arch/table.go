@@ -181,7 +181,7 @@ var importRules = []importRule{
 	{packages: "test/brokerproc"},
 	{packages: "test/conformance"},
 	{packages: "test/conformance/gen", may: []string{"test/conformance"}},
-	{packages: "test/crash", may: append([]string{"test/brokerproc", "listeners", "hooks/auth"}, core...), modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
+	{packages: "test/crash", may: append([]string{"test/brokerproc", "test/need", "test/testport", "listeners", "hooks/auth"}, core...), modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
 	{packages: "test/crash/refusing", may: []string{"hooks/bridge/bridgetest", "packets", "test/crash", "test/program"}},
 	{packages: "test/crash/cmd", may: []string{"test/crash"}},
 	{packages: "test/crash/upgrade", may: []string{"test/crash"}},

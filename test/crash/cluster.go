@@ -9,11 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // Cluster is a linnet cluster of three data nodes and, optionally, two edge nodes. Clients connect to the nodes in
@@ -41,6 +44,7 @@ type Cluster struct {
 	fault   string        // name of the last fault
 	began   time.Time
 	outages []Outage
+	release []func() // one for each reserved port
 }
 
 // Outage is the time after a fault during which reconnecting clients were not served.
@@ -89,9 +93,13 @@ func (c *Cluster) prepare() error {
 	if !c.Edges {
 		hosts = hosts[:nodeCount]
 	}
-	var peers []string
-	for _, h := range hosts[:nodeCount] {
-		peers = append(peers, net.JoinHostPort(h, "7401"))
+	peers, err := c.addresses(hosts[:nodeCount], 7401)
+	if err != nil {
+		return err
+	}
+	listeners, err := c.addresses(hosts, 1883)
+	if err != nil {
+		return err
 	}
 	for i, h := range hosts {
 		var role []string
@@ -102,7 +110,7 @@ func (c *Cluster) prepare() error {
 			role, name = []string{"--cluster-join", peers[i%nodeCount] + "," + peers[nodeCount-1]}, edgeName
 		}
 		m := &node{Process: &Process{
-			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: net.JoinHostPort(h, "1883"),
+			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: listeners[i],
 			Args: slices.Concat([]string{"--allow-anonymous"}, role, c.Args),
 		}}
 		m.onLog = func(message string) {
@@ -133,6 +141,24 @@ func (c *Cluster) prepare() error {
 		return fmt.Errorf("make the machines' certificates: %w\n%s", err, out)
 	}
 	return nil
+}
+
+// addresses returns an address with the given port for each host. On systems without loopback aliases, it
+// returns 127.0.0.1 with distinct ports instead, which stay reserved until End.
+func (c *Cluster) addresses(hosts []string, port int) ([]string, error) {
+	var all []string
+	for _, host := range hosts {
+		if !need.HasLoopbackAliases {
+			reserved, release, err := testport.Reserve()
+			if err != nil {
+				return nil, err
+			}
+			c.release = append(c.release, release)
+			host, port = "127.0.0.1", reserved
+		}
+		all = append(all, net.JoinHostPort(host, strconv.Itoa(port)))
+	}
+	return all, nil
 }
 
 // networksUsed counts the calls of loopbackNetwork.
@@ -344,6 +370,10 @@ func (c *Cluster) End() error {
 	for _, m := range c.nodes {
 		err = errors.Join(err, m.End())
 	}
+	for _, release := range c.release {
+		release()
+	}
+	c.release = nil
 	return err
 }
 

@@ -4,6 +4,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestMembers has a few faults come to three members. With LINNET_LONG=1 they are many and last
@@ -28,6 +30,8 @@ func TestMembers(t *testing.T) {
 // planMembers makes the machines, which a test may change before they start.
 func planMembers(t *testing.T, m *Members) *Members {
 	t.Helper()
+	need.LoopbackAliases(t)
+	need.Unix(t, "signals")
 	p := linnet(t)
 	m.Program, m.Dir, m.Seed = p.Program, p.Dir, 1
 	if err := m.prepare(t.Context()); err != nil {

@@ -76,10 +76,13 @@ func Unix(t testing.TB, feature string) {
 	}
 }
 
+// HasLoopbackAliases reports whether every address in 127.0.0.0/8 is local.
+const HasLoopbackAliases = runtime.GOOS == "linux" || runtime.GOOS == "windows"
+
 // LoopbackAliases skips the test on systems where 127.0.0.1 is the only IPv4 loopback address, such as macOS.
 func LoopbackAliases(t testing.TB) {
 	t.Helper()
-	if runtime.GOOS != "linux" && runtime.GOOS != "windows" {
+	if !HasLoopbackAliases {
 		t.Skip("needs loopback addresses other than 127.0.0.1")
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/test/crash"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // format2Dir is the folder of a release that holds its stores of format 2. Releases before 0.3.0 have none.
@@ -171,10 +172,18 @@ func hosts(t *testing.T, dir string) []string {
 	return strings.Fields(string(text))
 }
 
-func startMember(t *testing.T, program, dir, name string) *server {
+// memberPeers returns the value of --member-peers. Unlike Raft nodes, members can restart at other addresses.
+func memberPeers(t *testing.T, dir string) string {
 	t.Helper()
+	if !need.HasLoopbackAliases {
+		return "a=" + testport.Address(t) + ",b=" + testport.Address(t)
+	}
 	h := hosts(t, dir)
-	peers := "a=" + h[0] + ":7402,b=" + h[1] + ":7402"
+	return "a=" + h[0] + ":7402,b=" + h[1] + ":7402"
+}
+
+func startMember(t *testing.T, program, dir, name, peers string) *server {
+	t.Helper()
 	return serve(t, "pebble", program, filepath.Join(dir, name), "--member", name, "--member-peers", peers)
 }
 
@@ -182,9 +191,10 @@ func startMember(t *testing.T, program, dir, name string) *server {
 // a client whose first one is at b.
 func fillMembers(t *testing.T, program, dir string) {
 	t.Helper()
-	a := startMember(t, program, dir, "a")
+	peers := memberPeers(t, dir)
+	a := startMember(t, program, dir, "a", peers)
 	defer a.kill()
-	b := startMember(t, program, dir, "b")
+	b := startMember(t, program, dir, "b", peers)
 	for _, id := range []string{"reader", "roamer"} {
 		c := b.connect(durable(id, true), false)
 		c.Subscribe(id+"/old/#", 2)
@@ -208,9 +218,10 @@ func fillMembers(t *testing.T, program, dir string) {
 
 func checkMembers(t *testing.T, program, dir string) {
 	t.Helper()
-	a := startMember(t, program, dir, "a")
+	peers := memberPeers(t, dir)
+	a := startMember(t, program, dir, "a", peers)
 	defer a.kill()
-	b := startMember(t, program, dir, "b")
+	b := startMember(t, program, dir, "b", peers)
 	defer b.kill()
 	want(t, b.connect(durable("reader", false), true), []packets.Publish{
 		{Topic: "reader/old/1", Payload: []byte("one"), QoS: 1},

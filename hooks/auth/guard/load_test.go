@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Tests of large numbers, with argon2id. LINNET_LONG=1 makes them as large as
@@ -176,6 +177,7 @@ func TestReconnectStorm(t *testing.T) {
 // without the attack, which takes its part of the same cores. It goes by machineTime
 // and turn by turn, so that other programs cost both the same.
 func TestGoodLoginsDuringAttack(t *testing.T) {
+	need.LoopbackAliases(t)
 	const users, bad = 10, 1000
 	address, g := broker(t, users)
 	warmUp(t, address, users)

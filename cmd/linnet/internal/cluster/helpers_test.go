@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // group is some machines in this process.
@@ -35,6 +37,10 @@ var given sync.Map
 func freeAddresses(t testing.TB, count int) (all []string) {
 	t.Helper()
 	for len(all) < count {
+		if runtime.GOOS != "linux" { // on 127.0.0.1, an outgoing connection could take an ephemeral port
+			all = append(all, testport.Address(t))
+			continue
+		}
 		l, err := net.Listen("tcp", net.JoinHostPort(loopbackHost(), "0"))
 		if err != nil {
 			t.Fatal(err)
