@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // answering serves l, each connection with one word, until the function returned is
@@ -164,6 +166,7 @@ func TestIsBoundTo(t *testing.T) {
 
 // A listener may take other addresses at the port of its predecessor.
 func TestSocketForOtherAddresses(t *testing.T) {
+	need.Linux(t, "the conflict between a wildcard address and a specific one")
 	sockets, err := NewSockets()
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package mqtt_test
 
 import (
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // [MQTT-4.2.0-1]
@@ -43,7 +43,7 @@ func listenOn(t *testing.T, s *mqtttest.Server, network, id string) string {
 	t.Helper()
 	var l mqtt.Listener = listeners.NewTCP(id, "127.0.0.1:0", nil)
 	if network == "unix" {
-		l = listeners.NewUnixSock(id, filepath.Join(t.TempDir(), "s"))
+		l = listeners.NewUnixSock(id, testport.Socket(t))
 	}
 	if err := s.AddListener(l); err != nil {
 		t.Fatal(err)

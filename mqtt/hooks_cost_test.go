@@ -8,11 +8,13 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Hooks cost a message nothing unless they ask for events of messages, and
 // then no memory; those that choose their clients cost others nothing.
 func TestHooksAllocateNothingPerMessage(t *testing.T) {
+	need.Linux(t, "the socket code that this limit was measured with")
 	others := []any{
 		fnAccept(func(net.Conn) bool { return true }),
 		fnConnect(func(*mqtt.Client, *packets.Connect) error { return nil }),

@@ -2,7 +2,11 @@
 
 package mqtt_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
+)
 
 // The race detector has pools forget buffers at random, so ceilings of
 // allocations are tested without it.
@@ -11,6 +15,7 @@ import "testing"
 // QoS 1 to sessions that end with their connection; the one that keeps it, for
 // all others together.
 func TestAllocationsPerMessage(t *testing.T) {
+	need.Linux(t, "the socket code that these limits were measured with")
 	for _, tc := range []struct {
 		name        string
 		subscribers int

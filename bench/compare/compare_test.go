@@ -11,6 +11,7 @@ import (
 	"math"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -243,8 +244,12 @@ Median: 20 msg/sec
 // A load generator that cannot be run, or fails, is told as a fault.
 func TestStresserFails(t *testing.T) {
 	t.Parallel()
+	failing, err := exec.LookPath("false")
+	if err != nil {
+		t.Fatal(err)
+	}
 	missing := filepath.Join(t.TempDir(), "missing")
-	for tool, says := range map[string]string{missing: "no such file", "/bin/false": "exit status 1"} {
+	for tool, says := range map[string]string{missing: "no such file", failing: "exit status 1"} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)

@@ -3,11 +3,11 @@ package loadgen
 import (
 	"crypto/tls"
 	"net/http/httptest"
-	"path/filepath"
 	"testing"
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 func TestTransports(t *testing.T) {
@@ -23,7 +23,7 @@ func TestTransports(t *testing.T) {
 		{"tls", func(*testing.T) mqtt.Listener { return listeners.NewTLS("l", "127.0.0.1:0", secure) }},
 		{"ws", func(*testing.T) mqtt.Listener { return listeners.NewWebsocket("l", "127.0.0.1:0", nil) }},
 		{"wss", func(*testing.T) mqtt.Listener { return listeners.NewWebsocket("l", "127.0.0.1:0", secure) }},
-		{"unix", func(t *testing.T) mqtt.Listener { return listeners.NewUnixSock("l", filepath.Join(t.TempDir(), "s")) }},
+		{"unix", func(t *testing.T) mqtt.Listener { return listeners.NewUnixSock("l", testport.Socket(t)) }},
 	}
 	for _, tt := range tests {
 		t.Run(tt.scheme, func(t *testing.T) {

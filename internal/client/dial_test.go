@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +16,9 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // pipe is a connection whose writes do not wait for reads.
@@ -46,7 +47,7 @@ func TestDialEveryScheme(t *testing.T) {
 	t.Parallel()
 	cert := testcert.Local()
 	secure := &listeners.Config{TLSConfig: &tls.Config{Certificates: []tls.Certificate{cert.TLS()}}}
-	socket := filepath.Join(t.TempDir(), "mqtt.sock")
+	socket := testport.Socket(t)
 	for _, tt := range []struct {
 		scheme string
 		l      mqtt.Listener
@@ -95,7 +96,7 @@ func TestDialErrorsSayWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ name, url, want string }{
-		{"no listener", "unix://" + filepath.Join(t.TempDir(), "none.sock"), "no such file"},
+		{"no listener", "unix://" + testport.Socket(t), "no such file"},
 		{"no URL", "", "use mqtt://"},
 		{"an HTTP server", "ws://" + page.Listener.Addr().String() + "/here", "HTTP 404 instead of a WebSocket upgrade at /here"},
 		{"an unknown authority", "mqtts://" + secure.Address(), "unknown authority"},
@@ -104,6 +105,9 @@ func TestDialErrorsSayWhy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if strings.HasPrefix(tt.url, "mqtts:") {
+				need.Linux(t, "the errors of Go's own certificate verifier")
+			}
 			_, err := client.Dial(t.Context(), client.Options{URL: tt.url})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want %q", err, tt.want)

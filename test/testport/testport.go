@@ -7,6 +7,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 )
@@ -57,6 +59,18 @@ func For(t testing.TB) string {
 func Address(t testing.TB) string {
 	t.Helper()
 	return address(Number(t))
+}
+
+// Socket returns an unused path for a Unix socket, which is removed when the test ends. A path under t.TempDir
+// contains the test's name, and can exceed the 103 bytes that macOS allows.
+func Socket(t testing.TB) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "linnet") //nolint:usetesting // the path of t.TempDir is too long
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // best effort
+	return filepath.Join(dir, "s")
 }
 
 func address(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/rocketmq"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // open makes a target to a topic, "fifo" if o names no other.
@@ -244,6 +245,9 @@ func TestLogin(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if tt.name == "unknown authority" {
+				need.Linux(t, "the errors of Go's own certificate verifier")
+			}
 			o := ann
 			tt.change(&o)
 			target, link := open(t, s.address, o)

@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // where lists the listeners of a configuration: protocol, address, who is admitted
@@ -221,6 +222,7 @@ func TestMosquittoEmptyClientIDs(t *testing.T) {
 // Each begins with the default listener, and leaves the others as they are.
 func TestMosquittoIncludes(t *testing.T) {
 	t.Parallel()
+	need.Linux(t, "case-sensitive file names")
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"mosquitto.conf": "listener 1882\ninclude_dir " + dir + "/conf.d\nmax_connections 7\n",

@@ -5,17 +5,17 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 func TestNewBrokerLeavesNothingOpen(t *testing.T) {
 	t.Parallel()
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := testport.Socket(t)
 	for _, tt := range []struct {
 		name string
 		bad  config.Listener

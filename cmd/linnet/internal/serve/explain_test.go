@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // The running broker explains what it decides.
@@ -19,7 +20,7 @@ func TestExplain(t *testing.T) {
 		cfg, err := config.Parse("f", []byte("access: {"+access+"}\ndata_dir: "+dir+`
 listeners:
 - {id: mqtt, address: '127.0.0.1:0'}
-- {id: unix, protocol: unix, address: `+filepath.Join(t.TempDir(), "s")+`}
+- {id: unix, protocol: unix, address: `+testport.Socket(t)+`}
 - {id: web, protocol: ws, address: '127.0.0.1:0', proxy_trusted: [10.0.0.0/8]}
 - {id: vouched, protocol: ws, address: '127.0.0.1:0', proxy_trusted: [127.0.0.0/8, ::1/128]}`))
 		if err != nil {

@@ -111,7 +111,7 @@ func relocate(t *testing.T, cfg *config.Config, dir string) {
 		}
 		switch l.Protocol {
 		case config.Unix:
-			l.Address = filepath.Join(dir, "s")
+			l.Address = testport.Socket(t)
 		case config.WebSocket, config.WebSockets:
 			if l != shared { // for the API's users, the import itself must set it
 				l.ProxyTrusted = []string{"127.0.0.0/8"} // there is no proxy, so rules of this machine fit

@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // stuck is a hook that does not let the server stop.
@@ -62,7 +63,7 @@ func TestSecondSignal(t *testing.T) {
 func TestContextEndsTheBroker(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()
-	cfg.Listeners = []config.Listener{config.NewListener("unix", config.Unix, filepath.Join(t.TempDir(), "s"))}
+	cfg.Listeners = []config.Listener{config.NewListener("unix", config.Unix, testport.Socket(t))}
 	cfg.DataDir = filepath.Join(t.TempDir(), "a", "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -82,7 +83,7 @@ func TestTerm(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
 			cfg := config.Default()
-			path := filepath.Join(t.TempDir(), "s")
+			path := testport.Socket(t)
 			cfg.Listeners = []config.Listener{config.NewListener("unix", config.Unix, path)}
 			cfg.DataDir, cfg.Store.Engine = t.TempDir(), engine
 			sockets, err := listeners.NewSockets()

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +22,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/testport"
 )
 
 // framed is the client's end of a WebSocket.
@@ -63,7 +63,7 @@ func newNeighbourhood(t *testing.T) *neighbourhood {
 	}
 	cfg.Listeners = nil
 	add("tcp", config.TCP, "127.0.0.1:0")
-	add("unix", config.Unix, filepath.Join(t.TempDir(), "s"))
+	add("unix", config.Unix, testport.Socket(t))
 	add("proxied", config.TCP, "127.0.0.1:0").ProxyProtocol = true
 	add("web", config.WebSocket, "127.0.0.1:0").Origins = []string{"*"}
 	vouched := add("vouched", config.WebSocket, "127.0.0.1:0")

@@ -14,12 +14,14 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // systemd listens at a socket as the service manager does, and has the process's
 // environment name it.
 func systemd(t *testing.T) *net.UnixConn {
 	t.Helper()
+	need.Linux(t, "systemd")
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
