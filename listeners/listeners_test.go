@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // kind is a listener that carries MQTT and the way to reach it.
@@ -311,6 +313,9 @@ func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 		{"mode", NewUnixSock("a", "x.sock", &Config{UnixMode: os.ModeDir}), nil, []string{"UnixMode"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.is != nil {
+				need.Unix(t, "socket error codes")
+			}
 			err := tt.l.Listen(nil)
 			if err == nil {
 				tt.l.Close(t.Context())

@@ -56,6 +56,7 @@ func inherit(t *testing.T, from *Sockets) *Sockets {
 // Who connects while nobody serves is answered by the next server, in this program or
 // in one that inherits the sockets.
 func TestSocketsOutliveServers(t *testing.T) {
+	need.Unix(t, "socket inheritance")
 	file := filepath.Join(t.TempDir(), "socket")
 	for _, tt := range []struct {
 		name, address string
@@ -116,6 +117,7 @@ func connect(t *testing.T, network, address string) net.Conn {
 
 // A service manager names no listener: the address tells.
 func TestSocketWithoutName(t *testing.T) {
+	need.Unix(t, "socket inheritance")
 	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -189,6 +191,7 @@ func TestSocketForOtherAddresses(t *testing.T) {
 // A program that inherits a Unix socket and does not serve leaves its file, and one that
 // does gives it the permissions of its own configuration.
 func TestInheritedUnixSocket(t *testing.T) {
+	need.Unix(t, "socket inheritance")
 	file := filepath.Join(t.TempDir(), "socket")
 	sockets, err := NewSockets()
 	if err != nil {

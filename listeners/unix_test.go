@@ -8,10 +8,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestUnixStaleSocketIsRemoved(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "socket error codes")
 	path := socketPath(t)
 	dead, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
@@ -35,6 +38,7 @@ func TestUnixStaleSocketIsRemoved(t *testing.T) {
 
 func TestUnixRefusals(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "socket error codes")
 	for _, tt := range []struct {
 		name string
 		lay  func(t *testing.T, path string) // puts something in the way
@@ -90,6 +94,7 @@ func TestUnixRefusals(t *testing.T) {
 
 func TestUnixMode(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "permission bits")
 	for _, mode := range []os.FileMode{0o600, 0o660, 0o666} {
 		t.Run(mode.String(), func(t *testing.T) {
 			path := socketPath(t)
@@ -104,6 +109,7 @@ func TestUnixMode(t *testing.T) {
 
 func TestUnixCloseRemovesItsFile(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "replacing the file of an open socket")
 	for _, name := range []string{"own", "gone", "another's"} {
 		t.Run(name, func(t *testing.T) {
 			path := socketPath(t)

@@ -9,11 +9,13 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestWaitingForAuthenticationHoldsNoLargeBuffer has many clients wait for an
 // authenticator at the same time.
 func TestWaitingForAuthenticationHoldsNoLargeBuffer(t *testing.T) {
+	need.Unix(t, "reads that do not hold a buffer while they wait")
 	const clients = 300
 	asked, answer := make(chan struct{}, clients), make(chan struct{})
 	s := mqtt.New(&mqtt.Options{SysTopicResendInterval: -1})

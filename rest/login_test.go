@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -44,7 +45,7 @@ func TestKeysAreCreatedUsedAndRevoked(t *testing.T) {
 	if strings.Contains(string(text), secret) || strings.Contains(a.audit.String(), secret) {
 		t.Error("the token stands in a file")
 	}
-	if info, err := os.Stat(a.keys.path); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(a.keys.path); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
 	again, err := OpenKeys(a.keys.path)

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -244,6 +245,7 @@ Median: 20 msg/sec
 // A load generator that cannot be run, or fails, is told as a fault.
 func TestStresserFails(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "the false command")
 	failing, err := exec.LookPath("false")
 	if err != nil {
 		t.Fatal(err)
@@ -346,7 +348,7 @@ func TestWrongUsage(t *testing.T) {
 		"-bin x":              "name=path",
 		"-cases nothing":      "unknown pattern or case",
 		"-brokers nobody":     `unknown broker "nobody"`,
-		"-file " + missing:    "no such file",
+		"-file " + missing:    syscall.ENOENT.Error(),
 		"-brokers nanomq-not": "unknown broker",
 	} {
 		err := run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
@@ -358,6 +360,7 @@ func TestWrongUsage(t *testing.T) {
 
 func TestBrokerThatDoesNotStart(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "sh")
 	tests := []struct {
 		name    string
 		command []string

@@ -413,6 +413,7 @@ func TestUsage(t *testing.T) {
 	}
 	t.Run("nobody listens", func(t *testing.T) {
 		t.Parallel()
+		need.Unix(t, "socket paths in URLs")
 		if res, code, _ := run(t, "p2p", "unix://"+unix); code != 1 || res.Error == "" {
 			t.Errorf("exit code %d, error %q", code, res.Error)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -28,6 +29,9 @@ func TestTransports(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.scheme, func(t *testing.T) {
 			t.Parallel()
+			if tt.scheme == "unix" {
+				need.Unix(t, "socket paths in URLs")
+			}
 			url := tt.scheme + "://" + start(t, tt.listener(t))
 			for _, size := range []string{"16", "1000", "70000"} { // each WebSocket frame length
 				res, code, stderr := run(t, "p2p", "-clients", "2", "-count", "50", "-size", size, "-insecure", "-source", "127.0.0.1,127.0.0.1", url)

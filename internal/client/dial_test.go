@@ -60,6 +60,9 @@ func TestDialEveryScheme(t *testing.T) {
 	} {
 		t.Run(tt.scheme, func(t *testing.T) {
 			t.Parallel()
+			if tt.scheme == "unix" {
+				need.Unix(t, "socket paths in URLs")
+			}
 			s := mqtttest.NewServer(t)
 			if err := s.AddListener(tt.l); err != nil {
 				t.Fatal(err)
@@ -105,6 +108,9 @@ func TestDialErrorsSayWhy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if strings.HasPrefix(tt.url, "unix:") {
+				need.Unix(t, "socket paths in URLs")
+			}
 			if strings.HasPrefix(tt.url, "mqtts:") {
 				need.Linux(t, "the errors of Go's own certificate verifier")
 			}

@@ -24,6 +24,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/udptest"
 )
@@ -423,6 +424,7 @@ func TestThroughAnotherMachine(t *testing.T) {
 
 func TestListenErrors(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "socket error codes")
 	first := New("a", "127.0.0.1:0", Options{TLSConfig: serverTLS()})
 	if err := first.Listen(nil); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -382,16 +383,16 @@ func TestNewRefuses(t *testing.T) {
 	}{
 		{"no certificate", Options{}, "requires a certificate"},
 		{"no key", Options{Certificates: []Pair{{CertFile: "x"}}}, "both a certificate file and a key file"},
-		{"a missing file", Options{Certificates: []Pair{{"none.pem", "none.key"}}}, "/none.pem: no such file"},
+		{"a missing file", Options{Certificates: []Pair{{"none.pem", "none.key"}}}, filepath.FromSlash("/none.pem: ") + syscall.ENOENT.Error()},
 		{"another's key", Options{Certificates: []Pair{{file("server.pem"), file("other.key")}}}, "the private key does not match the certificate for CN=server"},
 		{"no authorities", Options{Certificates: good, ClientAuth: RequireClientCert}, "requires a CA file"},
 		{"authorities for nothing", Options{Certificates: good, ClientCAFile: "x"}, "applies only when"},
 		{"old devices with TLS 1.3 alone", Options{Certificates: good, MinVersion: tls.VersionTLS13, OldDevices: true}, "old devices do not support TLS 1.3"},
 		{"an old version", Options{Certificates: good, MinVersion: tls.VersionTLS10}, "use TLS 1.2 or TLS 1.3"},
-		{"missing authorities", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: "none"}, "no such file"},
+		{"missing authorities", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: "none"}, syscall.ENOENT.Error()},
 		{"a key as authority", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("server.key")}, "contains no PEM certificate"},
 		{"a broken authority", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("bad.pem")}, "certificate 1: x509"},
-		{"a missing list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: "none"}, "no such file"},
+		{"a missing list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: "none"}, syscall.ENOENT.Error()},
 		{"no list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: file("ca.pem")}, "contains no CRL"},
 		{"a broken list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: file("bad.der")}, "list 1: x509"},
 		{"a stranger's list", Options{Certificates: good, ClientAuth: RequireClientCert, ClientCAFile: file("ca.pem"), CRLFile: filepath.Join(elsewhere, "stranger.crl")}, "issuer is not in the CA file"},

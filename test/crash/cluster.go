@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,6 +87,9 @@ const edgeName = "edge"
 func (c *Cluster) prepare() error {
 	c.random = rand.New(rand.NewPCG(c.Seed, 0))
 	c.Env = append(slices.Clip(c.Env), "LINNET_SESSIONS_WILL_RESTART_DELAY="+willDelay.String())
+	if runtime.GOOS == "windows" { // there, a follower does not start if the default address is in use
+		c.Env = append(c.Env, "LINNET_ADMIN_ADDRESS=127.0.0.1:0")
+	}
 	hosts := loopbackHosts()
 	if c.Network != nil {
 		hosts = c.Network.hosts()

@@ -6,6 +6,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // cluster is the program linnet on three machines.
@@ -42,6 +44,7 @@ func network(t *testing.T) *Network {
 // LINNET_LONG=1.
 func TestCluster(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "signals")
 	c := cluster(t)
 	c.Network, c.Seed, c.Edges = network(t), 1, true
 	conf := Config{Seed: 1, Kills: len(c.allFaults()), Events: 300, Crowd: 100}
@@ -73,6 +76,7 @@ func clusterHolds(t *testing.T, c *Cluster, conf Config) *Report {
 // the crowd, whose Will Messages take long, and an upgrade from an earlier release.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "signals")
 	c := cluster(t)
 	c.Edges = true
 	for i := range nodeCount + edgeCount {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // deviceTable is the receiver of a webhook that keeps a table of the clients that are connected.
@@ -73,6 +74,7 @@ func (p *deviceTable) await(t *testing.T, want ...string) {
 // whatever end of the broker, though some clients do not come back.
 func TestDeviceTable(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "signals")
 	for name, end := range map[string]func(t *testing.T, p *Process) error{
 		"killed":    func(_ *testing.T, p *Process) error { return p.End() },
 		"stopped":   func(_ *testing.T, p *Process) error { return p.Stop() },

@@ -27,6 +27,8 @@ type Process struct {
 	Address string
 	// Dir is the data directory, which only this process uses.
 	Dir string
+	// WorkDir is the working directory. It defaults to the caller's.
+	WorkDir string
 	// Restart makes Kill restart the broker in place, so that the process keeps running. End kills it.
 	Restart bool
 	// Patience is the timeout for a start. The default is 30 s.
@@ -47,7 +49,7 @@ var (
 func (p *Process) launch() error {
 	args := []string{"serve", "-p", cmp.Or(p.Address, "127.0.0.1:0"), "--wsport", "off", "--data", p.Dir, "--log-format", "json"}
 	cmd, err := brokerproc.Start(context.Background(), brokerproc.Options{
-		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Env: p.Env, OnMessage: p.onLog,
+		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Dir: p.WorkDir, Env: p.Env, OnMessage: p.onLog,
 	})
 	if err == nil {
 		p.cmd, p.last = cmd, cmd
@@ -59,6 +61,7 @@ func (p *Process) launch() error {
 func (p *Process) command(args ...string) *exec.Cmd {
 	all := slices.Concat(p.Through, []string{p.Program}, args)
 	cmd := exec.Command(all[0], all[1:]...) //nolint:gosec,noctx // the program under test; what serves is killed by Kill
+	cmd.Dir = p.WorkDir
 	cmd.Env = append(cmd.Environ(), p.Env...)
 	return cmd
 }

@@ -3,12 +3,15 @@ package crash
 import (
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestUpgrade has a broker replaced under some load, by a program that serves and by one that
 // does not: no connection is refused, and nothing that was acknowledged is lost.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "signals")
 	for _, test := range []struct {
 		name   string
 		broken bool

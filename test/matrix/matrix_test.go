@@ -29,6 +29,9 @@ func eachControl(t *testing.T, run func(t *testing.T, ctl *control, restart bool
 		for _, variant := range []*control{&ctl, &restarted} {
 			t.Run(variant.name, func(t *testing.T) {
 				t.Parallel()
+				if variant == &restarted {
+					need.Unix(t, "a graceful shutdown by SIGTERM")
+				}
 				if !slices.Contains(shortControls, variant.name) {
 					need.FullRun(t)
 				}

@@ -51,10 +51,11 @@ func TestPages(t *testing.T) {
 			t.Error(err)
 		}
 		for _, b := range all {
-			if b.lang == "sh" && b.mark != "" {
-				installLinnet(t, r)
-			}
 			t.Run(b.String(), func(t *testing.T) {
+				if b.lang == "sh" && b.mark != "" {
+					need.Unix(t, "the shell examples")
+					installLinnet(t, r)
+				}
 				if strings.Contains(b.text, "/etc/mosquitto/") && b.mark != "" {
 					need.Linux(t, "/etc/mosquitto")
 					need.Program(t, "mosquitto")

@@ -81,12 +81,13 @@ func (r *runner) compile(ctx context.Context, b block) error {
 	if err := r.command(ctx, dir, nil, "go", "vet", "-mod=mod", "."); err != nil || b.mark != markRun {
 		return err
 	}
-	if err := r.command(ctx, dir, nil, "go", "build", "-mod=mod", "-o", "program", "."); err != nil {
+	executable := filepath.Join(dir, "program.exe") // Windows needs the extension
+	if err := r.command(ctx, dir, nil, "go", "build", "-mod=mod", "-o", executable, "."); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	return r.command(ctx, dir, nil, filepath.Join(dir, "program"))
+	return r.command(ctx, dir, nil, executable)
 }
 
 // mustFail matches a command whose comment says that it exits with 1.

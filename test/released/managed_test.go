@@ -127,7 +127,7 @@ func (l layout) start(t *testing.T, program, dir string) *managed {
 	for i, node := range nodes {
 		p := &crash.Process{
 			Program: program, Dir: "data", Patience: 2 * time.Minute,
-			Through: []string{"sh", "-c", `cd "$0" && exec "$@"`, node},
+			WorkDir: node,
 			Env:     []string{"LINNET_ADMIN_ADDRESS=127.0.0.1:0"},
 			Args:    []string{"--config", "linnet.yaml"},
 		}

@@ -5,9 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/linnetmq/linnet/test/dirsync"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func read(t *testing.T, path string) string {
@@ -139,6 +141,7 @@ func TestReaders(t *testing.T) {
 
 func TestEditMode(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "permission bits")
 	path := filepath.Join(t.TempDir(), "passwords")
 	hash := mustHash(t, "a")
 	for _, tt := range []struct {
@@ -189,6 +192,7 @@ func TestEditRefuses(t *testing.T) {
 	set := func(file, user, hash string) error { _, err := Set(file, user, hash); return err }
 	const bad = "alice\n"
 	write(t, path, bad)
+	_, noDirectory := os.Stat(filepath.Join(dir, "none", "p"))
 	for _, tt := range []struct {
 		name string
 		err  error
@@ -200,8 +204,8 @@ func TestEditRefuses(t *testing.T) {
 		{"a long name", set(path, strings.Repeat("a", 65536), hash), "65536 bytes"},
 		{"no hash", set(path, "a", "plain"), "not hashed"},
 		{"a broken file", set(path, "a", hash), ":1: missing colon between the username and the password hash; fix the file first"},
-		{"a missing directory", set(filepath.Join(dir, "none", "p"), "a", hash), "no such file"},
-		{"a missing file", Delete(filepath.Join(dir, "none"), "a"), "no such file"},
+		{"a missing directory", set(filepath.Join(dir, "none", "p"), "a", hash), errors.Unwrap(noDirectory).Error()},
+		{"a missing file", Delete(filepath.Join(dir, "none"), "a"), syscall.ENOENT.Error()},
 	} {
 		if tt.err == nil || !strings.Contains(tt.err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.name, tt.err, tt.want)

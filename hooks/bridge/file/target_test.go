@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/file"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func open(t *testing.T, o file.Options) (*file.Target, *bridgetest.Link) {
@@ -278,6 +279,7 @@ func BenchmarkLines(b *testing.B) {
 // A name whose file cannot be written, for a reason that is not the disk's, holds up no other.
 func TestNameThatFails(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "EISDIR")
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "odd-29990101-000000.000.jsonl"), 0o700); err != nil {
 		t.Fatal(err)

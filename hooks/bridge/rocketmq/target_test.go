@@ -245,6 +245,9 @@ func TestLogin(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if tt.name == "nobody there" {
+				need.Unix(t, "socket error codes")
+			}
 			if tt.name == "unknown authority" {
 				need.Linux(t, "the errors of Go's own certificate verifier")
 			}

@@ -68,7 +68,7 @@ func TestSpansArriveWhole(t *testing.T) {
 	child.AddEvent("happened", trace.WithAttributes(attribute.Int("n", 1)))
 	child.SetStatus(codes.Error, "broken")
 	child.End()
-	parent.End()
+	parent.End(trace.WithTimestamp(time.Now().Add(time.Millisecond))) // a coarse clock may not have advanced
 	if err := provider.Shutdown(context.Background()); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestMain(m *testing.M) {
@@ -42,6 +43,7 @@ func hold(dir string) {
 
 func TestLocked(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "the error code of a locked file")
 	want := func(t *testing.T, dir string) {
 		t.Helper()
 		_, err := pebble.Open(pebble.Options{Dir: dir})

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -132,7 +133,7 @@ func TestCertificateLifecycle(t *testing.T) {
 	if err := ca.Verify(first.chain, 1, "a.iot.test"); err != nil || len(records(ca)) > 0 {
 		t.Fatalf("%v; remaining records: %q", err, records(ca))
 	}
-	if info, err := os.Stat(statePath(f.dir)); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(statePath(f.dir)); err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("the state file: %v, %v", info, err)
 	}
 

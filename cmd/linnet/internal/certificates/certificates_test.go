@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -24,7 +25,7 @@ func TestServerTLSErrors(t *testing.T) {
 		want  string
 	}{
 		{"the wrong key", config.Certificates{CertFile: own, KeyFile: other}, "the private key does not match the certificate"},
-		{"no authorities", config.Certificates{CertFile: own, KeyFile: key, CAFile: filepath.Join(dir, "none"), VerifyClient: config.Required}, "no such file"},
+		{"no authorities", config.Certificates{CertFile: own, KeyFile: key, CAFile: filepath.Join(dir, "none"), VerifyClient: config.Required}, syscall.ENOENT.Error()},
 		{"a key as authority", config.Certificates{CertFile: own, KeyFile: key, CAFile: key, VerifyClient: config.Required}, "contains no PEM certificate"},
 	} {
 		l := &config.Listener{ID: "l", Protocol: config.TLS, TLS: tt.files}

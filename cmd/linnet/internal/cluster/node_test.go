@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -479,6 +480,10 @@ func TestFollowerThatReachesNobody(t *testing.T) {
 
 func TestOpenErrors(t *testing.T) {
 	t.Parallel()
+	inUse := "address already in use"
+	if runtime.GOOS == "windows" {
+		inUse = "Only one usage of each socket address"
+	}
 	addresses := freeAddresses(t, 1)
 	busy, err := net.Listen("tcp", net.JoinHostPort(loopbackHost(), "0"))
 	if err != nil {
@@ -493,7 +498,7 @@ func TestOpenErrors(t *testing.T) {
 		"no port":         {func(o *Options) { o.Address = "127.0.0.1" }, "host:port"},
 		"no certificates": {func(o *Options) { o.Machines = []string{"192.0.2.1:7401"} }, "certificates"},
 		"short timeout":   {func(o *Options) { o.Timeout = 1 }, "50 ms"},
-		"port taken":      {func(o *Options) { o.Address = busy.Addr().String() }, "address already in use"},
+		"port taken":      {func(o *Options) { o.Address = busy.Addr().String() }, inUse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

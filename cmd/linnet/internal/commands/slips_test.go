@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
@@ -69,7 +70,7 @@ var wrongCommands = []slip{
 	{"-f linnet.yaml", "use -c FILE"},
 	{"--config-file linnet.yaml", "use -c FILE"},
 	{"-c", "flag --config requires a value"},
-	{"-c missing.yaml", "missing.yaml: no such file"},
+	{"-c missing.yaml", "missing.yaml: " + syscall.ENOENT.Error()},
 	{"-v", "use -d for debug logging"},
 	{"--verbose", "use -d for debug logging"},
 	{"--quiet", "use --log-level error"},
@@ -141,7 +142,7 @@ var wrongCommands = []slip{
 	{"pub -t a -m b --mqtt-version 5", "use --protocol-version (-V)"},
 	{"pub -t a -m b --ca ca.pem", "use --cafile FILE"},
 	{"pub -t a -m b --capath /etc/ssl/certs", "use --cafile FILE"},
-	{"pub -t a -m b --cafile missing.pem", "missing.pem: no such file"},
+	{"pub -t a -m b --cafile missing.pem", "missing.pem: " + syscall.ENOENT.Error()},
 	{"pub -t a -m b --cert cert.pem", "--cert and --key must be used together"},
 	{"pub -t a -m b --tls-version tlsv1.2", "omit it"},
 	{"pub -t a -m b --psk 1234", "pre-shared keys are not supported"},

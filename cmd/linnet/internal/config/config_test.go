@@ -183,6 +183,7 @@ func TestAdminCredentials(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	_, isDirectory := os.ReadFile(dir)
 	for _, tt := range []struct {
 		password Secret
 		want     string // the password, or the mistake
@@ -191,7 +192,7 @@ func TestAdminCredentials(t *testing.T) {
 		{Secret{file: filepath.Join(dir, "long")}, "long enough"},
 		{Secret{text: "1234567"}, "admin.users[0]: the password is shorter than 8 characters and easy to guess; use a longer one, or set loopback: true"},
 		{Secret{file: filepath.Join(dir, "short")}, "admin.users[0]: the password is shorter than 8 characters and easy to guess; use a longer one, or set loopback: true"},
-		{Secret{file: dir}, "admin.users[0]: read secret: read " + dir + ": is a directory"},
+		{Secret{file: dir}, "admin.users[0]: read secret: " + isDirectory.Error()},
 	} {
 		a := Admin{Users: []AdminUser{{Name: "ann", Password: tt.password}}}
 		users, _, err := a.Credentials()

@@ -3,10 +3,12 @@ package datadir
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/linnetmq/linnet/test/dirsync"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestAdminSecret(t *testing.T) {
@@ -21,7 +23,7 @@ func TestAdminSecret(t *testing.T) {
 		t.Fatalf("secret of %d characters, made %t, %v", len(first), made, err)
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm() != 0o600 {
+	if err != nil || info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 		t.Errorf("file %v, %v", info, err)
 	}
 	if again, made, err := Secret(dir); err != nil || made || again != first {
@@ -51,6 +53,7 @@ func TestAdminSecret(t *testing.T) {
 // What others could read after a mount, they cannot from the start on.
 func TestTighten(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "permission bits")
 	dir := t.TempDir()
 	if err := RestrictPermissions(dir); err != nil {
 		t.Errorf("without files: %v", err)

@@ -27,6 +27,7 @@ import (
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/logbuffer"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 const token = "token-of-the-app"
@@ -82,6 +83,7 @@ func (s *standIn) told() (core, apps connection) {
 
 func newApp(t *testing.T) (*app, *standIn) {
 	t.Helper()
+	need.Unix(t, "socket paths in URLs")
 	s := &standIn{offered: make(chan struct{}, 1)}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)

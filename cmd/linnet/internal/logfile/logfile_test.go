@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func open(t *testing.T, opts Options) (*File, string) {
@@ -128,6 +130,7 @@ func TestOldFilesAreRemoved(t *testing.T) {
 
 func TestAppendsAndReopens(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "renaming an open file")
 	f, name := open(t, Options{MaximumSize: 12})
 	write(t, f, "one..\n")
 	if err := f.Close(); err != nil {
@@ -154,6 +157,7 @@ func TestAppendsAndReopens(t *testing.T) {
 // A file that cannot be put away is written to nevertheless.
 func TestLinesAreNotLost(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "renaming an open file")
 	f, name := open(t, Options{MaximumSize: 6})
 	write(t, f, "one..\n")
 	if err := os.Rename(name, name+".moved"); err != nil {

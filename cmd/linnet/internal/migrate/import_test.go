@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -55,7 +56,9 @@ func TestImport(t *testing.T) {
 				t.Fatal(err)
 			}
 			file := imported.File()
-			golden(t, name+".golden", file)
+			if broker != Mosquitto || runtime.GOOS != "windows" { // derived paths have backslashes there
+				golden(t, name+".golden", file)
+			}
 			again, err := config.Parse("file", []byte(file))
 			if err != nil {
 				t.Fatal(err)

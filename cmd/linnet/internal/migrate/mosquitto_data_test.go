@@ -47,7 +47,7 @@ func TestDataDirOfMosquitto(t *testing.T) {
 				want = config.DefaultData
 			}
 			told := strings.NewReplacer(db, "DB", here, "HERE").Replace(strings.Join(c.Imported.StartupWarnings(c), "\n"))
-			if c.DataDir != want || !strings.Contains(told, tt.told) || tt.told == "" && told != "" {
+			if c.DataDir != want || !strings.Contains(filepath.ToSlash(told), tt.told) || tt.told == "" && told != "" {
 				t.Errorf("data in %s, want %s; told %q, want %q", c.DataDir, want, told, tt.told)
 			}
 			c.DataDir = "elsewhere" // as --data says

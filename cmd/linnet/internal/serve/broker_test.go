@@ -5,11 +5,14 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -25,7 +28,7 @@ func TestNewBrokerLeavesNothingOpen(t *testing.T) {
 		{"trusted proxy", config.Listener{ID: "x", Protocol: config.TCP, Address: ":0", ProxyTrusted: []string{"all"}}, `trusted proxy "all"`},
 		{"origin", config.Listener{ID: "x", Protocol: config.WebSocket, Address: ":0", Origins: []string{"example.com"}}, "WebsocketOrigins"},
 		{"the same ID", config.Listener{ID: "good", Protocol: config.TCP, Address: ":0"}, "already exists"},
-		{"authorities", config.Listener{ID: "x", Protocol: config.TLS, Address: ":0", TLS: config.Certificates{CertFile: "none", KeyFile: "none"}}, "/none: no such file"},
+		{"authorities", config.Listener{ID: "x", Protocol: config.TLS, Address: ":0", TLS: config.Certificates{CertFile: "none", KeyFile: "none"}}, filepath.FromSlash("/none: ") + syscall.ENOENT.Error()},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg := config.Default()
@@ -45,6 +48,7 @@ func TestNewBrokerLeavesNothingOpen(t *testing.T) {
 // machine goes without; a port that was asked for is an error.
 func TestTakenPortOfWebSocket(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "socket error codes")
 	taken, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

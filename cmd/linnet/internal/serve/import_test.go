@@ -19,6 +19,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -41,6 +42,9 @@ func TestImportedSamplesRun(t *testing.T) {
 	} {
 		t.Run(tt.file, func(t *testing.T) {
 			t.Parallel()
+			if slices.Contains(tt.schemes, "unix") {
+				need.Unix(t, "socket paths in URLs")
+			}
 			dir := t.TempDir()
 			if err := writeCertificates(dir); err != nil {
 				t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -70,7 +71,7 @@ func TestContextEndsTheBroker(t *testing.T) {
 	if err := runBroker(ctx, func() (*config.Config, error) { return cfg, nil }, cli.Streams{Err: io.Discard}); err != nil {
 		t.Error(err)
 	}
-	if info, err := os.Stat(cfg.DataDir); err != nil || info.Mode().Perm() != 0o700 {
+	if info, err := os.Stat(cfg.DataDir); err != nil || info.Mode().Perm() != 0o700 && runtime.GOOS != "windows" {
 		t.Errorf("data directory: %v, %v", info, err)
 	}
 }

@@ -54,6 +54,7 @@ import (
 // [paho] is the same for Eclipse Paho's Python client.
 func TestScripts(t *testing.T) {
 	t.Parallel()
+	need.Unix(t, "signals and sh")
 	path := filepath.Dir(program.Linnet(t)) + string(os.PathListSeparator) + os.Getenv("PATH") + string(os.PathListSeparator) + "/usr/sbin"
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
