@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/test/edgetest"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // throughLink is the environment variable that makes the clients of these tests connect through an edge.
@@ -50,6 +51,7 @@ func connectThroughLinks() {
 
 func TestSpecificationThroughLinks(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	files, _ := filepath.Glob("*_spec_test.go")
 	runTestsOf(t, files, 180, throughLink+"=1")
 }

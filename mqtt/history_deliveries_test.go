@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Every delivery is completed, under way or dropped for a reason, whatever
@@ -23,7 +24,7 @@ import (
 // queues are full, messages and sessions expire, rules change, the store fails.
 func TestDeliveriesAreConserved(t *testing.T) {
 	t.Parallel()
-	seeds := 8
+	seeds := need.Size(4, 8)
 	if long {
 		seeds = 200
 	}

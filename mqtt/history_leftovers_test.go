@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // When all sessions have ended, and the store works, it has nothing of them, whatever
 // the store went through, and also if the server crashed in the middle of it.
 func TestNothingIsLeftInTheStore(t *testing.T) {
 	t.Parallel()
-	seeds := 4
+	seeds := need.Size(1, 4)
 	if long {
 		seeds = 100
 	}

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // So it is while the store stands still in the middle of everything, and then fails.
 func TestDeliveriesAreConservedWhileTheStoreIsStalled(t *testing.T) {
 	t.Parallel()
-	seeds := 20
+	seeds := need.Size(2, 20)
 	if long {
 		seeds = 400
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // quickReturns is a client that comes back again and again without waiting for anything but
@@ -80,7 +81,7 @@ const lastReturn = 60
 func TestQuickReconnects(t *testing.T) {
 	t.Parallel()
 	for _, transport := range append([]string{"memory", "tcp", "unknown"}, layered...) {
-		for seed := range uint64(6) {
+		for seed := range uint64(need.Size(1, 6)) {
 			t.Run(fmt.Sprint(transport, " seed ", seed), func(t *testing.T) {
 				t.Parallel()
 				log := &returnsLog{end: make(chan struct{})}

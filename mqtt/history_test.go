@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Random histories against the model: connections of all versions that come,
@@ -21,7 +22,7 @@ import (
 // of every QoS and acknowledgements that come late or never.
 func TestRandomHistories(t *testing.T) {
 	t.Parallel()
-	const seeds = 100
+	seeds := need.Size(20, 100)
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestRandomHistoriesOfMembersWithWills lets one device connect, disconnect and die while members stop, crash and start.
@@ -19,7 +20,7 @@ import (
 // and the device never returned, and otherwise not at all.
 func TestRandomHistoriesOfMembersWithWills(t *testing.T) {
 	t.Parallel()
-	count := uint64(20)
+	count := uint64(need.Size(2, 20))
 	if long {
 		count = 500
 	}

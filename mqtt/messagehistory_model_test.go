@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -85,7 +86,7 @@ func (r *modelReader) receive(t *testing.T) packets.Type {
 // order, without a gap, and twice only what was in flight.
 func TestMessageHistoryAgainstAList(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range uint64(need.Size(2, 6)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { runAgainstAList(t, rand.New(rand.NewPCG(seed, 44))) })

@@ -8,11 +8,13 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The client reads at most 200 KB/s until it has its PINGRESP. On a busy host it reads less, which only helps.
 func TestPingrespOvertakesOnSockets(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	const messages, size = 800, 10_000
 	for _, transport := range []string{"tcp", "tls", "ws", "wss"} {
 		t.Run(transport, func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Tests of large numbers. LINNET_LONG=1 makes them ten times as large, and has
@@ -79,6 +80,7 @@ func subscribed(t *testing.T, address, clientID, filter string, qos byte) *recei
 // One wildcard subscription to very many retained messages gets them all, costs
 // next to no memory, and the others do not notice.
 func TestMillionRetained(t *testing.T) { // not parallel: it measures memory
+	need.FullRun(t)
 	n := 100_000
 	if long {
 		n = 1_000_000

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // A publisher that waits for each acknowledgement costs one sync for each message,
@@ -31,6 +32,7 @@ func TestOneSyncForEachMessageOfALonePublisher(t *testing.T) {
 
 // A message for many durable sessions that are away is in the store once.
 func TestAMessageForManySessionsIsStoredOnce(t *testing.T) {
+	need.FullRun(t)
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		const sessions = 10_000

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The names of the tenants are also topic levels, and one is a prefix of another.
@@ -19,7 +20,7 @@ var historyTenants = []string{"a", "ab", "b"}
 
 // Each tenant's clients must receive exactly the packets that they would on a broker without tenants or other clients.
 func TestTenantsSeeTheirOwnBroker(t *testing.T) {
-	seeds := uint64(6)
+	seeds := uint64(need.Size(2, 6))
 	if os.Getenv("LINNET_LONG") != "" {
 		seeds = 500
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The race detector would make minutes of it.
@@ -15,6 +17,7 @@ import (
 // once what is there; at the end the naive matcher agrees.
 func TestMillionFilters(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	const n = 1_000_000
 	var idx Index[int, int]
 	var put, deleted atomic.Int64 // all below put are there, but the even ones below deleted

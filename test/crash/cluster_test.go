@@ -44,6 +44,7 @@ func network(t *testing.T) *Network {
 // LINNET_LONG=1.
 func TestCluster(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	need.Unix(t, "signals")
 	c := cluster(t)
 	c.Network, c.Seed, c.Edges = network(t), 1, true
@@ -76,6 +77,7 @@ func clusterHolds(t *testing.T, c *Cluster, conf Config) *Report {
 // the crowd, whose Will Messages take long, and an upgrade from an earlier release.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	need.Unix(t, "signals")
 	c := cluster(t)
 	c.Edges = true

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -28,7 +29,7 @@ func testContext(t *testing.T) context.Context {
 // Checker, or of the broker's sessions.
 func TestCutConnections(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range uint64(need.Size(1, 4)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{CutOnly: true}
@@ -79,13 +80,14 @@ func TestKill(t *testing.T) {
 	t.Parallel()
 	p := linnet(t)
 	p.Program, p.Env = program.Raced(t), []string{"GORACE=halt_on_error=1"}
-	mustHold(t, p, Config{Seed: 1, Kills: 20})
+	mustHold(t, p, Config{Seed: 1, Kills: need.Size(4, 20)})
 }
 
 // TestKillAtRest kills a broker whose clients have begun nothing for a while: what was
 // acknowledged must not wait for others to write.
 func TestKillAtRest(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, durability := range []string{"fsync", "os"} {
 		t.Run(durability, func(t *testing.T) {
 			t.Parallel()
@@ -97,6 +99,7 @@ func TestKillAtRest(t *testing.T) {
 // TestServeAnew restarts the broker within its process, while clients go on.
 func TestServeAnew(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	p := linnet(t)
 	p.Restart = true
 	t.Cleanup(func() {
@@ -110,6 +113,7 @@ func TestServeAnew(t *testing.T) {
 // TestKillWithOneProcessor: with one the log is synced in another way.
 func TestKillWithOneProcessor(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	p := linnet(t)
 	p.Env = append(p.Env, "GOMAXPROCS=1")
 	mustHold(t, p, Config{Seed: 5, Kills: 5})

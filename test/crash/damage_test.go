@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The store that is damaged: so many messages queued for one durable session,
@@ -237,6 +238,7 @@ var damages = []damage{
 // like which a power cut has interrupted.
 func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, state := range []struct {
 		name   string
 		tables bool

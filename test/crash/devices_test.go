@@ -74,6 +74,7 @@ func (p *deviceTable) await(t *testing.T, want ...string) {
 // whatever end of the broker, though some clients do not come back.
 func TestDeviceTable(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	need.Unix(t, "signals")
 	for name, end := range map[string]func(t *testing.T, p *Process) error{
 		"killed":    func(_ *testing.T, p *Process) error { return p.End() },
@@ -114,6 +115,7 @@ func TestDeviceTable(t *testing.T) {
 // TestDeviceTableInCluster is TestDeviceTable for a cluster whose leader is killed.
 func TestDeviceTableInCluster(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	c := cluster(t)
 	table := newDeviceTable(t, &c.Args)
 	dial, err := c.Start(testContext(t))

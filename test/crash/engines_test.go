@@ -60,6 +60,7 @@ func redisServer(t *testing.T) string {
 // TestKillEveryEngine: the other engines keep what TestKill has the default one keep.
 func TestKillEveryEngine(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for engine, kills := range map[string]int{
 		"bolt": 5, "badger": 5,
 		"redis": 1, // a start waits until the lease of the killed broker ends

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // every spoils one in so many messages.
@@ -35,6 +36,7 @@ func (h *every) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publis
 // TestFaultyBrokers: the harness finds what a broker spoils on the way.
 func TestFaultyBrokers(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, tt := range []struct {
 		name  string
 		spoil func(s *mqtt.Server, pk *packets.Publish) (*packets.Publish, error)
@@ -101,6 +103,7 @@ func (h *willSpoiler) OnWillSent(_ *mqtt.Client, pk *packets.Publish) {
 // such death. Those runs therefore last until the fault has occurred; they stop at the first violation.
 func TestFaultyWills(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, tt := range []struct {
 		name  string
 		spoil willSpoiler
@@ -170,6 +173,7 @@ func (c *onceOnly) Read(b []byte) (int, error) {
 // TestForgetfulBroker: the harness finds that unacknowledged messages do not come again.
 func TestForgetfulBroker(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	b := withoutRepetitions{&InProcess{CutOnly: true}}
 	mustFind(t, b, Config{Seed: 1, Kills: 4, Seek: Forgotten, Patience: responseTimeout / 10})
 	if err := b.End(); err != nil {
@@ -203,6 +207,7 @@ func (id turnAway) OnConnect(_ *mqtt.Client, pk *packets.Connect) error {
 // TestClientThatIsTurnedAway: a run ends though one client never rests.
 func TestClientThatIsTurnedAway(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for client, want := range map[string]Rule{
 		"c5": Protocol,
 		"w7": NotServed, // of a crowd

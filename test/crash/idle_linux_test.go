@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // stalling is a broker that gets no CPU time for a while when its clients return after a kill.
@@ -37,5 +39,6 @@ func (b *stalling) Start(ctx context.Context) (func(context.Context) (net.Conn, 
 // A broker that stalls for longer than the harness waits for a message has not lost that message.
 func TestStalledBrokerLosesNothing(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	mustHold(t, &stalling{Process: linnet(t), stall: 3 * time.Second}, Config{Seed: 1, Kills: 1, Patience: 2 * time.Second})
 }

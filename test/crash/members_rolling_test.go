@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -22,6 +23,7 @@ import (
 // With LINNET_LONG=1 there are more rounds, and members are also suspended and upgraded.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	if os.Getenv("LINNET_LONG") != "1" {
 		newRollout(t, 6*time.Second).run(shutDown, killed, shutDown)
 		return

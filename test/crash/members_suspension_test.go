@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // The kernel accepts connections for a suspended member. When the member resumes, it must serve the clients that still
 // wait, and ignore the CONNECT of one that has given up and connected to another member.
 func TestAbandonedConnectTakesNothingOver(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	r, ctx := newRollout(t, time.Minute), testContext(t)
 	defer r.close()
 	_, err := r.Start(ctx)

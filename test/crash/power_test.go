@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 const storeDir = "/data/store"
@@ -37,7 +38,7 @@ func TestPowerCut(t *testing.T) {
 		t.Run(fmt.Sprintf("%d percent kept", unsynced), func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{Options: pebbleStore(mqtt.DurabilityFsync, nil), Unsynced: unsynced, Seed: uint64(seed)}
-			mustHold(t, b, Config{Seed: 100 + uint64(seed), Kills: 10})
+			mustHold(t, b, Config{Seed: 100 + uint64(seed), Kills: need.Size(2, 10)})
 		})
 	}
 }
@@ -46,6 +47,7 @@ func TestPowerCut(t *testing.T) {
 // fail.
 func TestPowerCutFindsLoss(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, tt := range []struct {
 		name       string
 		durability mqtt.Durability

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // withReaders is a broker that has, beside the clients of a run, a publisher of numbers and readers of its
@@ -120,6 +121,7 @@ func (b *withReaders) Kill() error {
 // that was acknowledged, in order, whenever they join and whenever it is killed.
 func TestKillWithReadersOfHistory(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	config := filepath.Join(t.TempDir(), "linnet.yaml")
 	if err := os.WriteFile(config, []byte("admin: {address: off}\nhistory: [{name: all, filters: ['#', '"+numbersTopic+"']}]\n"), 0o600); err != nil {
 		t.Fatal(err)

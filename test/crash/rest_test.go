@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // restTime is ten times as long as an idle broker may delay a write that no client waits for.
@@ -18,6 +19,7 @@ const restTime = 500 * time.Millisecond
 // after, whatever the engine and the durability, though the broker has nothing else to do.
 func TestUnawaitedWritesAtRest(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	for _, engine := range []string{"pebble", "bolt", "badger", "redis"} {
 		for _, durability := range []string{"fsync", "os", "none"} {
 			if engine == "redis" && durability != "none" {

@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // trouble fails operations of a file system while it is on: of every period
@@ -65,6 +66,7 @@ type troubleTest struct {
 // LINNET_LONG=1 they are run with more seeds.
 func TestTrouble(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	rounds, long := Config{Kills: 6}, Config{Kills: 3, Events: 3000}
 	tests := []troubleTest{
 		{"a write fails", 300, rounds, 40, 1, syscall.EIO, anyWrite},

@@ -14,12 +14,14 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // TestUserDatabase kills a broker, or a cluster's leader, while the user database is being changed. Then it restores
 // a backup.
 func TestUserDatabase(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	rounds := 3
 	if os.Getenv("LINNET_LONG") == "1" {
 		rounds = 18

@@ -30,7 +30,16 @@ const (
 // RaceFlags are the flags of the go command for everything that is built with the race detector.
 var RaceFlags = []string{
 	"-race",
-	"-tags=pebblegozstd", // the Go implementation of zstd, as in a release, although cgo is enabled
+	"-tags=pebblegozstd",        // the Go implementation of zstd, as in a release, although cgo is enabled
+	"-gcflags=all=-dwarf=false", // stack traces do not need it
+	// Password hashes, key exchanges and signatures compute on private memory, and are many times slower when instrumented.
+	"-gcflags=golang.org/x/crypto/argon2=-race=false",
+	"-gcflags=golang.org/x/crypto/blowfish=-race=false",
+	"-gcflags=crypto/internal/fips140/pbkdf2=-race=false",
+	"-gcflags=crypto/internal/fips140/bigmod=-race=false",
+	"-gcflags=crypto/internal/fips140/mlkem=-race=false",
+	"-gcflags=crypto/internal/fips140/nistec/...=-race=false",
+	"-gcflags=crypto/internal/fips140/edwards25519/...=-race=false",
 }
 
 // prebuilt is read before the tests start, because the result cache depends on the variables that a test reads,

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,6 +60,12 @@ func TestPages(t *testing.T) {
 				if strings.Contains(b.text, "/etc/mosquitto/") && b.mark != "" {
 					need.Linux(t, "/etc/mosquitto")
 					need.Program(t, "mosquitto")
+				}
+				if strings.Contains(b.text, "mosquitto_pub") && b.mark != "" {
+					need.Program(t, "mosquitto_pub")
+				}
+				if b.program() {
+					need.FullRun(t) // each one is compiled and vetted
 				}
 				if err := r.do(t.Context(), b); err != nil {
 					t.Errorf("%s: %v", b, err)
@@ -122,6 +129,7 @@ func TestBlocksRefuses(t *testing.T) {
 
 func TestRunner(t *testing.T) {
 	t.Parallel()
+	need.FullRun(t)
 	const prog = "package main\n\nimport \"os\"\n\nfunc main() { os.Exit("
 	tests := []struct {
 		name string
@@ -182,6 +190,9 @@ http.server.HTTPServer((host, int(port)), http.server.SimpleHTTPRequestHandler).
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			r := newRunner(t)
+			if slices.Contains(tt.broker, "python3") {
+				need.Program(t, "python3")
+			}
 			r.broker = tt.broker
 			expect(t, r.do(t.Context(), block{lang: "sh", mark: tt.mark, text: tt.text}), tt.want)
 		})

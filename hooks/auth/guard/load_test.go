@@ -142,6 +142,7 @@ func warmUp(t testing.TB, address string, users int) time.Duration {
 
 // TestReconnectStorm has clients that were known come back, all at once.
 func TestReconnectStorm(t *testing.T) {
+	need.FullRun(t)
 	users, clients := pick(10, 1000), pick(500, 10_000)
 	address, g := broker(t, users)
 	first := warmUp(t, address, users)
@@ -177,6 +178,7 @@ func TestReconnectStorm(t *testing.T) {
 // without the attack, which takes its part of the same cores. It goes by machineTime
 // and turn by turn, so that other programs cost both the same.
 func TestGoodLoginsDuringAttack(t *testing.T) {
+	need.FullRun(t)
 	need.LoopbackAliases(t)
 	const users, bad = 10, 1000
 	address, g := broker(t, users)

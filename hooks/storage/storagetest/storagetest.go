@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 // Open opens the store in dir, a directory of this test alone, or fails the
@@ -32,7 +33,7 @@ const historySteps = 400
 
 // histories runs one test for each of several seeds.
 func histories(t *testing.T, name string, run func(t *testing.T, seed uint64)) {
-	for seed := range uint64(3) {
+	for seed := range uint64(need.Size(1, 3)) {
 		t.Run(fmt.Sprint("history ", seed, " ", name), func(t *testing.T) {
 			t.Parallel()
 			run(t, seed)
