@@ -55,6 +55,7 @@ var importRules = []importRule{
 	{packages: "hooks/storage/kv", may: []string{"internal/retry"}},
 	{packages: "hooks/storage/kv/kvtest", may: []string{"hooks/storage/kv", "hooks/storage/memory", "test/need"}},
 	{packages: "hooks/storage/internal/*", may: []string{"hooks/storage/kv", "internal/retry"}, modules: []string{"**"}},
+	{packages: "hooks/storage/storagetest", may: append([]string{"test/need"}, core...)},
 	{packages: "hooks/storage/*", may: append([]string{"hooks/storage", "hooks/storage/kv", "hooks/storage/internal/*", "internal/redisurl", "internal/retry"}, core...), modules: []string{"**"}},
 	{packages: "hooks/otel", may: core, modules: []string{"go.opentelemetry.io/otel"}},
 	{packages: "hooks/otel/otlphttp", may: []string{"internal/hosts", "internal/retry"}, modules: []string{"go.opentelemetry.io/otel", "go.opentelemetry.io/proto/otlp", "google.golang.org/protobuf"}},
