@@ -1,6 +1,7 @@
 package mqtt_test
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -196,7 +197,7 @@ func runTestsOf(t *testing.T, files []string, least int, variable string) {
 		t.Errorf("only %d tests were found", len(names))
 	}
 	t.Log(len(names), "tests")
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", "-test.run=^("+strings.Join(names, "|")+")$")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", fmt.Sprint("-test.short=", testing.Short()), "-test.run=^("+strings.Join(names, "|")+")$")
 	cmd.Env = append(os.Environ(), variable)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

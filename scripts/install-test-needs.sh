@@ -113,7 +113,7 @@ install_packages() {
 
 debian_packages() {
 	if ! has dpkg-query || ! has apt-get; then
-		[ $# = 0 ] || echo "Cannot check the packages on this system. Tests are skipped unless you install the equivalent of: apt-get install $*" >&2
+		[ $# = 0 ] || echo "Cannot check the packages on this system. Some tests fail or are skipped unless you install the equivalent of: apt-get install $*" >&2
 		return
 	fi
 	if [ "$(id -u)" = 0 ]; then
@@ -132,7 +132,7 @@ debian_packages() {
 	if [ "$(id -u)" = 0 ]; then
 		install_packages "${missing[@]}"
 	else
-		echo "Tests that need these missing packages will be skipped: ${missing[*]}" >&2
+		echo "Tests that need these missing packages will fail or be skipped: ${missing[*]}" >&2
 		echo "To install them without starting their services, run: sudo scripts/install-test-needs.sh" >&2
 	fi
 }
@@ -143,7 +143,7 @@ npm_packages() {
 		dir=${lock%/*}
 		if [ "$dir/node_modules/.package-lock.json" -nt "$lock" ]; then continue; fi
 		if ! has npm; then
-			echo "npm is missing, so the tests that use $dir will be skipped." >&2
+			echo "npm is missing, so the tests that use $dir will fail or be skipped." >&2
 			continue
 		fi
 		echo "installing the npm packages of $dir"

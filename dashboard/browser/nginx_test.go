@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -37,10 +38,10 @@ func behindNginx(t testing.TB, b *broker) string {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	nginx := exec.CommandContext(ctx, "nginx", "-e", "stderr", "-c", filepath.Join(dir, "config"), "-g", "daemon off; master_process off; error_log stderr; pid "+filepath.Join(dir, "pid")+";")
+	nginx := exec.CommandContext(ctx, need.Program(t, "nginx"), "-e", "stderr", "-c", filepath.Join(dir, "config"), "-g", "daemon off; master_process off; error_log stderr; pid "+filepath.Join(dir, "pid")+";")
 	nginx.Stderr = t.Output()
 	if err := nginx.Start(); err != nil {
-		t.Fatalf("%v: install Debian's package nginx, as make test-all does", err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { stop(); _ = nginx.Wait() }) // it was killed
 	page := "http://" + address + "/broker/"

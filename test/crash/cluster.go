@@ -80,6 +80,10 @@ const (
 	edgeCount = 2
 )
 
+// clientPort is the MQTT port of nodes that have their own address. It is not 1883, on which another broker may
+// be listening at all addresses.
+const clientPort = 7403
+
 // edgeName is the name in the certificate of the edge nodes.
 const edgeName = "edge"
 
@@ -101,7 +105,7 @@ func (c *Cluster) prepare() error {
 	if err != nil {
 		return err
 	}
-	listeners, err := c.addresses(hosts, 1883)
+	listeners, err := c.addresses(hosts, clientPort)
 	if err != nil {
 		return err
 	}

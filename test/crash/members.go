@@ -73,7 +73,7 @@ func (m *Members) prepare(ctx context.Context) error {
 			host := network + strconv.Itoa(10*(i+1)+j)
 			peers = append(peers, host+":7401")
 			m.members[i] = append(m.members[i], &Process{
-				Program: m.Program, Env: m.Env, Dir: filepath.Join(m.Dir, memberName(i)+strconv.Itoa(j)), Address: host + ":1883",
+				Program: m.Program, Env: m.Env, Dir: filepath.Join(m.Dir, memberName(i)+strconv.Itoa(j)), Address: net.JoinHostPort(host, strconv.Itoa(clientPort)),
 				Args: append([]string{"--allow-anonymous", "--admin", host + ":8081", "--member", memberName(i) + "=" + host + ":7402"}, m.Args...),
 			})
 		}

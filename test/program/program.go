@@ -23,6 +23,8 @@ const (
 	Module = "github.com/linnetmq/linnet"
 	// DirVariable is the environment variable with the directory of programs that are already built.
 	DirVariable = "LINNET_TEST_PROGRAMS"
+	// DigestVariable is the environment variable with a hash of those programs.
+	DigestVariable = "LINNET_TEST_DIGEST"
 	// RacedName is the name of the program that [Raced] returns.
 	RacedName = "linnet-race"
 )
@@ -52,7 +54,7 @@ func Linnet(t testing.TB) string {
 	return must(t, linnet)
 }
 
-// LinnetPath is [Linnet] for a TestMain.
+// LinnetPath is [Linnet] for a TestMain. The result cache does not see it, so run such tests with -count=1.
 func LinnetPath() (string, error) { return linnet() }
 
 // Raced returns the path of a linnet that is built with the race detector. That takes minutes, so only
@@ -118,6 +120,8 @@ func build(name, pkg string, flags ...string) (string, error) {
 		return "", err
 	}
 	if prebuilt != "" {
+		// The source may have changed since the build. Reading the variable ties a cached result to the program.
+		_ = os.Getenv(DigestVariable)
 		return Path(prebuilt, name), nil
 	}
 	dir := filepath.Join(repository.root, "bin", "test")

@@ -68,7 +68,7 @@ func (r *runner) compile(ctx context.Context, b block) error {
 	files := map[string]string{
 		"main.go": b.text,
 		"go.mod": strings.Replace(string(gomod), "module "+module, "module example.test/snippet", 1) +
-			fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %s => %s\n", module, module, r.repository),
+			fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %s => %q\n", module, module, r.repository),
 	}
 	if sum, err := os.ReadFile(filepath.Join(r.repository, "go.sum")); err == nil {
 		files["go.sum"] = string(sum)

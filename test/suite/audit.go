@@ -45,8 +45,8 @@ func audit(dir string, out *printer) error {
 	return nil
 }
 
-// gaps describes the tests that failed or did not run. Only the short part may skip a test, and only one that
-// another part ran.
+// gaps describes the tests that failed or did not run. Only the short part may skip a test. Passing there is not
+// enough, since it may run less of the test.
 func gaps(tests []declared, results []result) []string {
 	var found []string
 	var expected []testID
@@ -55,6 +55,8 @@ func gaps(tests []declared, results []result) []string {
 		switch {
 		case r.Outcome == skipped && r.Part == short.name:
 			expected = append(expected, r.testID)
+			continue
+		case r.Outcome == passed && r.Part == short.name:
 			continue
 		case r.Outcome == skipped:
 			found = append(found, fmt.Sprintf("%s was skipped in part %s: %s", r.testID, r.Part, r.Reason))
@@ -68,7 +70,7 @@ func gaps(tests []declared, results []result) []string {
 	}
 	for _, id := range expected {
 		if !reported[id] {
-			found = append(found, fmt.Sprintf("%s ran in no part: check its build tags and test/suite/parts.go", id))
+			found = append(found, fmt.Sprintf("%s ran in no part of make test-all: check its build tags and test/suite/parts.go", id))
 		}
 	}
 	slices.Sort(found)

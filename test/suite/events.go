@@ -96,6 +96,9 @@ func (p *progress) handle(e event) {
 func (p *progress) finish(r result) {
 	lines := p.running[r.testID]
 	delete(p.running, r.testID)
+	if r.Test == "" && r.Outcome == skipped { // it has no tests
+		return
+	}
 	output := strings.Join(lines, "")
 	if r.Outcome == skipped && len(lines) > 1 {
 		r.Reason = strings.TrimSpace(lines[len(lines)-2]) // the last line is "--- SKIP"

@@ -3,10 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -26,6 +29,7 @@ type runner struct {
 
 	tests    []declared
 	programs string // the temporary directory of the programs that tests start
+	digest   string // their hash
 }
 
 func (r *runner) run(ctx context.Context, parts []part) error {
@@ -56,9 +60,13 @@ func (r *runner) run(ctx context.Context, parts []part) error {
 	if ctx.Err() != nil {
 		return errors.New("the tests were interrupted")
 	}
-	summarize(r.out, slices.Concat(results...), time.Since(start))
+	all := slices.Concat(results...)
+	summarize(r.out, all, time.Since(start))
 	if parts[0].name == short.name {
 		r.out.printf("\"make test-all\" adds the skipped tests, longer runs, the race detector, real servers, a browser and other MQTT clients.\n")
+	}
+	if !slices.ContainsFunc(all, func(r result) bool { return r.Test != "" && r.Outcome != skipped }) {
+		errs = append(errs, errors.New("no test ran"))
 	}
 	return errors.Join(errs...)
 }
@@ -81,11 +89,29 @@ func (r *runner) build(ctx context.Context, parts []part) error {
 			return fmt.Errorf("build linnet: %w", err)
 		}
 	}
-	return nil
+	var err error
+	r.digest, err = digest(r.programs)
+	return err
+}
+
+func digest(dir string) (string, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.New()
+	for _, entry := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		if err != nil {
+			return "", err
+		}
+		sum.Write(content)
+	}
+	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
 func (r *runner) goCommand(ctx context.Context, v variant, verb string, args ...string) *exec.Cmd {
-	flags, env := []string{verb}, append(os.Environ(), program.DirVariable+"="+r.programs)
+	flags, env := []string{verb}, append(os.Environ(), program.DirVariable+"="+r.programs, program.DigestVariable+"="+r.digest)
 	if runtime.GOOS != "windows" {
 		// The compiler and the linker are faster with fewer garbage collections. The tests keep the default.
 		flags = append(flags, "-toolexec=env GOGC=400")
@@ -119,10 +145,17 @@ func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
 	if p.module == "" {
 		args = append(args, "-vet=off") // "make lint" runs go vet on the main module
 	}
+	if p.variant == withRace {
+		args = append(args, "-exec=env CGO_ENABLED=0") // for tests that run the go command
+	}
+	patterns := packages
+	if p.selects == nil {
+		patterns = []string{"./..."} // also compiles the packages without tests
+	}
 	if p.byName {
 		args = append(args, "-run=^("+strings.Join(names, "|")+")$")
 	}
-	cmd := r.goCommand(ctx, p.variant, "test", slices.Concat(args, p.flags, packages, r.flags)...)
+	cmd := r.goCommand(ctx, p.variant, "test", slices.Concat(args, p.flags, patterns, r.flags)...)
 	cmd.Dir, cmd.Env = p.module, append(cmd.Env, p.env...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {

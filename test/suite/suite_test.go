@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -62,9 +63,10 @@ func TestGaps(t *testing.T) {
 		want    string
 	}{
 		{"passed in the full run only", []result{in("short", "TestA", skipped), in("raced", "TestA", passed)}, ""},
-		{"never started", nil, "a TestA ran in no part"},
-		{"skipped by the only part", []result{in("short", "TestA", skipped)}, "a TestA ran in no part"},
-		{"subtest never ran", []result{in("short", "TestA/b", skipped), in("raced", "TestA", passed)}, "a TestA/b ran in no part"},
+		{"passed with -short only", []result{in("short", "TestA", passed)}, "a TestA ran in no part of make test-all"},
+		{"never started", nil, "a TestA ran in no part of make test-all"},
+		{"skipped by the only part", []result{in("short", "TestA", skipped)}, "a TestA ran in no part of make test-all"},
+		{"subtest never ran", []result{in("short", "TestA/b", skipped), in("raced", "TestA", passed)}, "a TestA/b ran in no part of make test-all"},
 		{"skipped in the full run", []result{in("short", "TestA", passed), in("raced", "TestA", skipped)}, "a TestA was skipped in part raced"},
 		{"failed once", []result{in("short", "TestA", failed), in("raced", "TestA", passed)}, "a TestA failed in part short"},
 	} {
@@ -82,6 +84,7 @@ func TestRun(t *testing.T) {
 		"cmd/linnet/main.go":       main,
 		"bench/testbroker/main.go": main,
 		"good/p_test.go":           header + `func TestPass(t *testing.T) { t.Log("noise") }; func TestSkip(t *testing.T) { t.Skip() }`,
+		"untested/p.go":            "package p\nvar _ = unknown",
 		"broken/p_test.go":         header + `func TestBroken(t *testing.T) { missing() }`,
 		"bad/p_test.go": header + `func TestFail(t *testing.T) { t.Error("wrong value") }
 			func TestCrash(t *testing.T) { go panic("crashed"); select {} }`,
@@ -92,7 +95,7 @@ func TestRun(t *testing.T) {
 		t.Error("the run succeeded")
 	}
 	for _, want := range []string{
-		"ok   good", "wrong value", "panic: crashed", "undefined: missing", "FAIL bad TestFail", "FAIL broken",
+		"ok   good", "wrong value", "panic: crashed", "undefined: missing", "undefined: unknown", "FAIL bad TestFail", "FAIL broken",
 		"1 tests passed, 1 failed, 1 skipped", "make test-all",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -107,5 +110,38 @@ func TestRun(t *testing.T) {
 	}
 	if err := command(t.Context(), []string{"core", "cor"}, &out); err == nil || !strings.Contains(err.Error(), "specify short") {
 		t.Errorf("an unknown part: %v", err)
+	}
+}
+
+// A cached pass must not outlive the program that it tested, even if the source changed during that run.
+func TestCacheFollowsTheProgram(t *testing.T) {
+	need.FullRun(t)
+	files := map[string]string{
+		"cmd/linnet/main.go":       "package main\nfunc main() {}",
+		"bench/testbroker/main.go": "package main\nfunc main() {}",
+		"a/a_test.go": `package a
+			import ("os"; "os/exec"; "testing"; "time"; "` + program.Module + `/test/program")
+			func TestProgram(t *testing.T) {
+				if exec.Command(program.Linnet(t)).Run() != nil {
+					t.Fatal("the program is broken")
+				}
+				os.WriteFile("../cmd/linnet/main.go", []byte("package main; func main() { panic(0) }"), 0o600)
+				os.Chtimes("../cmd/linnet/main.go", time.Time{}, time.Unix(1e9, 0)) // Go does not cache after a recent change
+			}`,
+	}
+	for _, name := range []string{"program/program.go", "program/source.go", "need/need.go"} {
+		text, err := os.ReadFile("../" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files["test/"+name] = string(text)
+	}
+	repository(t, files)
+	var out strings.Builder
+	if err := command(t.Context(), []string{"short"}, &out); err != nil {
+		t.Fatalf("the first run: %v\n%s", err, &out)
+	}
+	if err := command(t.Context(), []string{"short"}, &out); err == nil || !strings.Contains(out.String(), "the program is broken") {
+		t.Errorf("the second run: %v\n%s", err, &out)
 	}
 }

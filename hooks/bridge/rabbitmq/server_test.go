@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -32,6 +33,13 @@ import (
 
 // TestMain ends the server that the tests share.
 func TestMain(m *testing.M) {
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt)
+	go func() { // the server has its own process group, which Ctrl-C does not reach
+		<-interrupted
+		shared.end()
+		os.Exit(1)
+	}()
 	code := m.Run()
 	shared.end()
 	os.Exit(code)
