@@ -143,7 +143,7 @@ func (x *turmoil) finish() {
 	for _, c := range x.clients {
 		c.leave(false)
 	}
-	advance(2 * time.Hour)
+	advance(time.Hour + time.Minute) // all sessions expire
 	synctest.Wait()
 	x.check()
 	x.sum.add(&x.server.Stats().Deliveries)
