@@ -15,7 +15,7 @@ func markdown(t *testing.T, root string) map[string]string {
 	t.Helper()
 	pages := make(map[string]string)
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules") {
+		if err != nil || d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules" || d.Name() == "linnet-data") {
 			return filepath.SkipDir
 		}
 		if filepath.Ext(path) != ".md" {
