@@ -45,11 +45,6 @@ func startMosquitto(t *testing.T) *mosquitto {
 	return m
 }
 
-func exists(name string) bool {
-	_, err := os.Stat(name)
-	return err == nil
-}
-
 func (m *mosquitto) dial(pk *packets.Connect) *mqtttest.Client {
 	m.t.Helper()
 	deadline := time.After(20 * time.Second)
