@@ -146,7 +146,7 @@ func (b *broker) find(ctx context.Context, given, dir string) (string, error) {
 // version returns the version that the broker prints.
 func (b *contender) version(ctx context.Context) string {
 	if b.isOurs() {
-		return commit()
+		return cmp.Or(commit(), "unknown") // a broker without a version is left out of the page
 	}
 	if len(b.Version) == 0 {
 		return "unknown"
