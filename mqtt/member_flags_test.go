@@ -112,7 +112,9 @@ func TestMergeOfTwoFullQueuesDropsNothing(t *testing.T) {
 				expectOnly(t, c, want...)
 				m.expectNoDedupSets()
 				c.Close()
+				advance(time.Second) // b notices that the client has left
 				m.publishRow("a", "later", 25)
+				advance(time.Second) // the messages reach b
 				if n := m.at("b").Stats().MessagesDropped; n != 5 {
 					t.Errorf("after the merge, %d of 25 messages were dropped", n)
 				}
