@@ -108,6 +108,9 @@ func TestRun(t *testing.T) {
 	if err := command(t.Context(), []string{"-results", results, "-audit"}, &out); err == nil || !strings.Contains(err.Error(), "part raced") {
 		t.Errorf("the audit of an incomplete run: %v", err)
 	}
+	if err := command(t.Context(), []string{"short", "--", "-run=TestSkip"}, &out); err == nil || !strings.Contains(err.Error(), "no test ran") {
+		t.Errorf("a run in which every test is skipped: %v", err)
+	}
 	if err := command(t.Context(), []string{"core", "cor"}, &out); err == nil || !strings.Contains(err.Error(), "specify short") {
 		t.Errorf("an unknown part: %v", err)
 	}
