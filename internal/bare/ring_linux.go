@@ -61,7 +61,7 @@ type ringPool struct {
 
 // get returns a ring from the pool, or nil if none is available.
 func (p *ringPool) get() *ring {
-	if p.unavailable.Load() {
+	if p.unavailable.Load() || CheckRing() != nil {
 		return nil
 	}
 	p.mu.Lock()

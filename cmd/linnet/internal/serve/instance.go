@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/stores"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/bare"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -91,6 +92,9 @@ func (in *instance) openLog() (err error) {
 	}
 	in.onClose(in.log.Close)
 	limitMemory(in.log.Logger, memlimit.FromCgroup)
+	if err := bare.CheckRing(); err != nil && in.served == nil {
+		in.log.Info("not using io_uring; sending to many clients takes more cpu time", "err", err)
+	}
 	in.stopOnClose(allocateBallast())
 	select {
 	case <-in.restarts: // discard a late request for the previous instance
