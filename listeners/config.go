@@ -12,6 +12,7 @@ import (
 	"time"
 
 	weborigin "github.com/linnetmq/linnet/internal/origin"
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 )
 
 const (
@@ -27,6 +28,10 @@ type Config struct {
 	// TLSConfig turns TLS on. NewTLS needs it; the others speak plain text
 	// without it. It is cloned, never changed: see NewTLS for what is added.
 	TLSConfig *tls.Config
+
+	// MaximumTLSRecord limits the plaintext in each TLS record of MQTT traffic, from 64 to 16384 bytes; 0 means no limit.
+	// It is for devices with small buffers that cannot ask for a limit. Those that ask get theirs anyway.
+	MaximumTLSRecord int
 
 	// ProxyProtocol requires a PROXY protocol header, version 1 or 2, at the very
 	// beginning of each connection, before TLS. The address it names becomes the
@@ -129,6 +134,9 @@ func (c *Config) validate() error {
 	if c.HandshakeTimeout < 0 {
 		return fmt.Errorf("HandshakeTimeout is %v; use a positive duration, or 0 for %v",
 			c.HandshakeTimeout, defaultHandshakeTimeout)
+	}
+	if n := c.MaximumTLSRecord; n != 0 && (n < tlsrecord.Minimum || n > tlsrecord.Maximum) {
+		return fmt.Errorf("MaximumTLSRecord is %d; use %d to %d, or 0 for no limit", n, tlsrecord.Minimum, tlsrecord.Maximum)
 	}
 	if c.ArrivingPerAddress < 0 {
 		return fmt.Errorf("ArrivingPerAddress is %d; use a positive number, or 0 for no limit", c.ArrivingPerAddress)

@@ -56,7 +56,7 @@ type handshakeLimiter struct {
 	full, resumed atomic.Uint64
 }
 
-// limitHandshakes modifies c so that its handshakes wait for a slot.
+// limitHandshakes modifies c so that its handshakes wait for a slot, and determine the size of records.
 func limitHandshakes(c *tls.Config, cfg *Config, done <-chan struct{}, log *slog.Logger) *handshakeLimiter {
 	slots := cfg.ConcurrentHandshakes
 	if slots == 0 {
@@ -66,6 +66,7 @@ func limitHandshakes(c *tls.Config, cfg *Config, done <-chan struct{}, log *slog
 	own := c.GetConfigForClient
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if j, ok := hello.Conn.(*rawTransport); ok {
+			j.limitRecords(hello, cfg.MaximumTLSRecord)
 			if err := h.begin(j); err != nil {
 				return nil, err
 			}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/internal/wrongport"
 )
 
@@ -99,6 +100,7 @@ type sniffConn struct {
 	net.Conn
 	listener *httpListener
 	sniffed  bool
+	deadline pause.Deadline
 }
 
 // NetConn returns the underlying connection.
@@ -106,7 +108,7 @@ func (c *sniffConn) NetConn() net.Conn { return c.Conn }
 
 // Read sends an error response and returns io.EOF if the connection starts with MQTT or TLS.
 func (c *sniffConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+	n, err := c.deadline.Read(c.Conn, p)
 	if c.sniffed || n == 0 {
 		return n, err
 	}

@@ -28,7 +28,7 @@ type preparation struct {
 	wrongPort func(first []byte) (answer []byte, err error)
 }
 
-// firstBytes is how many bytes are saved to identify the protocol: enough for a CONNECT up to its version.
+// firstBytes is how many bytes are used to identify the protocol: enough for a CONNECT up to its version.
 const firstBytes = 16
 
 // newPreparation derives the steps from a validated cfg.
@@ -54,7 +54,7 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 	conn := raw
 	if p.proxy != nil {
 		err := withDeadline(raw, p.timeout, func() (err error) {
-			conn, err = p.proxy.accept(raw)
+			conn, err = p.proxy.accept(raw, p.timeout)
 			return err
 		})
 		if err != nil {
@@ -66,15 +66,15 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 			return nil, err
 		}
 		defer p.admission.leave(conn)
-		under := &rawTransport{Conn: conn, first: make([]byte, 0, firstBytes)}
+		under := &rawTransport{Conn: conn, first: []byte{}}
 		secured := tls.Server(under, p.tls)
-		if err := withDeadline(raw, p.timeout, func() error { return p.handshakes.run(secured, under) }); err != nil {
+		if err := withDeadline(under, p.timeout, func() error { return p.handshakes.run(secured, under) }); err != nil {
 			gone := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 			if gone && secured.ConnectionState().Version == 0 || errors.Is(err, errGaveUp) { // the client left before the ServerHello
 				return nil, errClosedEarly
 			}
-			if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-				err = p.noTLS(conn, under.first, err)
+			if _, ok := errors.AsType[tls.RecordHeaderError](err); ok && under.first != nil {
+				err = p.noTLS(conn, under.first[:min(len(under.first), firstBytes)], err)
 			}
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
@@ -82,7 +82,6 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 		if secured.ConnectionState().NegotiatedProtocol == "acme-tls/1" {
 			return nil, errClosedEarly
 		}
-		under.first = nil
 		conn = secured
 	}
 	return conn, nil

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/loopback"
 )
@@ -59,12 +60,14 @@ type proxyPolicy struct {
 }
 
 // accept reads the header at the start of conn. It returns conn itself for the proxy's own connections (the
-// LOCAL command), and a *ProxyConn otherwise.
-func (p *proxyPolicy) accept(conn net.Conn) (net.Conn, error) {
+// LOCAL command), and a *ProxyConn otherwise. The caller has set the timeout as the deadline of conn.
+func (p *proxyPolicy) accept(conn net.Conn, timeout time.Duration) (net.Conn, error) {
 	if !p.trusts(conn.RemoteAddr()) {
 		return nil, errors.New("the peer is not in ProxyTrusted")
 	}
-	header, err := readProxyHeader(conn)
+	r := &headerReader{conn: conn}
+	r.deadline.Record(time.Now().Add(timeout))
+	header, err := readProxyHeader(r)
 	if errors.Is(err, io.EOF) {
 		return nil, errClosedEarly
 	}

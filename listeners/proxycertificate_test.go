@@ -33,7 +33,7 @@ func TestProxyCertificate(t *testing.T) {
 			proxy, raw := net.Pipe()
 			defer raw.Close()
 			go proxy.Write([]byte(v2(0x21, 0x11, v2inet, tlv(1, 4), tt.tlv)))
-			conn, err := (&proxyPolicy{certificates: tt.believed}).accept(raw)
+			conn, err := (&proxyPolicy{certificates: tt.believed}).accept(raw, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

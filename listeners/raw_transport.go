@@ -1,12 +1,17 @@
 package listeners
 
 import (
+	"cmp"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"unique"
 
 	"github.com/linnetmq/linnet/internal/bare"
+	"github.com/linnetmq/linnet/internal/pause"
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 )
 
 // rawTransport is the connection under TLS and WebSocket. It lets the server do the socket I/O itself (see
@@ -14,10 +19,30 @@ import (
 type rawTransport struct {
 	net.Conn
 	diverted io.ReadWriteCloser
-	first    []byte // the first bytes read, up to its capacity
+	first    []byte // the first bytes read, for the ClientHello; nil unless they are being saved
 	// freeSlot releases the TLS handshake slot; nil if none is held. See handshakeLimiter.
 	freeSlot func()
 	local    unique.Handle[netip.AddrPort] // saved by Strip, because a bare socket loses its address when closed
+
+	readDeadline, writeDeadline pause.Deadline
+	recordLimit                 int
+}
+
+// maxFirstBytes limits rawTransport.first. A ClientHello has 2 KiB or less in practice.
+const maxFirstBytes = 16 << 10
+
+// RecordLimit implements tlsrecord.Limited.
+func (j *rawTransport) RecordLimit() int { return j.recordLimit }
+
+// limitRecords applies the listener's limit, which may be 0, or a lower one that the client asks for.
+func (j *rawTransport) limitRecords(hello *tls.ClientHelloInfo, configured int) {
+	limit := cmp.Or(configured, tlsrecord.Maximum)
+	if slices.ContainsFunc(hello.Extensions, tlsrecord.IsRequest) {
+		limit = min(limit, tlsrecord.Requested(j.first))
+	}
+	if j.first = nil; limit < tlsrecord.Maximum {
+		j.recordLimit = limit
+	}
 }
 
 // NetConn returns the underlying connection.
@@ -55,9 +80,9 @@ func (j *rawTransport) Read(p []byte) (int, error) {
 		return j.diverted.Read(p)
 	}
 	j.releaseSlot()
-	n, err := j.Conn.Read(p)
-	if len(j.first) < cap(j.first) {
-		j.first = append(j.first, p[:min(n, cap(j.first)-len(j.first))]...)
+	n, err := j.readDeadline.Read(j.Conn, p)
+	if j.first != nil {
+		j.first = append(j.first, p[:min(n, maxFirstBytes-len(j.first))]...)
 	}
 	return n, err
 }
@@ -74,7 +99,11 @@ func (j *rawTransport) Write(p []byte) (int, error) {
 	if j.diverted != nil {
 		return j.diverted.Write(p)
 	}
-	return j.Conn.Write(p)
+	n, err := j.Conn.Write(p)
+	if n == 0 && j.writeDeadline.Extend(err, j.Conn.SetWriteDeadline) {
+		return j.Conn.Write(p)
+	}
+	return n, err
 }
 
 // Close closes the underlying connection.

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/gobwas/ws"
+
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 )
 
 // wsChunk is how much is joined into one write where writev is not possible; a
@@ -105,11 +107,11 @@ func (w *wsWriter) writeJoined(head, payload []byte) (int, error) {
 	defer wsChunks.Put(chunk)
 	size := copy(chunk[:], head)
 	joined := copy(chunk[size:], payload)
-	n, err := w.conn.Write(chunk[:size+joined])
+	n, err := tlsrecord.Write(w.conn, chunk[:size+joined])
 	if err != nil || joined == len(payload) {
 		return n, err
 	}
-	rest, err := w.conn.Write(payload[joined:])
+	rest, err := tlsrecord.Write(w.conn, payload[joined:])
 	return n + rest, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/pause"
 )
 
 // silence detects topics that have gone silent. It tracks the topics it has seen, as far as the rule's limits
@@ -110,11 +111,7 @@ func (s *silence) begin(pass func(*lastMessage)) {
 			for _, m := range silent {
 				pass(m)
 			}
-			timer := time.NewTimer(next)
-			select {
-			case <-timer.C:
-			case <-s.stop:
-				timer.Stop()
+			if !pause.Sleep(next, nil, s.stop) {
 				return
 			}
 		}

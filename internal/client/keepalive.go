@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -16,11 +17,15 @@ func (c *Client) ping() {
 	period := c.keepAlive * 3 / 4
 	timer := time.NewTimer(period)
 	defer timer.Stop()
+	var answerDue time.Time
 	for {
 		select {
 		case <-c.done:
 			return
 		case <-timer.C:
+		}
+		if c.unanswered.Load() && !pause.Sleep(pause.Grace(answerDue), nil, c.done) { // the answer may not have been read yet
+			return
 		}
 		if c.unanswered.Load() && !c.busy.Load() {
 			c.finish(errPingTimeout)
@@ -35,6 +40,7 @@ func (c *Client) ping() {
 		if c.write(&packets.Pingreq{}) != nil {
 			return // the connection is closed
 		}
+		answerDue = time.Now().Add(period)
 		timer.Reset(period)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 )
 
 // layeredTransport serves a socket that has TLS, WebSocket or both on top. Those layers read from and write
@@ -209,7 +210,7 @@ func (t *layeredTransport) encode(b []byte, write func([]byte) (int, bool, error
 		if all, err = t.flush(write); !all || err != nil || n == len(b) {
 			return n, all, err
 		}
-		m, err := t.conn.Write(b[n:min(n+encodeChunkSize, len(b))])
+		m, err := tlsrecord.Write(t.conn, b[n:min(n+encodeChunkSize, len(b))])
 		if n += m; err != nil {
 			return n, false, err
 		}

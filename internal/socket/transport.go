@@ -4,6 +4,7 @@ import (
 	"net"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 )
 
 // Transport moves the bytes of one connection. One goroutine at a time reads, and one
@@ -108,7 +109,7 @@ func (t *streamTransport) WriteAll(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	_, err := t.conn.Write(b)
+	_, err := tlsrecord.Write(t.conn, b)
 	return err
 }
 

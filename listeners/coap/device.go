@@ -13,6 +13,7 @@ import (
 	"github.com/plgd-dev/go-coap/v3/message/codes"
 
 	"github.com/linnetmq/linnet/internal/boundedmap"
+	"github.com/linnetmq/linnet/internal/pause"
 )
 
 // A confirmable message is retransmitted after two to three seconds, then at doubling intervals, up to four
@@ -96,6 +97,7 @@ func (d *device) run(ctx context.Context) {
 	timer := time.NewTimer(idleTime)
 	defer timer.Stop()
 	closing := d.socket.Done()
+	var graceEnds time.Time // after a pause of the process
 	for !d.gone {
 		select {
 		case b, open := <-d.in:
@@ -105,7 +107,11 @@ func (d *device) run(ctx context.Context) {
 			d.receive(ctx, b)
 		case <-d.wake:
 		case <-timer.C:
-			d.expire()
+			if grace := pause.Grace(d.due()); grace > 0 && graceEnds.Before(d.due()) {
+				graceEnds = time.Now().Add(grace)
+			} else {
+				d.expire()
+			}
 		case <-d.proof.retransmission():
 			d.ping()
 		case <-closing:
@@ -119,7 +125,7 @@ func (d *device) run(ctx context.Context) {
 			return // keep no state for unauthenticated devices
 		}
 		d.notify()
-		timer.Reset(time.Until(d.due()))
+		timer.Reset(max(time.Until(d.due()), time.Until(graceEnds)))
 	}
 }
 

@@ -109,6 +109,10 @@ func (c *Certificates) keys() Keys {
 		"old_devices", reload, Boolean(&c.OldDevices, false),
 		"Also accept TLS 1.0 and 1.1, CBC ciphers and RSA key exchange, for legacy devices. These have known weaknesses, so enable them only on a dedicated listener.",
 	}, Key{
+		"maximum_record_size", restart, or(Size(&c.RecordSize, 0, 256, 16<<10), &c.RecordSize, "default").defaulting("default"),
+		"Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with small buffers that cannot ask for a limit. " +
+			"By default it is 16KiB, or less if the client asks. See docs/tls.md.",
+	}, Key{
 		"alpn", reload, Words(&c.ALPN, "protocol names of 1 to 255 bytes, or *", validALPN),
 		`Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that do not use ALPN are always accepted. Default: mqtt.`,
 	}, Key{

@@ -64,6 +64,7 @@ type Certificates struct {
 	MinimumVersion    string            // "1.2", "1.3"
 	OldDevices        bool              // also accept insecure TLS versions and ciphers
 	ALPN              []string          // accepted protocol names; nil: the default
+	RecordSize        uint32            // the most plaintext in a record; 0: as the client asks
 	TicketsInMemory   bool              // do not persist the session ticket keys
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/tlsrecord"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -362,7 +363,7 @@ const halfCloseTimeout = 5 * time.Second
 
 // Pipe copies from one connection to the other until EOF or an error, and then closes the sending side of to.
 func Pipe(to, from net.Conn) error {
-	_, err := io.Copy(to, from)
+	_, err := io.Copy(tlsrecord.Writer(to), from)
 	_ = to.SetReadDeadline(time.Now().Add(halfCloseTimeout))    // fails only if the connection is closed
 	_ = from.SetWriteDeadline(time.Now().Add(halfCloseTimeout)) // the other end may have stopped reading
 	if half, ok := to.(interface{ CloseWrite() error }); ok {

@@ -20,7 +20,7 @@ import (
 func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *listeners.Sockets) (c *listeners.Config, err error) {
 	c = &listeners.Config{
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
-		Sockets:          sockets,
+		Sockets: sockets, MaximumTLSRecord: int(l.TLS.RecordSize),
 		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&cfg.Limits),
 	}
 	if l.TCPKeepAlive == 0 {
