@@ -106,33 +106,6 @@ func (c *Client) endingReason() error {
 // hook.
 func (c *Client) Ending() bool { return c.endingFlag.Load() }
 
-// expire is called when the CONNECT timeout expires, or when 1.5 times the Keep
-// Alive may have passed [MQTT-3.1.2-22].
-func (c *Client) expire(now instant) {
-	if c.session.Load() == nil {
-		c.expireConnect()
-		return
-	}
-	if c.keepAlive == 0 {
-		return // the CONNECT was accepted just as it timed out
-	}
-	due := instant(c.lastReceived.Load()) + c.keepAliveTimeout()
-	if now < due {
-		c.server.deadlines.Set(&c.deadline, due)
-		return
-	}
-	c.server.spawn(func() { // stop may call hooks, which must not block the timer goroutine
-		c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "no packet received within 1.5 times the Keep Alive of %d s", c.keepAlive))
-	})
-}
-
-var errConnectTimeout = errors.New("timed out waiting for CONNECT")
-
-// keepAliveTimeout is one and a half times the Keep Alive.
-func (c *Client) keepAliveTimeout() instant {
-	return instant(time.Duration(c.keepAlive) * time.Second * 3 / 2)
-}
-
 // HoldBack closes the connection because a hook cannot currently decide what the client may receive, for
 // example because its authorization service is down. The client is sent the reason's packets.Code. No further
 // messages are sent, and those queued in its session stay there for its next connection. Any hook may call

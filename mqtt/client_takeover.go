@@ -3,6 +3,7 @@ package mqtt
 import (
 	"time"
 
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -109,9 +110,10 @@ func (c *Client) awaitInput(until time.Time) bool {
 	if stream, ok := c.transport.(*streamClient); ok && c.stopReason() == nil { // some input may still be at another node
 		stream.Sync(time.Now().Add(max(time.Until(until), minimumInputWait)))
 	}
-	timer := time.NewTimer(max(time.Until(until), minimumInputWait))
+	due := time.Now().Add(max(time.Until(until), minimumInputWait))
+	timer := time.NewTimer(time.Until(due))
 	defer timer.Stop()
-	for {
+	for extended := false; ; {
 		stopped := c.stopReason() != nil
 		if !stopped && c.isParkedWithoutInput() {
 			return true
@@ -130,7 +132,12 @@ func (c *Client) awaitInput(until time.Time) bool {
 				return true
 			}
 		case <-timer.C:
-			return false
+			grace := pause.Grace(due)
+			if grace == 0 || extended {
+				return false
+			}
+			extended = true
+			timer.Reset(grace)
 		case <-c.server.done:
 			return false
 		}

@@ -223,6 +223,9 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		topic := c.ns.topicForACL(s.Prefixes().ParseName(will.Topic).Topic)
 		c.willDenied = s.refuseCommandTopic(topic) != nil || set.checkACL(c, topic, true) != nil
 	}
+	if err := c.checkGaveUp(); err != nil {
+		return err
+	}
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)
 	a, err := s.attach(c, pk.CleanStart, until)
@@ -234,7 +237,7 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	if err := s.storeSession(c, &a, &changes); err != nil {
 		return err
 	}
-	s.pendingWills.resolve(c)
+	s.pendingWills.resolve(c, !a.present && a.ended == nil, pk.ClientID == "")
 	ack.SessionPresent = a.present && pk.Version != packets.V31
 	err = c.appendPacket(ack)
 	c.session.Store(a.session)

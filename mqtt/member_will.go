@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -86,22 +85,6 @@ func (m *Members) isAbandoned(c *Client) bool {
 	return more && known
 }
 
-type suspendedKey struct{}
-
-// markIfSuspended treats a connection that was lost during a suspension like one that a restart has
-// interrupted.
-func (c *Client) markIfSuspended() {
-	if c.server.members == nil || c.will.Load() == nil {
-		return
-	}
-	reason := c.endingReason()
-	code, deliberate := errors.AsType[packets.Code](reason)
-	lost := !errors.Is(reason, errDisconnected) && (!deliberate || code == packets.ErrKeepAliveTimeout)
-	if lost && c.server.members.mayHaveMissedReturn(c) {
-		c.SetValue(suspendedKey{}, true)
-	}
-}
-
 // holdWill moves a Will Message that is due to the pending ones if its client may have returned at another member, and
 // reports whether it did. The session is then free to expire.
 func (s *session) holdWill() bool {
@@ -129,7 +112,8 @@ func (h migrationHost) ExpectReturn(clientID string) bool {
 	defer a.mu.Unlock()
 	p, pending := a.byID[clientID]
 	if until := s.clock.After(returnGrace); pending && !p.postponed && p.due < until {
-		a.byID[clientID] = pendingWill{client: p.client, due: until, postponed: true}
+		p.due, p.postponed = until, true
+		a.byID[clientID] = p
 	}
 	return pending
 }

@@ -3,28 +3,14 @@ package mqtt
 import (
 	"time"
 
+	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/packets"
 )
 
 // On a slow link, the output buffer may hold minutes of messages, and a client whose PINGRESP waited behind them would
-// give up the connection. So a writer goroutine that has spent slowAfter on one output continues as a slowWriter, which
+// give up the connection. So a writer goroutine that has spent socket.SlowAfter on one output continues as a slowWriter, which
 // sends replies first, until it has caught up. Otherwise packets are sent in the order in which they were appended:
 // many programs use a PINGREQ to learn that they have received everything.
-
-const (
-	slowAfter = 500 * time.Millisecond
-	// writeStep is how much a writer goroutine writes before it checks the time. It is what package socket puts into
-	// one WebSocket frame.
-	writeStep = 48<<10 - 16
-	// slowStep is how much a slowWriter writes before it checks for replies, rounded up to a packet boundary.
-	slowStep = 8 << 10
-)
-
-// overtakes reports whether a packet may be sent ahead of earlier messages. A PUBREL may not: if it passed a resent
-// PUBLISH, the client would accept that message twice.
-func overtakes(t packets.Type) bool {
-	return t != packets.TypePublish && t != packets.TypePubrel && t != packets.TypeDisconnect
-}
 
 // writeUntilSlow writes l from an offset on, blocking as needed, and returns the offset that it has reached. That is
 // the end unless the link is slow or has failed.
@@ -37,10 +23,10 @@ func (c *Client) writeUntilSlow(l output, offset int) (int, error) {
 		for offset < start+len(part) {
 			b := part[offset-start:]
 			if !c.inline { // links and collectors depend on the order
-				if time.Duration(c.server.clock.Now()-began) >= slowAfter {
+				if time.Duration(c.server.clock.Now()-began) >= socket.SlowAfter {
 					return offset, nil
 				}
-				b = b[:min(len(b), writeStep)]
+				b = b[:min(len(b), socket.WriteStep)]
 			}
 			if err := c.transport.WriteAll(b); err != nil {
 				return offset, err
@@ -112,10 +98,10 @@ func (w *slowWriter) add(l output, offset int) {
 			switch {
 			case err != nil || n == 0: // not MQTT; see appendFinalRaw
 				end = l.size()
-			case next >= from && end <= len(part) && overtakes(packets.Type(first>>4)):
+			case next >= from && end <= len(part) && socket.Overtakes(packets.Type(first>>4)):
 				cut(next)
 				w.replies, from = append(w.replies, part[next:end]...), end
-			case next-from >= slowStep || begun:
+			case next-from >= socket.SlowStep || begun:
 				cut(next)
 			}
 			begun = next < offset && offset < end
@@ -127,9 +113,9 @@ func (w *slowWriter) add(l output, offset int) {
 	w.outputs = append(w.outputs, out)
 }
 
-// step writes the replies at the next packet boundary, and about slowStep bytes of other packets.
+// step writes the replies at the next packet boundary, and about socket.SlowStep bytes of other packets.
 func (w *slowWriter) step() error {
-	for written := 0; written < slowStep && len(w.outputs) > 0; {
+	for written := 0; written < socket.SlowStep && len(w.outputs) > 0; {
 		var b []byte
 		switch out := &w.outputs[0]; {
 		case len(w.replies) > 0 && !w.midPacket:

@@ -48,7 +48,7 @@ func (s *session) willInfo() WillInfo {
 func (c *Client) leave(sess *session) (held, ends bool) {
 	c.handling.Lock()
 	defer c.handling.Unlock()
-	c.markIfSuspended()
+	c.markIfInterrupted()
 	ends = sess.beginDetach(c)
 	if ends && c.mayReturn() {
 		c.server.pendingWills.awaitReturn(c)
@@ -96,7 +96,7 @@ var ErrInterrupted = hangup.ErrInterrupted
 // reconnect. A server without a store cannot wait for that when it shuts down.
 func (c *Client) mayReturn() bool {
 	reason := c.endingReason()
-	return errors.Is(reason, ErrInterrupted) || errors.Is(reason, errMerging) || c.Value(suspendedKey{}) != nil ||
+	return errors.Is(reason, ErrInterrupted) || errors.Is(reason, errMerging) || c.Value(interruptedKey{}) != nil ||
 		c.server.options.Store != nil && (errors.Is(reason, packets.ErrServerShuttingDown) || errors.Is(reason, ErrServerClosed))
 }
 
@@ -145,6 +145,7 @@ func (s *Server) runWill(c *Client, will *packets.Will) {
 		}
 	}
 	pk := &packets.Publish{Topic: will.Topic, Payload: will.Payload, QoS: will.QoS, Retain: will.Retain, Properties: will.Properties}
+	pk.Retain = pk.Retain && !c.hasNewerRetained(pk.Topic)
 	pk.Properties.Unset(packets.PropWillDelayInterval)
 	if _, err := s.publishFor(c, set, pk); err != nil {
 		if s.limitedInfo.allows() {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
@@ -98,7 +99,8 @@ type pendingWills struct {
 	server   *Server
 	nonEmpty atomic.Bool // lets CONNECTs skip the lock when there are none
 	mu       sync.Mutex
-	byID     map[string]pendingWill // by ClientID
+	byID     map[string]pendingWill               // by ClientID
+	byWill   map[willIdentity]map[string]struct{} // the keys of byID
 	// watched reports whether run is running or about to start.
 	watched bool
 	wake    chan struct{} // capacity 1; makes run check again
@@ -107,16 +109,38 @@ type pendingWills struct {
 
 type pendingWill struct {
 	client    *Client
+	identity  willIdentity
 	due       instant // 0 for a Will loaded from the store, until the server is serving
 	postponed bool    // see ExpectReturn
 }
 
 func (pw *pendingWills) add(c *Client, due instant) {
 	if pw.byID == nil {
-		pw.byID = make(map[string]pendingWill)
+		pw.byID, pw.byWill = make(map[string]pendingWill), make(map[willIdentity]map[string]struct{})
 	}
-	pw.byID[c.clientID] = pendingWill{client: c, due: due}
+	pw.removeLocked(c.clientID)
+	identity := c.willIdentity()
+	if pw.byWill[identity] == nil {
+		pw.byWill[identity] = make(map[string]struct{})
+	}
+	pw.byID[c.clientID], pw.byWill[identity][c.clientID] = pendingWill{client: c, identity: identity, due: due}, struct{}{}
 	pw.nonEmpty.Store(true)
+}
+
+// removeLocked removes and returns the client with a ClientID, or nil. pw.mu is held.
+func (pw *pendingWills) removeLocked(clientID string) *Client {
+	p := pw.byID[clientID]
+	delete(pw.byID, clientID)
+	if delete(pw.byWill[p.identity], clientID); len(pw.byWill[p.identity]) == 0 {
+		delete(pw.byWill, p.identity)
+	}
+	return p.client
+}
+
+func (pw *pendingWills) has(clientID string) bool {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	return pw.byID[clientID].client != nil
 }
 
 // load adds a Will Message loaded from the store.
@@ -152,12 +176,14 @@ func (pw *pendingWills) publishAt(c *Client, due instant) {
 
 // startRestartDelay starts the WillRestartDelay for the Wills loaded from the store.
 func (pw *pendingWills) startRestartDelay() {
+	pw.server.markRestart()
 	due := pw.server.clock.After(pw.server.options.WillRestartDelay)
 	pw.mu.Lock()
 	defer pw.mu.Unlock()
-	for _, p := range pw.byID {
+	for clientID, p := range pw.byID {
 		if p.due == 0 {
-			pw.add(p.client, due)
+			p.due = due
+			pw.byID[clientID] = p
 		}
 	}
 	pw.watchLocked()
@@ -172,12 +198,16 @@ func (pw *pendingWills) watchLocked() {
 }
 
 // resolve cancels the pending Will of an earlier connection with c's ClientID, or publishes it if
-// that connection belonged to another user. If the Will is being published, it waits for that to finish.
-func (pw *pendingWills) resolve(c *Client) {
+// that connection belonged to another user. If the Will is being published, it waits for that to finish. A client with
+// a new ClientID may cancel an identical Will instead.
+func (pw *pendingWills) resolve(c *Client, newID, assignedID bool) {
 	if !pw.nonEmpty.Load() {
 		return
 	}
 	earlier := pw.take(c.clientID, func(*Client) bool { return true })
+	if earlier == nil && newID {
+		earlier = pw.takeIdentical(c, assignedID)
+	}
 	switch {
 	case earlier == nil:
 		return
@@ -241,8 +271,7 @@ func (pw *pendingWills) take(clientID string, matches func(*Client) bool) *Clien
 	if c == nil || !matches(c) {
 		return nil
 	}
-	delete(pw.byID, clientID)
-	return c
+	return pw.removeLocked(clientID)
 }
 
 // awaitDue waits until a Will Message may be due. It returns false if there is none, or the server has stopped.
@@ -258,16 +287,9 @@ func (pw *pendingWills) awaitDue() bool {
 	for _, p := range pw.byID {
 		pw.next = min(pw.next, p.due)
 	}
-	timer, wake := time.NewTimer(time.Duration(pw.next-pw.server.clock.Now())), pw.wake
+	left, wake := time.Duration(pw.next-pw.server.clock.Now()), pw.wake
 	pw.mu.Unlock()
-	defer timer.Stop()
-	select {
-	case <-pw.server.done:
-		return false
-	case <-wake:
-	case <-timer.C:
-	}
-	return true
+	return pause.Sleep(left, wake, pw.server.done)
 }
 
 func (c *Client) withdrawWill() {

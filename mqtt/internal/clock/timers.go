@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/pause"
 )
 
 // Timer calls its owner at a set instant, for example at the end of a Keep Alive, a session, a Will Delay
@@ -82,18 +84,10 @@ func (ts *Timers) Retire(t *Timer) {
 	ts.mu.Unlock()
 }
 
-// Run fires the timers until done is closed.
+// Run fires the timers until done is closed. After a pause of the process, none fires during a grace period.
 func (ts *Timers) Run(done <-chan struct{}) {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		timer.Reset(ts.expireDue())
-		select {
-		case <-done:
-			return
-		case <-ts.wake:
-		case <-timer.C:
-		}
+	for running := true; running; {
+		running = pause.Sleep(ts.expireDue(), ts.wake, done)
 	}
 }
 
