@@ -319,7 +319,7 @@ func (c *client) close(mode closeMode) {
 // finish tells the leader why the input has ended. The connection stays open until the leader closes the stream,
 // since the client may be waiting for answers.
 func (c *client) finish(err error) {
-	c.link.w.send(&c.out, kindEnd, endBody(err))
+	c.link.w.send(&c.out, kindEnd, c.link.endBody(err))
 	c.mu.Lock()
 	closed := c.closed
 	if !closed {
@@ -331,12 +331,12 @@ func (c *client) finish(err error) {
 	}
 }
 
-func endBody(err error) []byte {
+func (l *Uplink) endBody(err error) []byte {
 	switch {
+	case errors.Is(err, errEvicted), l.leaving != nil && l.leaving():
+		return []byte{byte(endShutdown)}
 	case errors.Is(err, io.EOF):
 		return []byte{byte(endEOF)}
-	case errors.Is(err, errEvicted):
-		return []byte{byte(endShutdown)}
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed):
 		return []byte{byte(endReset)}
 	}

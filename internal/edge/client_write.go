@@ -118,7 +118,7 @@ func (c *client) failLocked(err error) {
 	case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.ErrClosedPipe):
 		c.interruptLocked()
 	default:
-		c.link.w.send(&c.out, kindEnd, endBody(err))
+		c.link.w.send(&c.out, kindEnd, c.link.endBody(err))
 	}
 }
 

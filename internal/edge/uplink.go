@@ -32,6 +32,9 @@ type UplinkOptions struct {
 	// MatchPassword compares a password with an encoded hash, or returns an error if it does not know the kind of
 	// hash. It may be nil.
 	MatchPassword func(encoded string, password []byte) (bool, error)
+	// Leaving reports whether a load balancer may be closing this node's connections. Those that end then count as
+	// interrupted. It may be nil.
+	Leaving func() bool
 }
 
 // Uplink is the edge's end of a link.
@@ -39,6 +42,7 @@ type Uplink struct {
 	w             *writer
 	pollers       *Pollers
 	matchPassword func(encoded string, password []byte) (bool, error)
+	leaving       func() bool
 	wg            sync.WaitGroup
 	done          chan struct{}
 	err           error // why the link has ended; set before done is closed
@@ -56,7 +60,7 @@ type Uplink struct {
 
 // NewUplink starts using a connection to the leader. The caller must call Close.
 func NewUplink(conn net.Conn, o UplinkOptions) *Uplink {
-	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, matchPassword: o.MatchPassword, done: make(chan struct{}), began: time.Now()}
+	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, matchPassword: o.MatchPassword, leaving: o.Leaving, done: make(chan struct{}), began: time.Now()}
 	l.wg.Go(l.w.run)
 	l.wg.Go(func() { l.end(l.read()) })
 	return l

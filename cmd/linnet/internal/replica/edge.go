@@ -27,8 +27,7 @@ type Edge struct {
 	gateway
 	node      *cluster.Edge
 	conf      config.Cluster
-	started   chan struct{} // closed when the gateway has started
-	draining  atomic.Bool
+	started   chan struct{}                     // closed when the gateway has started
 	expiry    atomic.Pointer[time.Time]         // the earliest of the listeners' certificates
 	listeners atomic.Pointer[map[string]string] // see listenerSummaries
 }
@@ -77,7 +76,7 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 
 func (e *Edge) status(s *cluster.EdgeStatus) {
 	<-e.started
-	s.Load, s.Problem, s.Draining = e.load.read(), e.links.problem(), e.draining.Load()
+	s.Load, s.Problem, s.Draining = e.load.read(), e.links.problem(), e.links.draining.Load()
 	if end := e.expiry.Load(); end != nil {
 		s.ListenersExpire = *end
 	}
@@ -160,41 +159,8 @@ func (s *Serving) report(o *Listeners) {
 	e.wg.Go(func() { e.watchExpiry(ctx, o.Config) })
 }
 
-// StopAccepting closes the listeners, and tells the cluster that the node is leaving.
-func (s *Serving) StopAccepting() {
-	s.edge.draining.Store(true)
-	s.edge.node.Report()
-	s.binding.stopAccepting()
-}
-
-// minEvictions is the smallest number of clients that Drain disconnects in a round.
-const minEvictions = 10
-
-// Drain disconnects the clients evenly within a period, or sooner if there are few. It returns when all have left, the
-// period is over, or ctx ends.
-func (s *Serving) Drain(ctx context.Context, within time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	links := s.edge.links
-	rounds := max(int(within*4/5/evictInterval), 1) // leave time for the last ones
-	each := max((links.clients()+rounds-1)/rounds, minEvictions)
-	tick := time.NewTicker(evictInterval)
-	defer tick.Stop()
-	for links.clients() > 0 {
-		links.evict(each, func(string) bool { return true })
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // Listeners returns the bound listeners.
 func (s *Serving) Listeners() []mqtt.Listener { return s.binding.open }
-
-// Clients returns the number of MQTT clients.
-func (s *Serving) Clients() int { return s.edge.links.clients() }
 
 // Close stops accepting. Clients that have already connected stay, unless they use QUIC.
 func (s *Serving) Close() {

@@ -39,6 +39,7 @@ type leaderFinder interface {
 	Leader() (node string, changed <-chan struct{})
 	DialLeader(ctx context.Context) (node string, conn net.Conn, err error)
 	DialLink(ctx context.Context) (node string, conn net.Conn, err error)
+	ReachesQuorum() bool
 }
 
 var errOldLeader = errors.New("the leader runs an earlier release")
@@ -54,7 +55,7 @@ func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks fu
 	}
 	g.supportsLinks = supportsLinks
 	g.relay = &relay{leader: node.Leader, dialLeader: node.DialLeader, ctx: ctx, log: g.log.Load}
-	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load})
+	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node.ReachesQuorum)
 }
 
 // wait waits for the gateway's goroutines, after g.cancel.
@@ -86,6 +87,7 @@ func terminates(cfg *config.Config, l *config.Listener) bool {
 type binding struct {
 	gateway *gateway
 	api     *followerAPI
+	config  *config.Config
 	linked  bool // see bind
 	open    []mqtt.Listener
 	quic    []string       // the IDs of the QUIC listeners
@@ -96,7 +98,7 @@ type binding struct {
 
 // bind starts accepting on all listeners. Unless linked is set, all connections are relayed.
 func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, error) {
-	b, cfg := &binding{gateway: g, api: api, linked: linked}, o.Config
+	b, cfg := &binding{gateway: g, api: api, config: o.Config, linked: linked}, o.Config
 	b.ctx, b.cancel = context.WithCancel(g.relay.ctx)
 	var all []*config.Listener
 	for i := range cfg.Listeners {
@@ -209,9 +211,10 @@ func (b *binding) close() {
 
 // Accepting is a follower's listeners while they accept clients.
 type Accepting struct {
-	api  *followerAPI
-	done chan struct{}
-	wg   sync.WaitGroup
+	api   *followerAPI
+	links *uplinks
+	done  chan struct{}
+	wg    sync.WaitGroup
 
 	mu      sync.Mutex
 	wanted  *Listeners
@@ -225,12 +228,12 @@ func (g *gateway) accept(o *Listeners, api *followerAPI) (*Accepting, error) {
 		api.close()
 		return nil, err
 	}
-	a := &Accepting{api: api, done: make(chan struct{}), wanted: o, binding: b}
+	a := &Accepting{api: api, links: g.links, done: make(chan struct{}), wanted: o, binding: b}
 	a.wg.Go(func() {
 		for {
 			_, changed := g.relay.leader()
 			a.mu.Lock()
-			if linked := g.supportsLinks(); a.binding == nil || linked != a.binding.linked {
+			if linked := g.supportsLinks(); !g.links.draining.Load() && (a.binding == nil || linked != a.binding.linked) {
 				a.binding = g.rebind(a.binding, a.wanted, api, linked)
 			}
 			a.mu.Unlock()

@@ -49,7 +49,7 @@ func (b *binding) update(o *Listeners) (err error) {
 			err = errors.Join(err, l.Close(context.Background()))
 		}
 	}
-	b.open = open
+	b.open, b.config = open, o.Config
 	for i := range o.Config.Listeners {
 		if wanted := &o.Config.Listeners[i]; !slices.ContainsFunc(b.open, func(l mqtt.Listener) bool { return l.ID() == wanted.ID }) {
 			err = errors.Join(err, b.add(o, wanted))

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
@@ -23,9 +24,13 @@ type uplinks struct {
 	pollers   *edge.Pollers
 	wg        sync.WaitGroup
 	reachable retry.State
+	draining  atomic.Bool // see Drainer
+
+	reachesQuorum func() bool
 
 	mu        sync.Mutex
 	links     []*edge.Uplink // empty while there is no leader
+	lostAt    time.Time      // when links last became empty
 	err       error          // why the last attempt to dial has failed
 	changed   chan struct{}  // closed, and replaced, when links or err changes
 	refusal   error          // the leader's last reason for refusing a client
@@ -33,12 +38,12 @@ type uplinks struct {
 }
 
 // startUplinks keeps links open until the dialer's context ends. The caller must then call wait.
-func startUplinks(dialer *relay) *uplinks {
+func startUplinks(dialer *relay, reachesQuorum func() bool) *uplinks {
 	pollers, err := edge.NewPollers()
 	if err != nil {
 		dialer.log().Warn("cannot start poller; idle connections use more memory", "err", err)
 	}
-	u := &uplinks{dialer: dialer, pollers: pollers, changed: make(chan struct{})}
+	u := &uplinks{dialer: dialer, pollers: pollers, reachesQuorum: reachesQuorum, changed: make(chan struct{})}
 	u.wg.Go(u.run)
 	return u
 }
@@ -81,7 +86,7 @@ func (u *uplinks) use(node string, first net.Conn) {
 	}
 	var links []*edge.Uplink
 	for conn := first; conn != nil; conn = u.dialAnother(ctx, node, len(links) < wanted) {
-		link := edge.NewUplink(conn, edge.UplinkOptions{Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword})
+		link := edge.NewUplink(conn, edge.UplinkOptions{Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, Leaving: u.draining.Load})
 		links = append(links, link)
 		u.set(slices.Clone(links), nil)
 		u.wg.Go(func() {
@@ -123,6 +128,9 @@ func (u *uplinks) dialAnother(ctx context.Context, node string, needed bool) net
 func (u *uplinks) set(links []*edge.Uplink, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	if len(links) == 0 && len(u.links) > 0 {
+		u.lostAt = time.Now()
+	}
 	u.links, u.err = links, err
 	close(u.changed)
 	u.changed = make(chan struct{})
@@ -178,17 +186,32 @@ func (u *uplinks) await(ctx context.Context) (*edge.Uplink, error) {
 	}
 }
 
-// healthy reports whether there is a link within relayTimeout. A health check so outlasts an election.
+// healthWait is how long a health check waits for a link. Load balancers commonly give up after one second.
+const healthWait = 500 * time.Millisecond
+
+// healthy reports whether there is a link, or an election is likely to provide one. If all nodes failed their checks during
+// an election, a load balancer would close the connections that are waiting for it, or have just been accepted.
 func (u *uplinks) healthy(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	u.mu.Lock()
+	electing := time.Since(u.lostAt) < relayTimeout && u.err == nil
+	u.mu.Unlock()
+	if electing && u.reachesQuorum() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
 	defer context.AfterFunc(u.dialer.ctx, cancel)()
 	_, err := u.await(ctx)
 	return err == nil
 }
 
+var errDraining = errors.New("this node is shutting down")
+
 // carry connects a client to the leader, or closes it. It waits for a leader for up to relayTimeout, or until ctx ends.
 func (u *uplinks) carry(ctx context.Context, listener string, conn net.Conn) error {
+	if u.draining.Load() {
+		return errors.Join(errDraining, conn.Close())
+	}
 	waiting, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	err := edge.ErrLinkDown

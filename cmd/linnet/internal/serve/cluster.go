@@ -209,7 +209,7 @@ func (in *instance) follow(ctx context.Context) (lead *cluster.Term, next *resta
 		case <-poll.C:
 			in.config = in.lists.Poll(in.config)
 		case s := <-p.signals:
-			log.Info("shutting down", "signal", s.String())
+			log.Info("shutting down", "signal", s.String(), "clients", accepting.Clients(), "timeout", cfg.ShutdownTimeout.String())
 			exit = true
 		case o := <-p.restarts:
 			next = &o
@@ -221,6 +221,7 @@ func (in *instance) follow(ctx context.Context) (lead *cluster.Term, next *resta
 	}
 	if next == nil {
 		service.end()
+		p.drain(accepting, cfg.ShutdownTimeout, log)
 	} else {
 		service.pause()
 	}

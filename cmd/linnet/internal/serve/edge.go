@@ -75,9 +75,9 @@ func (p *process) joinAsEdge(ctx context.Context, cfg *config.Config, log *slog.
 }
 
 // drain refuses new clients, so that they go to other nodes, and disconnects the others. A second signal ends it.
-func (p *process) drain(serving *replica.Serving, within time.Duration, log *slog.Logger) {
+func (p *process) drain(serving replica.Drainer, within time.Duration, log *slog.Logger) {
 	serving.StopAccepting()
-	if err := p.closeSockets(); err != nil {
+	if err := p.sockets.Trim(); err != nil {
 		log.Warn("cannot close sockets", "err", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
