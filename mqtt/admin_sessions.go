@@ -38,9 +38,7 @@ type SessionInfo struct {
 	// ExpiresAt is when a disconnected session expires; zero means no time limit.
 	ExpiresAt     time.Time
 	Subscriptions int
-	// Queued is the number of messages waiting for room in the in-flight window or for a connection. In a
-	// SessionPage, messages stored before the last restart are counted only after the session's next message
-	// or connection.
+	// Queued is the number of messages waiting for room in the in-flight window or for a connection.
 	Queued, QueuedMaximum           int
 	QueuedBytes, QueuedBytesMaximum int64
 	// QueuePolicy specifies what happens when the queue reaches these limits.
@@ -239,14 +237,12 @@ func (s *Server) SessionCount() int {
 	return int(s.stats.connected.Load() + s.stats.offline.Load())
 }
 
-// Session describes the session of a ClientID; ok is false if there is none. The queue length includes
-// messages stored before the last restart.
+// Session describes the session of a ClientID; ok is false if there is none.
 func (s *Server) Session(clientID string) (info SessionInfo, ok bool) {
 	sess := s.registry.find(clientID)
 	if sess == nil {
 		return info, false
 	}
-	_ = sess.openQueue() // a failure is logged, and the other fields are still valid
 	return sess.info(), true
 }
 
@@ -312,6 +308,7 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 			at.N = c.connectedAt.UnixNano() //arch:ok it puts them in order
 		}
 	case SessionsByQueued:
+		_ = s.openQueue() // a failure is logged
 		s.mu.Lock()
 		at.N = -int64(s.queued())
 		s.mu.Unlock()
@@ -339,6 +336,7 @@ func (s *session) rank(order SessionOrder, shard int) rank {
 
 // info returns a snapshot of the session.
 func (s *session) info() SessionInfo {
+	_ = s.openQueue() // a failure is logged, and the other fields are still valid
 	s.mu.Lock()
 	c := s.client
 	limits := s.withTenantQuota(s.adjustLimits(s.ownLimits(), false), false)

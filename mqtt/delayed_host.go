@@ -25,10 +25,7 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 	n, limits := s.delayedRecords, &s.options.Capabilities
 	var tenantOf func(string) string
 	if s.options.Tenants {
-		tenantOf = func(clientID string) string {
-			name, _ := SplitClientID(clientID)
-			return name
-		}
+		tenantOf = func(clientID string) string { return s.tenants.ofClient(clientID).ID() }
 	}
 	return delayed.New(delayed.Config{
 		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf,
@@ -54,7 +51,9 @@ func (s *Server) runDelayed() {
 	s.delayed.Run(s.stopping, s.done)
 }
 
-func (h delayedHost) MemoryTight() bool { return h.server.memory.tight.Load() }
+func (h delayedHost) MemoryTight(topic string) bool {
+	return h.server.memory.tightFor(h.server.tenants.OfTopic(topic))
+}
 
 func (h delayedHost) Ready() (storeFull bool, err error) {
 	s := h.server

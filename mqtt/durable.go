@@ -18,6 +18,7 @@ import "github.com/linnetmq/linnet/packets"
 //
 //	durable.go          queuing, sending and deleting deliveries
 //	durable_backlog.go  the state of each sequence number, without locks or I/O
+//	durable_open.go     finding the length and size of a stored queue after a restart
 //	durable_read.go     loading spilled deliveries from the store
 //	durable_record.go   the session's own record
 //	durable_ended.go    cleaning up after the session ends
@@ -242,7 +243,7 @@ func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 // queued. It is counted as dropped, unless the commit was a move. s.mu is held.
 func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	b, moved := s.backlog, done.move != nil
-	_, waited := b.pendingShared[seq]
+	held, waited := b.pendingShared[seq]
 	delete(b.pendingShared, seq)
 	if s.window.hasSeq(seq) {
 		if !moved && done.isAwaited() { // the publisher will resend it and that copy is routed again, so this one must not be reassigned
@@ -252,7 +253,7 @@ func (s *session) withdrawUnstored(seq uint64, done *commit) (found bool) {
 	}
 	switch {
 	case waited:
-		s.unspill()
+		s.unspill(&held)
 	case seq < b.from:
 		b.loaded.dropWhere(func(d *delivery) bool { return d.seq == seq }, func(d delivery) {
 			found = true

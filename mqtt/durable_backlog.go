@@ -43,7 +43,7 @@ type backlog struct {
 	pendingShared map[uint64]delivery
 
 	loaded     queue   // the oldest deliveries, those before from
-	fromTotal  uint64  // cumulative size of all deliveries before from
+	fromTotal  uint64  // total, minus the size of the spilled deliveries
 	spilled    int     // approximate number of deliveries that are in the store only
 	shared     int     // lower bound on how many spilled deliveries are for shared subscriptions
 	expires    instant // no spilled delivery expires before this; 0 if none expires
@@ -94,6 +94,11 @@ func (b *backlog) bytes() int64 {
 		return b.loaded.bytes
 	}
 	return b.loaded.bytes + int64(b.total-b.fromTotal)
+}
+
+// addSpilledBytes changes the size of the spilled deliveries by n.
+func (b *backlog) addSpilledBytes(n int64) {
+	b.fromTotal = min(b.total, uint64(max(0, int64(b.fromTotal)-n)))
 }
 
 // assign gives d its sequence number and returns the reference to store.
@@ -171,7 +176,7 @@ func (b *backlog) spill() {
 		b.trackExpiry(d)
 	}
 	b.from = first.seq
-	b.fromTotal -= uint64(b.loaded.bytes)
+	b.addSpilledBytes(b.loaded.bytes)
 	b.spilled += b.loaded.len
 	b.loaded = queue{}
 }

@@ -1,5 +1,10 @@
 package mqtt
 
+import (
+	"cmp"
+	"strings"
+)
+
 // This file cleans up after a durable session ends. Its messages from shared subscriptions are reassigned to
 // other subscribers. Until that is done the session stays in the store, marked as ended, so that a crash does
 // not lose them.
@@ -38,7 +43,7 @@ func (s *session) dropSpilled() {
 		s.mu.Lock()
 		defer s.unlock()
 		if _, later := pending[d.seq]; !later && !b.isExcluded(d.seq) {
-			s.unspill()
+			s.unspill(&d)
 			s.discardUncounted(d, DropSessionEnded)
 		}
 		return true
@@ -81,7 +86,7 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	s.server.members.putConnectTime(tx, b.sessionID, 0)
 	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {
 		tx.ResetSession(b.sessionID)
-		tx.PutSession(&StoredSession{Session: b.sessionID, SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow()})
+		tx.PutSession(&StoredSession{Session: b.sessionID, Username: s.endedOwner(), SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow()})
 	} else {
 		b.erased = true
 		tx.DeleteSession(b.sessionID)
@@ -109,9 +114,35 @@ func (s *session) eraseIfDrained() {
 // loadEnded rebuilds a session that had ended before the restart. Ending it again reassigns its remaining
 // shared messages.
 func (s *Server) loadEnded(from *StoredSession) *session {
-	sess := s.newSession("", "")
+	sess := s.newSession("", from.Username)
 	sess.backlog = newBacklog(from.Session)
 	sess.backlog.opened.Store(false)
 	sess.backlog.sent, sess.backlog.sentBefore = from.SentBefore, from.SentBefore
 	return sess
+}
+
+// endedOwner returns the Username for the record of an ended session, which has no ClientID to show its tenant. With
+// tenants, that is @ and the tenant's ID, or only @ for an operator. s.mu is held.
+func (s *session) endedOwner() string {
+	switch {
+	case s.clientID == "":
+		return s.username
+	case s.server.tenants == nil:
+		return ""
+	}
+	return tenantIDPrefix + s.tenant().ID()
+}
+
+// findGroup returns the shared subscription that a stored delivery has arrived through, or nil.
+func (s *session) findGroup(filter string) *shareGroup {
+	server := s.server
+	if s.clientID != "" || server.tenants == nil {
+		return server.shares.find(s.scoped(filter))
+	}
+	if id, ok := strings.CutPrefix(s.username, tenantIDPrefix); ok {
+		return server.shares.find(id + filter)
+	}
+	// Release 0.4.0 stored no owner, and had one group for a tenant and the operators.
+	t := server.tenants.OfTopic(server.Prefixes().ParseFilter(filter).Topic)
+	return cmp.Or(server.shares.find(t.ID()+filter), server.shares.find(filter))
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // This file reads a backlog from the store: deliveries from before a restart, and those that were spilled.
@@ -121,7 +120,7 @@ func (s *session) awaitDeletes() {
 func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b := s.backlog
 	ref := &sd.Reference
-	b.from, b.fromTotal = ref.Place+1, ref.Total
+	b.from = ref.Place + 1
 	if b.isExcluded(ref.Place) || s.window.hasSeq(ref.Place) {
 		return false
 	}
@@ -129,6 +128,8 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 		return s.resumeRelease(ref.Place)
 	}
 	d := s.restoreDelivery(sd)
+	b.addSpilledBytes(-d.msg.size())
+	b.fromTotal = max(b.fromTotal, min(ref.Total, b.total)) // no more can be left than was queued after it
 	b.loaded.append(d)
 	s.countQueued(1, d)
 	return true
@@ -172,52 +173,6 @@ func (s *Server) readStored(m *Message, body *StoredBody) {
 	}
 }
 
-// openQueueLocked reads the bounds of the stored queue, the first time the backlog is needed after a restart.
-// s.mu is held.
-func (s *session) openQueueLocked() error {
-	b := s.backlog
-	if b == nil || b.opened.Load() {
-		return nil
-	}
-	first, last, err := s.server.options.Store.QueueEnds(b.sessionID)
-	if err != nil {
-		return err
-	}
-	b.next = last.Place + 1
-	b.total = last.Total
-	b.sentBefore = min(b.sentBefore, b.next)
-	b.sent, b.stable = b.sentBefore, b.next
-	b.from, b.fromTotal = b.next, b.total
-	if last.Place > 0 {
-		b.from, b.fromTotal = first.Place, min(first.Total, last.Total)
-		b.fromTotal -= min(b.fromTotal, s.firstStoredSize(first.Place))
-		s.countSpilled(int(b.next - b.from))
-		s.server.stats.restored.Add(int64(b.spilled))
-		b.shared = b.spilled
-		b.expires = 1 // unknown, so assume that some have expired
-	}
-	b.opened.Store(true)
-	return nil
-}
-
-// openQueue opens the stored queue. It must succeed before the session receives a QoS 1 or 2 message.
-func (s *session) openQueue() error {
-	if s.backlog == nil || s.backlog.opened.Load() {
-		return nil
-	}
-	s.mu.Lock()
-	defer s.unlock()
-	err := s.openQueueLocked()
-	if err != nil && s.server.limitedErrors.allows() {
-		s.server.log.Error("cannot open queue; new messages are refused until it is readable or its session is deleted",
-			"client_id", s.clientID, "err", err)
-	}
-	return err
-}
-
-// errQueueClosed rejects a message for a queue that cannot be opened.
-var errQueueClosed = protocolErrorf(packets.ErrUnspecified, "a subscriber's queue is currently unreadable")
-
 // eachSpilled calls f for the stored deliveries with from <= seq < to, until f returns false. It skips those
 // that are in flight or excluded. complete reports whether the read succeeded. The caller must hold no lock.
 func (s *session) eachSpilled(from, to uint64, f func(delivery) bool) (complete bool) {
@@ -252,7 +207,7 @@ func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
 	ref := &sd.Reference
 	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}
 	if ref.Share != "" {
-		d.group = s.server.shares.find(ref.Share)
+		d.group = s.findGroup(ref.Share)
 	}
 	return d
 }

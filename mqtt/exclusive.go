@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"strings"
@@ -19,8 +20,8 @@ import (
 // preserves that client's listener and address across a restart.
 type exclusives struct {
 	server *Server
-	mu     sync.Mutex // a leaf lock
-	claims map[string]*exclusiveClaim
+	mu     sync.Mutex                 // a leaf lock
+	claims map[string]*exclusiveClaim // by session.scoped
 }
 
 const exclusiveNotebook = "exclusive"
@@ -81,15 +82,16 @@ func (set *hookSet) checkExclusive(c *Client, filter string) error {
 func (ex *exclusives) claim(filter string, claim *exclusiveClaim) (other *exclusiveClaim) {
 	ex.mu.Lock()
 	defer ex.mu.Unlock()
-	if old := ex.claims[filter]; old != nil && old.session != claim.session {
+	key := claim.session.scoped(filter)
+	if old := ex.claims[key]; old != nil && old.session != claim.session {
 		return old
 	}
 	if ex.claims == nil {
 		ex.claims = make(map[string]*exclusiveClaim)
 	}
-	ex.claims[strings.Clone(filter)] = claim
+	ex.claims[strings.Clone(key)] = claim
 	if claim.listener != "" {
-		claim.session.storeExclusiveOrigin(filter, bucket.AppendField(bucket.AppendField(bucket.AppendField(nil, claim.session.clientID), claim.listener), claim.remote.String()))
+		claim.session.storeExclusiveOrigin(key, bucket.AppendField(bucket.AppendField(bucket.AppendField(nil, claim.session.clientID), claim.listener), claim.remote.String()))
 	}
 	return nil
 }
@@ -124,7 +126,11 @@ func (ex *exclusives) evict(filter string, claim *exclusiveClaim) bool {
 func (ex *exclusives) offlineHolder(filter string, claim *exclusiveClaim) *Client {
 	sess, listener, remote := claim.session, claim.listener, claim.remote
 	if listener == "" {
-		value, _ := ex.server.Notebook(exclusiveNotebook).Get(exclusiveKey(filter)) // on error the origin is unknown
+		book := ex.server.Notebook(exclusiveNotebook)
+		value, _ := book.Get(exclusiveKey(sess.scoped(filter))) // on error the origin is unknown
+		if value == nil {
+			value, _ = book.Get(exclusiveKey(filter)) // as release 0.4.0 stored it for a tenant
+		}
 		if fields := (bucket.Reader{Rest: value}); value != nil && string(fields.Field()) == sess.clientID {
 			listener = string(fields.Field())
 			remote, _ = ParseRemote(string(fields.Field())) // an invalid address matches no address rule
@@ -165,9 +171,13 @@ func (s *session) releaseExclusive(filter string) {
 	ex := &s.server.exclusives
 	ex.mu.Lock()
 	defer ex.mu.Unlock()
-	if claim := ex.claims[filter]; claim != nil && claim.session == s {
-		delete(ex.claims, filter)
-		s.storeExclusiveOrigin(filter, nil)
+	key := s.scoped(filter)
+	if claim := ex.claims[key]; claim != nil && claim.session == s {
+		delete(ex.claims, key)
+		s.storeExclusiveOrigin(key, nil)
+		if key != filter && ex.claims[filter] == nil { // see offlineHolder
+			s.storeExclusiveOrigin(filter, nil)
+		}
 	}
 }
 
@@ -182,11 +192,13 @@ func (s *session) releaseUnused(wanted []packets.Subscription) {
 }
 
 // ExclusiveHolder returns the ClientID of the session that holds an exclusive subscription such as
-// "$exclusive/a/b"; ok is false if no session holds it.
+// "$exclusive/a/b"; ok is false if no session holds it. If both a tenant's client and an operator hold the full filter,
+// it returns the former.
 func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
+	t := s.tenants.OfTopic(s.Prefixes().ParseFilter(filter).Topic)
 	s.exclusives.mu.Lock()
 	defer s.exclusives.mu.Unlock()
-	if claim := s.exclusives.claims[filter]; claim != nil {
+	if claim := cmp.Or(s.exclusives.claims[t.ID()+filter], s.exclusives.claims[filter]); claim != nil {
 		return claim.session.clientID, true
 	}
 	return "", false

@@ -33,6 +33,8 @@ type inbound struct {
 	// reserved is the number of bytes that the large packet being handled has charged against the memory
 	// budget.
 	reserved int64
+
+	chargedTenant *Tenant // whom reserved is charged to; a CONNECT changes the tenant of the client
 	// changingSubscriptions reports whether publishers are waiting for this reader's SUBSCRIBE or
 	// UNSUBSCRIBE, see arrivals.
 	changingSubscriptions bool
@@ -326,7 +328,7 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 func (in *inbound) throttle() {
 	if in.resumeAt != 0 || in.server.memory.mustThrottle() {
 		in.leaveLoop()
-		in.server.memory.throttle()
+		in.server.memory.throttle(in.client.tenant())
 		in.awaitPause()
 	}
 }

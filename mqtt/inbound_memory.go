@@ -12,7 +12,7 @@ func (in *inbound) reservePartial(size int) error {
 		return nil
 	}
 	in.releaseMemory()
-	if !in.reserve(cap(in.buf)) || in.server.memory.tight.Load() && !in.client.resendsAll() {
+	if !in.reserve(cap(in.buf)) || in.server.memory.tightFor(in.chargedTenant) && !in.client.resendsAll() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "not enough server memory for a packet of %d bytes", size)
 	}
 	return nil
@@ -50,8 +50,11 @@ func (in *inbound) reserve(n int) bool {
 	if s.options.MemoryBudget == 0 {
 		return true
 	}
+	if in.reserved == 0 {
+		in.chargedTenant = in.client.tenant()
+	}
 	in.reserved += int64(n)
-	return s.stats.held.Load()+s.stats.reading.Add(int64(n)) <= s.options.MemoryBudget || in.client.resendsAll()
+	return s.memory.reserve(in.chargedTenant, int64(n), s.options.MemoryBudget) || in.client.resendsAll()
 }
 
 // resendsAll reports whether the client is a collector or a link. Closing such a connection to save memory
@@ -61,9 +64,16 @@ func (c *Client) resendsAll() bool { return c.isCollector || c.isLink() }
 // releaseMemory undoes reserve.
 func (in *inbound) releaseMemory() {
 	if in.reserved != 0 {
-		in.server.stats.reading.Add(-in.reserved)
-		in.reserved = 0
+		in.releaseReserved()
 	}
+}
+
+// releaseReserved is separate so that releaseMemory is inlined.
+//
+//go:noinline
+func (in *inbound) releaseReserved() {
+	in.server.memory.release(in.chargedTenant, in.reserved)
+	in.reserved, in.chargedTenant = 0, nil
 }
 
 // maximumIdleUserProperties is how many User Properties a connection keeps capacity for between batches.

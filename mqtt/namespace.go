@@ -33,6 +33,14 @@ type Namespace struct {
 // Namespace returns the client's namespace. It is nil before authentication, and without a tenant or mount point.
 func (c *Client) Namespace() *Namespace { return c.ns }
 
+// Tenant returns the namespace's tenant, or nil. It stays the same object when the tenant is deleted and its name is reused.
+func (ns *Namespace) Tenant() *Tenant {
+	if ns == nil {
+		return nil
+	}
+	return ns.tenant
+}
+
 // FullTopic returns the full name of a Topic Name. A $delayed prefix stays in front.
 func (ns *Namespace) FullTopic(topic string) string {
 	if ns == nil {
@@ -155,7 +163,7 @@ func (ns *Namespace) localizeResponse(properties *packets.Properties) bool {
 
 // enterNamespace gives a PUBLISH from the client its full names, charges it to the tenant, and returns its route.
 func (in *inbound) enterNamespace(ns *Namespace, pk *packets.Publish) (rt *route, err error) {
-	size := len(pk.Topic) + len(pk.Payload)
+	size := chargedSize(pk)
 	if pk.Topic == "" || pk.Topic[0] == '$' {
 		rt = in.lookup(ns.FullTopic(pk.Topic))
 	} else { // without an allocation; lookup copies the topic

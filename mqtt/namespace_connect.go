@@ -70,6 +70,9 @@ func (c *Client) assignNamespace() error {
 		if err := c.server.checkClientLimit(c.clientID); err != nil {
 			return err
 		}
+		if c.server.memory.tightFor(c.tenant()) {
+			return errLowMemory
+		}
 	}
 	if err := c.mount(); err != nil {
 		return err
@@ -106,6 +109,7 @@ func (c *Client) assignTenant() error {
 	if len(id) > maximumNameBytes {
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "the client ID is too long for the server to add its prefix")
 	}
+	t.prepareQuotas()
 	c.ns, c.clientID = &t.ns, id
 	c.hookCache.Store(nil)
 	return nil

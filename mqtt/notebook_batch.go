@@ -57,7 +57,7 @@ func (n *Notebook) Publish(c *Client, fill func(*Batch) []Note) error {
 		return err
 	}
 	s := c.server
-	s.memory.throttle()
+	s.memory.throttle(nil)
 	p := s.newPublisher(c)
 	defer p.finish()
 	notes := fill(&Batch{p})

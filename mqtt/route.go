@@ -261,7 +261,7 @@ func (pub *publication) sendQoS0(c *Client, rc *receiver, retain bool) {
 		pub.countDropped(DropNotConnected, rc.session)
 		return
 	}
-	if o.pending > r.server.memory.pendingLimit() {
+	if o.pending > r.server.memory.pendingLimit() && !c.isExempt(o.pending) {
 		o.mu.Unlock()
 		pub.countDropped(DropSlowConnection, rc.session)
 		return
@@ -340,7 +340,7 @@ func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
 	pending := c.out.pending
 	c.out.mu.Unlock()
 	switch {
-	case pending > c.server.memory.pendingLimit():
+	case pending > c.server.memory.pendingLimit() && !c.isExempt(pending):
 		return DropSlowConnection, true
 	case c.refusesSize(out):
 		return DropTooLarge, true

@@ -252,6 +252,7 @@ func (s *Server) restoreOnce() error {
 		err = s.restore()
 	}
 	if err == nil {
+		s.tenants.start()
 		s.collectors.startAll()
 		s.members.start()
 	}
@@ -274,6 +275,7 @@ func (s *Server) serveLocked() error {
 	if s.options.Store != nil {
 		s.goroutines.Go(s.completer.run)
 		s.goroutines.Go(s.repair.run)
+		s.goroutines.Go(s.openStoredQueues)
 	}
 	s.goroutines.Go(s.runDelayed)
 	if s.tenants != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -14,8 +15,12 @@ type memoryBudget struct {
 	maximumPending int // Capabilities.MaximumClientWritesPending
 
 	tight      atomic.Bool // Options.MemoryBudget is nearly exhausted
-	exhausted  atomic.Bool // it is exhausted: no queue or buffer may grow
+	exhausted  atomic.Bool // it is exhausted for somebody, whose queues and buffers may not grow
 	warnedFull atomic.Bool // the warning that all queues together are full has been logged
+
+	// restrictions specifies whom tight and exhausted apply to; nil means everybody. See tenant_memory.go.
+	restrictions  atomic.Pointer[memoryRestrictions]
+	crowdedChecks int // consecutive checks in which the largest tenant was not the only one restricted
 }
 
 func (mb *memoryBudget) init(s *Server) {
@@ -55,13 +60,17 @@ const (
 func (mb *memoryBudget) check() {
 	s := mb.server
 	held := mb.inQueues() + mb.longLived() + s.delayed.Memory() + s.histories.Memory()
-	for _, c := range s.connections() {
+	connections := s.connections()
+	for _, c := range connections {
 		held += c.out.pendingHint.Load()
 	}
 	s.stats.held.Store(held)
 	held += s.stats.reading.Load()
-	mb.exhausted.Store(held >= s.options.MemoryBudget)
-	tight := held >= s.options.MemoryBudget/8*7
+	tight, exhausted := held >= mb.tightAt(), held >= s.options.MemoryBudget
+	if s.tenants != nil {
+		exhausted = mb.restrictLargest(held, connections) || exhausted
+	}
+	mb.exhausted.Store(exhausted)
 	if tight != mb.tight.Swap(tight) {
 		if tight {
 			s.log.Warn("memory budget nearly exhausted; refusing new connections and large packets, throttling publishers",
@@ -71,6 +80,11 @@ func (mb *memoryBudget) check() {
 		}
 	}
 }
+
+// tightAt returns the usage at which new connections and large packets are refused.
+func (mb *memoryBudget) tightAt() int64 { return mb.server.options.MemoryBudget / 8 * 7 }
+
+var errLowMemory = protocolErrorf(packets.ErrQuotaExceeded, "the server is low on memory")
 
 // maximumQueueMemory is the total queue memory at which durable sessions spill as much as they can. Each then
 // has one message, or minimumLoadedBytes of messages, in flight and none queued in memory. Other sessions
@@ -125,10 +139,17 @@ func (mb *memoryBudget) mayRetain(m *Message) bool {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
-	return growth <= 0 || !mb.tight.Load() && mb.longLived()+growth <= s.options.MemoryBudget/4*3
+	return growth <= 0 || mb.mayHold(s.tenants.OfTopic(m.Topic), growth)
 }
 
-// pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped.
+// mayHold reports whether the long-lived memory of a tenant, or with nil of the operators, may grow.
+func (mb *memoryBudget) mayHold(t *Tenant, growth int64) bool {
+	total, limit := mb.longLived()+growth, mb.server.options.MemoryBudget/4*3
+	return !mb.tightFor(t) && total <= limit && (t == nil || !usage.ExceedsShare(t.longLivedMemory()+growth, total, limit))
+}
+
+// pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped, unless
+// isExempt.
 func (mb *memoryBudget) pendingLimit() int {
 	if mb.exhausted.Load() {
 		return min(mb.maximumPending, buffer.Large)
@@ -142,10 +163,11 @@ func (mb *memoryBudget) mustThrottle() bool {
 	return mb.tight.Load() || store != nil && store.Pending() > maximumStorePending
 }
 
-// throttle delays a reader while the store is behind or memory is tight.
-func (mb *memoryBudget) throttle() {
+// throttle delays a reader while the store is behind, or memory is tight for its tenant or for the operators, whose
+// queues every tenant can fill. t may be nil.
+func (mb *memoryBudget) throttle(t *Tenant) {
 	mb.server.awaitPending()
-	if !mb.tight.Load() {
+	if !mb.tightFor(t) && !mb.tightFor(nil) {
 		return
 	}
 	mb.server.wait(slowReading)

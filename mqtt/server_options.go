@@ -92,7 +92,8 @@ type Options struct {
 	//
 	// At 7/8 of the budget, new connections and large packets are rejected and readers are throttled. At the
 	// budget, no queue grows (its policy applies), each session has one message in flight at a time, and QoS
-	// 0 messages are dropped for connections with 64 KiB pending.
+	// 0 messages are dropped for connections with 64 KiB pending. With tenants, this applies first to those that
+	// use the most.
 	MemoryBudget int64
 
 	// ResponseInformation is sent to MQTT 5.0 clients that request it, as the basis for their response
@@ -252,7 +253,7 @@ type Capabilities struct {
 	// MaximumDurableQueueAge limits how long a QoS 1 or 2 message may stay queued for a durable session, by
 	// capping its Message Expiry Interval for those receivers. 0, the default, means no limit.
 	MaximumDurableQueueAge time.Duration
-	// MaximumQueuedMessages limits the total number of messages in all session queues used since startup. At
+	// MaximumQueuedMessages limits the total number of messages in all session queues. At
 	// the limit, a non-empty queue counts as full and QueuePolicy applies; an empty queue still accepts one
 	// message. 0, the default, means no limit.
 	MaximumQueuedMessages int64

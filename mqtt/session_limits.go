@@ -18,10 +18,10 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 	if moves || s.peer != nil && s.backlog != nil {
 		return limits
 	}
-	if s.server.memory.exhausted.Load() {
+	if s.outOfMemory() {
 		limits.bytes = min(limits.bytes, s.queuedBytes())
 	}
-	if s.server.memory.queuesFull() {
+	if s.server.options.Capabilities.MaximumQueuedMessages > 0 && (s.server.memory.queuesFull() || s.tenant().exceedsQueueShare()) {
 		limits.messages = min(limits.messages, max(1, s.queued()))
 	}
 	return limits
@@ -42,7 +42,7 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 		limits = s.withTenantQuota(limits, pub.isMove)
 	}
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
-	if pub.arrived && s.backlog == nil && s.server.memory.exhausted.Load() {      // the peer may have a large backlog to send
+	if pub.arrived && s.backlog == nil && s.outOfMemory() {                       // the peer may have a large backlog to send
 		limits.admitted = false
 	}
 	return limits
@@ -154,7 +154,7 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return false
 	case n == 0:
 		return true
-	case n >= int(c.receiveMaximum) || s.server.memory.exhausted.Load():
+	case n >= int(c.receiveMaximum) || s.outOfMemory():
 		return false
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < 0:
 		return false
@@ -249,9 +249,9 @@ func (s *session) limitReached() (key string, limit int64) {
 	}
 	messages, bytes := float64(s.queued())/float64(limits.messages), float64(s.queuedBytes())/float64(limits.bytes)
 	switch {
-	case max(messages, bytes) < 1 && s.server.memory.atMaximumQueued():
+	case max(messages, bytes) < 1 && (s.server.memory.atMaximumQueued() || s.tenant().exceedsQueueShare()):
 		return "queues.total_maximum_messages", s.server.options.Capabilities.MaximumQueuedMessages
-	case max(messages, bytes) < 1 && s.server.memory.exhausted.Load():
+	case max(messages, bytes) < 1 && s.outOfMemory():
 		return "limits.memory_budget", s.server.options.MemoryBudget
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < limits.bytes-s.queuedBytes() && messages < 1:
 		return "tenants.quota.queued_bytes", s.tenancy.tenant.limits().QueuedBytes

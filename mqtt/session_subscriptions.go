@@ -130,7 +130,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 }
 
 func (s *Server) joinShare(share, filter string, sub, old *subscription) {
-	g, first := s.shares.join(sub.filter, sub, old, func() *shareGroup {
+	g, first := s.shares.join(sub.session.scoped(sub.filter), sub, old, func() *shareGroup {
 		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: linkproto.Hash(sub.filter) >> 16}
 		g.entry = &subscription{group: g, filter: sub.filter}
 		return g
@@ -169,7 +169,7 @@ func (s *Server) removeSubscription(sub *subscription) {
 		return
 	}
 	s.stats.shared.Add(-1)
-	if g := sub.group; s.shares.leave(sub.filter, sub) {
+	if g := sub.group; s.shares.leave(sub.session.scoped(sub.filter), sub) {
 		s.index.Delete(filter, g.key)
 	}
 }

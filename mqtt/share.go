@@ -60,7 +60,7 @@ type shareGroup struct {
 	sticky         atomic.Pointer[subscription]
 }
 
-// shares holds the shared subscriptions by their full filter.
+// shares holds the shared subscriptions by their key; see session.scoped.
 type shares struct {
 	seed            maphash.Seed
 	connectionEpoch atomic.Uint64 // incremented whenever any session goes online or offline
@@ -71,13 +71,13 @@ type shares struct {
 
 // join adds a subscriber, replacing old if its session is already subscribed. first reports whether the group
 // is new.
-func (sh *shares) join(full string, sub, old *subscription, make func() *shareGroup) (g *shareGroup, first bool) {
+func (sh *shares) join(key string, sub, old *subscription, make func() *shareGroup) (g *shareGroup, first bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	g = sh.groups[full]
+	g = sh.groups[key]
 	if g == nil {
 		g, first = make(), true
-		sh.groups[full] = g
+		sh.groups[key] = g
 	}
 	sub.group = g
 	g.subscribers.put(sub, old)
@@ -90,7 +90,7 @@ func (sh *shares) join(full string, sub, old *subscription, make func() *shareGr
 }
 
 // leave removes a subscriber; empty reports whether it was the last.
-func (sh *shares) leave(full string, sub *subscription) (empty bool) {
+func (sh *shares) leave(key string, sub *subscription) (empty bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sub.group.sticky.CompareAndSwap(sub, nil)
@@ -100,15 +100,15 @@ func (sh *shares) leave(full string, sub *subscription) (empty bool) {
 	if sub.group.subscribers.remove(sub) > 0 {
 		return false
 	}
-	delete(sh.groups, full)
+	delete(sh.groups, key)
 	return true
 }
 
-// find returns the shared subscription with a full filter, nil if there is none.
-func (sh *shares) find(full string) *shareGroup {
+// find returns the shared subscription with a key, nil if there is none.
+func (sh *shares) find(key string) *shareGroup {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	return sh.groups[full]
+	return sh.groups[key]
 }
 
 // readiness describes whether connected subscribers can take over a message from an offline one.

@@ -43,7 +43,7 @@ func (s *session) reassignCommitted(seq uint64) {
 	}
 	switch ready {
 	case readyNow:
-		s.unspill()
+		s.unspill(&d)
 		s.reassign(d)
 	case readyLater:
 		s.server.redistributor.add(s, true)
@@ -52,7 +52,8 @@ func (s *session) reassignCommitted(seq uint64) {
 }
 
 // unspill updates the counts for a spilled delivery that leaves the backlog. s.mu is held.
-func (s *session) unspill() {
+func (s *session) unspill(d *delivery) {
+	s.backlog.addSpilledBytes(-d.msg.size())
 	if s.backlog.spilled == 0 { // the estimate was too low
 		s.server.stats.restored.Add(1)
 		return
@@ -157,7 +158,7 @@ func (s *Server) returnToSource(m *move) bool {
 		return false
 	}
 	sess.spill() // the backlog may have been loaded to make room
-	sess.cancelMove(m.sources[0].seq)
+	sess.cancelMove(m)
 	return true
 }
 
@@ -173,7 +174,7 @@ func (s *Server) leaveForLater(m *move) bool {
 	if !sess.ended {
 		return false
 	}
-	sess.cancelMove(m.sources[0].seq)
+	sess.cancelMove(m)
 	b := sess.backlog
 	b.sentBefore = max(b.sentBefore, b.sent)
 	if !b.unread {
@@ -184,8 +185,9 @@ func (s *Server) leaveForLater(m *move) bool {
 }
 
 // cancelMove returns a moving delivery to the spilled part of the backlog. s.mu is held.
-func (s *session) cancelMove(seq uint64) {
-	b := s.backlog
+func (s *session) cancelMove(m *move) {
+	b, seq := s.backlog, m.sources[0].seq
+	b.addSpilledBytes(m.delivery.msg.size())
 	delete(b.moving, seq)
 	b.from, b.rewound = min(b.from, seq), true
 	b.shared++

@@ -203,7 +203,7 @@ func (s *session) redistribute() (moved, more bool) {
 		s.mu.Lock()
 		offline, outdated := s.client == nil && !s.ended, generation != b.generation
 		if offline && !outdated && d.seq >= b.from {
-			s.unspill()
+			s.unspill(&d)
 			s.reassign(d)
 			moved = true
 		}

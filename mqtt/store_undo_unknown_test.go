@@ -356,10 +356,11 @@ func TestAQueueThatCannotBeOpened(t *testing.T) {
 					c.Subscribe("t", 2)
 					c.Subscribe("$share/g/shared", 2)
 				}
-				sc.crash()
+				store := &unopenable{NoteStore: sc.store(t).(mqtt.NoteStore)}
+				store.failing.Store(true)
+				sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{Store: store})
 				live := sc.connectClean("live")
 				live.Subscribe("t", 2)
-				sc.failReads(errors.New("input/output error"))
 				for _, topic := range []string{"t", "shared"} {
 					pub := sc.connectClean("pub")
 					pub.Send(&packets.Publish{Topic: topic, Payload: []byte(topic), QoS: 2, PacketID: 7})
@@ -371,7 +372,7 @@ func TestAQueueThatCannotBeOpened(t *testing.T) {
 				}
 				live.Ping()
 				mqtttest.DialRefused(t, sc.Server, durableConnect(v, "a"))
-				sc.failReads(nil)
+				store.failing.Store(false)
 				pub := sc.connectClean("pub")
 				pub.Publish("t", "again", 2, false)
 				expectMessages(t, live, "again")

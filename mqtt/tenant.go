@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,23 +16,29 @@ import (
 // A tenant is a namespace (namespace.go) with its own ClientIDs and quotas. Its data is stored like any other, under
 // full names, so the only new record is that of its settings.
 //
-//	tenant.go           one tenant
-//	tenant_registry.go  creating, storing and deleting tenants
-//	tenant_quota.go     the quotas that apply to a PUBLISH
-//	tenant_sessions.go  the quotas that apply to sessions
-//	tenant_queues.go    the usage of their queues
+//	tenant.go            one tenant
+//	tenant_registry.go   creating, storing and deleting tenants
+//	tenant_resources.go  the list of everything that is held for a tenant
+//	tenant_quota.go      the quotas that apply to a PUBLISH
+//	tenant_sessions.go   the quotas that apply to sessions
+//	tenant_queues.go     the usage of their queues
+//	tenant_memory.go     which tenants are refused when memory is short
 
 // Tenant is a group of clients with their own topics, ClientIDs and quotas. See [Server.Tenants].
 type Tenant struct {
 	name  string
+	id    string
 	ns    Namespace
 	state atomic.Pointer[tenantState]
 
 	messages, bytes                         atomic.Int64 // published since the server started
 	connections, subscriptions, queuedBytes atomic.Int64
+	queued                                  atomic.Int64 // messages in its queues
+	hookMemory, reservedMemory              atomic.Int64
 	refused                                 [quotaKinds]atomic.Int64
 	warnedAt                                [quotaKinds]atomic.Int64
 
+	counting   sync.Once    // see countStored
 	attaching  sync.Mutex   // held while a client attaches to a session; taken before registryShard.mu
 	publishing sync.RWMutex // read-locked by Publish, so that Delete can wait for it
 
@@ -73,8 +81,8 @@ type TenantInfo struct {
 	Refused map[string]int64
 }
 
-// TenantUsage is what a tenant uses of its [TenantQuota]. After a restart, QueuedBytes and HistoryBytes are too low
-// until the server has read the store in the background.
+// TenantUsage is what a tenant uses of its [TenantQuota]. After a restart, QueuedBytes and HistoryBytes are counted in
+// the background, and at the latest when a quota or [Tenant.Resources] needs them.
 type TenantUsage struct {
 	Connections   int64 `json:"connections"`
 	Sessions      int64 `json:"sessions"`
@@ -111,6 +119,25 @@ func ValidTenantName(name string) error {
 // Name returns the tenant's name, which is the first level of its topics.
 func (t *Tenant) Name() string { return t.name }
 
+// ID returns an opaque identifier that no other tenant gets, even under the same name. It is "" for a nil Tenant.
+// Data that is stored outside the server's Store should refer to the ID, since a restore can free a name.
+func (t *Tenant) ID() string {
+	if t == nil {
+		return ""
+	}
+	return t.id
+}
+
+// tenantID derives an ID from the creation time, which has nanoseconds and is unique. So the records of all releases
+// have an ID, and keep it when an older node of a cluster rewrites them.
+func tenantID(name string, createdAt time.Time) string {
+	sum := sha256.Sum256([]byte(name + "/" + createdAt.UTC().Format(time.RFC3339Nano)))
+	return hex.EncodeToString(sum[:16])
+}
+
+// CreatedAt returns when the tenant was created.
+func (t *Tenant) CreatedAt() time.Time { return t.state.Load().CreatedAt }
+
 // Namespace returns the namespace of the tenant's clients.
 func (t *Tenant) Namespace() *Namespace { return &t.ns }
 
@@ -138,11 +165,12 @@ func (t *Tenant) Publish(pk *packets.Publish) error {
 	if err := s.validateExternal(pk); err != nil {
 		return err
 	}
+	t.prepareQuotas()
 	t.publishing.RLock()
 	defer t.publishing.RUnlock()
 	err := t.checkActive()
 	if err == nil {
-		err = t.charge(s.clock.Now(), len(pk.Topic)+len(pk.Payload))
+		err = t.charge(s.clock.Now(), chargedSize(pk))
 	}
 	if err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
@@ -163,7 +191,9 @@ func (t *Tenant) checkActive() error {
 	return nil
 }
 
-// isDeleted reports whether the tenant is deleted or being deleted; t may be nil.
+// Deleted reports whether the tenant is deleted or being deleted; t may be nil.
+func (t *Tenant) Deleted() bool { return t.isDeleted() }
+
 func (t *Tenant) isDeleted() bool { return t != nil && t.state.Load().Deleting }
 
 func (t *Tenant) limits() *TenantQuota { return &t.state.Load().limits }

@@ -1,10 +1,12 @@
 package mqtt
 
 import (
+	"context"
 	"math"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 )
 
 // queueRoom returns how many more bytes the tenant's sessions may hold. It is negative above the quota.
@@ -18,17 +20,10 @@ func (t *Tenant) queueRoom() int64 {
 // tenantExpiryInterval is the shortest time between two searches for expired messages.
 const tenantExpiryInterval = 10 * time.Second
 
-// maintainQueues keeps the tenants' queue usage accurate until the server stops. A stored queue counts only once it
-// is open. A queue drops expired messages only when it needs room itself, but they also take room from the tenant's
-// other queues.
+// maintainQueues keeps the tenants' queue usage accurate until the server stops. A queue drops expired messages only
+// when it needs room itself, but they also take room from the tenant's other queues.
 func (ts *Tenants) maintainQueues() {
 	s := ts.server
-	s.registry.each(func(sess *session) bool {
-		if sess.tenancy != nil {
-			_ = sess.openQueue() // a failure is logged
-		}
-		return !ts.isStopping()
-	})
 	for pause := tenantExpiryInterval; clock.Sleep(s.stopping, pause); {
 		began := s.clock.Now()
 		for _, t := range ts.withHalfFullQueues() {
@@ -77,14 +72,31 @@ func (s *session) dropExpired() bool {
 	return s.queued() < before
 }
 
-// firstStoredSize returns the size of the first delivery of a queue that is being opened, which the stored totals
-// do not reveal. Only a tenant's usage is worth the read. s.mu is held.
-func (s *session) firstStoredSize(seq uint64) (size uint64) {
-	if s.tenancy != nil {
-		_ = s.server.options.Store.Queue(s.backlog.sessionID, seq, seq+1, func(d *StoredDelivery) bool { // a refill reports any error
-			size = uint64(s.server.storedMessage(&d.Body).size())
-			return false
-		})
+// prepareQuotas makes sure that the quotas count what was stored before the restart.
+func (t *Tenant) prepareQuotas() {
+	if limits := t.limits(); limits.QueuedBytes > 0 || limits.HistoryBytes > 0 {
+		t.countStored()
 	}
-	return size
+}
+
+// countStored counts the tenant's stored queues and history, as far as the background tasks have not done so yet.
+func (t *Tenant) countStored() {
+	t.counting.Do(func() {
+		for _, sess := range t.listedSessions() {
+			_ = sess.openQueue() // a failure is logged
+		}
+		if s := t.ns.server; s.histories.enabled.Load() {
+			_ = s.histories.CountLevel(context.Background(), t.name) // the background task logs a failure
+		}
+	})
+}
+
+// exceedsQueueShare reports whether the rest of Capabilities.MaximumQueuedMessages is reserved for smaller tenants;
+// t may be nil.
+func (t *Tenant) exceedsQueueShare() bool {
+	if t == nil {
+		return false
+	}
+	s := t.ns.server
+	return usage.ExceedsShare(t.queued.Load(), s.memory.allQueued(), s.options.Capabilities.MaximumQueuedMessages)
 }

@@ -19,7 +19,7 @@ type TenantQuota struct {
 	Sessions      int64 `json:"sessions"`
 	Subscriptions int64 `json:"subscriptions"`
 	// MessagesPerSecond and BytesPerSecond limit what the tenant publishes, with bursts of one second's worth.
-	// The bytes are those of topics and payloads.
+	// The bytes are those of topics, payloads and properties.
 	MessagesPerSecond int64 `json:"messages_per_second"`
 	BytesPerSecond    int64 `json:"bytes_per_second"`
 	// QueuedBytes limits the messages that are queued for its sessions or in flight to them.
@@ -125,6 +125,17 @@ func (in *inbound) refuseAndPause(pub *publication, rt *route, err error) error 
 	return in.refuse(pub, rt.topic, err)
 }
 
+// chargedSize returns the bytes that a message counts against a quota.
+func chargedSize(pk *packets.Publish) int {
+	const userPropertyOverhead = 5 // its identifier and two lengths, so that empty ones are not free
+	p := &pk.Properties
+	size := len(pk.Topic) + len(pk.Payload) + len(p.ContentType) + len(p.ResponseTopic) + len(p.CorrelationData)
+	for i := range p.User {
+		size += userPropertyOverhead + len(p.User[i].Key) + len(p.User[i].Value)
+	}
+	return size
+}
+
 // charge counts a message against both rates, or against neither if it exceeds one.
 func (t *Tenant) charge(now instant, bytes int) error {
 	if limits := t.limits(); limits.MessagesPerSecond > 0 || limits.BytesPerSecond > 0 {
@@ -224,7 +235,7 @@ func (ts *Tenants) checkRetained(from *Client, m *Message) error {
 
 // checkDelayed applies the quota for delayed messages; t may be nil.
 func (t *Tenant) checkDelayed(pk *packets.Publish) error {
-	if t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(len(pk.Topic)+len(pk.Payload)) > t.limits().DelayedBytes {
+	if t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(chargedSize(pk)) > t.limits().DelayedBytes {
 		return t.exceeded(quotaDelayed)
 	}
 	return nil

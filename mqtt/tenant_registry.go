@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -33,13 +34,15 @@ type Tenants struct {
 	server   *Server
 	notebook *Notebook
 
-	changing sync.Mutex // held while a record is written
-	deleting sync.Mutex // held by Delete; taken before changing
+	changing    sync.Mutex // held while a record is written
+	lastCreated time.Time  // guarded by changing
+	deleting    sync.Mutex // held by Delete; taken before changing
 
-	mu       sync.RWMutex // a leaf
-	byName   map[string]*Tenant
-	defaults TenantQuota
-	onDelete []func(ctx context.Context, name string) error
+	mu        sync.RWMutex // a leaf
+	byName    map[string]*Tenant
+	defaults  TenantQuota
+	resources []*TenantResource // replaced, never changed
+	started   bool              // Serve has loaded the tenants
 }
 
 // Tenants returns the server's tenants, or nil without Options.Tenants.
@@ -49,7 +52,7 @@ func newTenants(s *Server) *Tenants {
 	if !s.options.Tenants {
 		return nil
 	}
-	return &Tenants{server: s, notebook: s.internalNotebook(tenantsNotebook), byName: make(map[string]*Tenant)}
+	return &Tenants{server: s, notebook: s.internalNotebook(tenantsNotebook), byName: make(map[string]*Tenant), resources: s.tenantResources()}
 }
 
 // load reads the stored tenants; ts may be nil.
@@ -77,7 +80,7 @@ func (ts *Tenants) apply(name string, record tenantRecord) *Tenant {
 	defer ts.mu.Unlock()
 	t := ts.byName[name]
 	if t == nil {
-		t = &Tenant{name: strings.Clone(name), sessions: make(map[*session]struct{})}
+		t = &Tenant{name: strings.Clone(name), id: tenantID(name, record.CreatedAt), sessions: make(map[*session]struct{})}
 		t.ns = Namespace{server: ts.server, tenant: t, prefix: name + "/"}
 		ts.byName[t.name] = t
 	}
@@ -110,6 +113,14 @@ func (ts *Tenants) ofClient(clientID string) *Tenant {
 	return ts.Get(name)
 }
 
+// OfTopic returns the tenant that a full topic belongs to, or nil; ts may be nil.
+func (ts *Tenants) OfTopic(topic string) *Tenant {
+	if ts == nil {
+		return nil
+	}
+	return ts.Get(usage.Level(topic))
+}
+
 // All returns the tenants, sorted by name.
 func (ts *Tenants) All() []*Tenant {
 	ts.mu.RLock()
@@ -137,15 +148,15 @@ func (ts *Tenants) SetDefaultQuota(q TenantQuota) {
 	}
 }
 
-// Create adds a tenant. If there are retained, recorded or delayed messages or subscriptions below its name, the
-// tenant would gain access to those topics. The error then matches ErrTopicsInUse, unless adopt is set.
+// Create adds a tenant. If there are retained, recorded or delayed messages or subscriptions below its name, or a
+// [TenantResource] is in use, the tenant would gain access to them. The error then matches ErrTopicsInUse, unless adopt is set.
 func (ts *Tenants) Create(ctx context.Context, name string, settings TenantSettings, adopt bool) (*Tenant, error) {
 	if err := errors.Join(ValidTenantName(name), ts.server.prepare()); err != nil {
 		return nil, err
 	}
 	ts.changing.Lock()
 	defer ts.changing.Unlock()
-	record := tenantRecord{TenantSettings: settings, CreatedAt: ts.server.clock.WallNow()}
+	record := tenantRecord{TenantSettings: settings, CreatedAt: ts.creationTime()}
 	err := ts.checkNew(name)
 	if err == nil && !adopt {
 		err = ts.checkUnused(ctx, name)
@@ -160,6 +171,16 @@ func (ts *Tenants) Create(ctx context.Context, name string, settings TenantSetti
 	return ts.apply(name, record), nil
 }
 
+// creationTime returns the current time, but never the same one twice, even if the clock is coarse. ts.changing is held.
+func (ts *Tenants) creationTime() time.Time {
+	now := ts.server.clock.WallNow().Round(0)
+	if behind := ts.lastCreated.Sub(now); behind >= 0 && behind < time.Millisecond {
+		now = ts.lastCreated.Add(1)
+	}
+	ts.lastCreated = now
+	return now
+}
+
 func (ts *Tenants) checkNew(name string) error {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
@@ -170,45 +191,6 @@ func (ts *Tenants) checkNew(name string) error {
 		return ErrTooManyTenants
 	}
 	return nil
-}
-
-// allTopicsOf returns the filter for a tenant's topics. Unlike name/#, it does not match the name itself.
-func allTopicsOf(name string) string { return name + "/+/#" }
-
-func (ts *Tenants) checkUnused(ctx context.Context, name string) error {
-	s := ts.server
-	var found []string
-	if s.retained.usageOf(name) > 0 {
-		found = append(found, "retained messages")
-	}
-	if s.delayed.Usage(name) > 0 {
-		found = append(found, "delayed messages")
-	}
-	if s.hasSubscribersBelow(name + "/") {
-		found = append(found, "subscriptions")
-	}
-	recorded, err := s.histories.Has(ctx, name+"/")
-	if recorded {
-		found = append(found, "message history")
-	}
-	if found == nil {
-		return err
-	}
-	return fmt.Errorf("%w: %s/ has %s", ErrTopicsInUse, name, strings.Join(found, ", "))
-}
-
-// hasSubscribersBelow reports whether a client's filter begins with a prefix. Rules and bridges do not count, since
-// they may be configured together with a new tenant.
-func (s *Server) hasSubscribersBelow(prefix string) (found bool) {
-	s.index.Children(prefix, func(level string, _ int, more bool) bool {
-		s.index.Values(prefix+level, func(_ uint64, sub *subscription) bool {
-			found = sub.group != nil || sub.session != nil && sub.session.collector == nil
-			return !found
-		})
-		found = found || more && s.hasSubscribersBelow(prefix+level+"/")
-		return !found
-	})
-	return found
 }
 
 // Update changes the settings of a tenant. change must not call the methods of Tenants.
@@ -246,15 +228,7 @@ func (ts *Tenants) update(ctx context.Context, name string, change func(*tenantR
 	return ts.apply(name, record), nil
 }
 
-// OnDelete registers a function that deletes the program's own data about a tenant. Delete calls it after the
-// tenant's clients are gone, and fails if it fails.
-func (ts *Tenants) OnDelete(f func(ctx context.Context, name string) error) {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	ts.onDelete = append(ts.onDelete, f)
-}
-
-// Delete removes a tenant with its sessions and its retained, recorded and delayed messages. Its Wills are not
+// Delete removes a tenant with its sessions, its messages and every [TenantResource]. Its Wills are not
 // published. After an error or a crash, the tenant's clients stay locked out until Delete is called again. Hooks must
 // not call it.
 func (ts *Tenants) Delete(ctx context.Context, name string) error {
@@ -262,8 +236,7 @@ func (ts *Tenants) Delete(ctx context.Context, name string) error {
 	defer ts.deleting.Unlock()
 	t, err := ts.update(ctx, name, func(record *tenantRecord) { record.Deleting = true })
 	if err == nil {
-		t.endSessions()
-		err = t.deleteMessages(ctx)
+		err = t.deleteResources(ctx)
 	}
 	if err == nil {
 		err = ts.remove(ctx, name)
@@ -275,16 +248,8 @@ func (ts *Tenants) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// remove runs the OnDelete functions, and then deletes the record.
+// remove deletes the record.
 func (ts *Tenants) remove(ctx context.Context, name string) error {
-	ts.mu.RLock()
-	cleanups := ts.onDelete
-	ts.mu.RUnlock()
-	for _, f := range cleanups {
-		if err := f(ctx, name); err != nil {
-			return err
-		}
-	}
 	ts.changing.Lock()
 	defer ts.changing.Unlock()
 	if err := ts.notebook.Write(context.WithoutCancel(ctx), Note{Key: name}); err != nil {
@@ -294,60 +259,4 @@ func (ts *Tenants) remove(ctx context.Context, name string) error {
 	defer ts.mu.Unlock()
 	delete(ts.byName, name)
 	return nil
-}
-
-// endSessions deletes the sessions and Wills of a tenant that is being deleted, and waits until it publishes nothing.
-func (t *Tenant) endSessions() {
-	s, reason := t.ns.server, administrative(packets.ErrAdministrativeAction, "the tenant was deleted")
-	t.publishing.Lock()
-	defer t.publishing.Unlock()
-	for _, sess := range t.allSessions() {
-		if c := sess.current(); c != nil {
-			c.withdrawWill() // also waits for the packets that are being handled
-		}
-		s.deleteSession(sess, reason)
-	}
-	for _, c := range s.pendingWills.overdue(instant(forever)) {
-		if c.session.Load().tenant() == t {
-			c.withdrawWill()
-			s.deleteWill(c)
-		}
-	}
-}
-
-func (t *Tenant) deleteMessages(ctx context.Context) error {
-	s := t.ns.server
-	if err := t.deleteDelayed(ctx); err != nil {
-		return err
-	}
-	var changes storeChanges
-	err := s.EachRetained(allTopicsOf(t.name), func(m RetainedMessage) bool {
-		s.retained.clear(m.Topic, &changes)
-		s.awaitPending()
-		return ctx.Err() == nil
-	})
-	if err == nil && s.options.Store != nil {
-		err = s.await(&changes, DurabilityOS)
-	}
-	if err == nil {
-		_, err = s.histories.Delete(ctx, allTopicsOf(t.name))
-	}
-	return err
-}
-
-// deleteDelayed repeats until no message is left, since one that is being stored or published cannot be deleted.
-func (t *Tenant) deleteDelayed(ctx context.Context) error {
-	s := t.ns.server
-	for range 100 {
-		if s.delayed.Usage(t.name) == 0 {
-			return nil
-		}
-		if _, err := s.delayed.Delete(ctx, t.DelayedIDs()); err != nil {
-			return err
-		}
-		if s.delayed.Usage(t.name) > 0 && !s.wait(100*time.Millisecond) {
-			return ErrServerClosed
-		}
-	}
-	return errors.New("its delayed messages are still in use; try again")
 }

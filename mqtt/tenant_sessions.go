@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -12,6 +13,7 @@ import (
 type tenancy struct {
 	tenant                                  *Tenant
 	connections, subscriptions, queuedBytes int64
+	queued                                  int64
 	reserved                                int64 // the subscriptions that it will have after the current SUBSCRIBE
 }
 
@@ -21,6 +23,10 @@ func (s *session) tenant() *Tenant {
 	}
 	return s.tenancy.tenant
 }
+
+// scoped returns the key of a shared or exclusive subscription. An operator can use the same full filter as a tenant,
+// and they must not compete.
+func (s *session) scoped(filter string) string { return s.tenant().ID() + filter }
 
 // isOfTenant reports whether a query for a tenant, or for all if name is "", selects the session; s may be nil.
 func (s *session) isOfTenant(name string) bool {
@@ -45,6 +51,10 @@ func (s *session) updateTenancy() {
 	if queuedBytes != own.queuedBytes {
 		own.tenant.queuedBytes.Add(queuedBytes - own.queuedBytes)
 		own.queuedBytes = queuedBytes
+		if queued := min(int64(s.queued()), queuedBytes); queued != own.queued { // 0 once the session has ended
+			own.tenant.queued.Add(queued - own.queued)
+			own.queued = queued
+		}
 	}
 }
 
@@ -117,8 +127,15 @@ func (t *Tenant) checkAttach(existing *session) error {
 		return t.exceeded(quotaConnections)
 	case limits.Sessions > 0 && existing == nil && t.sessionCount() >= limits.Sessions:
 		return t.exceeded(quotaSessions)
+	case t.exceedsConnectionShare() && (existing == nil || existing.current() == nil):
+		return protocolErrorf(packets.ErrServerBusy, "the server is near its connection limit, and the rest is reserved for smaller tenants")
 	}
 	return nil
+}
+
+func (t *Tenant) exceedsConnectionShare() bool {
+	s := t.ns.server
+	return usage.ExceedsShare(t.connections.Load(), s.stats.connected.Load(), s.maximumClients.Load())
 }
 
 // reserveSubscription charges the tenant for a subscription that the current SUBSCRIBE will add.

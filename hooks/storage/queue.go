@@ -61,6 +61,18 @@ func (s *Store) QueueEnds(session uint64) (first, last mqtt.StoredReference, err
 	return first, last, err
 }
 
+// CountQueue counts up to limit of a session's first deliveries without reading shared bodies, and returns the place of
+// the last one counted. The server uses it to find gaps in a queue after a restart.
+func (s *Store) CountQueue(session uint64, limit int) (count int, last uint64, err error) {
+	err = s.committer.Range(appendNumberKey(nil, prefixReference, session), appendEnd(nil, prefixReference, session), false, func(key, _ []byte) bool {
+		if len(key) == referenceKeySize {
+			count, last = count+1, seqIn(key)
+		}
+		return count < limit
+	})
+	return count, last, err
+}
+
 // queueEnd decodes the reference at key, without its message.
 func (d *decoder) queueEnd(key []byte, r *mqtt.StoredReference) error {
 	if len(key) != referenceKeySize {

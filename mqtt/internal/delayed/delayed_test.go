@@ -27,8 +27,8 @@ type fakeHost struct {
 	published []string
 }
 
-func (*fakeHost) Ready() (bool, error) { return false, nil }
-func (*fakeHost) MemoryTight() bool    { return false }
+func (*fakeHost) Ready() (bool, error)    { return false, nil }
+func (*fakeHost) MemoryTight(string) bool { return false }
 
 func (h *fakeHost) Publish(_ bool, fill func(PublishFunc) []string) error {
 	h.mu.Lock()

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 )
 
 // levelEntries are the pending messages whose topics are below one first level, which is the name of their tenant.
@@ -42,6 +44,30 @@ func (s *Scheduler) Usage(level string) int64 {
 		return l.bytes
 	}
 	return 0
+}
+
+// MemoryOf is Memory for the messages that Usage counts.
+func (s *Scheduler) MemoryOf(level string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.memoryFor(s.byLevel[level].size())
+}
+
+// size returns the number and size of the messages; l may be nil.
+func (l *levelEntries) size() (messages, bytes int64) {
+	if l == nil {
+		return 0, 0
+	}
+	return int64(len(l.keys)), l.bytes
+}
+
+// exceedsShareLocked applies usage.ExceedsShare to a tenant's new message. memory is the total with that message.
+func (s *Scheduler) exceedsShareLocked(e *entry, memory int64) bool {
+	limits := &s.cfg.Limits
+	messages, bytes := s.byLevel[e.level].size()
+	return usage.ExceedsShare(messages, s.stats.Messages, limits.Messages) ||
+		usage.ExceedsShare(bytes+e.size, s.stats.Bytes+e.size, limits.Bytes) ||
+		usage.ExceedsShare(s.memoryFor(messages+1, bytes+e.size), memory, limits.MemoryBudget/2)
 }
 
 func (s *Scheduler) keysOf(level string) map[int64]string {

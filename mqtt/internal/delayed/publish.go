@@ -21,8 +21,8 @@ type Host interface {
 	// Publish calls fill, and commits the messages that it publishes atomically with an empty record for each key
 	// that it returns. If storeFull is set it commits nothing, and ignores the keys.
 	Publish(storeFull bool, fill func(PublishFunc) (keys []string)) error
-	// MemoryTight reports whether the server is short of memory. It is called with a lock held.
-	MemoryTight() bool
+	// MemoryTight reports whether the server is short of memory for a message to a topic.
+	MemoryTight(topic string) bool
 }
 
 // PublishFunc publishes a due message. login is the value passed to Admit, or nil after a restart. The error is

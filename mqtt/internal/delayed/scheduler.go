@@ -28,7 +28,7 @@ type Config struct {
 	// ErrClosed is the error with which Host and Bucket report that the server is stopping.
 	ErrClosed error
 	Limits    Limits
-	// TenantOf returns the tenant of a ClientID. It is nil without tenants, which disables Usage.
+	// TenantOf returns the ID of the tenant of a ClientID. It is nil without tenants, which disables Usage.
 	TenantOf func(clientID string) string
 }
 
@@ -150,7 +150,7 @@ func (s *Scheduler) Admit(m *Message, due clock.Instant, login any) (key string,
 	}
 	e := &entry{size: int64(keySize + len(value)), due: due, index: -1, login: login}
 	s.identify(e, m)
-	if err := s.admit(e, m.Due); err != nil {
+	if err := s.admit(e, m); err != nil {
 		if s.cfg.AllowWarning() {
 			s.cfg.Log.Warn("delayed message refused", "client_id", m.ClientID, "username", m.Username, "topic", m.Publish.Topic, "err", err)
 		}
@@ -160,28 +160,30 @@ func (s *Scheduler) Admit(m *Message, due clock.Instant, login any) (key string,
 }
 
 // admit checks the limits, and gives e its ID and key.
-func (s *Scheduler) admit(e *entry, date time.Time) error {
-	now := s.cfg.Clock.WallNow()
+func (s *Scheduler) admit(e *entry, m *Message) error {
+	now, tight := s.cfg.Clock.WallNow(), s.cfg.Host.MemoryTight(m.Publish.Topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.checkLimitsLocked(e); err != nil {
+	if err := s.checkLimitsLocked(e, tight); err != nil {
 		s.stats.Refused++
 		return err
 	}
 	e.id = max(s.lastID+1, clock.Microseconds(now)) // based on the time, so that IDs are not reused after a restart
-	e.key = keyOf(date, e.id)
+	e.key = keyOf(m.Due, e.id)
 	s.addLocked(e)
 	return nil
 }
 
-func (s *Scheduler) checkLimitsLocked(e *entry) error {
+func (s *Scheduler) checkLimitsLocked(e *entry, tight bool) error {
 	limits, own := &s.cfg.Limits, s.byOwner[e.owner]
 	memory := s.memoryFor(s.stats.Messages+1, s.stats.Bytes+e.size)
 	switch {
 	case s.stats.Messages >= limits.Messages || s.stats.Bytes+e.size > limits.Bytes:
 		return quotaErrorf("delayed message limit reached (%d messages, %d bytes)", limits.Messages, limits.Bytes)
-	case limits.MemoryBudget > 0 && (memory > limits.MemoryBudget/2 || s.cfg.Host.MemoryTight()): // they alone must not lock clients out
+	case limits.MemoryBudget > 0 && (memory > limits.MemoryBudget/2 || tight): // they alone must not lock clients out
 		return quotaErrorf("the memory budget does not allow another delayed message")
+	case e.owner.tenant != "" && s.exceedsShareLocked(e, memory):
+		return quotaErrorf("the server is near its limit for delayed messages, and the rest is reserved for smaller tenants")
 	case e.owner == owner{}:
 	case limits.MessagesPerPublisher > 0 && own.messages >= limits.MessagesPerPublisher:
 		return quotaErrorf("this publisher has reached its limit of %d delayed messages", limits.MessagesPerPublisher)

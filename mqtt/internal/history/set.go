@@ -70,12 +70,14 @@ type Set struct {
 	unstored  atomic.Int64  // counts the messages whose commit failed
 	tailBytes atomic.Int64  // sum of all tailMemory
 
-	mu        sync.Mutex
-	all       []*History // the active histories, then those that exist only in the store
-	last      Time       // the latest sequence timestamp issued
-	corrected Time       // the latest time that correctTime issued; 0 while sequence timestamps match the clock
-	usage     usage.Totals
-	pending   []pendingAppend // in order; the first one's commit has not finished
+	mu         sync.Mutex
+	all        []*History // the active histories, then those that exist only in the store
+	last       Time       // the latest sequence timestamp issued
+	corrected  Time       // the latest time that correctTime issued; 0 while sequence timestamps match the clock
+	usage      usage.Totals
+	early      map[*segment]usage.Totals // what CountLevel has added to usage for segments that are not counted yet
+	allCounted atomic.Bool               // countLoaded has finished
+	pending    []pendingAppend           // in order; the first one's commit has not finished
 }
 
 type pendingAppend struct {

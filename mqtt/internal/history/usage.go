@@ -29,7 +29,57 @@ func (hs *Set) countLoaded(ctx context.Context) error {
 			return err
 		}
 	}
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	for seg := range hs.early { // they were deleted meanwhile
+		hs.dropEarlyLocked(seg)
+	}
+	hs.allCounted.Store(true)
 	return nil
+}
+
+// CountLevel makes the Usage of one level complete without waiting for the background scan. Call it once per level.
+func (hs *Set) CountLevel(ctx context.Context, level string) error {
+	if hs.allCounted.Load() {
+		return nil
+	}
+	if err := hs.acquire(ctx, hs.writeSlot); err != nil {
+		return err
+	}
+	defer func() { <-hs.writeSlot }()
+	for h, seg := range hs.allSegments {
+		if seg.counted {
+			continue
+		}
+		found := usage.Totals{}
+		if err := h.each(seg.first, level+"/#", 0, func(r *storedMessage) {
+			if usage.Level(r.topic) == level {
+				found.Add(r.topic, r.size)
+			}
+		}); err != nil {
+			return err
+		}
+		hs.addEarly(seg, found)
+	}
+	return nil
+}
+
+func (hs *Set) addEarly(seg *segment, found usage.Totals) {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	if hs.early == nil {
+		hs.early = make(map[*segment]usage.Totals)
+	}
+	if hs.early[seg] == nil {
+		hs.early[seg] = usage.Totals{}
+	}
+	hs.early[seg].Merge(found, 1)
+	hs.usage.Merge(found, 1)
+}
+
+func (hs *Set) dropEarlyLocked(seg *segment) {
+	hs.usage.Merge(hs.early[seg], -1)
+	delete(hs.early, seg)
 }
 
 func (h *History) countSegment(ctx context.Context, seg *segment) error {
@@ -48,6 +98,7 @@ func (h *History) countSegment(ctx context.Context, seg *segment) error {
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
 	hs.usage.Merge(found, 1)
+	hs.dropEarlyLocked(seg)
 	seg.counted = true
 	return nil
 }

@@ -62,3 +62,11 @@ func (t Totals) Of(level string) int64 {
 	}
 	return 0
 }
+
+// ExceedsShare reports whether a tenant must get no more of a server-wide limit, of which it uses own and all together
+// use total. In the last tenth of the limit, that is so if it uses more than is left. The largest tenant is thus refused
+// first, and no single one can use up the limit. A limit of 0 means none.
+func ExceedsShare(own, total, limit int64) bool {
+	left := limit - total
+	return limit > 0 && left <= limit/10 && own > left
+}

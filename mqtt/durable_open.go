@@ -1,0 +1,105 @@
+package mqtt
+
+import (
+	"runtime"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// After a restart, a stored queue is opened when it is first needed, or else in the background.
+
+// openStoredQueues opens all queues, so that they count in the statistics and against the limits. Serve starts it.
+func (s *Server) openStoredQueues() {
+	s.registry.each(func(sess *session) bool {
+		_ = sess.openQueue() // a failure is logged
+		runtime.Gosched()    // reconnecting clients come first
+		select {
+		case <-s.stopping:
+			return false
+		default:
+			return true
+		}
+	})
+}
+
+// openQueueLocked reads the bounds and size of the stored queue, the first time the backlog is needed after a restart.
+// s.mu is held.
+func (s *session) openQueueLocked() error {
+	b := s.backlog
+	if b == nil || b.opened.Load() {
+		return nil
+	}
+	first, last, err := s.server.options.Store.QueueEnds(b.sessionID)
+	if err != nil {
+		return err
+	}
+	b.next = last.Place + 1
+	b.total = last.Total
+	b.sentBefore = min(b.sentBefore, b.next)
+	b.sent, b.stable = b.sentBefore, b.next
+	b.from, b.fromTotal = b.next, b.total
+	if last.Place > 0 {
+		messages, bytes := s.measureStored(&first, &last)
+		b.from = first.Place
+		b.addSpilledBytes(bytes)
+		s.countSpilled(messages)
+		s.server.stats.restored.Add(int64(b.spilled))
+		b.shared = b.spilled
+		b.expires = 1 // unknown, so assume that some have expired
+	}
+	b.opened.Store(true)
+	return nil
+}
+
+// openQueue opens the stored queue. It must succeed before the session receives a QoS 1 or 2 message.
+func (s *session) openQueue() error {
+	if s.backlog == nil || s.backlog.opened.Load() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.unlock()
+	err := s.openQueueLocked()
+	if err != nil && s.server.limitedErrors.allows() {
+		s.server.log.Error("cannot open queue; new messages are refused until it is readable or its session is deleted",
+			"client_id", s.clientID, "err", err)
+	}
+	return err
+}
+
+// errQueueClosed rejects a message for a queue that cannot be opened.
+var errQueueClosed = protocolErrorf(packets.ErrUnspecified, "a subscriber's queue is currently unreadable")
+
+// queueCounter is a Store that can count deliveries without reading their messages.
+type queueCounter interface {
+	// CountQueue counts up to limit of a session's first deliveries, and returns the place of the last one counted.
+	CountQueue(session uint64, limit int) (count int, last uint64, err error)
+}
+
+// maximumCounted bounds the time that opening a queue takes. Gaps arise among the deliveries that were in flight or in
+// memory, which are fewer.
+const maximumCounted = 1 << 17
+
+// measureStored returns the length and size of a stored queue that is not empty. Its ends give only upper bounds,
+// because messages after an unacknowledged one may have been removed. So messages are read up to the last such gap.
+// If reading fails, the result may be too high, and a refill reports the error.
+func (s *session) measureStored(first, last *StoredReference) (messages int, bytes int64) {
+	store, id := s.server.options.Store, s.backlog.sessionID
+	missing := ^uint64(0) // places without a delivery that the read has yet to pass
+	if first.Place == last.Place {
+		missing = 0
+	} else if counter, ok := store.(queueCounter); ok && last.QoS > 0 { // otherwise it is released, and its Total is too high
+		if count, reached, err := counter.CountQueue(id, maximumCounted); err == nil {
+			missing = reached + 1 - first.Place - uint64(count)
+		}
+	}
+	next, total := first.Place, first.Total
+	_ = store.Queue(id, first.Place, last.Place+1, func(d *StoredDelivery) bool {
+		missing -= min(missing, d.Reference.Place-next)
+		next, total = d.Reference.Place+1, d.Reference.Total
+		if messages++; !d.Released {
+			bytes += s.server.storedMessage(&d.Body).size()
+		}
+		return (missing > 0 || d.Released) && messages < maximumCounted
+	})
+	return messages + int(last.Place+1-next), bytes + int64(last.Total-min(total, last.Total))
+}
