@@ -20,7 +20,7 @@ func (c *Client) expire(now instant) {
 		c.expireConnect()
 	case c.keepAlive == 0: // the CONNECT was accepted just as it timed out
 	case !c.renewKeepAlive(now):
-		c.server.spawn(c.expireKeepAlive) // it must not block the timer goroutine
+		c.server.spawn(func() { c.expireKeepAlive(now) }) // it must not block the timer goroutine
 	}
 }
 
@@ -34,14 +34,13 @@ func (c *Client) renewKeepAlive(now instant) bool {
 }
 
 // expireKeepAlive closes the connection, unless a packet has arrived that was not read yet.
-func (c *Client) expireKeepAlive() {
-	s, began := c.server, c.server.clock.Now()
+func (c *Client) expireKeepAlive(due instant) {
 	handled := c.awaitInput(time.Now().Add(inputWaitTime))
-	if c.renewKeepAlive(began) {
+	if c.renewKeepAlive(due) {
 		return
 	}
 	if !handled && !c.hasNoInput() && !hangup.Detected(c.conn) { // a hook or the store is blocking the reader
-		s.watchKeepAlive(c)
+		c.server.watchKeepAlive(c)
 		return
 	}
 	c.stop(protocolErrorf(packets.ErrKeepAliveTimeout, "no packet received within 1.5 times the Keep Alive of %d s", c.keepAlive))

@@ -85,6 +85,8 @@ func (m *Members) isAbandoned(c *Client) bool {
 	return more && known
 }
 
+func (c *Client) mayHaveReturnedElsewhere() bool { return c.server.members.mayHaveMissedReturn(c) }
+
 // holdWill moves a Will Message that is due to the pending ones if its client may have returned at another member, and
 // reports whether it did. The session is then free to expire.
 func (s *session) holdWill() bool {

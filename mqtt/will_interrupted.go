@@ -23,7 +23,7 @@ func (c *Client) markIfInterrupted() {
 	s, reason := c.server, c.endingReason()
 	code, deliberate := errors.AsType[packets.Code](reason)
 	lost := !errors.Is(reason, errDisconnected) && (!deliberate || code == packets.ErrKeepAliveTimeout)
-	if lost && (c.Value(gaveUpKey{}) != nil || s.isRestarting() || s.members.mayHaveMissedReturn(c)) {
+	if lost && (c.Value(gaveUpKey{}) != nil || s.isRestarting() || c.mayHaveReturnedElsewhere()) {
 		c.SetValue(interruptedKey{}, true)
 	}
 	if c.mayReturn() {
@@ -152,5 +152,5 @@ func (c *Client) hasNewerRetained(topic string) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	e := r.tree.get(topic)
-	return e != nil && e.seq.Load() > since.seq && (c.server.members == nil || e.publishedAt().After(since.at))
+	return e != nil && e.seq.Load() > since.seq && (e.message.versionID() == 0 || e.publishedAt().After(since.at))
 }
