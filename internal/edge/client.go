@@ -43,6 +43,9 @@ type client struct {
 	broken  bool          // a write has failed
 	layers  bool          // TLS or WebSocket has output of its own to write
 	written chan struct{} // closed when writing ends; nil if nobody waits
+
+	progressAt uint32 // writer.period when writing began, or last made progress
+	position   cursor // the end of what has been written; owned by the writer
 }
 
 // readState says whether a goroutine reads the connection.
@@ -192,6 +195,7 @@ func (c *client) checkDrainLocked() error {
 	if c.drain = nil; d.evict {
 		return errEvicted
 	}
+	c.link.w.flush(&c.out)
 	c.link.w.sendNumber(&c.out, kindSync, d.sync)
 	return nil
 }
@@ -333,7 +337,7 @@ func (c *client) finish(err error) {
 
 func (l *Uplink) endBody(err error) []byte {
 	switch {
-	case errors.Is(err, errEvicted), l.leaving != nil && l.leaving():
+	case errors.Is(err, errEvicted), l.options.Leaving != nil && l.options.Leaving():
 		return []byte{byte(endShutdown)}
 	case errors.Is(err, io.EOF):
 		return []byte{byte(endEOF)}
@@ -359,6 +363,7 @@ func (c *client) shutDown() {
 		_ = c.conn.SetWriteDeadline(time.Now().Add(closeWriteTimeout)) // an error surfaces on the next write
 		<-written
 	}
+	c.releaseWindow()
 	if t, layered := c.transport.(interface{ Block() }); layered && linger {
 		t.Block()
 	}

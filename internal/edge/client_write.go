@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
@@ -22,11 +23,11 @@ func (c *client) queue(b []byte) (flush, ok bool) {
 	if !c.in.receive(len(b)) {
 		return false, false
 	}
-	if c.broken {
+	if c.link.memory.held.Add(int64(len(b))); c.broken {
 		c.grantLocked(len(b))
 		return false, true
 	}
-	c.pending = append(buffer.Grow(c.pending, len(b)), b...)
+	c.pending = appendData(c.pending, b)
 	return c.claimWriterLocked(), true
 }
 
@@ -35,7 +36,7 @@ func (c *client) claimWriterLocked() bool {
 	if c.writing || c.broken || c.transport == nil || len(c.pending) == 0 && !c.layers {
 		return false
 	}
-	c.writing = true
+	c.writing, c.progressAt = true, c.link.w.period.Load()
 	return true
 }
 
@@ -78,14 +79,28 @@ func (c *client) afterTry(b []byte, n int, all bool, err error) {
 
 // writeRest writes b from an offset on, and then whatever has arrived meanwhile. It blocks as needed.
 func (c *client) writeRest(b []byte, offset int) {
-	for c.wrote(b, c.transport.WriteAll(b[offset:])) {
+	for c.writeAll(b, offset) {
 		b, offset = c.take(), 0
+	}
+}
+
+// writeAll writes b from an offset on, and has the result of wrote.
+func (c *client) writeAll(b []byte, offset int) (more bool) {
+	for began := time.Now(); ; {
+		end := min(offset+socket.WriteStep, len(b))
+		if err := c.transport.WriteAll(b[offset:end]); err != nil || end == len(b) {
+			return c.wrote(b, err)
+		}
+		if offset = end; time.Since(began) >= socket.SlowAfter {
+			return c.wrote(nil, c.writeSlowly(b, offset))
+		}
 	}
 }
 
 // wrote records the result of writing b. If it returns true, the caller is still the writer and has more to write.
 func (c *client) wrote(b []byte, err error) (more bool) {
 	size := len(b)
+	c.position.skip(b)
 	buffer.Release(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,9 +117,28 @@ func (c *client) wrote(b []byte, err error) (more bool) {
 // grantLocked counts data that has been written or discarded, and grants the leader new credit from time to time.
 // c.mu is held.
 func (c *client) grantLocked(n int) {
-	if grant := c.in.consume(n, c.link.w.period.Load()); grant > 0 {
-		c.link.w.sendNumber(&c.out, kindCredit, grant)
+	before := c.in.size
+	c.recordProgressLocked(n, before, c.in.consume(n, c.link.w.period.Load(), !c.broken && c.link.memory.mayGrow()))
+}
+
+// recordProgressLocked reports that the window, which had the size before, has consumed n bytes. c.mu is held.
+func (c *client) recordProgressLocked(n int, before int32, grant uint32) {
+	l := c.link
+	c.progressAt = l.w.period.Load()
+	if l.recordFreed(n); c.in.size != before {
+		l.memory.grown.Add(int64(c.in.size - before))
 	}
+	if grant > 0 {
+		l.w.sendNumber(&c.out, kindCredit, grant)
+	}
+}
+
+// releaseWindow lets other streams grow, once this one is closed.
+func (c *client) releaseWindow() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.link.memory.grown.Add(-int64(c.in.shrink(maxWindow)))
+	c.in.consumed = 0
 }
 
 // failLocked handles a write error. Further data is discarded, so that the leader does not wait for credit. If the

@@ -1,6 +1,6 @@
 // Package edge carries the connections of many clients over one link, from the cluster node that has accepted
 // them to the leader. In that role a node is called an edge. The edge handles TLS, WebSocket and the system calls
-// for each client; the leader gets plain MQTT bytes in batches. The package does not parse those bytes.
+// for each client; the leader gets plain MQTT bytes in batches. The package looks only at the types and sizes of packets.
 //
 // The edge's end of a link is an Uplink, and the leader's end a Downlink. A client is one stream:
 //
@@ -13,7 +13,8 @@
 //
 // At the leader, an idle stream has no goroutine. The link's reader lets the broker handle most packets directly,
 // and is replaced if that blocks (downlink_reader.go). At the edge, idle sockets wait in a poller (pollers.go).
-// Both ends buffer their frames, and one goroutine writes them (writer.go).
+// Both ends buffer their frames, and one goroutine writes them (writer.go). Small frames go ahead of bulk data
+// (backlog.go), a large payload crosses once (history.go), and the edge limits what it holds (memory.go).
 //
 // Before a client's new connection takes over, the broker must have everything that the old one sent. Stream.Sync
 // therefore has the edge forward what is left in the old socket, and waits for its answer.

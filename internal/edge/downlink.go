@@ -32,6 +32,9 @@ type DownlinkOptions struct {
 	Stopping <-chan struct{}
 	// Hashers is how many password hashes the edge computes at a time for this link. With 0 the leader computes them.
 	Hashers int
+	// Settings returns the settings that the leader applies to clients, for UplinkOptions.OnSettings. It is called for
+	// each new client and heartbeat, and must not block. It may be nil.
+	Settings func() string
 }
 
 // Downlink is the leader's end of a link.
@@ -48,9 +51,10 @@ type Downlink struct {
 	done      chan struct{}
 
 	// Owned by the current reader.
-	streams []*Stream // by number
-	batch   socket.ReadBatch
-	idle    idleQueue
+	streams  []*Stream // by number
+	batch    socket.ReadBatch
+	idle     idleQueue
+	settings string // as last sent
 }
 
 // NewDownlink starts serving a connection to an edge. The caller must call Close.
@@ -60,9 +64,21 @@ func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
 		l.hashSlots = ratelimit.NewQueue(o.Hashers)
 	}
 	l.guard.Replace, l.guard.began = l.replaceReader, time.Now()
+	l.sendSettings()
 	l.wg.Go(l.w.run)
 	l.startReader(nil)
 	return l
+}
+
+// sendSettings sends the settings if they have changed. The edge rejects them if they had to be truncated.
+func (l *Downlink) sendSettings() {
+	if l.options.Settings == nil {
+		return
+	}
+	if now := l.options.Settings(); now != l.settings {
+		l.settings = now
+		l.w.send(&sender{}, kindSettings, []byte(now[:min(len(now), maxBody)]))
+	}
 }
 
 // Clients returns the number of open streams.
@@ -118,6 +134,7 @@ func (l *Downlink) open(f *frame) error {
 		return nil
 	default:
 	}
+	l.sendSettings()
 	s, body := newStream(l, f.stream), string(f.body)
 	l.streams[f.stream] = s
 	l.wg.Go(func() {

@@ -127,8 +127,15 @@ func (r *reader) handleFrames() error {
 
 func (r *reader) handle(f *frame) error {
 	l := r.link
-	if f.kind == kindOpen {
+	switch {
+	case f.kind == kindOpen:
 		return l.open(f)
+	case f.kind == kindHeartbeat:
+		l.sendSettings()
+	case f.kind == kindFreed:
+		l.w.grantLink(f.number())
+	case f.kind == kindLimits && len(l.streams) == 0:
+		l.w.setLimits(f)
 	}
 	if uint64(f.stream) >= uint64(len(l.streams)) || l.streams[f.stream] == nil {
 		return nil
@@ -149,7 +156,7 @@ func (r *reader) handle(f *frame) error {
 		s.recordMatch(f.body)
 	case kindMoved:
 		s.move(string(f.body))
-	default: // a heartbeat, or a frame of a later release
+	default: // a frame for the whole link, or of a later release
 	}
 	return nil
 }

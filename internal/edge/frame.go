@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
+	"github.com/linnetmq/linnet/internal/pause"
 )
 
 // Version identifies the frames of this release. Nodes agree on it before they start a link.
@@ -33,6 +35,13 @@ const (
 	kindSync      kind = 6 // both ways: a request with a sequence number, and its answer
 	kindMoved     kind = 7 // to the leader; the client's new address
 	kindMatch     kind = 8 // both ways: a request to compare a password, and its answer; see passwords.go
+
+	// Release 0.4 ignores the following kinds. It sends no kindLimits, so it gets no blocks.
+	kindLimits   kind = 9  // to the leader, as the first frame: the size of the history, and the link's window or 0
+	kindFreed    kind = 10 // to the leader; that many more bytes may be sent on the link
+	kindBlock    kind = 11 // to the edge: an offset, and data that is also stored there in the history
+	kindRepeat   kind = 12 // to the edge: the offset and size of data in the history
+	kindSettings kind = 13 // to the edge, as the first frame and after each change; see DownlinkOptions.Settings
 )
 
 // endReason says why a client's input has ended.
@@ -64,8 +73,10 @@ const (
 // errProtocol ends a link whose other end has sent something that no release sends.
 var errProtocol = errors.New("the other node has violated the link protocol")
 
-func appendFrame(b []byte, stream uint32, k kind, body []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(b, uint64(stream)<<32|uint64(k)<<24|uint64(len(body))), body...)
+// appendFrame appends a frame whose body is body followed by more.
+func appendFrame(b []byte, stream uint32, k kind, body []byte, more ...byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(stream)<<32|uint64(k)<<24|uint64(len(body)+len(more)))
+	return append(append(b, body...), more...)
 }
 
 // cutFrame returns the first frame of b and what follows it. ok is false if the frame is incomplete.
@@ -81,7 +92,7 @@ func cutFrame(b []byte) (f frame, rest []byte, ok bool) {
 	return frame{uint32(header >> 32), kind(header >> 24), b[headerSize:end]}, b[end:], true
 }
 
-// number returns the body of a credit or sync frame, or 0 if it is too short.
+// number returns the first number in the body, or 0 if it is too short.
 func (f *frame) number() uint32 {
 	if len(f.body) < 4 {
 		return 0
@@ -123,6 +134,10 @@ func (r *frameReader) fill() error {
 	}
 	r.buf = append(r.buf[:0], r.rest...)
 	n, err := r.conn.Read(r.buf[len(r.buf):cap(r.buf)])
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && pause.Grace(r.renewed.Add(r.timeout)) > 0 {
+		_ = r.conn.SetReadDeadline(time.Now().Add(r.timeout / 8)) // only briefly, see DefaultTiming; the read reports any error
+		n, err = r.conn.Read(r.buf[len(r.buf):cap(r.buf)])
+	}
 	r.rest = r.buf[:len(r.buf)+n]
 	if n > 0 {
 		return nil // the next read reports any error
@@ -131,7 +146,7 @@ func (r *frameReader) fill() error {
 }
 
 // A stream starts with a small window in each direction, which doubles while the client uses it up quickly. It shrinks
-// when the client is slow, because the leader cannot send a PINGRESP ahead of data that is already at the edge.
+// when the client is slow, so that its messages wait at the leader, where the queue limits apply.
 const (
 	initialWindow = 32 << 10
 	maxWindow     = 1 << 20
@@ -152,20 +167,33 @@ func (w *window) receive(n int) bool {
 }
 
 // consume counts data that has been passed on, and returns how much credit to grant now, which is mostly none.
-func (w *window) consume(n int, period uint32) (grant uint32) {
+func (w *window) consume(n int, period uint32, mayGrow bool) (grant uint32) {
 	w.held -= int32(n)
 	if w.consumed += int32(n); w.consumed < w.size/2 {
 		return 0
 	}
 	grant = uint32(w.consumed)
-	if period == w.period && w.size < maxWindow {
-		grant += uint32(w.size)
-		w.size *= 2
+	if period == w.period && mayGrow {
+		more := min(w.size, maxWindow-w.size)
+		grant, w.size = grant+uint32(more), w.size+more
 	}
 	for took := period - w.period; took > 1 && w.size > initialWindow && grant >= uint32(w.size/2); took /= 2 {
-		w.size /= 2
-		grant -= uint32(w.size)
+		grant -= w.shrink(w.size / 2)
 	}
 	w.consumed, w.period = 0, period
 	return grant
+}
+
+// consumeSlowly is like consume for a slow client. It grants most of the credit at once, and shrinks the window by the rest.
+func (w *window) consumeSlowly(n int) (grant uint32) {
+	w.held -= int32(n)
+	grant, w.consumed = uint32(w.consumed)+uint32(n), 0
+	return grant - w.shrink(int32(grant/4))
+}
+
+// shrink reduces the size by up to n, and returns by how much.
+func (w *window) shrink(n int32) uint32 {
+	n = min(n, w.size-initialWindow)
+	w.size -= n
+	return uint32(n)
 }

@@ -32,7 +32,7 @@ func TestWindowGrowsOnlyForFastStreams(t *testing.T) {
 			if period += tt.step; !w.receive(credit) {
 				t.Fatalf("%d bytes exceed the credit: %+v", credit, w)
 			}
-			credit = int(w.consume(credit, period))
+			credit = int(w.consume(credit, period, true))
 		}
 		if w.size != tt.want || credit != int(tt.want) || w.receive(credit+1) {
 			t.Errorf("%d periods for each window: %+v with a credit of %d, want a size of %d", tt.step, w, credit, tt.want)
@@ -50,8 +50,9 @@ func (discarding) Trim()                                      {}
 // Whatever the other end sends, both ends of a link shut down cleanly.
 func FuzzFrames(f *testing.F) {
 	open := appendFrame(nil, 0, kindOpen, []byte(`{"listener":"l","tls":true,"remote":{"network":"udp","text":"192.0.2.1:5"}}`))
-	for k := range kindMatch + 2 {
+	for k := range kindSettings + 2 {
 		f.Add(appendFrame(nil, 0, k, []byte{2, 0, 0, 1}))
+		f.Add(appendFrame(nil, 0, k, []byte{0, 0, 0, 0, 0, 0, 0, 1}))
 		f.Add(appendFrame(slices.Clip(open), 0, k, []byte("192.0.2.2:6")))
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {

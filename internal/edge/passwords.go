@@ -66,9 +66,9 @@ func (s *Stream) recordMatch(body []byte) {
 // match answers the leader's request to compare a password. It takes as long as the hash does.
 func (l *Uplink) match(c *client, body []byte) {
 	result := matchUnsupported
-	if len(body) >= 2 && l.matchPassword != nil {
+	if len(body) >= 2 && l.options.MatchPassword != nil {
 		if end := 2 + int(binary.BigEndian.Uint16(body)); end <= len(body) {
-			ok, err := l.matchPassword(string(body[2:end]), body[end:])
+			ok, err := l.options.MatchPassword(string(body[2:end]), body[end:])
 			if err == nil && ok {
 				result = matchYes
 			} else if err == nil {

@@ -116,7 +116,7 @@ func (s *Stream) receive(n int) (consumer socket.Consumer, ok bool) {
 // consumed counts input that has been handled, and grants the edge new credit from time to time.
 func (s *Stream) consumed(n int) {
 	s.mu.Lock()
-	grant := s.in.consume(n, s.link.w.period.Load())
+	grant := s.in.consume(n, s.link.w.period.Load(), true)
 	s.mu.Unlock()
 	if grant > 0 {
 		s.link.w.sendNumber(&s.out, kindCredit, grant)

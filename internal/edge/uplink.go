@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,22 +36,35 @@ type UplinkOptions struct {
 	// Leaving reports whether a load balancer may be closing this node's connections. Those that end then count as
 	// interrupted. It may be nil.
 	Leaving func() bool
+	// MemoryBudget limits the data that the link holds, in bytes. 0 means no limit.
+	MemoryBudget int64
+	// OnOverBudget reports that clients were disconnected to stay within the budget. It may be nil.
+	OnOverBudget func(clients int)
+	// OnSettings gets DownlinkOptions.Settings, or "" if the leader sends none. It must not block, and may be nil.
+	OnSettings func(settings string)
+	// Check may refuse a client that the leader has accepted, before anything is read from it. OnSettings has then been
+	// called with the settings that apply to it. It may be nil.
+	Check func(listener string) error
 }
 
 // Uplink is the edge's end of a link.
 type Uplink struct {
-	w             *writer
-	pollers       *Pollers
-	matchPassword func(encoded string, password []byte) (bool, error)
-	leaving       func() bool
-	wg            sync.WaitGroup
-	done          chan struct{}
-	err           error // why the link has ended; set before done is closed
-	count         atomic.Int64
+	w       *writer
+	pollers *Pollers
+	options UplinkOptions
+	memory  memory
+	wg      sync.WaitGroup
+	done    chan struct{}
+	err     error // why the link has ended; set before done is closed
+	count   atomic.Int64
 
 	// stalled is when the link began or last continued after a pause, as a time.Duration since began.
 	stalled atomic.Int64
 	began   time.Time
+
+	// Owned by the reader.
+	history history
+	heard   bool // a frame has arrived
 
 	mu      sync.Mutex
 	clients []*client // by stream number; nil once the link has ended
@@ -60,7 +74,8 @@ type Uplink struct {
 
 // NewUplink starts using a connection to the leader. The caller must call Close.
 func NewUplink(conn net.Conn, o UplinkOptions) *Uplink {
-	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, matchPassword: o.MatchPassword, leaving: o.Leaving, done: make(chan struct{}), began: time.Now()}
+	l := &Uplink{w: newWriter(conn, o.Timing), pollers: o.Pollers, options: o, done: make(chan struct{}), began: time.Now()}
+	l.announceLimits(o.MemoryBudget)
 	l.wg.Go(l.w.run)
 	l.wg.Go(func() { l.end(l.read()) })
 	return l
@@ -102,12 +117,14 @@ func (l *Uplink) Carry(ctx context.Context, listener string, conn net.Conn) erro
 	select {
 	case err = <-answer:
 	case <-ctx.Done():
-		if c.resolve(ctx.Err()) {
-			l.w.send(&c.out, kindEnd, []byte{byte(endReset)})
-		}
+		c.resolve(ctx.Err())
 		err = <-answer
 	}
+	if err == nil && l.options.Check != nil {
+		err = l.options.Check(listener)
+	}
 	if err != nil {
+		c.abortWrite(net.ErrClosed)
 		l.wg.Done()
 		return err
 	}
@@ -157,6 +174,7 @@ func (l *Uplink) find(stream uint32) *client {
 func (l *Uplink) remove(c *client) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.w.flush(&c.out)
 	l.w.send(&c.out, kindClose, nil)
 	l.clients[c.out.id], l.free = nil, append(l.free, c.out.id)
 	l.count.Add(-1)
@@ -165,15 +183,19 @@ func (l *Uplink) remove(c *client) {
 // Evict has the leader disconnect up to n clients of the listeners that match, like a server that shuts down. Their
 // Will Messages are delayed, since they are expected to reconnect. It returns how many it has found.
 func (l *Uplink) Evict(n int, match func(listener string) bool) (found int) {
-	l.mu.Lock()
-	all := append([]*client(nil), l.clients...)
-	l.mu.Unlock()
-	for _, c := range all {
-		if found < n && c != nil && match(c.listener) && c.evict() {
+	for _, c := range l.snapshot() {
+		if found < n && match(c.listener) && c.evict() {
 			found++
 		}
 	}
 	return found
+}
+
+// snapshot returns the current clients.
+func (l *Uplink) snapshot() []*client {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(l.clients), func(c *client) bool { return c == nil })
 }
 
 // read handles the leader's frames until the link fails.
@@ -194,6 +216,7 @@ func (l *Uplink) read() error {
 			touched, err = l.handle(&f, touched)
 		}
 		touched = l.flush(touched)
+		l.enforceBudget()
 		if err != nil {
 			return err
 		}
@@ -202,13 +225,25 @@ func (l *Uplink) read() error {
 
 // handle handles a frame. A client that the caller must flush is appended to touched.
 func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
+	switch notify := l.options.OnSettings; {
+	case notify == nil:
+	case f.kind == kindSettings:
+		notify(string(f.body))
+	case !l.heard:
+		notify("")
+	}
+	l.heard = true
 	c := l.find(f.stream)
 	if c == nil {
 		return touched, nil
 	}
 	switch f.kind {
-	case kindData:
-		flush, ok := c.queue(f.body)
+	case kindData, kindBlock, kindRepeat:
+		data, err := l.history.decode(f)
+		if err != nil {
+			return touched, err
+		}
+		flush, ok := c.queue(data)
 		if !ok {
 			return touched, fmt.Errorf("%w: stream %d has exceeded its credit", errProtocol, f.stream)
 		}
@@ -234,7 +269,7 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 			c.resolve(RefusedError(f.body[1:]))
 		}
 		c.resolve(nil)
-	default: // a heartbeat, or a frame of a later release
+	default: // a frame for the whole link, or of a later release
 	}
 	return touched, nil
 }

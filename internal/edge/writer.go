@@ -2,6 +2,7 @@ package edge
 
 import (
 	"encoding/binary"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,7 @@ type Timing struct {
 var DefaultTiming = Timing{Heartbeat: 500 * time.Millisecond, Timeout: 4 * time.Second, Pace: 250 * time.Microsecond}
 
 const (
-	// maxBuffered limits the frames that wait to be written. Beyond it, streams cannot send data.
+	// maxBuffered limits the data that waits to be written. Beyond it, streams cannot send bulk data.
 	maxBuffered = 32 << 20
 	// A link is busy, and its writes are paced, while at least busyStreams streams send within busyInterval. With
 	// fewer, a delay would collect little, and would slow down clients that wait for each answer.
@@ -41,36 +42,48 @@ type writer struct {
 
 	mu       sync.Mutex    // also guards the sender of each stream
 	chunks   [][]byte      // pooled buffers
-	buffered int           // bytes in chunks, and in the write in progress
+	ready    int           // bytes in chunks
+	buffered int           // bytes in chunks, in backlogs, and in the write in progress
 	room     chan struct{} // closed when buffered is below the limit again; nil if nobody waits
 	closed   bool
 	interval uint16 // counts busy intervals
 	senders  int    // streams that have sent data in this one
+
+	maxBuffered int
+	turns       []*sender       // the streams whose backlogs can be sent, in order
+	round       uint16          // counts writes
+	credit      int64           // for the whole link; see memory.go
+	history     *indexedHistory // nil unless the other end has one
 }
 
 // sender is the sending side of a stream. writer.mu guards it.
 type sender struct {
 	granted  chan struct{} // closed when there is credit again, or the stream is closed; nil if nobody waits
+	backlog  *backlog      // nil if there is none
+	layout   layout
 	id       uint32
 	credit   int32
 	interval uint16 // writer.interval when it last sent data
+	round    uint16 // writer.round at that time
+	small    uint16 // how much it has sent ahead of the backlogs in that round
 	closed   bool
 }
 
 func newWriter(conn net.Conn, t Timing) *writer {
-	return &writer{conn: conn, timing: t, wake: make(chan struct{}, 1), done: make(chan struct{}), interval: 1}
+	return &writer{conn: conn, timing: t, wake: make(chan struct{}, 1), done: make(chan struct{}), interval: 1, maxBuffered: maxBuffered, credit: math.MaxInt64 / 2}
 }
 
 // appendLocked buffers a frame. w.mu is held.
-func (w *writer) appendLocked(id uint32, k kind, body []byte) {
-	size, last := headerSize+len(body), len(w.chunks)-1
+func (w *writer) appendLocked(id uint32, k kind, body []byte, more ...byte) {
+	size, last := headerSize+len(body)+len(more), len(w.chunks)-1
 	if last < 0 {
 		signal(w.wake)
 	}
 	if last < 0 || cap(w.chunks[last])-len(w.chunks[last]) < size {
 		w.chunks, last = append(w.chunks, buffer.Borrow(max(size, buffer.Large))), last+1
 	}
-	w.chunks[last] = appendFrame(w.chunks[last], id, k, body)
+	w.chunks[last] = appendFrame(w.chunks[last], id, k, body, more...)
+	w.ready += size
 	w.buffered += size
 }
 
@@ -78,7 +91,12 @@ func (w *writer) appendLocked(id uint32, k kind, body []byte) {
 func (w *writer) send(s *sender, k kind, body []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.closed && !s.closed {
+	switch q := s.backlog; {
+	case w.closed || s.closed:
+	case q != nil && q.sent < len(q.data) && (k == kindEnd || k == kindClose):
+		q.last = append(q.last, frame{kind: k, body: append([]byte(nil), body...)})
+		w.activateLocked(s)
+	default:
 		w.appendLocked(s.id, k, body)
 	}
 	if k == kindClose {
@@ -106,17 +124,11 @@ func (w *writer) sendData(s *sender, b []byte) (n int, wait <-chan struct{}, ok 
 		s.interval = w.interval
 		w.senders++
 	}
-	for n < len(b) {
-		if s.credit <= 0 {
-			return n, await(&s.granted), true
-		}
-		if w.buffered >= maxBuffered {
-			return n, await(&w.room), true
-		}
-		size := min(len(b)-n, int(s.credit), maxData)
-		w.appendLocked(s.id, kindData, b[n:n+size])
-		s.credit -= int32(size)
-		n += size
+	if n = min(len(b), int(s.credit)); n > 0 && !w.queueLocked(s, b[:n]) {
+		return 0, await(&w.room), true
+	}
+	if s.credit -= int32(n); n < len(b) {
+		return n, await(&s.granted), true
 	}
 	return n, nil, true
 }
@@ -179,7 +191,11 @@ func (w *writer) take(spare [][]byte, p *pacer) (chunks [][]byte, closed bool) {
 		p.busy, p.began = w.senders >= busyStreams && since < 2*busyInterval, now
 		w.interval, w.senders = w.interval+1, 0
 	}
-	chunks, w.chunks = w.chunks, spare[:0]
+	p.behind = w.scheduleLocked()
+	if p.behind {
+		signal(w.wake)
+	}
+	chunks, w.chunks, w.ready = w.chunks, spare[:0], 0
 	return chunks, w.closed
 }
 
@@ -190,7 +206,7 @@ func (w *writer) write(chunks [][]byte) error {
 			return err
 		}
 		w.mu.Lock()
-		if w.buffered -= len(chunk); w.buffered <= maxBuffered/2 {
+		if w.buffered -= len(chunk); w.buffered <= w.maxBuffered/2 {
 			release(&w.room)
 		}
 		w.mu.Unlock()
@@ -202,13 +218,14 @@ func (w *writer) write(chunks [][]byte) error {
 
 // pacer delays the writes of a busy link, so that each carries the packets of many clients.
 type pacer struct {
-	busy  bool
-	began time.Time // the start of the busy interval
-	wrote time.Time // the start of the last write
+	busy   bool
+	behind bool      // backlogs are waiting
+	began  time.Time // the start of the busy interval
+	wrote  time.Time // the start of the last write
 }
 
 func (p *pacer) wait(pace time.Duration) {
-	if p.busy {
+	if p.busy && !p.behind {
 		time.Sleep(pace - time.Since(p.wrote)) //nolint:forbidigo // the delay is the purpose
 	}
 }

@@ -49,6 +49,7 @@ func dialLink(ctx context.Context, dial dialer, leader, name string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
+	limitUnsent(conn)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	sent := writeHello(conn, LinkHello{Version: edge.Version, Node: name, Cores: runtime.GOMAXPROCS(0)})
 	answer, err := readHello(conn) // read even after a failed write: a TLS alert has the reason
@@ -68,6 +69,12 @@ func dialLink(ctx context.Context, dial dialer, leader, name string) (net.Conn, 
 	return nil, fmt.Errorf("link to %s: %w", leader, err)
 }
 
+func limitUnsent(conn net.Conn) {
+	if c, ok := conn.(*portConn); ok {
+		edge.LimitUnsent(c.raw)
+	}
+}
+
 // Links returns the listener for the links of other nodes. Each must be answered with AcceptLink.
 func (n *Node) Links() net.Listener { return n.port.queues[kindLink] }
 
@@ -77,6 +84,7 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return LinkHello{}, err
 	}
+	limitUnsent(conn)
 	hello, err := readHello(conn)
 	if err != nil {
 		return hello, err
