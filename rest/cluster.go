@@ -20,6 +20,9 @@ type ClusterState struct {
 	Machines  []ClusterMachine `json:"machines" nullable:"false"`
 	Problems  []string         `json:"problems" nullable:"false" doc:"Cluster-wide problems and how to fix them."`
 
+	ID              string   `json:"id,omitzero" doc:"The cluster ID, which is new after a restore. Omitted until the node has data."`
+	RestartBlockers []string `json:"restart_blockers,omitempty" doc:"Why it is not safe to restart a data node now, in addition to the cluster-wide problems. Omitted if there is no such reason."`
+
 	Edges    []ClusterEdge `json:"edges,omitempty" doc:"The edge nodes that are connected to the responding node. Omitted if there are none."`
 	Revoked  []string      `json:"revoked,omitempty" doc:"The names of the revoked edge certificates. Omitted if there are none."`
 	Shedding bool          `json:"shedding,omitzero" doc:"Whether the leader is asking load balancers to send it no clients."`

@@ -11,6 +11,14 @@ groups:
           summary: "Linnet on {{ $labels.instance }} is unreachable"
           description: "The metrics endpoint has not responded for one minute. Check that the process is running, and check its log."
 
+      - alert: LinnetNoLeader
+        expr: linnet_node_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster node {{ $labels.instance }} has no leader"
+          description: "The node is not serving clients. Run linnet cluster status on it."
+
       - alert: LinnetStoreTakesNothing
         expr: linnet_store_up == 0 or linnet_store_full == 1
         for: 1m

@@ -22,10 +22,12 @@
 //     compacts the log.
 //   - snapshots.go, pack.go: sending the replica to a node that is too far behind.
 //   - port.go, identity.go, admission.go: the mTLS port between nodes, and who may use it.
+//   - credentials.go, dialtest.go: reloading certificates, and testing that new connections would succeed.
+//   - handshake.go, directory.go, checksum.go: detecting a wrong node, cluster or directory, and replicas that differ.
 //   - link.go, mux.go: the connections that carry other nodes' clients.
 //   - edge.go, edges.go: nodes without data, and how they find the leader.
 //   - force.go, generation.go: recovery from the loss of the quorum, and the split brain that it can cause.
-//   - operate.go, disk.go, unfit.go, settings.go, clock.go: status, operator commands and health checks.
+//   - operate.go, restart.go, disk.go, unfit.go, settings.go, clock.go: status, operator commands and health checks.
 //   - files.go: small replicated files outside the store.
 //
 // See also docs/dev/cluster.md.

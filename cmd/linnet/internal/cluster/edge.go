@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -27,7 +28,7 @@ type EdgeOptions struct {
 	// Name identifies the node to operators.
 	Name string
 	// TLS is as in Options. The certificate must have EdgeDNSName.
-	TLS     *tls.Config
+	TLS     *Credentials
 	Release string
 	// Status fills in the node's load and condition. It must not block.
 	Status func(*EdgeStatus)
@@ -42,7 +43,7 @@ func (o *EdgeOptions) Check() error {
 				`"linnet certs --edge NAME", and set cluster.cert_file, cluster.key_file and cluster.ca_file`, address)
 		}
 	}
-	if leaf := ownCertificate(o.TLS); leaf != nil && !isEdgeCertificate(leaf) {
+	if leaf := o.TLS.current().leaf; leaf != nil && !isEdgeCertificate(leaf) {
 		return fmt.Errorf(`cluster.cert_file is not the certificate of an edge node; create one with "linnet certs --edge NAME", or add the DNS name %s `+
 			"to its subject alternative names", EdgeDNSName)
 	}
@@ -53,6 +54,7 @@ func (o *EdgeOptions) Check() error {
 type Edge struct {
 	opts   EdgeOptions
 	port   *port // only for dialing
+	dial   dialer
 	mux    multiplexer
 	wg     sync.WaitGroup
 	report chan struct{} // closed, and replaced, to report at once; guarded by mu
@@ -64,7 +66,9 @@ type Edge struct {
 	problem   error           // why a recent attempt to connect has failed
 	problemAt time.Time
 	leader    string
-	changed   chan struct{} // closed, and replaced, when leader changes
+	cluster   string               // the ID of the cluster that it serves; see chooseLeaderLocked
+	dialTests map[string]*dialTest // by data node
+	changed   chan struct{}        // closed, and replaced, when leader changes
 }
 
 // OpenEdge starts looking for the cluster. It keeps trying until Close.
@@ -73,7 +77,8 @@ func OpenEdge(o EdgeOptions) (*Edge, error) {
 		return nil, err
 	}
 	e := &Edge{opts: o, port: newPort(o.TLS), watched: map[string]bool{}, views: map[string]view{}, changed: make(chan struct{}), report: make(chan struct{})}
-	e.mux.dial = e.port.dial
+	e.dial, e.dialTests = withHandshake(e.port.dial, e.clusterID, e.identify), map[string]*dialTest{}
+	e.mux.dial, e.mux.callbacks = e.dial, e.port
 	for _, address := range o.Join {
 		e.wg.Go(func() { e.discover(address) })
 	}
@@ -104,7 +109,7 @@ func (e *Edge) DialLeader(ctx context.Context) (node string, conn net.Conn, err 
 // DialLink is as for a Node.
 func (e *Edge) DialLink(ctx context.Context) (node string, conn net.Conn, err error) {
 	if node, err = e.knownLeader(); err == nil {
-		conn, err = dialLink(ctx, e.port.dial, node, e.opts.Name)
+		conn, err = dialLink(ctx, e.dial, node, e.opts.Name)
 	}
 	return node, conn, err
 }
@@ -187,7 +192,7 @@ func (e *Edge) ask(address string) error {
 }
 
 func (e *Edge) askHost(ctx context.Context, address, name string) error {
-	conn, err := e.port.dialWith(ctx, address, kindJoin, discoveryTLS(e.opts.TLS, name))
+	conn, err := e.port.dialWith(ctx, address, kindJoin, discoveryTLS(e.opts.TLS.ClientConfig(), name))
 	if err != nil {
 		return err
 	}
@@ -254,6 +259,7 @@ func (e *Edge) watch(address string) {
 		err := e.exchange(address)
 		e.mu.Lock()
 		delete(e.views, address)
+		delete(e.dialTests, address)
 		e.chooseLeaderLocked()
 		listed := slices.Contains(e.machines, address)
 		if !listed {
@@ -270,7 +276,7 @@ func (e *Edge) watch(address string) {
 // exchange sends reports to a data node and records its views, until that fails.
 func (e *Edge) exchange(address string) error {
 	ctx, cancel := context.WithTimeout(e.port.ctx, edgeTimeout)
-	conn, err := e.port.dial(ctx, address, kindJoin)
+	conn, err := e.dial(ctx, address, kindJoin)
 	cancel()
 	if err != nil {
 		return err
@@ -281,6 +287,9 @@ func (e *Edge) exchange(address string) error {
 	lines := bufio.NewReaderSize(conn, maxReportSize)
 	for first := true; ; first = false {
 		v, err := readView(conn, lines)
+		if err == nil {
+			err = nodeID{Cluster: e.clusterID(), Node: address}.check(nodeID{Cluster: v.Cluster, Node: v.Machine})
+		}
 		if err != nil {
 			return err
 		}
@@ -296,10 +305,7 @@ func (e *Edge) sendReports(conn net.Conn, ended <-chan struct{}) {
 		e.mu.Lock()
 		now := e.report
 		e.mu.Unlock()
-		s := EdgeStatus{Name: e.opts.Name, Release: e.opts.Release}
-		if leaf := ownCertificate(e.opts.TLS); leaf != nil {
-			s.Expires = leaf.NotAfter
-		}
+		s := EdgeStatus{Name: e.opts.Name, Release: e.opts.Release, Expires: e.opts.TLS.Expires(), Connections: e.connectionProblems()}
 		if e.opts.Status(&s); json.NewEncoder(conn).Encode(s) != nil {
 			return // the reader notices too
 		}
@@ -320,6 +326,7 @@ func (e *Edge) recordView(address string, v view) {
 		e.opts.Logger.Info("joined the cluster as an edge node", "machine", address, "node", e.opts.Name)
 	}
 	e.views[address] = v
+	e.testDialLocked(address, v.Credentials)
 	e.watchLocked(v.Machines)
 	e.chooseLeaderLocked()
 }
@@ -342,14 +349,19 @@ func (e *Edge) recordProblem(err error) {
 }
 
 // chooseLeaderLocked follows the most recent claim. A data node that is frozen or cut off may still name an earlier
-// leader. e.mu is held.
+// leader. The node stays with the cluster of its first leader for as long as any node of that cluster is connected, so it
+// finds a restored cluster by itself. e.mu is held.
 func (e *Edge) chooseLeaderLocked() {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(e.views)), func(v view) bool { return v.Cluster == e.cluster }) {
+		e.cluster = ""
+	}
 	var best view
 	for _, v := range e.views {
-		if v.Leader != "" && (best.Leader == "" || cmp.Or(cmp.Compare(v.Generation, best.Generation), cmp.Compare(v.Term, best.Term)) > 0) {
+		if v.Leader != "" && sameCluster(v.Cluster, e.cluster) && (best.Leader == "" || cmp.Or(cmp.Compare(v.Generation, best.Generation), cmp.Compare(v.Term, best.Term)) > 0) {
 			best = v
 		}
 	}
+	e.cluster = cmp.Or(e.cluster, best.Cluster)
 	if best.Leader != e.leader {
 		e.leader = best.Leader
 		close(e.changed)

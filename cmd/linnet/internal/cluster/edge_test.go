@@ -16,12 +16,12 @@ import (
 	"github.com/linnetmq/linnet/test/testcert"
 )
 
-func identityOf(t *testing.T, ca *testcert.Certificate, about *x509.Certificate) *tls.Config {
+func identityOf(t *testing.T, ca *testcert.Certificate, about *x509.Certificate) *Credentials {
 	t.Helper()
 	dir := t.TempDir()
 	cert, key := ca.Issue(about).Write(dir, "node")
 	authority, _ := ca.Write(dir, "ca")
-	conf, err := Identity(cert, key, authority)
+	conf, err := LoadCredentials(cert, key, authority)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func edgeCertificate(name string) *x509.Certificate {
 	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{EdgeDNSName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 }
 
-func openEdge(t *testing.T, conf *tls.Config, join ...string) *Edge {
+func openEdge(t *testing.T, conf *Credentials, join ...string) *Edge {
 	t.Helper()
 	e, err := OpenEdge(EdgeOptions{Join: join, Name: "edge", TLS: conf, Status: func(*EdgeStatus) {}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -97,7 +97,7 @@ func TestWhoMayJoin(t *testing.T) {
 		return n, address
 	}
 	// refused reports whether a data node closes a connection of some kind without accepting it.
-	refused := func(t *testing.T, conf *tls.Config, address string, k kind) bool {
+	refused := func(t *testing.T, conf *Credentials, address string, k kind) bool {
 		conn, err := newPort(conf).dial(t.Context(), address, k)
 		if err != nil {
 			return true
@@ -162,7 +162,7 @@ func TestWhoMayJoin(t *testing.T) {
 func TestDiscoveryChecksTheName(t *testing.T) {
 	t.Parallel()
 	ca := testcert.Authority("cluster")
-	conf := discoveryTLS(identityOf(t, ca, edgeCertificate("edge")), "nodes.example")
+	conf := discoveryTLS(identityOf(t, ca, edgeCertificate("edge")).ClientConfig(), "nodes.example")
 	for _, tt := range []struct {
 		ca   *testcert.Certificate
 		host string

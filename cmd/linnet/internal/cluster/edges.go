@@ -42,6 +42,8 @@ type EdgeStatus struct {
 	ListenersExpire time.Time         `json:"clients_expire,omitzero"` // the earliest expiry of its certificates for clients
 	Listeners       map[string]string `json:"listeners,omitempty"`     // see Node.SetListeners
 
+	Connections []string `json:"connections,omitempty"` // why its next connections would fail
+
 	// Set by the data node.
 	Mismatches  []string  `json:"-"` // how its listeners differ from the data node's
 	Remote      string    `json:"-"` // the address that it connects from
@@ -58,6 +60,11 @@ type view struct {
 	Leader     string   `json:"leader,omitempty"`
 	Generation uint64   `json:"generation,omitempty"`
 	Term       uint64   `json:"term,omitempty"`
+
+	// As in report.
+	Named       bool   `json:"named,omitempty"`
+	Cluster     string `json:"cluster,omitempty"`
+	Credentials string `json:"credentials,omitempty"`
 }
 
 // edgeTable holds the edge nodes that are connected to a data node.
@@ -182,6 +189,7 @@ func (n *Node) view() (view, <-chan struct{}) {
 	}
 	n.mu.Unlock()
 	v := view{Machine: n.opts.Address, Machines: []string{n.opts.Address}, Leader: leader, Generation: n.generation.Load().number, Term: term}
+	v.Named, v.Cluster, v.Credentials = true, n.ClusterID(), n.opts.TLS.current().digest
 	for _, o := range n.allPeers() {
 		v.Machines = append(v.Machines, o.address)
 	}

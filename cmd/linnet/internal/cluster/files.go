@@ -94,6 +94,13 @@ func (s *state) putFile(index uint64, data []byte) error {
 		return err
 	}
 	err = s.writeFile(filePrefix+name, append(binary.BigEndian.AppendUint64(nil, index), content...))
+	if err == nil && name == checksumFile {
+		s.startChecksum(index, content)
+		return nil
+	}
+	if err == nil && name == settingsKey {
+		err = s.loadClusterID()
+	}
 	s.fileChanges.Add(1)
 	return err
 }

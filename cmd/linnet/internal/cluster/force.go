@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -60,6 +61,7 @@ func Force(ctx context.Context, o Options, agree func(ForcePreview) error) (err 
 	// the other.
 	with := &snapshots{log: n.log, state: n.state}
 	putGeneration(&with.extra, generation{n.generation.Load().number + 1, n.wallClock()})
+	with.extra.Note(metaKey([]byte(ownerKey)), []byte(o.Address)) // the disk may have been moved to another host
 	for note := range withdrawReasons {
 		with.extra.Delete(metaKey([]byte(note)))
 	}
@@ -98,10 +100,7 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 	if p.Current, err = n.log.readTime(upToDateKey); err != nil {
 		return p, err
 	}
-	dial := n.opts.dial
-	if dial == nil {
-		dial = newPort(n.opts.TLS).dial
-	}
+	dial := n.newDialer(newPort(n.opts.TLS))
 	names := slices.Concat(voters, n.opts.Machines)
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(m string) bool { return m == n.opts.Address })
@@ -113,12 +112,15 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 		wg.Go(func() { answers[i], errs[i] = probe(ctx, dial, &n.opts, m) })
 	}
 	wg.Wait()
-	last, _ := n.log.LastIndex() // it never fails
-	var errPeerAhead error       // set if a peer has a longer log; the quorum error takes precedence
+	last, err := n.log.lastPosition()
+	if err != nil {
+		return p, err
+	}
+	var errPeerAhead error // set if a peer has a newer log; the quorum error takes precedence
 	for i, m := range names {
 		r := answers[i]
 		switch {
-		case errors.As(errs[i], new(CertificateError)):
+		case errors.As(errs[i], new(CertificateError)) || isMismatch(errs[i]):
 			return p, fmt.Errorf("%s is running, but %w", m, errs[i])
 		case errs[i] != nil:
 			p.Silent = append(p.Silent, m)
@@ -133,8 +135,8 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 		if !slices.Contains(voters, m) || r.Blank || !n.sameGeneration(r) {
 			continue
 		}
-		if r.Last > last {
-			last, errPeerAhead = r.Last, fmt.Errorf("%s is running and has newer data than this node; force that node instead", m)
+		if theirs := (position{r.LastTerm, r.Last}); theirs.after(last) {
+			last, errPeerAhead = theirs, fmt.Errorf("%s is running and has newer data than this node; force that node instead", m)
 		}
 		p.Answer = append(p.Answer, m)
 	}
@@ -142,6 +144,36 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 		return p, fmt.Errorf("%s is running and forms a quorum with this node; start this node's broker", p.Answer[0])
 	}
 	return p, errPeerAhead
+}
+
+// position identifies a log entry. Releases up to 0.4 do not report the term, which is then 0.
+type position struct{ term, index uint64 }
+
+// after reports whether a log that ends at p is more up to date. The term comes first (the Raft paper, section 5.4.1),
+// because a former leader may have many entries that were never committed.
+func (p position) after(other position) bool {
+	if p.term != other.term && p.term != 0 && other.term != 0 {
+		return p.term > other.term
+	}
+	return p.index > other.index
+}
+
+// lastPosition returns the end of the log, or of the snapshot if that is later.
+func (s *logStore) lastPosition() (last position, err error) {
+	meta, err := (&snapshots{log: s}).last()
+	if err != nil {
+		return last, err
+	}
+	if meta != nil {
+		last = position{meta.Term, meta.Index}
+	}
+	err = s.db.Range(entryKey(last.index+1), []byte{entryPrefix + 1}, true, func(k, v []byte) bool {
+		if len(v) >= entryHeader {
+			last = position{binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(k[1:])}
+		}
+		return false
+	})
+	return last, err
 }
 
 // probeTimeout is how long Force waits for the other nodes.

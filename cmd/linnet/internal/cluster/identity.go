@@ -8,52 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/listeners/tlsconf"
 )
-
-// Identity loads the configuration for Options.TLS: this node's certificate, which must name the host of its
-// address, its key, and the CA that signed the certificates of all nodes. A new certificate in the same files
-// takes effect at the next connection.
-func Identity(certFile, keyFile, authorityFile string) (*tls.Config, error) {
-	own, err := tlsconf.New(tlsconf.Options{Certificates: []tlsconf.Pair{{CertFile: certFile, KeyFile: keyFile}}})
-	if err != nil {
-		return nil, err
-	}
-	authorities, err := pemfile.AuthoritiesIn(authorityFile)
-	if err != nil {
-		return nil, err
-	}
-	pool := pemfile.Pool(authorities)
-	follow := own.Config().GetCertificate
-	current := func() (*tls.Certificate, error) { return follow(new(tls.ClientHelloInfo)) } // there is only one
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, RootCAs: pool, ClientCAs: pool,
-		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return current() },
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return current() },
-	}, nil
-}
-
-// expires returns when this node's certificate expires, the zero time if that is not known.
-func (o *Options) expires() (end time.Time) {
-	if leaf := ownCertificate(o.TLS); leaf != nil {
-		end = leaf.NotAfter
-	}
-	return end
-}
-
-// ownCertificate returns the current certificate of an Identity, or nil if that is not known.
-func ownCertificate(conf *tls.Config) *x509.Certificate {
-	if conf == nil || conf.GetCertificate == nil {
-		return nil
-	}
-	c, err := conf.GetCertificate(nil)
-	if err != nil {
-		return nil
-	}
-	return c.Leaf
-}
 
 const (
 	errUnknownNode = CertificateError("the peer's certificate does not match any cluster node; the node was removed or has a different name")
@@ -107,28 +62,19 @@ func (n *Node) certificateProblem(o *peer) error {
 		return o.err
 	case ended(o.report.Expires):
 		return errExpired
-	case ended(n.opts.expires()):
+	case ended(n.opts.TLS.Expires()):
 		return errOwnExpired
 	}
 	return nil
 }
 
-// serverTLS returns the configuration for incoming connections. It rejects a certificate that is neither a data
-// node's nor an edge node's, since the CA may have signed others too. admit has the further rules for edge nodes.
-func (n *Node) serverTLS(conf *tls.Config) *tls.Config {
-	if conf == nil {
-		return nil
+// verifyPeer rejects a certificate that is neither a data node's nor an edge node's, since the CA may have signed others
+// too. admit has the further rules for edge nodes.
+func (n *Node) verifyPeer(s tls.ConnectionState) error {
+	if cert := s.PeerCertificates[0]; !isEdgeCertificate(cert) && !n.isDataNode(cert) {
+		return errUnknownNode
 	}
-	conf = conf.Clone()
-	conf.ClientAuth = tls.RequireAndVerifyClientCert
-	conf.SessionTicketsDisabled = true // a removed node must not get back in with a ticket
-	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		if cert := s.PeerCertificates[0]; !isEdgeCertificate(cert) && !n.isDataNode(cert) {
-			return errUnknownNode
-		}
-		return nil
-	}
-	return conf
+	return nil
 }
 
 // isDataNode reports whether a certificate is valid for the host of one of the data nodes.

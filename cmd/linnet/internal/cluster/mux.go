@@ -48,7 +48,8 @@ func muxConfig() *yamux.Config {
 
 // multiplexer holds this node's outgoing multiplexed connections.
 type multiplexer struct {
-	dial dialer
+	dial      dialer
+	callbacks *port // queues the streams that the other end opens; may be nil
 
 	mu sync.Mutex
 	to map[string]*muxConn // by node
@@ -73,7 +74,7 @@ func (s *multiplexer) open(ctx context.Context, node string) (net.Conn, error) {
 		s.to[node] = c
 	}
 	s.mu.Unlock()
-	session, err := c.connected(ctx, node, s.dial)
+	session, err := c.connected(ctx, node, s)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +108,7 @@ func ping(ctx context.Context, session *yamux.Session) error {
 }
 
 // connected returns the session with a node, nil if that has an earlier release.
-func (c *muxConn) connected(ctx context.Context, node string, dial dialer) (*yamux.Session, error) {
+func (c *muxConn) connected(ctx context.Context, node string, s *multiplexer) (*yamux.Session, error) {
 	select {
 	case c.lock <- struct{}{}:
 		defer func() { <-c.lock }()
@@ -120,7 +121,7 @@ func (c *muxConn) connected(ctx context.Context, node string, dial dialer) (*yam
 	if time.Now().Before(c.noMuxUntil) {
 		return nil, nil //nolint:nilnil // as documented
 	}
-	conn, err := dial(ctx, node, kindMux)
+	conn, err := s.dial(ctx, node, kindMux)
 	if err != nil {
 		return nil, err
 	}
@@ -139,6 +140,9 @@ func (c *muxConn) connected(ctx context.Context, node string, dial dialer) (*yam
 		return nil, nil //nolint:nilnil // as documented
 	}
 	c.session, err = yamux.Client(conn, muxConfig())
+	if err == nil && s.callbacks != nil {
+		s.callbacks.acceptCallbacks(c.session)
+	}
 	return c.session, err
 }
 
@@ -163,7 +167,41 @@ func (p *port) serveMux(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	clients := p.queues[kindClient]
+	queueStreams(session, p.queues[kindClient])
+}
+
+// acceptCallbacks queues the streams that the leader opens with CallBack, until the port is closed.
+func (p *port) acceptCallbacks(session *yamux.Session) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.wg.Go(func() {
+			defer context.AfterFunc(p.ctx, func() { _ = session.Close() })()
+			queueStreams(session, p.callbacks)
+		})
+	}
+}
+
+// Callbacks returns the listener for the leader's requests to this node.
+func (n *Node) Callbacks() net.Listener { return n.port.callbacks }
+
+// Callbacks is as for a Node.
+func (e *Edge) Callbacks() net.Listener { return e.port.callbacks }
+
+// CallBack opens a connection to the Callbacks of the node that has relayed a client. It needs no port on that node.
+func CallBack(client net.Conn) (net.Conn, error) {
+	from, ok := client.(*muxStream)
+	if !ok {
+		return nil, errors.New("the node is reconnecting to the leader; try again in 30 seconds")
+	}
+	stream, err := from.session.OpenStream()
+	if err != nil {
+		return nil, err
+	}
+	return &muxStream{Stream: stream, session: from.session}, nil
+}
+
+func queueStreams(session *yamux.Session, clients *queue) {
 	for {
 		stream, err := session.AcceptStream()
 		if err != nil {

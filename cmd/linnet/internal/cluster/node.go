@@ -35,6 +35,7 @@ type Node struct {
 
 	reconfiguring sync.Mutex // see reconfigure
 	revoking      sync.Mutex // serializes SetRevoked
+	marking       sync.Mutex // serializes changes of memberKey
 
 	leads    chan bool  // from Raft: this node gained or lost leadership
 	failures chan error // capacity 1: the first fatal error
@@ -63,7 +64,8 @@ type Node struct {
 	listeners            atomic.Pointer[map[string]string] // see SetListeners
 	compaction           compactionState
 	time                 atomic.Pointer[clockSample]
-	lastDiskFullTransfer time.Time // owned by watch
+	loggedCredentials    credentialSet // owned by watch
+	lastDiskFullTransfer time.Time     // owned by watch
 
 	twoStores sync.Once // logs once that two nodes each have a store
 
@@ -99,14 +101,14 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if err := n.log.withdrawn(); err != nil {
 		return nil, errors.Join(err, n.closeFiles())
 	}
-	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, n.serverTLS(o.TLS), n.admit, o.Logger); err != nil {
+	if err := n.log.claim(o.Address); err != nil {
+		return nil, errors.Join(err, n.closeFiles())
+	}
+	if n.port, err = listen(ctx, o.Listen, o.Address, o.TLS, o.TLS.ServerConfig(n.verifyPeer), n.accept, o.Logger); err != nil {
 		return nil, fmt.Errorf("listen for cluster connections: %w", errors.Join(err, n.closeFiles()))
 	}
-	n.dial = o.dial
-	if n.dial == nil {
-		n.dial = n.port.dial
-	}
-	n.mux.dial = n.dial
+	n.dial = n.newDialer(n.port)
+	n.mux.dial, n.mux.callbacks = n.dial, n.port
 	if err := n.startRaft(); err != nil {
 		n.port.close()
 		return nil, fmt.Errorf("start cluster node: %w", errors.Join(err, n.closeFiles()))

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -521,7 +520,7 @@ func TestListenByName(t *testing.T) {
 	for address, want := range map[string]string{
 		"a.example:7401": ":7401", "192.0.2.1:7401": "192.0.2.1:7401", "[2001:db8::1]:7401": "[2001:db8::1]:7401", "localhost:7401": "localhost:7401",
 	} {
-		o, err := Options{Address: address, Dir: "unused", TLS: &tls.Config{MinVersion: tls.VersionTLS13}}.withDefaults()
+		o, err := Options{Address: address, Dir: "unused", TLS: new(Credentials)}.withDefaults()
 		if err != nil || o.Listen != want {
 			t.Errorf("%s listens at %s, %v; want %s", address, o.Listen, err, want)
 		}

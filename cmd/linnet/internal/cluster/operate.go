@@ -15,6 +15,7 @@ import (
 
 // Status is one node's view of the cluster.
 type Status struct {
+	Cluster  string       // the cluster ID; empty if this node has no data yet
 	Leader   string       // the address of the leader; empty if none is known
 	Serves   bool         // this node leads and has the store
 	Err      error        // why this node can no longer take part, nil if it can
@@ -46,13 +47,19 @@ type Machine struct {
 	Removed bool          // it is in a cluster that serves, from which this node was removed
 	Apart   bool          // it belongs to another generation (split brain)
 	Settles bool          // the split may still resolve itself; otherwise see the constant Apart
+
+	Trailing    bool      // it lacks entries that were committed a moment ago
+	Compared    time.Time // when its replica was last compared with this node's; zero: never
+	Diverged    bool      // its replica differs from this node's or, for this node, from those of a quorum
+	Connections []string  // why its next connections would fail
+	Unverified  []string  // the nodes to which it is not known to be able to connect
 }
 
 // Status returns this node's current view of the cluster.
 func (n *Node) Status() Status {
 	leader, _ := n.Leader()
 	n.mu.Lock()
-	s := Status{Leader: leader, Serves: n.term != nil, Err: n.err}
+	s := Status{Cluster: n.ClusterID(), Leader: leader, Serves: n.term != nil, Err: n.err}
 	n.mu.Unlock()
 	s.Edges = n.edges.list()
 	voters, own := n.voters(), n.ownReport()
@@ -62,13 +69,21 @@ func (n *Node) Status() Status {
 		m.Vote, m.Behind, m.Listed = slices.Contains(voters, m.Address), r.Last, slices.Contains(n.opts.Machines, m.Address)
 		m.Expires, m.Clients, m.Unfit, m.Load, m.Config = r.Expires, r.Clients, r.Unfit, r.Load, r.Config
 		m.Removed = r.Outside && n.sameGeneration(r) && r.servedSince(2*stableTimeouts*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
+		m.Connections, m.Unverified = r.DialProblems, r.Unverified
+		if r.CredentialsProblem != "" {
+			m.Connections = append([]string{r.CredentialsProblem}, m.Connections...)
+		}
 		last = max(last, r.Last)
 		s.Machines = append(s.Machines, m)
 	}
-	add(own, Machine{Address: n.opts.Address, Heard: own.Time})
+	diverged := n.isDiverged()
+	add(own, Machine{Address: n.opts.Address, Heard: own.Time, Diverged: diverged})
 	for _, o := range n.allPeers() {
 		o.mu.Lock()
-		add(o.report, Machine{Address: o.address, Err: o.err, Heard: o.lastHeard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.splitSince.IsZero(), Settles: !o.splitReported})
+		add(o.report, Machine{
+			Address: o.address, Err: o.err, Heard: o.lastHeard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.splitSince.IsZero(), Settles: !o.splitReported,
+			Trailing: o.trailing, Compared: o.comparedAt, Diverged: o.differing.Index > 0 && !diverged,
+		})
 		o.mu.Unlock()
 	}
 	for i := range s.Machines {
@@ -114,6 +129,8 @@ func (m *Machine) canLead() error {
 		return err
 	case !m.Expires.IsZero() && time.Now().After(m.Expires): // existing connections continue
 		return errExpired
+	case m.Diverged:
+		return errDiverged
 	case m.Unfit != "":
 		return unfitError(m.Unfit)
 	}
@@ -172,13 +189,13 @@ func (n *Node) Add(ctx context.Context, node string) error {
 	if err := n.mustLead(); err != nil {
 		return err
 	}
-	o := &peer{address: node}
-	err := n.exchange(o)
+	dialing, cancel := context.WithTimeout(ctx, n.opts.Timeout)
+	defer cancel()
+	r, err := probe(dialing, n.dial, &n.opts, node)
 	if err == nil {
-		_ = o.conn.Close()
-		if !o.report.Empty {
+		if !r.Empty {
 			err = errors.New("the node already has cluster data; stop it, move its data directory aside, and start it with an empty directory")
-		} else if o.report.Data {
+		} else if r.Data {
 			err = errOwnStore
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,7 +44,7 @@ func TestCertificates(t *testing.T) {
 	peers.node("machine", loopbackHost())
 	use := func(a *authority, name string) func(*Options) {
 		return func(o *Options) {
-			conf, err := Identity(filepath.Join(a.dir, name+".pem"), filepath.Join(a.dir, name+".key"), filepath.Join(ours.dir, "ca.pem"))
+			conf, err := LoadCredentials(filepath.Join(a.dir, name+".pem"), filepath.Join(a.dir, name+".key"), filepath.Join(ours.dir, "ca.pem"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,18 +90,12 @@ func TestCertificatesExpire(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
 	about := testcert.ForHosts(loopbackHost())
-	good := a.Issue(about).TLS()
+	shown := newCertFiles(t, 3, a.Certificate)
 	about.NotAfter = time.Now().Add(-time.Minute)
-	ended := a.Issue(about).TLS()
-	shown := make([]atomic.Pointer[tls.Certificate], 3)
+	ended := a.Issue(about)
 	g := newGroup(t, t.TempDir(), 3, func(i int, o *Options) {
 		quick(i, o)
-		shown[i].Store(&good)
-		o.TLS = &tls.Config{
-			MinVersion: tls.VersionTLS13, RootCAs: a.Pool(), ClientCAs: a.Pool(),
-			GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return shown[i].Load(), nil },
-			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return shown[i].Load(), nil },
-		}
+		o.TLS = shown[i].load(t)
 	})
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)
@@ -119,11 +112,11 @@ func TestCertificatesExpire(t *testing.T) {
 		})
 	}
 	one, two := (leader+1)%3, (leader+2)%3
-	shown[one].Store(&ended)
+	shown[one].use(ended)
 	expect(one, "rejected this node's certificate as expired")
-	shown[leader].Store(&ended)
+	shown[leader].use(ended)
 	expect(two, "the peer's certificate has expired")
-	shown[two].Store(&ended)
+	shown[two].use(ended)
 	g.stop(leader) // the others have a connection still, but none to elect one of them
 	expect(one, "expired or")
 	g.stop(0, 1, 2)
@@ -145,11 +138,11 @@ func TestRenewedCertificate(t *testing.T) {
 	}
 	var o Options
 	var err error
-	if o.TLS, err = Identity(file("machine.pem"), file("machine.key"), file("ca.pem")); err != nil {
+	if o.TLS, err = LoadCredentials(file("machine.pem"), file("machine.key"), file("ca.pem")); err != nil {
 		t.Fatal(err)
 	}
 	serial := func() string {
-		c, err := o.TLS.GetClientCertificate(nil)
+		c, err := o.TLS.ClientConfig().GetClientCertificate(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,12 +152,12 @@ func TestRenewedCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := pair.Leaf.SerialNumber.String() // o.TLS looks at its files once a second only
+	old := pair.Leaf.SerialNumber.String()
 	if err := os.WriteFile(file("machine.pem"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := serial(); got != old || time.Until(o.expires()) <= 0 {
-		t.Errorf("while one file is new: certificate %s until %s, want %s", got, o.expires(), old)
+	if got := serial(); got != old || time.Until(o.TLS.Expires()) <= 0 {
+		t.Errorf("while one file is new: certificate %s until %s, want %s", got, o.TLS.Expires(), old)
 	}
 	a.node("machine", loopbackHost())
 	eventually(t, "the new certificate", func() bool { return serial() != old })

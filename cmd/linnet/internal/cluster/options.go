@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,9 +28,9 @@ type Options struct {
 	// resynchronizes from the others.
 	Dir string
 
-	// TLS holds this node's certificate and the cluster's CA, for mTLS in both directions; see Identity. If
+	// TLS holds this node's certificate and the cluster's CA, for mTLS in both directions. If
 	// nil, only loopback addresses are allowed.
-	TLS *tls.Config
+	TLS *Credentials
 
 	// AllowJoin lets edge nodes join. They always may if all addresses are loopback addresses.
 	AllowJoin bool

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -37,11 +36,12 @@ const (
 
 // port is the single TCP port for all traffic between nodes.
 type port struct {
-	tls       *tls.Config                 // for outgoing connections; nil without TLS
+	tls       *Credentials                // for outgoing connections; nil without TLS
 	serverTLS *tls.Config                 // for incoming connections
 	admit     func(*portConn, kind) error // checks incoming connections
 	listener  net.Listener
 	queues    map[kind]*queue
+	callbacks *queue // see CallBack
 	log       *slog.Logger
 	wg        sync.WaitGroup
 	ctx       context.Context // ends with the port
@@ -51,7 +51,7 @@ type port struct {
 	conns      map[net.Conn]*string // by socket: the value of portConn.edge
 	handshakes map[string]int       // handshakes in progress, by host
 	closed     bool
-	refused    map[CertificateError]time.Time // when that was logged last
+	refused    map[string]time.Time // when that was logged last
 }
 
 // queue is a net.Listener for the connections of one kind.
@@ -69,13 +69,14 @@ func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
 // newPort returns a port from which a node can dial.
-func newPort(conf *tls.Config) *port {
-	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[CertificateError]time.Time{}, conns: map[net.Conn]*string{}}
+func newPort(conf *Credentials) *port {
+	p := &port{tls: conf, queues: map[kind]*queue{}, handshakes: map[string]int{}, refused: map[string]time.Time{}, conns: map[net.Conn]*string{}}
+	p.callbacks = &queue{addr: address(""), conns: make(chan net.Conn), done: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-func listen(ctx context.Context, on, name string, conf, greeter *tls.Config, admit func(*portConn, kind) error, log *slog.Logger) (*port, error) {
+func listen(ctx context.Context, on, name string, conf *Credentials, greeter *tls.Config, admit func(*portConn, kind) error, log *slog.Logger) (*port, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", on)
 	if err != nil {
 		return nil, err
@@ -145,19 +146,20 @@ func (p *port) handshake(raw net.Conn) {
 	var first [1]byte
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout)) // on error the next read fails
 	if _, err := io.ReadFull(c, first[:]); err != nil {
-		p.logRefusal(raw, err)
+		if reason, ok := errors.AsType[CertificateError](asCertificateError(err)); ok {
+			p.logRefusal(raw, reason)
+		}
 		_ = c.Close()
 		return
 	}
-	q := p.queues[kind(first[0])]
+	q := p.queues[kind(first[0])&^kindNamed]
 	if q == nil {
 		_ = c.Close()
 		return
 	}
 	if err := p.admit(c, kind(first[0])); err != nil {
-		p.logRefusal(raw, CertificateError(err.Error()))
-		if kind(first[0]) == kindJoin {
-			_ = json.NewEncoder(c).Encode(view{Refused: err.Error()}) // the edge node may have gone
+		if !errors.Is(err, net.ErrClosed) {
+			p.logRefusal(raw, err)
 		}
 		_ = c.Close()
 		return
@@ -170,12 +172,18 @@ func (p *port) handshake(raw net.Conn) {
 	}
 }
 
-// logRefusal logs why another node's certificate is refused, once an hour for each reason.
+// maxRefusals bounds port.refused.
+const maxRefusals = 256
+
+// logRefusal logs why a connection is refused, once an hour for each reason.
 func (p *port) logRefusal(raw net.Conn, err error) {
-	reason, ok := errors.AsType[CertificateError](asCertificateError(err))
+	reason := err.Error()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if ok && time.Since(p.refused[reason]) > time.Hour {
+	if len(p.refused) >= maxRefusals {
+		clear(p.refused)
+	}
+	if time.Since(p.refused[reason]) > time.Hour {
 		p.refused[reason] = time.Now()
 		p.log.Warn("cluster connection refused", "remote", raw.RemoteAddr(), "err", reason)
 	}
@@ -188,6 +196,19 @@ type portConn struct {
 	raw  net.Conn // the socket under TLS
 	port *port
 	edge *string // the name in the certificate of an edge node; nil for other peers
+
+	check func() error // if not nil, an error ends the connection
+}
+
+// Read implements net.Conn.
+func (c *portConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.check != nil {
+		if err := c.check(); err != nil {
+			return 0, err
+		}
+	}
+	return n, err
 }
 
 // markEdge records that an incoming connection has an edge node's certificate.
@@ -261,6 +282,7 @@ func (p *port) close() {
 	for _, q := range p.queues {
 		_ = q.Close()
 	}
+	_ = p.callbacks.Close()
 	p.wg.Wait()
 }
 
@@ -285,7 +307,7 @@ func (q *queue) Addr() net.Addr { return q.addr }
 
 // dial connects to another node.
 func (p *port) dial(ctx context.Context, to string, k kind) (net.Conn, error) {
-	return p.dialWith(ctx, to, k, p.tls)
+	return p.dialWith(ctx, to, k, p.tls.ClientConfig())
 }
 
 // dialWith is dial with another TLS configuration, which may be nil.
@@ -336,7 +358,7 @@ type secureConn interface {
 }
 
 func secureClient(raw net.Conn, conf *tls.Config, k kind) secureConn {
-	if k == kindRaft {
+	if k&^kindNamed == kindRaft {
 		return newCoalescingClient(raw, conf)
 	}
 	return tls.Client(raw, conf)

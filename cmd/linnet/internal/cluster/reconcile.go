@@ -62,6 +62,7 @@ func (n *Node) allPeers() (all []*peer) {
 // reconcile performs one round of maintenance, and reports whether the cluster is in a steady state.
 func (n *Node) reconcile(peers []*peer) (settled bool) {
 	own := n.ownReport()
+	n.logCredentials(&own)
 	if own.Empty {
 		if n.shouldBootstrap(own, peers) {
 			n.bootstrap()
@@ -84,6 +85,7 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 	}
 	n.transferIfDiskFull(own)
 	n.stepDownWithoutLease(term)
+	n.requestChecksum(term, &own, peers)
 	return !n.reconcileMembership(term, peers) && term.leased()
 }
 
@@ -241,6 +243,7 @@ func (n *Node) prepareTerm(t *Term) error {
 		return nil
 	}
 	if err == nil {
+		t.makeSettingsKey() // first, so that no node joins without the cluster ID
 		err = n.forceSnapshotInstall()
 	}
 	if err != nil {
@@ -253,7 +256,6 @@ func (n *Node) prepareTerm(t *Term) error {
 			return t.reason
 		}
 	}
-	t.makeSettingsKey()
 	var b kv.Batch
 	b.Delete(metaKey([]byte(bootstrapKey)))
 	return n.log.db.Apply(&b, true)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -50,6 +49,20 @@ type report struct {
 	Term     uint64 `json:"term,omitempty"`     // set by the leader to request a lease grant
 	Complete uint64 `json:"complete,omitempty"` // the leader's commit index; a node that has it is caught up
 	Promised bool   `json:"promised,omitempty"` // in the response: the lease is granted
+
+	// Releases up to 0.4 send none of the following.
+	Named     bool     `json:"named,omitempty"`     // it uses the handshake
+	Cluster   string   `json:"cluster,omitempty"`   // its cluster ID
+	LastTerm  uint64   `json:"last_term,omitempty"` // in the response to a probe: the term of the entry Last
+	Applied   uint64   `json:"applied,omitempty"`   // its last entry that it knows to be committed
+	Had       uint64   `json:"had,omitempty"`       // in the response: the highest Applied that the requesting node has reported
+	Checksum  checksum `json:"checksum,omitzero"`   // its latest one
+	Differing int      `json:"differing,omitempty"` // the number of nodes whose replicas differ from its own
+
+	Credentials        string   `json:"credentials,omitempty"`         // the digest of its certificate and CAs
+	CredentialsProblem string   `json:"credentials_problem,omitempty"` // see Credentials.Problem
+	DialProblems       []string `json:"dial_problems,omitempty"`       // see dialTest
+	Unverified         []string `json:"unverified,omitempty"`          // the nodes to which a new connection is not known to succeed
 }
 
 // maxReportSize is the longest line accepted.
@@ -79,12 +92,23 @@ type peer struct {
 	seen    []string  // sections that differ according to the last report
 	since   time.Time // since when seen is unchanged
 
-	refused sync.Once // logs once that it has a store of its own
+	applied    uint64 // see trackApplied
+	committed  uint64 // this node's applied index at the previous poll
+	trailing   bool   // it has not applied that entry yet
+	compared   uint64 // the index of the last checksum that was compared
+	comparedAt time.Time
+	differing  checksum // its checksum at that index, if that differs from this node's
+
+	dialTest dialTest
+	refused  sync.Once // logs once that it has a store of its own
 }
 
 // ownReport returns this node's report.
 func (n *Node) ownReport() report {
-	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.grant.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.diskHung.Load(), Expires: n.opts.expires()}
+	r := report{Machine: n.opts.Address, Release: n.opts.Release, Time: n.wallClock(), Blank: n.grant.isBlank(), Last: n.raft.LastIndex(), Settings: n.digests(), Hangs: n.diskHung.Load()}
+	r.Named, r.Cluster, r.Applied = true, n.ClusterID(), n.raft.AppliedIndex()
+	n.reportConnections(&r)
+	n.reportChecksums(&r)
 	g := n.generation.Load()
 	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
 	r.Unfit, r.Link = n.Unfit(), edge.Version
@@ -119,6 +143,8 @@ func (n *Node) poll(o *peer) {
 		if err != nil && o.err == nil {
 			o.unreachableSince = time.Now()
 			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
+		} else if isMismatch(err) && !isMismatch(o.err) {
+			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
 		} else if err == nil && o.err != nil {
 			n.opts.Logger.Info("cluster node reachable again", "machine", o.address)
 		}
@@ -143,21 +169,25 @@ func (n *Node) exchange(o *peer) (err error) {
 		request.Term, request.Complete = term.number, n.leasedCommitIndex(term)
 	}
 	answer, err := roundTrip(o.conn, o.lines, request, n.opts.Timeout)
+	if err == nil { // either node may have joined a cluster since the handshake
+		err = nodeID{Cluster: request.Cluster, Node: o.address}.check(nodeID{Cluster: answer.Cluster, Node: answer.Machine})
+	}
 	if err != nil {
 		_ = o.conn.Close()
 		o.conn = nil
 		return err
-	}
-	if answer.Machine != o.address {
-		_ = o.conn.Close()
-		o.conn = nil
-		return fmt.Errorf("%s responds at that address; each node needs a unique address", answer.Machine)
 	}
 	if term != nil && answer.Promised && n.sameGeneration(answer) {
 		term.recordGrant(o.address, asked, n.voters())
 	}
 	n.recordReport(o, answer, askedAt)
 	o.trackLag(answer, request.Last)
+	o.trackCommitted(&answer, request.Applied)
+	n.checkRollback(answer.Had)
+	n.compareChecksums(o, &answer)
+	if credentials := request.Credentials + answer.Credentials; o.dialTest.begin(credentials) {
+		n.wg.Go(func() { o.dialTest.run(n.port.ctx, n.dial, o.address, kindReport, credentials, n.opts.Logger) })
+	}
 	n.compareSettings(o, request, answer)
 	return nil
 }
@@ -195,6 +225,7 @@ func (n *Node) recordReport(o *peer, answer report, asked time.Time) {
 	if answer.Hangs && !o.report.Hangs {
 		n.opts.Logger.Warn("disk stalled on a cluster node; repair or replace it", "machine", o.address)
 	}
+	o.trackApplied(&answer)
 	o.report, o.lastHeard = answer, now
 	n.trackSplit(o, now)
 	o.skew = answer.Time.Sub(asked.Add(n.opts.ahead + now.Sub(asked)/2))
@@ -213,6 +244,18 @@ func (o *peer) trackLag(answer report, last uint64) {
 		o.caughtUpAt = time.Now()
 	}
 	o.wanted = last
+}
+
+// trackCommitted records whether the peer has what was committed at the previous poll, or at this one if it has just
+// reconnected. The length of its log does not show that, since a former leader may have entries that were never committed.
+func (o *peer) trackCommitted(answer *report, committed uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.err != nil || o.committed == 0 {
+		o.committed = committed
+	}
+	o.trailing = answer.Last < o.committed || answer.Named && answer.Applied < o.committed
+	o.committed = committed
 }
 
 // lags returns for how long the node has not kept up, 0 if that is not worth reporting.
@@ -252,7 +295,7 @@ func (n *Node) serveReports() {
 
 // answer returns this node's report, and grants the lease if the leader requests it.
 func (n *Node) answer(request report) report {
-	if !n.sameGeneration(request) { // ignore the leader of another generation
+	if !n.sameGeneration(request) || !sameCluster(request.Cluster, n.ClusterID()) || !request.Named && n.allNamed() { // not our leader
 		request.Term, request.Complete = 0, 0
 	}
 	if request.Complete > 0 {
@@ -270,7 +313,12 @@ func (n *Node) answer(request report) report {
 	}
 	n.recordClaim(leaderClaim{request.Machine, request.Term, time.Now()})
 	r := n.ownReport()
-	r.Outside = n.isOutside(request.Machine)
+	r.Outside, r.Had = n.isOutside(request.Machine), n.appliedBy(&request)
+	if request.Blank && !request.Named { // a probe
+		if last, err := n.log.lastPosition(); err == nil {
+			r.Last, r.LastTerm = last.index, last.term
+		}
+	}
 	r.Promised = request.Term > 0 && n.grant.renew(request.Machine, request.Term, time.Now(), n.grantDuration())
 	return r
 }
@@ -292,6 +340,8 @@ func (n *Node) recordClaim(c leaderClaim) {
 
 // markCaughtUp persists that this node is no longer blank, so that it may vote.
 func (n *Node) markCaughtUp(g generation) {
+	n.marking.Lock()
+	defer n.marking.Unlock()
 	b := metaBatch(memberKey)
 	putGeneration(b, g)
 	if err := n.log.db.Apply(b, true); err != nil {

@@ -16,7 +16,7 @@ import (
 // Any node may become the leader, so all must be configured alike. They compare HMACs of their settings. The
 // first leader generates the key, so that a setting cannot be guessed from its digest.
 
-// settingsKey is the name of the replicated file that holds the key.
+// settingsKey is the name of the replicated file that holds the key. It never changes, because the cluster ID is derived from it.
 const settingsKey = "settings-key"
 
 // SetSettings records this node's settings by section, each as a string that is equal

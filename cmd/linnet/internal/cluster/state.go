@@ -35,6 +35,8 @@ type state struct {
 	broken error // set once an entry could not be applied
 
 	fileChanges atomic.Uint64 // see files.go
+	clusterID   atomic.Value  // a string; see loadClusterID
+	checksums   checksummer
 }
 
 // Directories of a node.
@@ -67,11 +69,21 @@ func Bootstrapped(dir string) (begun bool, err error) {
 	return begun, errors.Join(err, db.Close())
 }
 
+// HasJoined reports whether the node in dir has a cluster's data. Unlike Bootstrapped, it opens nothing, so the node
+// may be running.
+func HasJoined(dir string) bool {
+	_, err := os.Stat(filepath.Join(Replica(dir), filePrefix+settingsKey))
+	return err == nil
+}
+
 func openState(dir string, opts pebble.Options, failed func(error)) (*state, error) {
 	opts.Replica, opts.Dir = true, Replica(dir)
 	s := &state{dir: dir, opts: opts, failed: failed}
 	store, err := pebble.Open(s.opts)
 	s.store = store
+	if err == nil {
+		err = s.loadClusterID()
+	}
 	return s, err
 }
 
@@ -142,6 +154,18 @@ func (*flush) Release() {}
 // Restore replaces the replica with the one received from the leader. It ignores the reader, because sink has
 // already unpacked the data into incomingDir.
 func (s *state) Restore(io.ReadCloser) error {
+	err := s.replace()
+	if err == nil {
+		err = s.loadClusterID()
+	}
+	if err != nil {
+		err = fmt.Errorf("replace replica: %w", err)
+		s.failed(err)
+	}
+	return err
+}
+
+func (s *state) replace() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.store.Close()
@@ -152,10 +176,6 @@ func (s *state) Restore(io.ReadCloser) error {
 		s.store, err = pebble.Open(s.opts)
 	}
 	s.fileChanges.Add(1)
-	if err != nil {
-		err = fmt.Errorf("replace replica: %w", err)
-		s.failed(err)
-	}
 	return err
 }
 
@@ -174,7 +194,10 @@ func install(dir string) error {
 	return wholefile.SyncDir(dir)
 }
 
-func (s *state) close() error { return s.current().Close() }
+func (s *state) close() error {
+	s.checksums.wg.Wait()
+	return s.current().Close()
+}
 
 var (
 	_ raft.FSM                = (*state)(nil)

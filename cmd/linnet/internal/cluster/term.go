@@ -18,6 +18,7 @@ type Term struct {
 	ready  atomic.Bool  // the replica has all earlier writes
 	until  atomic.Int64 // lease expiry, in bootTime
 
+	checksums     checksumSchedule
 	unleasedSince time.Time // when the lease was lost; owned by watch
 
 	done   chan struct{} // closed when it has ended

@@ -52,6 +52,9 @@ func (n *Node) mayCampaign() error {
 	if reason := n.Unfit(); reason != "" {
 		return unfitError(reason)
 	}
+	if n.isDiverged() {
+		return errDiverged
+	}
 	return n.log.checkSpace()
 }
 

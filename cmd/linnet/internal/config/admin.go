@@ -81,11 +81,28 @@ func (c *Config) AdminAt() *Listener {
 	if _, port, err := net.SplitHostPort(c.Admin.Address); err != nil || port == "0" {
 		return nil
 	}
-	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.Protocol == WebSocket && l.Address == c.Admin.Address })
+	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.Protocol == WebSocket && sameSocket(l.Address, c.Admin.Address) })
 	if i < 0 {
 		return nil
 	}
 	return &c.Listeners[i]
+}
+
+// sameSocket reports whether two addresses bind the same socket. Go listens on all IPv4 and IPv6 addresses for an empty
+// host, 0.0.0.0 and [::] alike.
+func sameSocket(a, b string) bool { return canonicalAddress(a) == canonicalAddress(b) }
+
+func canonicalAddress(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
+	}
+	if ip := net.ParseIP(host); ip.IsUnspecified() {
+		host = ""
+	} else if ip != nil {
+		host = ip.String()
+	}
+	return net.JoinHostPort(host, port)
 }
 
 func (v *validation) admin() {
@@ -105,7 +122,7 @@ func (v *validation) admin() {
 	if err != nil || ValidPort(port) != nil {
 		v.add("admin.address", "%q is not a valid address; use host:port, for example %s, or off", address, DefaultAdmin)
 	}
-	i := slices.IndexFunc(v.c.Listeners, func(l Listener) bool { return l.Address == address && !l.OverUDP() })
+	i := slices.IndexFunc(v.c.Listeners, func(l Listener) bool { return sameSocket(l.Address, address) && !l.OverUDP() })
 	if i >= 0 && port != "0" && v.c.Listeners[i].Protocol != WebSocket {
 		v.add("admin.address", "%s is already used by %s, whose protocol is %s; the management API can share an address only with a ws listener", address, Element("listeners", i), v.c.Listeners[i].Protocol)
 	}

@@ -34,7 +34,7 @@ func (c *Cluster) keys() Keys {
 				`For an edge node, use "linnet certs --edge". Without a certificate, only loopback addresses are allowed.`,
 		},
 		{"key_file", restart, File(&c.KeyFile, ""), "Private key file for the certificate."},
-		{"ca_file", restart, File(&c.CAFile, ""), "Certificate file of the CA that signed the certificates of all nodes."},
+		{"ca_file", restart, File(&c.CAFile, ""), "Certificate file of the CA that signed the certificates of all nodes. It is reloaded automatically, together with cert_file and key_file."},
 	}
 }
 

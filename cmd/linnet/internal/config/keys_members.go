@@ -64,7 +64,7 @@ func (m *Members) keys() Keys {
 			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. Without a certificate, only loopback addresses are allowed.`,
 		},
 		{"key_file", restart, File(&m.KeyFile, ""), "Private key file for the certificate."},
-		{"ca_file", restart, File(&m.CAFile, ""), "Certificate file of the CA that signed the certificates of all members."},
+		{"ca_file", restart, File(&m.CAFile, ""), "Certificate file of the CA that signed the certificates of all members. It is reloaded automatically, together with cert_file and key_file."},
 		{
 			"refuse_while_away", reload, Boolean(&m.RefuseWhileAway, false),
 			"Refuse a client that requests a durable session if an unreachable member might hold that session. If false, the client gets a new session that is " +

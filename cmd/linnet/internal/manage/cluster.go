@@ -32,17 +32,21 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 		"List the nodes of the cluster with their role (leader or follower), replication\n"+
 			"lag, free disk space, clients and load, followed by any edge nodes, and by any\n"+
 			"problems and how to fix them. You can query any node.\n\n"+
-			"The exit status is 1 if there is a problem. With --wait, it is 0 as soon as all\n"+
-			"data nodes are participating, which means that it is safe to restart the next\n"+
-			"one. Edge nodes, and differences in version or settings, are ignored in that case.", f, 0, 0,
+			"The exit status is 1 if there is a problem. With --wait, it is 0 as soon as it is\n"+
+			"safe to restart a data node: each one has all committed data, could lead, and can\n"+
+			"connect to the others. Edge nodes, and differences in version or settings, are\n"+
+			"ignored in that case.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			raw, s, err := awaitCluster(ctx, f, api, wait)
+			raw, s, safe, err := awaitCluster(ctx, f, api, wait)
 			if err == nil && f.json {
 				err = printJSON(std.Out, raw)
 			} else if err == nil {
 				err = showCluster(std, &s)
 			}
-			if err == nil && !isHealthy(&s) && (wait == 0 || !allParticipate(&s)) {
+			if err == nil && wait > 0 && !safe {
+				return fmt.Errorf("it is not safe to restart a node: %s", cmp.Or(strings.Join(slices.Concat(s.RestartBlockers, s.Problems), "; "), "not all nodes are responding"))
+			}
+			if err == nil && wait == 0 && !isHealthy(&s) {
 				err = cli.ExitCode(cli.ExitFailed)
 			}
 			return err
@@ -51,23 +55,43 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-// awaitCluster polls the cluster until all nodes participate or the time is up. Brokers that are being
-// restarted may not answer in the meantime.
-func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s rest.ClusterState, err error) {
+const (
+	clusterPollInterval = 250 * time.Millisecond
+	// confirmationTime is how long awaitCluster may exceed its time to confirm a good state.
+	confirmationTime = 2 * time.Second
+)
+
+// awaitCluster polls the cluster until it is safe to restart a node, or the time is up. Brokers that are being restarted
+// may not answer in the meantime. One good state is not enough, since the leader may not have noticed yet that a node is gone.
+func awaitCluster(ctx context.Context, f *apiFlags, api *apiClient, wait time.Duration) (raw json.RawMessage, s rest.ClusterState, safe bool, err error) {
+	var first *rest.ClusterState // of an unbroken series of good states
 	for end := time.Now().Add(wait); ; {
 		raw, s = nil, rest.ClusterState{}
 		if err = f.refresh(api).call(ctx, http.MethodGet, "/cluster", nil, nil, &raw); err == nil {
 			err = json.Unmarshal(raw, &s)
 		}
-		if err == nil && allParticipate(&s) || !time.Now().Before(end) {
-			return raw, s, err
+		if err != nil || !allParticipate(&s) {
+			first = nil
+		} else if first == nil || first.Machine != s.Machine {
+			first = new(s)
+		}
+		safe = first != nil && allRespondedSince(first, &s)
+		if late := time.Since(end); safe || wait == 0 || late >= 0 && first == nil || late >= confirmationTime {
+			return raw, s, safe, err
 		}
 		select {
-		case <-time.After(min(time.Second, time.Until(end))):
+		case <-time.After(clusterPollInterval):
 		case <-ctx.Done():
-			return raw, s, ctx.Err()
+			return raw, s, false, ctx.Err()
 		}
 	}
+}
+
+// allRespondedSince reports whether every node of the cluster has responded between two states.
+func allRespondedSince(before, now *rest.ClusterState) bool {
+	return !slices.ContainsFunc(now.Machines, func(m rest.ClusterMachine) bool {
+		return m.State != "outside" && slices.ContainsFunc(before.Machines, func(b rest.ClusterMachine) bool { return b.Address == m.Address && b.Heard.Equal(m.Heard) })
+	})
 }
 
 // isHealthy reports whether nothing is wrong.
@@ -80,7 +104,8 @@ func isHealthy(s *rest.ClusterState) bool {
 // restarted. During a rolling restart their releases and settings may differ, and some may list a node that
 // was removed.
 func allParticipate(s *rest.ClusterState) bool {
-	return len(s.Problems) == 0 && !slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
+	return len(s.Problems) == 0 && len(s.RestartBlockers) == 0 &&
+		!slices.ContainsFunc(s.Machines, func(m rest.ClusterMachine) bool { return m.State == "joining" || m.State == "silent" })
 }
 
 // nodeStates has the standard terms for the states that the API names differently.
@@ -110,6 +135,9 @@ func showCluster(std cli.Streams, s *rest.ClusterState) error {
 		return err
 	}
 	var notes []string
+	if s.ID != "" {
+		notes = append(notes, "cluster ID: "+s.ID)
+	}
 	if len(s.Revoked) > 0 {
 		notes = append(notes, "revoked edge certificates: "+strings.Trim(fmt.Sprintf("%q", s.Revoked), "[]"))
 	}

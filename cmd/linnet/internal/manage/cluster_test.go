@@ -47,6 +47,7 @@ func TestClusterHealth(t *testing.T) {
 		"an edge node's problem": {func(s *rest.ClusterState, _ *rest.ClusterMachine) {
 			s.Edges = []rest.ClusterEdge{{Problems: []string{"unknown listener"}}}
 		}, false, true},
+		"behind":          {func(s *rest.ClusterState, _ *rest.ClusterMachine) { s.RestartBlockers = []string{"b lacks entries"} }, true, false},
 		"nobody to spare": {func(s *rest.ClusterState, _ *rest.ClusterMachine) { s.Problems = []string{"if one more"} }, false, false},
 		"no cluster":      {func(s *rest.ClusterState, _ *rest.ClusterMachine) { *s = rest.ClusterState{} }, true, true},
 	}
@@ -59,5 +60,16 @@ func TestClusterHealth(t *testing.T) {
 				t.Errorf("well %v, whole %v; want %v, %v", well, whole, tt.well, tt.whole)
 			}
 		})
+	}
+}
+
+// A node that has just been stopped still looks healthy, but its last response does not advance.
+func TestWaitNeedsNewResponses(t *testing.T) {
+	t.Parallel()
+	state := func(a, b int64) *rest.ClusterState {
+		return &rest.ClusterState{Machines: []rest.ClusterMachine{{Address: "a", Heard: time.Unix(a, 0)}, {Address: "b", Heard: time.Unix(b, 0)}, {Address: "c", State: "outside"}}}
+	}
+	if one, both := allRespondedSince(state(1, 1), state(2, 1)), allRespondedSince(state(1, 1), state(2, 2)); one || !both {
+		t.Errorf("with one new response: %t; with both: %t", one, both)
 	}
 }

@@ -61,13 +61,13 @@ func newHealthcheck() *cobra.Command {
 }
 
 // localHealthURL is where the broker of a data directory reports its health, and the
-// file that names its certificate.
+// file that names its certificate. On a port that is shared with a WebSocket listener, /healthz without "live" needs a cluster leader.
 func localHealthURL(data string) (url, pinned string) {
 	text, err := os.ReadFile(filepath.Join(data, datadir.URLFile))
 	if err != nil {
 		return "mqtt://127.0.0.1:1883", "" // it has no management API
 	}
-	return strings.TrimSpace(string(text)) + "/healthz", filepath.Join(data, datadir.CertificateFile)
+	return strings.TrimSpace(string(text)) + "/healthz?live", filepath.Join(data, datadir.CertificateFile)
 }
 
 func healthcheck(ctx context.Context, url, pinned string, server *tlsFlags) error {

@@ -115,7 +115,7 @@ func (s *Set) dialAddress(ctx context.Context, address string, h *hello) (net.Co
 	}
 	conn := raw
 	if s.tls != nil {
-		conf := s.tls.Clone()
+		conf := s.tls.ClientConfig()
 		conf.ServerName, _, _ = net.SplitHostPort(address) // the configuration is valid
 		conn = tls.Client(listeners.Beneath(raw), conf)
 	}

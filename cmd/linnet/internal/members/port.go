@@ -1,7 +1,6 @@
 package members
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/internal/loopback"
@@ -17,12 +17,8 @@ import (
 )
 
 // newPort returns the listener for other members, not yet bound.
-func newPort(m *config.Members, identity *tls.Config) *listeners.TCP {
-	var c listeners.Config
-	if identity != nil {
-		c.TLSConfig = identity.Clone()
-		c.TLSConfig.ClientAuth, c.TLSConfig.SessionTicketsDisabled = tls.RequireAndVerifyClientCert, true
-	}
+func newPort(m *config.Members, identity *cluster.Credentials) *listeners.TCP {
+	c := listeners.Config{TLSConfig: identity.ServerConfig(nil)}
 	on := m.Listen
 	if on == "" {
 		on = m.OwnAddress()

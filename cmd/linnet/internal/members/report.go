@@ -45,7 +45,7 @@ func (s *Set) watch() {
 			digested, digests = cfg, s.digests()
 			s.limitQueues()
 		}
-		r := report{Release: cli.Release(), Figures: s.stats(), Joining: s.isCopying(), Expires: s.expires(), Digests: digests}
+		r := report{Release: cli.Release(), Figures: s.stats(), Joining: s.isCopying(), Expires: s.tls.Expires(), Digests: digests}
 		r.Leaving, r.SessionsLeft = s.server.Members().Leaving()
 		for name, l := range s.links() {
 			if !l.Linked {
@@ -95,17 +95,6 @@ func (s *Set) names() []string {
 	}
 	slices.Sort(all)
 	return all
-}
-
-// expires returns when this node's certificate expires, the zero time without one.
-func (s *Set) expires() (end time.Time) {
-	if s.tls == nil {
-		return end
-	}
-	if c, err := s.tls.GetCertificate(nil); err == nil && c.Leaf != nil {
-		end = c.Leaf.NotAfter
-	}
-	return end
 }
 
 // localSections are the configuration sections that may differ between members, because they do not affect

@@ -16,7 +16,6 @@ package members
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -40,8 +39,8 @@ type Set struct {
 	*listeners.TCP
 
 	name    string
-	address string      // of this node
-	tls     *tls.Config // nil: all are on loopback addresses
+	address string               // of this node
+	tls     *cluster.Credentials // nil: all are on loopback addresses
 	list    atomic.Pointer[[]*peer]
 	server  *mqtt.Server
 	log     *slog.Logger
@@ -107,16 +106,16 @@ func (s *Set) Options(cfg *config.Config) *mqtt.MembersOptions {
 }
 
 // Identity loads this node's certificate and the members' CA. It returns nil if none are configured.
-func Identity(m *config.Members) (*tls.Config, error) {
+func Identity(m *config.Members) (*cluster.Credentials, error) {
 	if !m.HasCertificates() {
 		return nil, nil
 	}
-	conf, err := cluster.Identity(m.CertFile, m.KeyFile, m.CAFile)
+	conf, err := cluster.LoadCredentials(m.CertFile, m.KeyFile, m.CAFile)
 	if err != nil {
 		return nil, err
 	}
 	host, _, _ := net.SplitHostPort(m.OwnAddress()) // the configuration is valid
-	if own, err := conf.GetCertificate(nil); err == nil && own.Leaf != nil && own.Leaf.VerifyHostname(host) != nil {
+	if conf.ClientConfig().Certificates[0].Leaf.VerifyHostname(host) != nil {
 		return nil, fmt.Errorf(`the certificate in %s does not include this member's host name %s; create one with "linnet certs --machine %[2]s"`, m.CertFile, host)
 	}
 	return conf, nil

@@ -143,7 +143,11 @@ func (s *Set) each(f func(*rest.Member, []problem)) {
 	if s.isCopying() {
 		self.State = rest.MemberJoining
 	}
-	f(&self, expiring(own.Expires))
+	problems := expiring(own.Expires)
+	if text := s.tls.Problem(); text != "" {
+		problems = append(problems, problem{alarm: "member_certificate", text: text, help: "correct the files; no restart is needed", lasting: true})
+	}
+	f(&self, problems)
 	links := s.links()
 	for _, o := range s.peers() {
 		n, l := o.snapshot(), links[o.name]

@@ -68,6 +68,7 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	e.start(ctx, e.node, func() bool { return true })
+	e.serveCallbacks(e.node.Callbacks(), e.nodeMetrics("", o.TLS))
 	close(e.started)
 	e.wg.Go(func() { e.load.run(e.relay.ctx, e.links.clients) })
 	e.wg.Go(func() { e.logLeaders("") })

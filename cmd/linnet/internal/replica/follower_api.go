@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,7 +32,7 @@ import (
 // operators learn what is wrong.
 type followerAPI struct {
 	gateway *gateway
-	member  *Replica // nil on an edge node, which has no credentials and answers only health checks
+	member  *Replica // nil on an edge node, which has no secret and no API keys
 	config  *config.Config
 	log     *slog.Logger
 	acme    *acme.Manager
@@ -61,6 +63,10 @@ func (s *followerAPI) handle(client net.Conn) error {
 	if err == nil {
 		return s.gateway.relay.connect(config.AdminID, client, node, leader)
 	}
+	return s.serveLocally(client)
+}
+
+func (s *followerAPI) serveLocally(client net.Conn) error {
 	if err := s.ensureLocalAPI(); err != nil {
 		s.log.Error("cannot start local management api to report that the cluster has no leader", "err", err)
 		return errors.Join(err, client.Close())
@@ -103,13 +109,24 @@ func (s *followerAPI) ensureLocalAPI() error {
 			return err
 		}
 	}
+	if s.member == nil && s.closeAPI == nil {
+		return s.openLocked(rand.Text(), nil) // nobody knows it, so only admin.users can log in
+	}
 	if s.member == nil || s.logins != nil && !s.logins.CheckNow() {
 		return nil
 	}
 	s.logins = nil
 	in := func(name string) string { return filepath.Join(s.config.DataDir, name) }
 	logins := filewatch.New(0, in(datadir.SecretFile), in(datadir.KeysFile))
-	if err := s.openLocked(in(datadir.KeysFile)); err != nil {
+	secret, _, err := datadir.Secret(s.config.DataDir)
+	if err != nil {
+		return err
+	}
+	keys, err := rest.OpenKeys(in(datadir.KeysFile))
+	if err != nil {
+		return err
+	}
+	if err := s.openLocked(secret, keys); err != nil {
 		return err
 	}
 	s.logins = logins
@@ -119,6 +136,9 @@ func (s *followerAPI) ensureLocalAPI() error {
 // serveLocked starts the HTTP server. s.mu must be held.
 func (s *followerAPI) serveLocked() error {
 	own := s.config.Admin.Listener()
+	if shared := s.config.AdminAt(); shared != nil {
+		own.ProxyTrusted = shared.ProxyTrusted
+	}
 	var secure *tls.Config
 	if own.Secure() {
 		certs, err := certificates.NewWithTickets(&own, nil, s.acme, func() {}, s.log)
@@ -133,7 +153,7 @@ func (s *followerAPI) serveLocked() error {
 	}
 	answer := func(w http.ResponseWriter, r *http.Request) { s.api.Load().ServeHTTP(w, r) }
 	if s.member == nil {
-		answer = answerWithoutLeader
+		answer = s.answerWithoutLeader
 	}
 	s.server = &http.Server{
 		Handler: http.HandlerFunc(answer), ReadHeaderTimeout: 10 * time.Second, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
@@ -150,32 +170,29 @@ func (s *followerAPI) serveLocked() error {
 }
 
 // answerWithoutLeader is the API of an edge node that cannot reach a leader.
-func answerWithoutLeader(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path != "/healthz" {
+func (s *followerAPI) answerWithoutLeader(w http.ResponseWriter, r *http.Request) {
+	switch path := r.URL.Path; {
+	case path == "/metrics" && s.gateway.scrapers.allows(r):
+		s.gateway.metrics.ServeHTTP(w, r)
+	case (path == "/metrics" || path == "/api/v1/reload") && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "): // only a leader can verify a token
+		s.api.Load().ServeHTTP(w, r)
+	case path != "/healthz":
 		http.Error(w, "this edge node cannot reach a cluster leader; see its log, or ask a data node", http.StatusServiceUnavailable)
 	}
 }
 
 // openLocked creates the API, replacing any previous one. s.mu must be held.
-func (s *followerAPI) openLocked(keysPath string) error {
-	secret, _, err := datadir.Secret(s.config.DataDir)
-	if err != nil {
-		return err
-	}
+func (s *followerAPI) openLocked(secret string, keys *rest.Keys) error {
 	settings := s.config.Admin
 	settings.OIDC = config.OIDC{} // only the leader contacts the identity provider
 	logins, err := adminauth.New(&settings, s.log)
 	if err != nil {
 		return err
 	}
-	keys, err := rest.OpenKeys(keysPath)
-	if err != nil {
-		return err
-	}
 	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	options := rest.Options{
 		Server: emptyServer, Logger: s.log, Secret: secret, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
-		Cluster: s.member.ClusterAPI(nil), Away: "the cluster has no leader",
+		Cluster: s.member.ClusterAPI(nil), Away: "the cluster has no leader", Reload: s.gateway.reload, Metrics: s.gateway.metrics,
 	}
 	logins.Manage(&options)
 	api, err := rest.New(options)
@@ -190,6 +207,9 @@ func (s *followerAPI) openLocked(keysPath string) error {
 	return nil
 }
 
+// responseGrace is how long close waits for responses, such as that to the reload which has caused it.
+const responseGrace = 250 * time.Millisecond
+
 // close ends what begin started.
 func (s *followerAPI) close() {
 	s.mu.Lock()
@@ -197,7 +217,10 @@ func (s *followerAPI) close() {
 	s.ended = true
 	close(s.conns.ended)
 	if s.server != nil {
-		_ = s.server.Close() // it closes the connections
+		ctx, cancel := context.WithTimeout(context.Background(), responseGrace)
+		defer cancel()
+		_ = s.server.Shutdown(ctx) // Close handles the rest
+		_ = s.server.Close()       // it closes the connections
 	}
 	if s.closeAPI != nil {
 		s.closeAPI()

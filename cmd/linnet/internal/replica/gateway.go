@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,10 @@ type gateway struct {
 	links *uplinks
 	// supportsLinks reports whether the leader's release accepts links. If not, MQTT clients are relayed too.
 	supportsLinks func() bool
+
+	reloads  chan ReloadRequest
+	metrics  http.Handler // of this node
+	scrapers scrapers
 
 	lifetimes lifetimes
 	load      loadMeter
@@ -155,13 +160,19 @@ func (b *binding) listen(o *Listeners, wanted *config.Listener, api *followerAPI
 		serve = api.handle
 		api.announce(l.Address())
 	case !terminate:
+		forward := g.relay.forward
+		if o.Config.AdminAt() == wanted {
+			if api.announce(l.Address()); !wanted.ProxyProtocol { // only the leader checks PROXY headers
+				forward = api.handleShared
+			}
+		}
 		serve = func(client net.Conn) error {
 			defer context.AfterFunc(ctx, func() {
 				if g.relay.ctx.Err() == nil { // otherwise the relay tells the leader that the node is leaving
 					client.Close()
 				}
 			})()
-			return g.relay.forward(wanted.ID, client)
+			return forward(wanted.ID, client)
 		}
 	case wanted.Protocol == config.QUIC:
 		ctx, group, b.quic = b.ctx, &b.udp, append(b.quic, wanted.ID)

@@ -16,6 +16,7 @@ func (m *Replica) Alarms() (all []rest.Alarm) {
 		return nil
 	}
 	s := m.state()
+	all = divergenceAlarms(m.Status())
 	add := func(subject string, problems []string) {
 		if len(problems) > 0 {
 			all = append(all, rest.Alarm{

@@ -9,7 +9,8 @@
 // Other connections are relayed unchanged (relay.go): those of HTTP and CoAP listeners, and all of them while the
 // leader runs a release without links. The relay sends a header with the listener ID and the client's addresses, and
 // the leader's listener with that ID treats the connection like a direct one. The management API is relayed too, but
-// without a leader the node answers health and cluster requests itself (follower_api.go).
+// without a leader the node answers health and cluster requests itself (follower_api.go). Each node reloads itself and
+// has its own metrics (node_api.go, node_metrics.go).
 //
 // files*.go replicate bans, keys and users, and lists.go the rules, bridges and histories.
 // state.go, load.go, health.go and metrics.go report the cluster's status.
@@ -18,7 +19,6 @@ package replica
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -71,6 +71,7 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 		return nil, err
 	}
 	m.start(ctx, m.Node, m.SupportsLinks)
+	m.serveCallbacks(m.Callbacks(), m.nodeMetrics(o.Address, o.TLS, m))
 	m.wg.Go(func() { m.load.run(m.relay.ctx, m.ownClients) })
 	m.wg.Go(func() { m.logLeaders(m.conf.Address) })
 	m.wg.Go(m.dispatchLinks)
@@ -94,11 +95,11 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 }
 
 // identity loads the node's certificate, or returns nil if it has none.
-func identity(c *config.Cluster) (*tls.Config, error) {
+func identity(c *config.Cluster) (*cluster.Credentials, error) {
 	if c.CertFile == "" && c.KeyFile == "" && c.CAFile == "" {
 		return nil, nil
 	}
-	return cluster.Identity(c.CertFile, c.KeyFile, c.CAFile)
+	return cluster.LoadCredentials(c.CertFile, c.KeyFile, c.CAFile)
 }
 
 // Is reports whether cfg has the cluster settings that m was started with.

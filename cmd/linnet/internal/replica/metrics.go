@@ -20,6 +20,10 @@ var (
 	machineHangs  = machineGauge("disk_hangs", "1 if writes to the node's disk are stalled, otherwise 0.")
 	machineDiffer = machineGauge("settings_differ", "Number of configuration sections that differ between the node and the leader.")
 	machineAhead  = machineGauge("clock_ahead_seconds", "How far the node's clock is ahead of the leader's.")
+
+	machineDiverged = machineGauge("data_differs", "1 if the node's replica differs from those of other nodes, otherwise 0.")
+	machineCompared = machineGauge("compared_timestamp_seconds", "When a checksum of the node's replica was last compared, or 0.")
+	machineFailing  = machineGauge("connection_problems", "Number of reasons why the node's next cluster connections would fail.")
 )
 
 func nodeGauge(name, help string) *prometheus.Desc {
@@ -78,6 +82,7 @@ func (m *Replica) Collect(to chan<- prometheus.Metric) {
 			machineUp: one[isReachable(node)], machineVote: one[node.Vote && !node.Filling],
 			machineBehind: float64(node.Behind), machineLags: node.Lags.Seconds(), machineFree: float64(node.Free), machineAhead: node.Ahead.Seconds(),
 			machineDiffer: float64(len(node.Differs)), machineHangs: one[node.Hangs],
+			machineDiverged: one[node.Diverged], machineCompared: float64(max(node.Compared.Unix(), 0)), machineFailing: float64(len(node.Connections)),
 		} {
 			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, node.Address)
 		}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"slices"
 	"sync"
@@ -30,6 +29,8 @@ type RelayHeader struct {
 	Network  string `json:"network"`
 	Remote   string `json:"remote"` // the client's address
 	Local    string `json:"local"`  // where it connected
+
+	Callback bool `json:"callback,omitempty"` // the node answers callbacks; see node_api.go
 }
 
 // errRelayHeader is returned for a length that a later release may use for another format.
@@ -47,6 +48,7 @@ type relayedConn struct {
 	net.Conn
 	remote, local net.Addr
 	acme          bool // see acmeNetwork
+	callback      bool // see RelayHeader
 }
 
 // Read returns mqtt.ErrInterrupted when the other node has left, rather than the client.
@@ -71,15 +73,23 @@ func (c *relayedConn) CloseWrite() error {
 func (c *relayedConn) RemoteAddr() net.Addr { return c.remote }
 
 // LocalAddr returns where the client has connected.
-func (c *relayedConn) LocalAddr() net.Addr { return relayedAddr{c.local} }
+func (c *relayedConn) LocalAddr() net.Addr {
+	if c.callback {
+		return relayedAddr{c.local, c.Conn}
+	}
+	return relayedAddr{Addr: c.local}
+}
 
 // relayedAddr is an address of another node.
-type relayedAddr struct{ net.Addr }
+type relayedAddr struct {
+	net.Addr
+	via net.Conn // for cluster.CallBack; nil if the node does not answer callbacks
+}
 
 // RejectRelayed returns an error if a request that acts on this process was relayed by another node. An operator
 // who asks a follower to restart, for example, does not mean the leader.
 func (m *Replica) RejectRelayed(ctx context.Context) error {
-	if _, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr); relayed {
+	if IsRelayed(ctx) {
 		return fmt.Errorf(`only the leader can perform this request; restart this node with "systemctl restart linnet", `+
 			"or run the command on the leader (node %s)", m.conf.Address)
 	}
@@ -123,7 +133,7 @@ func ReadRelayHeader(conn net.Conn) (listener string, c net.Conn, err error) {
 	if err := json.Unmarshal(text, &in); err != nil {
 		return "", nil, err
 	}
-	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local), in.Network == acmeNetwork}, nil
+	return in.Listener, &relayedConn{conn, addressOf(in.Network, in.Remote), addressOf(in.Network, in.Local), in.Network == acmeNetwork, in.Callback}, nil
 }
 
 // Endpoints delivers relayed clients to the running broker. It has one endpoint for each of the broker's
@@ -319,7 +329,7 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 	defer client.Close()
 	defer leader.Close()
 	remote, local := client.RemoteAddr(), client.LocalAddr()
-	if err := writeRelayHeader(leader, RelayHeader{listener, remote.Network(), remote.String(), local.String()}); err != nil {
+	if err := writeRelayHeader(leader, RelayHeader{listener, remote.Network(), remote.String(), local.String(), true}); err != nil {
 		return err
 	}
 	done := make(chan struct{})

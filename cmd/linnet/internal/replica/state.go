@@ -45,7 +45,7 @@ func (c *clusterAPI) SetRevoked(_ context.Context, name string, revoked bool) er
 
 // Sheds implements rest.ClusterShedder. A relayed request asks about the node that has relayed it.
 func (c *clusterAPI) Sheds(ctx context.Context) bool {
-	return c.member.shedding.Load() && c.member.RejectRelayed(ctx) == nil
+	return c.member.shedding.Load() && !IsRelayed(ctx)
 }
 
 // Add implements rest.Cluster.
@@ -84,6 +84,7 @@ func (m *Replica) state() rest.ClusterState {
 func clusterState(s cluster.Status) rest.ClusterState {
 	own := &s.Machines[0]
 	v := rest.ClusterState{Clustered: true, Machine: own.Address, Leader: s.Leader, Spare: max(s.Spare(), 0), Machines: []rest.ClusterMachine{}, Problems: []string{}}
+	v.ID, v.RestartBlockers = s.Cluster, s.RestartBlockers()
 	switch {
 	case s.Err != nil:
 		v.Problems = append(v.Problems, fmt.Sprintf("%s has left the cluster until it is restarted: %v", own.Address, s.Err))
@@ -91,6 +92,8 @@ func clusterState(s cluster.Status) rest.ClusterState {
 		v.Problems = append(v.Problems, "the cluster has not been bootstrapped and is not serving clients; it starts once all its nodes are running")
 	case slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Removed }):
 		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which is running without it; stop the node; %s", own.Address, cluster.RejoinRemedy))
+	case isForeign(&s):
+		v.Problems = append(v.Problems, own.Address+" is refused by the other nodes: "+cluster.ForeignRemedy)
 	case s.Leader == "" && s.Reached():
 		v.Problems = append(v.Problems, "the cluster has a quorum but no leader, so it is not serving clients; if this persists, check each node's problems and log")
 	case !s.Reached(): // the leader notices within a moment
@@ -115,6 +118,33 @@ func clusterState(s cluster.Status) rest.ClusterState {
 	}
 	v.Edges = edgeStates(s.Edges)
 	return v
+}
+
+// isForeign reports whether most nodes belong to another cluster than this one.
+func isForeign(s *cluster.Status) bool {
+	others := 0
+	for i := range s.Machines {
+		if e, ok := errors.AsType[*cluster.MismatchError](s.Machines[i].Err); ok && e.OtherCluster() {
+			others++
+		}
+	}
+	return others > len(s.Machines)/2
+}
+
+// divergedRemedy is the remedy for a replica that differs from the others.
+const divergedRemedy = "while all other nodes are healthy, stop the node, move its data directory aside, and start it with an empty directory"
+
+// divergenceAlarms reports the replicas that differ.
+func divergenceAlarms(s cluster.Status) (all []rest.Alarm) {
+	for i := range s.Machines {
+		if m := &s.Machines[i]; m.Diverged {
+			all = append(all, rest.Alarm{
+				Name: "replicas_differ", Subject: m.Address, Critical: true, Help: divergedRemedy,
+				Text: "the data of " + m.Address + " differs from that of other nodes, so clients would see other data after a failover",
+			})
+		}
+	}
+	return all
 }
 
 // restLoad returns nil for a node whose release does not report its load.
@@ -143,7 +173,7 @@ func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
 		} else if e.Problem != "" {
 			one.Problems = append(one.Problems, e.Problem)
 		}
-		more := slices.Concat(e.Mismatches, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
+		more := slices.Concat(e.Mismatches, e.Connections, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
 		one.Problems = append(one.Problems, more...)
 		all = append(all, one)
 	}
@@ -200,6 +230,9 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 			all = append(all, fmt.Sprintf(format, args...))
 		}
 	}
+	if errors.As(m.Err, new(*cluster.MismatchError)) {
+		return []string{m.Err.Error()}
+	}
 	switch state {
 	case "silent":
 		return []string{"unreachable; start the node, or check its log and the network (" + whyUnreachable(m) + ")"}
@@ -208,6 +241,8 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	case "joining":
 		say(true, "catching up; the node counts toward the quorum once it has all data")
 	}
+	say(m.Diverged, "its data differs from that of other nodes; %s", divergedRemedy)
+	all = append(all, m.Connections...)
 	say(m.Full, "disk full; free up disk space")
 	say(m.Hangs, "disk stalled, so the node is lagging; check its system log, and repair or replace the disk")
 	say(m.Lags > 0 && !m.Full && !m.Hangs && state == "follows", "lagging for %s; check the node's log and the network; if this persists, restart its broker", m.Lags.Round(time.Second))

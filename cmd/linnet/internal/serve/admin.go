@@ -105,7 +105,7 @@ func startAdmin(cfg *config.Config, b *broker, log *logs, r *reloader, alarms *a
 	}
 	options := rest.Options{
 		Server: srv, Secret: secret, Local: access.LocalRequests(log.Logger), From: listeners.ClientOf, Keys: keys,
-		Version: cli.Release(), Metrics: page, Profiles: profiles(), Connect: own.Dial,
+		Version: cli.Release(), Metrics: r.replica().WithNodeMetrics(page), Profiles: profiles(), Connect: own.Dial,
 		Audit:  slog.New(slog.NewJSONHandler(cli.PlainJSON(a.audit), cli.LogOptions(slog.LevelInfo))),
 		Alarms: alarms, Payloads: &b.payloads, AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}

@@ -188,8 +188,8 @@ func (c *checker) names(cfg *config.Config) {
 	}
 }
 
-// files reads the files of certificates, users, rules and secrets, as startup would.
-func (c *checker) files(cfg *config.Config) {
+// certificateFiles reads the certificates of the listeners and the cluster.
+func (c *checker) certificateFiles(cfg *config.Config) {
 	load := func(key string, l config.Listener) {
 		if !l.Secure() {
 			return
@@ -215,6 +215,11 @@ func (c *checker) files(cfg *config.Config) {
 			c.fail("cluster", err)
 		}
 	}
+}
+
+// files reads the files of certificates, users, rules and secrets, as startup would.
+func (c *checker) files(cfg *config.Config) {
+	c.certificateFiles(cfg)
 	if _, err := members.Identity(&cfg.Members); err != nil {
 		c.fail("members", err)
 	}

@@ -213,8 +213,10 @@ func (in *instance) follow(ctx context.Context) (lead *cluster.Term, next *resta
 			exit = true
 		case o := <-p.restarts:
 			next = &o
+		case reply := <-m.Reloads():
+			next = in.answerGatewayReload(reply, service, accepting.Update)
 		case <-p.reloads:
-			next = in.handleGatewayReload(service, accepting.Update)
+			next, _ = in.handleGatewayReload(service, accepting.Update) // it has been logged
 		case <-ctx.Done():
 			exit = true
 		}

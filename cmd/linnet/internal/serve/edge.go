@@ -44,8 +44,14 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 	for {
 		in.served = in.config
 		select {
+		case reply := <-in.edge.Reloads():
+			if next := in.answerGatewayReload(reply, service, serving.Update); next != nil {
+				service.pause()
+				return next, true, nil
+			}
+			continue
 		case <-in.reloads:
-			if next := in.handleGatewayReload(service, serving.Update); next != nil {
+			if next, _ := in.handleGatewayReload(service, serving.Update); next != nil {
 				service.pause()
 				return next, true, nil
 			}

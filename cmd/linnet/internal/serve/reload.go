@@ -216,8 +216,8 @@ func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
 	o.Cluster = r.clusterAPI()
 	o.Reload = func(ctx context.Context) (rest.Reloaded, error) {
-		if err := r.replica().RejectRelayed(ctx); err != nil {
-			return rest.Reloaded{}, err
+		if replica.IsRelayed(ctx) {
+			return replica.ReloadRelayed(ctx)
 		}
 		return r.reload()
 	}

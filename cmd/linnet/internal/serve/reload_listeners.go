@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest"
 )
 
 // Listeners have two appliers, so that none has clients without its access settings: they are removed before those
@@ -93,6 +94,9 @@ func (in *instance) reloadGateway(update func(*replica.Listeners) error) (*resta
 	if err == nil {
 		err = in.log.reopen()
 	}
+	if err == nil {
+		err = in.checkGatewayFiles(next)
+	}
 	var useACME func()
 	if err == nil {
 		useACME, err = in.acme.Prepare(next)
@@ -128,7 +132,7 @@ func (in *instance) reloadGateway(update func(*replica.Listeners) error) (*resta
 }
 
 // handleGatewayReload is reloadGateway with notifications for systemd.
-func (in *instance) handleGatewayReload(service *service, update func(*replica.Listeners) error) *restartRequest {
+func (in *instance) handleGatewayReload(service *service, update func(*replica.Listeners) error) (*restartRequest, error) {
 	service.check(service.reloading())
 	next, err := in.reloadGateway(update)
 	switch {
@@ -137,5 +141,35 @@ func (in *instance) handleGatewayReload(service *service, update func(*replica.L
 	case next == nil:
 		service.check(service.ready(followingStatus))
 	}
+	return next, err
+}
+
+// answerGatewayReload handles a reload request of the management API. It reports every change as applied, because a node
+// without a broker restarts in place by itself.
+func (in *instance) answerGatewayReload(reply replica.ReloadRequest, service *service, update func(*replica.Listeners) error) *restartRequest {
+	before := in.config
+	next, err := in.handleGatewayReload(service, update)
+	after := in.config
+	if next != nil {
+		after = next.config
+	}
+	done := rest.Reloaded{Changed: []string{}, WaitingForRestart: []string{}}
+	for _, c := range config.Changes(before, after) {
+		done.Changed = append(done.Changed, c.Key)
+	}
+	reply(done, err)
+	if next != nil {
+		<-time.After(restartDelay)
+	}
 	return next
+}
+
+// checkGatewayFiles validates the files that a follower or an edge node needs.
+func (in *instance) checkGatewayFiles(cfg *config.Config) error {
+	if !cfg.Cluster.IsEdge() {
+		return couldLead(cfg, in.replica != nil && in.replica.IsBlank())
+	}
+	c := checker{cfg: cfg}
+	c.certificateFiles(cfg)
+	return c.err()
 }

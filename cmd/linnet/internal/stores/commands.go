@@ -16,7 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
@@ -97,6 +99,10 @@ func (c countingKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) bo
 // withStore returns a RunE function that finds the store and calls do with it.
 func (s *storeCommand) withStore(do func(offlineStore) error) func(*cobra.Command, []string) error {
 	return func(*cobra.Command, []string) error {
+		if cluster.HasJoined(filepath.Join(s.data, datadir.ClusterDir)) {
+			return fmt.Errorf(`%s belongs to a cluster node, and any store in it is from before the cluster was formed; run "linnet backup" while the cluster is running, `+
+				"and use that backup, or move the directory %q aside to revert to a single broker", s.data, datadir.ClusterDir)
+		}
 		store, err := findStore(s.data)
 		if err != nil {
 			return err
@@ -353,6 +359,10 @@ func (s *storeCommand) newDir(data string) (dir string, release func(), err erro
 		return "", nil, err
 	}
 	release = func() { _ = held.Close() } // the lock is released at process exit at the latest
+	if cluster.HasJoined(filepath.Join(data, datadir.ClusterDir)) {
+		release()
+		return "", nil, fmt.Errorf("%s belongs to a cluster node, which would ignore the new store; stop all nodes and move their data directories aside first", data)
+	}
 	dir = filepath.Join(data, dirName)
 	if _, err := os.Lstat(dir); err == nil {
 		release()

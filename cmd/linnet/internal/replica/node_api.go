@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// Two requests are about the node that receives them: a reload, and its own metrics. The node cannot pick them out of
+// a connection that it relays, which may be encrypted. So the leader authenticates and audits them like any request,
+// and passes them back, as HTTP over cluster.CallBack. Without a leader, followerAPI answers them.
+
+// ReloadRequest asks a follower or an edge node to reload. The receiver must call it once, with the result.
+type ReloadRequest func(rest.Reloaded, error)
+
+// Reloads delivers the reload requests of the management API.
+func (g *gateway) Reloads() <-chan ReloadRequest { return g.reloads }
+
+// reloadWait is how long a reload request waits for an earlier reload to finish.
+const reloadWait = 10 * time.Second
+
+// reload implements rest.Options.Reload.
+func (g *gateway) reload(ctx context.Context) (done rest.Reloaded, err error) {
+	ctx, cancel := context.WithTimeout(ctx, reloadWait)
+	defer cancel()
+	finished := make(chan struct{})
+	select {
+	case g.reloads <- func(r rest.Reloaded, e error) { done, err = r, e; close(finished) }:
+		<-finished
+		return done, err
+	case <-ctx.Done():
+		return done, errors.New("the node is starting, stopping or becoming the leader; try again")
+	}
+}
+
+// serveCallbacks answers the requests that the leader passes back, until the node is closed.
+func (g *gateway) serveCallbacks(from net.Listener, metrics http.Handler) {
+	g.reloads, g.metrics = make(chan ReloadRequest), metrics
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
+		g.scrapers.remember(r)
+		metrics.ServeHTTP(w, r)
+	})
+	mux.HandleFunc("POST /reload", func(w http.ResponseWriter, r *http.Request) {
+		done, err := g.reload(r.Context())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(done) // the leader may have gone
+	})
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: relayTimeout, ErrorLog: slog.NewLogLogger(&switchingHandler{to: &g.log}, slog.LevelDebug)}
+	g.wg.Go(func() {
+		_ = server.Serve(from) // ends with the node
+		_ = server.Close()
+	})
+}
+
+// IsRelayed reports whether another node has relayed the request that has this context.
+func IsRelayed(ctx context.Context) bool {
+	_, relayed := ctx.Value(http.LocalAddrContextKey).(relayedAddr)
+	return relayed
+}
+
+const (
+	callbackTimeout  = time.Minute
+	maxCallbackBytes = 16 << 20
+)
+
+// callBack sends a request to the node that has relayed the request with this context, and returns the response's body.
+func callBack(ctx context.Context, method, path, authorization string) ([]byte, error) {
+	from, _ := ctx.Value(http.LocalAddrContextKey).(relayedAddr)
+	if from.via == nil {
+		return nil, errors.New("this node runs an earlier release; upgrade it, or send it SIGHUP to reload it")
+	}
+	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, "http://node.invalid"+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization", authorization)
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return cluster.CallBack(from.via) }}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return nil, fmt.Errorf("pass the request to the node: %w", err)
+	}
+	defer response.Body.Close() //nolint:errcheck // read-only, so the error does not matter
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxCallbackBytes))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = errors.New(strings.TrimSpace(string(body)))
+	}
+	return body, err
+}
+
+// ReloadRelayed reloads the node that has relayed the request with this context.
+func ReloadRelayed(ctx context.Context) (done rest.Reloaded, err error) {
+	body, err := callBack(ctx, http.MethodPost, "/reload", "")
+	if err == nil {
+		err = json.Unmarshal(body, &done)
+	}
+	return done, err
+}
