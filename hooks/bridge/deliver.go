@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -61,7 +62,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 	t.sem <- struct{}{}
 	defer func() { <-t.sem }()
 	pauses := retry.Backoff{First: 100 * time.Millisecond, Longest: 5 * time.Second}
-	for !isClosed(r.stopping) {
+	for !isClosed(r.stopping) && lease.Of(r.link).Err() == nil {
 		err := t.f(r.ctx, m)
 		if err != nil && r.ctx.Err() != nil {
 			return // the shutdown is not the message's fault

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -234,6 +235,9 @@ func (c *forwarder) sendNext() bool {
 	return true
 }
 
+// Lease implements lease.Holder.
+func (c *forwarder) Lease() lease.Check { return c.bridge.lease }
+
 // waitUnpaused blocks while the bridge is paused, and reports whether the forwarder is still running.
 func (c *forwarder) waitUnpaused() bool {
 	if gate := c.bridge.gate(); !isClosed(gate) {
@@ -262,7 +266,9 @@ func (c *forwarder) send(u *inflight) {
 	if isFirst && c.broker != nil && m.ClientID != "" {
 		c.checkLoop(m.ClientID, m.Topic, m.Payload, hops(m.Properties.User, &mqtt.Collected{}))
 	}
-	c.target.Send(m, u.done)
+	if c.bridge.lease.Err() == nil { // otherwise the message stays queued, and the server is about to stop
+		c.target.Send(m, u.done)
+	}
 }
 
 // checkLoop breaks a message loop, or at least reports it; see loopDetector. marks is the number of other

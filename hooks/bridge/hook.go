@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -89,6 +90,7 @@ type Bridge struct {
 	server      *mqtt.Server
 	collector   *mqtt.Collector
 	member      string // the server's member name; "" if it is not a member
+	lease       lease.Check
 	stats       stats
 	loops       loopDetector
 	deadLetters deadLetterQueue
@@ -139,7 +141,7 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if err := b.deadLetters.open(s, o.Name); err != nil {
 		b.log.Warn("cannot count dead-lettered messages", "err", err)
 	}
-	b.server, b.collector = s, c
+	b.server, b.collector, b.lease = s, c, s.Options().Lease
 	b.streak.resume(b.deadLetters.totals.Load())
 	if m := s.Members(); m != nil {
 		b.member = m.Name()

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -98,6 +99,9 @@ type partLink struct {
 	*several
 	i int
 }
+
+// Lease implements lease.Holder.
+func (l *partLink) Lease() lease.Check { return lease.Of(l.link) }
 
 // Up marks the target as up; the group is up when all its targets are.
 func (l *partLink) Up() { l.set(nil) }

@@ -153,3 +153,6 @@ func contextCause(ctx context.Context, err error) error {
 	}
 	return err
 }
+
+// ErrHungUp means that the server has closed an established connection without a DISCONNECT.
+var ErrHungUp = errors.New("the remote broker closed the connection")

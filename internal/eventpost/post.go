@@ -22,6 +22,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/internal/retry"
 )
@@ -38,12 +39,22 @@ const (
 
 // post sends a request once.
 func (s *Sender) post(ctx context.Context, r *Request) response {
+	held := lease.FromContext(ctx)
+	if err := held.Err(); err != nil {
+		return response{err: err}
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	var connected atomic.Bool
 	resp, err := s.do(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connected.Store(false) },
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+		GotConn: func(got httptrace.GotConnInfo) {
+			connected.Store(true)
+			if held.Err() != nil { // connecting takes time, and the transport retries by itself
+				cancel()
+				_ = got.Conn.Close()
+			}
+		},
 	}), r)
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err // without the URL, of which a part may be secret

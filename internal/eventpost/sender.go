@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hosts"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -97,6 +98,8 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 		}
 		events = rest
 	}
+	held := lease.Of(link)
+	ctx = lease.NewContext(ctx, held)
 	backoff := retry.Backoff{First: s.options.Pause, Longest: max(maxBackoff, s.options.Pause)}
 	for failures := 0; ; {
 		request, err := s.request(events)
@@ -105,7 +108,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 		}
 		start, sent := time.Now(), len(events)
 		resp := s.post(ctx, request)
-		if ctx.Err() != nil && resp.err != nil {
+		if resp.err != nil && (ctx.Err() != nil || held.Err() != nil) {
 			return false
 		}
 		events = s.applyResults(&resp, request, events)

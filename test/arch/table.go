@@ -60,14 +60,15 @@ var importRules = []importRule{
 	{packages: "hooks/otel", may: core, modules: []string{"go.opentelemetry.io/otel"}},
 	{packages: "hooks/otel/otlphttp", may: []string{"internal/hosts", "internal/retry"}, modules: []string{"go.opentelemetry.io/otel", "go.opentelemetry.io/proto/otlp", "google.golang.org/protobuf"}},
 	{packages: "hooks/webhook", may: append([]string{"internal/eventpost", "internal/retry"}, core...)},
-	{packages: "hooks/bridge", may: append([]string{"hooks/webhook", "internal/client", "internal/jsonstring", "internal/retry", "listeners"}, core...)}, // events are the JSON of webhooks
+	{packages: "hooks/bridge", may: append([]string{"internal/lease", "hooks/webhook", "internal/client", "internal/jsonstring", "internal/retry", "listeners"}, core...)}, // events are the JSON of webhooks
+	{packages: "hooks/bridge/internal/leasetest", may: []string{"hooks/bridge", "hooks/bridge/bridgetest", "internal/lease"}},
 	{packages: "hooks/bridge/internal/*", may: []string{"hooks/bridge"}},
 	{packages: "hooks/bridge/webhook", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/webhook", "internal/eventpost", "internal/hosts", "internal/jsonstring", "internal/quote"}, modules: []string{"golang.org/x/oauth2"}},
 	{packages: "hooks/bridge/bridgetest", may: []string{"hooks/bridge", "hooks/storage", "hooks/storage/*", "internal/client", "mqtt", "mqtttest", "packets", "test/testport", "test/need"}},
-	{packages: "hooks/bridge/sql", may: []string{"hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/quote", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
-	{packages: "hooks/bridge/*", may: append([]string{"hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
-	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                                                              // for its templates
-	{packages: "hooks/rules", may: append([]string{"internal/pause", "hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it filters a bridge's messages
+	{packages: "hooks/bridge/sql", may: []string{"internal/lease", "hooks/bridge", "hooks/bridge/internal/*", "internal/mysqlurl", "internal/pgurl", "internal/quote", "internal/retry"}, modules: []string{"github.com/go-sql-driver/mysql", "github.com/jackc/pgx/v5/pgconn"}},
+	{packages: "hooks/bridge/*", may: append([]string{"internal/lease", "hooks/bridge", "hooks/bridge/internal/*", "hooks/source", "internal/client", "internal/retry"}, core...), modules: []string{"**"}},
+	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                                                                                // for its templates
+	{packages: "hooks/rules", may: append([]string{"internal/lease", "internal/pause", "hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it filters a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
 	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/cachecheck", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit", "internal/yield"}, core...)},
@@ -102,13 +103,13 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/alarms", may: []string{"internal/boundedmap", "internal/filewatch", "cmd/linnet/internal/config", "internal/eventpost", "internal/loopback", "internal/retry", "internal/textfile", "mqtt", "packets", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/wneessen/go-mail", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/members", may: []string{"cmd/linnet/internal/certificates", "cmd/linnet/internal/cli", "cmd/linnet/internal/cluster", "cmd/linnet/internal/config", "cmd/linnet/internal/replica", "internal/clientcert", "internal/conninfo", "internal/loopback", "internal/retry", "listeners", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/replica", may: append([]string{"internal/tlsrecord", "cmd/linnet/internal/adminauth", "cmd/linnet/internal/acme", "internal/restext", "listeners/tlsconf", "cmd/linnet/internal/access", "cmd/linnet/internal/certificates", "cmd/linnet/internal/cli", "cmd/linnet/internal/cluster", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/stores", "hooks/auth/passwd", "hooks/limits", "hooks/storage/kv", "internal/filewatch", "internal/retry", "internal/wholefile", "listeners", "rest", "internal/datagram", "internal/edge", "internal/socket"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus"}},
-	{packages: "cmd/linnet/internal/bridges", may: append([]string{"cmd/linnet/internal/config", "cmd/linnet/internal/tables", "hooks/bridge", "hooks/bridge/*", "hooks/rules", "hooks/source", "hooks/webhook", "internal/payload", "internal/pemfile", "internal/quote", "rest/adapt/ruleview", "rest", "rest/adapt", "listeners/quic"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus"}},
+	{packages: "cmd/linnet/internal/bridges", may: append([]string{"internal/client", "internal/lease", "cmd/linnet/internal/config", "cmd/linnet/internal/tables", "hooks/bridge", "hooks/bridge/*", "hooks/rules", "hooks/source", "hooks/webhook", "internal/payload", "internal/pemfile", "internal/quote", "rest/adapt/ruleview", "rest", "rest/adapt", "listeners/quic"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/adminauth", may: []string{"cmd/linnet/internal/config", "dashboard", "hooks/auth/passwd", "internal/loopback", "internal/pemfile", "internal/ratelimit", "internal/textfile", "rest"}, modules: []string{"github.com/coreos/go-oidc/v3", "github.com/go-jose/go-jose/v4", "github.com/prometheus/client_golang/prometheus", "golang.org/x/oauth2"}},
 	{packages: "cmd/linnet/internal/tables", may: []string{"cmd/linnet/internal/config", "internal/filewatch", "internal/mysqlurl", "internal/pgurl", "internal/retry", "internal/textfile"}, modules: []string{"github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/access", may: append([]string{"cmd/linnet/internal/ldapauth", "cmd/linnet/internal/dynsec", "cmd/linnet/internal/userapi", "internal/restext", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/manage", "cmd/linnet/internal/migrate", "cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/*", "hooks/limits", "hooks/notices", "internal/loopback", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners", "rest", "rest/adapt"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/redis/go-redis/v9", "github.com/spf13/cobra", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/certificates", may: []string{"cmd/linnet/internal/acme", "cmd/linnet/internal/cli", "cmd/linnet/internal/cluster", "cmd/linnet/internal/config", "hooks/auth/tlsid", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners/tlsconf", "mqtt", "rest"}, modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/spf13/cobra"}},
 	{packages: "cmd/linnet/internal/backups", may: []string{"cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/stores", "hooks/storage", "internal/bytesize", "internal/wholefile", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/prometheus/client_golang/prometheus"}},
-	{packages: "cmd/linnet/internal/stores", may: []string{"internal/wholefile", "internal/bytesize", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
+	{packages: "cmd/linnet/internal/stores", may: []string{"cmd/linnet/internal/cluster", "internal/wholefile", "internal/bytesize", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/manage", may: []string{"cmd/linnet/internal/userdb", "cmd/linnet/internal/userfiles", "hooks/auth/passwd", "internal/duration", "internal/bytesize", "internal/retry", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/pubsub", may: []string{"internal/duration", "cmd/linnet/internal/cli", "internal/client", "internal/payload", "internal/pemfile", "internal/retry", "internal/textfile", "mqtt", "packets", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{packages: "cmd/linnet/internal/userfiles", may: []string{"cmd/linnet/internal/migrate", "cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/passwd", "topics"}},
@@ -124,7 +125,7 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/logfile"},
 	{packages: "cmd/linnet/internal/config/gen", may: []string{"cmd/linnet/internal/config"}},
 	{packages: "cmd/linnet/internal/config", may: []string{"internal/wholefile", "internal/bytesize", "internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
-	{packages: "cmd/linnet/internal/cluster", may: []string{"internal/edge", "hooks/storage/kv", "hooks/storage/pebble", "internal/loopback", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners/tlsconf"}, modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/yamux", "github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
+	{packages: "cmd/linnet/internal/cluster", may: []string{"internal/filewatch", "internal/edge", "hooks/storage/kv", "hooks/storage/pebble", "internal/loopback", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners/tlsconf"}, modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/yamux", "github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
 	{packages: "cmd/linnet/internal/cli", may: []string{"internal/bytesize", "internal/duration", "internal/suggest", "internal/textfile"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 
 	// Foundations.
@@ -141,7 +142,7 @@ var importRules = []importRule{
 	{packages: "internal/duration"},
 	{packages: "internal/erlang"},
 	{packages: "internal/datagram", may: []string{"internal/hangup", "internal/ratelimit"}, modules: []string{"golang.org/x/net"}},
-	{packages: "internal/eventpost", may: []string{"internal/hosts", "internal/quote", "internal/retry"}},
+	{packages: "internal/eventpost", may: []string{"internal/lease", "internal/hosts", "internal/quote", "internal/retry"}},
 	{packages: "internal/filewatch"},
 	{packages: "internal/hangup"},
 	{packages: "internal/pause"},
@@ -159,6 +160,7 @@ var importRules = []importRule{
 	{packages: "internal/emqxsql", may: []string{"packets", "topics"}},
 	{packages: "internal/quote"},
 	{packages: "internal/jsonstring"},
+	{packages: "internal/lease"},
 	{packages: "internal/retry"},
 	{packages: "internal/socket", may: []string{"packets", "internal/tlsrecord", "internal/bare", "internal/buffer"}},
 	{packages: "internal/suggest"},
@@ -184,7 +186,7 @@ var importRules = []importRule{
 	{packages: "test/brokerproc"},
 	{packages: "test/conformance"},
 	{packages: "test/conformance/gen", may: []string{"test/conformance"}},
-	{packages: "test/crash", may: append([]string{"test/brokerproc", "test/need", "test/testport", "listeners", "hooks/auth"}, core...), modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
+	{packages: "test/crash", may: append([]string{"hooks/storage/kv", "hooks/storage/pebble", "internal/retry", "test/testcert", "test/brokerproc", "test/need", "test/testport", "listeners", "hooks/auth"}, core...), modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
 	{packages: "test/crash/refusing", may: []string{"hooks/bridge/bridgetest", "packets", "test/crash", "test/program"}},
 	{packages: "test/crash/cmd", may: []string{"test/crash"}},
 	{packages: "test/crash/upgrade", may: []string{"test/crash"}},

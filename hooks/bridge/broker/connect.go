@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -104,6 +105,7 @@ func (t *Target) try(ctx context.Context, server *client.Target, g connectParams
 	if err != nil {
 		return nil, err
 	}
+	stream = lease.Of(t.link).Conn(stream) // even a CONNECT would take the session from the next leader
 	connack, reader, err := client.Handshake(ctx, stream, t.connectPacket(server, g))
 	if err != nil {
 		stream.Close() // the handshake error is the one to report

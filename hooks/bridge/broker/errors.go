@@ -23,7 +23,7 @@ var (
 	errFailback = errors.New("the primary address is accepting connections again")
 	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 to stop the loop")
 	errSilent   = errors.New("the remote broker stopped responding")
-	errHungUp   = errors.New("the remote broker closed the connection")
+	errHungUp   = client.ErrHungUp
 )
 
 // hungUp reports whether the remote broker may have closed the connection because of a packet it received.

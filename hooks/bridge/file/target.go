@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -104,6 +105,9 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 func (t *Target) write(ctx context.Context, p *part) bool {
 	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for {
+		if lease.Of(t.link).Err() != nil { // the directory may be shared
+			return false
+		}
 		err := t.files.open()
 		isDown := err != nil
 		if !isDown {

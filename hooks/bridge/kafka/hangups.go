@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/linnetmq/linnet/internal/lease"
 )
 
 // errHungUp fails records when a broker responds by closing the connection, as Kafka and Azure Event Hubs do
@@ -77,7 +80,16 @@ func (t *Target) newClient() (*kgo.Client, error) {
 			t.running.Go(func() { t.replaceClient(errHungUp) })
 		}
 	}}
-	return kgo.NewClient(append(slices.Clone(t.options), kgo.WithHooks(&t.dials, h))...)
+	options := append(slices.Clone(t.options), kgo.WithHooks(&t.dials, h))
+	if held := lease.Of(t.link); held != nil { // the client buffers and retries by itself
+		dialer := &net.Dialer{Timeout: 10 * time.Second} // its default
+		dial := dialer.DialContext
+		if t.tls != nil {
+			dial = (&tls.Dialer{NetDialer: dialer, Config: t.tls}).DialContext
+		}
+		options = append(options, kgo.DialTLSConfig(nil), kgo.Dialer(held.Dial(dial)))
+	}
+	return kgo.NewClient(options...)
 }
 
 // replaceClient replaces the client, which fails all its records with reason. An idempotent producer never

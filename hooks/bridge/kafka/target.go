@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync"
@@ -24,6 +25,7 @@ import (
 // Target forwards messages to Kafka. Create one with New. done must not call Send, which may wait for it.
 type Target struct {
 	options      []kgo.Opt
+	tls          *tls.Config
 	encoder      *encoder
 	maxMessage   int
 	username     string
@@ -78,7 +80,7 @@ func New(o Options) (*Target, error) {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
 	t := &Target{
-		options: options, encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
+		options: options, tls: o.TLS.Clone(), encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
 		linger: o.Linger, dials: dials{changed: make(chan struct{}, 1)}, failureWake: make(chan struct{}, 1), failedKeys: map[orderKey]struct{}{}, refused: map[string]bool{},
 	}
 	t.change.L = &t.mu
@@ -87,12 +89,12 @@ func New(o Options) (*Target, error) {
 
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
+	t.link = link
 	client, err := t.newClient()
 	if err != nil {
 		return fmt.Errorf("kafka: %w", err)
 	}
 	t.client.Store(client)
-	t.link = link
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.records, t.recall = context.WithCancel(t.ctx)
 	t.running.Go(t.run)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/linnetmq/linnet/internal/lease"
 )
 
 const (
@@ -34,7 +36,7 @@ type connection struct {
 // connect connects and checks that the exchange exists. The connection is closed when t.ctx is canceled.
 func (t *Target) connect(address string) (*connection, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	conn, err := dialer.DialContext(t.ctx, "tcp", address)
+	conn, err := lease.Of(t.link).Dial(dialer.DialContext)(t.ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

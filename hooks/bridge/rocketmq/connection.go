@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -56,7 +57,7 @@ const errorTTL = 500 * time.Millisecond
 // connect connects to a proxy. The connection is closed when t.ctx is canceled.
 func (t *Target) connect(endpoint string) (*connection, error) {
 	transport := &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		DialContext:         lease.Of(t.health.link).Dial((&net.Dialer{Timeout: dialTimeout}).DialContext),
 		TLSHandshakeTimeout: dialTimeout,
 		DisableCompression:  true,
 		IdleConnTimeout:     heartbeatInterval, // close may come before the last stream has ended

@@ -11,6 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/mysqlurl"
 )
 
@@ -102,6 +103,9 @@ func (m *mySQL) run(ctx context.Context, prepared *sql.Stmt, rows []batch.Item) 
 		}
 	}
 	defer clear(m.values)
+	if err := lease.FromContext(ctx).Err(); err != nil {
+		return err
+	}
 	_, err := prepared.ExecContext(ctx, m.values...)
 	return err
 }
@@ -137,6 +141,9 @@ func (m *mySQL) writeEach(ctx context.Context, rows []batch.Item, skipBad bool) 
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := lease.FromContext(ctx).Err(); err != nil {
+		return nil, err
 	}
 	return refusals, tx.Commit()
 }

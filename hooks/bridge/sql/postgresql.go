@@ -18,6 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/pgurl"
 )
 
@@ -165,6 +166,9 @@ func (p *postgreSQL) writeSkippingBad(ctx context.Context, rows []batch.Item) ([
 	}
 	if err = cmp.Or(err, pipeline.Close()); err != nil {
 		p.disconnect() // rolls back the transaction
+		return nil, err
+	}
+	if err := lease.FromContext(ctx).Err(); err != nil {
 		return nil, err
 	}
 	return refusals, short(p.conn.Exec(ctx, undo+"; COMMIT").Close())

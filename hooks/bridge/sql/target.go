@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
+	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/internal/retry"
 )
@@ -197,6 +198,11 @@ func (t *Target) write(ctx context.Context, rows []batch.Item) (refusals []error
 	if err := t.database.connect(ctx); err != nil {
 		return nil, transient, err
 	}
+	held := lease.Of(t.link)
+	if err := held.Err(); err != nil {
+		return nil, transient, err
+	}
+	ctx = lease.NewContext(ctx, held) // for writes that take several round trips
 	if t.skippingBad && len(rows) > 1 {
 		refusals, err = t.database.writeSkippingBad(ctx, rows)
 	} else {
@@ -206,7 +212,7 @@ func (t *Target) write(ctx context.Context, rows []batch.Item) (refusals []error
 		t.link.Up()
 		return refusals, class, nil
 	}
-	if class = t.database.classify(err); ctx.Err() != nil {
+	if class = t.database.classify(err); ctx.Err() != nil || held.Err() != nil {
 		class = transient
 	}
 	if class == ambiguous && len(rows) == 1 {

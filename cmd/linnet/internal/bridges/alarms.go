@@ -8,8 +8,9 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Alarms reports targets that do not answer.
+// Alarms reports targets that do not answer, and conflicts over client IDs.
 func (set *Set) Alarms() (all []rest.Alarm) {
+	all = set.conflicts.alarms()
 	for _, b := range set.running() {
 		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
 			all = append(all, rest.Alarm{
@@ -53,6 +54,7 @@ const limitAlarmTime = 10 * time.Minute
 
 // Alarms reports rules that have recently reached a limit, and those whose targets are down.
 func (rs *Rules) Alarms() (all []rest.Alarm) {
+	all = rs.conflicts.alarms()
 	for _, r := range rs.running() {
 		if s := r.hook.Stats(); s.LastLimit != nil && time.Since(s.LastLimitAt) < limitAlarmTime {
 			all = append(all, rest.Alarm{

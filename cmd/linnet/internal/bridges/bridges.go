@@ -68,7 +68,7 @@ func (set *Set) find(name string) (*bridge.Bridge, error) {
 }
 
 // bridgeOptions returns a bridge's options, with a new target.
-func bridgeOptions(b *config.Bridge, log *slog.Logger) (bridge.Options, error) {
+func bridgeOptions(b *config.Bridge, create targetFactory, log *slog.Logger) (bridge.Options, error) {
 	o := bridge.Options{
 		Name: b.Name, Filters: b.Filters, Hops: b.Hops, Window: b.Window, Logger: log,
 		Queue: queueOf(&b.Queue), Refused: refusedOf(&b.Refused),
@@ -77,7 +77,7 @@ func bridgeOptions(b *config.Bridge, log *slog.Logger) (bridge.Options, error) {
 		o.Events = append(o.Events, bridge.Event(e))
 	}
 	var err error
-	if o.Target, err = newTarget(b, log); err != nil {
+	if o.Target, err = create(b, log); err != nil {
 		return o, err
 	}
 	if t, ok := o.Target.(interface{ Filters() []string }); ok {

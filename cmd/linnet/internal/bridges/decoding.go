@@ -18,7 +18,7 @@ func (f *formats) Has(topic, contentType string) bool { return f.FormatOf(topic,
 
 // optionsOf returns a bridge's options, with a new target whose templates read binary payloads.
 func (set *Set) optionsOf(b *config.Bridge) (bridge.Options, error) {
-	o, err := bridgeOptions(b, set.log)
+	o, err := bridgeOptions(b, set.newTarget, set.log)
 	if err == nil && b.Target() != "mqtt" { // an MQTT target has no templates, and a wrapper would hide its optional interfaces
 		files, _ := o.Target.(*file.Target)
 		if o.Target = bridge.Decoding(o.Target, &set.formats); files != nil {

@@ -15,6 +15,8 @@ type namedHooks[C, O any, H changeable[O]] struct {
 	list   string // its key in the configuration
 	create func(O) (H, error)
 
+	conflicts conflicts // of their MQTT targets
+
 	changing sync.Mutex // held while hooks are changed; taken before mu
 
 	mu     sync.Mutex

@@ -136,7 +136,7 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 	}
 	var to []bridge.Target
 	for i := range r.To {
-		t, err := ruleTarget(cfg, r, i, sources, log)
+		t, err := rs.target(cfg, r, i, sources, log)
 		if m, ok := errors.AsType[*rules.Mistake](err); ok {
 			err = &rules.Mistake{Option: fmt.Sprintf("to[%d].%s", i, m.Option), Err: m.Err}
 		}
@@ -170,9 +170,9 @@ func targetName(r *config.Rule, number int) string {
 	return fmt.Sprintf("%s %d", name, twins)
 }
 
-// ruleTarget makes one of a rule's targets: a topic of this broker, or what a bridge
+// target creates one of a rule's targets: a topic of this broker, or what a bridge
 // forwards to, by a connection of its own.
-func ruleTarget(cfg *config.Config, r *config.Rule, number int, sources *rules.Sources, log *slog.Logger) (bridge.Target, error) {
+func (rs *Rules) target(cfg *config.Config, r *config.Rule, number int, sources *rules.Sources, log *slog.Logger) (bridge.Target, error) {
 	t := &r.To[number]
 	b, topic := cfg.BridgeForRule(r, number)
 	if b == nil {
@@ -181,7 +181,7 @@ func ruleTarget(cfg *config.Config, r *config.Rule, number int, sources *rules.S
 		}
 		return rulePublisher(r, t, sources)
 	}
-	to, err := newTarget(b, log.With("rule", r.Name))
+	to, err := rs.newTarget(b, log.With("rule", r.Name))
 	if err != nil {
 		return nil, &rules.Mistake{Option: "bridge", Err: fmt.Errorf("%s: %w", t.Bridge, err)}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/lease"
 )
 
 // portCheckInterval is the pause after a failed check.
@@ -86,6 +87,9 @@ type checkedLink struct {
 	mu       sync.Mutex // held while a check is reported, so that it cannot overwrite a later report
 	checking bool
 }
+
+// Lease implements lease.Holder.
+func (l *checkedLink) Lease() lease.Check { return lease.Of(l.Link) }
 
 // Up implements bridge.Link.
 func (l *checkedLink) Up() {

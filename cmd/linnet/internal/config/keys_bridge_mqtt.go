@@ -58,7 +58,8 @@ func (m *BridgeMQTT) keys() Keys {
 			"topics", reload, ListOf("topic", &m.Topics, (*BridgeTopic).keys, func() []BridgeTopic { return nil }),
 			"Topics to bridge. The first entry that matches a message applies.",
 		},
-		{"client_id", reload, AnyText(&m.ClientID, "", "a string"), "Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the bridge name."},
+		{"client_id", reload, AnyText(&m.ClientID, "", "a string"), "Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the bridge name. " +
+			"The host name is stored when it is first used, so the ID stays the same on another host."},
 		{"username", reload, AnyText(&m.Username, "", "a string"), "Username on the remote broker."},
 	}
 	ks = append(ks, secret("password", &m.Password, "Password for username.")...)
