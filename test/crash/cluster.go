@@ -1,9 +1,11 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -17,10 +19,11 @@ import (
 
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
+	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// Cluster is a linnet cluster of three data nodes and, optionally, two edge nodes. Clients connect to the nodes in
+// Cluster is a linnet cluster of three or five data nodes and, optionally, two edge nodes. Clients connect to the nodes in
 // turn, as behind a round-robin load balancer. Its Kill injects one of several faults.
 type Cluster struct {
 	// Program, Env and Args are those of each Process.
@@ -35,6 +38,22 @@ type Cluster struct {
 	Network *Network
 	// Edges adds the edge nodes.
 	Edges bool
+	// Size is the number of data nodes: 3, which is the default, or 5.
+	Size int
+	// Mistakes adds operating mistakes to the faults, and a bridge in each direction. The run ends by comparing all
+	// replicas. It needs a Network and HAProxy.
+	Mistakes bool
+	// Only, if not empty, limits the faults to those whose names contain one of these strings.
+	Only []string
+	// Progress receives the name of each fault, and the results of the final checks. It may be nil.
+	Progress io.Writer
+
+	// For Mistakes.
+	authority         *testcert.Certificate
+	remote            *node
+	inbound, outbound *bridged
+	repair            func() error // ends the current mistake; nil if there is none
+	diverged          atomic.Bool  // a node has logged that replicas differ
 
 	random  *rand.Rand
 	faults  []fault       // the rest of the current cycle
@@ -45,7 +64,7 @@ type Cluster struct {
 	fault   string        // name of the last fault
 	began   time.Time
 	outages []Outage
-	release []func() // one for each reserved port
+	release []func() // called by End
 }
 
 // Outage is the time after a fault during which reconnecting clients were not served.
@@ -65,6 +84,7 @@ type node struct {
 
 	healthy atomic.Bool // clients may connect to it
 	blank   atomic.Bool // it lost its disk and has not caught up yet
+	held    bool        // it stays down until its mistake is repaired
 }
 
 // launch starts the node.
@@ -74,11 +94,20 @@ func (m *node) launch() error {
 	return err
 }
 
-// The numbers of data nodes and edge nodes.
+// The default numbers of data nodes and edge nodes.
 const (
 	nodeCount = 3
 	edgeCount = 2
+	maxHosts  = 5 + edgeCount
 )
+
+func (c *Cluster) size() int { return cmp.Or(c.Size, nodeCount) }
+
+func (c *Cluster) progress(words ...any) {
+	if c.Progress != nil {
+		_, _ = fmt.Fprintln(c.Progress, words...)
+	}
+}
 
 // clientPort is the MQTT port of nodes that have their own address. It is not 1883, on which another broker may
 // be listening at all addresses.
@@ -88,8 +117,11 @@ const clientPort = 7403
 const edgeName = "edge"
 
 // prepare creates the nodes.
-func (c *Cluster) prepare() error {
+func (c *Cluster) prepare(ctx context.Context) error {
 	c.random = rand.New(rand.NewPCG(c.Seed, 0))
+	if c.drawFaults(); len(c.faults) == 0 || c.size() != 3 && c.size() != 5 {
+		return errors.New("a cluster needs three or five data nodes, and at least one kind of fault")
+	}
 	c.Env = append(slices.Clip(c.Env), "LINNET_SESSIONS_WILL_RESTART_DELAY="+willDelay.String())
 	if runtime.GOOS == "windows" { // there, a follower does not start if the default address is in use
 		c.Env = append(c.Env, "LINNET_ADMIN_ADDRESS=127.0.0.1:0")
@@ -98,10 +130,10 @@ func (c *Cluster) prepare() error {
 	if c.Network != nil {
 		hosts = c.Network.hosts()
 	}
-	if !c.Edges {
-		hosts = hosts[:nodeCount]
+	if hosts = hosts[:c.size()+edgeCount]; !c.Edges {
+		hosts = hosts[:c.size()]
 	}
-	peers, err := c.addresses(hosts[:nodeCount], 7401)
+	peers, err := c.addresses(hosts[:c.size()], 7401)
 	if err != nil {
 		return err
 	}
@@ -112,10 +144,10 @@ func (c *Cluster) prepare() error {
 	for i, h := range hosts {
 		var role []string
 		name := h
-		if i < nodeCount {
+		if i < c.size() {
 			role = []string{"--cluster", peers[i], "--cluster-peers", strings.Join(peers, ",")}
 		} else { // it must find the other data nodes by itself
-			role, name = []string{"--cluster-join", peers[i%nodeCount] + "," + peers[nodeCount-1]}, edgeName
+			role, name = []string{"--cluster-join", peers[i%c.size()] + "," + peers[c.size()-1]}, edgeName
 		}
 		m := &node{Process: &Process{
 			Program: c.Program, Env: c.Env, Dir: filepath.Join(c.Dir, fmt.Sprint("machine", i)), Address: listeners[i],
@@ -125,6 +157,8 @@ func (c *Cluster) prepare() error {
 			switch message {
 			case "this node is the cluster leader", "this machine leads the cluster": // the latter is from release 0.3.0
 				c.leader.Store(int32(i))
+			case "replicas differ; see linnet cluster status":
+				c.diverged.Store(true)
 			case "this node has caught up with the cluster":
 				m.blank.Store(false)
 			}
@@ -132,15 +166,18 @@ func (c *Cluster) prepare() error {
 		c.nodes = append(c.nodes, m)
 		if c.Network != nil {
 			m.Through, m.Env = c.Network.through(i), slices.Concat(c.Env, c.certificate(name))
-			if c.Edges && i < nodeCount {
+			if c.Edges && i < c.size() {
 				m.Env = append(m.Env, "LINNET_CLUSTER_ALLOW_JOIN=true")
 			}
 		}
 	}
+	if c.Mistakes {
+		return c.prepareSite(ctx)
+	}
 	if c.Network == nil {
 		return nil
 	}
-	args := []string{"certs", "--dir", c.certificates(), "--machine", strings.Join(hosts[:nodeCount], ",")}
+	args := []string{"certs", "--dir", c.certificates(), "--machine", strings.Join(hosts[:c.size()], ",")}
 	if c.Edges {
 		args = append(args, "--edge", edgeName)
 	}
@@ -181,7 +218,7 @@ func loopbackNetwork() string {
 // loopbackHosts are addresses on which nothing else listens.
 func loopbackHosts() (all []string) {
 	network := loopbackNetwork()
-	for i := range nodeCount + edgeCount {
+	for i := range maxHosts {
 		all = append(all, network+fmt.Sprint(i+1))
 	}
 	return all
@@ -201,13 +238,13 @@ func (c *Cluster) certificate(host string) (env []string) {
 // once a client can connect.
 func (c *Cluster) Start(ctx context.Context) (func(context.Context) (net.Conn, error), error) {
 	if c.nodes == nil {
-		if err := c.prepare(); err != nil {
+		if err := c.prepare(ctx); err != nil {
 			return nil, err
 		}
 	}
 	var ended []*node
 	for _, m := range c.nodes {
-		if m.cmd == nil {
+		if m.cmd == nil && !m.held {
 			ended = append(ended, m)
 		}
 	}
@@ -221,7 +258,10 @@ func (c *Cluster) Start(ctx context.Context) (func(context.Context) (net.Conn, e
 			return nil, err
 		}
 	}
-	return c.dial, c.awaitService(ctx)
+	if err := c.awaitService(ctx); err != nil || !c.Mistakes || !c.began.IsZero() {
+		return c.dial, err
+	}
+	return c.dial, errors.Join(c.inbound.flush(ctx), c.outbound.flush(ctx)) // so that messages cross them before the first fault
 }
 
 // dial connects to the next healthy node.
@@ -302,18 +342,9 @@ const attemptTimeout = 2 * time.Second
 func isServed(ctx context.Context, dial dialer) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	conn, err := dial(ctx)
-	if err != nil {
-		return err
-	}
-	l := newLink(conn, 0, packets.V311)
-	defer l.close()
-	if err := l.send(&packets.Connect{Version: packets.V311, ClientID: "probe", CleanStart: true}); err != nil {
-		return err
-	}
-	pk, err := l.receiveUntil(ctx.Done())
-	if ack, ok := pk.(*packets.Connack); err == nil && (!ok || ack.Code.Failed()) {
-		err = fmt.Errorf("the answer to CONNECT is %+v", pk)
+	l, err := openSession(ctx, dial, &packets.Connect{ClientID: "probe", CleanStart: true})
+	if err == nil {
+		l.close()
 	}
 	return err
 }
@@ -327,17 +358,17 @@ func (c *Cluster) Kill() error {
 	if c.nodes == nil {
 		return nil
 	}
+	if c.drawFaults(); c.repair != nil || c.faults[0].do == nil { // the run is over
+		return nil
+	}
 	if err := c.restore(); err != nil {
 		return err
-	}
-	if len(c.faults) == 0 {
-		c.faults = c.allFaults()
-		c.random.Shuffle(len(c.faults), func(i, j int) { c.faults[i], c.faults[j] = c.faults[j], c.faults[i] })
 	}
 	next := c.faults[0]
 	c.faults = c.faults[1:]
 	leader := int(c.leader.Load())
 	c.fault, c.began = next.name, time.Now()
+	c.progress(c.began.Format(time.TimeOnly), next.name)
 	if err := next.do(c, leader); err != nil {
 		return fmt.Errorf("%s: %w", next.name, err)
 	}
@@ -401,11 +432,31 @@ func (c *Cluster) Run(ctx context.Context, conf Config) (*Report, error) {
 	conf.Patience = max(conf.Patience, clusterSilence)
 	r, err := Run(ctx, c, conf)
 	if err == nil && len(r.Violations) == 0 {
-		if err = c.restore(); err == nil {
-			err = c.awaitEveryNode(ctx)
-		}
+		err = c.finalChecks(ctx)
+	}
+	if c.diverged.Load() {
+		err = errors.Join(err, errors.New("a node has reported that the replicas differ"))
 	}
 	return r, errors.Join(err, c.End())
+}
+
+func (c *Cluster) finalChecks(ctx context.Context) error {
+	if !c.Mistakes {
+		return cmp.Or(c.restore(), c.awaitEveryNode(ctx))
+	}
+	for _, check := range []func(context.Context) error{c.recover, c.awaitEveryNode, c.checkBridges} {
+		if err := check(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.End(); err != nil {
+		return err
+	}
+	records, err := c.compareReplicas()
+	if err == nil {
+		c.progress(c.size(), "equal replicas of", records, "records; bridged messages:", c.inbound.acknowledged(), "in,", c.outbound.acknowledged(), "out")
+	}
+	return err
 }
 
 // clusterSilence is the minimum Config.Patience for a cluster. It covers an election and the delay before a

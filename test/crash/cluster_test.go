@@ -74,7 +74,7 @@ func clusterHolds(t *testing.T, c *Cluster, conf Config) *Report {
 }
 
 // TestClusterRollingRestart shuts down and restarts each of the five nodes in turn. With LINNET_LONG=1 it includes
-// the crowd, whose Will Messages take long, and an upgrade from an earlier release.
+// the crowd, whose Will Messages take long, and upgrades from earlier releases.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
@@ -87,10 +87,12 @@ func TestClusterRollingRestart(t *testing.T) {
 	conf := Config{Seed: 2, Kills: len(c.faults), Events: 300}
 	if os.Getenv("LINNET_LONG") == "1" {
 		conf.Crowd = 300
-		t.Run("upgrade", func(t *testing.T) {
-			t.Parallel()
-			clusterIsUpgraded(t)
-		})
+		for _, commit := range []string{lastWithoutLinks, lastWithoutHandshake} {
+			t.Run("upgrade from "+commit, func(t *testing.T) {
+				t.Parallel()
+				clusterIsUpgraded(t, commit)
+			})
+		}
 	}
 	c.faults = append(c.faults, noFault)
 	clusterHolds(t, c, conf)

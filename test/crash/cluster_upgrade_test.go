@@ -2,6 +2,7 @@ package crash
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/linnetmq/linnet/test/program"
@@ -10,18 +11,22 @@ import (
 // lastWithoutLinks is the last release whose followers relay each client on a connection of its own.
 const lastWithoutLinks = "9db36a3e"
 
-// clusterIsUpgraded upgrades a cluster of the release without links node by node, under the workload. Every node must
+// lastWithoutHandshake is the last release whose connections name neither the cluster nor the node.
+const lastWithoutHandshake = "8cd28430"
+
+// clusterIsUpgraded upgrades a cluster of an earlier release node by node, under the workload. Every node must
 // serve clients at each step, behind a leader of either release.
-func clusterIsUpgraded(t *testing.T) {
+func clusterIsUpgraded(t *testing.T, commit string) {
 	c := cluster(t)
 	current := c.Program
+	c.Args = []string{"--admin", "127.0.0.1:0"}
 	if c.Program = *earlierFlag; c.Program == "" {
-		c.Program = program.Commit(t, lastWithoutLinks)
+		c.Program = program.Commit(t, commit)
 	}
 	upgradeFollower := fault{"upgrade a follower", func(c *Cluster, leader int) error {
-		i := follower(leader, 1)
+		i := c.follower(leader, 1)
 		if c.nodes[i].Program == current {
-			i = follower(leader, 2)
+			i = c.follower(leader, 2)
 		}
 		return c.roll(t.Context(), i, current)
 	}}
@@ -50,6 +55,9 @@ func clusterIsUpgraded(t *testing.T) {
 		}
 		return errors.New("all nodes have been upgraded already")
 	}}
-	c.faults = []fault{upgradeFollower, electNew, killLeader, upgradeFollower, upgradeLast, killLeader, noFault}
+	haveID := fault{"check the cluster ID", func(c *Cluster, _ int) error {
+		return c.awaitStatus(t.Context(), "10s", func(out string, safe bool) bool { return safe && strings.Contains(out, "cluster ID: ") })
+	}}
+	c.faults = []fault{upgradeFollower, electNew, killLeader, upgradeFollower, upgradeLast, haveID, killLeader, noFault}
 	clusterHolds(t, c, Config{Seed: 3, Kills: len(c.faults) - 1, Events: 1000, Crowd: 100})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -11,19 +13,24 @@ import (
 // fault is a failure that can be injected into a Cluster. leader is the index of the current leader.
 type fault struct {
 	name string
-	do   func(c *Cluster, leader int) error
+	do   func(c *Cluster, leader int) error // nil for a mistake that has not been prepared
 }
 
 // allFaults returns the faults that c supports.
 func (c *Cluster) allFaults() []fault {
 	all := []fault{
 		{"kill the leader", func(c *Cluster, leader int) error { return c.kill(leader) }},
-		{"kill another machine", func(c *Cluster, leader int) error { return c.kill(follower(leader, 1)) }},
-		{"kill the leader and another machine", func(c *Cluster, leader int) error { return c.kill(leader, follower(leader, 2)) }},
-		{"kill all data nodes", func(c *Cluster, _ int) error { return c.kill(0, 1, 2) }},
+		{"kill another machine", func(c *Cluster, leader int) error { return c.kill(c.follower(leader, 1)) }},
+		{"kill the leader and another machine", func(c *Cluster, leader int) error { return c.kill(leader, c.follower(leader, 2)) }},
+		{"kill all data nodes", func(c *Cluster, _ int) error { return c.kill([]int{0, 1, 2, 3, 4}[:c.size()]...) }},
 		{"stop and wake the leader", func(c *Cluster, leader int) error { return c.pause(leader) }},
-		{"stop and wake another machine", func(c *Cluster, leader int) error { return c.pause(follower(leader, 1)) }},
+		{"stop and wake another machine", func(c *Cluster, leader int) error { return c.pause(c.follower(leader, 1)) }},
 		{"replace a machine", (*Cluster).replace},
+	}
+	if c.Mistakes {
+		for _, m := range mistakes {
+			all = append(all, fault{name: m.name})
+		}
 	}
 	if c.Edges {
 		all = append(all, c.edgeFaults()...)
@@ -37,8 +44,19 @@ func (c *Cluster) allFaults() []fault {
 		fault{"cut what the leader receives", func(c *Cluster, leader int) error { return c.cut(leader, false, true) }},
 		fault{"slow the leader's link", (*Cluster).slow},
 		fault{"cut the leader off, and restart it", (*Cluster).cutAndStop},
-		fault{"cut another machine off", func(c *Cluster, leader int) error { return c.cut(follower(leader, 1), true, true) }},
+		fault{"cut another machine off", func(c *Cluster, leader int) error { return c.cut(c.follower(leader, 1), true, true) }},
 	)
+}
+
+// drawFaults starts the next cycle of faults if the last one is over.
+func (c *Cluster) drawFaults() {
+	if len(c.faults) > 0 {
+		return
+	}
+	c.faults = slices.DeleteFunc(c.allFaults(), func(f fault) bool {
+		return len(c.Only) > 0 && !slices.ContainsFunc(c.Only, func(part string) bool { return strings.Contains(f.name, part) })
+	})
+	c.random.Shuffle(len(c.faults), func(i, j int) { c.faults[i], c.faults[j] = c.faults[j], c.faults[i] })
 }
 
 // edgeFaults returns the supported faults that involve an edge node.
@@ -60,10 +78,10 @@ func (c *Cluster) edgeFaults() []fault {
 }
 
 // follower returns the index of the nth data node after the leader.
-func follower(leader, n int) int { return (leader + n) % nodeCount }
+func (c *Cluster) follower(leader, n int) int { return (leader + n) % c.size() }
 
 // anyEdge returns the index of a random edge node.
-func (c *Cluster) anyEdge() int { return nodeCount + c.random.IntN(edgeCount) }
+func (c *Cluster) anyEdge() int { return c.size() + c.random.IntN(edgeCount) }
 
 // cutEdgeOff partitions an edge node for the whole of transientFault, which is longer than a link's timeout. Other
 // transient faults usually end sooner, with the next fault.
@@ -148,7 +166,7 @@ func (c *Cluster) replace(leader int) error {
 			return c.kill(leader)
 		}
 	}
-	i := c.random.IntN(nodeCount)
+	i := c.random.IntN(c.size())
 	if err := c.kill(i); err != nil {
 		return err
 	}

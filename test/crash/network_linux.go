@@ -9,24 +9,29 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
-// Network connects five nodes, each in its own network namespace, through a bridge in another namespace. It
+// Network connects the nodes, each in its own network namespace, through a bridge in another namespace. It
 // needs root, and the ip and tc commands of iproute2.
 type Network struct {
 	name string // the bridge's namespace; those of the nodes add a number
+
+	mu   sync.Mutex
+	cuts [][2]int // from and to
 }
 
 // NewNetwork creates a Network. The caller must close it.
 func NewNetwork() (*Network, error) {
-	n := &Network{name: fmt.Sprint("linnet", os.Getpid())}
+	n := &Network{name: fmt.Sprint("linnet", os.Getpid(), ".", networksUsed.Add(1))}
 	err := ip("netns add", n.name)
 	if err == nil {
-		err = ip("-n", n.name, "link add switch up type bridge")
+		err = errors.Join(ip("-n", n.name, "link add switch address 02:00:00:00:77:64 up type bridge"), ip("-n", n.name, "link set lo up"),
+			ip("-n", n.name, "address add", outsideHost+"/24 dev switch"))
 	}
-	for i := range nodeCount + edgeCount {
+	for i := range maxHosts {
 		if err == nil {
 			err = n.plug(i)
 		}
@@ -54,14 +59,19 @@ func (n *Network) plug(i int) error {
 	return nil
 }
 
-func (n *Network) namespace(i int) string { return fmt.Sprint(n.name, "-", i) }
+func (n *Network) namespace(i int) string {
+	if i == outside {
+		return n.name
+	}
+	return fmt.Sprint(n.name, "-", i)
+}
 
 func host(i int) string { return fmt.Sprint("10.77.0.", i+1) }
 
 func hardware(i int) string { return fmt.Sprint("02:00:00:00:77:0", i+1) }
 
 func (n *Network) hosts() (all []string) {
-	for i := range nodeCount + edgeCount {
+	for i := range maxHosts {
 		all = append(all, host(i))
 	}
 	return all
@@ -104,6 +114,9 @@ func (n *Network) dial(ctx context.Context, i int, address string) (conn net.Con
 
 // cut drops the packets from one node to another by sending them to an unused MAC address.
 func (n *Network) cut(from, to int) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cuts = append(n.cuts, [2]int{from, to})
 	return ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr 02:00:00:00:77:ff nud permanent dev eth0")
 }
 
@@ -125,20 +138,20 @@ func (n *Network) shape(i int, verb, discipline string) error {
 
 // join undoes all cuts.
 func (n *Network) join() (err error) {
-	for from := range nodeCount + edgeCount {
-		for to := range nodeCount + edgeCount {
-			if from != to {
-				err = errors.Join(err, ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr", hardware(to), "nud permanent dev eth0"))
-			}
-		}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, cut := range n.cuts {
+		from, to := cut[0], cut[1]
+		err = errors.Join(err, ip("-n", n.namespace(from), "neighbour replace", host(to), "lladdr", hardware(to), "nud permanent dev eth0"))
 	}
+	n.cuts = nil
 	return err
 }
 
 // Close removes the namespaces.
 func (n *Network) Close() (err error) {
 	names := []string{n.name}
-	for i := range nodeCount + edgeCount {
+	for i := range maxHosts {
 		names = append(names, n.namespace(i))
 	}
 	for _, name := range names {

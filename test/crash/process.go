@@ -25,6 +25,8 @@ type Process struct {
 	Through []string
 	// Address is where the broker listens for clients. The default is a free port on 127.0.0.1.
 	Address string
+	// OwnListeners means that the configuration has the listeners, including one at Address.
+	OwnListeners bool
 	// Dir is the data directory, which only this process uses.
 	Dir string
 	// WorkDir is the working directory. It defaults to the caller's.
@@ -47,7 +49,10 @@ var (
 
 // launch starts the process.
 func (p *Process) launch() error {
-	args := []string{"serve", "-p", cmp.Or(p.Address, "127.0.0.1:0"), "--wsport", "off", "--data", p.Dir, "--log-format", "json"}
+	args := []string{"serve", "--data", p.Dir, "--log-format", "json"}
+	if !p.OwnListeners {
+		args = append(args, "-p", cmp.Or(p.Address, "127.0.0.1:0"), "--wsport", "off")
+	}
 	cmd, err := brokerproc.Start(context.Background(), brokerproc.Options{
 		Command: slices.Concat(p.Through, []string{p.Program}, args, p.Args), Dir: p.WorkDir, Env: p.Env, OnMessage: p.onLog,
 	})

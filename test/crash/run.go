@@ -164,6 +164,9 @@ func (r *run) rounds(ctx context.Context) error {
 		if err := r.work(ctx); err != nil {
 			return err
 		}
+		if err := r.operate(ctx); err != nil {
+			return err
+		}
 		if r.violated() {
 			return r.settle(ctx, true) // this may find more violations
 		}
@@ -171,6 +174,18 @@ func (r *run) rounds(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// operate lets a cluster repair or prepare an operating mistake. The clients rest meanwhile, and then work again.
+func (r *run) operate(ctx context.Context) error {
+	c, ok := r.broker.(*Cluster)
+	if !ok || !c.Mistakes || r.violated() {
+		return nil
+	}
+	if paused, err := c.beforeKill(ctx, func() { r.world.enter(resting) }); err != nil || !paused {
+		return err
+	}
+	return r.work(ctx)
 }
 
 // violated reports whether the run is to end early.

@@ -66,7 +66,7 @@ func startUserBroker(t *testing.T, p *Process) *userBroker {
 func startUserCluster(t *testing.T, p *Process) *userBroker {
 	t.Helper()
 	c := &Cluster{Program: p.Program, Env: p.Env, Dir: p.Dir}
-	if err := c.prepare(); err != nil {
+	if err := c.prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	b := newUserBroker(t, c.nodes[0].Process, c.nodes[1].Process, c.nodes[2].Process)

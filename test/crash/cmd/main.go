@@ -16,13 +16,15 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/test/crash"
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
@@ -39,6 +41,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	rest := fs.Duration("rest", 0, "how long clients begin nothing before each kill")
 	late := fs.Duration("patience", 5*time.Second, "how long nothing may come before messages count as lost")
 	cluster := fs.Bool("cluster", false, "three data nodes and two edge nodes; as root, their network is also cut and slowed")
+	nodes := fs.Int("nodes", 3, "with -cluster, the number of data nodes: 3 or 5")
+	mistakes := fs.Bool("mistakes", false, "with -cluster, add operating mistakes and bridges, and compare the replicas; needs root and HAProxy")
+	only := fs.String("only", "", "with -cluster, draw only the faults whose names contain one of these comma-separated strings")
 	members := fs.Bool("members", false, "three members, one of them three machines")
 	roaming := fs.Bool("roaming", false, "with -members, clients connect to any member, and are handed on")
 	crowd := fs.Int("crowd", 300, "with -cluster, how many clients with Will Messages return at once after each fault")
@@ -61,8 +66,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		report, err = m.Run(ctx, conf)
 	case *cluster:
 		conf.Crowd = *crowd
-		conf.Rerun += fmt.Sprint(" -crowd ", *crowd)
-		c := &crash.Cluster{Program: *program, Dir: dir, Args: fs.Args(), Seed: *seed, Edges: true}
+		conf.Rerun += fmt.Sprintf(" -crowd %d -nodes %d -mistakes=%t -only %q", *crowd, *nodes, *mistakes, *only)
+		c := &crash.Cluster{
+			Program: *program, Dir: dir, Args: fs.Args(), Seed: *seed, Edges: true,
+			Size: *nodes, Mistakes: *mistakes, Only: strings.Split(*only, ","), Progress: stderr,
+		}
 		report, err = runCluster(ctx, c, conf, stdout, stderr)
 	default:
 		report, err = crash.Run(ctx, &crash.Process{Program: *program, Dir: dir, Args: fs.Args()}, conf)
