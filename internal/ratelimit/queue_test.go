@@ -39,8 +39,8 @@ func TestQueue(t *testing.T) {
 		}
 		q.Leave()
 		q.Leave()
-		if q.free != 2 || len(q.waitLists) > 0 || q.round.Len() > 0 {
-			t.Errorf("%d turns are free, %d visitors remembered", q.free, len(q.waitLists))
+		if q.free != 2 || len(q.groups.children) > 0 || q.groups.round.Len() > 0 {
+			t.Errorf("%d turns are free, %d visitors remembered", q.free, len(q.groups.children))
 		}
 	})
 }

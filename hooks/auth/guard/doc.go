@@ -5,8 +5,9 @@
 //     costs microseconds.
 //   - Wrong passwords are counted per address and per username. After too many, a login is rejected before
 //     anything is looked up or hashed. If a user has logged in from an address before, that pair has its own
-//     count: others can neither lock it out nor be locked out by it.
-//   - Only a few passwords are hashed at a time. The others wait, and addresses are served round-robin.
+//     count: others can neither lock it out nor be locked out by it. So does each ClientID of that pair.
+//   - Only a few passwords are hashed at a time. The others wait, and tenants and their addresses are served
+//     round-robin. A password that was wrong before waits behind first attempts.
 //     Logins with the same name and password share one hash. While most passwords are wrong, hashing is
 //     throttled to a tenth of the time.
 //   - A wrong password is answered after a fixed delay, and costs the same work whether or not the user

@@ -85,7 +85,8 @@ type Options struct {
 
 	// PerAddress is how many failures an address may have (for IPv6: its /64); default 50 and 5 a second.
 	// PerUser counts for a username, from any address; default 20 and one in 2 s. PerPair replaces both if
-	// the user has logged in from that address before; default 10 and one in 2 s. The last two also limit
+	// the user has logged in from that address before; default 10 and one in 2 s. A ClientID that has done so
+	// has its own PerPair. The last two also limit
 	// checks against the Source's cached passwords. For databases and HTTP services, that limit is always the
 	// default of PerUser.
 	PerAddress, PerUser, PerPair Rate
@@ -123,6 +124,7 @@ type Guard struct {
 	cache   *passwordCache
 	hasher  *hasher
 	delayed atomic.Int64
+	tenants Tenants // nil without tenants
 
 	remembered, verified, wrong, limited, busy, failed atomic.Uint64
 }
@@ -156,7 +158,7 @@ func New(o Options) (*Guard, error) {
 		return nil, errors.New("guard: Verified requires a Source that is a HashSource, such as a *passwd.File")
 	}
 	g := &Guard{
-		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue),
+		o: o, log: o.Logger, limiter: newLimiter(&o), cache: newPasswordCache(o.Remember), hasher: newHasher(o.Source, o.Workers, o.Queue, o.Remember),
 	}
 	g.hasher.cores = cores
 	if g.log == nil {
@@ -182,6 +184,19 @@ func (g *Guard) Attach(s *mqtt.Server) {
 		g.log = o.Logger
 	}
 }
+
+// Tenants attributes logins to tenants before they are verified. Its methods return a [mqtt.Tenant.ID] or another
+// string from a bounded set, and "" for a login that they cannot attribute.
+type Tenants interface {
+	// Claimed returns the tenant that a login's failures are counted for. It must not depend on whether the user
+	// exists, which the limits would then reveal.
+	Claimed(cl *mqtt.Client, username string) string
+	// OfUser returns the tenant that the hashing is charged to if none is claimed.
+	OfUser(cl *mqtt.Client) string
+}
+
+// SetTenants separates the logins of tenants. Call it before the first login.
+func (g *Guard) SetTenants(t Tenants) { g.tenants = t }
 
 // Stats returns the counts.
 func (g *Guard) Stats() Stats {
@@ -237,6 +252,9 @@ func (g *Guard) verify(cl *mqtt.Client, l login, password []byte) error {
 		refund()
 		g.remembered.Add(1)
 		return nil
+	}
+	if l.chargedTo = l.tenant; l.tenant == "" && g.tenants != nil {
+		l.chargedTo = g.tenants.OfUser(cl)
 	}
 	before := g.stored(l, password)
 	wait := loginWait{client: cl, limit: g.o.Wait}

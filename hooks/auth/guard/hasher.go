@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/boundedmap"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/yield"
 )
@@ -23,6 +24,10 @@ type hasher struct {
 	mu      sync.Mutex
 	flights map[flightKey]*flight
 	wrong   float64 // share of wrong passwords among those hashed recently
+	// wrongOf is the same by tenant.
+	wrongOf boundedmap.Map[string, float64]
+	// rejected holds the usernames and passwords that were wrong when they were last hashed.
+	rejected boundedmap.Map[flightKey, struct{}]
 }
 
 type flightKey struct {
@@ -37,9 +42,10 @@ type flight struct {
 	err  error
 }
 
-func newHasher(source Source, workers, queue int) *hasher {
+func newHasher(source Source, workers, queue, remember int) *hasher {
 	return &hasher{
 		source: source, slots: ratelimit.NewQueue(workers), queue: int64(queue), flights: map[flightKey]*flight{},
+		wrongOf: boundedmap.New[string, float64](2 * remember), rejected: boundedmap.New[flightKey, struct{}](2 * remember),
 	}
 }
 
@@ -63,7 +69,7 @@ func (h *hasher) verify(w worker, k flightKey, l login, password []byte, waitCon
 		f, first = h.join(k)
 	}
 	defer h.finish(k, f)
-	if !h.enter(w.slots, l, waitContext) {
+	if !h.enter(w.slots, k, l, waitContext) {
 		f.err = errAbandoned
 		return false, errBusy
 	}
@@ -73,7 +79,7 @@ func (h *hasher) verify(w worker, k flightKey, l login, password []byte, waitCon
 		return false, err
 	}
 	begin := time.Now()
-	defer func() { h.leave(w.slots, time.Since(begin), f.ok) }()
+	defer func() { h.leave(w.slots, k, l.chargedTo, time.Since(begin), f.ok) }()
 	if f.ok, _, f.err = w.verify(l.user, password); errors.Is(f.err, errAbandoned) {
 		return false, errBusy
 	}
@@ -104,14 +110,21 @@ func (h *hasher) finish(k flightKey, f *flight) {
 const idleFactor = 9
 
 // leave releases the slot after a verification of the given duration.
-func (h *hasher) leave(slots *ratelimit.Queue, worked time.Duration, ok bool) {
+func (h *hasher) leave(slots *ratelimit.Queue, k flightKey, tenant string, worked time.Duration, ok bool) {
 	h.mu.Lock()
+	own := h.wrongOf.Get(tenant)
+	var wrong float64
 	if ok {
 		h.wrong -= h.wrong / 8
+		*own -= *own / 8
+		wrong = *own // the failures of other tenants do not slow it down
 	} else {
 		h.wrong += (1 - h.wrong) / 4
+		*own += (1 - *own) / 4
+		wrong = h.wrong
+		h.rejected.Get(k)
 	}
-	pause := time.Duration(float64(worked) * idleFactor * h.wrong * h.wrong)
+	pause := time.Duration(float64(worked) * idleFactor * wrong * wrong)
 	h.mu.Unlock()
 	if pause < time.Millisecond {
 		slots.Leave()
@@ -120,11 +133,16 @@ func (h *hasher) leave(slots *ratelimit.Queue, worked time.Duration, ok bool) {
 	time.AfterFunc(pause, slots.Leave)
 }
 
-// enter waits for a slot.
-func (h *hasher) enter(slots *ratelimit.Queue, l login, waitContext func() context.Context) bool {
+// enter waits for a slot. A password that was wrong before waits behind others, and so does a tenant whose passwords are
+// mostly wrong.
+func (h *hasher) enter(slots *ratelimit.Queue, k flightKey, l login, waitContext func() context.Context) bool {
 	if slots.TryTake() {
 		return true
 	}
+	caller := ratelimit.Caller{Group: l.chargedTo, Source: l.address}
+	h.mu.Lock()
+	caller.GroupFailing, caller.Failing = *h.wrongOf.Get(l.chargedTo) > 0.5, h.rejected.Find(k) != nil
+	h.mu.Unlock()
 	defer h.waiting.Add(-1)
-	return h.waiting.Add(1) <= h.queue && slots.Take(l.address, waitContext().Done())
+	return h.waiting.Add(1) <= h.queue && slots.TakeFor(caller, waitContext().Done())
 }

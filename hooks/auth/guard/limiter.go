@@ -20,12 +20,13 @@ type limiter struct {
 	pairChecks                   *ratelimit.Counter[pair]   // the same, per pair
 
 	mu        sync.Mutex
-	addresses boundedmap.Map[netip.Prefix, ratelimit.Bucket]
+	addresses boundedmap.Map[pair, ratelimit.Bucket] // see addressOf
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
 	pairs     boundedmap.Map[pair, ratelimit.Bucket] // users and the addresses they have logged in from before
+	clients   knownClients
 }
 
-// pair is a login, with the hash of its user.
+// pair is a login, with the hash of its tenant and user.
 type pair struct {
 	user    uint64
 	address netip.Prefix
@@ -34,24 +35,35 @@ type pair struct {
 func newLimiter(o *Options) *limiter {
 	return &limiter{
 		perAddress: o.PerAddress.limit(), perUser: o.PerUser.limit(), perPair: o.PerPair.limit(), seed: maphash.MakeSeed(),
-		addresses:  boundedmap.New[netip.Prefix, ratelimit.Bucket](2 * o.Remember),
+		addresses:  boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
 		users:      boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
 		pairs:      boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		clients:    newKnownClients(2*o.Remember, o.PerPair.limit()),
 		userChecks: ratelimit.NewCounter[uint64](o.PerUser.limit(), 2*o.Remember),
 		pairChecks: ratelimit.NewCounter[pair](o.PerPair.limit(), 2*o.Remember),
 	}
 }
 
-func (l *limiter) pair(p login) pair { return pair{maphash.String(l.seed, p.user), p.address} }
+func (l *limiter) pair(who login) pair {
+	return pair{maphash.Comparable(l.seed, [...]string{who.tenant, who.user}), who.address}
+}
+
+// addressOf returns the key of a login's address. Tenants behind one proxy are counted separately.
+func (l *limiter) addressOf(who login) pair {
+	return pair{maphash.String(l.seed, who.tenant), who.address}
+}
 
 // exhaustedLocked reports whether the failure limit has been reached. It adds no entry. The caller holds
 // l.mu.
-func (l *limiter) exhaustedLocked(p pair, now time.Time) bool {
+func (l *limiter) exhaustedLocked(who login, p pair, now time.Time) bool {
 	full := func(b *ratelimit.Bucket, r ratelimit.Rate) bool { return b != nil && b.Wait(r, 1, now) > 0 }
+	if l.clients.exempts(who, now) {
+		return false
+	}
 	if known := l.pairs.Find(p); known != nil {
 		return full(known, l.perPair)
 	}
-	return full(l.addresses.Find(p.address), l.perAddress) || full(l.users.Find(p.user), l.perUser)
+	return full(l.addresses.Find(l.addressOf(who)), l.perAddress) || full(l.users.Find(p.user), l.perUser)
 }
 
 // exhausted reports whether there were too many failures to consider another attempt.
@@ -59,7 +71,7 @@ func (l *limiter) exhausted(who login, now time.Time) bool {
 	p := l.pair(who)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.exhaustedLocked(p, now)
+	return l.exhaustedLocked(who, p, now)
 }
 
 // allowCacheCheck reports whether a password may be compared with the cached one. Cache checks have the same
@@ -80,29 +92,32 @@ func (l *limiter) failed(who login, now time.Time) (counts bool) {
 	p := l.pair(who)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.exhaustedLocked(p, now) {
+	if l.exhaustedLocked(who, p, now) {
 		return false
 	}
+	l.clients.failed(who, now)
+	// Take does not overfill a bucket with the failures of exempt clients.
 	if known := l.pairs.Find(p); known != nil {
-		known.Add(l.perPair, 1, now)
+		known.Take(l.perPair, 1, now)
 		return true
 	}
-	l.addresses.Get(p.address).Add(l.perAddress, 1, now)
-	l.users.Get(p.user).Add(l.perUser, 1, now)
+	l.addresses.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
+	l.users.Get(p.user).Take(l.perUser, 1, now)
 	return true
 }
 
 // succeeded reports whether a login is accepted, which it is not after too many
-// failures. If the user proved its identity, the address is remembered for it.
+// failures. If the user proved its identity, the address and the client are remembered for it.
 func (l *limiter) succeeded(who login, proven bool, now time.Time) (counts bool) {
 	p := l.pair(who)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.exhaustedLocked(p, now) {
+	if l.exhaustedLocked(who, p, now) {
 		return false
 	}
 	if proven {
 		l.pairs.Get(p)
+		l.clients.succeeded(who)
 	}
 	return true
 }

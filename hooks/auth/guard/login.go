@@ -2,6 +2,7 @@ package guard
 
 import (
 	"errors"
+	"hash/maphash"
 	"net/netip"
 	"time"
 
@@ -15,6 +16,11 @@ import (
 type login struct {
 	user    string
 	address netip.Prefix
+
+	tenant    string // see Tenants.Claimed
+	chargedTo string // the tenant for the hasher
+	client    uint64 // a hash of everything that identifies the client, including its ClientID
+	password  uint64 // a hash, to tell a repeated password from a new guess
 }
 
 // loginOf returns the login that a CONNECT belongs to. A password without a
@@ -25,7 +31,17 @@ func (g *Guard) loginOf(cl *mqtt.Client, pk *packets.Connect) login {
 	if pk.UsernameFlag && pk.Username != "" {
 		user = g.o.Account(cl, pk.Username)
 	}
-	return login{user, ratelimit.SourcePrefix(cl.RemoteIP())}
+	l, seed := login{user: user, address: ratelimit.SourcePrefix(cl.RemoteIP())}, g.limiter.seed
+	if g.tenants != nil {
+		l.tenant = g.tenants.Claimed(cl, pk.Username)
+	}
+	type client struct {
+		tenant, listener, username, clientID string // not the account, which may change with the password
+		address                              netip.Prefix
+	}
+	l.client = maphash.Comparable(seed, client{l.tenant, cl.Listener(), pk.Username, cl.ID(), l.address})
+	l.password = maphash.Bytes(seed, pk.Password)
+	return l
 }
 
 // Login guards ask, which authenticates a client that sends a username or a password, using a chain that may

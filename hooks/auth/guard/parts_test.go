@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"runtime"
 	"strconv"
@@ -18,7 +19,7 @@ func newTestLimiter() *limiter {
 }
 
 func at(user, address string) login {
-	return login{user, ratelimit.SourcePrefix(netip.MustParseAddr(address))}
+	return login{user: user, address: ratelimit.SourcePrefix(netip.MustParseAddr(address)), client: rand.Uint64()}
 }
 
 func TestLimiter(t *testing.T) {

@@ -194,6 +194,10 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	if g.refused = errors.Join(g.refused, josejson.Unmarshal(payload, &registered)); g.refused != nil {
 		return g, ""
 	}
+	if claim, ok := all[s.o.Tenant]; ok && s.o.Tenant != "" {
+		text, _ := json.Marshal(claim)   // it was JSON
+		_ = g.tenant.UnmarshalJSON(text) // it accepts any value
+	}
 	expected := token.Expected{Issuer: s.o.Issuer, Time: time.Now()}
 	if s.o.Audience != "" {
 		expected.AnyAudience = token.Audience{s.o.Audience}
@@ -224,14 +228,19 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 		g.refused = fmt.Errorf("the username claim %s is missing", s.o.User)
 		return g, ""
 	}
-	if claim, ok := all[s.o.Tenant]; ok && s.o.Tenant != "" {
-		text, _ := json.Marshal(claim)   // it was JSON
-		_ = g.tenant.UnmarshalJSON(text) // it accepts any value
-	}
 	if claim, ok := all[s.o.Rights]; ok && s.o.Rights != None {
 		g.rules, g.refused = rulesOf(claim, "jwt "+subject)
 	}
 	return g, subject
+}
+
+// SignedTenant returns the tenant claim of a client's token if its signature is valid, even if the token is expired or
+// otherwise rejected. It is for attributing failed logins; use Tenant to grant access.
+func (s *Source) SignedTenant(cl *mqtt.Client) string {
+	if g, ok := cl.Value(s).(*grant); ok {
+		return string(g.tenant)
+	}
+	return ""
 }
 
 var decimal = regexp.MustCompile(`^(0|[1-9]\d*)(\.\d+)?$`)
