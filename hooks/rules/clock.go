@@ -78,6 +78,9 @@ func (r *Rule) evaluateDue(k *entry, now time.Time, shown bool) (e Example, ok b
 	m, w := r.state, r.window
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if !m.groups.has(k) { // its tenant was deleted meanwhile
+		return e, false
+	}
 	pane, at := int64(0), now
 	if w != nil {
 		k.adjustForClock(w.open)

@@ -76,6 +76,16 @@ func (f *failures) recordLimit(limit error) {
 	f.limited, f.limit, f.limitAt = f.limited+1, limit, time.Now()
 }
 
+// deleteTenant deletes the samples of a tenant's messages.
+func (f *failures) deleteTenant(name string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.kinds = slices.DeleteFunc(f.kinds, func(k Failure) bool { return isUnder(k.Topic, name) })
+	if f.first != nil && isUnder(f.first.Topic, name) {
+		f.first = nil
+	}
+}
+
 func failureOf(m *bridge.Message, err error, count int64) Failure {
 	head := *m
 	head.Payload = m.Payload[:min(len(m.Payload), maxSampleBytes)]

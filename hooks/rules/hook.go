@@ -33,6 +33,9 @@ type HookOptions struct {
 	// Silence inverts the rule: instead of the messages that pass, it forwards a topic's
 	// last one once no other has passed for this long. 0 disables it.
 	Silence time.Duration
+	// PerTenant gives each tenant its own state for a value of Per. Set it if tenants receive the rule's results.
+	// Otherwise, equal values share their state, as for a total of all tenants.
+	PerTenant bool
 	// Target is the destination of the messages; see Several for more than one.
 	Target bridge.Target
 	// Queue sets the limits of the queue for the target. Its Filters and Choose are ignored. Its QueuePolicy
@@ -79,6 +82,8 @@ type instance struct {
 	silent    *silence // nil: messages are forwarded as they arrive
 	recent    recent
 	persister *persister // nil: nothing is stored
+
+	unregister func() // from the server's tenants; nil until begin
 
 	stop    chan struct{}
 	ticking sync.WaitGroup
@@ -138,7 +143,8 @@ func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 
 // sameRule reports whether o describes the same rule, regardless of its target.
 func (w *instance) sameRule(o *HookOptions) bool {
-	return w.options.Sources == o.Sources && w.options.Silence == o.Silence && w.options.fingerprint() == o.fingerprint()
+	return w.options.Sources == o.Sources && w.options.Silence == o.Silence && w.options.PerTenant == o.PerTenant &&
+		w.options.fingerprint() == o.fingerprint()
 }
 
 // Change applies new options, except Name and Logger. No queued message is lost. The rule's state is
@@ -218,7 +224,7 @@ func describe(m *bridge.Message, pk *packets.Publish, about *mqtt.Collected) {
 
 // choose returns the payloads to forward for a message.
 func (w *instance) choose(pk *packets.Publish, about *mqtt.Collected) (payloads [][]byte) {
-	if len(pk.Properties.User) > 0 && bridge.Passed(pk.Properties.User, w.mark) {
+	if len(pk.Properties.User) > 0 && bridge.Passed(pk.Properties.User, w.mark) && !isTenantClient(about.ClientID) {
 		return nil
 	}
 	in, ok := about.Shared.(*evalContext)
@@ -321,6 +327,7 @@ func (h *Hook) Stop() error {
 }
 
 func (w *instance) begin(h *Hook) {
+	w.unregister = h.server.Tenants().Register(w.tenantResource(h))
 	w.rule.learnRetained(h.server) // catches those that arrived before the bridge subscribed
 	if w.rule.window != nil || w.rule.usesHeld() || w.persister != nil {
 		w.ticking.Go(func() { w.tick(h) })
@@ -344,6 +351,9 @@ func (h *Hook) add(m *bridge.Message) {
 
 func (w *instance) end() {
 	w.ending.Do(func() {
+		if w.unregister != nil {
+			w.unregister()
+		}
 		close(w.stop)
 		w.ticking.Wait()
 		if w.silent != nil {

@@ -54,7 +54,7 @@ func (c *compiler) latestOf(arguments []ast.Node) (function, error) {
 		switch {
 		case k == nil && !matchesAny(m.watched, topic):
 			return nil, errUnwatched
-		case k == nil && m.latest.lost.has(topic):
+		case k == nil && m.latest.hasLost(topic):
 			return nil, errLostTopic
 		case k == nil || len(k.Last.Payload) == 0 && !k.Last.CutOff || oldest > 0 && r.message.At.Sub(k.Last.At) > oldest:
 			return nil, nil
@@ -113,7 +113,7 @@ func (r *Rule) recordLatest(in *evalContext) bool {
 			k.heard = true
 		}
 		m.mu.Unlock()
-		if err != nil {
+		if limitIn(err) != nil {
 			r.failures.recordLimit(err)
 		}
 	}
@@ -146,7 +146,7 @@ func (r *Rule) learn(retained *bridge.Message) {
 	defer m.mu.Unlock()
 	k := m.latest.find(retained.Topic)
 	if k == nil || !k.heard && k.Last.Retain && (!bytes.Equal(k.Last.Payload, retained.Payload) || k.Last.hasExpired(time.Now())) {
-		if _, err := m.storeLatest(retained); err != nil {
+		if _, err := m.storeLatest(retained); limitIn(err) != nil {
 			r.failures.recordLimit(err)
 		}
 	}
@@ -154,10 +154,14 @@ func (r *Rule) learn(retained *bridge.Message) {
 
 // storeLatest stores a message as the last one of its topic, if the limits allow. The caller holds m.mu.
 func (m *ruleState) storeLatest(message *bridge.Message) (*entry, error) {
+	t := m.latest.tenantOf(message.Topic)
+	if t.Deleted() {
+		return nil, errTenantDeleted
+	}
 	if slices.Contains(m.named, message.Topic) && m.latest.find(message.Topic) == nil {
 		m.latest.add(message.Topic, "")
 	}
-	k, err := m.latest.getOrCreate(message.Topic, message.ClientID)
+	k, err := m.latest.getOrCreate(t, message.Topic, message.ClientID)
 	if err == nil {
 		k.pinned = slices.Contains(m.named, k.key)
 		m.latest.storeLast(k, message)

@@ -23,7 +23,8 @@ type StateOptions struct {
 	// MaximumKeys is how many topics, or values of Per, a rule has state for; default MaximumTopics.
 	// It applies separately to windows and functions like changed(), to latest(), and to Silence.
 	// At the limit, messages with a new key fail. If one client has created more than half of the
-	// keys, the others together may still create half of the limit.
+	// keys, the others together may still create half of the limit. Likewise, tenants with few keys
+	// may exceed it.
 	MaximumKeys int
 	// IdleTimeout is how long a key must have been unused before a new one may replace it; default
 	// one hour. Keys expire only at a limit, and never while a window, held() or Silence is pending.
@@ -72,30 +73,53 @@ func limitIn(err error) error {
 type quota struct {
 	options       atomic.Pointer[StateOptions] // with defaults
 	keys, expired atomic.Int64
+	tenants       atomic.Pointer[mqtt.Tenants] // nil unless the rule has run on a server with tenants
 
 	mu     sync.Mutex   // a leaf lock
 	server *mqtt.Server // nil unless the rule is running
 	bytes  int64
+	// byTenant is the part of bytes that is charged to tenants.
+	byTenant map[*mqtt.Tenant]int64
 }
 
 func (q *quota) limits() *StateOptions { return q.options.Load() }
 
-// allows reports whether the state may grow.
-func (q *quota) allows(bytes int) bool {
+// allows reports whether the state of a tenant, or with nil of the operators, may grow.
+func (q *quota) allows(t *mqtt.Tenant, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.server != nil && t != nil {
+		return t.HasMemoryFor(int64(bytes))
+	}
 	return q.server == nil || q.server.HasMemoryFor(int64(bytes))
 }
 
-// count records that the state has grown, or shrunk.
-func (q *quota) count(bytes int) {
+// count records that the state has grown, or shrunk; t may be nil.
+func (q *quota) count(t *mqtt.Tenant, bytes int) {
 	if bytes == 0 {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.bytes += int64(bytes); q.server != nil {
-		q.server.CountMemory(int64(bytes))
+	q.bytes += int64(bytes)
+	if q.chargeLocked(t, int64(bytes)); t == nil {
+		return
+	}
+	if q.byTenant == nil {
+		q.byTenant = make(map[*mqtt.Tenant]int64)
+	}
+	if q.byTenant[t] += int64(bytes); q.byTenant[t] == 0 {
+		delete(q.byTenant, t)
+	}
+}
+
+func (q *quota) chargeLocked(t *mqtt.Tenant, bytes int64) {
+	switch {
+	case q.server == nil:
+	case t != nil:
+		t.CountMemory(bytes)
+	default:
+		q.server.CountMemory(bytes)
 	}
 }
 
@@ -103,12 +127,20 @@ func (q *quota) count(bytes int) {
 func (q *quota) moveTo(s *mqtt.Server) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.server != nil {
-		q.server.CountMemory(-q.bytes)
-	}
+	q.chargeAllLocked(-1)
 	if q.server = s; s != nil {
-		s.CountMemory(q.bytes)
+		q.tenants.Store(s.Tenants())
 	}
+	q.chargeAllLocked(1)
+}
+
+func (q *quota) chargeAllLocked(sign int64) {
+	rest := q.bytes
+	for t, bytes := range q.byTenant {
+		q.chargeLocked(t, sign*bytes)
+		rest -= bytes
+	}
+	q.chargeLocked(nil, sign*rest)
 }
 
 func (q *quota) size() int64 {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -28,16 +29,18 @@ const (
 	writeTimeout     = 5 * time.Second
 )
 
-// persister saves and restores a rule's state. It is not safe for concurrent use. A nil persister stores
-// nothing.
+// persister saves and restores a rule's state. A nil persister stores nothing.
 type persister struct {
 	book        *mqtt.Notebook
 	name        string
 	fingerprint string
 	rule        *Rule
 	log         *slog.Logger
-	begun       bool // the fingerprint is stored
-	failing     bool // the failure has been logged
+
+	mu      sync.Mutex // held by save and erase; taken before ruleState.mu
+	erased  bool
+	begun   bool // the fingerprint is stored
+	failing bool // the failure has been logged
 }
 
 // storedGroup is the stored form of an entry, including the state of its calls.
@@ -134,6 +137,11 @@ func (n *persister) save() {
 	if n == nil {
 		return
 	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.erased {
+		return
+	}
 	var err error
 	for letter, s := range n.rule.state.tables() {
 		if err == nil {
@@ -209,7 +217,12 @@ func (n *persister) write(all []mqtt.Note) error {
 
 // erase deletes the stored state.
 func (n *persister) erase() {
-	if n == nil || !n.begun {
+	if n == nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.erased = true; !n.begun {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)

@@ -139,7 +139,7 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 		pk.Payload = p.payload.Append(nil, read)
 	}
 	p.options.Origin.relabel(&pk.Properties, pk.Payload, p.payload != nil)
-	pk.Properties.User = bridge.Marked(m.Properties.User, p.mark)
+	pk.Properties.User = bridge.Marked(trustedRoute(m), p.mark)
 	return p.allows(pk.Topic)
 }
 
@@ -157,6 +157,9 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 		return
 	}
 	pk, err := p.Packet(m)
+	if err == nil && p.options.Origin.Sources.outlivedTenant(m, p.prefixes.ParseName(pk.Topic).Topic) {
+		err = errTenantDeleted
+	}
 	if err != nil {
 		done(bridge.Malformed(err))
 		return

@@ -54,6 +54,12 @@ func (r *recent) add(e Example) {
 	r.all = append(r.all, e)
 }
 
+func (r *recent) deleteTenant(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.all = slices.DeleteFunc(r.all, func(e Example) bool { return isUnder(e.Message.Topic, name) })
+}
+
 // cloned returns a deep copy of a message.
 func cloned(m *bridge.Message) bridge.Message {
 	c := *m

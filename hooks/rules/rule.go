@@ -58,6 +58,7 @@ type Rule struct {
 	passed                  atomic.Int64
 	sources                 *Sources
 	readsPayload            bool
+	perTenant               bool
 	state                   *ruleState // nil if the rule is stateless
 	calls                   []*call
 	prefilter               prefilter
@@ -105,7 +106,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 	if o.Value != "" && o.Split != "" {
 		return nil, &Mistake{"split", errors.New("set either value or split, not both")}
 	}
-	r := &Rule{sources: o.Sources}
+	r := &Rule{sources: o.Sources, perTenant: o.PerTenant}
 	if r.window, err = newWindow(o); err != nil {
 		return nil, err
 	}
@@ -255,7 +256,10 @@ func (r *Rule) evaluateStateful(in *evalContext) ([][]byte, error) {
 
 // groupOf returns the state of the group that a message belongs to. The caller holds r.state.mu.
 func (r *Rule) groupOf(in *evalContext) (*entry, error) {
-	key := in.message.Topic
+	key, t := in.message.Topic, r.state.groups.tenantOf(in.message.Topic)
+	if t.Deleted() {
+		return nil, errTenantDeleted
+	}
 	if r.per != nil {
 		v, err := r.per.value(in)
 		if err != nil {
@@ -265,8 +269,11 @@ func (r *Rule) groupOf(in *evalContext) (*entry, error) {
 		if key, ok = keyOf(v); !ok {
 			return nil, r.per.site.fail(value.ErrKinds, v)
 		}
+		if r.perTenant && t != nil {
+			key = r.state.groups.scope(t, key)
+		}
 	}
-	k, err := r.state.groups.getOrCreate(key, in.message.ClientID)
+	k, err := r.state.groups.getOrCreate(t, key, in.message.ClientID)
 	if err != nil {
 		return nil, err
 	}

@@ -48,10 +48,14 @@ func (s *silence) record(m *bridge.Message, payload []byte) error {
 	made.Properties.MessageExpiryInterval = 0 // it applies to the message, not to the alarm
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	t := s.topics.tenantOf(m.Topic)
+	if t.Deleted() {
+		return nil
+	}
 	if s.named[m.Topic] && s.topics.find(m.Topic) == nil {
 		s.topics.add(m.Topic, "")
 	}
-	k, err := s.topics.getOrCreate(m.Topic, m.ClientID)
+	k, err := s.topics.getOrCreate(t, m.Topic, m.ClientID)
 	if err != nil {
 		return err
 	}
@@ -74,6 +78,9 @@ func (s *silence) takeOver(from *silence) {
 	defer s.mu.Unlock()
 	for e := from.topics.order.Front(); e != nil; e = e.Next() {
 		old := entryIn(e)
+		if old.tenant.Deleted() {
+			continue
+		}
 		if e := s.topics.byKey[old.key]; e != nil {
 			if !entryIn(e).silent.never {
 				continue
@@ -81,6 +88,7 @@ func (s *silence) takeOver(from *silence) {
 			s.topics.remove(entryIn(e))
 		}
 		k := s.topics.add(old.key, old.creator.clientID)
+		s.topics.setTenant(k, old.tenant)
 		k.silent, k.used = old.silent, old.used
 		s.topics.setSize(k, old.messageBytes)
 		s.topics.order.MoveToBack(s.topics.byKey[k.key])

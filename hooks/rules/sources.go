@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -29,6 +30,8 @@ type Sources struct {
 	DecodeAt func(at time.Time, topic, contentType string, payload []byte) ([]byte, error)
 	// IsBinary reports whether a Content Type is that of such a format.
 	IsBinary func(contentType string) bool
+	// Tenants, if not nil, keeps a Publisher from giving a deleted tenant's queued messages to the next tenant with its name.
+	Tenants *mqtt.Tenants
 }
 
 // Origin describes to a rule's target where its payloads come from. With the zero value they are used as is.

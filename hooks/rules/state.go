@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -26,15 +27,19 @@ type ruleState struct {
 type entry struct {
 	key          string
 	creator      *creator
-	used         time.Time // by the monotonic clock
-	messageBytes int       // of Last or silent, as counted against the memory budget
+	tenant       *mqtt.Tenant // whom it is charged to, or nil
+	used         time.Time    // by the monotonic clock
+	messageBytes int          // of Last or silent, as counted against the memory budget
 	calls        []callState
 	silent       *lastMessage // only for a rule's silence
 	changed      bool         // since it was stored
 	stored       bool
 	heard        bool // Last arrived during this run
+	unattributed bool // it was restored without any sign of its tenant
 	pinned       bool // it is never evicted
 
+	// Tenant is the ID of its tenant, severalTenants, or "".
+	Tenant   string         `json:",omitzero"`
 	Last     *storedMessage `json:",omitzero"`
 	Panes    []pane         `json:",omitzero"` // of windows that have not ended, the oldest first
 	Reported int64          `json:",omitzero"` // the last pane of the most recently ended window
@@ -67,7 +72,7 @@ func (s *stateTable) fit(k *entry, m *bridge.Message) (payload, properties bool)
 		size += len(m.Payload)
 	}
 	names := messageBytes + len(m.Topic) + len(head(m.ClientID)) + len(head(m.Username))
-	if growth := names + size - k.messageBytes; size > alwaysStored && growth > 0 && !s.quota.allows(growth) {
+	if growth := names + size - k.messageBytes; size > alwaysStored && growth > 0 && !s.quota.allows(k.tenant, growth) {
 		payload, properties, size = len(m.Payload) == 0, propertiesSize(m) == 0, 0
 	}
 	s.setSize(k, names+size)

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // stateTable holds a rule's state by key, in LRU order. When it is full it rejects new keys instead of
@@ -21,6 +23,10 @@ type stateTable struct {
 	largest *creator // the last client that had more than half of the limit; may be nil
 	lost    keySet   // keys that were refused or have expired
 	tracks  bool     // whether lost is maintained
+
+	keysOf     map[*mqtt.Tenant]int     // the number of keys of each tenant that has any
+	tenantKeys int                      // their sum
+	lostOf     map[*mqtt.Tenant]*keySet // see lostKeys
 }
 
 // creator counts the keys that one client's messages have created.
@@ -45,15 +51,18 @@ func (s *stateTable) find(key string) *entry {
 }
 
 // getOrCreate returns a key's entry for modification, and creates it if the limits allow. The error is a
-// limitError.
-func (s *stateTable) getOrCreate(key, clientID string) (*entry, error) {
+// limitError. t is the tenant of the message, or nil. The caller has checked under the table's lock that it is not deleted.
+func (s *stateTable) getOrCreate(t *mqtt.Tenant, key, clientID string) (*entry, error) {
 	k := s.find(key)
 	if k == nil {
-		if err := s.makeRoom(key, clientID); err != nil {
-			s.recordLost(key)
+		if err := s.makeRoom(t, key, clientID); err != nil {
+			s.recordLost(t, key)
 			return nil, err
 		}
 		k = s.add(key, clientID)
+	}
+	if k.tenant != t {
+		s.claim(k, t)
 	}
 	k.changed = true
 	return k, nil
@@ -76,7 +85,7 @@ func (s *stateTable) add(key, clientID string) *entry {
 	k := &entry{key: strings.Clone(key), creator: c, used: time.Now()}
 	s.byKey[k.key] = s.order.PushFront(k)
 	s.quota.keys.Add(1)
-	s.quota.count(s.sizeOf(key, clientID))
+	s.quota.count(nil, s.sizeOf(key, clientID))
 	return k
 }
 
@@ -88,11 +97,11 @@ func (s *stateTable) sizeOf(key, clientID string) int {
 const expiryAttempts = 8
 
 // makeRoom expires idle keys until a new one fits, or returns why it does not.
-func (s *stateTable) makeRoom(key, clientID string) error {
-	if len(key) > maxKeyBytes {
+func (s *stateTable) makeRoom(t *mqtt.Tenant, key, clientID string) error {
+	if len(unscoped(t, key)) > maxKeyBytes {
 		return errLongKey
 	}
-	err := s.admits(key, clientID)
+	err := s.admits(t, key, clientID)
 	for i := 0; err != nil && i < expiryAttempts && s.order.Len() > 0; i++ {
 		oldest := entryIn(s.order.Back())
 		switch {
@@ -100,11 +109,13 @@ func (s *stateTable) makeRoom(key, clientID string) error {
 			return err
 		case oldest.pinned, len(oldest.Panes) > 0, !oldest.due().IsZero(): // a window or held() has yet to publish
 			s.find(oldest.key)
+		case oldest.tenant != t && s.isWithinShare(oldest.tenant):
+			s.order.MoveToFront(s.order.Back())
 		default:
 			s.remove(oldest)
-			s.recordLost(oldest.key)
+			s.recordLost(oldest.tenant, oldest.key)
 			s.quota.expired.Add(1)
-			err = s.admits(key, clientID)
+			err = s.admits(t, key, clientID)
 		}
 	}
 	return err
@@ -112,13 +123,16 @@ func (s *stateTable) makeRoom(key, clientID string) error {
 
 // admits returns nil if there is room for a new key. One client may create all keys, as a gateway
 // does, but that does not lock out the others: together they can always have half of the limit.
-func (s *stateTable) admits(key, clientID string) error {
+func (s *stateTable) admits(t *mqtt.Tenant, key, clientID string) error {
 	limit, have := s.quota.limits().MaximumKeys, s.order.Len()
 	isCrowdedOut := s.largest != nil && s.largest.clientID != clientID && have-s.largest.keys < limit/2
+	if len(s.keysOf) > 0 || t != nil {
+		isCrowdedOut = have >= limit && s.mayExceedLimit(t, clientID)
+	}
 	if have >= limit && !isCrowdedOut || have >= limit+limit/2 { // restored keys may exceed the limit, and count as one client's
 		return errManyKeys
 	}
-	if !s.quota.allows(s.sizeOf(key, clientID)) {
+	if !s.quota.allows(t, s.sizeOf(key, clientID)) {
 		return errNoMemory
 	}
 	return nil
@@ -126,7 +140,7 @@ func (s *stateTable) admits(key, clientID string) error {
 
 // setSize accounts for the message that an entry stores.
 func (s *stateTable) setSize(k *entry, bytes int) {
-	s.quota.count(bytes - k.messageBytes)
+	s.quota.count(k.tenant, bytes-k.messageBytes)
 	k.messageBytes = bytes
 }
 
@@ -153,15 +167,15 @@ func (s *stateTable) remove(k *entry) {
 		delete(s.clients, k.creator.clientID)
 	}
 	s.quota.keys.Add(-1)
-	s.quota.count(-s.sizeOf(k.key, k.creator.clientID) - k.messageBytes)
+	s.charge(k, -1)
 	if k.stored {
 		s.gone = append(s.gone, k.key)
 	}
 }
 
-func (s *stateTable) recordLost(key string) {
+func (s *stateTable) recordLost(t *mqtt.Tenant, key string) {
 	if s.tracks {
-		s.lost.add(key)
+		s.lostKeys(t).add(key)
 	}
 }
 
@@ -189,7 +203,7 @@ func (s *keySet) add(key string) {
 }
 
 func (s *keySet) has(key string) bool {
-	if s.bits == nil {
+	if s == nil || s.bits == nil {
 		return false
 	}
 	at := s.positions(key)

@@ -24,15 +24,14 @@ type Births struct {
 	unknown atomic.Int64 // see BirthStats
 	log     *slog.Logger // nil until Open
 
-	mu        sync.Mutex
-	timelines map[timelineKey]*timeline
-	lru       list.List // of *timeline, the least recently used first
-	replaced  list.List // of *timeline, one element for each superseded birth, oldest first
-	size      int       // estimated bytes of memory
-	evicted   int64
-	limit     int // maximum size; 0 means maxBirthsBytes
-	warned    map[string]time.Time
-	journal   journal
+	mu            sync.Mutex
+	timelines     map[timelineKey]*timeline
+	tenantsByName map[string]*tenantBirths // "" for devices without a tenant
+	size          int                      // estimated bytes of memory
+	evicted       int64
+	limit         int // maximum size; 0 means maxBirthsBytes
+	warned        map[string]time.Time
+	journal       journal
 }
 
 const (
@@ -65,8 +64,9 @@ type timeline struct {
 	local   *localBirth // nil unless a birth was published at this member since it started
 	renewed int64       // the time of the last birth, even if it changed nothing
 
-	lruElement *list.Element   // in Births.lru
-	replaced   []*list.Element // in Births.replaced
+	tenant     *tenantBirths
+	lruElement *list.Element   // in tenant.lru
+	replaced   []*list.Element // in tenant.replaced
 }
 
 // localBirth is the last birth of a device that was published at this member. It applies to the data of the same
@@ -195,7 +195,7 @@ func (s *Births) recordData(key timelineKey, at int64, a *Arrival) {
 	if t.last = at; at > t.latest || t.latest-at > maxClockStep {
 		t.latest = at
 	}
-	s.lru.MoveToBack(t.lruElement)
+	t.tenant.lru.MoveToBack(t.lruElement)
 }
 
 // recordBirth makes a layout apply from the given time onward. Births with a later time were recorded before
@@ -251,14 +251,14 @@ func (s *Births) recordLateBirth(key timelineKey, at int64, l *layout) {
 func (s *Births) timeline(key timelineKey) *timeline {
 	t := s.timelines[key]
 	if t != nil {
-		s.lru.MoveToBack(t.lruElement)
+		t.tenant.lru.MoveToBack(t.lruElement)
 		return t
 	}
 	if s.timelines == nil {
 		s.timelines = map[timelineKey]*timeline{}
 	}
-	t = &timeline{timelineKey: key}
-	t.lruElement, s.timelines[key] = s.lru.PushBack(t), t
+	t = &timeline{timelineKey: key, tenant: s.tenantOf(key.device)}
+	t.lruElement, s.timelines[key] = t.tenant.lru.PushBack(t), t
 	return t
 }
 
@@ -282,10 +282,11 @@ func (t *timeline) sizeOf(b *birth) int {
 
 func (s *Births) insert(t *timeline, b birth) {
 	if len(t.births) > 0 {
-		t.replaced = append(t.replaced, s.replaced.PushBack(t))
+		t.replaced = append(t.replaced, t.tenant.replaced.PushBack(t))
 	}
 	t.births = slices.Insert(t.births, t.index(b.from)+1, b)
 	s.size += t.sizeOf(&b)
+	t.tenant.size += t.sizeOf(&b)
 	s.journal.markChanged(t, b.from)
 	if len(t.births) > maxBirthsPerDevice {
 		s.evictOldest(t)
@@ -294,19 +295,21 @@ func (s *Births) insert(t *timeline, b birth) {
 
 func (s *Births) remove(t *timeline, i int) {
 	if len(t.replaced) > 0 {
-		s.replaced.Remove(t.replaced[0])
+		t.tenant.replaced.Remove(t.replaced[0])
 		t.replaced = t.replaced[1:]
 	}
 	s.size -= t.sizeOf(&t.births[i])
+	t.tenant.size -= t.sizeOf(&t.births[i])
 	s.journal.markChanged(t, t.births[i].from)
 	t.births = slices.Delete(t.births, i, i+1)
 }
 
-// evict enforces the memory limit. It removes superseded births first, then the least recently active
-// devices.
+// evict enforces the memory limit. It removes the births of the largest tenant: superseded ones first, then those of
+// the least recently active devices.
 func (s *Births) evict() {
 	for s.size > cmp.Or(s.limit, maxBirthsBytes) {
-		t, _ := cmp.Or(s.replaced.Front(), s.lru.Front()).Value.(*timeline) // the lists hold no other type
+		largest := s.largestTenant()
+		t, _ := cmp.Or(largest.replaced.Front(), largest.lru.Front()).Value.(*timeline) // the lists hold no other type
 		s.evictOldest(t)
 	}
 }
@@ -315,8 +318,7 @@ func (s *Births) evict() {
 // never decoded with the wrong one.
 func (s *Births) evictOldest(t *timeline) {
 	if s.remove(t, 0); len(t.births) == 0 {
-		s.lru.Remove(t.lruElement)
-		delete(s.timelines, t.timelineKey)
+		s.removeTimeline(t)
 	}
 	s.evicted++
 	s.warn("too many distinct Sparkplug birth certificates; deleting the oldest, whose messages can no longer be fully decoded", "device", t.device)

@@ -87,9 +87,7 @@ func (s *Births) Open(store BirthStore, log *slog.Logger) error {
 	})
 	s.journal = journal{store: store, changed: map[birthKey]struct{}{}, clock: clock, savedClock: clock}
 	if err != nil {
-		s.timelines, s.size = nil, 0
-		s.lru.Init()
-		s.replaced.Init()
+		s.timelines, s.tenantsByName, s.size = nil, nil, 0
 		return fmt.Errorf("load Sparkplug births: %w", err)
 	}
 	if clock > time.Now().UnixMicro() { // the clock was set back

@@ -37,30 +37,6 @@ func trimSparkplug(topic string, tenants bool) (tenant, rest string) {
 	return tenant, rest
 }
 
-// tenantMark begins the names of tenants' devices. No topic has it, so a tenant cannot be mistaken for a group.
-const tenantMark = "+"
-
-// EnableTenants also recognizes Sparkplug topics below any first level, and keeps the devices of each level apart.
-func (s *Births) EnableTenants() { s.tenants.Store(true) }
-
-// DeleteTenant deletes the births of a tenant's devices.
-func (s *Births) DeleteTenant(name string) {
-	prefix := tenantMark + name + "/"
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for key, t := range s.timelines {
-		if !strings.HasPrefix(key.device, prefix) {
-			continue
-		}
-		for len(t.births) > 0 {
-			s.remove(t, len(t.births)-1)
-		}
-		s.lru.Remove(t.lruElement)
-		delete(s.timelines, key)
-	}
-	s.flush(true)
-}
-
 // sparkplugTopic returns tenant, group, node and device of a topic as one string, and the kind of its messages.
 func (s *Births) sparkplugTopic(topic string) (device string, kind messageKind) {
 	tenant, topic := trimSparkplug(topic, s.tenants.Load())

@@ -35,9 +35,15 @@ func AddBirths(srv *mqtt.Server, d *payload.Decoder, certificates bool, log *slo
 	}
 	if tenants := srv.Tenants(); tenants != nil {
 		set.births.EnableTenants()
-		tenants.OnDelete(func(_ context.Context, name string) error {
-			set.births.DeleteTenant(name)
-			return nil
+		tenants.Register(mqtt.TenantResource{
+			Name: "sparkplug_bytes",
+			Usage: func(_ context.Context, t *mqtt.Tenant) (int64, error) {
+				return int64(set.births.SizeOfTenant(t.Name())), nil
+			},
+			Delete: func(_ context.Context, t *mqtt.Tenant) error {
+				set.births.DeleteTenant(t.Name())
+				return nil
+			},
 		})
 	}
 	return set, srv.AddHook(set, nil)

@@ -50,6 +50,7 @@ func newRules(decoder *payload.Decoder, log *slog.Logger) *Rules {
 func AddRules(srv *mqtt.Server, cfg *config.Config, decoder *payload.Decoder, log *slog.Logger) (*Rules, error) {
 	set := newRules(decoder, log)
 	set.server, set.list, set.create = srv, "rules", rules.NewHook
+	set.sources.Tenants = srv.Tenants()
 	apply, err := set.Prepare(cfg)
 	if err == nil {
 		err = srv.AddHook(set.tables, nil)
@@ -60,6 +61,7 @@ func AddRules(srv *mqtt.Server, cfg *config.Config, decoder *payload.Decoder, lo
 	if err != nil {
 		return nil, err
 	}
+	srv.Tenants().Register(mqtt.TenantResource{InUse: set.usesTopicsOf})
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := rules.Forget(ctx, srv, func(name string) bool { return set.named(name) != nil }); err != nil {
@@ -123,6 +125,7 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused),
 	}
 	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
+	o.PerTenant = sources.Tenants != nil && r.Per != "" && slices.ContainsFunc(r.To, staysInTenant)
 	rule, err := o.Rule()
 	if err != nil {
 		return o, err

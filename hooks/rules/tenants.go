@@ -1,0 +1,163 @@
+package rules
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
+)
+
+var errTenantDeleted = errors.New("the message belongs to a tenant that was deleted")
+
+// tenantResource describes what the rule holds for tenants.
+func (w *instance) tenantResource(h *Hook) mqtt.TenantResource {
+	return mqtt.TenantResource{
+		Name: "rule_keys",
+		InUse: func(_ context.Context, name string) (what string, _ error) {
+			w.eachEntry(func(_ *stateTable, k *entry) {
+				if k.isUnclaimedUnder(name) {
+					what = "state in rule " + h.name
+				}
+			})
+			return what, nil
+		},
+		Usage: func(_ context.Context, t *mqtt.Tenant) (keys int64, _ error) {
+			w.eachTable(func(s *stateTable) { keys += int64(s.keyCount(t)) })
+			return keys, nil
+		},
+		Delete: func(_ context.Context, t *mqtt.Tenant) error {
+			w.deleteTenant(t)
+			return nil
+		},
+		Reconcile: func(context.Context) error {
+			w.reconcile(h.server.Tenants())
+			return nil
+		},
+	}
+}
+
+// eachTable calls f for the rule's tables, with their lock held.
+func (w *instance) eachTable(f func(*stateTable)) {
+	if m := w.rule.state; m != nil {
+		m.mu.Lock()
+		f(&m.groups)
+		f(&m.latest)
+		m.mu.Unlock()
+	}
+	if s := w.silent; s != nil {
+		s.mu.Lock()
+		f(&s.topics)
+		s.mu.Unlock()
+	}
+}
+
+// eachEntry is like eachTable for the entries. f may remove the entry.
+func (w *instance) eachEntry(f func(*stateTable, *entry)) {
+	w.eachTable(func(s *stateTable) {
+		for _, k := range slices.Collect(s.all()) {
+			f(s, k)
+		}
+	})
+}
+
+// topic returns the topic of the entry's last message if that is stored, and otherwise its key.
+func (k *entry) topic() string {
+	if k.Last != nil {
+		return k.Last.Topic
+	}
+	return k.key
+}
+
+func isUnder(topic, tenant string) bool {
+	return len(topic) > len(tenant)+1 && topics.FirstLevel(topic) == tenant
+}
+
+// isUnclaimedUnder reports whether the entry is from a message under a tenant's name, from before the tenant existed.
+func (k *entry) isUnclaimedUnder(name string) bool {
+	return k.Tenant == "" && isUnder(k.topic(), name) && (k.silent == nil || !k.silent.never)
+}
+
+// deleteTenant deletes a tenant's state, and the samples of its messages.
+func (w *instance) deleteTenant(t *mqtt.Tenant) {
+	w.eachEntry(func(s *stateTable, k *entry) {
+		if k.tenant == t || k.isUnclaimedUnder(t.Name()) {
+			s.remove(k)
+		}
+	})
+	w.eachTable(func(s *stateTable) { delete(s.lostOf, t) })
+	w.recent.deleteTenant(t.Name())
+	w.rule.failures.deleteTenant(t.Name())
+	w.persister.save() // if this fails, it is retried, and reconcile discards the records after a restart
+}
+
+// reconcile gives the restored entries their tenants, and discards those of tenants that no longer exist.
+func (w *instance) reconcile(tenants *mqtt.Tenants) {
+	if w.rule.quota.keys.Load() == 0 {
+		return
+	}
+	byID := make(map[string]*mqtt.Tenant)
+	for _, t := range tenants.All() {
+		byID[t.ID()] = t
+	}
+	w.eachEntry(func(s *stateTable, k *entry) {
+		switch t := byID[k.Tenant]; {
+		case k.Tenant == severalTenants:
+		case t != nil:
+			s.setTenant(k, t)
+		case k.Tenant != "", k.Last != nil && isFromDeletedTenant(tenants, k.Last.ClientID, k.Last.At):
+			s.remove(k)
+		case k.stored: // an operator's, or from release 0.4.0, which stored no tenants
+			s.setTenant(k, tenants.Get(topics.FirstLevel(k.topic())))
+			k.unattributed = k.tenant == nil && k.Last == nil
+		}
+	})
+}
+
+// isFromDeletedTenant reports whether a message is from the client of a tenant that was deleted, and maybe created again.
+// Times are not compared if the clock has been set back to before that creation.
+func isFromDeletedTenant(tenants *mqtt.Tenants, clientID string, at time.Time) bool {
+	name, _ := mqtt.SplitClientID(clientID)
+	if name == "" {
+		return false
+	}
+	t := tenants.Get(name)
+	return t == nil || t.Deleted() || !at.IsZero() && t.CreatedAt().Sub(at) > time.Millisecond && !time.Now().Before(t.CreatedAt())
+}
+
+// outlivedTenant reports whether a deleted tenant's message would be published under that tenant's name; s may be nil.
+func (s *Sources) outlivedTenant(m *bridge.Message, topic string) bool {
+	if s == nil || s.Tenants == nil {
+		return false
+	}
+	name, _ := mqtt.SplitClientID(m.ClientID)
+	return isUnder(topic, name) && isFromDeletedTenant(s.Tenants, m.ClientID, m.At)
+}
+
+// isTenantClient reports whether a ClientID is that of a tenant's client. Such a client sees the marks of rules on the
+// messages that it receives, and must not be able to skip a rule by sending one back.
+func isTenantClient(clientID string) bool {
+	name, _ := mqtt.SplitClientID(clientID)
+	return name != ""
+}
+
+// trustedRoute returns a message's User Properties, without the marks of this process's rules if a tenant has sent them.
+// Other marks stay, since the tenant's own bridges and rules need them to detect loops.
+func trustedRoute(m *bridge.Message) []packets.UserProperty {
+	if !slices.ContainsFunc(m.Properties.User, isRoute) || !isTenantClient(m.ClientID) {
+		return m.Properties.User
+	}
+	user := slices.Clone(m.Properties.User)
+	for i, u := range user {
+		if isRoute(u) {
+			marks := slices.DeleteFunc(strings.Fields(u.Value), func(mark string) bool { return strings.HasSuffix(mark, processID) })
+			user[i].Value = strings.Join(marks, " ")
+		}
+	}
+	return user
+}
