@@ -103,7 +103,10 @@ func (h *Hook) Init(config any) error {
 }
 
 // Attach receives the server to publish through.
-func (h *Hook) Attach(s *mqtt.Server) { h.server = s }
+func (h *Hook) Attach(s *mqtt.Server) {
+	h.server = s
+	s.Tenants().Register(mqtt.TenantResource{Name: "presence_events", Usage: h.countTenant, Delete: h.deleteTenant, Reconcile: h.deleteOrphans})
+}
 
 // OnSessionEstablished announces that a client is online.
 func (h *Hook) OnSessionEstablished(cl *mqtt.Client, _ *packets.Connect) {
@@ -166,7 +169,10 @@ func (h *Hook) publish(cl *mqtt.Client, online bool, reason error) {
 	}
 	payload, err := json.Marshal(n)
 	if err == nil {
-		err = h.server.Publish(Topic(cl.ID()), payload, h.options.Retain, h.options.QoS)
+		retain := h.options.Retain && !h.isOfDeletedTenant(cl)
+		if err = h.server.Publish(Topic(cl.ID()), payload, retain, h.options.QoS); err == nil && retain && h.isOfDeletedTenant(cl) {
+			_, err = h.server.ClearRetained(Topic(cl.ID())) // the deletion may have missed it
+		}
 	}
 	if err != nil && !errors.Is(err, mqtt.ErrServerClosed) {
 		h.logFailure(cl, err)
