@@ -21,6 +21,8 @@ type auditor struct {
 	recorder   *recorder.Recorder
 	remoteAddr func(*http.Request) string
 
+	tenants tenantAudit
+
 	mu       sync.Mutex
 	logged   ratelimit.Bucket // lines about failed logins
 	unlogged int              // failed logins since the last line
@@ -83,7 +85,10 @@ func (a *auditor) logChange(r *http.Request, rec *auditRecord, who *identity, st
 	rec.mu.Lock()
 	attrs = append(attrs, rec.attrs...)
 	rec.mu.Unlock()
-	a.recordChange(context.WithoutCancel(r.Context()), status, attrs...)
+	routine := status >= http.StatusBadRequest || (&recorder.Change{Path: path}).Publishes()
+	if attrs, ok := a.limit(who, routine, attrs); ok {
+		a.recordChange(context.WithoutCancel(r.Context()), status, attrs...)
+	}
 }
 
 // auditAttrs names a caller in the audit log.

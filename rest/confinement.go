@@ -86,14 +86,17 @@ func (h *Handler) bindTenant(who *identity) error {
 	}
 	t, err := activeTenant(h.server.Tenants(), who.tenant)
 	if err == nil {
+		err = h.tenantLogins.check(who, t)
+	}
+	if err == nil {
 		who.view = tenantView{h.server.Tenants(), t}
-		who.proof += "\x00" + who.tenant + "\x00" + t.Info().CreatedAt.UTC().Format(time.RFC3339Nano)
+		who.proof += "\x00" + who.tenant + "\x00" + t.CreatedAt().UTC().Format(time.RFC3339Nano)
 	}
 	return err
 }
 
 // serveConfined handles every request of a login that is confined to a tenant.
-func (h *Handler) serveConfined(w http.ResponseWriter, r *http.Request, who *identity, pattern string) {
+func (h *Handler) serveConfined(w *response, r *http.Request, who *identity, pattern string) {
 	ctx, done, ok := h.tenantRequests.begin(r.Context(), who.tenant) // before the checks, so that no suspension is missed
 	if !ok {
 		w.Header().Set("Retry-After", "1")
@@ -109,7 +112,7 @@ func (h *Handler) serveConfined(w http.ResponseWriter, r *http.Request, who *ide
 	case !confinedRoutes[pattern] || r.Header.Get(MemberHeader) != "":
 		writeError(w, r, &httpError{http.StatusForbidden, fmt.Sprintf("this request is available only to operators, and this login is confined to tenant %q", who.tenant)})
 	default:
-		h.routed.ServeHTTP(w, r.WithContext(ctx))
+		h.serveRouted(w, r.WithContext(ctx), who)
 	}
 }
 

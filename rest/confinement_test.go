@@ -238,7 +238,7 @@ func TestConfinedKeyNeedsActiveTenant(t *testing.T) {
 
 	// An older release ignores the tenant, and drops it when it rewrites the file.
 	stored, _ := os.ReadFile(a.keys.path)
-	os.WriteFile(a.keys.path, []byte(strings.Replace(string(stored), `"tenant"`, `"ignored"`, 1)), 0o600)
+	os.WriteFile(a.keys.path, []byte(strings.ReplaceAll(string(stored), `"tenant`, `"ignored`)), 0o600)
 	older, err := OpenKeys(a.keys.path)
 	if err != nil || older.List()[0].Tenant != "" {
 		t.Fatal(err)

@@ -42,6 +42,7 @@ type Handler struct {
 	auditor     *auditor
 
 	tenantRequests tenantRequests
+	tenantLogins   *tenantLogins
 
 	mux     *http.ServeMux
 	routed  http.Handler // mux, with compression
@@ -84,6 +85,7 @@ func New(o Options) (*Handler, error) {
 		server: o.Server, log: o.Logger, keys: o.Keys, payloads: o.Payloads, explain: o.Explain, connect: o.Connect,
 		events: h.events, members: h.members, auditor: h.auditor, done: ctx.Done(),
 	}
+	h.tenantLogins = newTenantLogins(&h.options)
 	h.routes()
 	var err error
 	if h.routed, err = compressed(h.mux); err == nil {
@@ -93,9 +95,7 @@ func New(o Options) (*Handler, error) {
 		cancel()
 		return nil, fmt.Errorf("rest: %w", err)
 	}
-	if tenants := o.Server.Tenants(); tenants != nil {
-		tenants.OnDelete(h.forgetTenant)
-	}
+	h.registerTenantResources()
 	h.tasks.Go(func() { h.recorder.Run(ctx) })
 	return h, nil
 }
@@ -187,7 +187,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.members.markLocalChange(header, r)
-	h.routed.ServeHTTP(out, r)
+	h.serveRouted(out, r, who)
 }
 
 // httpError is an error response.

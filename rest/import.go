@@ -23,9 +23,12 @@ type importer struct {
 	err    error // the first failure
 }
 
-// importsAtOnce limits the messages of an import that are in flight. Their lines together are limited to
-// maximumLine bytes.
-const importsAtOnce = 64
+// importsAtOnce limits the messages of an import that are in flight. The lines of all but the last are limited to
+// importBytesAtOnce, because only the longest line is charged to the memory budget.
+const (
+	importsAtOnce     = 64
+	importBytesAtOnce = freeRequestMemory
+)
 
 func newImporter(publish func(*packets.Publish) error) *importer {
 	return &importer{publish: publish, topics: make(map[string]bool)}
@@ -40,7 +43,7 @@ func (im *importer) add(n int, line []byte) {
 		im.done(n, number, err)
 		return
 	}
-	if im.topics[pk.Topic] || len(im.topics) == importsAtOnce || im.bytes+len(line) > maximumLine {
+	if im.topics[pk.Topic] || len(im.topics) == importsAtOnce || im.bytes > importBytesAtOnce {
 		im.tasks.Wait()
 		clear(im.topics)
 		im.bytes = 0

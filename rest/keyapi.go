@@ -39,6 +39,7 @@ type keyInput struct {
 // keyAPI implements the operations for API keys.
 type keyAPI struct {
 	keys    *Keys
+	logins  *tenantLogins
 	tenants *mqtt.Tenants // nil if they are disabled
 }
 
@@ -61,10 +62,7 @@ func (api *keyAPI) register(a huma.API) {
 		summary: "Revoke an API key immediately", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *keyInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("key", in.ID))
-		if api.keys == nil {
-			return nil, problemOf(ErrNoSuchKey)
-		}
-		return nil, problemOf(api.keys.Revoke(in.ID))
+		return nil, problemOf(api.logins.keys.Revoke(in.ID))
 	})
 }
 
@@ -77,26 +75,31 @@ func (api *keyAPI) createKey(ctx context.Context, in *createKeyInput) (*body[new
 		tenant = *in.Body.Tenant
 		addAudit(ctx, slog.String("tenant", tenant))
 	}
-	key, token, err := api.keys.CreateForTenant(tenant, in.Body.Name, in.Body.Scopes, in.Body.Expires)
+	t, err := api.findTenant(tenant)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	if err := api.checkTenant(tenant); err != nil { // afterward, so that a concurrent deletion cannot miss the key
-		return nil, problemOf(errors.Join(err, api.keys.Revoke(key.ID)))
+	key, token, err := api.keys.create(tenant, api.logins.newKeyBinding(t), in.Body.Name, in.Body.Scopes, in.Body.Expires)
+	if err != nil {
+		return nil, problemOf(err)
+	}
+	if t.Deleted() { // afterward, so that a concurrent deletion cannot miss the key
+		return nil, problemOf(errors.Join(mqtt.ErrNoTenant, api.keys.Revoke(key.ID)))
 	}
 	addAudit(ctx, slog.String("key", key.ID), slog.String("name", key.Name), slog.Any("scopes", key.Scopes))
 	return respond(newKey{key, token}), nil
 }
 
-func (api *keyAPI) checkTenant(name string) error {
+// findTenant returns nil for an empty name.
+func (api *keyAPI) findTenant(name string) (*mqtt.Tenant, error) {
 	switch {
 	case name == "":
-		return nil
+		return nil, nil
 	case api.tenants == nil:
-		return errTenantsOff
+		return nil, errTenantsOff
 	}
-	if t := api.tenants.Get(name); t == nil || t.Info().Deleting {
-		return mqtt.ErrNoTenant
+	if t := api.tenants.Get(name); t != nil {
+		return t, nil
 	}
-	return nil
+	return nil, mqtt.ErrNoTenant
 }

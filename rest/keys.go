@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -69,15 +68,18 @@ type Key struct {
 type storedKey struct {
 	Key
 	Hash string `json:"sha256"`
-	used atomic.Int64
+	// TenantID is the mqtt.Tenant.ID that the entry is bound to, or notBound. Release 0.4.0 stored none.
+	TenantID string `json:"tenant_id,omitzero"`
+	used     atomic.Int64
 }
 
 // Keys holds the API keys, stored in a file that only its owner can read.
 type Keys struct {
-	path  string
-	share func() error
-	mu    sync.RWMutex
-	list  map[string]*storedKey
+	path     string
+	inMemory bool // there is no file
+	share    func() error
+	mu       sync.RWMutex
+	list     map[string]*storedKey
 }
 
 const (
@@ -124,8 +126,16 @@ func (k *Keys) Create(name string, scopes []Scope, expires time.Time) (Key, stri
 	return k.CreateForTenant("", name, scopes, expires)
 }
 
-// CreateForTenant is like Create for a key that is confined to a tenant, unless that is empty.
+// CreateForTenant is like Create for a key that is confined to a tenant, unless that is empty. The key is bound to the
+// first tenant with that name that a Handler finds.
 func (k *Keys) CreateForTenant(tenant, name string, scopes []Scope, expires time.Time) (Key, string, error) {
+	if tenant == "" {
+		return k.create("", "", name, scopes, expires)
+	}
+	return k.create(tenant, notBound, name, scopes, expires)
+}
+
+func (k *Keys) create(tenant, tenantID, name string, scopes []Scope, expires time.Time) (Key, string, error) {
 	if err := validKey(name, scopes, expires); err != nil {
 		return Key{}, "", err
 	}
@@ -133,10 +143,10 @@ func (k *Keys) CreateForTenant(tenant, name string, scopes []Scope, expires time
 	key := &storedKey{Key: Key{
 		ID: id, Name: name, Tenant: tenant, Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
 		Created: time.Now().UTC().Truncate(time.Second), Expires: expires,
-	}, Hash: hashToken(secret, tenant)}
+	}, Hash: hashToken(secret, tenant), TenantID: tenantID}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.list) >= maximumKeys {
+	if k.countLocked(func(*storedKey) bool { return true }) >= maximumKeys {
 		return Key{}, "", fmt.Errorf("the limit of %d API keys has been reached; revoke unused keys", maximumKeys)
 	}
 	k.list[id] = key
@@ -185,27 +195,15 @@ func (k *Keys) Revoke(id string) error {
 	return k.changeLocked(func() { k.list[id] = old })
 }
 
-// revokeTenant revokes all keys of a tenant. k may be nil.
-func (k *Keys) revokeTenant(tenant string) error {
-	if k == nil {
-		return nil
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	before := maps.Clone(k.list)
-	maps.DeleteFunc(k.list, func(_ string, key *storedKey) bool { return key.Tenant == tenant })
-	if len(k.list) == len(before) {
-		return nil
-	}
-	return k.changeLocked(func() { k.list = before })
-}
-
 // List returns all keys, the oldest first.
 func (k *Keys) List() []Key {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	list := make([]Key, 0, len(k.list))
 	for _, stored := range k.list {
+		if stored.isAccount() {
+			continue
+		}
 		key := stored.Key
 		if at := stored.used.Load(); at != 0 {
 			key.Used = time.Unix(at, 0).UTC()
@@ -273,6 +271,9 @@ func (k *Keys) changeLocked(undo func()) error {
 
 // saveLocked rewrites the key file. The caller must hold k.mu.
 func (k *Keys) saveLocked() error {
+	if k.inMemory {
+		return nil
+	}
 	list := make([]*storedKey, 0, len(k.list))
 	for _, key := range k.list {
 		list = append(list, key)

@@ -70,7 +70,9 @@ func (h *Handler) LogIn(r *http.Request, username, password string) (*Login, err
 
 // newLogin writes a successful login to the audit log, and returns it.
 func (h *Handler) newLogin(r *http.Request, who *identity) *Login {
-	h.auditor.log.LogAttrs(r.Context(), slog.LevelInfo, "login", append(who.auditAttrs(), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))...)
+	if attrs, ok := h.auditor.limit(who, true, append(who.auditAttrs(), slog.String("from", h.remoteAddr(r)), slog.Bool("ok", true))); ok {
+		h.auditor.log.LogAttrs(r.Context(), slog.LevelInfo, "login", attrs...)
+	}
 	return &Login{who: who, keys: h.options.Keys}
 }
 

@@ -60,6 +60,7 @@ type importResult struct {
 
 // retainedAPI implements the operations for retained messages.
 type retainedAPI struct {
+	keys   *Keys
 	server *mqtt.Server
 	log    *slog.Logger
 }
@@ -192,7 +193,7 @@ func (api *retainedAPI) exportRetained(ctx context.Context, in *exportInput) (*h
 		_, w := humago.Unwrap(ctx)
 		w.Header().Set("Content-Type", ndjson)
 		out := &deadlineWriter{w: w, control: http.NewResponseController(w), timeout: responseTimeout}
-		b := bufio.NewWriterSize(out, 64<<10)
+		b := bufio.NewWriterSize(&authorizedWriter{out, api.keys, identityOf(ctx.Context())}, 64<<10)
 		enc := json.NewEncoder(b)
 		enc.SetEscapeHTML(false)
 		err := api.server.EachRetained(in.Filter, func(m mqtt.RetainedMessage) bool {

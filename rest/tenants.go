@@ -66,18 +66,20 @@ type tenantUsage struct {
 // tenantDetails describes a tenant.
 type tenantDetails struct {
 	Name      string           `json:"name"`
+	ID        string           `json:"id" doc:"An identifier that no other tenant gets, even under the same name."`
 	CreatedAt time.Time        `json:"created_at"`
 	State     string           `json:"state" enum:"active,suspended,deleting" doc:"deleting means that a deletion is running, or has failed and must be repeated."`
 	Quota     tenantQuota      `json:"quota" doc:"The tenant's own quotas. 0 selects the default, and -1 means unlimited."`
 	Limits    tenantQuota      `json:"limits" doc:"The quotas in effect. 0 means unlimited."`
 	Usage     tenantUsage      `json:"usage"`
 	Refused   map[string]int64 `json:"refused" doc:"Refusals by quota since the broker started."`
+	Resources map[string]int64 `json:"resources,omitempty" doc:"Everything that the broker holds for the tenant, such as memory_bytes, rule_keys and api_keys. Omitted in lists."`
 }
 
 func describeTenant(t *mqtt.Tenant) tenantDetails {
 	info := t.Info()
 	d := tenantDetails{
-		Name: info.Name, CreatedAt: info.CreatedAt.UTC(), State: "active",
+		Name: info.Name, ID: t.ID(), CreatedAt: info.CreatedAt.UTC(), State: "active",
 		Quota: tenantQuota(info.Quota), Limits: tenantQuota(info.Limits), Usage: tenantUsage(info.Usage), Refused: map[string]int64{},
 	}
 	maps.Copy(d.Refused, info.Refused)
@@ -128,6 +130,8 @@ type changeTenantInput struct {
 type tenantAPI struct {
 	tenants  *mqtt.Tenants // nil if they are disabled
 	requests *tenantRequests
+	logins   *tenantLogins
+	log      *slog.Logger
 }
 
 func (api *tenantAPI) register(a huma.API) {
@@ -194,7 +198,13 @@ func (api *tenantAPI) get(ctx context.Context, in *tenantInput) (*body[tenantDet
 	if t == nil || v.confined() && t != v.tenant {
 		return nil, problemOf(mqtt.ErrNoTenant)
 	}
-	return respond(describeTenant(t)), nil
+	resources, err := t.Resources(ctx) // first, since it completes the usage after a restart
+	if err != nil {
+		api.log.Warn("cannot count all resources of a tenant", "tenant", t.Name(), "err", err)
+	}
+	d := describeTenant(t)
+	d.Resources = resources
+	return respond(d), nil
 }
 
 func (api *tenantAPI) create(ctx context.Context, in *createTenantInput) (*body[tenantDetails], error) {
@@ -212,6 +222,7 @@ func (api *tenantAPI) create(ctx context.Context, in *createTenantInput) (*body[
 	if err != nil {
 		return nil, problemOf(err)
 	}
+	api.logins.reconcile(t.Name())
 	return respond(describeTenant(t)), nil
 }
 
@@ -237,8 +248,16 @@ func (api *tenantAPI) change(ctx context.Context, in *changeTenantInput) (*body[
 	return api.get(ctx, &tenantInput{in.Name})
 }
 
+func (h *Handler) registerTenantResources() {
+	tenants := h.server.Tenants()
+	tenants.Register(mqtt.TenantResource{Delete: h.forgetTenant})
+	tenants.Register(h.tenantLogins.resource())
+	tenants.Register(h.auditor.tenants.resource())
+}
+
 // forgetTenant removes what the API holds for a tenant that is being deleted. The audit log is not changed.
-func (h *Handler) forgetTenant(_ context.Context, name string) error {
+func (h *Handler) forgetTenant(_ context.Context, t *mqtt.Tenant) error {
+	name := t.Name()
 	h.tenantRequests.cancel(name)
 	h.recorder.ForgetClients(func(clientID string) bool {
 		tenant, _ := mqtt.SplitClientID(clientID)
@@ -246,5 +265,5 @@ func (h *Handler) forgetTenant(_ context.Context, name string) error {
 	})
 	h.traffic.ForgetValues(name + "/")
 	h.browser.ForgetHistory()
-	return h.options.Keys.revokeTenant(name)
+	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 )
@@ -17,7 +16,7 @@ var (
 
 // decompress undoes the Content-Encoding of a body (RFC 9110, section 8.4). On error it also returns the HTTP
 // status to respond with.
-func (rc *Receiver) decompress(header http.Header, body []byte) (_ []byte, status int, err error) {
+func (rc *Receiver) decompress(header http.Header, body []byte, memory *requestMemory) (_ []byte, status int, err error) {
 	switch strings.ToLower(strings.Join(header.Values("Content-Encoding"), ",")) {
 	case "", "identity", "utf-8": // some senders put the character set here
 		return body, 0, nil
@@ -27,7 +26,10 @@ func (rc *Receiver) decompress(header http.Header, body []byte) (_ []byte, statu
 	}
 	r, err := gzip.NewReader(bytes.NewReader(body))
 	if err == nil {
-		body, err = io.ReadAll(http.MaxBytesReader(nil, r, rc.maximum))
+		body, err = memory.readAll(http.MaxBytesReader(nil, r, rc.maximum))
+	}
+	if errors.Is(err, errBusy) {
+		return nil, http.StatusServiceUnavailable, err
 	}
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the decompressed body exceeds maximum_size (%d bytes)", rc.maximum)

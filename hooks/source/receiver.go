@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"sync"
@@ -121,7 +120,13 @@ func (rc *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		retryLater(w)
 		return
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, rc.maximum))
+	memory := requestMemory{server: rc.in.server}
+	defer memory.release()
+	body, err := memory.readAll(http.MaxBytesReader(w, r.Body, rc.maximum))
+	if errors.Is(err, errBusy) {
+		retryLater(w)
+		return
+	}
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		err = fmt.Errorf("the body exceeds maximum_size (%d bytes)", rc.maximum)
 		rc.in.refused(err)
@@ -137,7 +142,11 @@ func (rc *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Header.Get("Content-Encoding") != "" { // the signature covers the bytes as they were sent
-		plain, status, err := rc.decompress(r.Header, body)
+		plain, status, err := rc.decompress(r.Header, body, &memory)
+		if errors.Is(err, errBusy) {
+			retryLater(w)
+			return
+		}
 		if err != nil {
 			rc.in.refused(err)
 			w.Header().Set("Accept-Encoding", "gzip") // RFC 9110, section 12.5.3

@@ -336,3 +336,20 @@ func TestOptionsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := withKey("")
+		o.MaximumSize = 1 << 20
+		s, _, _ := receiving(t, &mqtt.Options{MemoryBudget: 1 << 20}, source.Options{Topic: "a", Payload: "x"}, o)
+		for _, tc := range []struct {
+			size int
+			want string
+		}{{200_000, "200"}, {500_000, "503"}, {200_000, "200"}} {
+			if got := post(s, "", strings.Repeat("x", tc.size), login); !strings.HasPrefix(got, tc.want) {
+				t.Errorf("%d bytes: got %s, want %s", tc.size, got, tc.want)
+			}
+		}
+	})
+}

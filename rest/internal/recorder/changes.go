@@ -64,39 +64,45 @@ type changeLog struct {
 	file    string    // path of the audit log
 	started time.Time // later lines of the file are also passed to add, so load skips them
 	// Publishing and forbidden requests are kept apart from other changes. Otherwise a busy application, or
-	// any key with a narrow scope, could evict those.
-	changes, routine *journal[Change]
+	// any key with a narrow scope, could evict those. So could tenants.
+	changes, routine, tenants *journal[Change]
 }
 
 func newChangeLog(file string) *changeLog {
 	return &changeLog{
 		file: file, started: time.Now(),
 		changes: newJournal[Change]("change", RecentLimit), routine: newJournal[Change]("request", RecentLimit),
+		tenants: newJournal[Change]("tenant-change", RecentLimit),
 	}
 }
 
 func (l *changeLog) add(c Change) {
-	if c.Publishes() || c.Status == http.StatusForbidden {
+	switch {
+	case c.Publishes() || c.Status == http.StatusForbidden:
 		l.routine.add(c)
-	} else {
+	case c.Details["confined_to"] != "":
+		l.tenants.add(c)
+	default:
 		l.changes.add(c)
 	}
 }
 
 // list returns the matching changes, the newest first.
 func (l *changeLog) list(match func(*Change) bool) []Change {
-	list := append(l.changes.list(match), l.routine.list(match)...)
+	list := append(append(l.changes.list(match), l.routine.list(match)...), l.tenants.list(match)...)
 	slices.Reverse(list)
 	slices.SortStableFunc(list, func(a, b Change) int { return b.At.Compare(a.At) })
 	return list
 }
 
-func (l *changeLog) unsaved() []mqtt.Note { return append(l.changes.unsaved(), l.routine.unsaved()...) }
+func (l *changeLog) unsaved() []mqtt.Note {
+	return slices.Concat(l.changes.unsaved(), l.routine.unsaved(), l.tenants.unsaved())
+}
 
 // load reads the stored changes, and then any newer ones from the audit log. The store lacks the changes made
 // in the last seconds before a crash, by an earlier release, or while there was no store.
 func (l *changeLog) load(book *mqtt.Notebook) error {
-	err := errors.Join(l.changes.load(book), l.routine.load(book))
+	err := errors.Join(l.changes.load(book), l.routine.load(book), l.tenants.load(book))
 	var known time.Time
 	if list := l.list(func(c *Change) bool { return c.At.Before(l.started) }); len(list) > 0 {
 		known = list[0].At

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,6 +38,7 @@ const quotaHelp = "Each quota accepts a number or a size such as 10MiB, or the w
 type tenantEntry struct {
 	Name, State                   string
 	Quota, Limits, Usage, Refused counts
+	Resources                     counts
 }
 
 func quotaAmount(quota string, n int64) string {
@@ -127,6 +130,14 @@ func printTenant(ctx context.Context, api *apiClient, std cli.Streams, asJSON bo
 			return err
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(e.Resources)) {
+		if _, isQuota := e.Limits[name]; isQuota {
+			continue
+		}
+		if err := t.row(nil, name, quotaAmount(name, e.Resources[name]), "", ""); err != nil {
+			return err
+		}
+	}
 	return errors.Join(std.Print(fmt.Sprintf("tenant %s is %s\n\n", printable(e.Name), printable(e.State))), t.flush())
 }
 
@@ -167,7 +178,12 @@ func newCreateTenant(std cli.Streams) *cobra.Command {
 		func(ctx context.Context, api *apiClient, name string) error {
 			err := printTenant(ctx, api, std, f.json, http.MethodPost, "/tenants", map[string]any{"name": name, "adopt": adopt, "quota": quota})
 			if e, ok := errors.AsType[*apiError](err); ok && e.status == http.StatusPreconditionRequired {
-				return fmt.Errorf("topics under %s/ are in use; choose another name, or pass --adopt to give them to the tenant", name)
+				message := fmt.Sprintf("topics under %s/ are in use; choose another name, or pass --adopt to give them to the tenant", name)
+				if _, users, ok := strings.Cut(e.Error(), name+"/ has "); ok {
+					users, _, _ = strings.Cut(users, ";")
+					message += " (found: " + printable(users) + ")"
+				}
+				return errors.New(message)
 			}
 			return err
 		})

@@ -1,0 +1,188 @@
+package rest
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// A confined API key or account is bound to the ID of its tenant, so that it does not open a later tenant with the same
+// name. The bindings are in the key file, which a cluster replicates and a restore of the store leaves alone. An account's
+// binding is an entry that no token matches. Revoking it lets the account be bound again.
+
+const (
+	notBound      = "none"
+	accountPrefix = "account-" // the ID of a key has no hyphen
+)
+
+func accountEntryID(name, tenant string) string {
+	sum := sha256.Sum256([]byte(tenant + "/" + name))
+	return accountPrefix + keyText.EncodeToString(sum[:2*keyIDBytes])
+}
+
+func (key *storedKey) isAccount() bool { return strings.HasPrefix(key.ID, accountPrefix) }
+
+// accepts reports whether an entry is bound to a tenant, or may become so. Without an ID, it must not be older than the tenant.
+func (key *storedKey) accepts(t *mqtt.Tenant) bool {
+	if key.TenantID == "" {
+		return !key.Created.Before(t.CreatedAt().Truncate(time.Second))
+	}
+	return key.TenantID == t.ID() || key.TenantID == notBound
+}
+
+// countLocked counts the matching API keys. The caller must hold k.mu.
+func (k *Keys) countLocked(match func(*storedKey) bool) (n int64) {
+	for _, key := range k.list {
+		if !key.isAccount() && match(key) {
+			n++
+		}
+	}
+	return n
+}
+
+// tenantLogins binds the logins of a Handler to their tenants.
+type tenantLogins struct {
+	tenants  *mqtt.Tenants
+	keys     *Keys
+	accounts map[string]Account // the confined ones, by the ID of their entry
+	options  *Options
+}
+
+func newTenantLogins(o *Options) *tenantLogins {
+	l := &tenantLogins{tenants: o.Server.Tenants(), keys: o.Keys, accounts: map[string]Account{}, options: o}
+	if l.keys == nil {
+		l.keys = &Keys{inMemory: true, list: map[string]*storedKey{}}
+	}
+	for _, a := range o.Accounts {
+		if a.Tenant != "" {
+			l.accounts[accountEntryID(a.Name, a.Tenant)] = a
+		}
+	}
+	return l
+}
+
+// hasStableIDs reports whether tenants survive a restart. Without a store, they are created again with new IDs, so logins
+// are bound only when their tenant is deleted.
+func (l *tenantLogins) hasStableIDs() bool {
+	_, stored := l.options.Server.Options().Store.(mqtt.NoteStore)
+	return stored
+}
+
+// newKeyBinding returns the TenantID of a new key; t may be nil.
+func (l *tenantLogins) newKeyBinding(t *mqtt.Tenant) string {
+	if t != nil && !l.hasStableIDs() {
+		return notBound
+	}
+	return t.ID()
+}
+
+// check returns an error if a login belongs to an earlier tenant with the name of t.
+func (l *tenantLogins) check(who *identity, t *mqtt.Tenant) error {
+	id := who.key
+	if id == "" {
+		id = accountEntryID(who.name, who.tenant)
+	}
+	l.keys.mu.RLock()
+	key := l.keys.list[id]
+	isBound, accepted := key != nil && key.TenantID == t.ID(), key == nil || key.accepts(t)
+	l.keys.mu.RUnlock()
+	switch {
+	case isBound:
+	case accepted:
+		l.bindExisting()
+	case who.key == "":
+		return fmt.Errorf(`this account belongs to an earlier tenant named %q; to reuse it, the broker's operator must change its password and run "linnet keys revoke %s"`, who.tenant, id)
+	case l.hasStableIDs():
+		return fmt.Errorf("this API key belongs to an earlier tenant named %q; ask the broker's operator for a new key", who.tenant)
+	}
+	return nil
+}
+
+// bindExisting binds the logins whose tenants exist. After a failure, their next request tries again.
+func (l *tenantLogins) bindExisting() {
+	if !l.hasStableIDs() {
+		return
+	}
+	if err := l.bind(l.tenants.Get); err != nil {
+		l.options.Logger.Warn("cannot store which tenants the confined logins belong to", "err", err)
+	}
+}
+
+// bind binds the logins that are not bound yet to the tenants that find returns.
+func (l *tenantLogins) bind(find func(name string) *mqtt.Tenant) error {
+	k := l.keys
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	before := maps.Clone(k.list)
+	for id, key := range before {
+		if t := find(key.Tenant); t != nil && key.TenantID != t.ID() && key.accepts(t) {
+			k.list[id] = &storedKey{Key: key.Key, Hash: key.Hash, TenantID: t.ID()}
+			k.list[id].used.Store(key.used.Load())
+		}
+	}
+	for id, a := range l.accounts {
+		if t := find(a.Tenant); t != nil && before[id] == nil {
+			k.list[id] = &storedKey{
+				Key:  Key{ID: id, Name: a.Name, Tenant: a.Tenant, Scopes: []Scope{}, Created: t.CreatedAt().UTC()},
+				Hash: strings.Repeat("0", 2*sha256.Size), TenantID: t.ID(),
+			}
+		}
+	}
+	if maps.Equal(before, k.list) {
+		return nil
+	}
+	return k.changeLocked(func() { k.list = before })
+}
+
+// reconcile binds what it can, and reports the logins that are refused: all, or those that name one tenant. It deletes
+// nothing, because restoring another backup can bring their tenant back.
+func (l *tenantLogins) reconcile(name string) {
+	l.bindExisting()
+	l.keys.mu.RLock()
+	defer l.keys.mu.RUnlock()
+	for id, key := range l.keys.list {
+		_, configured := l.accounts[id]
+		if key.Tenant == "" || name != "" && key.Tenant != name || !configured && (key.isAccount() || !l.hasStableIDs()) {
+			continue
+		}
+		if t := l.tenants.Get(key.Tenant); t == nil || !key.accepts(t) {
+			l.options.Logger.Warn("a confined login is refused because its tenant no longer exists; revoke the key, or remove the account",
+				"key", id, "name", key.Name, "tenant", key.Tenant)
+		}
+	}
+}
+
+// deleteTenant revokes a tenant's keys. Its accounts stay bound to it.
+func (l *tenantLogins) deleteTenant(_ context.Context, t *mqtt.Tenant) error {
+	only := map[string]*mqtt.Tenant{t.Name(): t}
+	if err := l.bind(func(name string) *mqtt.Tenant { return only[name] }); err != nil {
+		return err
+	}
+	k := l.keys
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	before := maps.Clone(k.list)
+	maps.DeleteFunc(k.list, func(_ string, key *storedKey) bool { return key.Tenant == t.Name() && !key.isAccount() })
+	if len(k.list) == len(before) {
+		return nil
+	}
+	return k.changeLocked(func() { k.list = before })
+}
+
+func (l *tenantLogins) resource() mqtt.TenantResource {
+	return mqtt.TenantResource{
+		Name: "api_keys",
+		Usage: func(_ context.Context, t *mqtt.Tenant) (int64, error) {
+			l.keys.mu.RLock()
+			defer l.keys.mu.RUnlock()
+			return l.keys.countLocked(func(key *storedKey) bool { return key.Tenant == t.Name() && key.accepts(t) }), nil
+		},
+		Delete:    l.deleteTenant,
+		Reconcile: func(context.Context) error { l.reconcile(""); return nil },
+	}
+}

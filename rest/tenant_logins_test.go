@@ -1,0 +1,75 @@
+package rest
+
+import (
+	"net/http"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/memory"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func asCustomer(r *http.Request) { r.SetBasicAuth("customer", "password") }
+
+// withKeyFileOf returns an API for a server, with the key file and the accounts of another one.
+func withKeyFileOf(a *testAPI, server *mqtttest.Server) *testAPI {
+	keys, err := OpenKeys(a.keys.path)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return newTestAPIWith(a.t, server, func(o *Options) { o.Keys, o.Accounts = keys, a.handler.options.Accounts })
+}
+
+func TestLoginsDoNotOpenALaterTenant(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	key := a.keyOf("acme")
+	store, _ := memory.NewStore(storage.Options{}) // as restored from a backup without the tenant
+	restored := withKeyFileOf(a, mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true, Store: store}))
+	restored.expect("POST /tenants", `{"name":"acme"}`, 201, "")
+	restored.expect("GET /clients", "", 403, "earlier tenant", key)
+	restored.expect("GET /clients", "", 403, "earlier tenant", asCustomer)
+	restored.expect("GET /tenants/acme", "", 200, `"api_keys":0`)
+
+	a.expect("GET /tenants/acme", "", 200, `"api_keys":1`, asCustomer)
+	a.expect("DELETE /tenants/acme", "", 204, "")
+	a.expect("POST /tenants", `{"name":"acme"}`, 201, "")
+	a.expect("GET /keys", "", 200, `"keys":[]`)
+	refusal := a.expect("GET /clients", "", 403, "earlier tenant", asCustomer)
+	a.expect("DELETE /keys/"+regexp.MustCompile(`account-\w+`).FindString(refusal), "", 204, "")
+	a.expect("GET /clients", "", 200, "", asCustomer)
+}
+
+func TestKeysWithoutTenantID(t *testing.T) {
+	t.Parallel()
+	for created, status := range map[time.Duration]int{0: 200, -time.Hour: 403} {
+		a := newTenantAPI(t)
+		key := a.keyOf("acme")
+		text, _ := os.ReadFile(a.keys.path)
+		text = regexp.MustCompile(`"tenant_id"`).ReplaceAll(text, []byte(`"ignored"`))
+		text = regexp.MustCompile(`"created": ".*"`).ReplaceAll(text, []byte(time.Now().Add(created).Format(`"created": "`+time.RFC3339+`"`)))
+		os.WriteFile(a.keys.path, text, 0o600)
+		a.handler.Close()
+		withKeyFileOf(a, a.server).expect("GET /clients", "", status, "", key)
+	}
+}
+
+func TestLoginsSurviveARestartWithoutStore(t *testing.T) {
+	t.Parallel()
+	first := newTestAPI(t, func(o *Options) {
+		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
+	})
+	var key func(*http.Request)
+	for range 2 {
+		a := withKeyFileOf(first, mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}))
+		if a.expect("POST /tenants", `{"name":"acme"}`, 201, ""); key == nil {
+			key = a.keyOf("acme")
+		}
+		a.expect("GET /clients", "", 200, "", key)
+		a.expect("GET /clients", "", 200, "", asCustomer)
+	}
+}
