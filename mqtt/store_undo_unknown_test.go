@@ -240,17 +240,18 @@ func TestALateRefusalLeavesTheNextCopyAlone(t *testing.T) {
 		sc := newScenario(t, packets.V5)
 		sc.offline("sub", "t", 2)
 		hold, release := holdPuback(6)
-		sc.crash(hold)
+		store := &unopenable{NoteStore: sc.store(t).(mqtt.NoteStore)}
+		store.failing.Store(true)
+		sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{Store: store}, hold)
 		pub := sc.connect("pub")
 		pub.Subscribe("own", 1)
 		synctest.Wait()
-		sc.failReads(errDisk)
 		resume := sc.stop()
 		pub.Send(&packets.Publish{Topic: "own", Payload: []byte("stored"), QoS: 1, PacketID: 6})
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(message) // is refused, since the queue cannot be read
 		synctest.Wait()
-		sc.failReads(nil)
+		store.failing.Store(false)
 		resume()
 		synctest.Wait()
 		message.Dup = true

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -148,7 +149,10 @@ func (p *queueProgress) update(c *mqtt.SessionInfo, limit time.Duration) time.Du
 
 // Queues reports the longest queues, of connected and offline clients, if they are nearly full.
 func Queues(s *mqtt.Server) Source {
+	// After a restart, the statistics that firstSessions relies on lack the stored queues until those have been opened.
+	openQueues := sync.OnceFunc(func() { _, _ = s.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsByQueued, Limit: 1}) })
 	return cached(scanInterval, func() (all []rest.Alarm) {
+		openQueues()
 		for _, c := range firstSessions(s, mqtt.SessionsByQueued, nil) {
 			used := max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
 			limits := "the limits under queues"
