@@ -145,24 +145,26 @@ func (s *session) expireDurable(fits func() bool) {
 
 // dropDurable drops a delivery that was taken from the loaded part of the backlog.
 func (s *session) dropDurable(d delivery, reason DropReason) {
-	if reason != DropExpired || !s.releaseExpired(&d) {
+	if !s.releaseDropped(&d, reason) {
 		s.dequeue(d.seq)
 	}
 	s.discardLocked(d, reason)
 }
 
-// releaseExpired replaces an expired QoS 2 delivery with a PUBREL if it may have been sent before the restart, and
+// releaseDropped replaces a dropped QoS 2 delivery with a PUBREL if it may have been sent before the restart, and
 // reports whether it did. The client could otherwise keep the packet identifier, and discard the next message with
 // it as a duplicate. The PUBLISH is not resent, because after a crash the whole queue counts as possibly sent.
-//
-// The PUBREL need not wait for the commit: if a crash restores the message, it is still expired.
-func (s *session) releaseExpired(d *delivery) bool {
+func (s *session) releaseDropped(d *delivery, reason DropReason) bool {
 	b := s.backlog
 	if !b.sentEarlier(d) || s.ended || s.peer != nil || s.collector != nil || !s.resumeRelease(d.seq) {
 		return false
 	}
 	s.server.stats.restored.Add(1)
-	s.lockedTx().Release(b.sessionID, d.seq, b.total)
+	if reason == DropExpired { // the PUBREL need not wait for the commit: if a crash restores the message, it is still expired
+		s.lockedTx().Release(b.sessionID, d.seq, b.total)
+	} else {
+		s.storeRelease(s.window.find(packetIDFor(d.seq)))
+	}
 	return true
 }
 
@@ -311,7 +313,7 @@ func (s *session) sendDurable(c *Client) bool {
 	}
 	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
 		s.dropDurable(b.loaded.pop(), DropExpired)
-		s.resendNext(c) // sends the PUBREL, if releaseExpired added one
+		s.resendNext(c) // sends the PUBREL, if releaseDropped added one
 		return true
 	}
 	if b.check != nil && !(*b.check)(next.msg.Topic) {

@@ -255,8 +255,8 @@ func (p *publisher) applyProperties(pub *publication, pk *packets.Publish, frame
 	return err
 }
 
-// admit rejects a QoS 1 or 2 message if a receiver's queue cannot be opened, or is full and its policy is
-// RejectPublish. A message sent at QoS 0 is never rejected, since its publisher would not find out.
+// admit rejects a QoS 1 or 2 message if the store is full, or if a receiver's queue cannot be opened, or is full and
+// its policy is RejectPublish. A message sent at QoS 0 is never rejected, since its publisher would not find out.
 func (p *publisher) admit(to *route, pub *publication) error {
 	if pub.due {
 		return p.admitDue(to, pub)
@@ -267,6 +267,9 @@ func (p *publisher) admit(to *route, pub *publication) error {
 	if p.server.options.Store != nil {
 		if err := to.openQueues(); err != nil {
 			return err
+		}
+		if p.server.repair.wasFull.Load() && p.refusesForSpace(to, pub) {
+			return errNoSpace
 		}
 	}
 	return p.admitByPolicy(to, pub)

@@ -99,7 +99,7 @@ func refusalReason(err error) DropReason {
 		return DropTenantQuota
 	case errors.Is(err, errNoRoomRetained):
 		return DropNotRetained
-	case errors.Is(err, errQueueClosed):
+	case errors.Is(err, errQueueClosed), errors.Is(err, errNoSpace):
 		return DropNotStored
 	case code == packets.ErrNotAuthorized:
 		return DropNotAuthorized

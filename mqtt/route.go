@@ -244,7 +244,7 @@ func (pub *publication) stored() *Message {
 
 // storeFirst reports whether a delivery of this QoS must be stored before it is sent.
 func (pub *publication) storeFirst(s *Server, qos byte) bool {
-	return pub.durability != DurabilityNone && (qos == 2 || s.repair.down.Load())
+	return pub.durability != DurabilityNone && (qos == 2 || s.repair.down.Load() || s.repair.wasFull.Load())
 }
 
 // sendQoS0 appends a QoS 0 message to a connection's outbound queue, or drops

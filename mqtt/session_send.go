@@ -245,10 +245,23 @@ func (d *delivery) packet(now instant) *packets.Publish {
 
 func (s *session) dropUnsent(d *delivery, reason DropReason) {
 	gone := *d
-	if d.qos > 0 {
+	switch {
+	case d.qos == 2 && d.resends > 0, s.backlog.sentEarlier(d):
+		s.releaseUnsent(d)
+	case d.qos > 0:
 		s.withdrawUnsent(d)
 	}
 	s.discardUncounted(gone, reason)
+}
+
+// releaseUnsent replaces a QoS 2 delivery that cannot be resent with a PUBREL, since the client may hold its
+// packet identifier.
+func (s *session) releaseUnsent(d *delivery) {
+	s.countInflight(-1, *d)
+	d.msg, d.group = new(Message), nil
+	s.countInflight(1, *d)
+	s.server.stats.restored.Add(1) // the message counts as dropped, and the PUBREL as another delivery
+	s.advanceLocked(s.client, packets.TypePubrec, d.packetID, packets.CodeSuccess)
 }
 
 // withdrawUnsent removes a delivery that was about to be sent from the window.

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -328,6 +329,7 @@ func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.repair.record
 
 func (r *storeRepair) recordResult(err error) {
 	if err != nil {
+		r.wasFull.Store(errors.Is(err, ErrStoreFull))
 		r.markDirty()
 	}
 }

@@ -14,7 +14,7 @@ import (
 // storeRefusal returns the protocol error for a failed commit: 0x97 if the store is full, otherwise 0x80.
 func storeRefusal(err error) error {
 	if errors.Is(err, ErrStoreFull) {
-		return protocolErrorf(packets.ErrQuotaExceeded, "the server's storage is full")
+		return errNoSpace
 	}
 	return protocolErrorf(packets.ErrUnspecified, "the server could not write to its store")
 }
@@ -99,12 +99,14 @@ func (s *Server) lastSeen() time.Time {
 }
 
 // storeTotals stores the statistics and the time at which the server was last alive.
-func (s *Server) storeTotals() {
+func (s *Server) storeTotals() { s.commitLazily(s.totalsTx()) }
+
+func (s *Server) totalsTx() StoreTx {
 	tx := s.options.Store.Begin()
 	var totals Stats
 	s.stats.fill(&totals)
 	tx.PutTotals(s.lastSeen(), &totals)
-	s.commitLazily(tx)
+	return tx
 }
 
 // deferredLoad is cleanup work found by loadStore. It waits for Serve, because it calls hooks.

@@ -15,6 +15,7 @@ type storeRepair struct {
 	server      *Server
 	dirty       atomic.Bool   // something must be rewritten
 	down        atomic.Bool   // the store has failed
+	wasFull     atomic.Bool   // a commit found the store full, and it may still be
 	rollingBack atomic.Bool   // rollbacks is not empty
 	wake        chan struct{} // capacity 1; signals that the store has recovered
 
@@ -159,6 +160,9 @@ func (r *storeRepair) run() {
 			continue
 		}
 		s.storeTotals()
+		if !s.storeRefuses() {
+			r.wasFull.Store(false)
+		}
 		if r.rollingBack.Load() {
 			r.runRollbacks()
 		}
