@@ -44,6 +44,13 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 		s.stats.drop(DropTenantQuota, c.session.Load())
 		return to, nil
 	}
+	if limit := s.retained.exceededLimit(pub); limit != "" {
+		s.stats.drop(DropNotRetained, c.session.Load())
+		if s.limitedInfo.allows() {
+			s.log.Info("message not retained: limit reached", "key", limit, "client_id", c.clientID, "topic", pk.Topic)
+		}
+		return to, nil
+	}
 	if !s.memory.mayRetain(pub.asMessage()) {
 		if pub.getsReasonCode() {
 			return nil, errNoRoomRetained
@@ -63,6 +70,18 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 		return p.selected(set, now, pk), nil
 	}
 	return to, nil
+}
+
+// exceededLimit returns the name of the linnet option that keeps a message from being retained, or "".
+func (r *retained) exceededLimit(pub *publication) string {
+	switch c := &r.server.options.Capabilities; {
+	case len(pub.payload) == 0 || isSystemTopic(pub.topic):
+	case c.MaximumRetainedPayloadSize > 0 && len(pub.payload) > c.MaximumRetainedPayloadSize:
+		return "capabilities.maximum_retained_payload_size"
+	case c.MaximumRetainedMessages > 0 && r.count() >= c.MaximumRetainedMessages && r.sizeOf(pub.topic) == 0:
+		return "capabilities.maximum_retained_messages"
+	}
+	return ""
 }
 
 // getsReasonCode reports whether the publisher learns of a rejection.
@@ -87,6 +106,10 @@ func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uin
 func (r *retained) replace(m *Message, published time.Time, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
 		return r.clear(m.Topic, changes), 0
+	}
+	if lifetime := r.server.options.Capabilities.DefaultRetainedExpiry; lifetime > 0 && m.expires == 0 && !isSystemTopic(m.Topic) {
+		m = new(*m) // queued copies do not expire
+		m.expires = r.server.clock.After(lifetime)
 	}
 	return r.put(m, published, func(seq uint64) { r.store(m, seq, changes) })
 }

@@ -184,6 +184,11 @@ type Capabilities struct {
 	// MaximumMessageExpiryInterval caps the lifetime of every message in seconds; 0
 	// means no cap.
 	MaximumMessageExpiryInterval int64
+	// DefaultRetainedExpiry is how long a message without an expiry of its own stays retained; 0 means forever.
+	DefaultRetainedExpiry time.Duration
+	// MaximumRetainedMessages and MaximumRetainedPayloadSize limit what is retained; 0 means no limit. A message
+	// beyond them is delivered, but not retained. Concurrent publishers can exceed the count by one each.
+	MaximumRetainedMessages, MaximumRetainedPayloadSize int
 	// ReceiveMaximum limits a client's unacknowledged QoS 1 and 2 PUBLISH packets; default 1024.
 	ReceiveMaximum uint16
 	// MaximumInflight limits the unacknowledged messages sent to a client, together with the client's own

@@ -1,0 +1,48 @@
+package mqtt_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestRetainedLimits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d, o := newDisk(), &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{
+			DefaultRetainedExpiry: time.Minute, MaximumRetainedMessages: 2, MaximumRetainedPayloadSize: 3,
+		}}
+		s := d.serve(t, o)
+		expect := func(c *mqtttest.Client, want ...string) {
+			t.Helper()
+			var got []string
+			receivePending(c, func(pk packets.Packet) { got = append(got, string(pk.(*packets.Publish).Payload)) })
+			if c.Close(); !slices.Equal(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+		subscribe := func(clientID string) *mqtttest.Client {
+			c := dial(t, s, packets.V5, clientID)
+			c.Subscribe("#", 1)
+			return c
+		}
+		expect(subscribe("offline"))
+		payloads := []string{"a1", "large", "b1", "c1", "a2"}
+		for _, payload := range payloads {
+			if err := s.Publish(payload[:1], []byte(payload), true, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.Close()
+		s = d.serve(t, o)
+		expect(subscribe("early"), "a2", "b1")
+		advance(2 * time.Minute)
+		expect(subscribe("late"))
+		expect(dial(t, s, packets.V5, "offline"), payloads...)
+	})
+}
