@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/hosts"
 	"github.com/linnetmq/linnet/internal/lease"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -83,7 +84,7 @@ func New(o Options) (*Sender, error) {
 	o.Timeout, o.Pause = cmp.Or(o.Timeout, defaultTimeout), cmp.Or(o.Pause, initialBackoff)
 	o.Header = o.Header.Clone()
 	if o.Client == nil {
-		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+		o.Client = outbound.NewClient(nil, outbound.NoRedirects)
 	}
 	return &Sender{options: o, address: u.Scheme + "://" + u.Host, timeout: o.Timeout, batchLimit: math.MaxInt}, nil
 }

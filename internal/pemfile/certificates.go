@@ -73,6 +73,21 @@ func AuthoritiesIn(path string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
+// AuthoritiesInAll is like AuthoritiesIn, for each path that is not empty.
+func AuthoritiesInAll(paths ...string) (all []*x509.Certificate, err error) {
+	for _, path := range paths {
+		if path == "" {
+			continue
+		}
+		some, err := AuthoritiesIn(path)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
 // PoolIn returns a pool of the certificates in a file or a directory.
 func PoolIn(path string) (*x509.CertPool, error) {
 	all, err := AuthoritiesIn(path)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
+	"github.com/linnetmq/linnet/internal/outbound"
 )
 
 // service is the remote HTTP service, for any protocol.
@@ -30,11 +31,9 @@ type service struct {
 }
 
 func newService(o *Options) *service {
-	s := &service{o: o, client: &http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return http.ErrUseLastResponse // never send passwords to another host
-	}}}
+	s := &service{o: o, client: outbound.NewClient(o.Transport, outbound.NoRedirects)}
 	if s.client.Transport == nil {
-		s.client.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 64, ForceAttemptHTTP2: true}
+		s.client.Transport = outbound.NewTransport(nil)
 	}
 	return s
 }

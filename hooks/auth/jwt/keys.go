@@ -17,6 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -77,7 +78,10 @@ func newKeySet(o *Options) *keySet {
 	k := &keySet{url: o.JWKS, client: o.Client, refresh: o.Refresh, log: o.Logger}
 	k.last.Store(new(snapshot))
 	if k.client == nil {
-		k.client = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute}}
+		k.client = outbound.NewClient(outbound.NewTransport(nil), outbound.SecureRedirects)
+	} else if k.client.CheckRedirect == nil {
+		k.client = new(*k.client)
+		k.client.CheckRedirect = outbound.SecureRedirects
 	}
 	if k.refresh <= 0 {
 		k.refresh = time.Hour

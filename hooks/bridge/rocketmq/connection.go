@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/lease"
+	httpclient "github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -56,16 +57,14 @@ const errorTTL = 500 * time.Millisecond
 
 // connect connects to a proxy. The connection is closed when t.ctx is canceled.
 func (t *Target) connect(endpoint string) (*connection, error) {
-	transport := &http.Transport{
-		DialContext:         lease.Of(t.health.link).Dial((&net.Dialer{Timeout: dialTimeout}).DialContext),
-		TLSHandshakeTimeout: dialTimeout,
-		DisableCompression:  true,
-		IdleConnTimeout:     heartbeatInterval, // close may come before the last stream has ended
-		Protocols:           new(http.Protocols),
-	}
+	transport := httpclient.NewTransport(nil)
+	transport.Proxy = nil // the endpoints are not URLs, and an HTTP proxy cannot forward unencrypted gRPC
+	transport.DialContext, transport.TLSHandshakeTimeout = lease.Of(t.health.link).Dial((&net.Dialer{Timeout: dialTimeout}).DialContext), dialTimeout
+	transport.IdleConnTimeout = heartbeatInterval // close may come before the last stream has ended
+	transport.DisableCompression, transport.Protocols = true, new(http.Protocols)
 	c := &connection{
 		target: t, scheme: "http", host: endpoint, types: map[string]topicType{},
-		client: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
+		client: httpclient.NewClient(transport, httpclient.NoRedirects),
 	}
 	if t.options.TLS != nil {
 		c.scheme, transport.TLSClientConfig = "https", t.options.TLS.Clone()

@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
 	"github.com/linnetmq/linnet/internal/eventpost"
+	"github.com/linnetmq/linnet/internal/outbound"
 )
 
 // Target sends messages and events one request at a time, so that they arrive in order. Create one with New.
@@ -86,10 +87,9 @@ func (t *Target) client(o *Options) (*http.Client, error) {
 // newClient returns a client that follows no redirects: messages and secrets are meant only for the
 // address given.
 func (t *Target) newClient(secure *tls.Config) *http.Client {
-	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	if usual, ok := http.DefaultTransport.(*http.Transport); ok && secure != nil {
-		own := usual.Clone()
-		own.TLSClientConfig = secure.Clone()
+	client := outbound.NewClient(nil, outbound.NoRedirects)
+	if secure != nil {
+		own := outbound.NewTransport(secure)
 		client.Transport, t.own = own, append(t.own, own)
 	}
 	return client

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/linnetmq/linnet/internal/hosts"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -68,7 +69,7 @@ func New(o Options) (*Exporter, error) {
 		e.timeout = 10 * time.Second
 	}
 	if e.client == nil {
-		e.client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+		e.client = outbound.NewClient(nil, outbound.NoRedirects)
 	}
 	return e, nil
 }

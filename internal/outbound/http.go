@@ -1,0 +1,53 @@
+// Package outbound creates the HTTP clients and TLS configurations for connections to other systems, so that
+// all destinations treat CAs, proxies, timeouts and redirects alike.
+package outbound
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+)
+
+// Each caller limits the duration of a whole request, by its context or by Client.Timeout.
+const (
+	dialTimeout      = 30 * time.Second
+	handshakeTimeout = 20 * time.Second
+	idleTimeout      = time.Minute
+	maxIdlePerHost   = 64
+	maxRedirects     = 10
+)
+
+// NewTransport returns a transport that uses the proxy in HTTPS_PROXY, HTTP_PROXY and NO_PROXY. secure may be nil.
+func NewTransport(secure *tls.Config) *http.Transport {
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig: secure.Clone(), TLSHandshakeTimeout: handshakeTimeout, ForceAttemptHTTP2: true,
+		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdlePerHost,
+	}
+}
+
+// RedirectPolicy is NoRedirects or SecureRedirects.
+type RedirectPolicy func(next *http.Request, via []*http.Request) error
+
+// NoRedirects is for requests with messages or secrets, which are meant only for the configured address. The
+// caller gets the redirect as the response.
+func NoRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+
+// SecureRedirects follows redirects, but not from HTTPS to HTTP.
+func SecureRedirects(next *http.Request, via []*http.Request) error {
+	if len(via) >= maxRedirects {
+		return fmt.Errorf("stopped after %d redirects", maxRedirects)
+	}
+	if from := via[len(via)-1].URL; from.Scheme == "https" && next.URL.Scheme != "https" {
+		return fmt.Errorf("%s redirects to an address that is not an https URL; configure the final https URL, or correct the redirect", from.Host)
+	}
+	return nil
+}
+
+// NewClient returns a client. A nil transport means http.DefaultTransport, which an embedding program may have
+// replaced.
+func NewClient(transport http.RoundTripper, redirects RedirectPolicy) *http.Client {
+	return &http.Client{Transport: transport, CheckRedirect: redirects}
+}
