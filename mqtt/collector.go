@@ -250,7 +250,17 @@ func (s *Server) newInternalSession(clientID string) *session {
 
 // subscribe reconciles the session's subscriptions with the configured filters. If a write to the store
 // fails, storeRepair.rewriteAll repeats it.
-func (c *Collector) subscribe(sess *session) {
+func (c *Collector) subscribe(sess *session) { c.reconcile(sess, false) }
+
+// ResendRetained delivers the retained messages that match the filters again, as when they were first added.
+func (c *Collector) ResendRetained() {
+	if sess := c.server.registry.find(c.clientID); sess != nil && !c.isRemoved() {
+		c.reconcile(sess, true)
+	}
+}
+
+// reconcile implements subscribe. With renew, it also repeats the existing subscriptions.
+func (c *Collector) reconcile(sess *session, renew bool) {
 	c.subscribing.Lock()
 	defer c.subscribing.Unlock()
 	var wanted []string
@@ -266,7 +276,7 @@ func (c *Collector) subscribe(sess *session) {
 	sess.subscriptions.all(func(sub *subscription) { had[sub.filter] = true })
 	sess.unlock()
 	for _, filter := range wanted {
-		if !had[filter] {
+		if renew || !had[filter] {
 			had[filter] = true
 			wanted := packets.Subscription{Filter: filter, QoS: 1, NoLocal: true, RetainHandling: retainHandling} // No Local: skip what it published itself
 			c.server.subscribe(sess, newSubscription(wanted, 1, nil), nil)

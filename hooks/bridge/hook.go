@@ -134,7 +134,7 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if o.Target == nil {
 		return errors.New("bridge: create the bridge with New")
 	}
-	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.endOnShortcut(o.Queue))
+	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.endOnShortcut(b.withOfflineFilter(&o)))
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (b *Bridge) Change(o Options) error {
 		return errNotAdded
 	}
 	b.stopForwarder() // first, or the old target would reject messages that match the new filters
-	if err := b.collector.SetOptions(b.streak.endOnShortcut(o.Queue)); err != nil {
+	if err := b.collector.SetOptions(b.streak.endOnShortcut(b.withOfflineFilter(&o))); err != nil {
 		return err
 	}
 	b.mu.Lock()

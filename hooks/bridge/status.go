@@ -51,6 +51,7 @@ type Status struct {
 type stats struct {
 	forwarded, received, overrun, expired atomic.Int64
 	inboundRejected                       atomic.Int64 // inbound messages that the broker rejected
+	offline                               atomic.Int64 // messages that were not queued because the target was disconnected
 
 	target retry.State
 }
@@ -80,6 +81,9 @@ func (b *Bridge) Status() Status {
 	maps.Copy(st.Dropped, b.collector.Dropped())
 	if n := f.overrun.Load(); n > 0 {
 		st.Dropped["slow_connection"] += n
+	}
+	if n := f.offline.Load(); n > 0 {
+		st.Dropped["not_connected"] += n
 	}
 	if n := f.expired.Load(); n > 0 {
 		st.Dropped["expired"] += n

@@ -67,6 +67,6 @@ func (t *Target) catchUp(b *backlog) {
 	recovered := len(t.backlogs) == 0 && t.conn != nil && !t.conn.fullReported
 	t.mu.Unlock()
 	if recovered {
-		t.link.Up()
+		t.reportHealth()
 	}
 }

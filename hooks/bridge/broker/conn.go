@@ -35,8 +35,8 @@ type conn struct {
 	busy   atomic.Bool   // the reader is blocked on storing a message locally
 
 	// Owned by the writer.
-	pinged      bool // a PINGREQ was sent
-	unsentBytes int  // estimate of the bytes that are written but may not have reached the remote broker
+	pingedAt    time.Time // when the last PINGREQ was sent
+	unsentBytes int       // estimate of the bytes that are written but may not have reached the remote broker
 
 	// Guarded by Target.mu.
 	session      *session
@@ -49,6 +49,16 @@ type conn struct {
 	unackedQoS2  int       // unacknowledged QoS 2 messages
 	full         bool      // the remote broker temporarily accepts no messages
 	fullReported bool      // that condition has been reported to the bridge
+
+	pingreqs, pingresps int       // how many were sent and received
+	oldest              *outbound // the oldest unacknowledged message at the last PINGRESP
+	oldestSince         time.Time
+
+	subscribing    []mapping // those of the SUBSCRIBE that awaits its SUBACK
+	subscribePings int       // pingreqs when it was sent
+	subscribedAt   time.Time
+	refused        []mapping // those to subscribe to again
+	announced      bool      // the first SUBACK has arrived
 }
 
 // qos0End records where a QoS 0 message ends in the write buffer.
@@ -63,7 +73,7 @@ func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.C
 		Conn: stream, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, sessionPresent: ack.SessionPresent,
 		retain: !t.o.NoRetain, qos: 2, maxPacketSize: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
 	}
-	if p.Has(packets.PropServerKeepAlive) {
+	if p.ServerKeepAlive > 0 { // with 0 pings are optional, but they detect missing acknowledgments
 		c.keepAlive = time.Duration(p.ServerKeepAlive) * time.Second // [MQTT-3.2.2-21]
 	}
 	if p.Has(packets.PropMaximumQoS) {
@@ -112,6 +122,9 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	defer context.AfterFunc(alive, func() { // the writer may be blocked on the remote broker
 		time.AfterFunc(2*disconnectTimeout, func() { _ = c.Close() })
 	})()
+	t.connected.Store(true)
+	defer t.connected.Store(false)
+	t.resendRetained()
 	if t.begin(c) {
 		t.up()
 	}
@@ -204,7 +217,9 @@ func (t *Target) handle(c *conn, pk packets.Packet) error {
 		t.handleSuback(c, pk)
 	case *packets.Disconnect:
 		return &client.DisconnectedError{Code: pk.Code, Reason: pk.Properties.ReasonString}
-	case *packets.Unsuback, *packets.Pingresp:
+	case *packets.Pingresp:
+		return t.handlePingresp(c)
+	case *packets.Unsuback:
 	default:
 		return fmt.Errorf("unexpected %s from the remote broker", pk.Type())
 	}
@@ -217,8 +232,8 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	defer stop()
 	idle, stop := ticks(t.o.Idle)
 	defer stop()
-	pauses := t.pauses()
-	var again <-chan time.Time
+	pauses, subscribePauses := t.pauses(), t.pauses()
+	var again, subscribeAgain <-chan time.Time
 	var sent uint64
 	var spare []byte
 	for {
@@ -230,7 +245,10 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 			if spare = b; cap(spare) > 4*maxUnwrittenBytes {
 				spare = nil
 			}
-			continue
+			c.wakeUp() // there may be more, but the timers must run under load too
+		}
+		if subscribeAgain == nil && t.hasRefused(c) {
+			subscribeAgain = time.After(subscribePauses.Next())
 		}
 		if again == nil && t.isFull(c) {
 			again = time.After(pauses.Next())
@@ -242,6 +260,9 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 		case <-again:
 			again = nil
 			t.resumeSending(c)
+		case <-subscribeAgain:
+			subscribeAgain = nil
+			t.resubscribe(c)
 		case <-ping:
 			if err := t.ping(c); err != nil {
 				return err
@@ -268,14 +289,18 @@ func (c *conn) pingInterval() time.Duration { return c.keepAlive * 3 / 4 }
 
 // ping sends a PINGREQ, or returns an error if nothing has arrived since the previous one.
 func (t *Target) ping(c *conn) error {
+	if time.Since(c.pingedAt) < c.pingInterval()/2 { // a slow write or a pause delayed the previous tick
+		return nil
+	}
 	c.unsentBytes = max(0, c.unsentBytes-int(minBytesPerSecond*c.pingInterval().Seconds()))
-	if c.pinged && c.unsentBytes == 0 && !c.heard.Load() && !c.busy.Load() {
+	if !c.pingedAt.IsZero() && c.unsentBytes == 0 && !c.heard.Load() && !c.busy.Load() {
 		return errSilent
 	}
-	c.pinged = true
+	c.pingedAt = time.Now()
 	c.heard.Store(false)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	c.pingreqs++
 	c.append(&packets.Pingreq{})
 	return nil
 }

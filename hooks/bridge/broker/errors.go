@@ -24,6 +24,7 @@ var (
 	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 to stop the loop")
 	errSilent   = errors.New("the remote broker stopped responding")
 	errHungUp   = client.ErrHungUp
+	errOverdue  = errors.New("the remote broker did not acknowledge a message, so it is resent on a new connection; if the remote broker limits the rate, lower the bridge's window")
 )
 
 // hungUp reports whether the remote broker may have closed the connection because of a packet it received.
@@ -64,7 +65,10 @@ func hintFor(server *client.Target, err error) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "configure the CA file of the authority that signed the remote broker's certificate"
 	}
-	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+	if e, ok := errors.AsType[x509.HostnameError](err); ok {
+		if c := e.Certificate; len(c.DNSNames)+len(c.IPAddresses) == 0 {
+			return fmt.Sprintf("the certificate has only the common name %q; reissue it with a subjectAltName, or use that name in the URL and set tls.verify to common_name", c.Subject.CommonName)
+		}
 		return "use one of these names in the URL"
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {

@@ -81,6 +81,8 @@ type Options struct {
 
 	// Topics lists what is forwarded. The first entry that matches a message applies.
 	Topics []Topic
+	// OfflineQueue specifies which messages are queued while there is no connection; by default, all.
+	OfflineQueue OfflineQueue
 	// NoRetain sends retained messages as ordinary ones. MQTT 5.0 brokers announce it
 	// themselves if they do not support them.
 	NoRetain bool
@@ -106,7 +108,7 @@ type Options struct {
 
 	// KeepAlive is the MQTT Keep Alive interval; default one minute, at least 5 s.
 	KeepAlive time.Duration
-	// Timeout limits one connection attempt; default 30 s.
+	// Timeout limits one connection attempt, and the wait for an acknowledgment; default 30 s.
 	Timeout time.Duration
 	// RestartBase and RestartCap are the minimum and maximum reconnect backoff; default 1 s and 30 s. The
 	// backoff has jitter, so that many bridges do not reconnect at once. If the two are equal, the delay is
@@ -142,6 +144,8 @@ func (o *Options) withDefaults() (Options, error) {
 		return out, fmt.Errorf("bridge: StateTopic: %q: %w", out.StateTopic, topics.ValidName(out.StateTopic))
 	case out.SessionExpiry < 0 || out.Timeout < 0 || out.Idle < 0 || out.RestartBase < 0:
 		return out, errors.New("bridge: durations must not be negative")
+	case out.OfflineQueue > QueueNone || out.OfflineQueue != QueueAll && out.Idle > 0:
+		return out, errors.New("bridge: OfflineQueue must be one of its constants, and QueueAll if Idle is set")
 	case out.RestartCap < out.RestartBase:
 		return out, fmt.Errorf("bridge: RestartCap (%s) is less than RestartBase (%s)", out.RestartCap, out.RestartBase)
 	case out.LocalAddress != "" && net.ParseIP(out.LocalAddress) == nil:

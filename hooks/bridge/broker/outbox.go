@@ -20,10 +20,13 @@ type outbound struct {
 	seq      uint64 // its position in send order
 	conn     *conn  // the connection it was last sent on; nil if unsent or QoS 0
 	sentQoS  byte   // the QoS it was sent with
+	pingreqs int    // how many PINGREQs preceded its last packet on conn
 	received bool   // PUBREC has arrived; PUBREL and PUBCOMP remain [MQTT-4.3.3-5]
 	parked   bool   // it was returned to the bridge; see outbox.park
 	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone
 	outdated bool   // a later message on its topic is retained there and must not be replaced
+
+	earlier, later *outbound // if it is retained, its neighbors among the unfinished retained messages on its topic
 }
 
 // outbox holds the outbound messages that are not done yet. A QoS 0 message occupies a slot until it is
@@ -36,10 +39,11 @@ type outbox struct {
 	alone     *outbound   // until this message is done, only one message at a time is in flight
 	toIsolate int         // how many messages of resend are still to be sent one at a time
 	parked    map[*bridge.Message]*outbound
+	retained  map[string]*outbound // the last unfinished retained message on each topic
 }
 
 func newOutbox(slots int) outbox {
-	b := outbox{slots: make([]*outbound, slots+1), parked: make(map[*bridge.Message]*outbound)}
+	b := outbox{slots: make([]*outbound, slots+1), parked: make(map[*bridge.Message]*outbound), retained: make(map[string]*outbound)}
 	for id := slots; id > 0; id-- {
 		b.free = append(b.free, uint16(id))
 	}
@@ -66,23 +70,16 @@ func (b *outbox) remove(f *outbound) {
 	if b.alone == f {
 		b.alone = nil
 	}
+	b.untrackRetained(f)
 	b.slots[f.id] = nil
 	b.free = append(b.free, f.id)
 }
 
-// delivered removes a message that the remote broker has accepted. If it is retained, earlier messages on its
-// topic that are still to be resent must not replace it.
+// delivered removes a message that the remote broker has accepted.
 func (b *outbox) delivered(f *outbound) {
+	f.outdateEarlier()
+	f.finishAfterEarlier()
 	b.remove(f)
-	if !f.message.Retain {
-		return
-	}
-	for _, x := range b.resend {
-		if x.seq > f.seq {
-			break
-		}
-		x.outdated = x.outdated || x.topic == f.topic
-	}
 }
 
 func (b *outbox) empty() bool { return len(b.free)+len(b.parked) == len(b.slots)-1 }

@@ -373,3 +373,20 @@ func (l *slowLink) Publish(pk *packets.Publish, done func(error)) {
 	l.Link.Publish(pk, nil)
 	l.done <- done
 }
+
+func TestRefusedSubscriptionIsRepeated(t *testing.T) {
+	t.Parallel()
+	p, link := newPeer(t), bridgetest.NewLink()
+	open(t, quick(p.url(), broker.Topic{Pattern: "a", Direction: broker.In}, broker.Topic{Pattern: "b", Direction: broker.In}), link)
+	c, _ := p.accept(packets.V5, new(packets.Connack))
+	c.Send(&packets.Suback{PacketID: mqtttest.Expect[*packets.Subscribe](c).PacketID, Codes: []packets.Code{0, packets.ErrNotAuthorized}})
+	for _, code := range []packets.Code{packets.ErrNotAuthorized, 0} {
+		pk := mqtttest.Expect[*packets.Subscribe](c)
+		if len(pk.Subscriptions) != 1 || pk.Subscriptions[0].Filter != "b" {
+			t.Errorf("subscribed to %v, want only b", pk.Subscriptions)
+		}
+		link.AwaitDown(t, "refused subscriptions to b")
+		c.Send(&packets.Suback{PacketID: pk.PacketID, Codes: []packets.Code{code}})
+	}
+	link.AwaitUp(t)
+}

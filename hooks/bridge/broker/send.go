@@ -54,10 +54,13 @@ func (t *Target) transmit(f *outbound) {
 	if size := len(b) - len(c.out); err == nil && c.maxPacketSize > 0 && size > c.maxPacketSize {
 		err = fmt.Errorf("the packet of %d bytes exceeds the remote broker's maximum of %d", size, c.maxPacketSize)
 	}
-	if f.expired() {
+	if f.expired() || t.missedConnection(c, f) {
 		err = bridge.ErrExpired
 	}
 	if err != nil {
+		if f.conn != nil && f.sentQoS == 2 { // otherwise the next message with its packet identifier might be mistaken for it
+			c.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
+		}
 		t.outbox.remove(f)
 		t.finish(f.done, err)
 		return
@@ -73,7 +76,7 @@ func (t *Target) transmit(f *outbound) {
 
 // addUnacked counts a message that is waiting for its acknowledgment.
 func (c *conn) addUnacked(f *outbound, qos byte) {
-	f.conn, f.sentQoS = c, qos
+	f.conn, f.sentQoS, f.pingreqs = c, qos, c.pingreqs
 	c.unacked++
 	if qos == 2 {
 		c.unackedQoS2++
@@ -130,7 +133,8 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		return
 	}
 	if by == packets.TypePubrec && !code.Failed() {
-		f.received = true
+		f.received, f.pingreqs = true, c.pingreqs
+		f.outdateEarlier()
 		c.acknowledge(packets.TypePubrel, id, packets.CodeSuccess) // [MQTT-4.3.3-4]
 		t.mu.Unlock()
 		return
@@ -149,7 +153,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	} else {
 		t.outbox.delivered(f)
 	}
-	recovered := c.fullReported
+	recovered := t.clearOverdue() || c.fullReported
 	c.fullReported, c.acked, c.progressed = false, true, true
 	if t.outbox.alone == nil {
 		t.outbox.isolateNext()
@@ -157,7 +161,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	t.proceed()
 	t.mu.Unlock()
 	if recovered {
-		t.link.Up()
+		t.reportHealth()
 	}
 	if code.Failed() {
 		f.done(classify(&client.RejectedError{Code: code, Reason: reason}))

@@ -33,6 +33,7 @@ func TestSlowConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, want := range []error{nil, nil, errSilent} {
+			<-time.After(c.pingInterval())
 			if err := target.ping(c); !errors.Is(err, want) {
 				t.Errorf("ping %d: %v, want %v", i, err, want)
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/client"
@@ -80,17 +81,37 @@ func (t *Target) cleanUpSession(c *conn) {
 // With MQTT 5.0 existing subscriptions do not resend retained messages.
 func (t *Target) subscribe(c *conn) (subscribed bool) {
 	if c.session.subscribed || len(t.in) == 0 {
+		t.refusal = nil
 		return true
 	}
+	c.sendSubscribe(t.in)
+	return false
+}
+
+func (t *Target) hasRefused(c *conn) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return c.refused != nil
+}
+
+// resubscribe repeats the refused subscriptions. Repeating the others would resend their retained messages.
+func (t *Target) resubscribe(c *conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c.sendSubscribe(c.refused)
+}
+
+// sendSubscribe queues a SUBSCRIBE. The caller holds Target.mu.
+func (c *conn) sendSubscribe(all []mapping) {
+	c.subscribing, c.subscribePings, c.subscribedAt, c.refused = all, c.pingreqs, time.Now(), nil
 	pk := &packets.Subscribe{PacketID: subscribeID}
-	for _, p := range t.in {
+	for _, p := range all {
 		pk.Subscriptions = append(pk.Subscriptions, packets.Subscription{
 			Filter: p.share + p.filter, QoS: p.qos, RetainAsPublished: true, RetainHandling: 1,
 			NoLocal: p.share == "", // [MQTT-3.8.3-4]
 		})
 	}
 	c.append(pk)
-	return false
 }
 
 // obsoleteFilters returns the remote filters that must not be subscribed: those of topics that are outbound
@@ -107,28 +128,38 @@ func (t *Target) obsoleteFilters() (filters []string) {
 	})
 }
 
-// handleSuback processes SUBACK. The connection is up even if some subscriptions were rejected.
+// handleSuback processes SUBACK. Refused subscriptions are repeated with backoff, and other messages flow
+// meanwhile.
 func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 	var refused []string
 	var code packets.Code
-	for i, p := range t.in {
+	t.mu.Lock()
+	if c.subscribing == nil {
+		t.mu.Unlock()
+		return
+	}
+	for i, p := range c.subscribing {
 		if i < len(pk.Codes) && pk.Codes[i].Failed() {
-			refused, code = append(refused, p.share+p.filter), pk.Codes[i]
+			c.refused, refused, code = append(c.refused, p), append(refused, p.share+p.filter), pk.Codes[i]
 		}
 	}
-	t.mu.Lock()
-	c.session.subscribed = len(refused) == 0
-	t.mu.Unlock()
+	first := !c.announced
+	c.subscribing, c.announced, c.session.subscribed, t.refusal = nil, true, len(refused) == 0, nil
 	if len(refused) > 0 {
-		t.link.Down(fmt.Errorf("the remote broker refused subscriptions to %s: %w; grant the bridge's user read access there, or remove them from the bridge's topics",
-			strings.Join(refused, ", "), code))
+		t.refusal = fmt.Errorf("the remote broker refused subscriptions to %s: %w; grant the bridge's user read access there, or remove them from the bridge's topics",
+			strings.Join(refused, ", "), code)
+		c.wakeUp()
 	}
-	t.up()
+	t.mu.Unlock()
+	if first {
+		t.publishState(true)
+	}
+	t.reportHealth()
 }
 
 func (t *Target) up() {
 	t.publishState(true)
-	t.link.Up()
+	t.reportHealth()
 }
 
 // handleDisconnect cleans up after a connection has closed, and checks whether a message caused that.
@@ -136,7 +167,8 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.conn = nil
-	if !hungUp(err) || c.unacked == 0 {
+	overdue := errors.Is(err, errOverdue)
+	if !hungUp(err) && !overdue || c.unacked == 0 {
 		return
 	}
 	// A message may be to blame: MQTT 3 brokers have no other way to reject one. Each message is then sent
@@ -145,6 +177,8 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 	if f == nil || f.conn != c {
 		if _, explicit := errors.AsType[*client.DisconnectedError](err); explicit || !c.acked {
 			t.outbox.toIsolate, c.isolating = maxIsolated, true
+		} else if overdue {
+			t.outbox.toIsolate = 1 // it is the oldest
 		}
 		return
 	}
@@ -152,9 +186,12 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 		return // the remote broker has it
 	}
 	c.isolating = true
+	if !overdue {
+		err = fmt.Errorf("%w (%w)", errCausesDisconnect, err)
+	}
 	for _, x := range t.outbox.park() {
 		if x == f {
-			t.finish(f.done, bridge.Suspect(fmt.Errorf("%w (%w)", errCausesDisconnect, err)))
+			t.finish(f.done, bridge.Suspect(err))
 		} else {
 			t.finish(x.done, bridge.ErrRecalled)
 		}

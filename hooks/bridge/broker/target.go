@@ -22,6 +22,7 @@ import (
 //   - session.go resumes the remote session and subscribes.
 //   - send.go and outbox.go handle outbound messages and flow control.
 //   - receive.go and backlog.go handle inbound messages.
+//   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - mapping.go translates topics.
 
 // Target is a bridge.Target that connects to another MQTT broker. Create one with New.
@@ -33,12 +34,13 @@ type Target struct {
 	markOnly []packets.UserProperty // the User Properties for a message that has none
 	link     bridge.Link
 
-	last    int  // the address tried last; owned by run
-	served  bool // the remote broker has acknowledged a message; owned by run
-	stop    context.CancelFunc
-	running sync.WaitGroup
-	marking atomic.Bool // see KeepsMarks
-	looped  atomic.Bool // MQTT 5.0 is tried, see EndLoop
+	last      int  // the address tried last; owned by run
+	served    bool // the remote broker has acknowledged a message; owned by run
+	stop      context.CancelFunc
+	running   sync.WaitGroup
+	connected atomic.Bool // for OfflineFilter
+	marking   atomic.Bool // see KeepsMarks
+	looped    atomic.Bool // MQTT 5.0 is tried, see EndLoop
 
 	mu       sync.Mutex
 	changed  *sync.Cond // uses mu; wakes Send, Close and waitForDemand
@@ -51,6 +53,8 @@ type Target struct {
 	backlogs map[string]*backlog // by topic
 	results  []outcome           // to be passed to done, outside of mu
 	sessions []*session          // by address
+	refusal  error               // why a subscription is missing; nil if none is
+	overdue  *outbound           // the message whose missing acknowledgment closed a connection
 }
 
 var _ bridge.Target = (*Target)(nil)
@@ -128,6 +132,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		f := t.outboundFor(m)
 		t.outbox.count++
 		f.done, f.queuedAt, f.topic, f.qos, f.seq = done, given, topic, p.qos, t.outbox.count
+		t.outbox.trackRetained(f)
 		f.risky = m.Alone() || isRisky(topic, &m.Properties)
 		t.transmit(f)
 	}

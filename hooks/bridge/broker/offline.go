@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge/internal/offline"
+)
+
+// OfflineQueue specifies which outbound messages wait for the next connection.
+type OfflineQueue byte
+
+// With any value but QueueAll, each new connection begins with the current retained messages, as in Mosquitto.
+const (
+	QueueAll        OfflineQueue = iota
+	QueueExceptQoS0              // not those that would be forwarded at QoS 0
+	QueueNone
+)
+
+func (q OfflineQueue) discards(qos byte) bool {
+	return q == QueueNone || q == QueueExceptQoS0 && qos == 0
+}
+
+// OfflineFilter is for package bridge. It returns a function that reports whether a new message is discarded
+// instead of queued, or nil if all are queued.
+func (t *Target) OfflineFilter() offline.Filter {
+	if t.o.OfflineQueue == QueueAll {
+		return nil
+	}
+	return func(topic string, qos byte) bool {
+		if t.connected.Load() {
+			return false
+		}
+		p, _ := find(t.out, topic)
+		return p != nil && t.o.OfflineQueue.discards(min(qos, p.qos))
+	}
+}
+
+// missedConnection reports whether a message was queued for an earlier connection, and must not be sent on c.
+// It compares ages, because the wall clock may have been set since c was opened.
+func (t *Target) missedConnection(c *conn, f *outbound) bool {
+	m := f.message
+	return t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && time.Since(m.At) > time.Since(c.since)
+}
+
+// resendRetained makes up for the retained messages that were discarded while there was no connection.
+func (t *Target) resendRetained() {
+	if link, ok := t.link.(offline.Link); ok && t.o.OfflineQueue != QueueAll {
+		link.ResendRetained()
+	}
+}
+
+var _ offline.Target = (*Target)(nil)
