@@ -47,11 +47,18 @@ type Options struct {
 	// ClientCAFile may also be a directory of such files, named as by "openssl rehash".
 	ClientAuth   ClientAuth
 	ClientCAFile string
+	// CADirectory is such a directory, whose certificates count as part of both ChainFile and ClientCAFile.
+	CADirectory string
 
 	// CRLFile holds revocation lists, one or more in PEM or one in DER, each signed by a CA in ClientCAFile.
 	// With it a client is refused if its certificate is revoked, or if its issuer has no list or an outdated
 	// one, since its status is then unknown.
 	CRLFile string
+	// IntermediateCRLs also allows lists from CAs that are not in ClientCAFile. Such a list applies once a
+	// client presents the intermediate CA that signed it.
+	IntermediateCRLs bool
+	// Previous, if not nil, is the Source that this one replaces. Its lists stay in effect if CRLFile has older ones.
+	Previous *Source
 
 	// MinVersion is tls.VersionTLS12 (the default) or tls.VersionTLS13.
 	MinVersion uint16
@@ -92,6 +99,7 @@ type loaded struct {
 	pairs       []tls.Certificate   // of Options.Certificates
 	authorities []*x509.Certificate // CAs for client certificates
 	crls        revocations         // nil without a CRLFile
+	keepsCRL    bool                // see Source.KeepsPreviousCRL
 }
 
 // New reads the files. Its errors name the file and what is wrong with it.
@@ -102,6 +110,10 @@ func New(o Options) (*Source, error) {
 	s := &Source{o: o, log: o.Logger, watch: filewatch.New(0, o.files()...)}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
+	}
+	if o.Previous != nil {
+		s.current.Store(o.Previous.current.Load())
+		s.o.Previous = nil
 	}
 	if err := s.load(); err != nil {
 		return nil, err
@@ -149,7 +161,7 @@ func (o *Options) files() []string {
 	for _, p := range o.Certificates {
 		all = append(all, p.CertFile, p.KeyFile)
 	}
-	for _, f := range []string{o.ChainFile, o.ClientCAFile, o.CRLFile} {
+	for _, f := range []string{o.ChainFile, o.ClientCAFile, o.CADirectory, o.CRLFile} {
 		if f != "" {
 			all = append(all, f)
 		}
@@ -271,12 +283,9 @@ func (s *Source) load() error {
 	if s.o.OldDevices {
 		next.config.MinVersion, next.config.CipherSuites = tls.VersionTLS10, append(suites(), oldSuites()...)
 	}
-	var intermediates []*x509.Certificate
-	if s.o.ChainFile != "" {
-		var err error
-		if intermediates, err = pemfile.AuthoritiesIn(s.o.ChainFile); err != nil {
-			return err
-		}
+	intermediates, err := pemfile.AuthoritiesInAll(s.o.ChainFile, s.o.CADirectory)
+	if err != nil {
+		return err
 	}
 	for _, p := range s.o.Certificates {
 		pair, err := pemfile.Pair(p.CertFile, p.KeyFile)
