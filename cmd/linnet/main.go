@@ -1,3 +1,6 @@
+// OpenSSL accepts certificates with negative serial numbers, and some devices have them.
+//go:debug x509negativeserial=1
+
 // Command linnet is an MQTT broker, with commands to publish, to subscribe and
 // to check its health. Run "linnet --help".
 package main

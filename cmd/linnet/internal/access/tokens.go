@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -27,6 +28,9 @@ func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 		if o.PublicKey, err = os.ReadFile(c.PublicKeyFile); err != nil {
 			return nil, fmt.Errorf("access.jwt: read public key: %w", err)
 		}
+	}
+	if o.Client, err = c.TLS.Client(outbound.SecureRedirects); err != nil {
+		return nil, fmt.Errorf("access.jwt.%w", err)
 	}
 	source, err := jwt.New(o)
 	if err != nil {

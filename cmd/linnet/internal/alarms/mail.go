@@ -2,7 +2,7 @@ package alarms
 
 import (
 	"context"
-	"crypto/x509"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,7 +25,7 @@ type mailer struct {
 	password string
 	broker   string
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
-	roots    *x509.CertPool // nil means the system's CAs
+	secure   *tls.Config
 
 	refusals []error              // of single recipients, for followUp to report
 	deferred map[string]*deferral // by recipient
@@ -46,7 +46,11 @@ func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alarms.mail.password: %w", err)
 	}
-	return &mailer{config: cfg, password: password, broker: broker, dial: new(net.Dialer).DialContext, deferred: map[string]*deferral{}}, nil
+	secure, err := cfg.TLS.Load()
+	if err != nil {
+		return nil, fmt.Errorf("alarms.mail.%w", err)
+	}
+	return &mailer{config: cfg, secure: secure, password: password, broker: broker, dial: new(net.Dialer).DialContext, deferred: map[string]*deferral{}}, nil
 }
 
 // send returns an error only if nobody has received the mail.

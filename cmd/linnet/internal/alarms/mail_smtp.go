@@ -70,7 +70,8 @@ func (m *mailer) withSession(ctx context.Context, localTLS bool, use func(sessio
 	defer context.AfterFunc(ctx, hangUp)() // the library takes no context
 
 	local := loopback.Host(host) && loopback.End(conn.RemoteAddr()) // DNS may resolve a name under localhost to any address
-	config := &tls.Config{ServerName: host, RootCAs: m.roots, MinVersion: tls.VersionTLS12}
+	config := m.secure.Clone()
+	config.ServerName = host
 	var session *smtp.Client
 	if port == implicitTLSPort {
 		session, err = sendEHLO(tls.Client(conn, config), host)

@@ -151,11 +151,12 @@ func (c *smtpConn) logIn(argument string) string {
 
 func mailerFor(t *testing.T, server, username, password string) *mailer {
 	t.Helper()
-	m, err := newMailer(&config.Mail{Server: server, From: "linnet@x", To: []string{"gone@x", "bob@x"}, Username: username}, "box")
+	caFile, _ := mailCA.Write(t.TempDir(), "ca")
+	m, err := newMailer(&config.Mail{Server: server, TLS: config.ClientTLS{CAFile: caFile}, From: "linnet@x", To: []string{"gone@x", "bob@x"}, Username: username}, "box")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.password, m.roots = password, mailCA.Pool()
+	m.password = password
 	return m
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/eventpost"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -27,7 +28,11 @@ func newWebhook(cfg *config.AlarmWebhook, broker string) (*webhook, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alarms.webhook.header: %w", err)
 	}
-	sender, err := eventpost.New(eventpost.Options{URL: cfg.URL, Secret: secret, Header: header, Timeout: sendTimeout})
+	client, err := cfg.TLS.Client(outbound.NoRedirects)
+	if err != nil {
+		return nil, fmt.Errorf("alarms.webhook.%w", err)
+	}
+	sender, err := eventpost.New(eventpost.Options{URL: cfg.URL, Secret: secret, Header: header, Timeout: sendTimeout, Client: client})
 	if err != nil {
 		return nil, fmt.Errorf("alarms.webhook: %w", err)
 	}

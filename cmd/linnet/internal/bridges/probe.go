@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -92,7 +93,8 @@ func probeHTTP(ctx context.Context, h *config.BridgeHTTP, log *slog.Logger) (str
 	if err != nil {
 		return "", err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}
+	transport := outbound.NewTransport(secure)
+	transport.DisableKeepAlives = true
 	response, err := transport.RoundTrip(request)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "", errNoResponse

@@ -2,7 +2,6 @@ package bridges
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/webhook"
-	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/internal/outbound"
 )
 
 // newHTTP creates the target that is an HTTP address.
@@ -75,11 +74,8 @@ func oauthOf(c *config.BridgeOAuth) (o *webhook.OAuth, err error) {
 	if o.ClientSecret, err = c.ClientSecret.Reveal(); err != nil {
 		return nil, fmt.Errorf("oauth.client_secret_file: %w", err)
 	}
-	if c.CAFile != "" {
-		o.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-		if o.TLS.RootCAs, err = pemfile.PoolIn(c.CAFile); err != nil {
-			return nil, fmt.Errorf("oauth.ca_file: %w", err)
-		}
+	if o.TLS, err = (outbound.TLS{CAFile: c.CAFile}).Config(); err != nil {
+		return nil, fmt.Errorf("oauth.%w", err)
 	}
 	return o, nil
 }

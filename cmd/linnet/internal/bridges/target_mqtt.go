@@ -20,7 +20,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	secure, err := certificates(&m.TLS, log)
+	secure, err := certificates(&m.TLS, log, m.Addresses...)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		ClientID: cmp.Or(m.ClientID, host+"."+b.Name), Username: m.Username, Password: password,
 		Version: bridgeVersions[m.Version], Ordinary: !m.Private, CleanStart: m.CleanStart, SessionExpiry: m.SessionExpiry,
 		NoRetain: !m.Retain, NoUnsubscribe: !m.Unsubscribe, Inflight: min(b.Window, remote.MaximumInflight),
-		ReceiveMaximum: m.ReceiveMaximum, MaximumPacketSize: m.MaximumPacket,
+		ReceiveMaximum: m.ReceiveMaximum, MaximumPacketSize: m.MaximumPacket, OfflineQueue: offlineQueues[m.OfflineQueue],
 		StateTopic: m.StateTopic, StateHere: m.State == "here", NoState: m.State == "off",
 		KeepAlive: m.KeepAlive, Timeout: m.Timeout, RestartBase: m.RetryMinimum, RestartCap: m.RetryMaximum, Once: m.Start == "once",
 	}
@@ -52,5 +52,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 }
 
 var bridgeVersions = map[string]packets.Version{"3.1": packets.V31, "3.1.1": packets.V311, "5.0": packets.V5} // auto: 0
+
+var offlineQueues = map[string]remote.OfflineQueue{"all": remote.QueueAll, "except_qos0": remote.QueueExceptQoS0, "none": remote.QueueNone}
 
 var bridgeDirections = map[string]remote.Direction{"out": remote.Out, "in": remote.In, "both": remote.Both}

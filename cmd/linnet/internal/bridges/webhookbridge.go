@@ -3,6 +3,7 @@ package bridges
 import (
 	"crypto/sha256"
 	"fmt"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	bridged "github.com/linnetmq/linnet/hooks/bridge/webhook"
@@ -20,7 +21,7 @@ const webhookQueueBytes = 64 << 20
 // configuration never sends events to the wrong one; names counts the uses of each name.
 func newDurableWebhook(srv *mqtt.Server, o *webhook.Options, names map[string]int) (*durableWebhook, error) {
 	to, err := bridged.New(bridged.Options{
-		URL: o.URL, Secret: o.Secret, Header: o.Header, BatchSize: o.BatchSize, BatchDelay: o.BatchDelay, Attempts: o.Attempts,
+		URL: o.URL, Secret: o.Secret, Header: o.Header, BatchSize: o.BatchSize, BatchDelay: o.BatchDelay, Attempts: o.Attempts, Client: o.Client,
 	})
 	if err != nil {
 		return nil, err
@@ -60,7 +61,7 @@ func (w *durableWebhook) Figures() webhook.Figures {
 }
 
 // withAddresses adds the addresses of clients that are still connected, which the queue
-// does not store.
+// does not store. A connection that began after an event is not its origin.
 type withAddresses struct {
 	bridge.Target
 	server *mqtt.Server
@@ -69,7 +70,7 @@ type withAddresses struct {
 // Send sends a message with what is known of its client.
 func (t *withAddresses) Send(m *bridge.Message, done func(error)) {
 	if m.Details == nil || m.Details.Listener == "" {
-		if cl, ok := t.server.Client(m.ClientID); ok {
+		if cl, ok := t.server.Client(m.ClientID); ok && cl.Username() == m.Username && !m.At.Before(cl.ConnectedAt().Truncate(time.Microsecond)) {
 			about := *m
 			about.Details = &bridge.Details{Remote: cl.RemoteAddr(), Listener: cl.Listener()}
 			if m.Details != nil {

@@ -1,6 +1,7 @@
 package bridges
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -8,10 +9,14 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/stores"
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/webhook"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 )
 
 // TestWebhookKeepsEvents publishes while the receiver is away, and restarts the broker: the
@@ -57,4 +62,18 @@ func TestWebhookKeepsEvents(t *testing.T) {
 			t.Errorf("have %s, want %s", have, want)
 		}
 	})
+}
+
+func TestQueuedEventGetsNoLaterAddress(t *testing.T) {
+	t.Parallel()
+	s := mqtttest.NewServer(t)
+	mqtttest.Dial(t, s, mqtttest.Connect("gate"))
+	var details *bridge.Details
+	target := &withAddresses{bridge.Deliver(func(_ context.Context, m *bridge.Message) error { details = m.Details; return nil }), s.Server}
+	bridgetest.Open(t, target)
+	for age, want := range map[time.Duration]bool{0: true, time.Hour: false} {
+		if target.Send(&bridge.Message{ClientID: "gate", At: time.Now().Add(-age)}, func(error) {}); (details != nil) != want {
+			t.Errorf("an event from %v ago has the details %+v", age, details)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/webhook"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -66,6 +67,9 @@ func webhookOptions(cfg *config.Config, log *slog.Logger) ([]webhook.Options, er
 		}
 		if o.Header, err = config.HeaderOf(w.Header); err != nil {
 			errs = append(errs, cfg.KeyError(config.Element("webhooks", i)+".header", err))
+		}
+		if o.Client, err = w.TLS.Client(outbound.NoRedirects); err != nil {
+			errs = append(errs, cfg.KeyError(config.Element("webhooks", i), err))
 		}
 		o.Header = withMember(o.Header, cfg.Members.Name)
 		all = append(all, o)

@@ -54,7 +54,7 @@ func (m *certMaker) loadOrCreateCA() error {
 		return m.loadCA()
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "Linnet test authority"}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		Subject: pkix.Name{CommonName: "Linnet test authority " + rand.Text()[:8]}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	saved := m.until

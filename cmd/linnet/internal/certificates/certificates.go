@@ -99,7 +99,7 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 	if l.TLS.MinimumVersion == "1.3" {
 		o.MinVersion = tls.VersionTLS13
 	}
-	o.OldDevices = l.TLS.OldDevices
+	o.OldDevices, o.CADirectory, o.IntermediateCRLs = l.TLS.OldDevices, l.TLS.CADirectory, l.TLS.IntermediateCRLs
 	for _, other := range l.TLS.Others {
 		o.Certificates = append(o.Certificates, tlsconf.Pair(other))
 	}
@@ -111,6 +111,10 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 		o.ClientAuth = tlsconf.OptionalClientCert
 	}
 	s, err := tlsconf.New(o)
+	if before := c.current.Load(); err == nil && before != nil && o.CRLFile != "" && s.Outdated() == nil { // Prepare refuses an expired list
+		o.Previous = before.Source
+		s, err = tlsconf.New(o)
+	}
 	if err != nil {
 		return nil, err
 	}

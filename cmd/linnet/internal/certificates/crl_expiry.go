@@ -35,6 +35,17 @@ func CheckCRLs(s *tlsconf.Source) error {
 }
 
 func (c *Live) crlAlarms(listener string) []rest.Alarm {
+	all := c.crlExpiryAlarms(listener)
+	if c.current.Load().KeepsPreviousCRL() {
+		all = append(all, rest.Alarm{
+			Name: "revocation_list_outdated", Subject: listener, Help: "install the CA's current list in crl_file",
+			Text: "the revocation list of listener " + listener + " was replaced by an older or expired one; the previous list applies only until the broker restarts",
+		})
+	}
+	return all
+}
+
+func (c *Live) crlExpiryAlarms(listener string) []rest.Alarm {
 	l, due := expiringCRL(c.current.Load().Source)
 	if !due {
 		return nil

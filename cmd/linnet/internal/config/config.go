@@ -119,6 +119,7 @@ type Webhook struct {
 	Filters    []string // of topics whose messages are posted
 	Secret     Secret   // signs batches
 	Header     Secret   // "Name: value"
+	TLS        ClientTLS
 	QueueSize  int
 	BatchSize  int
 	BatchDelay time.Duration
@@ -132,6 +133,7 @@ type Tracing struct {
 	Ratio    float64
 	Filters  []string // of topics; none: all
 	Header   Secret   // "Name: value"
+	TLS      ClientTLS
 	Service  string
 }
 
@@ -145,6 +147,9 @@ type Metrics struct {
 type Capabilities struct {
 	MaximumSessionExpiryInterval    time.Duration // 0: never
 	MaximumMessageExpiryInterval    time.Duration // 0: never
+	DefaultRetainedExpiry           time.Duration // 0: never
+	MaximumRetainedMessages         int
+	MaximumRetainedPayloadSize      int
 	ReceiveMaximum                  uint16
 	InitialInflight                 uint16
 	MaximumInflight                 uint16

@@ -243,6 +243,19 @@ func (c *Capabilities) keys() Keys {
 		},
 		{"topic_alias_maximum", restart, Number(&c.TopicAliasMaximum, 32, 0, math.MaxUint16), "Maximum number of topic aliases per client. 0 disables topic aliases."},
 		{"retain_available", restart, Boolean(&c.RetainAvailable, true), "Support retained messages."},
+		{
+			"default_retained_expiry", restart,
+			or(Duration(&c.DefaultRetainedExpiry, 0, time.Second, math.MaxUint32*time.Second, time.Second), &c.DefaultRetainedExpiry, "never").defaulting("never"),
+			"How long a new message stays retained if it has no expiry interval. Queued copies are not affected.",
+		},
+		{
+			"maximum_retained_messages", restart, or(Number(&c.MaximumRetainedMessages, 0, 1, math.MaxInt32), &c.MaximumRetainedMessages, "none").defaulting("none"),
+			"Maximum number of retained messages. At the limit, a message on another topic is delivered, but not retained.",
+		},
+		{
+			"maximum_retained_payload_size", restart, or(Size(&c.MaximumRetainedPayloadSize, 0, 1, MaxPacketSize), &c.MaximumRetainedPayloadSize, "none").defaulting("none"),
+			"Maximum payload size of a retained message. A larger message is delivered, and the previous one stays retained.",
+		},
 		{"wildcard_subscription_available", restart, Boolean(&c.WildcardSubscriptionAvailable, true), "Allow the wildcards + and # in subscriptions."},
 		{"subscription_identifiers_available", restart, Boolean(&c.SubscriptionIdentifierAvailable, true), "Allow subscription identifiers."},
 		{"shared_subscription_available", restart, Boolean(&c.SharedSubscriptionAvailable, true), "Allow shared subscriptions ($share)."},

@@ -22,6 +22,7 @@ type ACME struct {
 	DNSWait        time.Duration
 	KeyType        string
 	PreferredChain string // the common name of a root
+	Profile        string
 	EABKeyID       string // external account binding
 	EABKey         Secret
 }
@@ -74,6 +75,7 @@ func (a *ACME) keys() Keys {
 			"preferred_chain", reload, AnyText(&a.PreferredChain, "", "the common name of a root certificate"),
 			"Root to choose if the CA offers several chains. A change to this root raises no alarm. Default: the root of the previous certificate, or else the CA's default.",
 		},
+		{"profile", reload, AnyText(&a.Profile, "", "a profile name"), "Certificate profile that the CA offers, such as shortlived. A change orders a new certificate. Default: the CA chooses."},
 		{"eab_key_id", reload, AnyText(&a.EABKeyID, "", "a key identifier"), "Key ID for external account binding (EAB), if the CA requires it."},
 	}, eabKey...)
 }

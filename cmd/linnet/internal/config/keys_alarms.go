@@ -12,6 +12,7 @@ type Mail struct {
 	To       []string
 	Username string
 	Password Secret
+	TLS      ClientTLS
 }
 
 func (m *Mail) keys() Keys {
@@ -23,6 +24,7 @@ func (m *Mail) keys() Keys {
 		{"from", restart, Checked(&m.From, "", "an email address such as linnet@example.com", validMail), "Sender address."},
 		{"to", restart, Words(&m.To, "email addresses such as admin@example.com", validMail), "Recipient addresses."},
 		{"username", restart, AnyText(&m.Username, "", "a string"), "SMTP username. Default: no authentication."},
+		m.TLS.startupKey("TLS settings for the SMTP server."),
 	}, secret("password", &m.Password, "SMTP password.")...)
 }
 
@@ -30,12 +32,14 @@ func (m *Mail) keys() Keys {
 type AlarmWebhook struct {
 	URL            string
 	Secret, Header Secret
+	TLS            ClientTLS
 }
 
 func (w *AlarmWebhook) keys() Keys {
 	ks := Keys{{"url", restart, Address(&w.URL, "", "an http or https URL", validHTTP), "URL to send notifications to, such as a Slack or Mattermost " +
 		"incoming webhook. Default: no notifications are sent."}}
 	ks = append(ks, secret("secret", &w.Secret, "Secret used to sign each notification, so that the receiver can verify the sender.")...)
+	ks = append(ks, w.TLS.startupKey("TLS settings for an https URL."))
 	return append(ks, header(&w.Header)...)
 }
 

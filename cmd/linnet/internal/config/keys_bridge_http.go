@@ -19,7 +19,7 @@ type BridgeHTTP struct {
 	Secret Secret // signs batches
 	Header Secret // "Name: value"
 	OAuth  BridgeOAuth
-	TLS    BridgeTLS
+	TLS    ClientTLS
 
 	BatchSize  int
 	BatchDelay time.Duration

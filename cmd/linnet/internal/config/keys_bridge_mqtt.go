@@ -11,7 +11,7 @@ type BridgeMQTT struct {
 	Addresses    []string // URLs
 	RoundRobin   bool
 	LocalAddress string
-	TLS          BridgeTLS
+	TLS          ClientTLS
 
 	ClientID       string
 	Username       string
@@ -29,6 +29,7 @@ type BridgeMQTT struct {
 	ReceiveMaximum uint16
 	MaximumPacket  uint32 // 0: as the other broker says
 	Topics         []BridgeTopic
+	OfflineQueue   string // all, except_qos0 or none
 	Retain         bool
 	Unsubscribe    bool
 	State          string // both, here or off
@@ -79,7 +80,7 @@ func (m *BridgeMQTT) keys() Keys {
 			"How long a remote MQTT 5.0 broker keeps the session of a disconnected bridge.",
 		},
 		{"keep_alive", reload, Duration(&m.KeepAlive, time.Minute, 5*time.Second, 65535*time.Second, time.Second), "Keep Alive interval, used to detect a dead connection."},
-		{"timeout", reload, Duration(&m.Timeout, 30*time.Second, time.Millisecond, time.Hour, 1), "Timeout for each connection attempt."},
+		{"timeout", reload, Duration(&m.Timeout, 30*time.Second, time.Millisecond, time.Hour, 1), "Timeout for each connection attempt, and for an acknowledgment."},
 		{"retry_minimum", reload, Duration(&m.RetryMinimum, time.Second, time.Millisecond, time.Hour, 1), "Minimum delay between connection attempts. The delay " +
 			"increases with random jitter, so that many bridges do not reconnect at the same time."},
 		{"retry_maximum", reload, Duration(&m.RetryMaximum, 30*time.Second, time.Millisecond, 2*time.Hour, 1), "Maximum delay between connection attempts. If it equals " +
@@ -94,6 +95,10 @@ func (m *BridgeMQTT) keys() Keys {
 		{
 			"maximum_packet_size", reload, or(Size(&m.MaximumPacket, 0, 20, MaxPacketSize), &m.MaximumPacket, "off").defaulting("off"),
 			"Maximum size of a packet sent to an MQTT 3.x broker; MQTT 5.0 brokers advertise their own limit. Larger messages are dropped, counted and logged.",
+		},
+		{
+			"offline_queue", reload, Choice(&m.OfflineQueue, "all", "all", "except_qos0", "none"),
+			"Which outbound messages are queued while the bridge is disconnected. Unless it is all, each connection begins with the current retained messages.",
 		},
 		{"retain", reload, Boolean(&m.Retain, true), "Preserve the retain flag on messages sent to the remote broker."},
 		{"unsubscribe", reload, Boolean(&m.Unsubscribe, true), "Unsubscribe on the remote broker from outgoing-only topics, to remove subscriptions left by an earlier configuration."},
@@ -133,6 +138,9 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 	}
 	if len(m.Topics) == 0 {
 		v.add(path+".topics", "at least one topic is required, for example [{filter: sensors/#}]")
+	}
+	if m.Start == "lazy" && m.OfflineQueue != "all" {
+		v.add(path+".offline_queue", "must be all with start: lazy, which connects only for queued messages")
 	}
 	if m.RetryMaximum < m.RetryMinimum {
 		v.add(path+".retry_maximum", "must not be less than retry_minimum")

@@ -76,6 +76,7 @@ type Tokens struct {
 	Secret           Secret
 	PublicKeyFile    string
 	JWKS             string
+	TLS              ClientTLS
 	Refresh          time.Duration
 	Algorithms       []string
 	In               string // password or username
@@ -94,6 +95,7 @@ func (t *Tokens) keys() Keys {
 	return append(ks, Keys{
 		{"public_key_file", restart, File(&t.PublicKeyFile, ""), "PEM file with a public key or certificate for verifying tokens. Use it instead of secret."},
 		{"jwks_url", restart, Address(&t.JWKS, "", "a URL", nil), "URL of a JSON Web Key Set (JWKS). Use it instead of secret or public_key_file."},
+		t.TLS.startupKey("TLS settings for jwks_url."),
 		{"refresh", restart, Duration(&t.Refresh, time.Hour, time.Second, 365*day, 1), "Interval at which the key set is reloaded. It is also reloaded when " +
 			"a token refers to an unknown key."},
 		{"algorithms", restart, Words(&t.Algorithms, "algorithms such as ES256", nil), "Allowed signing algorithms. Default: HS256 with a secret, otherwise RS256 and ES256."},

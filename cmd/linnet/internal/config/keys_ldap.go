@@ -1,6 +1,9 @@
 package config
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // LDAP configures authentication against an LDAP server or Active Directory.
 type LDAP struct {
@@ -11,6 +14,9 @@ type LDAP struct {
 	BindPassword   Secret
 	BaseDN, Filter string
 	Connections    int
+
+	LockoutThreshold int           // 0: as the domain says
+	LockoutWindow    time.Duration // likewise
 
 	Groups                                   []LDAPGroup
 	GroupAttribute, GroupBaseDN, GroupFilter string
@@ -44,6 +50,14 @@ func (l *LDAP) keys() Keys {
 		{"all_attribute", restart, AnyText(&l.AllAttribute, "", attribute), "Attribute with the topic filters that a user may publish and subscribe to."},
 		{"superuser_attribute", restart, AnyText(&l.SuperuserAttribute, "", attribute), "Attribute that is TRUE for users who may access all topics."},
 		{"connections", restart, Number(&l.Connections, 8, 1, 1000), "Size of each of the two connection pools: one for searches, and one for password checks."},
+		{
+			"lockout_threshold", restart, or(Number(&l.LockoutThreshold, 0, 2, 65535), &l.LockoutThreshold, "auto").defaulting("auto"),
+			"Number of incorrect passwords at which the directory locks an account. The broker stays below it. auto reads it from an Active Directory domain.",
+		},
+		{
+			"lockout_window", restart, or(Duration(&l.LockoutWindow, 0, time.Second, 365*day, 1), &l.LockoutWindow, "auto").defaulting("auto"),
+			"Time after which the directory forgets incorrect passwords. auto reads it from an Active Directory domain, and is otherwise 30m.",
+		},
 	}, l.timingKeys())
 }
 

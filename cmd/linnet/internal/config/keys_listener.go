@@ -140,10 +140,12 @@ func (c *Certificates) serverKeys() Keys {
 		{"key_file", reload, File(&c.KeyFile, ""), "PEM file with the private key for the certificate."},
 		{"chain_file", reload, File(&c.ChainFile, ""), "PEM file with intermediate certificates that are missing from cert_file. Unrelated certificates in it are ignored."},
 		{"client_ca_file", reload, File(&c.CAFile, ""), "CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with openssl rehash."},
+		{"ca_directory", reload, File(&c.CADirectory, ""), "Directory of CA certificates, prepared with openssl rehash, that count as part of both chain_file and client_ca_file."},
 		{"verify_client", reload, Choice(&c.VerifyClient, "", Optional, Required), "Whether a client certificate signed by one of those CAs is required or " +
 			"optional (mTLS). Default: no client certificate is requested."},
 		{"crl_file", reload, File(&c.CRLFile, ""), "File with the certificate revocation lists (CRLs) of the client CAs, in PEM or DER. Clients are refused " +
 			"if the CRL of their issuer is missing or out of date. Connected clients are disconnected when their certificate is revoked."},
+		{"intermediate_crls", reload, Boolean(&c.IntermediateCRLs, false), "Allow CRLs in crl_file from intermediate CAs that clients present, and that are not in client_ca_file."},
 		{"minimum_version", reload, Choice(&c.MinimumVersion, "1.2", "1.2", "1.3"), "Minimum TLS version."},
 		{
 			"certificates", reload, ListOf("certificate", &c.Others, (*CertificatePair).keys, func() []CertificatePair { return nil }),

@@ -26,6 +26,7 @@ func (w *Webhook) keys() Keys {
 	ks = append(ks, header(&w.Header)...)
 	return append(
 		ks,
+		w.TLS.startupKey("TLS settings for an https URL."),
 		Key{"queue_size", restart, Number(&w.QueueSize, 10_000, 1, 10_000_000), "Maximum number of queued events. Additional events are dropped and counted."},
 		Key{"batch_size", restart, Number(&w.BatchSize, 100, 1, 100_000), "Maximum number of events per request."},
 		Key{"batch_delay", restart, Duration(&w.BatchDelay, 100*time.Millisecond, time.Millisecond, time.Minute, 1), "Maximum time to wait for a batch to fill."},
@@ -47,6 +48,7 @@ func (t *Tracing) keys() Keys {
 		{"filters", restart, Words(&t.Filters, "topic filters such as orders/#", topics.ValidFilter), "Topic filters that select the messages to trace. Default: all topics."},
 	}
 	ks = append(ks, header(&t.Header)...)
+	ks = append(ks, t.TLS.startupKey("TLS settings for an https endpoint."))
 	return append(ks, Key{"service_name", restart, AnyText(&t.Service, "linnet", "a string"), "Service name of this broker in traces."})
 }
 

@@ -56,6 +56,8 @@ type Certificates struct {
 	Others            []CertificatePair // by the server name that a client asks for
 	ChainFile         string            // intermediate certificates, if CertFile does not include them
 	CAFile            string            // CAs for client certificates
+	CADirectory       string            // adds to ChainFile and CAFile
+	IntermediateCRLs  bool              // CRLFile may have lists of CAs that only clients present
 	VerifyClient      string            // Optional, Required, "": they are not asked
 	Identity          string            // which part of their certificate is the username; "": none
 	TenantFrom        string            // the field that names the tenant
@@ -84,7 +86,7 @@ const (
 
 // Given reports whether any certificate setting is given.
 func (c *Certificates) Given() bool {
-	return c.CertFile != "" || c.KeyFile != "" || c.ChainFile != "" || c.CAFile != "" || c.VerifyClient != "" || c.CRLFile != "" ||
+	return c.CertFile != "" || c.KeyFile != "" || c.ChainFile != "" || c.CAFile != "" || c.CADirectory != "" || c.VerifyClient != "" || c.CRLFile != "" ||
 		len(c.Others) > 0 || c.Identity != "" || c.ACME.Enabled()
 }
 

@@ -161,7 +161,7 @@ func (t *ListText) unmask(i int, stored []secretValue, sameTarget bool) (next *L
 }
 
 // destinationKeys are the settings that determine who can read the secrets that a bridge sends.
-var destinationKeys = []string{"addresses", "brokers", "endpoints", "url", "url_file", "token_url", "encrypted", "verify", "ca_file", "mechanism"}
+var destinationKeys = []string{"addresses", "brokers", "endpoints", "url", "url_file", "token_url", "encrypted", "verify", "ca_file", "ca_directory", "mechanism"}
 
 // destination returns a string that differs when one of destinationKeys does.
 func (b *Bridge) destination() string {

@@ -41,6 +41,7 @@ func (c *Config) Validate() error {
 	}
 	v.payloads()
 	v.alarms()
+	v.destinations()
 	v.bridges()
 	v.rules()
 	v.sources()

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -74,7 +75,7 @@ func (s supervisor) call(ctx context.Context, method, path string, body any) err
 	}
 	req.Header.Set(tokenHeader, s.token)
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := outbound.NewClient(nil, outbound.NoRedirects).Do(req)
 	if err != nil {
 		return err
 	}

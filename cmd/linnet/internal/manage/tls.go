@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
@@ -29,19 +30,13 @@ func (t *tlsFlags) register(flags *pflag.FlagSet) {
 // local broker's certificate. Only that certificate is then accepted, and no CA is needed.
 func (t *tlsFlags) client(secure bool, pinned string) (*http.Client, error) {
 	if !secure {
-		return http.DefaultClient, nil
+		return outbound.NewClient(nil, outbound.SecureRedirects), nil
 	}
 	c, err := t.config(pinned)
 	if err != nil {
 		return nil, err
 	}
-	transport, ok := http.DefaultTransport.(*http.Transport)
-	if !ok {
-		transport = &http.Transport{}
-	}
-	transport = transport.Clone()
-	transport.TLSClientConfig = c
-	return &http.Client{Transport: transport}, nil
+	return outbound.NewClient(outbound.NewTransport(c), outbound.SecureRedirects), nil
 }
 
 // config returns the TLS configuration; see client for pinned.

@@ -121,7 +121,7 @@ func (im *emqxImporter) importJWT(n *hocon.Node) error {
 	switch algorithm := n.Get("algorithm").Text(""); {
 	case im.boolean(n.Get("use_jwks"), false):
 		t.JWKS = n.Get("endpoint").Text("")
-		im.alwaysVerified(n, t.JWKS, "Its certificate must be signed by a CA that the system trusts")
+		im.alwaysVerified(n, t.JWKS, "Set access.jwt.tls.ca_file if its certificate is from a private CA")
 	case algorithm == "public-key":
 		t.PublicKeyFile = im.pem(n.Get("public_key"), "", "jwt")
 	default:

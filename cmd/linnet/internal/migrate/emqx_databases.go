@@ -60,7 +60,7 @@ func (im *emqxImporter) usesTLS(n *hocon.Node, address string) (on, verified boo
 }
 
 // clientTLS reads the ssl settings of an outbound connection.
-func (im *emqxImporter) clientTLS(n *hocon.Node, name string) (t config.BridgeTLS, on bool) {
+func (im *emqxImporter) clientTLS(n *hocon.Node, name string) (t config.ClientTLS, on bool) {
 	t = config.NewBridge().MQTT.TLS
 	on, verified := im.usesTLS(n, n.Get("url").Text(""))
 	if !on {

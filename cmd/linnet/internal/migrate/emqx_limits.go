@@ -184,6 +184,17 @@ func (im *emqxImporter) retainer() {
 	if n := im.root.Get("retainer"); n != nil && (!im.enabled(n) || !im.boolean(n.Get("backend.enable"), true)) {
 		im.Config.Capabilities.RetainAvailable = false
 	}
+	for _, l := range []struct{ key, unit, path string }{
+		{"retainer.msg_expiry_interval", asDuration, "capabilities.default_retained_expiry"},
+		{"retainer.backend.max_retained_messages", asCount, "capabilities.maximum_retained_messages"},
+		{"retainer.max_payload_size", asSize, "capabilities.maximum_retained_payload_size"},
+	} {
+		if n := im.root.Get(l.key); n.Text("0") != "0" {
+			if amount := im.amount(n, "1000"+l.unit, l.unit); amount > 0 {
+				im.set(n, l.path, amount, l.unit)
+			}
+		}
+	}
 }
 
 func (im *emqxImporter) delayed() {

@@ -52,11 +52,8 @@ var emqxDefaults = []emqxDefault{
 	{"durable_sessions.enable", "false true", "Linnet always stores durable sessions"},
 	{"durable_sessions.force_persistence", "false", "Only sessions that clients request as durable are stored"},
 	{"durable_sessions.message_retention_period", "1d", "To limit the age of queued messages, set queues.durable_maximum_age"},
-	{"retainer.msg_expiry_interval", "0", retainedEffect},
 	{"retainer.msg_expiry_interval_override", "disabled", retainedEffect},
 	{"retainer.allow_never_expire", "true", retainedEffect},
-	{"retainer.max_payload_size", "1MB", "Retained messages have the same size limit as others, capabilities.maximum_packet_size"},
-	{"retainer.backend.max_retained_messages", "0", "Linnet limits the size of its store instead, with store.maximum_bytes"},
 	{"retainer.stop_publish_clear_msg", "false", "Subscribers receive the empty message that deletes a retained one"},
 	{"retainer.max_publish_rate", "1000/s 100000/s infinity", "Linnet has no separate rate limit for retained messages"},
 	{"rule_engine.ignore_sys_message", "true", "Imported rules do not read $SYS topics"},
@@ -109,7 +106,7 @@ var emqxDefaults = []emqxDefault{
 const (
 	keepAliveEffect   = "Linnet disconnects a client after 1.5 times its Keep Alive"
 	priorityEffect    = "Queued messages are delivered in the order in which they arrived"
-	retainedEffect    = "Retained messages expire only by their own Message Expiry Interval, or by capabilities.maximum_message_expiry_interval"
+	retainedEffect    = "capabilities.default_retained_expiry applies only to messages without a Message Expiry Interval"
 	subprotocolEffect = "Linnet's WebSocket subprotocols cannot be configured"
 	coapEffect        = "The QoS follows each request's type and its qos parameter: see coap.md"
 	jwksEffect        = "Linnet sends no custom headers to a JWKS endpoint"

@@ -254,6 +254,11 @@ func (c *checker) files(cfg *config.Config) {
 	if _, err := config.HeaderOf(cfg.Tracing.Header); err != nil {
 		c.fail("tracing.header", err)
 	}
+	for key, t := range map[string]*config.ClientTLS{"tracing": &cfg.Tracing.TLS, "alarms.mail": &cfg.Mail.TLS, "alarms.webhook": &cfg.AlarmWebhook.TLS} {
+		if _, err := t.Load(); err != nil {
+			c.fail(key, err)
+		}
+	}
 	if _, err := cfg.PayloadChoices(); err != nil {
 		c.errs = append(c.errs, err.Error())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/otel"
 	"github.com/linnetmq/linnet/hooks/otel/otlphttp"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -42,7 +43,11 @@ func addTracing(srv *mqtt.Server, cfg *config.Tracing, log *slog.Logger) (*traci
 	if err != nil {
 		return nil, fmt.Errorf("tracing.header: %w", err)
 	}
-	exporter, err := otlphttp.New(otlphttp.Options{Endpoint: cfg.Endpoint, Header: header})
+	client, err := cfg.TLS.Client(outbound.NoRedirects)
+	if err != nil {
+		return nil, fmt.Errorf("tracing.%w", err)
+	}
+	exporter, err := otlphttp.New(otlphttp.Options{Endpoint: cfg.Endpoint, Header: header, Client: client})
 	if err != nil {
 		return nil, fmt.Errorf("tracing.endpoint: %w", err)
 	}
