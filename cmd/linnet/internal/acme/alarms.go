@@ -16,7 +16,8 @@ import (
 const (
 	// rootAlarmPeriod is how long the alarm stays active after a change of the root.
 	rootAlarmPeriod = 7 * 24 * time.Hour
-	maxErrorLength  = 700 // in an alarm; the CA's response can be a whole web page
+	firstOrderTime  = 30 * time.Second // how long a listener may lack a certificate without an alarm
+	maxErrorLength  = 700              // in an alarm; the CA's response can be a whole web page
 )
 
 // Alarms reports failing orders, changed roots, and a state that cannot be saved.
@@ -31,6 +32,8 @@ func (m *Manager) alarmsAt(now time.Time) (all []rest.Alarm) {
 		}
 		if e != nil && now.Before(e.RootChange.At.Add(rootAlarmPeriod)) && !e.RootChange.acceptedBy(r) {
 			all = append(all, rootAlarm(r, e))
+		} else if e != nil && e.hasNoPreferredChain(r) {
+			all = append(all, chainAlarm(r, e.Current))
 		}
 	}
 	if err := m.status.saveError(); err != nil {
@@ -49,6 +52,10 @@ func (m *Manager) orderAlarm(r *Request, e *entry, now time.Time) (alarm rest.Al
 	help := advice(r, err) + "; then run linnet reload to retry"
 	if unbound := m.status.bindError(r.HTTPAddress); unbound != nil && r.Challenge() == config.HTTP01 {
 		err, help = unbound, "free the port and allow the broker to bind it (CAP_NET_BIND_SERVICE), or forward port 80 to another http_address"
+	}
+	v := m.view()
+	if served := v.serving(r); err == nil && now.Sub(v.since) > firstOrderTime && (served == nil || now.After(served.Current.expires())) {
+		err, help = errors.New("the order has not finished, and TLS clients cannot connect until it does"), "wait for dns_wait and the CA; this alarm shows the error if the order fails"
 	}
 	if err == nil {
 		return alarm, false
@@ -74,6 +81,19 @@ func rootAlarm(r *Request, e *entry) rest.Alarm {
 	}
 }
 
+// chainAlarm reports a preferred_chain that matches no chain.
+func chainAlarm(r *Request, c *certificate) rest.Alarm {
+	var roots []string
+	offered, _ := c.withEachChain() // they were parsed before they were stored
+	for _, other := range offered {
+		roots = append(roots, other.rootName())
+	}
+	return rest.Alarm{
+		Name: "acme_root", Subject: r.subject(), Help: fmt.Sprintf("set preferred_chain to one of %q, or remove it", roots),
+		Text: fmt.Sprintf("the CA offered no chain to %q for %s, so the root is %q", r.PreferredChain, r.names(), c.rootName()),
+	}
+}
+
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
 
 // advice returns the most likely fix for a failed order.
@@ -93,6 +113,12 @@ func advice(r *Request, err error) string {
 		return "set ca_file to the CA of the server at directory_url, and check the system clock"
 	case isUnreachable(err):
 		return "check directory_url, and that this host can connect to it"
+	case errors.Is(err, errAccount):
+		return "check the account at the CA; a new account may need a new eab_key_id and eab_hmac_key"
+	case errors.Is(err, errResumable), errors.Is(err, errMustWait), errors.Is(err, errOrderEnded), problemType(err) == protocol.ProblemTypeServerInternal:
+		return "check the CA's status, or wait for the next automatic attempt"
+	case errors.Is(err, errClock):
+		return errClock.Error()
 	case r.Challenge() == config.DNS01:
 		return "check that dns_command creates the TXT record, and that dns_wait is long enough"
 	case r.Challenge() == config.TLSALPN01:

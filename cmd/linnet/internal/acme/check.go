@@ -73,6 +73,8 @@ func Examine(cfg *config.Config, now time.Time) (all []Finding, err error) {
 			f.Status = fmt.Sprintf("the certificate for %s is valid until %s, and its root is %q", r.names(), formatTime(e.Current.expires()), e.Current.rootName())
 			if e.Next != nil {
 				f.Warnings = append(f.Warnings, rootAlarm(r, e).Text)
+			} else if e.hasNoPreferredChain(r) {
+				f.Warnings = append(f.Warnings, chainAlarm(r, e.Current).Text)
 			} else if now.After(e.Current.last(renewalPart)) {
 				f.Warnings = append(f.Warnings, "the certificate is due for renewal; start the broker, or see linnet alarms")
 			}

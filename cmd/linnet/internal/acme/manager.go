@@ -77,6 +77,7 @@ type view struct {
 	log       *slog.Logger
 	dir       string // the data directory; "" on an edge node
 	requests  []*Request
+	since     time.Time        // when the requests were set
 	temporary *tls.Certificate // see Manager.Temporary
 	state     state
 }
@@ -92,7 +93,7 @@ func (m *Manager) view() *view {
 // manager can still follow.
 func (m *Manager) Open(cfg *config.Config, log *slog.Logger) error {
 	v := *m.view()
-	v.log, v.dir, v.requests = log, cfg.DataDir, requestsOf(cfg)
+	v.log, v.dir, v.requests, v.since = log, cfg.DataDir, requestsOf(cfg), time.Now()
 	if cfg.Cluster.IsEdge() {
 		v.dir = ""
 	}
@@ -121,7 +122,7 @@ func (v *view) load() (err error) {
 func (m *Manager) Prepare(next *config.Config) (apply func(), err error) {
 	v := *m.view()
 	before := v.requests
-	v.requests = requestsOf(next)
+	v.requests, v.since = requestsOf(next), time.Now()
 	if reflect.DeepEqual(before, v.requests) {
 		return func() { m.reloaded.Store(true) }, nil
 	}

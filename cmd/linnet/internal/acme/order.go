@@ -2,80 +2,123 @@ package acme
 
 import (
 	"context"
-	"crypto/tls"
-	"encoding/base64"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/http"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/mholt/acmez/v3"
 	protocol "github.com/mholt/acmez/v3/acme"
-
-	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
-	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/internal/retry"
 )
 
+// A CA counts a certificate against its rate limits when it issues it, even if it is never downloaded. So an
+// order is stored before it is finalized, and every later attempt resumes it.
+
+// How long a stored order is resumed if the CA refuses, and if it fails in another way. Let's Encrypt can answer
+// 404 just after it has issued a certificate.
 const (
-	requestTimeout  = time.Minute
-	orderTimeout    = 30 * time.Minute // in addition to dns_wait
-	maxResponseSize = 1 << 20
-	maxRetryAfter   = 24 * time.Hour
+	refusedOrderLifetime = 30 * time.Minute
+	failedOrderLifetime  = 24 * time.Hour
 )
 
-// client talks to the CA of one request, from one goroutine.
-type client struct {
-	request   *Request
-	ca        *protocol.Client
-	transport *transport
+// pendingOrder is a validated order whose certificate is not stored yet.
+type pendingOrder struct {
+	URL       string    `json:"url"`
+	Account   string    `json:"account"` // URL
+	Key       string    `json:"key"`     // PEM
+	Profile   string    `json:"profile,omitempty"`
+	Validated time.Time `json:"validated"`
 }
 
-// transport limits the size of responses, and records how long the CA asks to wait (RFC 8555, 6.6).
-type transport struct {
-	http.Transport
-	blockedUntil time.Time
+var (
+	errOrderEnded = errors.New("the order can no longer be completed")
+	errResumable  = errors.New("the domains are validated, but the certificate is not available")
+	errClock      = errors.New("correct the system clock")
+)
+
+// isAbandonedAfter reports whether the next attempt should place a new order.
+func (o *pendingOrder) isAbandonedAfter(err error, now time.Time) bool {
+	age := now.Sub(o.Validated)
+	return errors.Is(err, errOrderEnded) || isRefusal(err) && age > refusedOrderLifetime || !isUnreachable(err) && age > failedOrderLifetime
 }
 
-// RoundTrip implements http.RoundTripper.
-func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := t.Transport.RoundTrip(req)
+// order obtains a certificate, stores it, and puts it into effect.
+func (w *renewer) order(ctx context.Context, r *Request, p *progress, now time.Time) error {
+	c, err := newClient(r)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if now := time.Now().Round(0); resp.StatusCode >= http.StatusBadRequest {
-		t.blockedUntil = now.Add(retry.After(resp.Header, now, maxRetryAfter))
+	defer c.close()
+	offered, err := w.obtain(ctx, c, now)
+	if err == nil && offered[0].expires().Before(now) {
+		err = fmt.Errorf("the new certificate expired on %s according to this host; %w", formatTime(offered[0].expires()), errClock)
 	}
-	resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseSize)
-	return resp, nil
+	v := w.m.view()
+	if err == nil {
+		e := v.entryAfter(r, offered, now)
+		w.store(r, e)
+		v.log.Info("acme certificate obtained", "domains", r.names(), "not_after", offered[0].expires(), "root", e.Current.rootName())
+		return nil
+	}
+	if p.blockedUntil = c.transport.blockedUntil; p.blockedUntil.After(time.Now()) {
+		w.update(func(s *state) { s.RetryAfter[r.id] = p.blockedUntil })
+	}
+	switch pending, ok := v.state.Orders[r.id]; {
+	case !ok || ctx.Err() != nil || errors.Is(err, errAccount):
+	case pending.isAbandonedAfter(err, now):
+		w.update(func(s *state) { delete(s.Orders, r.id) })
+	case !errors.Is(err, errClock):
+		return fmt.Errorf("%w: %w", errResumable, err)
+	}
+	return err
 }
 
-func newClient(r *Request) (c *client, err error) {
-	t := &transport{Transport: http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}}}
-	if r.CAFile != "" {
-		if t.TLSClientConfig.RootCAs, err = pemfile.PoolIn(r.CAFile); err != nil {
-			return nil, err
-		}
-	}
-	return &client{request: r, transport: t, ca: &protocol.Client{
-		Directory: r.DirectoryURL, UserAgent: "linnet/" + cli.Release(), HTTPClient: &http.Client{Transport: t, Timeout: requestTimeout},
-	}}, nil
-}
-
-func (c *client) close() { c.transport.CloseIdleConnections() }
-
-// obtain orders a certificate with a new key, and returns it once for each chain that the CA offers. replaces
-// may be nil.
-func (c *client) obtain(ctx context.Context, accountKey string, solver acmez.Solver, replaces *certificate) ([]*certificate, error) {
+// obtain completes the stored order or a new one, and returns its certificate once for each chain that the CA offers.
+func (w *renewer) obtain(ctx context.Context, c *client, now time.Time) ([]*certificate, error) {
 	r := c.request
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout+r.DNSWait)
 	defer cancel()
-	account, err := c.account(ctx, accountKey)
+	account, err := w.account(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("look up or create the account: %w", err)
+		return nil, fmt.Errorf("%w: %w", errAccount, err)
 	}
+	var chains []protocol.Certificate
+	stored := w.m.view().state
+	pending, ok := stored.Orders[r.id]
+	if ok && pending.Account == account.Location && pending.Profile == r.Profile {
+		chains, err = c.resume(ctx, account, &pending)
+	} else {
+		chains, err = c.place(ctx, account, w.m.solver(r), stored.Certificates[r.id], func(url, key string) {
+			pending = pendingOrder{URL: url, Account: account.Location, Key: key, Profile: r.Profile, Validated: now.UTC()}
+			w.update(func(s *state) { s.Orders[r.id] = pending })
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	issued := certificate{Key: pending.Key, Obtained: time.Now().UTC(), DirectoryURL: r.DirectoryURL, Profile: r.Profile}
+	for _, chain := range chains {
+		issued.Chains = append(issued.Chains, string(chain.ChainPEM))
+	}
+	return issued.withEachChain()
+}
+
+// csrFunc adapts a function to acmez.CSRSource, which is called between validation and finalization.
+type csrFunc func() *x509.CertificateRequest
+
+// CSR implements acmez.CSRSource.
+func (f csrFunc) CSR(context.Context, []protocol.Identifier) (*x509.CertificateRequest, error) {
+	return f(), nil
+}
+
+// place runs a new order with a new key, and calls validated before it finalizes it. old may be nil.
+func (c *client) place(ctx context.Context, account protocol.Account, solver acmez.Solver, old *entry, validated func(url, key string)) ([]protocol.Certificate, error) {
+	r := c.request
+	directory, err := c.ca.GetDirectory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.transport.newOrderURL = directory.NewOrder
 	key, keyPEM, err := newKey(r.KeyType)
 	if err != nil {
 		return nil, err
@@ -88,88 +131,43 @@ func (c *client) obtain(ctx context.Context, accountKey string, solver acmez.Sol
 	if err != nil {
 		return nil, err
 	}
-	if replaces != nil {
-		order.Replaces = replaces.pair.Leaf
+	order.Profile, order.CSR = r.Profile, csrFunc(func() *x509.CertificateRequest {
+		validated(c.transport.orderURL, keyPEM)
+		return csr
+	})
+	if old != nil && directory.RenewalInfo != "" { // RFC 9773, section 5; Let's Encrypt exempts such orders from its rate limits
+		order.Replaces = old.Current.pair.Leaf
 	}
-	chains, err := (&acmez.Client{Client: c.ca, ChallengeSolvers: map[string]acmez.Solver{r.Challenge(): solver}}).ObtainCertificate(ctx, order)
+	ca := &acmez.Client{Client: c.ca, ChallengeSolvers: map[string]acmez.Solver{r.Challenge(): solver}}
+	chains, err := ca.ObtainCertificate(ctx, order)
+	if order.Replaces != nil && c.transport.orderURL == "" && isRefusal(err) {
+		order.Replaces = nil
+		return ca.ObtainCertificate(ctx, order)
+	}
+	return chains, err
+}
+
+// resume continues an order from its state at the CA (RFC 8555, 7.4).
+func (c *client) resume(ctx context.Context, account protocol.Account, pending *pendingOrder) ([]protocol.Certificate, error) {
+	key, err := parseKey(pending.Key)
+	if err != nil || pending.URL == "" {
+		return nil, errOrderEnded
+	}
+	csr, err := acmez.NewCSR(key, c.request.Domains)
 	if err != nil {
 		return nil, err
 	}
-	var offered []*certificate
-	for _, chain := range chains {
-		issued := &certificate{Chain: string(chain.ChainPEM), Key: keyPEM, Obtained: time.Now().UTC(), DirectoryURL: r.DirectoryURL}
-		if err := issued.parse(); err != nil {
-			return nil, fmt.Errorf("the CA sent an unusable certificate: %w", err)
-		}
-		offered = append(offered, issued)
+	order, err := c.ca.GetOrder(ctx, account, protocol.Order{Location: pending.URL})
+	if err == nil && order.Status == protocol.StatusReady {
+		order, err = c.ca.FinalizeOrder(ctx, account, order, csr.Raw)
 	}
-	if len(offered) == 0 {
-		return nil, errors.New("the CA sent no certificate")
+	switch {
+	case err != nil:
+		return nil, err
+	case order.Status == protocol.StatusValid:
+		return c.ca.GetCertificateChain(ctx, account, order.Certificate)
+	case order.Status == protocol.StatusProcessing:
+		return nil, errors.New("the CA is still processing the order")
 	}
-	return offered, nil
-}
-
-// account finds the account of a key (RFC 8555, 7.3.1), or creates it.
-func (c *client) account(ctx context.Context, keyPEM string) (protocol.Account, error) {
-	key, err := parseKey(keyPEM)
-	if err != nil {
-		return protocol.Account{}, err
-	}
-	wanted := protocol.Account{PrivateKey: key}
-	account, err := c.ca.GetAccount(ctx, wanted)
-	if c.request.Email != "" {
-		wanted.Contact = []string{"mailto:" + c.request.Email}
-	}
-	if problemType(err) == protocol.ProblemTypeAccountDoesNotExist {
-		return c.register(ctx, wanted)
-	}
-	if err == nil && wanted.Contact != nil && !slices.Equal(account.Contact, wanted.Contact) {
-		wanted.Location = account.Location
-		_, _ = c.ca.UpdateAccount(ctx, wanted) // an outdated contact address must not prevent a renewal
-	}
-	return account, err
-}
-
-func (c *client) register(ctx context.Context, account protocol.Account) (protocol.Account, error) {
-	account.TermsOfServiceAgreed = true
-	if c.request.EABKeyID != "" {
-		key, err := c.request.eabKey()
-		if err == nil {
-			err = account.SetExternalAccountBinding(ctx, c.ca, protocol.EAB{KeyID: c.request.EABKeyID, MACKey: key})
-		}
-		if err != nil {
-			return account, err
-		}
-	}
-	return c.ca.NewAccount(ctx, account)
-}
-
-// eabKey returns the HMAC key in unpadded base64url. It also accepts standard base64.
-func (r *Request) eabKey() (string, error) {
-	key, err := r.EABKey.Reveal()
-	if err != nil {
-		return "", err
-	}
-	key = strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(strings.TrimSpace(key))
-	if _, err := base64.RawURLEncoding.DecodeString(key); err != nil {
-		return "", errors.New("the HMAC key is not in base64url; copy it exactly as the CA provides it")
-	}
-	return key, nil
-}
-
-// problemType returns the type of the CA's error (RFC 8555, 6.7), or "" for other errors.
-func problemType(err error) string {
-	problem, _ := errors.AsType[protocol.Problem](err)
-	return problem.Type
-}
-
-func renewalInfo(ctx context.Context, r *Request, cert *certificate) (protocol.RenewalInfo, error) {
-	c, err := newClient(r)
-	if err != nil {
-		return protocol.RenewalInfo{}, err
-	}
-	defer c.close()
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return c.ca.GetRenewalInfo(ctx, cert.pair.Leaf)
+	return nil, fmt.Errorf("%w: its status is %s", errOrderEnded, order.Status)
 }

@@ -54,19 +54,19 @@ func (w *renewer) check(ctx context.Context, r *Request, now time.Time, reloaded
 	v, p := w.m.view(), w.m.status.progressOf(r)
 	defer func() { w.m.status.setProgress(r, p) }()
 	e := v.state.Certificates[r.id]
-	if e != nil && e.Next != nil {
-		if !now.Before(e.RootChange.At) || e.RootChange.acceptedBy(r) {
-			w.store(r, &entry{Current: e.Next, RootChange: e.RootChange})
-			v.log.Warn("serving the acme certificate with the new root", "domains", r.names(), "root", e.RootChange.To)
-		}
-		return
-	}
 	if e != nil {
 		p.refreshRenewalInfo(ctx, r, e.Current, now)
-		if now.Before(p.renewalTime(e.Current)) {
+		if w.switchRoot(r, e, p.announcesRevocation(now), now) || e.Next != nil {
+			return
+		}
+		if now.Before(p.renewalTime(e.Current)) && !e.Current.needsNewOrder(r) {
 			p.clearFailures() // another leader may have renewed it
 			return
 		}
+	}
+	if until := v.state.RetryAfter[r.id]; p.err == nil && now.Before(until) { // from before a restart
+		p.blockedUntil = earlier(until, now.Add(maxRetryAfter))
+		p.retryAt, p.err = p.blockedUntil, fmt.Errorf("%w until %s", errMustWait, formatTime(p.blockedUntil))
 	}
 	if reloaded {
 		p.retryAt = p.blockedUntil
@@ -86,55 +86,29 @@ func (w *renewer) check(ctx context.Context, r *Request, now time.Time, reloaded
 	}
 }
 
-// order obtains a certificate, stores it, and puts it into effect.
-func (w *renewer) order(ctx context.Context, r *Request, p *progress, now time.Time) error {
-	key, err := w.accountKey(r)
-	if err != nil {
-		return err
+var errMustWait = errors.New("the CA has asked the broker to wait")
+
+// switchRoot serves a stored certificate with another root if that is due, and reports whether it did.
+func (w *renewer) switchRoot(r *Request, e *entry, revoked bool, now time.Time) bool {
+	next := e.withPreferredChain(r)
+	if change := e.RootChange; next == nil && e.Next != nil && (revoked || !now.Before(change.At) || change.acceptedBy(r)) {
+		change.At = earlier(change.At, now)
+		next = &entry{Current: e.Next, RootChange: change}
 	}
-	c, err := newClient(r)
-	if err != nil {
-		return err
+	if next == nil {
+		return false
 	}
-	defer c.close()
-	v := w.m.view()
-	var replaces *certificate
-	if e := v.state.Certificates[r.id]; e != nil && p.info.HasWindow() && p.rejected == 0 { // the CA may object to it
-		replaces = e.Current
-	}
-	offered, err := c.obtain(ctx, key, w.m.solver(r), replaces)
-	if err != nil {
-		p.blockedUntil = c.transport.blockedUntil
-		return err
-	}
-	if end := offered[0].expires(); end.Before(now) {
-		p.blockedUntil = now.Add(maxRetryAfter) // each attempt would use up a certificate
-		return fmt.Errorf("the new certificate expired on %s according to this host; correct the system clock", formatTime(end))
-	}
-	e := v.entryAfter(r, offered, now)
-	w.store(r, e)
-	v.log.Info("acme certificate obtained", "domains", r.names(), "not_after", offered[0].expires(), "root", e.Current.rootName())
-	return nil
+	w.update(func(s *state) { s.Certificates[r.id] = next })
+	w.m.view().log.Warn("serving the acme certificate with the new root", "domains", r.names(), "root", next.Current.rootName(), "revocation_announced", revoked)
+	return true
 }
 
-// accountKey returns the key for a request's CA. A new key is stored before it is used, so that restarts do not
-// run into the CA's limit on new accounts.
-func (w *renewer) accountKey(r *Request) (string, error) {
-	if key := w.m.view().state.Accounts[r.DirectoryURL]; key != "" {
-		return key, nil
-	}
-	_, key, err := newKey(config.ECDSA)
-	if err != nil {
-		return "", err
-	}
-	w.update(func(s *state) { s.Accounts[r.DirectoryURL] = key })
-	return key, nil
-}
-
-// store replaces a request's entry, and deletes released certificates that have expired.
+// store completes a request's order with a new entry, and deletes released certificates that have expired.
 func (w *renewer) store(r *Request, e *entry) {
 	w.update(func(s *state) {
 		s.Certificates[r.id] = e
+		maps.DeleteFunc(s.RetryAfter, func(id string, until time.Time) bool { return id == r.id || until.Before(time.Now()) })
+		maps.DeleteFunc(s.Orders, func(id string, _ pendingOrder) bool { return id == r.id || !includes(w.m.view().requests, id) })
 		maps.DeleteFunc(s.Certificates, func(id string, e *entry) bool {
 			return !includes(w.m.view().requests, id) && e.Current.expires().Before(time.Now())
 		})
@@ -182,7 +156,7 @@ func (p *progress) clearFailures() {
 // recordFailure schedules the next attempt. e is nil before the first certificate.
 func (p *progress) recordFailure(err error, e *entry, now time.Time) {
 	var delay time.Duration
-	if isUnreachable(err) { // this counts against no rate limit
+	if isUnreachable(err) || errors.Is(err, errResumable) { // this counts against no rate limit
 		delay = time.Second << min(p.unreachable, 8)
 		p.unreachable++
 	} else {
@@ -204,6 +178,14 @@ func (p *progress) renewalTime(c *certificate) time.Time {
 		return earlier(p.info.SelectedTime, c.last(renewalPart))
 	}
 	return c.last(renewalPart)
+}
+
+// announcesRevocation reports whether the CA's window is not that of a regular renewal: it is much earlier, or
+// it is short and over, which is how a CA asks for immediate replacement (RFC 9773, 4.2).
+func (p *progress) announcesRevocation(now time.Time) bool {
+	window, c := p.info.SuggestedWindow, p.infoFor
+	return p.info.HasWindow() && (window.End.Before(c.last(renewalPart).Add(-c.lifetime()/10)) ||
+		window.End.Before(now) && window.End.Sub(window.Start) < c.lifetime()/200)
 }
 
 // refreshRenewalInfo asks the CA when to renew (RFC 9773), which is how it announces a revocation. The first

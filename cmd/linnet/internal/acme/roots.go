@@ -41,6 +41,33 @@ func chooseChain(offered []*certificate, preferred string, old *entry) *certific
 	return offered[max(i, 0)]
 }
 
+// lacksPreferredRoot reports whether the operator has asked for another root.
+func (c *certificate) lacksPreferredRoot(r *Request) bool {
+	return r.PreferredChain != "" && c.rootName() != r.PreferredChain
+}
+
+// withPreferredChain returns the entry with another stored chain if the request asks for its root, or else nil.
+func (e *entry) withPreferredChain(r *Request) *entry {
+	if !e.Current.lacksPreferredRoot(r) {
+		return nil
+	}
+	offered, _ := cmp.Or(e.Next, e.Current).withEachChain() // none, if they were not stored
+	if i := slices.IndexFunc(offered, func(c *certificate) bool { return !c.lacksPreferredRoot(r) }); i >= 0 {
+		return &entry{Current: offered[i]}
+	}
+	return nil
+}
+
+// hasNoPreferredChain reports whether the request asks for a root that the CA did not offer.
+func (e *entry) hasNoPreferredChain(r *Request) bool {
+	return e.Current.lacksPreferredRoot(r) && e.Current.Chains != nil && e.withPreferredChain(r) == nil
+}
+
+// needsNewOrder reports whether only a new order can apply the request's settings.
+func (c *certificate) needsNewOrder(r *Request) bool {
+	return c.Profile != r.Profile || c.Chains == nil && c.lacksPreferredRoot(r)
+}
+
 // acceptedBy reports whether the operator has asked for the new root.
 func (c rootChange) acceptedBy(r *Request) bool { return c.To == r.PreferredChain && c.To != c.From }
 

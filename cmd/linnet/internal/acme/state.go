@@ -28,6 +28,10 @@ import (
 type state struct {
 	Accounts     map[string]string `json:"accounts,omitempty"` // private keys in PEM, by directory URL
 	Certificates map[string]*entry `json:"certificates"`       // by Request.id
+
+	// These are also by Request.id.
+	Orders     map[string]pendingOrder `json:"orders,omitempty"`
+	RetryAfter map[string]time.Time    `json:"retry_after,omitempty"` // when the CA allows the next attempt
 }
 
 // entry is the state of one request. It is never changed, only replaced.
@@ -44,6 +48,8 @@ type certificate struct {
 	Key          string    `json:"key"`   // PEM
 	Obtained     time.Time `json:"obtained"`
 	DirectoryURL string    `json:"directory_url"`
+	Profile      string    `json:"profile,omitempty"`
+	Chains       []string  `json:"chains,omitempty"` // all that the CA offered, in PEM; 0.4.0 did not store them
 
 	pair  tls.Certificate
 	chain []*x509.Certificate // without the root
@@ -62,6 +68,22 @@ func (c *certificate) parse() (err error) {
 		c.chain = c.chain[:len(c.chain)-1]
 	}
 	return nil
+}
+
+// withEachChain returns a copy of the certificate for each of its Chains.
+func (c *certificate) withEachChain() (all []*certificate, err error) {
+	for _, chain := range c.Chains {
+		other := *c
+		other.Chain = chain
+		if err := other.parse(); err != nil {
+			return nil, fmt.Errorf("the CA sent an unusable certificate: %w", err)
+		}
+		all = append(all, &other)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("the CA sent no certificate")
+	}
+	return all, nil
 }
 
 func (c *certificate) expires() time.Time { return c.pair.Leaf.NotAfter }
@@ -126,7 +148,9 @@ func (s *state) write(path string) error {
 
 // clone returns a copy whose maps can be changed.
 func (s *state) clone() state {
-	c := state{Accounts: map[string]string{}, Certificates: map[string]*entry{}}
+	c := state{Accounts: map[string]string{}, Certificates: map[string]*entry{}, Orders: map[string]pendingOrder{}, RetryAfter: map[string]time.Time{}}
+	maps.Copy(c.Orders, s.Orders)
+	maps.Copy(c.RetryAfter, s.RetryAfter)
 	maps.Copy(c.Accounts, s.Accounts)
 	maps.Copy(c.Certificates, s.Certificates)
 	return c
