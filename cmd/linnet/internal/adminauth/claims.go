@@ -21,6 +21,9 @@ func (p *provider) user(r *http.Request, method string, c claims, expires time.T
 	name := cmp.Or(c.text(p.config.UsernameClaim), c.text("email"), c.text("sub"))
 	user := &rest.ExternalUser{Name: oidcPrefix + printable(name), Subject: printable(c.text("sub")), Expires: expires}
 	groups, err := c.groups(p.config.GroupsClaim)
+	if p.config.GroupsClaim == "email" {
+		groups = asSpelledIn(&p.config.Grants, groups)
+	}
 	if err == nil {
 		user.Scopes, err = grantedScopes(&p.config.Grants, groups)
 	}

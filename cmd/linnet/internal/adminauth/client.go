@@ -1,7 +1,6 @@
 package adminauth
 
 import (
-	"crypto/tls"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,7 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/loopback"
-	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/internal/outbound"
 )
 
 // Limits on requests to the provider.
@@ -22,15 +21,15 @@ const (
 
 // newClient returns the HTTP client for all requests to the provider.
 func newClient(c *config.OIDC) (*http.Client, error) {
-	base := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxConnsPerHost: maximumConnections, IdleConnTimeout: pollInterval / 2, TLSHandshakeTimeout: requestTimeout}
-	if c.CAFile != "" {
-		roots, err := pemfile.PoolIn(c.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("admin.oidc.ca_file: %w", err)
-		}
-		base.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	secure, err := outbound.TLS{CAFile: c.CAFile}.Config()
+	if err != nil {
+		return nil, fmt.Errorf("admin.oidc.%w", err)
 	}
-	return &http.Client{Transport: transport{base, c.Issuer}, Timeout: requestTimeout}, nil
+	base := outbound.NewTransport(secure)
+	base.MaxConnsPerHost, base.IdleConnTimeout = maximumConnections, pollInterval/2
+	client := outbound.NewClient(transport{base, c.Issuer}, outbound.SecureRedirects)
+	client.Timeout = requestTimeout
+	return client, nil
 }
 
 // transport limits the size of responses, and refuses unencrypted requests, including those after a redirect.

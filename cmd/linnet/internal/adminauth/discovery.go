@@ -9,15 +9,20 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/linnetmq/linnet/internal/retry"
 )
 
 // metadata describes a provider (OpenID Connect Discovery 1.0, section 3). It is immutable.
 type metadata struct {
 	KeysURL     string   `json:"jwks_uri"`
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
+	Prompts     []string `json:"prompt_values_supported"`
 
 	endpoints *oidc.Provider
 	keys      oidc.StaticKeySet
@@ -48,6 +53,21 @@ func discover(ctx context.Context, client *http.Client, issuer string) (*metadat
 	return m, nil
 }
 
+// keysRefusedError is an error response from the key endpoint of a provider that is otherwise up.
+type keysRefusedError struct {
+	error
+	retryAfter time.Duration
+}
+
+// accountPrompt returns the prompt that lets a user choose another account. Every provider must support login
+// (OpenID Connect Core 1.0, section 15.1).
+func (m *metadata) accountPrompt() string {
+	if slices.Contains(m.Prompts, "select_account") {
+		return "select_account"
+	}
+	return "login"
+}
+
 // fetchKeys returns the public signing keys of a JWK set. oidc.RemoteKeySet is not used because it keeps a
 // withdrawn key indefinitely, and sends a request for every invalid token.
 func fetchKeys(ctx context.Context, client *http.Client, url string) (keys []crypto.PublicKey, err error) {
@@ -61,7 +81,7 @@ func fetchKeys(ctx context.Context, client *http.Client, url string) (keys []cry
 	}
 	defer func() { _ = response.Body.Close() }() // it was only read
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s returned %s", url, response.Status)
+		return nil, &keysRefusedError{fmt.Errorf("%s returned %s", url, response.Status), retry.After(response.Header, time.Now(), maximumRetryAfter)}
 	}
 	var set struct{ Keys []json.RawMessage }
 	if err := json.NewDecoder(response.Body).Decode(&set); err != nil {

@@ -56,7 +56,8 @@ func (p *provider) authenticate(ctx context.Context, a *attempt, code string) (c
 	case c["azp"] != nil && c.text("azp") != p.config.ClientID:
 		return nil, errors.New("the ID token was issued to another client")
 	}
-	hasGroups := c.lookup(p.config.GroupsClaim) != nil
+	// Okta leaves email_verified to the UserInfo endpoint.
+	hasGroups := c.lookup(p.config.GroupsClaim) != nil && (p.config.GroupsClaim != "email" || c["email_verified"] != nil)
 	if hasGroups && c.text(p.config.UsernameClaim) != "" || m.endpoints.UserInfoEndpoint() == "" {
 		return c, nil
 	}
@@ -96,6 +97,9 @@ func withUserInfo(ctx context.Context, m *metadata, tokens *oauth2.Token, c clai
 	}
 	if info.Subject == "" || info.Subject != c.text("sub") {
 		return nil, errors.New("the UserInfo response describes another user than the ID token")
+	}
+	if c["email"] != nil && c.text("email") != all.text("email") {
+		delete(all, "email_verified") // it is about another address
 	}
 	maps.Copy(all, c)
 	return all, nil

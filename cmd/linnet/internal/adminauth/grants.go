@@ -30,6 +30,17 @@ func grantedScopes(grants *config.Grants, groups []string) (scopes []rest.Scope,
 	return scopes, nil
 }
 
+// asSpelledIn adds the spellings that grants has for email addresses, which providers treat as case-insensitive.
+func asSpelledIn(grants *config.Grants, addresses []string) []string {
+	for _, granted := range slices.Concat(grants[:]...) {
+		// The lengths differ for characters that only fold to an ASCII letter, such as the Kelvin sign.
+		if slices.ContainsFunc(addresses, func(a string) bool { return len(a) == len(granted) && strings.EqualFold(a, granted) }) {
+			addresses = append(addresses, granted)
+		}
+	}
+	return addresses
+}
+
 // printable shortens a string from another system, and replaces its control characters and invalid UTF-8.
 func printable(text string) string {
 	const maximumBytes = 500

@@ -69,11 +69,15 @@ func (p *provider) begin(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	state := p.refresh(r.Context(), minimumInterval)
-	if !state.isUp() {
+	if !state.allowsLogins() {
 		return errUnavailable
 	}
 	a.setCookie(w, r, attemptLifetime)
-	redirect(w, p.oauthConfig(state.metadata, a).AuthCodeURL(a.state(), oidc.Nonce(a.nonce()), oauth2.S256ChallengeOption(a.verifier())))
+	options := []oauth2.AuthCodeOption{oidc.Nonce(a.nonce()), oauth2.S256ChallengeOption(a.verifier())}
+	if r.URL.Query().Has("switch") {
+		options = append(options, oauth2.SetAuthURLParam("prompt", state.metadata.accountPrompt()))
+	}
+	redirect(w, p.oauthConfig(state.metadata, a).AuthCodeURL(a.state(), options...))
 	return nil
 }
 
@@ -94,7 +98,8 @@ func (p *provider) finish(w http.ResponseWriter, r *http.Request, logIn func(res
 	}
 	user := p.user(r, methodOIDC, c, time.Now().Add(p.config.SessionLifetime))
 	if refusal := logIn(*user, a.dashboard); refusal != nil {
-		writeErrorPage(w, r, http.StatusForbidden, refusal.Error())
+		again := url.Values{"switch": {"true"}, "page": {a.dashboard.String() + "#" + a.route}}
+		writeErrorPage(w, r, http.StatusForbidden, refusal.Error(), `<p><a href="`+html.EscapeString(rootOf(r)+loginPath+"?"+again.Encode())+`">Use another account</a></p>`)
 	} else {
 		// Browsers omit the SameSite=Strict session cookie from this navigation, but the page is static, and
 		// its own requests include the cookie.
@@ -119,12 +124,12 @@ const errorPage = `<!doctype html>
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <link rel="icon" href="%[1]sdashboard/icon.svg" type="image/svg+xml">
 <link rel="stylesheet" href="%[1]sdashboard/style.css">
-<main class="login"><form class="card"><h1>Linnet</h1><p class="bad" role="alert">Login failed: %[2]s.</p><p><a href="%[1]s">Back to the login page</a></p></form></main>
+<main class="login"><form class="card"><h1>Linnet</h1><p class="bad" role="alert">Login failed: %[2]s.</p><p><a href="%[1]s">Back to the login page</a></p>%[3]s</form></main>
 `
 
-func writeErrorPage(w http.ResponseWriter, r *http.Request, status int, text string) {
+func writeErrorPage(w http.ResponseWriter, r *http.Request, status int, text string, extraHTML ...string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'self'; img-src 'self'; frame-ancestors 'none'")
 	w.WriteHeader(status)
-	_, _ = fmt.Fprintf(w, errorPage, html.EscapeString(rootOf(r)), html.EscapeString(text)) // the client is gone
+	_, _ = fmt.Fprintf(w, errorPage, html.EscapeString(rootOf(r)), html.EscapeString(text), strings.Join(extraHTML, "")) // the client is gone
 }

@@ -25,6 +25,9 @@ func TestLoginClaims(t *testing.T) {
 		{name: "no name", id: claims{"preferred_username": nil}, status: 302, want: "who=oidc:u-1"},
 		{name: "control characters", id: claims{"preferred_username": "a\nb"}, status: 302, want: "oidc:a\uFFFDb"},
 		{name: "verified email", settings: ", groups_claim: email", id: claims{"email": "staff", "email_verified": true}, status: 302, want: `"read"]`},
+		{name: "thin token", settings: ", groups_claim: email", id: claims{"email": "Staff"}, info: claims{"sub": "u-1", "email": "Staff", "email_verified": true}, status: 302, want: `"read"]`},
+		{name: "another email verified", settings: ", groups_claim: email", id: claims{"email": "ops"}, info: claims{"sub": "u-1", "email": "x", "email_verified": true}, status: 403, want: "has not verified"},
+		{name: "similar email", settings: ", groups_claim: email", id: claims{"email": "op\u017f", "email_verified": true}, status: 403, want: "is in grants"},
 		{name: "unverified email", settings: ", groups_claim: email", id: claims{"email": "ops"}, status: 403, want: "has not verified"},
 		{name: "other groups", id: claims{"groups": []string{"OPS", "ops2", ""}}, status: 403, want: "name=oidc:ann"},
 		{name: "no groups", id: claims{"groups": nil}, status: 403, want: "check admin.oidc.scopes"},
@@ -138,5 +141,28 @@ func TestStoredLogin(t *testing.T) {
 				s.t.Errorf("with %q, the login's validity should be %v", settings, want)
 			}
 		}
+	})
+}
+
+func TestRateLimitedKeys(t *testing.T) {
+	withSite(t, oidcSettings+"}", func(s *site) {
+		s.idp.change(func() { s.idp.limited = true })
+		advance(pollInterval)
+		s.expect(302, s.begin(""))
+		s.idp.change(func() { s.idp.limited = false })
+		advance(119 * time.Second)
+		s.begin("")
+		s.expectAlarms(1) // it has not asked again
+		advance(time.Second)
+		s.expectAlarms(0)
+	})
+}
+
+func TestDeniedUserCanSwitchAccounts(t *testing.T) {
+	withSite(t, oidcSettings+"}", func(s *site) {
+		s.idp.change(func() { s.idp.id = claims{"groups": "guests"} })
+		s.contains(s.expect(403, s.begin("")).Body.String(), "switch=true")
+		s.begin("?switch=true")
+		s.contains(s.idp.authorized.Get("prompt"), "login")
 	})
 }

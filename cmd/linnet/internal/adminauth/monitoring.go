@@ -92,6 +92,9 @@ func (a *Auth) Alarms() []rest.Alarm {
 	switch p := a.provider; {
 	case p == nil:
 		return nil
+	case p.state.Load().err != nil && p.state.Load().allowsLogins():
+		alarm.Text = "the identity provider's signing keys cannot be refreshed, so logins use the previous keys"
+		alarm.Help = "the broker retries automatically; see the log for the error"
 	case p.state.Load().err != nil:
 		alarm.Text = "single sign-on is unavailable because the identity provider is unreachable or misconfigured"
 		alarm.Help = "the broker retries automatically, and local users can still log in; see the log for the error"

@@ -17,7 +17,8 @@ const (
 	pollInterval  = time.Minute      // also how long a withdrawn signing key stays valid
 	retryInterval = 10 * time.Second // after a failure
 	// minimumInterval limits the requests to the provider that unauthenticated callers can cause.
-	minimumInterval = time.Second
+	minimumInterval   = time.Second
+	maximumRetryAfter = 10 * time.Minute
 )
 
 var errUnavailable = errors.New("the identity provider is unavailable")
@@ -31,7 +32,8 @@ type provider struct {
 	client   *http.Client
 
 	state          atomic.Pointer[providerState]
-	clientRejected atomic.Bool // the token endpoint rejects the client ID or secret
+	clientRejected atomic.Bool  // the token endpoint rejects the client ID or secret
+	keyMissedAt    atomic.Int64 // Unix time at which an unknown key last caused an immediate poll
 	refreshes      chan refreshRequest
 	stopped        chan struct{}
 }
@@ -44,6 +46,19 @@ type providerState struct {
 }
 
 func (s *providerState) isUp() bool { return s.metadata != nil && s.err == nil }
+
+// allowsLogins reports whether the provider is up, or only refuses to send the keys again.
+func (s *providerState) allowsLogins() bool {
+	return s.isUp() || s.metadata != nil && errors.As(s.err, new(*keysRefusedError))
+}
+
+// remainingWait returns how much longer the provider has asked not to be polled.
+func (s *providerState) remainingWait() time.Duration {
+	if refused, ok := errors.AsType[*keysRefusedError](s.err); ok {
+		return refused.retryAfter - time.Since(s.at)
+	}
+	return 0
+}
 
 // refreshRequest asks for a poll, unless one has finished since the given time.
 type refreshRequest struct {
@@ -100,6 +115,9 @@ func (p *provider) run(ctx context.Context) {
 // poll fetches the metadata, and returns the time until the next poll.
 func (p *provider) poll(ctx context.Context) time.Duration {
 	previous := p.state.Load()
+	if wait := previous.remainingWait(); wait > 0 {
+		return wait
+	}
 	fetched, err := discover(ctx, p.client, p.config.Issuer)
 	switch {
 	case ctx.Err() != nil:

@@ -44,7 +44,6 @@ func TestBearerTokens(t *testing.T) {
 
 func TestKeyRotation(t *testing.T) {
 	withSite(t, oidcSettings+", api_audience: api}", func(s *site) {
-		advance(retryInterval)
 		old := bearer(s.idp.sign())
 		s.idp.rotateKey()
 		current := bearer(s.idp.sign())

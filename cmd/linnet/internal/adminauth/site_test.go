@@ -37,13 +37,13 @@ const (
 
 // fakeProvider is an in-memory identity provider that can misbehave. Package dashboard/browser tests real ones.
 type fakeProvider struct {
-	mu         sync.Mutex
-	key        ed25519.PrivateKey
-	down       bool
-	secret     string
-	id, info   claims     // overrides for the ID token, and the UserInfo response
-	authorized url.Values // the request whose code has not been redeemed
-	requests   int
+	mu            sync.Mutex
+	key           ed25519.PrivateKey
+	down, limited bool
+	secret        string
+	id, info      claims     // overrides for the ID token, and the UserInfo response
+	authorized    url.Values // the request whose code has not been redeemed
+	requests      int
 }
 
 func (f *fakeProvider) change(do func()) {
@@ -74,6 +74,8 @@ func (f *fakeProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, io.ErrUnexpectedEOF
 	case r.URL.Path == "/.well-known/openid-configuration":
 		body = claims{"issuer": issuer, "authorization_endpoint": issuer + "auth", "token_endpoint": issuer + "token", "jwks_uri": issuer + "keys", "userinfo_endpoint": issuer + "info"}
+	case r.URL.Path == "/keys" && f.limited:
+		status = http.StatusTooManyRequests
 	case r.URL.Path == "/keys":
 		body = claims{"keys": []any{claims{"kty": "unknown"}, jose.JSONWebKey{Key: f.key.Public()}}}
 	case r.URL.Path == "/info":
@@ -87,6 +89,7 @@ func (f *fakeProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := httptest.NewRecorder()
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Retry-After", "120")
 	w.WriteHeader(status)
 	err := json.NewEncoder(w).Encode(body)
 	return w.Result(), err

@@ -26,7 +26,7 @@ func (p *provider) identify(r *http.Request) (*rest.ExternalUser, error) {
 	if p.config.APIAudience == "" {
 		return nil, errors.New("the identity provider's tokens are accepted only if admin.oidc.api_audience is set; use an API key")
 	}
-	token, c, err := p.verify(r.Context(), strings.TrimSpace(text), p.config.APIAudience, retryInterval)
+	token, c, err := p.verify(r.Context(), strings.TrimSpace(text), p.config.APIAudience, minimumInterval)
 	if err != nil {
 		p.outcomes.record(r, methodToken, nil, err)
 		return nil, fmt.Errorf("the bearer token was rejected: %s", printable(err.Error()))
@@ -47,6 +47,10 @@ func (p *provider) verify(ctx context.Context, text, audience string, maximumKey
 	keys := keySetFunc(func(ctx context.Context, jwt string) ([]byte, error) {
 		if payload, err := m.keys.VerifySignature(ctx, jwt); err == nil {
 			return payload, nil
+		}
+		now, last := time.Now().Unix(), p.keyMissedAt.Load()
+		if now-last >= int64(retryInterval/time.Second) && p.keyMissedAt.CompareAndSwap(last, now) {
+			maximumKeyAge = 0 // the key may have been rotated just after a poll
 		}
 		return p.refresh(ctx, maximumKeyAge).metadata.keys.VerifySignature(ctx, jwt)
 	})
