@@ -75,6 +75,8 @@ acceptance: regression ## long random runs, bridges to real servers that are kil
 	GO=$(GO) scripts/acceptance-openapi.sh
 	$(GO) test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v $(GOTESTFLAGS) .
 	GO=$(GO) scripts/acceptance-keycloak.sh $(GOTESTFLAGS)
+	scripts/install-test-needs.sh samba
+	$(GO) test -tags acceptance -count 1 -exec 'unshare --net' -run TestSamba -v $(GOTESTFLAGS) ./cmd/linnet/internal/ldapauth
 	GO=$(GO) scripts/acceptance-kafka.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-rocketmq.sh $(GOTESTFLAGS)
 	GO=$(GO) scripts/acceptance-http.sh $(GOTESTFLAGS)

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # Installs what "make test-all" needs and is missing: the Debian packages in test-packages.txt, and the npm
-# packages of every npmtest/package-lock.json. With the argument npm, it installs only the latter:
-#   scripts/install-test-needs.sh [npm]
+# packages of every npmtest/package-lock.json. With the argument npm, it installs only the latter, and with samba,
+# the domain controller for "make acceptance":
+#   scripts/install-test-needs.sh [npm|samba]
 # The tests start their own servers, so no service is started or left enabled, and existing services keep running.
 # Without root, or on other systems, it lists the packages and continues. It must work in the Bash 3.2 of macOS.
 set -euo pipefail
 case $* in
-'' | npm) ;;
-*) echo "usage: $0 [npm]" >&2; exit 2 ;;
+'' | npm | samba) ;;
+*) echo "usage: $0 [npm|samba]" >&2; exit 2 ;;
 esac
 cd "$(dirname "$0")/.."
 
@@ -155,6 +156,10 @@ npm_packages() {
 	done
 }
 
+if [ "${1:-}" = samba ]; then
+	debian_packages samba samba-ad-provision samba-dsdb-modules samba-vfs-modules
+	exit
+fi
 wanted=
 [ "${1:-}" = npm ] || wanted=$(sed 's/#.*//' scripts/test-packages.txt)
 # Some Node.js packages include npm and conflict with Debian's separate package.

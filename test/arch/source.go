@@ -5,7 +5,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -32,7 +34,7 @@ func requiresMonotonicTime(name string) bool {
 }
 
 // sourceComplaints returns the rule violations in one non-test file: goroutines that nothing waits for,
-// topics split outside package topics, and wall clock time where monotonic time is required.
+// topics split outside package topics, HTTP clients of its own, and wall clock time where monotonic time is required.
 func sourceComplaints(name string, src []byte) ([]string, error) {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.ParseComments|parser.SkipObjectResolution)
@@ -57,6 +59,14 @@ func sourceComplaints(name string, src []byte) ([]string, error) {
 		switch n := n.(type) {
 		case *ast.GoStmt:
 			complain(n, "a go statement has no owner that waits: use sync.WaitGroup.Go in a struct whose Close waits")
+		case *ast.CompositeLit:
+			if (isHTTP(n.Type, "Client") || isHTTP(n.Type, "Transport")) && requiresOutbound(name) {
+				complain(n, "only internal/outbound creates HTTP clients")
+			}
+		case *ast.SelectorExpr:
+			if isHTTP(n, "DefaultClient") && requiresOutbound(name) {
+				complain(n, "get an HTTP client from internal/outbound")
+			}
 		case *ast.CallExpr:
 			if splitsOnSlash(n) && !strings.HasPrefix(name, "topics/") {
 				complain(n, "only package topics takes topics apart")
@@ -69,6 +79,14 @@ func sourceComplaints(name string, src []byte) ([]string, error) {
 	})
 	return all, nil
 }
+
+// requiresOutbound reports whether a file must get its HTTP clients from package outbound.
+func requiresOutbound(name string) bool {
+	return !slices.ContainsFunc([]string{"internal/outbound/", "test/", "bench/", "examples/"}, func(dir string) bool { return strings.HasPrefix(name, dir) })
+}
+
+// isHTTP reports whether an expression is http.NAME.
+func isHTTP(e ast.Expr, name string) bool { return e != nil && types.ExprString(e) == "http."+name }
 
 // leavesMonotonicTime reports a call like t.UnixNano().
 func leavesMonotonicTime(call *ast.CallExpr) bool {

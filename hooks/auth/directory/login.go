@@ -42,6 +42,7 @@ func (s *Source) Authenticate(ctx context.Context, r *auth.Request) (mqtt.Decisi
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
 	}
+	s.recordProof(r, e.user)
 	if isLogin(r) && s.hasTenants() {
 		r.Client.SetValue(s, loginTenant(e.user.Tenant))
 	}
@@ -240,7 +241,7 @@ func (s *Source) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
 		return mqtt.Pass, "", nil
 	case e.user.refusal() != "":
 		return mqtt.Deny, e.where + ": " + e.user.refusal(), nil
-	case s.findsUsers() && !e.proof.is(r):
+	case s.findsUsers() && !s.hasProved(e, r):
 		return mqtt.Deny, e.where + ": the password has changed", nil
 	}
 	return mqtt.Allow, e.where, nil

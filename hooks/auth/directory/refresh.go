@@ -76,6 +76,7 @@ func (s *Source) refresh(ctx context.Context, all bool) bool {
 	if s.readAll(ctx, connected, due) != nil || s.renewAll(ctx, connected, due) != nil {
 		return false
 	}
+	s.reverify(ctx)
 	s.evict(connected, began)
 	return true
 }

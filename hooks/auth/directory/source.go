@@ -163,6 +163,9 @@ func (s *Source) findsUsers() bool { return s.o.Searchable || !s.backendVerifies
 // Name returns the name.
 func (s *Source) Name() string { return s.o.Name }
 
+// Backend returns the Backend.
+func (s *Source) Backend() Backend { return s.backend }
+
 // Notify sets the function to call when a client's permissions change.
 func (s *Source) Notify(changed func()) { s.notify = changed }
 

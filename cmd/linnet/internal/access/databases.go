@@ -2,13 +2,11 @@ package access
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/postgresql"
 	"github.com/linnetmq/linnet/hooks/auth/redis"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
+	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -102,15 +101,11 @@ func openHTTP(c *config.HTTPUsers, url string, o directory.Options) (*directory.
 			maps.Copy(h.EMQX.RightsParameters, pairs(slices.DeleteFunc(slices.Clone(c.RightsParameters), func(p string) bool { return p == config.None })))
 		}
 	}
-	authorities, err := loadCAs(c.CAFile)
+	secure, err := outbound.TLS{CAFile: c.CAFile}.Config()
 	if err != nil {
 		return nil, err
 	}
-	if authorities != nil {
-		h.Transport = &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: authorities, MinVersion: tls.VersionTLS12}, MaxIdleConnsPerHost: 64, ForceAttemptHTTP2: true,
-		}
-	}
+	h.Transport = outbound.NewTransport(secure)
 	return httpauth.New(h)
 }
 
@@ -154,6 +149,7 @@ func (a *Access) Alarms() (all []rest.Alarm) {
 				Help: "the broker retries automatically; see the log for the error",
 			})
 		}
+		all = append(all, missingGroupAlarms(d)...)
 	}
 	if a.tokens != nil {
 		if err := a.tokens.Err(); err != nil {

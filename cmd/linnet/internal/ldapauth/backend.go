@@ -4,11 +4,14 @@
 package ldapauth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -25,6 +28,8 @@ type backend struct {
 	config     *config.LDAP
 	users      *userQuery
 	groups     *groupMap
+	service    *serviceAccount
+	budgets    *budgets
 	attributes []string // requested with a user's entry
 	searches   *pool    // bound as the service account
 	binds      *pool    // used only to verify passwords
@@ -41,8 +46,9 @@ func New(c *config.LDAP, url string, o directory.Options) (*directory.Source, er
 	permissions := nonEmpty(c.PublishAttribute, c.SubscribeAttribute, c.AllAttribute, c.SuperuserAttribute)
 	o.WithoutRights, o.Searchable = len(permissions)+len(c.Groups) == 0, true
 	return directory.New(&backend{
-		config: c, users: users, groups: groups,
-		attributes: slices.Concat(users.attributes(), groups.attributes(), statusAttributes, permissions),
+		config: c, users: users, groups: groups, service: servers.account,
+		budgets:    &budgets{config: c, policies: map[string]lockoutPolicy{}, accounts: map[string]*budget{}},
+		attributes: slices.Concat(users.attributes(), groups.attributes(), statusAttributes, nameAttributes, lockoutAttributes, permissions),
 		searches:   newPool(c.Connections, servers.dial), binds: newPool(c.Connections, servers.dial),
 	}, o)
 }
@@ -67,27 +73,75 @@ func (b *backend) Lookup(ctx context.Context, r *auth.Request) (*directory.User,
 
 // Login is like Lookup, and also verifies the password.
 func (b *backend) Login(ctx context.Context, r *auth.Request) (*directory.User, error) {
-	user, dn, err := b.find(ctx, r.Username)
+	user, account, err := b.find(ctx, r.Username)
 	if err != nil || user == nil || user.Refused {
 		return user, err
 	}
 	if len(r.Password) == 0 { // such a bind may succeed without authenticating anyone (RFC 4513, section 5.1.2)
 		return refused("the password is empty"), nil
 	}
-	err = b.binds.use(ctx, func(c *ldap.Conn) error {
-		err := c.Bind(dn, string(r.Password))
-		if reason := bindRefusal(err); reason != "" {
-			user, err = refused(reason), nil
-		}
-		return err
-	})
+	err = b.verify(ctx, account, r.Password)
+	if reason := bindRefusal(err); reason != "" {
+		return refused(reason), nil
+	}
 	return user, err
+}
+
+// userAccount is the entry of a user, with the policy that applies to it.
+type userAccount struct {
+	entry  *ldap.Entry
+	policy lockoutPolicy
+}
+
+// verify binds as a user, within the account's budget of failed binds.
+func (b *backend) verify(ctx context.Context, a userAccount, password []byte) error {
+	secret := auth.NewSecret(password)
+	return b.budgets.try(ctx, a.entry, a.policy, secret, func() (result error) {
+		if b.service.is(a.entry) {
+			return b.service.verify(secret)
+		}
+		err := b.binds.use(ctx, func(c *ldap.Conn) error {
+			if result = c.Bind(a.entry.DN, string(password)); bindRefusal(result) != "" {
+				return nil // the connection stays usable
+			}
+			return result
+		})
+		if err != nil && bindRefusal(err) != "" { // of the service account, which says nothing about the user
+			return errors.New(err.Error())
+		}
+		return cmp.Or(err, result)
+	})
+}
+
+// previousPasswordPeriod is the longest default of Active Directory's OldPasswordAllowedPeriod, plus five
+// minutes for the difference between the clocks.
+const previousPasswordPeriod = 65 * time.Minute
+
+// MayAcceptPrevious implements directory.Reverifier.
+func (*backend) MayAcceptPrevious(u *directory.User) bool {
+	pwdLastSet, err := strconv.ParseInt(u.Password, 10, 64)
+	return err == nil && time.Since(fileTime(pwdLastSet)) < previousPasswordPeriod
+}
+
+// Rejects implements directory.Reverifier.
+func (b *backend) Rejects(ctx context.Context, r *auth.Request) (bool, error) {
+	user, account, err := b.find(ctx, r.Username)
+	if err != nil || user == nil || user.Refused {
+		return err == nil, err
+	}
+	switch err = b.verify(ctx, account, r.Password); {
+	case isWrongPassword(err):
+		return true, nil
+	case bindRefusal(err) != "":
+		return false, fmt.Errorf("%w: cannot verify the password of %q again: %w", directory.ErrNoAnswer, r.Username, err)
+	}
+	return false, err
 }
 
 func refused(reason string) *directory.User { return &directory.User{Refused: true, Reason: reason} }
 
-// find returns a user and its DN, or nil if the directory has no such user.
-func (b *backend) find(ctx context.Context, username string) (user *directory.User, dn string, err error) {
+// find returns a user and its account, or nil if the directory has no such user.
+func (b *backend) find(ctx context.Context, username string) (user *directory.User, a userAccount, err error) {
 	err = b.searches.use(ctx, func(c *ldap.Conn) error {
 		entries, err := b.users.search(c, username, b.attributes)
 		if err != nil || len(entries) == 0 {
@@ -98,11 +152,14 @@ func (b *backend) find(ctx context.Context, username string) (user *directory.Us
 			return nil
 		}
 		e := entries[0]
-		user, dn = &directory.User{Password: passwordVersion(e), Rights: b.permissions(e)}, e.DN
+		user, a.entry = &directory.User{Password: passwordVersion(e), Rights: b.permissions(e)}, e
+		if a.policy, err = b.budgets.policyOf(c, e); err != nil {
+			return err
+		}
 		user.Roles, err = b.groups.roles(c, e, username)
 		return err
 	})
-	return user, dn, err
+	return user, a, err
 }
 
 // refusal returns why the entries that were found cannot log in under a name, or "".
@@ -114,6 +171,8 @@ func (b *backend) refusal(entries []*ldap.Entry, username string) string {
 		return fmt.Sprintf("the username must match the entry's %s exactly, including case", config.Either(b.users.attributes()))
 	case isDisabled(entries[0]):
 		return "the account is disabled"
+	case isExpired(entries[0], time.Now()):
+		return "the account has expired"
 	}
 	return ""
 }
@@ -132,7 +191,7 @@ func (b *backend) permissions(e *ldap.Entry) (rights auth.Rights) {
 	return rights
 }
 
-// Ping checks that the service account can reach the entries under which it searches.
+// Ping checks that the service account can reach the entries under which it searches, and locates the groups.
 func (b *backend) Ping(ctx context.Context) error {
 	return b.searches.use(ctx, func(c *ldap.Conn) error {
 		base := b.config.BaseDN
@@ -144,7 +203,7 @@ func (b *backend) Ping(ctx context.Context) error {
 				return searchError(dn, err)
 			}
 		}
-		return nil
+		return b.groups.locate(c)
 	})
 }
 
@@ -155,4 +214,4 @@ func (b *backend) Close() error {
 	return nil
 }
 
-var _ directory.Judge = (*backend)(nil)
+var _ directory.Reverifier = (*backend)(nil)

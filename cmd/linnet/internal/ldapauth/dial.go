@@ -3,7 +3,6 @@ package ldapauth
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -14,7 +13,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/hosts"
 	"github.com/linnetmq/linnet/internal/loopback"
-	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/internal/outbound"
 )
 
 // dialer connects to the first server that responds.
@@ -22,11 +21,12 @@ type dialer struct {
 	config  *config.LDAP
 	servers hosts.List
 	ldaps   bool
-	roots   *x509.CertPool // nil: the system's
+	secure  *tls.Config
+	account *serviceAccount
 }
 
 func newDialer(c *config.LDAP, url string) (*dialer, error) {
-	d, port := &dialer{config: c, ldaps: strings.HasPrefix(strings.ToLower(url), "ldaps:")}, "389"
+	d, port := &dialer{config: c, account: newServiceAccount(c), ldaps: strings.HasPrefix(strings.ToLower(url), "ldaps:")}, "389"
 	if d.ldaps {
 		port = "636"
 	}
@@ -42,8 +42,8 @@ func newDialer(c *config.LDAP, url string) (*dialer, error) {
 		return nil, errors.New("ca_file is set, but the connection does not use TLS; use ldaps://, or set start_tls")
 	}
 	d.servers.Names = addresses
-	if _, err = c.BindPassword.Reveal(); err == nil && c.CAFile != "" {
-		d.roots, err = pemfile.PoolIn(c.CAFile)
+	if _, err = c.BindPassword.Reveal(); err == nil {
+		d.secure, err = outbound.TLS{CAFile: c.CAFile}.Config()
 	}
 	return d, err
 }
@@ -82,7 +82,8 @@ func (d *dialer) connect(ctx context.Context, address string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	stream, secure := socket, &tls.Config{ServerName: hostOf(address), RootCAs: d.roots, MinVersion: tls.VersionTLS12}
+	stream, secure := socket, d.secure.Clone()
+	secure.ServerName = hostOf(address)
 	if d.ldaps {
 		encrypted := tls.Client(socket, secure)
 		if err := encrypted.HandshakeContext(ctx); err != nil {
@@ -99,22 +100,6 @@ func (d *dialer) connect(ctx context.Context, address string) (*conn, error) {
 				return fmt.Errorf("StartTLS: %w; check the server's TLS settings and access.ldap.ca_file", err)
 			}
 		}
-		return d.bind(client)
+		return d.account.bind(ctx, client)
 	})
-}
-
-// bind logs in as the service account. An anonymous bind is optional in LDAP, but shows that the server responds.
-func (d *dialer) bind(c *ldap.Conn) error {
-	password, err := d.config.BindPassword.Reveal() // read each time, so that it can be rotated
-	if err != nil {
-		return err
-	}
-	_, err = c.SimpleBind(&ldap.SimpleBindRequest{Username: d.config.BindDN, Password: password, AllowEmptyPassword: d.config.BindDN == ""})
-	switch {
-	case ldap.IsErrorAnyOf(err, ldap.LDAPResultConfidentialityRequired, ldap.LDAPResultStrongAuthRequired):
-		return fmt.Errorf("the server requires TLS; use ldaps://, or set access.ldap.start_tls: %w", err)
-	case bindRefusal(err) != "", ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidDNSyntax):
-		return fmt.Errorf("the server rejected the service account; check access.ldap.bind_dn and bind_password: %w", err)
-	}
-	return err
 }

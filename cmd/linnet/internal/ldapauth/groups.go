@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -20,6 +21,8 @@ type groupMap struct {
 	config *config.LDAP
 	filter string
 	dns    []*ldap.DN // of config.Groups
+
+	locations atomic.Pointer[[]groupLocation] // likewise; nil before the first locate
 }
 
 func newGroupMap(c *config.LDAP) (m *groupMap, err error) {
@@ -58,6 +61,9 @@ func (m *groupMap) roles(c *ldap.Conn, user *ldap.Entry, username string) (roles
 		return nil, nil
 	}
 	names, err := m.groupsOf(c, user, username)
+	if err != nil {
+		return nil, err
+	}
 	var groups []*ldap.DN
 	for _, name := range names {
 		if dn, err := ldap.ParseDN(name); err == nil {
@@ -65,11 +71,15 @@ func (m *groupMap) roles(c *ldap.Conn, user *ldap.Entry, username string) (roles
 		}
 	}
 	for i, dn := range m.dns {
-		if slices.ContainsFunc(groups, dn.EqualFold) {
+		inMoved, err := m.isInMoved(c, i, groups, expandFilter(m.filter, username, user.DN))
+		if err != nil {
+			return nil, err
+		}
+		if inMoved || slices.ContainsFunc(groups, dn.EqualFold) {
 			roles = append(roles, m.config.Groups[i].Roles...)
 		}
 	}
-	return roles, err
+	return roles, nil
 }
 
 // groupsOf returns the DNs of all groups of a user. A partial list is an error, since a missing role may deny something.

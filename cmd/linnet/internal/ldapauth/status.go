@@ -1,26 +1,59 @@
 package ldapauth
 
 import (
+	"errors"
 	"fmt"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
+	"time"
 
+	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 )
 
-// statusAttributes are read by isDisabled and passwordVersion. A server ignores the names that it does not know
+// statusAttributes are read by isDisabled, isExpired and passwordVersion. A server ignores the names that it does not know
 // (RFC 4511, section 4.5.1.8).
-var statusAttributes = []string{"userAccountControl", "nsAccountLock", "isEnabled", "pwdLastSet", "pwdChangedTime"}
+var statusAttributes = slices.Concat(disabledFlags, endTimes, []string{
+	"userAccountControl", "isEnabled", "pwdAccountLockedTime", "accountExpires", "shadowExpire", "pwdLastSet", "pwdChangedTime",
+})
 
-// isDisabled recognizes the disabled accounts of Active Directory, 389 Directory Server and EMQX's schema.
+// Attributes of 389 Directory Server, FreeIPA, eDirectory, OpenDJ and OpenLDAP's password policy.
+var (
+	disabledFlags = []string{"nsAccountLock", "loginDisabled", "ds-pwp-account-disabled"}
+	endTimes      = []string{"krbPrincipalExpiration", "loginExpirationTime", "ds-pwp-account-expiration-time", "pwdEndTime"}
+)
+
+// isDisabled reports whether an administrator has disabled an account. A lockout after incorrect passwords does
+// not count, since anyone can cause one.
 func isDisabled(e *ldap.Entry) bool {
 	// https://learn.microsoft.com/en-us/troubleshoot/windows-server/active-directory/useraccountcontrol-manipulate-account-properties
 	const accountDisable = 2
-	flags, _ := strconv.ParseInt(e.GetEqualFoldAttributeValue("userAccountControl"), 10, 64) // 0 if it is absent
-	return flags&accountDisable != 0 || strings.EqualFold(e.GetEqualFoldAttributeValue("nsAccountLock"), "true") ||
-		strings.EqualFold(e.GetEqualFoldAttributeValue("isEnabled"), "false")
+	const lockedPermanently = "000001010000Z" // slapo-ppolicy(5)
+	return integer(e, "userAccountControl")&accountDisable != 0 || strings.EqualFold(e.GetEqualFoldAttributeValue("isEnabled"), "false") ||
+		e.GetEqualFoldAttributeValue("pwdAccountLockedTime") == lockedPermanently ||
+		slices.ContainsFunc(disabledFlags, func(name string) bool { return strings.EqualFold(e.GetEqualFoldAttributeValue(name), "true") })
+}
+
+// isExpired reports whether an account's end date has passed.
+func isExpired(e *ldap.Entry, now time.Time) bool {
+	ticks, days := integer(e, "accountExpires"), integer(e, "shadowExpire")
+	return ticks > 0 && fileTime(ticks).Before(now) || days > 0 && days <= now.Unix()/(24*60*60) ||
+		slices.ContainsFunc(endTimes, func(name string) bool {
+			end, err := ber.ParseGeneralizedTime(e.GetEqualFoldRawAttributeValue(name))
+			return err == nil && end.Before(now)
+		})
+}
+
+// otherCause matches the Windows error codes with which Active Directory refuses a bind for the logon hours,
+// the workstation, an expired password, or a disabled, expired or locked account.
+var otherCause = regexp.MustCompile(`\bdata (53[0-3]|701|773|775)\b`)
+
+// isWrongPassword reports whether a failed bind counts toward a lockout.
+func isWrongPassword(err error) bool {
+	return ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) && !otherCause.MatchString(err.Error())
 }
 
 // passwordVersion returns a value that changes with the password, if the server records that.
@@ -31,6 +64,9 @@ func passwordVersion(e *ldap.Entry) string {
 // bindRefusal returns the reason if an error concerns this user only (RFC 4511, appendix A.2), and otherwise "".
 // The server's message is included, because Active Directory reports a locked or expired account only there.
 func bindRefusal(err error) string {
+	if errors.Is(err, errNoAttemptsLeft) {
+		return err.Error()
+	}
 	if !ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication, ldap.LDAPResultConstraintViolation,
 		ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultInsufficientAccessRights, ldap.LDAPResultNoSuchObject) {
 		return ""
