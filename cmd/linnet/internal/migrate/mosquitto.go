@@ -25,6 +25,7 @@ import (
 type mosquittoFile struct {
 	im       *importer
 	settings map[string]mosquittoSetting
+	lines    map[scopedName]mosquittoLine
 	problems config.Problems
 	at       config.Place // position of the line being read
 
@@ -84,8 +85,9 @@ func newMosquittoListener() *mosquittoListener { return &mosquittoListener{proto
 // mosquitto reads a mosquitto.conf.
 func (im *importer) mosquitto(text []byte) error {
 	m := &mosquittoFile{im: im, settings: mosquittoSettings(), defaultListener: newMosquittoListener(), plugins: map[string]string{}, options: map[string]string{}}
+	m.lines = map[scopedName]mosquittoLine{}
 	c := im.Config
-	c.Capabilities.MaximumInflight = 20
+	c.Capabilities.MaximumInflight = mosquittoInflight
 	c.Capabilities.MaximumPacketSize = 0 // not set yet
 	c.Queues.MaximumDurableQueueMessages = 1000
 	m.read(im.File, text)
@@ -100,6 +102,8 @@ func (im *importer) mosquitto(text []byte) error {
 	m.importGoAuth()
 	m.importListeners()
 	m.importBridges()
+	m.importTopicAliases()
+	m.reportDifferences()
 	m.importLogging()
 	m.importPersistence()
 	c.Capabilities.Compatibilities.MosquittoSys, c.Capabilities.Compatibilities.LongClientIDs = true, true
@@ -142,6 +146,7 @@ func (m *mosquittoFile) line(line string) {
 	case !utf8.ValidString(value):
 		m.fail(name, "the value is not valid UTF-8; convert the file to UTF-8")
 	default:
+		m.remember(name, value)
 		set(m, name, value)
 	}
 }

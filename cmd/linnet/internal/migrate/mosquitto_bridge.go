@@ -17,8 +17,10 @@ type mosquittoBridge struct {
 	password           string
 	addresses          []string // host:port
 	secure             bool
-	notifications      bool // notifications
-	localNotifications bool // notifications_local_only
+	caPath             string
+	localClean         *bool // local_cleansession; nil: as cleansession
+	notifications      bool  // notifications
+	localNotifications bool  // notifications_local_only
 	unsupported        []string
 }
 
@@ -90,7 +92,7 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 		"local_clientid":     ignoredSetting("a bridge's queue is identified by the bridge name"),
 		"local_username":     ignoredSetting("a bridge needs no local credentials"),
 		"local_password":     ignoredSetting("a bridge needs no local credentials"),
-		"local_cleansession": ignoredSetting("messages queued for a bridge always survive a restart"),
+		"local_cleansession": bridgeBool(func(b *mosquittoBridge, on bool) { b.localClean = &on }),
 		"cleansession":       bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.CleanStart = on }),
 		"round_robin":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.RoundRobin = on }),
 		"try_private":        bridgeBool(func(b *mosquittoBridge, on bool) { b.MQTT.Private = on }),
@@ -118,8 +120,8 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 			b.MQTT.Version = map[string]string{"mqttv50": "5.0", "mqttv311": "3.1.1", "mqttv31": "3.1"}[word]
 		}),
 
-		"bridge_cafile":           bridgeSetting(bridgeCASetting),
-		"bridge_capath":           bridgeSetting(bridgeCASetting),
+		"bridge_cafile":           bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.CAFile }),
+		"bridge_capath":           bridgeString(func(b *mosquittoBridge) *string { return &b.caPath }),
 		"bridge_certfile":         bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.CertFile }),
 		"bridge_keyfile":          bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.KeyFile }),
 		"bridge_alpn":             bridgeString(func(b *mosquittoBridge) *string { return &b.MQTT.TLS.ALPN }),
@@ -142,10 +144,17 @@ func mosquittoBridgeSettings() map[string]mosquittoSetting {
 	}
 }
 
-// bridgeCASetting reads a CA file or directory, which enables TLS.
-func bridgeCASetting(b *mosquittoBridge) mosquittoSetting {
-	b.secure = true
-	return stringSetting(func(*mosquittoFile) *string { return &b.MQTT.TLS.CAFile })
+// importBridgeTLS enables TLS if the bridge has a CA, and checks host names as Mosquitto does.
+func (m *mosquittoFile) importBridgeTLS(b *mosquittoBridge) {
+	t := &b.MQTT.TLS
+	if t.CAFile == "" {
+		t.CAFile = b.caPath
+	} else {
+		t.CADirectory = m.usableCAPath("bridge_capath", b.caPath)
+	}
+	if b.secure = b.secure || t.CAFile != ""; b.secure && t.Verify == "host" {
+		t.Verify = "common_name"
+	}
 }
 
 // untilComment returns the words of a value, without the trailing comment.
@@ -191,7 +200,10 @@ func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 				m.fail(name, "%q is not valid; use out, in or both", word)
 			}
 		case 1:
-			n, _ := atoi(word) // otherwise it is 0, as in Mosquitto
+			n, ok := atoi(word)
+			if !ok && word != "" {
+				m.im.warn("%s, topic: %q is read as QoS 0, as in Mosquitto. If it is a prefix, put the QoS before it.", m.where(), word)
+			}
 			if t.QoS = byte(n); n < 0 || n > 2 {
 				m.fail(name, "%q is not valid; use QoS 0, 1 or 2", word)
 			}
@@ -199,7 +211,12 @@ func (b *mosquittoBridge) topic(m *mosquittoFile, name, value string) {
 			t.Local = word
 		case 3:
 			t.Remote = word
+		default:
+			m.im.warn("%s, topic: %q after the two prefixes has no effect.", m.where(), word)
 		}
+	}
+	if strings.HasPrefix(t.Local+t.Filter, "$CONTROL") {
+		m.im.warn("%s, topic: $CONTROL commands do not work through a bridge. Connect to the broker directly, or use its management API.", m.where())
 	}
 	b.MQTT.Topics = append(b.MQTT.Topics, t)
 }
@@ -227,6 +244,8 @@ func (m *mosquittoFile) importBridges() {
 			m.im.skipImportant("connection %s: the bridge is not imported, because Linnet has no equivalent of %s. Use certificates, and configure the bridge manually.", b.name, strings.Join(b.unsupported, ", "))
 			continue
 		}
+		m.importBridgeTLS(b)
+		m.importBridgeQueue(b)
 		scheme := "mqtt://"
 		if b.secure {
 			scheme = "mqtts://"

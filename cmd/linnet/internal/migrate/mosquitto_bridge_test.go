@@ -87,7 +87,7 @@ bridge_tcp_keepalive 1 2 3
 		RetryMinimum: 10 * time.Second, RetryMaximum: time.Minute, Start: "lazy", IdleTimeout: 5 * time.Second, ReceiveMaximum: 7, MaximumPacket: 1000,
 		Topics: []config.BridgeTopic{{Filter: "x", Direction: "in", QoS: 1, Local: "a/", Remote: "b/"}, {Filter: "t", Direction: "out"}},
 		State:  "here", StateTopic: "state",
-		TLS: config.BridgeTLS{CAFile: "ca", CertFile: "cert", KeyFile: "key", Verify: "authority", ALPN: "mqtt", MinimumVersion: "1.3"},
+		TLS: config.ClientTLS{CAFile: "ca", CertFile: "cert", KeyFile: "key", Verify: "authority", ALPN: "mqtt", MinimumVersion: "1.3"},
 	}
 	if !reflect.DeepEqual(b.MQTT, want) {
 		t.Errorf("have %+v\nwant %+v", b.MQTT, want)

@@ -167,10 +167,15 @@ func (m *mosquittoFile) certificates(l *mosquittoListener) config.Certificates {
 	c.MinimumVersion = cmp.Or(c.MinimumVersion, "1.2")
 	c.ChainFile = c.CAFile
 	c.IgnoreUsername = c.Identity != ""
-	c.CAFile = cmp.Or(c.CAFile, l.caPath)
+	if c.CAFile == "" && c.VerifyClient != "" {
+		c.CAFile, c.ChainFile = l.caPath, l.caPath
+	} else {
+		c.CADirectory = m.usableCAPath("capath", l.caPath)
+	}
 	if c.VerifyClient == "" {
 		c.CAFile, c.CRLFile = "", ""
 	}
+	c.IntermediateCRLs = c.CRLFile != ""
 	return c
 }
 

@@ -29,10 +29,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 			m.current.connections, m.current.configured = int(orUnlimited(n, 0)), m.current.configured || n >= 0
 		}),
 		"max_qos": qos, "maximum_qos": qos,
-		"max_topic_alias": intSetting(0, math.MaxUint16, func(m *mosquittoFile, n int64) {
-			c := &m.im.Config.Capabilities
-			c.TopicAliasMaximum = max(c.TopicAliasMaximum, uint16(n))
-		}),
+		"max_topic_alias": intSetting(0, math.MaxUint16, func(*mosquittoFile, int64) {}), // see importTopicAliases
 		"websockets_origin": func(m *mosquittoFile, name, value string) {
 			if origin.Valid(value) != nil {
 				m.fail(name, "%q is not valid; use a scheme and host, such as https://app.example.com", value)

@@ -57,7 +57,7 @@ func mosquittoSettings() map[string]mosquittoSetting {
 		"allow_duplicate_messages": ignoredSetting("a client with overlapping subscriptions receives a message once per matching subscription"),
 		"upgrade_outgoing_qos":     ignoredSetting("messages are never delivered with a higher QoS than they were published with"),
 		"check_retain_source":      ifOn(warnedSetting("retained messages are still delivered after their publisher loses permission to publish them")),
-		"retain_expiry_interval":   warnedSetting("the closest setting, capabilities.maximum_message_expiry_interval, applies to all messages, not only retained messages"),
+		"retain_expiry_interval":   ignoredSetting("retained messages are removed as soon as they expire"),
 		"retry_interval":           ignoredSetting("Mosquitto also ignores this setting"),
 		"max_inflight_bytes":       ignoredSetting("use limits.maximum_client_writes_pending to limit the bytes in flight"),
 		"global_max_clients":       ignoredSetting("the closest setting, limits.maximum_clients, counts only connected clients"),

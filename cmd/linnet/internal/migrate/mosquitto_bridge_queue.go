@@ -1,0 +1,40 @@
+package migrate
+
+import "cmp"
+
+// mosquittoInflight is the default of max_inflight_messages.
+const mosquittoInflight = 20
+
+// importBridgeQueue applies the limits in the file to a bridge, which Mosquitto treats as a client. Limits that
+// the file does not set keep Linnet's defaults.
+func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
+	queues := &m.im.Config.Queues
+	messages, hasMessages := m.number("max_queued_messages", nil)
+	bytes, _ := m.number("max_queued_bytes", nil)
+	if hasMessages {
+		b.Queue.MaximumMessages = queues.MaximumMessages
+	}
+	if bytes > 0 {
+		b.Queue.MaximumBytes = queues.MaximumBytes
+	}
+	limited := messages > 0 || bytes > 0
+	if limited { // the window also fills during an outage, so it must be small compared with the queue
+		b.Queue.Policy, b.Window = "drop_newest", min(mosquittoInflight, b.Queue.MaximumMessages)
+	}
+	if _, ok := m.number("max_inflight_messages", nil); ok {
+		b.Window = min(int(m.im.Config.Capabilities.MaximumInflight), b.Queue.MaximumMessages)
+	}
+	_, hasQoS0 := m.lines[scopedName{name: "queue_qos0_messages"}]
+	switch {
+	case b.MQTT.Start == "lazy":
+	case *cmp.Or(b.localClean, &b.MQTT.CleanStart):
+		b.MQTT.OfflineQueue = "none"
+		return
+	case !queues.QoS0 && (hasQoS0 || limited):
+		b.MQTT.OfflineQueue = "except_qos0"
+	}
+	if !hasMessages && !limited {
+		m.im.skipMinor("connection %s: during an outage, the bridge queues %d messages instead of 1000, by default also at QoS 0; see max_queued_messages and queue_qos0_messages.",
+			b.name, b.Queue.MaximumMessages)
+	}
+}
