@@ -21,6 +21,7 @@ type group struct {
 	program, profiles string
 	name              string // the prefix of its profiles
 	edges             int    // the number of edge nodes
+	passwords         string // if set, clients use TLS, and this is the content of the password file
 
 	dir      string
 	nodes    []*node  // the leader comes first, and the edge nodes last
@@ -49,6 +50,9 @@ func (g *group) start(ctx context.Context, n int) (err error) {
 	}
 	if out, err := certs.CombinedOutput(); err != nil {
 		return fmt.Errorf("generate certificates: %w: %s", err, out)
+	}
+	if err := os.WriteFile(filepath.Join(g.dir, "passwords"), []byte(g.passwords), 0o600); err != nil {
+		return err
 	}
 	for i := range n + g.edges {
 		file := filepath.Join(g.dir, fmt.Sprint(i, ".yaml"))
@@ -116,6 +120,10 @@ func (g *group) reserve(n int) (addresses []string, err error) {
 // configuration returns the configuration of node i.
 func (g *group) configuration(i int, clients string, all []string) string {
 	text := fmt.Sprintf("data_dir: '%d'\nlisteners: [{protocol: tcp, address: %q}]\nadmin: {address: '127.0.0.1:0'}\n", i, clients)
+	if g.passwords != "" {
+		text = strings.Replace(text, "protocol: tcp", "protocol: tls, tls: {cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key}", 1)
+		text += "access: {password_file: passwords}\n"
+	}
 	if i >= len(all) {
 		text += fmt.Sprintf("cluster: {join: [%q], cert_file: edge.pem, key_file: edge.key, ca_file: ca.pem}\n", all[0])
 	} else if len(all) > 1 {

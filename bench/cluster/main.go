@@ -10,6 +10,8 @@
 //
 // With -devices, thousands of clients send single messages through edge nodes instead. The command then also computes
 // the capacity of larger clusters, and measures the leader's memory per idle client. That needs Linux.
+//
+// With -failover, it measures how long TLS clients with passwords take to be served again after the leader is killed.
 package main
 
 import (
@@ -33,7 +35,7 @@ type options struct {
 	rounds, queues int
 	profiles       string
 
-	devices, backlog                         bool
+	devices, backlog, failover, generated    bool
 	clients, messages, inFlight, idle, edges int
 }
 
@@ -44,7 +46,9 @@ func main() {
 	flag.StringVar(&o.profiles, "profiles", "", "`directory` for CPU profiles of the last round")
 	flag.BoolVar(&o.devices, "devices", false, "measure many clients that send single messages through edge nodes")
 	flag.BoolVar(&o.backlog, "backlog", false, "with -devices, let input accumulate at the leader and at the single broker, as under full load")
-	flag.IntVar(&o.clients, "clients", 4000, "with -devices, the number of clients; half of them publish")
+	flag.BoolVar(&o.failover, "failover", false, "measure the reconnect storm after the leader is killed")
+	flag.BoolVar(&o.generated, "generated", false, "with -failover, use a generated password, which makes the first logins cheap")
+	flag.IntVar(&o.clients, "clients", 4000, "with -devices or -failover, the number of clients; with -devices, half of them publish")
 	flag.IntVar(&o.messages, "messages", 100_000, "with -devices, the number of messages per setup in each round")
 	flag.IntVar(&o.inFlight, "inflight", 256, "with -devices, the most messages that are sent and not yet delivered, over all clients")
 	flag.IntVar(&o.idle, "idle", 8000, "with -devices, the number of idle clients whose memory is measured")
@@ -57,6 +61,8 @@ func main() {
 	run := o.compare
 	if o.devices {
 		run = o.compareDevices
+	} else if o.failover {
+		run = o.compareFailover
 	}
 	if err := run(context.Background(), os.Stdout, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "cluster:", err)

@@ -25,6 +25,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -201,9 +202,11 @@ func (l *Listener) trackPending(ctx context.Context, client *quic.ClientInfo) (c
 // handle hands over the stream of a connection, and ends the connection when that is closed.
 func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish func(net.Conn) error) {
 	defer qc.CloseWithError(0, "") //nolint:errcheck // it never fails
-	ctx, cancel := context.WithTimeout(accepting, l.options.HandshakeTimeout)
-	stream, err := qc.AcceptStream(ctx)
-	cancel()
+	due := time.Now().Add(l.options.HandshakeTimeout)
+	stream, err := acceptStream(accepting, qc, l.options.HandshakeTimeout)
+	if grace := pause.Grace(due); err != nil && grace > 0 {
+		stream, err = acceptStream(accepting, qc, grace)
+	}
 	if err != nil {
 		err = fmt.Errorf("the client opened no stream: %w", err)
 	}
@@ -234,3 +237,9 @@ func (l *Listener) handle(accepting context.Context, qc *quic.Conn, establish fu
 }
 
 var _ mqtt.Listener = (*Listener)(nil)
+
+func acceptStream(ctx context.Context, qc *quic.Conn, timeout time.Duration) (*quic.Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return qc.AcceptStream(ctx)
+}

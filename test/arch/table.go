@@ -35,7 +35,7 @@ var importRules = []importRule{
 	{packages: "mqtt", may: []string{"internal/pause", "internal/duration", "mqtt/internal/*", "internal/hangup", "packets", "topics", "internal/buffer", "internal/workerpool", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
 	{packages: "listeners", may: []string{"internal/tlsrecord", "internal/pause", "internal/yield", "internal/hangup", "internal/bare", "internal/workerpool", "internal/loopback", "internal/origin", "internal/ratelimit", "internal/retry", "internal/wrongport"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "listeners/coap", may: append([]string{"internal/pause", "internal/boundedmap", "internal/client", "internal/datagram", "internal/ratelimit"}, core...), modules: []string{"github.com/plgd-dev/go-coap/v3", "github.com/pion"}},
-	{packages: "listeners/quic", may: []string{"internal/datagram", "internal/ratelimit", "mqtt"}, modules: []string{"github.com/quic-go/quic-go"}},
+	{packages: "listeners/quic", may: []string{"internal/pause", "internal/datagram", "internal/ratelimit", "mqtt"}, modules: []string{"github.com/quic-go/quic-go"}},
 	{packages: "listeners/tlsconf", may: []string{"internal/wholefile", "internal/filewatch", "internal/pemfile", "internal/textfile"}},
 	{packages: "mqtttest", may: []string{"mqtt", "packets", "topics", "listeners", "hooks/auth", "internal/client"}},
 
@@ -177,7 +177,7 @@ var importRules = []importRule{
 	{packages: "bench/rules", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets", "test/testport"}},
 	{packages: "bench/regression", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets", "test/testport"}},
 	{packages: "bench/growth", may: []string{"test/brokerproc", "bench/internal/rawclient", "packets"}},
-	{packages: "bench/cluster", may: []string{"test/brokerproc", "bench/internal/rawclient", "bench/loadgen", "packets", "test/testport"}},
+	{packages: "bench/cluster", may: []string{"hooks/auth/passwd", "test/brokerproc", "bench/internal/rawclient", "bench/loadgen", "packets", "test/testport"}},
 	{packages: "bench/cost", may: []string{"test/brokerproc", "test/testport"}},
 	{packages: "bench/tenants", may: []string{"test/brokerproc", "bench/internal/rawclient", "hooks/auth", "listeners", "mqtt", "packets"}},
 	{packages: "bench/history", may: []string{"test/brokerproc", "bench/internal/rawclient", "hooks/auth", "hooks/storage", "hooks/storage/pebble", "listeners", "mqtt", "packets"}},

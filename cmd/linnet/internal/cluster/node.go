@@ -60,6 +60,7 @@ type Node struct {
 	diskHung      atomic.Bool   // writes to this node's disk do not return
 	diskExhausted atomic.Bool   // there is no space even for deletions
 
+	memoryKey            memoryKey
 	settings             atomic.Pointer[map[string]string] // see SetSettings
 	listeners            atomic.Pointer[map[string]string] // see SetListeners
 	compaction           compactionState

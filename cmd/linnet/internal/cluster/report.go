@@ -46,6 +46,8 @@ type report struct {
 	Clients  time.Time         `json:"clients_expire,omitzero"` // earliest expiry of its certificates for clients
 	Settings map[string]string `json:"settings,omitempty"`      // digests by section
 
+	MemoryKey string `json:"memory_key,omitempty"` // secret; see memoryKey
+
 	Term     uint64 `json:"term,omitempty"`     // set by the leader to request a lease grant
 	Complete uint64 `json:"complete,omitempty"` // the leader's commit index; a node that has it is caught up
 	Promised bool   `json:"promised,omitempty"` // in the response: the lease is granted
@@ -112,6 +114,7 @@ func (n *Node) ownReport() report {
 	g := n.generation.Load()
 	r.Generation, r.Forced, r.Served, r.Noted = g.number, g.began, n.service.ago(time.Now()), n.servedBeforeStart
 	r.Unfit, r.Link = n.Unfit(), edge.Version
+	r.MemoryKey = n.memoryKey.get()
 	r.Config, _ = n.configProblem.Load().(string)
 	if n.opts.Load != nil {
 		r.Load = n.opts.Load()
@@ -189,6 +192,7 @@ func (n *Node) exchange(o *peer) (err error) {
 		n.wg.Go(func() { o.dialTest.run(n.port.ctx, n.dial, o.address, kindReport, credentials, n.opts.Logger) })
 	}
 	n.compareSettings(o, request, answer)
+	n.memoryKey.adopt(answer.MemoryKey, false)
 	return nil
 }
 
@@ -311,6 +315,7 @@ func (n *Node) answer(request report) report {
 			n.markCaughtUp(request.generation())
 		}
 	}
+	n.memoryKey.adopt(request.MemoryKey, request.Complete > 0)
 	n.recordClaim(leaderClaim{request.Machine, request.Term, time.Now()})
 	r := n.ownReport()
 	r.Outside, r.Had = n.isOutside(request.Machine), n.appliedBy(&request)

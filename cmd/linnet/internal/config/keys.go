@@ -21,7 +21,7 @@ func (c *Config) keys() Keys {
 		{
 			"shutdown_timeout", reload, Duration(&c.ShutdownTimeout, 10*time.Second, 0, day, 1),
 			"Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s, because undelivered messages are persisted. " +
-				"An edge node disconnects its clients gradually within this time.",
+				"A follower or an edge node disconnects its clients gradually within this time.",
 		},
 		{
 			"restart_spread", reload, Duration(&c.RestartSpread, 0, 0, time.Hour, 1),
@@ -183,7 +183,7 @@ func (a *Access) keys() Keys {
 		{"order", restart, Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/security.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. If set, successful password checks are cached in the store, so passwords do not have to be hashed again "+
-			"after a restart or failover. Store it separately from the data directory and its backups. See docs/reconnects.md."), a.databaseKeys()...)...)
+			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/reconnects.md."), a.databaseKeys()...)...)
 }
 
 const clientIDsWant = "a pattern such as %u:*, with * only at the end"

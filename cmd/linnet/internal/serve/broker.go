@@ -60,6 +60,8 @@ type environment struct {
 	acme      *acme.Manager      // nil: no certificates are ordered
 	lease     func() bool        // see mqtt.Options
 	clock     func() time.Time   // see mqtt.Options.WallClock
+
+	rememberKey string // the default for access.remember_key; "" without a cluster
 }
 
 // newBrokerIn creates a server from a configuration, with its hooks added and its listeners bound. The caller
@@ -98,7 +100,7 @@ func (b *broker) build() error {
 		return err
 	}
 	choose()
-	if b.access, err = access.Add(b.Server, b.config, b.log); err != nil {
+	if b.access, err = access.Add(b.Server, b.accessConfig(), b.log); err != nil {
 		return err
 	}
 	if err := b.addEMQX(); err != nil {
@@ -135,6 +137,16 @@ func (b *broker) build() error {
 		}
 	}
 	return b.certs.AddRevocations(b.Server)
+}
+
+// accessConfig returns the initial configuration with the cluster's key for verified passwords, unless it has its own.
+func (b *broker) accessConfig() *config.Config {
+	if b.rememberKey == "" || b.config.Access.RememberKey.Given() {
+		return b.config
+	}
+	cfg := *b.config
+	cfg.Access.RememberKey = config.NewSecret(b.rememberKey)
+	return &cfg
 }
 
 // preparePayloads is the applier of payload formats.
