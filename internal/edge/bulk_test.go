@@ -22,6 +22,7 @@ type wire struct {
 	perByte  time.Duration
 	old      bool // the leader gets no limits, as if either node ran release 0.4
 	received atomic.Int64
+	stall    atomic.Int64 // the duration by which the next read is delayed
 }
 
 func (w *wire) options(o edge.UplinkOptions) edgetest.Options {
@@ -32,7 +33,7 @@ func (w *wire) options(o edge.UplinkOptions) edgetest.Options {
 func (w *wire) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	w.received.Add(int64(n))
-	<-time.After(time.Duration(n) * w.perByte)
+	<-time.After(time.Duration(n)*w.perByte + time.Duration(w.stall.Swap(0)))
 	return n, err
 }
 

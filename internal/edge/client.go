@@ -337,7 +337,7 @@ func (c *client) finish(err error) {
 
 func (l *Uplink) endBody(err error) []byte {
 	switch {
-	case errors.Is(err, errEvicted), l.options.Leaving != nil && l.options.Leaving():
+	case errors.Is(err, errEvicted), l.isDisrupted():
 		return []byte{byte(endShutdown)}
 	case errors.Is(err, io.EOF):
 		return []byte{byte(endEOF)}

@@ -172,7 +172,7 @@ func (l *Downlink) shareIssuers(chain []*x509.Certificate) {
 }
 
 // errNodeShutdown ends the streams of an edge that drains its clients.
-var errNodeShutdown = fmt.Errorf("%w: the client's node is shutting down: %w", hangup.ErrInterrupted, packets.ErrServerShuttingDown)
+var errNodeShutdown = fmt.Errorf("%w: the client's node is shutting down or was unavailable: %w", hangup.ErrInterrupted, packets.ErrServerShuttingDown)
 
 // endError returns the error that a direct connection would have, from the body of kindEnd.
 func endError(body []byte) error {

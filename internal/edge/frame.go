@@ -51,7 +51,7 @@ const (
 	endEOF      endReason = 0
 	endReset    endReason = 1
 	endFailed   endReason = 2
-	endShutdown endReason = 3 // the edge is shutting down, and the client is expected to reconnect
+	endShutdown endReason = 3 // the edge is shutting down or was unresponsive, and the client is expected to reconnect
 )
 
 // closeMode says how the edge closes a client's connection, once it has written the remaining data.

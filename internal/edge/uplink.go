@@ -60,6 +60,7 @@ type Uplink struct {
 
 	// stalled is when the link began or last continued after a pause, as a time.Duration since began.
 	stalled atomic.Int64
+	readAt  atomic.Int64 // likewise, when the link was last read
 	began   time.Time
 
 	// Owned by the reader.
@@ -160,6 +161,17 @@ func (l *Uplink) recentlyStalled() bool {
 	return time.Since(l.began)-time.Duration(l.stalled.Load()) < stalePeriod
 }
 
+// isStalled reports whether this node or the leader has paused since the link was last read.
+func (l *Uplink) isStalled(now time.Duration) bool {
+	beat := l.w.timing.Heartbeat
+	return beat > 0 && now-time.Duration(l.readAt.Load()) > 3*beat
+}
+
+// isDisrupted reports whether the cluster may have caused a client, or its load balancer, to close its connection.
+func (l *Uplink) isDisrupted() bool {
+	return l.isStalled(time.Since(l.began)) || l.stalled.Load() > 0 && l.recentlyStalled() || l.options.Leaving != nil && l.options.Leaving()
+}
+
 // find returns the client of a stream, or nil.
 func (l *Uplink) find(stream uint32) *client {
 	l.mu.Lock()
@@ -202,15 +214,15 @@ func (l *Uplink) snapshot() []*client {
 func (l *Uplink) read() error {
 	frames := newFrameReader(l.w.conn, l.w.timing.Timeout, nil)
 	var touched []*client
-	for last := time.Now(); ; {
+	for {
 		if err := frames.fill(); err != nil {
 			return err
 		}
-		now := time.Now()
-		if beat := l.w.timing.Heartbeat; beat > 0 && now.Sub(last) > 3*beat {
-			l.stalled.Store(int64(now.Sub(l.began)))
+		now := time.Since(l.began)
+		if l.isStalled(now) {
+			l.stalled.Store(int64(now))
 		}
-		last = now
+		l.readAt.Store(int64(now))
 		var err error
 		for f, ok := frames.next(); ok && err == nil; f, ok = frames.next() {
 			touched, err = l.handle(&f, touched)

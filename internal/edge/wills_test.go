@@ -109,3 +109,16 @@ func TestWillOfAConnectThatWasGivenUp(t *testing.T) {
 		})
 	}
 }
+
+func TestClientGivesUpOnAStalledLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := new(wire)
+		s, _ := linked(t, w.options(edge.UplinkOptions{}))
+		c := dialWithWill(t, s, "c")
+		sub := watchWills(t, s)
+		w.stall.Store(int64(3 * time.Second))
+		<-time.After(3 * time.Second)
+		c.Close()
+		expectDelayedWill(t, sub)
+	})
+}

@@ -31,6 +31,7 @@ backend machines
     mode tcp
     option redispatch 1
     option httpchk GET /healthz
+    timeout check 5s
     default-server send-proxy-v2 check inter 1s fall 2 on-marked-down shutdown-sessions
 `
 

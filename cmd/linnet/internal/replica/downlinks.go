@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/edge"
 )
 
@@ -78,6 +79,8 @@ type Broker interface {
 	Stopping() <-chan struct{}
 	// Connections returns the number of the broker's network connections, including streams.
 	Connections() int
+	// Config returns the configuration that is in effect for the listeners.
+	Config() *config.Config
 }
 
 // ServeLinks passes the clients of other nodes to a broker that is serving. Call stop after the broker has shut down,
@@ -117,7 +120,7 @@ func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *s
 		_ = conn.Close()
 		return
 	}
-	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping()}
+	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping(), Settings: accessSettings(b.Config)}
 	if hello.Node != m.conf.Address {
 		o.Hashers = max((hello.Cores-1)/hello.Links, 1) // one core is left to the node's connected clients
 	}

@@ -67,7 +67,7 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 	if e.node, err = cluster.OpenEdge(o); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	e.start(ctx, e.node, func() bool { return true })
+	e.start(ctx, e.node, func() bool { return true }, cfg.Limits.MemoryBudget)
 	e.serveCallbacks(e.node.Callbacks(), e.nodeMetrics("", o.TLS))
 	close(e.started)
 	e.wg.Go(func() { e.load.run(e.relay.ctx, e.links.clients) })
@@ -114,8 +114,10 @@ func (e *Edge) watchExpiry(ctx context.Context, cfg *config.Config) {
 	}
 }
 
-// Is reports whether cfg has the cluster settings that e was started with.
-func (e *Edge) Is(cfg *config.Config) bool { return reflect.DeepEqual(e.conf, cfg.Cluster) }
+// Is reports whether cfg has the cluster settings and the memory budget that e was started with.
+func (e *Edge) Is(cfg *config.Config) bool {
+	return reflect.DeepEqual(e.conf, cfg.Cluster) && e.links.memoryBudget == cfg.Limits.MemoryBudget
+}
 
 // Serving is an edge node's listeners while they accept clients.
 type Serving struct {

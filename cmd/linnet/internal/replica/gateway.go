@@ -50,7 +50,7 @@ type leaderFinder interface {
 var errOldLeader = errors.New("the leader runs an earlier release")
 
 // start links the gateway to the leader, until g.cancel is called.
-func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks func() bool) {
+func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks func() bool, memoryBudget int64) {
 	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	dialLink := func(ctx context.Context) (string, net.Conn, error) {
 		if !supportsLinks() {
@@ -60,7 +60,8 @@ func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks fu
 	}
 	g.supportsLinks = supportsLinks
 	g.relay = &relay{leader: node.Leader, dialLeader: node.DialLeader, ctx: ctx, log: g.log.Load}
-	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node.ReachesQuorum)
+	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node.ReachesQuorum, memoryBudget)
+	g.relay.check = &g.links.check
 }
 
 // wait waits for the gateway's goroutines, after g.cancel.
@@ -153,6 +154,7 @@ func (b *binding) listen(o *Listeners, wanted *config.Listener, api *followerAPI
 		return err
 	}
 	b.open = append(b.open, l)
+	g.links.checkListener(o.Config, wanted.ID, !terminate)
 	ctx, group := g.lifetimes.of(g.relay.ctx, wanted.ID), &g.wg
 	serve := func(client net.Conn) error { return g.links.carry(ctx, wanted.ID, client) }
 	switch {

@@ -61,6 +61,7 @@ func (b *binding) update(o *Listeners) (err error) {
 
 // disconnectRemoved closes the sockets and the clients of the listeners that o lacks.
 func (g *gateway) disconnectRemoved(o *Listeners) {
+	g.links.updateCheck(func(c *listenerCheck) { c.config = o.Config })
 	for _, id := range g.lifetimes.endUnless(o.has) {
 		if err := o.Sockets.Trim(); err != nil {
 			o.Log.Warn("cannot close unused sockets", "err", err)

@@ -70,7 +70,7 @@ func Join(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Replica, 
 	if m.Node, err = cluster.Open(ctx, o); err != nil {
 		return nil, err
 	}
-	m.start(ctx, m.Node, m.SupportsLinks)
+	m.start(ctx, m.Node, m.SupportsLinks, cfg.Limits.MemoryBudget)
 	m.serveCallbacks(m.Callbacks(), m.nodeMetrics(o.Address, o.TLS, m))
 	m.wg.Go(func() { m.load.run(m.relay.ctx, m.ownClients) })
 	m.wg.Go(func() { m.logLeaders(m.conf.Address) })

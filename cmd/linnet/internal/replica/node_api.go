@@ -51,6 +51,7 @@ func (g *gateway) serveCallbacks(from net.Listener, metrics http.Handler) {
 		g.scrapers.remember(r)
 		metrics.ServeHTTP(w, r)
 	})
+	mux.HandleFunc("GET "+refusalPath, g.answerRefusal)
 	mux.HandleFunc("POST /reload", func(w http.ResponseWriter, r *http.Request) {
 		done, err := g.reload(r.Context())
 		if err != nil {

@@ -30,6 +30,11 @@ func (g *gateway) nodeMetrics(address string, credentials *cluster.Credentials, 
 	gauge("linnet_node_has_leader", "1 if this node knows a cluster leader, otherwise 0.", func() float64 { return one[leader() != ""] })
 	gauge("linnet_node_is_leader", "1 if this node is the cluster leader, otherwise 0.", func() float64 { return one[address != "" && leader() == address] })
 	gauge("linnet_node_clients", "Number of MQTT connections that this node has accepted.", func() float64 { return float64(g.load.read().Clients) })
+	gauge("linnet_node_refusing_clients", "1 if a listener of this edge node does not match the leader's, otherwise 0.", func() float64 { return one[g.links.check.unready() != nil] })
+	gauge("linnet_node_buffered_bytes", "Data from the leader that this node's clients have not read yet.", func() float64 { return float64(g.links.held()) })
+	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "linnet_node_memory_disconnects_total", Help: "Clients that this node has disconnected because they were not reading and its memory budget was reached.",
+	}, func() float64 { return float64(g.links.overBudget.Load()) }))
 	if credentials != nil {
 		gauge("linnet_node_certificate_expiry_timestamp_seconds", "When this node's cluster certificate expires.", func() float64 { return float64(credentials.Expires().Unix()) })
 	}

@@ -307,7 +307,8 @@ type relay struct {
 	dialLeader func(ctx context.Context) (node string, conn net.Conn, err error) // as Node.DialLeader
 	ctx        context.Context                                                   // canceled when this node stops
 	log        func() *slog.Logger
-	reachable  retry.State // whether clients reach the leader
+	reachable  retry.State    // whether clients reach the leader
+	check      *listenerCheck // may be nil
 }
 
 // forward relays a client to the leader until either side closes.
@@ -328,6 +329,11 @@ func (r *relay) forward(listener string, client net.Conn) error {
 func (r *relay) connect(listener string, client net.Conn, node string, leader net.Conn) error {
 	defer client.Close()
 	defer leader.Close()
+	stop, err := r.check.guardRelay(r.ctx, listener, client)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	remote, local := client.RemoteAddr(), client.LocalAddr()
 	if err := writeRelayHeader(leader, RelayHeader{listener, remote.Network(), remote.String(), local.String(), true}); err != nil {
 		return err

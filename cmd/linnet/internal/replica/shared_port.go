@@ -16,7 +16,7 @@ const maxPeekBytes = 64 << 10
 
 // handleShared serves a connection to a WebSocket listener that shares its port with the management API. While there is
 // no leader, this node answers the API's requests, and MQTT clients wait. So does /healthz, which load balancers use on
-// this port, unless it is the liveness probe.
+// this port, unless it is the liveness probe or an election is under way.
 func (s *followerAPI) handleShared(listener string, client net.Conn) error {
 	relay := s.gateway.relay
 	ctx, cancel := context.WithTimeout(relay.ctx, leaderDialTimeout)
@@ -31,7 +31,7 @@ func (s *followerAPI) handleShared(listener string, client net.Conn) error {
 	r, err := http.ReadRequest(bufio.NewReader(io.TeeReader(io.LimitReader(client, maxPeekBytes), &peeked.start)))
 	_ = client.SetReadDeadline(time.Time{})
 	stop()
-	if err != nil || r.Header.Get("Upgrade") != "" || r.URL.Path == "/healthz" && !r.URL.Query().Has("live") {
+	if err != nil || r.Header.Get("Upgrade") != "" || r.URL.Path == "/healthz" && !r.URL.Query().Has("live") && !s.gateway.links.healthy(relay.ctx) {
 		return relay.forward(listener, peeked)
 	}
 	return s.serveLocally(peeked)

@@ -45,7 +45,10 @@ func (c *clusterAPI) SetRevoked(_ context.Context, name string, revoked bool) er
 
 // Sheds implements rest.ClusterShedder. A relayed request asks about the node that has relayed it.
 func (c *clusterAPI) Sheds(ctx context.Context) bool {
-	return c.member.shedding.Load() && !IsRelayed(ctx)
+	if IsRelayed(ctx) {
+		return relayRefusesClients(ctx)
+	}
+	return c.member.shedding.Load()
 }
 
 // Add implements rest.Cluster.

@@ -27,6 +27,9 @@ type uplinks struct {
 	draining  atomic.Bool // see Drainer
 
 	reachesQuorum func() bool
+	check         listenerCheck
+	memoryBudget  int64         // for all links; 0 if there is none
+	overBudget    atomic.Uint64 // clients that were disconnected for it
 
 	mu        sync.Mutex
 	links     []*edge.Uplink // empty while there is no leader
@@ -38,12 +41,12 @@ type uplinks struct {
 }
 
 // startUplinks keeps links open until the dialer's context ends. The caller must then call wait.
-func startUplinks(dialer *relay, reachesQuorum func() bool) *uplinks {
+func startUplinks(dialer *relay, reachesQuorum func() bool, memoryBudget int64) *uplinks {
 	pollers, err := edge.NewPollers()
 	if err != nil {
 		dialer.log().Warn("cannot start poller; idle connections use more memory", "err", err)
 	}
-	u := &uplinks{dialer: dialer, pollers: pollers, reachesQuorum: reachesQuorum, changed: make(chan struct{})}
+	u := &uplinks{dialer: dialer, pollers: pollers, reachesQuorum: reachesQuorum, memoryBudget: memoryBudget, changed: make(chan struct{})}
 	u.wg.Go(u.run)
 	return u
 }
@@ -86,7 +89,7 @@ func (u *uplinks) use(node string, first net.Conn) {
 	}
 	var links []*edge.Uplink
 	for conn := first; conn != nil; conn = u.dialAnother(ctx, node, len(links) < wanted) {
-		link := edge.NewUplink(conn, edge.UplinkOptions{Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, Leaving: u.draining.Load})
+		link := edge.NewUplink(conn, u.linkOptions(ctx, wanted))
 		links = append(links, link)
 		u.set(slices.Clone(links), nil)
 		u.wg.Go(func() {
@@ -101,6 +104,26 @@ func (u *uplinks) use(node string, first net.Conn) {
 	}
 	<-ctx.Done()
 	u.set(nil, nil)
+	u.updateCheck(func(c *listenerCheck) { c.current = false })
+}
+
+// linkOptions returns the options for one of several links, which are in use until ctx ends.
+func (u *uplinks) linkOptions(ctx context.Context, links int) edge.UplinkOptions {
+	return edge.UplinkOptions{
+		Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, MemoryBudget: u.memoryBudget / int64(links),
+		Check: u.check.refusal, Leaving: func() bool { return u.draining.Load() || u.check.unready() != nil },
+		OnSettings: func(settings string) {
+			u.updateCheck(func(c *listenerCheck) {
+				if ctx.Err() == nil {
+					c.leader, c.current = settings, true
+				}
+			})
+		},
+		OnOverBudget: func(clients int) {
+			u.overBudget.Add(uint64(clients))
+			u.dialer.log().Warn("memory budget reached; disconnecting clients that are not reading", "clients", clients, "cure", "raise limits.memory_budget on this node")
+		},
+	}
 }
 
 // matchPassword computes a hash for the leader.
@@ -150,6 +173,14 @@ func (u *uplinks) clients() (n int) {
 	return n
 }
 
+// held returns the sum of edge.Uplink.Held.
+func (u *uplinks) held() (n int64) {
+	for _, link := range u.all() {
+		n += link.Held()
+	}
+	return n
+}
+
 // evict is edge.Uplink.Evict for all links.
 func (u *uplinks) evict(n int, match func(listener string) bool) {
 	for _, link := range u.all() {
@@ -192,6 +223,9 @@ const healthWait = 500 * time.Millisecond
 // healthy reports whether there is a link, or an election is likely to provide one. If all nodes failed their checks during
 // an election, a load balancer would close the connections that are waiting for it, or have just been accepted.
 func (u *uplinks) healthy(ctx context.Context) bool {
+	if u.check.unready() != nil {
+		return false
+	}
 	u.mu.Lock()
 	electing := time.Since(u.lostAt) < relayTimeout && u.err == nil
 	u.mu.Unlock()
@@ -225,6 +259,7 @@ func (u *uplinks) carry(ctx context.Context, listener string, conn net.Conn) err
 	case err == nil:
 		u.reachable.Up()
 		return nil
+	case errors.Is(err, errRefusedListener): // updateCheck has logged it
 	case errors.As(err, new(edge.RefusedError)):
 		u.recordRefusal(fmt.Errorf("listener %s: %w", listener, err), u.dialer.log())
 	case ctx.Err() == nil && u.reachable.Down(err):
@@ -254,11 +289,14 @@ func (u *uplinks) forgetRefusal() {
 
 // problem returns why some or all clients cannot be served, or "".
 func (u *uplinks) problem() string {
+	unready := u.check.unready()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch {
 	case u.err != nil:
 		return "cannot reach the leader: " + u.err.Error()
+	case unready != nil:
+		return unready.Error()
 	case u.refusal != nil && time.Since(u.refusedAt) <= refusalPeriod:
 		return "the leader refuses clients: " + u.refusal.Error()
 	}

@@ -93,3 +93,6 @@ func (b *broker) AcceptStream(listener string, conn net.Conn) error {
 
 // Connections implements replica.Broker.
 func (b *broker) Connections() int { return int(b.Stats().ClientsConnected) }
+
+// Config implements replica.Broker.
+func (b *broker) Config() *config.Config { return b.listening.Load() }

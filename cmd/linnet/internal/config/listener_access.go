@@ -1,0 +1,135 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// The leader applies its own listener settings to the clients of an edge node. So the edge node compares them with its
+// configuration first. Every setting of a listener must match unless it is listed here, so a new one is safe by default.
+var (
+	// neutralKeys do not affect who may connect, or what they may do.
+	neutralKeys = []string{
+		"id", "address", "path", "handshake_timeout", "tcp_keep_alive", "unix_mode", "durability", "maximum_packet_size", "maximum_qos",
+		"maximum_connections", "connect_rate", "message_rate", "byte_rate", "tls.cert_file", "tls.key_file", "tls.chain_file",
+		"tls.certificates", "tls.acme", "tls.alpn", "tls.ticket_keys_in_memory", "tls.maximum_record_size",
+	}
+	// transportKeys are enforced by the node that handles the protocol, so they must match only if that is the leader.
+	transportKeys = []string{
+		"protocol", "origins", "proxy_protocol", "proxy_trusted",
+		"tls.client_ca_file", "tls.verify_client", "tls.crl_file", "tls.minimum_version", "tls.old_devices",
+	}
+)
+
+// ListenerAccess describes what a listener grants. It has no secrets. Its JSON form is sent between releases.
+type ListenerAccess struct {
+	// Settings has those that differ from their defaults, by key.
+	Settings map[string]string `json:"settings,omitempty"`
+	Secure   bool              `json:"secure,omitempty"`
+	// The others include what the listener inherits from other sections.
+	Anonymous        string `json:"anonymous"`
+	DefaultAnonymous string `json:"default_anonymous"` // for a listener that does not set it
+	ClientIDs        string `json:"client_ids,omitempty"`
+	ACLFile          bool   `json:"acl_file,omitempty"`
+	Tenants          bool   `json:"tenants,omitempty"`
+}
+
+// ListenerAccess describes all listeners, by ID.
+func (c *Config) ListenerAccess() map[string]*ListenerAccess {
+	all := map[string]*ListenerAccess{}
+	for i := range c.Listeners {
+		all[c.Listeners[i].ID] = c.accessAt(&c.Listeners[i])
+	}
+	return all
+}
+
+func (c *Config) accessAt(l *Listener) *ListenerAccess {
+	blank := new(Listener)
+	blank.keys().reset()
+	settings, defaults := l.accessSettings(), blank.accessSettings()
+	maps.DeleteFunc(settings, func(key, value string) bool { return value == defaults[key] })
+	return &ListenerAccess{
+		Settings: settings, Secure: l.Secure(), Anonymous: c.AnonymousAt(l), DefaultAnonymous: c.AnonymousAt(blank), ClientIDs: c.ClientIDsAt(l),
+		ACLFile: cmp.Or(l.ACLFile, c.Access.ACLFile) != "", Tenants: c.Tenants.Enabled,
+	}
+}
+
+func (l *Listener) accessSettings() map[string]string {
+	all := map[string]string{}
+	l.keys().walk("", func(key string, k *Key) {
+		for at := key; at != ""; at = parent(at) {
+			if slices.Contains(neutralKeys, at) {
+				return
+			}
+		}
+		if all[key] = text(k.Value); strings.HasSuffix(key, "_file") {
+			all[key] = filepath.ToSlash(all[key])
+		}
+	})
+	return all
+}
+
+// CheckEdgeListener returns an error if the leader would refuse all clients of an edge node's listener, or might grant
+// them more than c does. relayed means that the leader also handles the listener's protocol.
+func (c *Config) CheckEdgeListener(l *Listener, relayed bool, leader map[string]*ListenerAccess) error {
+	own, theirs := c.accessAt(l), leader[l.ID]
+	switch {
+	case theirs == nil || !(&Listener{Protocol: cmp.Or(theirs.Settings["protocol"], TCP)}).ForClients() && l.ForClients():
+		return errors.New("the leader has no listener with this ID; use the same listener IDs on all nodes")
+	case theirs.Secure && !own.Secure:
+		return errors.New("the leader's listener with this ID uses TLS; use the same protocol on all nodes")
+	}
+	var differing []string
+	differ := func(differs bool, key string) {
+		if differs {
+			differing = append(differing, key)
+		}
+	}
+	keys := maps.Clone(own.Settings)
+	maps.Copy(keys, theirs.Settings)
+	for key := range keys {
+		compared := key != "anonymous" && (relayed || !slices.Contains(transportKeys, key))
+		differ(compared && !sameSetting(key, own.Settings[key], theirs.Settings[key], leader), key)
+	}
+	differ(theirs.Settings["tls.verify_client"] == Required && l.TLS.VerifyClient == "", "tls.verify_client")
+	if l.ForClients() {
+		strictness := []string{Everybody, Loopback, Nobody}
+		differ(slices.Index(strictness, theirs.Anonymous) < slices.Index(strictness, c.edgeAnonymous(l, theirs)), "anonymous")
+		differ(own.ClientIDs != "" && own.ClientIDs != theirs.ClientIDs, "client_ids")
+		differ(own.ACLFile && !theirs.ACLFile, "acl_file")
+		differ(own.Tenants && !theirs.Tenants, "tenants.enabled")
+	}
+	if slices.Sort(differing); len(differing) > 0 {
+		return fmt.Errorf("the leader's listener with this ID has other access settings (%s); give each listener the same id and settings on all nodes",
+			strings.Join(slices.Compact(differing), ", "))
+	}
+	return nil
+}
+
+// edgeAnonymous is AnonymousAt for an edge node, which follows the leader's access section unless it has its own.
+func (c *Config) edgeAnonymous(l *Listener, leader *ListenerAccess) string {
+	if l.Anonymous != "" || c.Access.Anonymous != "" || (&Config{Access: c.Access}).DefinesUsers() {
+		return c.AnonymousAt(l)
+	}
+	return leader.DefaultAnonymous
+}
+
+// sameSetting compares two values. An edge node need not have the files that it names, so only their names can be
+// compared. The directory may differ, unless that makes it the file of another listener.
+func sameSetting(key, own, theirs string, leader map[string]*ListenerAccess) bool {
+	if own == theirs || !strings.HasSuffix(key, "_file") {
+		return own == theirs
+	}
+	for _, other := range leader {
+		if other != nil && other.Settings[key] == own {
+			return false
+		}
+	}
+	return path.Base(own) == path.Base(theirs)
+}
