@@ -1,20 +1,30 @@
 package bridge
 
 import (
-	"github.com/linnetmq/linnet/hooks/bridge/internal/offline"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
+
+// OfflineTarget is a Target that does not want every message while it is disconnected.
+type OfflineTarget interface {
+	Target
+	// OfflineFilter is called before Open. discards reports whether a message is discarded instead of queued, and
+	// must not block; if it is nil, all are queued. resendRetained queues the current retained messages.
+	OfflineFilter(resendRetained func()) (discards func(topic string, qos byte) bool)
+}
 
 // withOfflineFilter returns the queue's options, extended to skip what the target discards while it is
 // disconnected.
 func (b *Bridge) withOfflineFilter(o *Options) mqtt.CollectorOptions {
 	queue := o.Queue
-	t, ok := o.Target.(offline.Target)
-	if !ok || t.OfflineFilter() == nil {
+	t, ok := o.Target.(OfflineTarget)
+	if !ok {
 		return queue
 	}
-	skip, discards := queue.Skip, t.OfflineFilter()
+	skip, discards := queue.Skip, t.OfflineFilter(func() { b.collector.ResendRetained() })
+	if discards == nil {
+		return queue
+	}
 	queue.Skip = func(pk *packets.Publish, about *mqtt.Collected) bool {
 		if skip != nil && skip(pk, about) {
 			return true
@@ -27,8 +37,3 @@ func (b *Bridge) withOfflineFilter(o *Options) mqtt.CollectorOptions {
 	}
 	return queue
 }
-
-// ResendRetained implements offline.Link.
-func (c *forwarder) ResendRetained() { c.bridge.collector.ResendRetained() }
-
-var _ offline.Link = (*forwarder)(nil)

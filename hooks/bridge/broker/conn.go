@@ -124,7 +124,9 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	})()
 	t.connected.Store(true)
 	defer t.connected.Store(false)
-	t.resendRetained()
+	if t.resendRetained != nil {
+		t.resendRetained()
+	}
 	if t.begin(c) {
 		t.up()
 	}

@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/bridge/internal/offline"
+	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
 // OfflineQueue specifies which outbound messages wait for the next connection.
@@ -20,12 +20,12 @@ func (q OfflineQueue) discards(qos byte) bool {
 	return q == QueueNone || q == QueueExceptQoS0 && qos == 0
 }
 
-// OfflineFilter is for package bridge. It returns a function that reports whether a new message is discarded
-// instead of queued, or nil if all are queued.
-func (t *Target) OfflineFilter() offline.Filter {
+// OfflineFilter implements bridge.OfflineTarget.
+func (t *Target) OfflineFilter(resendRetained func()) func(topic string, qos byte) bool {
 	if t.o.OfflineQueue == QueueAll {
 		return nil
 	}
+	t.resendRetained = resendRetained
 	return func(topic string, qos byte) bool {
 		if t.connected.Load() {
 			return false
@@ -42,11 +42,4 @@ func (t *Target) missedConnection(c *conn, f *outbound) bool {
 	return t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && time.Since(m.At) > time.Since(c.since)
 }
 
-// resendRetained makes up for the retained messages that were discarded while there was no connection.
-func (t *Target) resendRetained() {
-	if link, ok := t.link.(offline.Link); ok && t.o.OfflineQueue != QueueAll {
-		link.ResendRetained()
-	}
-}
-
-var _ offline.Target = (*Target)(nil)
+var _ bridge.OfflineTarget = (*Target)(nil)

@@ -34,6 +34,8 @@ type Target struct {
 	markOnly []packets.UserProperty // the User Properties for a message that has none
 	link     bridge.Link
 
+	resendRetained func() // nil unless the bridge discards messages between connections
+
 	last      int  // the address tried last; owned by run
 	served    bool // the remote broker has acknowledged a message; owned by run
 	stop      context.CancelFunc

@@ -105,7 +105,7 @@ func (l *Listener) keys() Keys {
 }
 
 func (c *Certificates) keys() Keys {
-	return slices.Insert(c.serverKeys(), 5, Key{
+	return slices.Insert(c.serverKeys(), 6, Key{
 		"old_devices", reload, Boolean(&c.OldDevices, false),
 		"Also accept TLS 1.0 and 1.1, CBC ciphers and RSA key exchange, for legacy devices. These have known weaknesses, so enable them only on a dedicated listener.",
 	}, Key{

@@ -15,6 +15,9 @@ import (
 
 // accepts records whether a client may publish to each topic.
 func (r *scenarioRun) accepts(c *mqtttest.Client, topics ...string) {
+	if c == nil {
+		r.Fatal("the client was refused")
+	}
 	for _, topic := range topics {
 		c.Send(&packets.Publish{Topic: topic, QoS: 1, PacketID: 1})
 		r.saw(!mqtttest.Expect[*packets.Puback](c).Code.Failed())
