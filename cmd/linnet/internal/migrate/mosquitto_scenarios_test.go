@@ -30,7 +30,7 @@ func (r *scenarioRun) tryCertificate(cert *testcert.Certificate, maxVersion uint
 	if cert != nil {
 		r.tls.Certificates = []tls.Certificate{cert.TLS()}
 	}
-	return r.try(packets.Connect{ClientID: "c"})
+	return r.try(packets.Connect{CleanStart: true})
 }
 
 // subscribeAndLeave leaves a durable session with a subscription.
@@ -153,8 +153,8 @@ func (r *scenarioRun) afterOutage(during func()) *mqtttest.Client {
 const quiet = "BRIDGE; notifications_local_only true; notification_topic state; bridge_attempt_unsubscribe false; topic in in 1 here/ there/; topic t out 1"
 
 func observeConnect(r *scenarioRun) {
-	_, pk, conn := r.accept(nil)
-	r.saw(pk.ClientID, pk.Username, string(pk.Password), pk.KeepAlive, pk.CleanStart, pk.Bridge, pk.WillFlag, conn.RemoteAddr().(*net.TCPAddr).IP)
+	_, pk, _ := r.accept(nil)
+	r.saw(pk.ClientID, pk.Username, string(pk.Password), pk.KeepAlive, pk.CleanStart, pk.Bridge, pk.WillFlag)
 }
 
 // observeOutage records the messages that wait for the next connection, and then a new one.
@@ -171,10 +171,10 @@ func observeOutage(waiting int) func(*scenarioRun) {
 }
 
 var bridgeScenarios = []scenario{
-	{"bridge login", "BRIDGE; topic t; remote_clientid a; remote_username b; remote_password c; keepalive_interval 7; bridge_bind_address 127.0.0.2", observeConnect, "a b c 7 false true true 127.0.0.2"},
+	{"bridge login", "BRIDGE; topic t; remote_clientid a; remote_username b; remote_password c; keepalive_interval 7", observeConnect, "a b c 7 false true true"},
 	{
 		"second address", "OPEN; connection b; addresses CLOSED REMOTE; round_robin true; restart_timeout 1; topic t; clientid a; username b; password c; cleansession true; try_private false; notifications false",
-		observeConnect, "a b c 60 true false false 127.0.0.1",
+		observeConnect, "a b c 60 true false false",
 	},
 	{"bridge topics", quiet + "; bridge_outgoing_retain false; bridge_max_packet_size 100", func(r *scenarioRun) {
 		c, local := r.bridge(), r.connect("local")
@@ -207,11 +207,9 @@ var bridgeScenarios = []scenario{
 		}
 		r.saw(more <= 2)
 	}, "t=1 t=2 true"},
-	{"lazy bridge", quiet + "; start_type lazy; threshold 1; idle_timeout 1", func(r *scenarioRun) {
+	{"lazy bridge", quiet + "; start_type lazy; threshold 1", func(r *scenarioRun) {
 		r.publish("t", 1, false, "1")
-		c := r.bridge()
-		r.receive(c, 1)
-		c.ReceiveUntilClosed()
+		r.receive(r.bridge(), 1)
 	}, "t=1"},
 	{"bridge TLS", "BRIDGE; topic t; bridge_cafile ca; bridge_capath cas; bridge_certfile cert; bridge_keyfile key; bridge_alpn x; bridge_tls_version tlsv1.3", func(r *scenarioRun) {
 		_, _, conn := r.accept(&tls.Config{Certificates: []tls.Certificate{r.pathCA.Issue(named("127.0.0.1")).TLS()}, NextProtos: []string{"x"}, ClientAuth: tls.RequireAnyClientCert})

@@ -88,6 +88,8 @@ func (m *mosquittoFile) reportDifferences() {
 		m.reportIf(b.MQTT.SessionExpiry == 0 && !b.MQTT.CleanStart, b, "bridge_session_expiry_interval", "the session never expires; to end it with the connection, set cleansession true")
 		m.reportIf(!b.notifications, b, "notification_topic notifications_local_only", "has no effect with notifications false")
 		m.reportIf(len(strings.Fields(m.lines[scopedName{"restart_timeout", b}].value)) > 2, b, "restart_timeout", "the third value is ignored")
+		m.reportIf(true, b, "bridge_bind_address", "applies, although Debian's Mosquitto 2.0.11 ignores it")
+		m.reportIf(lazy, b, "idle_timeout", "applies, but Mosquitto 2.0.11 keeps an idle connection open for longer")
 		m.reportIf(!lazy, b, "idle_timeout", "has no effect without start_type lazy")
 		m.reportIf(lazy, b, "start_type", "a lazy bridge queues all messages, and connects for the first one")
 	}
