@@ -58,7 +58,7 @@ func requireCA(dir string) error {
 
 func newSignCommand(std cli.Streams) *cobra.Command {
 	var f caFlags
-	var name, out string
+	var name, organization, unit, out string
 	cmd := &cobra.Command{
 		Use:   "sign FILE",
 		Short: "Issue a client certificate for a device's signing request",
@@ -67,26 +67,42 @@ func newSignCommand(std cli.Streams) *cobra.Command {
 			"are ignored, so a device cannot choose its own name.",
 		Args: cli.Exactly("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if name == "" || utf8.RuneCountInString(name) > maxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+			if name == "" || !validSubjectField(name) {
 				return cli.Usagef("--name must be the device's username, with 1 to %d printable characters", maxNameLength)
 			}
 			if out == "" && (!isFileName(name) || name+".pem" == defaultCRL) {
 				return cli.Usagef("%q cannot be used as a file name; choose a file with --out", name)
 			}
+			if !validSubjectField(organization) || !validSubjectField(unit) {
+				return cli.Usagef("--organization and --organizational-unit can have at most %d printable characters", maxNameLength)
+			}
+			template := clientTemplate(name)
+			if organization != "" {
+				template.Subject.Organization = []string{organization}
+			}
+			if unit != "" {
+				template.Subject.OrganizationalUnit = []string{unit}
+			}
 			m, err := f.open(std)
 			if err != nil {
 				return err
 			}
-			return m.signRequest(args[0], name, cmp.Or(out, filepath.Join(f.dir, name+".pem")))
+			return m.signRequest(args[0], template, cmp.Or(out, filepath.Join(f.dir, name+".pem")))
 		},
 	}
 	f.add(cmd, "certificate")
 	cmd.Flags().StringVar(&name, "name", "", "the device's `username`, which becomes the common name (required)")
+	cmd.Flags().StringVar(&organization, "organization", "", "`name` of the organization (O), such as the tenant for tls.tenant_from")
+	cmd.Flags().StringVar(&unit, "organizational-unit", "", "`name` of the organizational unit (OU)")
 	cmd.Flags().StringVar(&out, "out", "", "`file` to create (default NAME.pem in the CA's directory)")
 	return cmd
 }
 
-func (m *certMaker) signRequest(request, name, out string) error {
+func validSubjectField(text string) bool {
+	return utf8.RuneCountInString(text) <= maxNameLength && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
+}
+
+func (m *certMaker) signRequest(request string, template *x509.Certificate, out string) error {
 	key, err := requestedKey(request)
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
@@ -94,7 +110,6 @@ func (m *certMaker) signRequest(request, name, out string) error {
 	if _, err := os.Lstat(out); err == nil {
 		return fmt.Errorf("certs: %s already exists; remove it, or choose another file with --out", out)
 	}
-	template := clientTemplate(name)
 	der, err := m.sign(template, key, m.key)
 	if err != nil {
 		return err
