@@ -1,28 +1,27 @@
 package mqtt
 
-// filterChecker is a hook for the rules that an ACLChecker cannot express. It gets filters with their prefixes. It
-// is not public API.
-type filterChecker interface {
-	// CheckShared decides on a shared subscription, or passes it to the ACL checkers.
-	CheckShared(c *Client, filter string) Decision
-	// MayUnsubscribe reports whether a client may remove a subscription.
-	MayUnsubscribe(c *Client, filter string) bool
-}
+import (
+	"slices"
 
-// decideSubscription returns an error if a client may not subscribe. plain is the filter without $share.
-func (set *hookSet) decideSubscription(c *Client, filter, plain string) (err error) {
-	decision := Pass
-	if set.filterChecker != nil && filter != plain {
-		decision = set.filterChecker.CheckShared(c, filter)
-	}
-	if decision == Pass {
+	"github.com/linnetmq/linnet/internal/accessext"
+)
+
+type filterChecker = accessext.FilterChecker[*Client, Decision]
+
+// decideSubscription returns an error if a client may not subscribe. plain is the filter without $share, which is
+// what all ACL checkers get except the filterChecker.
+func (set *hookSet) decideSubscription(c *Client, filter, plain string) error {
+	if set.filterChecker == nil || filter == plain {
 		return set.decideAccess(c, plain, false)
 	}
-	if decision == Deny {
-		err = errNotAuthorized
+	return set.decideShared(c, filter, plain)
+}
+
+func (set *hookSet) decideShared(c *Client, filter, plain string) error {
+	shared := *set
+	shared.aclCheckers = slices.Clone(set.aclCheckers)
+	shared.aclCheckers[set.filterCheckerAt] = func(c *Client, _ string, _ bool) (Decision, error) {
+		return set.filterChecker.AuthorizeShared(c, filter)
 	}
-	for _, notify := range set.onAccessDecided {
-		notify(c, plain, false, err)
-	}
-	return err
+	return shared.decideAccess(c, plain, false)
 }

@@ -58,6 +58,7 @@ func (s *Server) AddHook(hook, config any) error {
 func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	s.attachCommandRunner(hook)
+	s.attachDryRunner(hook)
 	switch h := hook.(type) {
 	case interface{ Attach(s *Server) }:
 		h.Attach(s)
@@ -120,7 +121,10 @@ func newHookSet(hooks []any) (*hookSet, error) {
 func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
 	if checker, ok := hook.(filterChecker); ok {
-		set.filterChecker = checker
+		set.filterChecker, set.filterCheckerAt = checker, len(set.aclCheckers)
+	}
+	if replacer, ok := hook.(clientIDReplacer); ok {
+		set.clientIDReplacer = replacer
 	}
 	if resolver, ok := hook.(TenantResolver); ok {
 		set.tenantResolver = resolver

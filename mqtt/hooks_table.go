@@ -25,11 +25,13 @@ type hookSet struct {
 	logins               []func(*Client, string, []byte) bool
 	authenticators       []func(*Client, *packets.Connect) (Decision, error)
 	aclCheckers          []func(*Client, string, bool) (Decision, error)
-	allowsByDefault      bool           // allow topics that no ACL checker decides, see HookFuncs.OnConnect
-	hasAllowList         bool           // an ACL checker returns a bool, so it can only list what is allowed
-	filterChecker        filterChecker  // may be nil
-	tenantResolver       TenantResolver // may be nil
-	mounter              mounter        // may be nil
+	allowsByDefault      bool             // allow topics that no ACL checker decides, see HookFuncs.OnConnect
+	hasAllowList         bool             // an ACL checker returns a bool, so it can only list what is allowed
+	filterChecker        filterChecker    // may be nil
+	filterCheckerAt      int              // its index in aclCheckers
+	clientIDReplacer     clientIDReplacer // may be nil
+	tenantResolver       TenantResolver   // may be nil
+	mounter              mounter          // may be nil
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error

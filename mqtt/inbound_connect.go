@@ -107,7 +107,11 @@ func (in *inbound) connect(pk *packets.Connect) error {
 			c.identify(pk)
 		}
 	}
-	claim, err := in.claimSession(pk) // hooks may have changed the ClientID
+	named, err := set.replaceClientID(c, pk)
+	if err != nil {
+		return err
+	}
+	claim, err := in.claimSession(named) // hooks may have changed the ClientID
 	defer in.releaseClaim(claim)
 	if err != nil {
 		return err

@@ -81,7 +81,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		}
 		if err == nil {
 			request.plain.Filter = c.ns.filterForACL(request.plain.Filter)
-			qos, err = c.grant(set, request.plain)
+			qos, err = c.grant(set, request.plain, true)
 		}
 		if err == nil {
 			err = quota.take(wanted.Filter)
@@ -222,8 +222,8 @@ func (c *Client) checkSubscribe(pk *packets.Subscribe) error {
 	return nil
 }
 
-// grant authorizes one filter and returns the maximum QoS granted.
-func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) {
+// grant authorizes one filter and returns the maximum QoS granted. counted is false for a dry run.
+func (c *Client) grant(set *hookSet, wanted packets.Subscription, counted bool) (byte, error) {
 	capabilities := &c.server.options.Capabilities
 	if err := topics.ValidFilter(wanted.Filter); err != nil {
 		return 0, protocolErrorf(packets.ErrTopicFilterInvalid, "%v", err)
@@ -241,8 +241,10 @@ func (c *Client) grant(set *hookSet, wanted packets.Subscription) (byte, error) 
 	case !c.inline:
 		start := c.server.clock.Now()
 		err := set.decideSubscription(c, wanted.Filter, filter)
-		c.server.observeHooks(hookACL, start)
-		c.server.stats.decide(decideSubscribe, err)
+		if counted {
+			c.server.observeHooks(hookACL, start)
+			c.server.stats.decide(decideSubscribe, err)
+		}
 		if err != nil {
 			return 0, err
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -48,6 +49,7 @@ func (explain explainer) withFullNames(server *mqtt.Server) explainer {
 		return nil
 	}
 	return func(ctx context.Context, q AccessQuestion) (AccessAnswer, error) {
+		ctx = accessext.WithFullID(ctx, q.ClientID)
 		hidden, denial := "", AccessAnswer{Decision: mqtt.Deny.String()}
 		if cl, ok := server.Client(q.ClientID); ok && cl.Namespace() != nil {
 			hidden, q.ClientID = cl.Namespace().HiddenPrefix(), cl.LocalID()
@@ -72,8 +74,14 @@ func (explain explainer) withFullNames(server *mqtt.Server) explainer {
 	}
 }
 
-// rule returns the name of the deciding ACL rule, or "" if it cannot be determined.
-func (explain explainer) rule(q AccessQuestion) string { return explain.answer(q).Rule }
+// rule returns the name of the deciding ACL rule, or "" if it cannot be determined. q has local names.
+func (explain explainer) rule(fullID string, q AccessQuestion) string {
+	if explain == nil {
+		return ""
+	}
+	a, _ := explain(accessext.WithFullID(context.Background(), fullID), q) // an error leaves it empty
+	return a.Rule
+}
 
 // answer returns the ACL's decision, or the zero value if it cannot be determined.
 func (explain explainer) answer(q AccessQuestion) AccessAnswer {

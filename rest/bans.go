@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest/internal/compat"
 )
 
@@ -22,6 +23,8 @@ type Ban struct {
 	Reason    string    `json:"reason,omitempty" maxLength:"1000" doc:"A note for operators."`
 	Created   time.Time `json:"created,omitzero" readOnly:"true"`
 	Automatic bool      `json:"automatic,omitempty" readOnly:"true" doc:"Whether the broker created the ban. Automatic bans do not survive a restart."`
+	Tenant    string    `json:"tenant,omitempty" maxLength:"64" doc:"Limits the ban to this tenant's clients. Otherwise it applies in all tenants."`
+	TenantID  string    `json:"tenant_id,omitempty" readOnly:"true" doc:"The tenant's internal ID. The ban does not apply to a later tenant with the same name."`
 }
 
 // Bans is the list of bans of a broker. It is safe for concurrent use.
@@ -44,11 +47,13 @@ type removeBanInput struct {
 	ClientID string `query:"client_id" maxLength:"65535"`
 	Username string `query:"username" maxLength:"65535"`
 	Network  string `query:"network" maxLength:"100"`
+	Tenant   string `query:"tenant" maxLength:"64"`
 }
 
 // banAPI implements the operations for bans.
 type banAPI struct {
-	bans Bans
+	bans       Bans
+	hasTenants bool
 }
 
 func (api *banAPI) register(a huma.API) {
@@ -80,7 +85,7 @@ func (api *banAPI) register(a huma.API) {
 	}, api.removeBan)
 }
 
-func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*struct{}, error) {
+func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*restext.Warnings, error) {
 	b := in.Body
 	auditBan(ctx, &b)
 	if api.bans == nil {
@@ -90,11 +95,15 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*struct{}, erro
 		return nil, huma.Error422UnprocessableEntity("the ban has already expired: set until to a future time, or omit it")
 	}
 	b.Created, b.Automatic = time.Time{}, false
-	return nil, problemOf(api.bans.Add(b))
+	var warnings []string
+	if api.hasTenants && b.Username != "" && b.Tenant == "" && b.ClientID == "" {
+		warnings = append(warnings, "the ban applies to this username in all tenants; to ban one tenant's user, specify the tenant")
+	}
+	return restext.Warn(warnings), problemOf(api.bans.Add(b))
 }
 
 func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}, error) {
-	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network}
+	b := Ban{ClientID: in.ClientID, Username: in.Username, Network: in.Network, Tenant: in.Tenant}
 	auditBan(ctx, &b)
 	if api.bans == nil {
 		return nil, huma.Error501NotImplemented(compat.ErrNoBans.Error())
@@ -109,6 +118,9 @@ func (api *banAPI) removeBan(ctx context.Context, in *removeBanInput) (*struct{}
 func auditBan(ctx context.Context, b *Ban) {
 	addAudit(ctx, slog.String("client_id", b.ClientID), slog.String("username", b.Username), slog.String("network", b.Network),
 		slog.Time("until", b.Until), slog.String("ban_reason", b.Reason))
+	if b.Tenant != "" {
+		addAudit(ctx, slog.String("tenant", b.Tenant))
+	}
 }
 
 // blacklist adapts Options.Bans, which may be nil, to comqtt's blacklist routes.
@@ -120,7 +132,7 @@ func (l blacklist) List() (clientIDs []string) {
 		return nil
 	}
 	for _, b := range l.bans.List() {
-		if b.ClientID != "" && b.Username == "" && b.Network == "" {
+		if b.ClientID != "" && b.Username == "" && b.Network == "" && b.Tenant == "" {
 			clientIDs = append(clientIDs, b.ClientID)
 		}
 	}

@@ -55,6 +55,8 @@ type clientView struct {
 
 	DeliverySeconds float64 `json:"delivery_seconds" doc:"How long the client takes to acknowledge QoS 1 and 2 messages: a moving average, or the age of the oldest unacknowledged message if that is greater. 0 while disconnected."`
 
+	Principal *Principal `json:"principal,omitempty" doc:"Who the client has logged in as. Only getClient returns it, while the client is connected."`
+
 	Will *willView `json:"will,omitempty" doc:"The Will Message of the connection, or the one that is waiting for its delay."`
 
 	BytesReceived    int64 `json:"bytes_received" doc:"Bytes received on the current connection. The next three counters also cover only the current connection."`
@@ -173,9 +175,10 @@ type disconnectInput struct {
 
 // clientAPI implements the operations for clients and their subscriptions.
 type clientAPI struct {
-	server  *mqtt.Server
-	scans   *scan.Limiter
-	members *memberSet
+	server    *mqtt.Server
+	scans     *scan.Limiter
+	members   *memberSet
+	principal principals
 }
 
 func (api *clientAPI) register(a huma.API) {
@@ -199,7 +202,9 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		if !ok {
 			return api.findOnPeers(ctx, in.ClientID)
 		}
-		return respond(viewOf(ctx).client(&info, api.members.name())), nil
+		v := viewOf(ctx).client(&info, api.members.name())
+		v.Principal = api.principal.of(api.server, info.ClientID)
+		return respond(v), nil
 	})
 	register(a, operation{
 		id: "disconnectClient", method: http.MethodPost, path: "/clients/{client_id}/disconnect", scope: ScopeAdmin, tag: "clients",

@@ -314,7 +314,7 @@ func (t *trace) rule(cl *mqtt.Client, topic string, write bool) string {
 	if host, _, err := net.SplitHostPort(cl.RemoteAddr()); err == nil {
 		q.Remote = host
 	}
-	return t.explain.rule(q)
+	return t.explain.rule(cl.ID(), q)
 }
 
 // OnQosComplete reports that a receiver has acknowledged a message.

@@ -82,6 +82,7 @@ type userAPI struct {
 	auditor  *auditor
 	userFile UserFile
 	handle   func(pattern string, handler http.HandlerFunc) // see restext.Host
+	review   func(username string) []string                 // likewise; may be nil
 }
 
 func (api *userAPI) register(a huma.API) {
@@ -108,17 +109,17 @@ func (api *userAPI) register(a huma.API) {
 	register(a, operation{
 		id: "addUser", method: http.MethodPost, path: "/users", scope: ScopeAdmin, tag: "users",
 		summary: "Add a user", status: http.StatusNoContent, errors: []int{http.StatusNotImplemented, http.StatusConflict},
-	}, func(ctx context.Context, in *addUserInput) (*struct{}, error) {
+	}, func(ctx context.Context, in *addUserInput) (*restext.Warnings, error) {
 		user.mu.Lock()
 		defer user.mu.Unlock()
-		return nil, api.setPassword(ctx, in.Body.Username, in.Body.Password, false, in.Body.ReadOnly)
+		return api.changed(in.Body.Username, api.setPassword(ctx, in.Body.Username, in.Body.Password, false, in.Body.ReadOnly))
 	})
 	register(a, operation{
 		id: "setPassword", method: http.MethodPut, path: "/users/{username}/password", scope: ScopeAdmin, tag: "users",
 		summary: "Change a user's password", description: "Connections that logged in with the old password are closed.",
 		status: http.StatusNoContent, errors: missing, edits: user,
-	}, func(ctx context.Context, in *setPasswordInput) (*struct{}, error) {
-		return nil, api.setPassword(ctx, in.Username, in.Body.Password, true, false)
+	}, func(ctx context.Context, in *setPasswordInput) (*restext.Warnings, error) {
+		return api.changed(in.Username, api.setPassword(ctx, in.Username, in.Body.Password, true, false))
 	})
 	register(a, operation{
 		id: "setUser", method: http.MethodPut, path: "/users/{username}", scope: ScopeAdmin, tag: "users",
@@ -136,12 +137,21 @@ func (api *userAPI) register(a huma.API) {
 	if extension, ok := api.userFile.(restext.Extension); ok {
 		extension.Register(restext.Host{
 			API: a, Handle: api.handle, Audit: requireAudit, SkipAudit: skipAudit, RecordChange: api.auditor.recordChange, Problem: problemOf, Matches: etagMatches,
-			Tenant: func(ctx context.Context) string { return identityOf(ctx).tenant },
+			Tenant:      func(ctx context.Context) string { return identityOf(ctx).tenant },
+			ReviewUsers: func(review func(string) []string) { api.review = review },
 			Describe: func(id, method, path, summary string) huma.Operation {
 				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: "user-database"}).describe(a)
 			},
 		})
 	}
+}
+
+// changed returns the response to a change.
+func (api *userAPI) changed(username string, err error) (*restext.Warnings, error) {
+	if err != nil || api.review == nil {
+		return nil, err
+	}
+	return restext.Warn(api.review(username)), nil
 }
 
 func (api *userAPI) users() ([]User, error) {
@@ -200,17 +210,17 @@ func (api *userAPI) set(ctx context.Context, name, password string, readOnly boo
 	return restext.SetReadOnly(api.userFile, name, password)
 }
 
-func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*struct{}, error) {
+func (api *userAPI) setUser(ctx context.Context, in *setUserInput) (*restext.Warnings, error) {
 	addAudit(ctx, slog.String("username", in.Username))
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
 	}
 	replaced, err := api.set(ctx, in.Username, in.Body.Password, in.Body.ReadOnly)
 	addAudit(ctx, slog.Bool("replaced", replaced))
-	return nil, problemOf(err)
+	return api.changed(in.Username, problemOf(err))
 }
 
-func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*struct{}, error) {
+func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*restext.Warnings, error) {
 	addAudit(ctx, slog.String("username", in.Username))
 	if api.userFile == nil {
 		return nil, huma.Error501NotImplemented(noUsers)
@@ -219,5 +229,5 @@ func (api *userAPI) deleteUser(ctx context.Context, in *UserInput) (*struct{}, e
 	if err == nil && !found {
 		return nil, huma.Error404NotFound(noSuchUser)
 	}
-	return nil, problemOf(err)
+	return api.changed(in.Username, problemOf(err))
 }

@@ -78,7 +78,7 @@ type operationGroup interface{ register(huma.API) }
 func (h *Handler) operationGroups() []operationGroup {
 	o := &h.options
 	return []operationGroup{
-		&clientAPI{server: o.Server, scans: h.scans, members: h.members},
+		&clientAPI{server: o.Server, principal: o.Principal, scans: h.scans, members: h.members},
 		&logAPI{recorder: h.recorder},
 		&statsAPI{server: o.Server, recorder: h.recorder, members: h.members},
 		&trafficAPI{server: o.Server, traffic: h.traffic, members: h.members},
@@ -91,7 +91,7 @@ func (h *Handler) operationGroups() []operationGroup {
 		h.node,
 		&keyAPI{keys: o.Keys, logins: h.tenantLogins, tenants: o.Server.Tenants()},
 		&tenantAPI{tenants: o.Server.Tenants(), requests: &h.tenantRequests, logins: h.tenantLogins, log: h.log},
-		&banAPI{bans: o.Bans},
+		&banAPI{bans: o.Bans, hasTenants: o.Server.Tenants() != nil},
 		&bridgeAPI{bridges: o.Bridges, refused: o.Refused, sources: o.Sources},
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
 		&configListAPI{file: o.RuleFile, list: "bridges", one: "Bridge", many: "Bridges"},
@@ -100,7 +100,7 @@ func (h *Handler) operationGroups() []operationGroup {
 		&userAPI{userFile: o.UserFile, auditor: h.auditor, handle: func(pattern string, handler http.HandlerFunc) {
 			h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))
 		}},
-		&diagnosisAPI{server: o.Server, explain: o.Explain, members: h.members, recorder: h.recorder, alarms: o.Alarms},
+		&diagnosisAPI{server: o.Server, explain: o.Explain, principal: o.Principal, members: h.members, recorder: h.recorder, alarms: o.Alarms},
 		h.streams,
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/fanout"
 	"github.com/linnetmq/linnet/rest/internal/recorder"
+	"github.com/linnetmq/linnet/topics"
 )
 
 const (
@@ -58,11 +59,12 @@ type whyView struct {
 
 // diagnosisAPI implements the operations for ACL decisions and undelivered messages.
 type diagnosisAPI struct {
-	server   *mqtt.Server
-	explain  explainer
-	members  *memberSet
-	recorder *recorder.Recorder
-	alarms   Alarms // may be nil
+	server    *mqtt.Server
+	explain   explainer
+	principal principals
+	members   *memberSet
+	recorder  *recorder.Recorder
+	alarms    Alarms // may be nil
 }
 
 func (api *diagnosisAPI) register(a huma.API) {
@@ -80,7 +82,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 		if err != nil {
 			return nil, problemOf(err)
 		}
-		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), recorder: api.recorder, in: in, member: api.members.name()}
+		d := diagnosis{server: api.server, explain: api.explain.withFullNames(api.server), principal: api.principal, recorder: api.recorder, in: in, member: api.members.name()}
 		d.run(page.Subscriptions)
 		d.checkDrops()
 		d.checkAlarms(api.alarms)
@@ -100,6 +102,7 @@ type diagnosis struct {
 	server    *mqtt.Server
 	explain   explainer
 	recorder  *recorder.Recorder
+	principal principals
 	in        *whyInput
 	member    string // name of this member; "" if the broker is not a member
 	findings  []finding
@@ -146,6 +149,9 @@ func (d *diagnosis) run(matching []mqtt.SubscriptionInfo) {
 	}
 	if info.Connected {
 		d.addFinding("session", true, "connected from %s through listener %s%s", info.Remote, info.Listener, at+queueNote(info.ClientID))
+		if p := d.principal.of(d.server, info.ClientID); p != nil {
+			d.addFinding("principal", true, "%s", p.describe())
+		}
 	} else {
 		d.addFinding("session", true, "offline since %s, with a durable session%s", info.DisconnectedAt.Format(findingTime), at+queueNote(info.ClientID))
 		d.queued = true
@@ -297,7 +303,11 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 func (d *diagnosis) checkExclusive() {
 	page, _ := d.server.Subscriptions(mqtt.SubscriptionQuery{Topic: d.in.Topic, Search: "$exclusive/", Limit: 10}) // the topic was already validated
 	for _, sub := range page.Subscriptions {
-		if holder, _ := d.server.ExclusiveHolder(sub.Filter); holder == sub.ClientID && holder != d.in.ClientID {
+		holder := sub.ClientID
+		theirs, _ := mqtt.SplitClientID(holder)
+		own, _ := mqtt.SplitClientID(d.in.ClientID)
+		competes := d.server.Tenants() == nil || theirs == own
+		if competes && holder != d.in.ClientID && d.server.Prefixes().ParseFilter(sub.Filter).Kind == topics.ExclusivePrefix {
 			d.addFinding("exclusive", false, "%q is held by session %q; other clients are refused until that session unsubscribes or ends", sub.Filter, holder)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/erlang"
+	"github.com/linnetmq/linnet/internal/topictemplate"
 )
 
 // ACLEntry is a rule of an ACL file for one topic, independent of the file's format.
@@ -62,7 +63,7 @@ func (a *aclRule) entries() (all []ACLEntry, err error) {
 	e := ACLEntry{Right: Right{Access: a.access, Deny: !a.allow}, Anonymous: a.unnamed}
 	e.ClientID, e.Username = a.subject()
 	for _, p := range a.topics {
-		if !p.client && !p.username && hasPlaceholder(p.text) {
+		if p.syntax == 0 && hasPlaceholder(p.text) {
 			return nil, errLiteralPlaceholder
 		}
 		e.Filter = p.text
@@ -70,8 +71,6 @@ func (a *aclRule) entries() (all []ACLEntry, err error) {
 	}
 	return all, nil
 }
-
-var emqxToPattern = strings.NewReplacer("${username}", "%u", "${clientid}", "%c")
 
 func (e *emqxRule) entries() (all []ACLEntry, err error) {
 	if len(e.unknown) > 0 {
@@ -86,7 +85,7 @@ func (e *emqxRule) entries() (all []ACLEntry, err error) {
 			return nil, errLiteralPlaceholder
 		}
 		if !t.exact {
-			t.filter = emqxToPattern.Replace(t.filter)
+			t.filter = topictemplate.ToPercent(t.filter)
 			if name := emqxPlaceholder.FindString(t.filter); name != "" {
 				return nil, errors.New("depends on " + name)
 			}

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -102,7 +103,7 @@ func (f *ACLFile) Authorize(_ context.Context, r *Request) (Verdict, error) {
 func (f *ACLFile) Warnings() (all []string) {
 	for _, rule := range f.rules.Load().all {
 		warning := rule.warning
-		if warning == "" && rule.emqx == nil {
+		if warning == "" {
 			warning = rule.literalWarning()
 		}
 		if warning != "" {
@@ -310,6 +311,9 @@ func parseACLLine(line string) (*aclRule, error) {
 		return nil, fmt.Errorf("invalid access %q; use 1 (publish), 2 (subscribe) or 3 (both), or the word publish, subscribe or all", fields[3])
 	}
 	for _, topic := range filters {
+		if !rule.allow { // an allow rule in an existing file must not become wider, so it gets a warning instead
+			topic = topictemplate.ToPercent(topic)
+		}
 		p, err := parsePattern(topic)
 		if err != nil {
 			return nil, err

@@ -4,13 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/linnetmq/linnet/topics"
+	"github.com/linnetmq/linnet/internal/topictemplate"
 )
-
-// quotes are what editors and people put around a value.
-const quotes = "\"'`“”„‘’«»"
-
-func isQuoted(text string) bool { return strings.Trim(text, quotes) != text }
 
 // literalName returns a warning for a client ID or username that looks like unsupported syntax, or "". Such
 // a name is legal, so the line is not rejected.
@@ -19,7 +14,7 @@ func literalName(name string) string {
 	switch {
 	case name == "*" || name == `""`:
 		return ""
-	case isQuoted(name):
+	case topictemplate.IsQuoted(name):
 		advice = "remove the quotes"
 	case strings.Contains(name, "*"):
 		advice = "* is a wildcard only on its own; use one line per name"
@@ -31,41 +26,43 @@ func literalName(name string) string {
 	return fmt.Sprintf("applies only to the literal name %s: %s", name, advice)
 }
 
-// literalTopic is like literalName, for a topic. placeholders is the advice on how to write the username and
-// client ID.
-func literalTopic(topic, placeholders string) string {
-	var advice string
-	switch prefix := topics.AllPrefixes.ParseFilter(topic).Kind | topics.AllPrefixes.ParseName(topic).Kind; {
-	case isQuoted(topic):
-		advice = "remove the quotes"
-	case strings.Contains(topic, "*"):
-		advice = "the wildcards are + and #, not *"
-	case strings.Contains(topic, "${"), strings.Contains(topic, "{username}"), strings.Contains(topic, "{clientid}"):
-		advice = placeholders
-	case prefix != 0:
-		advice = "the ACL is checked against the topic without a prefix such as " + topics.FirstLevel(topic) + ", so remove the prefix"
-	default:
-		return ""
-	}
-	return fmt.Sprintf("applies only to the literal topic %s: %s", topic, advice)
-}
-
 // literalWarning returns the first warning about a rule's name or topics, "" if there is none.
 func (a *aclRule) literalWarning() string {
+	if a.emqx != nil {
+		return a.emqx.literalWarning()
+	}
 	if warning := literalName(a.value); warning != "" && a.kind != byIP {
 		return warning
 	}
-	placeholders := "use %u for the username and %c for the client ID"
+	placeholders := topictemplate.UsePercent
 	if a.mosquitto {
 		placeholders += ", in a pattern line"
 	}
 	for _, p := range a.topics {
-		if warning := literalTopic(p.text, placeholders); warning != "" {
+		if warning := p.template().Warning(placeholders); warning != "" {
 			return warning
-		}
-		if a.mosquitto && !p.client && !p.username && (strings.Contains(p.text, "%u") || strings.Contains(p.text, "%c")) {
-			return fmt.Sprintf("applies only to the literal topic %s: %s", p.text, placeholders)
 		}
 	}
 	return ""
+}
+
+func (e *emqxRule) literalWarning() string {
+	for _, t := range e.topics {
+		if warning := topictemplate.New(t.filter, topictemplate.Braces).Warning("use ${username} and ${clientid}"); warning != "" && !t.exact {
+			return warning
+		}
+	}
+	return ""
+}
+
+// Warnings lists the rules that may not do what was intended.
+func (s *LedgerSource) Warnings() (all []string) {
+	for _, rule := range s.rules.Load().acl.all {
+		for _, f := range rule.filters {
+			if warning := f.template().Warning("a ledger has no placeholders"); warning != "" {
+				all = append(all, rule.where+": "+warning)
+			}
+		}
+	}
+	return all
 }

@@ -25,6 +25,9 @@ func TestLinesThatMatchLiterallyAreReported(t *testing.T) {
 		`deny username "" 3 #`:                     "",
 		`allow username * 3 home/%u/#,$SYS/#`:      "",
 		`allow username CN=ann,O=example 3 home/#`: "",
+		`deny username * 3 home/${username}/#`:     "",
+		`{deny, all, all, ["home/%u/#"]}.`:         "use ${username}",
+		`{deny, all, all, ["${username}/#"]}.`:     "",
 		`allow ip * 3 #`:                           "",
 		"user ann\ntopic a\npattern home/%u/#":     "",
 	} {

@@ -18,11 +18,14 @@ type cacheKey struct {
 	action Action
 }
 
+// subscribeShared is the action of a cacheKey whose topic has a $share prefix.
+const subscribeShared = Receive + 1
+
 // identity is the hook's state for a client: who it is, which source authenticated it, and the decisions
 // cached since the last reload.
 type identity struct {
 	request Request // without Action and Topic
-	by      Authenticator
+	dryRun  *dryRun // nil for a real client
 
 	last atomic.Pointer[cachedDecision] // the most recent decision, which is often needed again
 

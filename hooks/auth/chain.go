@@ -17,6 +17,10 @@ type chain struct {
 	withPassword   []Authenticator // see Order
 	private        Private
 	mayBlock       bool // some source is neither a ledger nor a file
+
+	// See Options; both may be nil.
+	authenticates func(Source, string) bool
+	otherUser     func(context.Context, Source, *Request) bool
 }
 
 func newChain(sources []Source) (*chain, error) {
@@ -93,6 +97,9 @@ func proves(a Authenticator, r *Request) bool {
 // recheck re-evaluates a client that the source by has authenticated.
 func (c *chain) recheck(r *Request, by Authenticator) (authResult, error) {
 	for _, a := range c.authenticators {
+		if !c.serves(a, r.Listener) {
+			continue
+		}
 		again, ok := a.(Rechecker)
 		if !ok {
 			if a == by {
@@ -111,16 +118,25 @@ func (c *chain) recheck(r *Request, by Authenticator) (authResult, error) {
 	return authResult{}, nil
 }
 
-func (c *chain) authorize(ctx context.Context, r *Request) (Verdict, error) {
+// authorize decides a request. If e is not nil, it receives the steps.
+func (c *chain) authorize(ctx context.Context, r *Request, e *Explanation) (Verdict, error) {
 	var all Verdict
 	hasRules, unavailable := false, false
 	for _, a := range c.authorizers {
+		if c.otherUser != nil {
+			r.OtherUser = c.otherUser(ctx, sourceOf(a), r)
+		}
 		v, err := a.Authorize(ctx, r)
 		switch {
 		case isUnavailable(err) && (r.isRestoredWill() || r.isAuthorizedWill()):
 			v, unavailable = Verdict{}, true
 		case err != nil:
 			return Verdict{Decision: mqtt.Deny}, fmt.Errorf("authentication backend %s: %w", a.Name(), err)
+		}
+		if e != nil {
+			if _, explains := a.(Explainer); explains || !v.NoRules {
+				e.add(a, r, v.Decision, v.Rule)
+			}
 		}
 		hasRules = hasRules || !v.NoRules
 		all.Narrower = all.Narrower || v.Narrower

@@ -32,7 +32,7 @@ func unavailableError(err error) error {
 // OnSessionEstablish disconnects a client that another hook has authenticated if the sources cannot yet
 // decide on its Will or subscriptions. The same goes for a client with a namespace, whose session was unknown at login.
 func (h *Hook) OnSessionEstablish(cl *mqtt.Client, pk *packets.Connect) {
-	if id := h.identity(cl); (id.by == nil || cl.Namespace() != nil) && !cl.Inline() { // otherwise it was checked at login
+	if id := h.identity(cl); (id.request.by == nil || cl.Namespace() != nil) && !cl.Inline() { // otherwise it was checked at login
 		if err := h.ready(id, pk); err != nil {
 			cl.HoldBack(err)
 		}
@@ -73,7 +73,7 @@ func (h *Hook) ready(id *identity, pk *packets.Connect) error {
 // after a reload, or if a rule denies a part of it.
 func (h *Hook) OnDeliveryCheck(cl *mqtt.Client, filter string) func(topic string) bool {
 	id := h.identity(cl)
-	if all, err := h.deliversAll(id, filter); all && err == nil {
+	if all, err := h.deliversAll(id, filter); all && err == nil && id.dryRun == nil {
 		return nil
 	}
 	return func(topic string) bool {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/erlang"
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -299,19 +300,20 @@ func (e *emqxRule) relate(t emqxTopic, r *Request) relation {
 		}
 		return disjoint
 	}
-	filter, wild, odd := t.filter, false, false
+	policy := topictemplate.Verbatim
+	if e.allow {
+		policy = topictemplate.OneLevelNoDollar
+	}
+	filter, ok := t.filter, true
 	if strings.Contains(filter, "${") {
-		filter = emqxPlaceholder.ReplaceAllStringFunc(filter, func(name string) string {
-			value := emqxValues[name](r)
-			wild = wild || strings.ContainsAny(value, "+#")
-			odd = odd || value == "" || value[0] == '$' || strings.Contains(value, "/")
-			return value
+		filter, ok = topictemplate.Template{Text: filter, Syntax: topictemplate.Braces}.Expand(policy, &topictemplate.Values{
+			Username: r.Username, ClientID: r.ClientID, Other: func(name string) (string, bool) { return emqxValues[name](r), true },
 		})
 	}
 	switch {
-	case e.allow && (wild || odd): // as for %c and %u
+	case e.allow && !ok:
 		return disjoint
-	case !e.allow && (wild || topics.Match(filter, r.Topic)):
+	case !e.allow && (!ok || topics.Match(filter, r.Topic)):
 		return covers
 	}
 	return relate(filter, r)

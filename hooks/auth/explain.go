@@ -21,6 +21,8 @@ type Explanation struct {
 	Narrower bool
 	// Steps are the rules evaluated, in order; the last one decided.
 	Steps []Step
+	// By is the source that decided on a Connect, or that would check the password; nil if there is none.
+	By Authenticator
 }
 
 // Explain is a dry run: it decides as the hook would, and explains why. The topic may have a prefix such as
@@ -34,6 +36,7 @@ func (h *Hook) Explain(r *Request) (Explanation, error) {
 		if err := topics.ValidFilter(q.Topic); err != nil {
 			return Explanation{}, fmt.Errorf("explain: filter %q: %w", q.Topic, err)
 		}
+		q.Share = topics.SharePrefix.ParseFilter(q.Topic).Prefix
 		q.Topic = cmp.Or(prefixes.ParseFilter(q.Topic).Topic, q.Topic)
 	} else if q.Action != Connect {
 		if err := topics.ValidName(q.Topic); err != nil {
@@ -61,6 +64,11 @@ func (h *Hook) explainConnect(r *Request) (e Explanation, err error) {
 	ctx, cancel := h.context()
 	defer cancel()
 	for _, a := range h.chain.authenticators {
+		if !h.chain.serves(a, r.Listener) {
+			e.Steps = append(e.Steps, Step{Rule: a.Name(), Why: "this listener does not use it"})
+			continue
+		}
+		e.By = a
 		if f, ok := a.(Foreteller); ok && r.Client == nil {
 			step, byPassword := f.Foretell(r)
 			e.Steps = append(e.Steps, step)
@@ -87,34 +95,60 @@ func (h *Hook) explainConnect(r *Request) (e Explanation, err error) {
 			return e, nil
 		}
 	}
+	e.By = nil
 	e.undecided(h, "client not found in any authentication backend")
 	return e, nil
 }
 
-func (h *Hook) explainAccess(r *Request) (e Explanation, err error) {
-	ctx, cancel := h.context()
+// dryRun records the explanation of a request while the hook decides it.
+type dryRun struct {
+	ctx    context.Context
+	action Action
+	result Explanation
+	err    error
+}
+
+// DryRun makes the hook decide the requests of cl, a client without a connection, as if they came from the client
+// that r describes. Sources get a context derived from ctx. After the hook's methods have been called for r.Action,
+// result returns the explanation, which is empty if the hook was not consulted.
+func (h *Hook) DryRun(ctx context.Context, cl *mqtt.Client, r *Request) (result func() (Explanation, error)) {
+	run := &dryRun{ctx: ctx, action: r.Action}
+	cl.SetValue(h, &identity{request: *r, dryRun: run})
+	return func() (Explanation, error) { return run.result, run.err }
+}
+
+func (h *Hook) explainAccess(r *Request) (Explanation, error) {
+	run := &dryRun{ctx: context.Background(), action: r.Action}
+	id, q := &identity{request: *r, dryRun: run}, cacheKey{r.Topic, r.Action}
+	if id.request.Share = ""; r.Share != "" {
+		q = cacheKey{r.Share + r.Topic, subscribeShared}
+	}
+	v, err := h.decide(id, q)
+	if err == nil && r.Action == Subscribe && run.result.Decision == mqtt.Deny && h.grantsPartially(id, q, v) {
+		run.result.grantPartially()
+	}
+	return run.result, err
+}
+
+// explainDecision decides for a dry run. It records the first decision on the requested action or, since a message
+// may be checked under several topics, the first denial of a Receive.
+func (h *Hook) explainDecision(run *dryRun, r *Request) (Verdict, error) {
+	ctx, cancel := context.WithTimeout(run.ctx, h.options.Timeout)
 	defer cancel()
-	v, err := h.chain.authorize(ctx, r)
-	if err != nil {
-		return e, err
-	}
-	e.Decision, e.Rule, e.Narrower = v.Decision, v.Rule, v.Decision == mqtt.Allow && v.Narrower
-	for _, a := range h.chain.authorizers {
-		one, err := a.Authorize(context.WithoutCancel(ctx), r)
-		if err != nil {
-			return e, err
-		}
-		if _, explains := a.(Explainer); explains || !one.NoRules {
-			e.add(a, r, one.Decision, one.Rule)
-		}
-		if one.Decision != mqtt.Pass {
-			return e, nil
-		}
-	}
-	if v.Decision == mqtt.Pass {
+	var e Explanation
+	v, err := h.chain.authorize(ctx, r, &e)
+	if e.Decision, e.Rule, e.Narrower = v.Decision, v.Rule, v.Decision == mqtt.Allow && v.Narrower; v.Decision == mqtt.Pass {
 		e.undecided(h, "no ACL rule matches")
 	}
-	return e, nil
+	first := run.err == nil && run.result.Decision == mqtt.Pass
+	if r.Action == run.action && (first || r.Action == Receive && run.result.Decision == mqtt.Allow && e.Decision == mqtt.Deny) {
+		run.result, run.err = e, err
+	}
+	return v, err
+}
+
+func (e *Explanation) grantPartially() {
+	e.Decision, e.Narrower, e.Rule = mqtt.Allow, true, "partial subscriptions are enabled, so each message is checked ("+e.Rule+")"
 }
 
 // add appends the steps of a source, or just its result.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +51,11 @@ type Options struct {
 	// then treats a user that no source knows as deleted only if this returns true. nil means false.
 	SoleAuthenticator func(listener string) bool
 
+	// Authenticates, if set, reports whether a source identifies and authenticates the clients of a listener.
+	Authenticates func(s Source, listener string) bool
+	// OtherUser, if set, reports whether a source's user with the client's name is someone else, as in another
+	// tenant. The source then grants the client nothing by that name. It must not block for a Receive.
+	OtherUser func(ctx context.Context, s Source, r *Request) bool
 	// PassUndecided leaves clients and requests that no source decides on to the hooks added later. By
 	// default they are rejected.
 	PassUndecided bool
@@ -147,7 +151,7 @@ func (h *Hook) Init(config any) error {
 	if err != nil {
 		return err
 	}
-	chain.private = options.Private
+	chain.private, chain.authenticates, chain.otherUser = options.Private, options.Authenticates, options.OtherUser
 	chain.applyOrder(options.Order)
 	h.chain = chain
 	h.guard = options.Guard
@@ -208,7 +212,7 @@ func (h *Hook) warnOfRules() {
 			}
 		}
 	}
-	v, err := h.chain.authorize(context.Background(), &Request{Action: Publish, Topic: "a"})
+	v, err := h.chain.authorize(context.Background(), &Request{Action: Publish, Topic: "a"}, nil)
 	if err == nil && v.NoRules {
 		h.log.Warn("no ACL rules configured; connected clients can publish and subscribe to any topic")
 	}
@@ -225,7 +229,7 @@ func (h *Hook) context() (context.Context, context.CancelFunc) {
 // OnConnect lets sources identify the client.
 func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	for _, source := range h.chain.sources {
-		if i, ok := source.(Identifier); ok {
+		if i, ok := source.(Identifier); ok && h.chain.serves(source, cl.Listener()) {
 			i.Identify(cl, pk)
 		}
 	}
@@ -261,7 +265,7 @@ func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decisi
 		}
 		return mqtt.Deny, false, err
 	case a.decision == mqtt.Allow:
-		id.by, id.request.by = a.by, a.by
+		id.request.by = a.by
 		if err := h.ready(id, pk); err != nil {
 			return mqtt.Deny, false, err
 		}
@@ -280,28 +284,36 @@ func (h *Hook) authenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decisi
 // the rule, for the log; the client gets only the Reason Code. If a source is unavailable, the code is not an
 // authorization failure. MQTT 3.x cannot express that difference, so the connection is closed.
 func (h *Hook) OnACLCheck(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
-	d, err := h.check(cl, topic, write)
-	if !isUnavailable(err) {
-		return d, err
-	}
-	if !write && cl.Version() < packets.V5 { // for a PUBLISH the server disconnects
-		holdBack(cl, err)
-	}
-	return mqtt.Deny, fmt.Errorf("%w: %w: %w", packets.ErrImplementationSpecific, packets.ErrServerUnavailable, err)
-}
-
-func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
 	q := cacheKey{topic, Subscribe}
 	if write {
 		q.action = Publish
 	}
-	id := h.identity(cl)
+	d, err := h.check(h.identity(cl), q)
+	if err == nil {
+		return d, nil
+	}
+	return mqtt.Deny, checkError(cl, write, err)
+}
+
+// checkError returns the error for a request that check has refused.
+func checkError(cl *mqtt.Client, write bool, err error) error {
+	if !isUnavailable(err) {
+		return err
+	}
+	if !write && cl.Version() < packets.V5 { // for a PUBLISH the server disconnects
+		holdBack(cl, err)
+	}
+	return fmt.Errorf("%w: %w: %w", packets.ErrImplementationSpecific, packets.ErrServerUnavailable, err)
+}
+
+func (h *Hook) check(id *identity, q cacheKey) (mqtt.Decision, error) {
 	v, err := h.decide(id, q)
 	if err != nil {
 		return mqtt.Deny, err
 	}
 	refused := v.Decision == mqtt.Deny || v.Decision == mqtt.Pass && !h.options.PassUndecided
-	narrow := refused && !write && h.options.PartialSubscriptions && (v.perMessage || strings.ContainsAny(topic, "+#"))
+	write := q.action == Publish
+	narrow := refused && !write && h.grantsPartially(id, q, v)
 	switch {
 	case refused && write: // may be frequent, so no error is built
 		return mqtt.Deny, nil
@@ -312,14 +324,20 @@ func (h *Hook) check(cl *mqtt.Client, topic string, write bool) (mqtt.Decision, 
 	case write:
 		return v.Decision, nil
 	}
-	if _, err := h.deliversAll(id, topic); err != nil {
+	if _, err := h.deliversAll(id, q.plain()); err != nil {
 		return mqtt.Deny, err
 	}
 	if narrow {
+		if id.dryRun != nil {
+			id.dryRun.result.grantPartially()
+		}
 		return mqtt.Allow, nil // OnDeliveryCheck narrows it
 	}
 	return v.Decision, nil
 }
+
+// RequestOf is like the function of that name, and adds what the hook has recorded at the client's login.
+func (h *Hook) RequestOf(cl *mqtt.Client) Request { return h.identity(cl).request }
 
 // identity returns the hook's state for the client, creating it if another hook authenticated the client.
 func (h *Hook) identity(cl *mqtt.Client) *identity {
@@ -327,8 +345,8 @@ func (h *Hook) identity(cl *mqtt.Client) *identity {
 	switch {
 	case !ok:
 		id = &identity{request: RequestOf(cl)}
-	case id.request.Client == nil: // see Detach
-		id = &identity{request: id.request, by: id.by}
+	case id.request.Client == nil && id.dryRun == nil: // see Detach
+		id = &identity{request: id.request}
 		id.request.Client = cl
 	default:
 		return id
@@ -343,10 +361,15 @@ func (h *Hook) decide(id *identity, q cacheKey) (Verdict, error) {
 		return v, nil
 	}
 	r := id.request
-	r.Action, r.Topic = q.action, q.topic
+	if r.Action, r.Topic = q.action, q.topic; q.action == subscribeShared {
+		r.setFilter(q.topic)
+	}
+	if id.dryRun != nil {
+		return h.explainDecision(id.dryRun, &r)
+	}
 	ctx, cancel := h.context()
 	defer cancel()
-	v, err := h.chain.authorize(ctx, &r)
+	v, err := h.chain.authorize(ctx, &r, nil)
 	if err == nil {
 		id.store(q, v, generation)
 	}
@@ -356,10 +379,10 @@ func (h *Hook) decide(id *identity, q cacheKey) (Verdict, error) {
 // OnReadmit rejects a connected client that would no longer be allowed to connect.
 func (h *Hook) OnReadmit(cl *mqtt.Client) error {
 	id, ok := cl.Value(h).(*identity)
-	if !ok || id.by == nil {
+	if !ok || id.request.by == nil {
 		return nil // another hook authenticated it
 	}
-	a, err := h.chain.recheck(&id.request, id.by)
+	a, err := h.chain.recheck(&id.request, id.request.by)
 	switch {
 	case err != nil:
 		h.log.Warn("cannot reauthorize client; keeping it connected", "client_id", cl.ID(), "err", err)

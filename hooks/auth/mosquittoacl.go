@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -78,7 +79,7 @@ func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 
 // placementWarning warns about a pattern that appears to apply only to the user named above it.
 func placementWarning(rule *aclRule, user string) string {
-	if p := rule.topics[0]; user == "" || !rule.allow || p.client || p.username {
+	if p := rule.topics[0]; user == "" || !rule.allow || p.syntax != 0 {
 		return ""
 	}
 	return fmt.Sprintf("applies to all clients, not only to user %s; use a topic line to limit it to that user", user)
@@ -113,9 +114,9 @@ func mosquittoRule(word, rest string) (*aclRule, error) {
 	if !known {
 		return nil, fmt.Errorf("invalid access %q; use read, write, readwrite or deny before the topic", access)
 	}
-	p := pattern{text: topic, slashes: true}
+	p := pattern{text: topic, policy: topictemplate.AnyLevels}
 	if word == "pattern" {
-		p.client, p.username = strings.Contains(topic, "%c"), strings.Contains(topic, "%u")
+		p.syntax = topictemplate.New(topic, topictemplate.Percent).Syntax
 	}
 	if err := topics.ValidFilter(topic); err != nil {
 		return nil, fmt.Errorf("topic %q: %w", topic, err)

@@ -49,11 +49,24 @@ func (c *chain) applyOrder(o *Order) {
 
 // skips reports whether a source is skipped for a login.
 func (c *chain) skips(a Authenticator, r *Request) bool {
-	return r.Password == nil && slices.Contains(c.withPassword, a)
+	return r.Password == nil && slices.Contains(c.withPassword, a) || !c.serves(a, r.Listener)
+}
+
+// serves reports whether a source authenticates the clients of a listener.
+func (c *chain) serves(s Source, listener string) bool {
+	return c.authenticates == nil || c.authenticates(s, listener)
+}
+
+// sourceOf returns the source behind an element of the authorization chain.
+func sourceOf(a Authorizer) Source {
+	if u, ok := a.(ungranted); ok {
+		return u.Authorizer
+	}
+	return a
 }
 
 // granted is the Authorizer for permissions granted at login. It consults the source that authenticated the
-// client or, for a client without a connection, all of them.
+// client or, if that is unknown, all of them.
 type granted []Authenticator
 
 func (granted) Name() string { return "permissions granted at login" }
@@ -61,7 +74,7 @@ func (granted) Name() string { return "permissions granted at login" }
 func (all granted) Authorize(_ context.Context, r *Request) (v Verdict, _ error) {
 	for _, a := range all {
 		g, grants := a.(Granter)
-		if !grants || r.Client != nil && r.Client.Conn() != nil && r.by != a {
+		if !grants || (r.detached || r.Client != nil && r.Client.Conn() != nil) && r.by != a {
 			continue
 		}
 		byLogin := v.ByLogin

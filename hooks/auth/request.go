@@ -71,9 +71,10 @@ type Request struct {
 	Certificate *x509.Certificate
 
 	// Action, and the Topic Name or Filter it is about. A filter of a shared
-	// subscription comes without its $share prefix.
+	// subscription comes without its prefix, which is in Share, as in "$share/group/".
 	Action Action
 	Topic  string
+	Share  string
 
 	// Password is set only while a client connects, and is never kept.
 	Password []byte
@@ -85,10 +86,18 @@ type Request struct {
 	Client *mqtt.Client
 	Packet *packets.Connect
 
+	// OtherUser reports that the source's user with this Username is not the client; see Options.OtherUser. The
+	// source must not grant the client that user's permissions.
+	OtherUser bool
+
+	detached bool          // the client logged in during this run, but Client has no connection
 	will     string        // the topic of the client's Will, if that was allowed at the login
 	by       Authenticator // the source that authenticated the client; nil if another hook did
-	detached bool          // the client logged in during this run, but Client has no connection
 }
+
+// AuthenticatedBy returns the source that has authenticated the client. It is nil if another hook did, if the client
+// logged in before a restart, and for a Request that did not come from a Hook.
+func (r *Request) AuthenticatedBy() Authenticator { return r.by }
 
 // RequestOf describes a client, without its password.
 func RequestOf(cl *mqtt.Client) Request {

@@ -14,7 +14,7 @@ func (id *identity) Detach() any {
 	r := id.request
 	r.detached = !r.isRestored()
 	r.Client, r.will = nil, ""
-	return &identity{request: r, by: id.by}
+	return &identity{request: r}
 }
 
 // OnRevocationCheck rejects a client whose user is known to be deleted or disabled. That is the case if no
@@ -23,19 +23,22 @@ func (id *identity) Detach() any {
 func (h *Hook) OnRevocationCheck(cl *mqtt.Client) error {
 	id := h.identity(cl)
 	r, sole := id.request, h.options.SoleAuthenticator
-	if id.by == nil && (!r.isRestored() || sole == nil || !sole(r.Listener)) {
+	if id.request.by == nil && (!r.isRestored() || sole == nil || !sole(r.Listener)) {
 		return nil // another hook may have authenticated it
 	}
 	r.Action = Connect
 	ctx, cancel := h.context()
 	defer cancel()
 	for _, a := range h.chain.authenticators {
+		if !h.chain.serves(a, r.Listener) {
+			continue
+		}
 		allowed, err := false, errors.ErrUnsupported
 		if users, ok := a.(UserChecker); ok {
 			allowed, err = users.CheckUser(ctx, &r)
 		}
 		switch unsupported := errors.Is(err, errors.ErrUnsupported); {
-		case allowed, unsupported && (id.by == nil || id.by == a):
+		case allowed, unsupported && (id.request.by == nil || id.request.by == a):
 			return nil
 		case err != nil && !unsupported:
 			return unavailableError(fmt.Errorf("authentication backend %s: %w", a.Name(), err))

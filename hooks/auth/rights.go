@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -101,6 +102,8 @@ func (rs *Rights) Compile(where string) (*UserRules, error) {
 // Authorize decides on Publish, Subscribe and Receive, without blocking.
 func (u *UserRules) Authorize(r *Request) Verdict {
 	switch {
+	case r.OtherUser:
+		return u.denials(r)
 	case u.everything:
 		return Verdict{Decision: mqtt.Allow, Rule: u.where + " has full access", everything: true}
 	case u.filters != nil:
@@ -120,9 +123,22 @@ func (u *UserRules) Authorize(r *Request) Verdict {
 	return v
 }
 
+// denials decides for a client that only shares its name with the user, and so is granted nothing.
+func (u *UserRules) denials(r *Request) Verdict {
+	same := *r
+	same.OtherUser = false
+	v := u.Authorize(&same)
+	if v.Decision == mqtt.Allow {
+		return Verdict{Narrower: v.Narrower}
+	}
+	return v
+}
+
 // Explain shows the rules that were evaluated.
 func (u *UserRules) Explain(r *Request) []Step {
 	switch {
+	case r.OtherUser && u.denials(r).Decision == mqtt.Pass:
+		return []Step{{Rule: u.where, Why: ofOtherUser}}
 	case u.everything:
 		return []Step{{Rule: u.where, Decision: mqtt.Allow, Why: "the user has full access"}}
 	case u.filters != nil:
@@ -222,7 +238,7 @@ func (rs *Rights) AddRule(t RuleText) {
 	filter, exact := strings.CutPrefix(t.Topic, "eq ")
 	one := Right{Filter: filter, Access: access, Deny: !allows, Exact: exact}
 	if !exact {
-		one.Filter = strings.NewReplacer("${clientid}", "%c", "${username}", "%u").Replace(filter)
+		one.Filter = topictemplate.ToPercent(filter)
 	}
 	if at := emqxPlaceholder.FindStringIndex(one.Filter); at != nil && !exact {
 		if allows {

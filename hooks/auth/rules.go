@@ -30,10 +30,17 @@ type ruleResult struct {
 	why      string // a constant, so it costs nothing if unused
 }
 
+const ofOtherUser = "applies to a different user with the same name"
+
 // evaluateRule returns a rule's result. A rule for the address that relays the client applies its denials to
 // the client, but grants it nothing.
 func evaluateRule(rule rule, r *Request) ruleResult {
 	a := rule.evaluate(r)
+	if r.OtherUser && a.decision == mqtt.Allow {
+		if _, username := rule.subject(); username != "" {
+			return ruleResult{mqtt.Pass, a.narrower, ofOtherUser}
+		}
+	}
 	if a.decision != mqtt.Pass || !r.Via.IsValid() || !rule.byAddress() {
 		return a
 	}

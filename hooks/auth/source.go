@@ -83,6 +83,12 @@ type Authorizer interface {
 	Authorize(ctx context.Context, r *Request) (Verdict, error)
 }
 
+// UnsubscribeAuthorizer is an Authorizer that also has rules about unsubscribing. Other sources never see that action.
+type UnsubscribeAuthorizer interface {
+	// AuthorizeUnsubscribe decides on removing the subscription in r. If all sources pass, that is allowed.
+	AuthorizeUnsubscribe(ctx context.Context, r *Request) Verdict
+}
+
 // Verdict is an Authorizer's decision.
 type Verdict struct {
 	Decision mqtt.Decision

@@ -26,7 +26,7 @@ func (t *topicTree) put(p *pattern, n, index int) {
 		t.ends = append(t.ends, index)
 		return
 	}
-	whole := (p.client || p.username) && strings.Contains(level, "%") // an identity may have several levels
+	whole := p.syntax != 0 && strings.Contains(level, "%") // an identity may have several levels
 	if whole {
 		level = "#"
 	}

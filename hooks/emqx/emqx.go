@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -129,14 +130,14 @@ func (h *Hook) subscriptionsOf(c *mqtt.Client) (all []packets.Subscription) {
 		return nil
 	}
 	host, port, _ := net.SplitHostPort(c.RemoteAddr()) // empty for a Unix socket
-	values := []string{"${clientid}", c.LocalID(), "${username}", c.Username(), "${host}", host, "${port}", port}
-	fill := strings.NewReplacer(values...)
+	address := map[string]string{"${host}": host, "${port}": port}
+	values := &topictemplate.Values{Username: c.Username(), ClientID: c.LocalID(), Other: func(name string) (string, bool) {
+		value, known := address[name]
+		return value, known
+	}}
 	for _, sub := range h.options.Subscriptions {
-		fits := true
-		for pair := range slices.Chunk(values, 2) {
-			fits = fits && (isLevel(pair[1]) || !strings.Contains(sub.Filter, pair[0]))
-		}
-		if sub.Filter = c.Namespace().FullFilter(fill.Replace(sub.Filter)); fits {
+		if filter, ok := topictemplate.New(sub.Filter, topictemplate.Braces).Expand(topictemplate.OneLevel, values); ok {
+			sub.Filter = c.Namespace().FullFilter(filter)
 			all = append(all, sub)
 		} else {
 			h.logSkipped(c, sub.Filter)

@@ -83,7 +83,7 @@ func TestSkippedSubscriptionIsLoggedOnceAMinute(t *testing.T) {
 			synctest.Wait()
 		}
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-		if len(lines) != 2 || !strings.HasSuffix(lines[0], "client_id=site/7 filter=c/site/7 count=1") || !strings.HasSuffix(lines[1], "client_id=site/9 filter=c/site/9 count=2") {
+		if len(lines) != 2 || !strings.HasSuffix(lines[0], "client_id=site/7 filter=c/${clientid} count=1") || !strings.HasSuffix(lines[1], "client_id=site/9 filter=c/${clientid} count=2") {
 			t.Errorf("the log has %q", lines)
 		}
 	})

@@ -1,12 +1,13 @@
 package emqx
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -21,7 +22,7 @@ type Rewrite struct {
 	// Match is a regular expression. A topic that it does not match stays as it is.
 	Match string
 	// To is the new topic, in which $1 to $9 stand for the groups of Match, and ${clientid}
-	// and ${username} for the client's.
+	// and ${username} for the client's. A request is refused if such a name contains /, + or #.
 	To string
 }
 
@@ -65,7 +66,7 @@ func (*Rewriter) ID() string { return "emqx-rewrite" }
 func (w *Rewriter) Attach(s *mqtt.Server) { w.prefixes = s.Prefixes }
 
 // apply returns the new topic. It returns "", which is neither a valid topic nor a valid filter, if the
-// client identifier or username would put a wildcard into it.
+// client identifier or username would reach other clients' topics.
 func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 	if c.Inline() {
 		return topic
@@ -78,19 +79,15 @@ func apply(rules []rewrite, c *mqtt.Client, topic string) string {
 		if groups == nil {
 			break
 		}
-		values := []string{"${clientid}", c.LocalID()}
-		if c.Username() != "" { // else EMQX leaves the placeholder
-			values = append(values, "${username}", c.Username())
-		}
-		for pair := range slices.Chunk(values, 2) {
-			if strings.Contains(rules[i].To, pair[0]) && strings.ContainsAny(pair[1], "+#") {
-				return ""
-			}
-		}
+		var pairs []string
 		for n, group := range groups[1:] {
-			values = append(values, "$"+strconv.Itoa(n+1), group)
+			pairs = append(pairs, "$"+strconv.Itoa(n+1), group)
 		}
-		return strings.NewReplacer(values...).Replace(rules[i].To)
+		to, _ := topictemplate.Template{Text: rules[i].To, Syntax: topictemplate.Braces}.Expand(topictemplate.OneLevel, &topictemplate.Values{
+			Username: cmp.Or(c.Username(), "${username}"), // without a username, EMQX leaves the placeholder
+			ClientID: c.LocalID(), Text: strings.NewReplacer(pairs...).Replace,
+		})
+		return to
 	}
 	return topic
 }
@@ -100,6 +97,9 @@ func (w *Rewriter) OnPublish(c *mqtt.Client, pk *packets.Publish) (*packets.Publ
 	topic := apply(w.publish, c, pk.Topic)
 	if topic == pk.Topic {
 		return pk, nil
+	}
+	if topic == "" {
+		return nil, fmt.Errorf("%w: the rewritten topic is empty, or the client ID or username in it contains /, + or #", packets.ErrTopicNameInvalid)
 	}
 	if first := topics.FirstLevel(topic); first == "$SYS" || first == "$share" || topics.ValidName(topic) != nil {
 		return nil, fmt.Errorf("%w: the topic was rewritten to %q", packets.ErrTopicNameInvalid, topic)

@@ -11,7 +11,7 @@ import (
 func TestRewriteAddsNoWildcards(t *testing.T) {
 	t.Parallel()
 	s := serve(t, emqx.Options{}, emqx.Rewrite{Subscribe: true, Filter: "inbox", Match: ".*", To: "inboxes/${clientid}"})
-	for id, want := range map[string]packets.Code{"+": packets.ErrTopicFilterInvalid, "#": packets.ErrTopicFilterInvalid, "c": 0} {
+	for id, want := range map[string]packets.Code{"+": packets.ErrTopicFilterInvalid, "#": packets.ErrTopicFilterInvalid, "c/d": packets.ErrTopicFilterInvalid, "c": 0} {
 		for _, filter := range []string{"inbox", "$share/g/inbox"} {
 			if code := mqtttest.Dial(t, s, mqtttest.Connect(id)).Subscribe(filter, 0); code != want {
 				t.Errorf("client %q subscribes to %s: %v, want %v", id, filter, code, want)

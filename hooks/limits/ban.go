@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/wholefile"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Ban blocks clients from connecting. It applies to clients that match all of its criteria. An empty
@@ -30,12 +32,18 @@ type Ban struct {
 	Created time.Time `json:"created,omitzero"`
 	// Automatic bans are created by the server and do not survive a restart.
 	Automatic bool `json:"automatic,omitempty"`
+	// Tenant, if set, limits the other criteria to the clients of that tenant.
+	Tenant string `json:"tenant,omitempty"`
+	// TenantID is set by Add, so that the ban does not apply to a later tenant with the same name. It is
+	// empty without a store, where tenants get new IDs at each start.
+	TenantID string `json:"tenant_id,omitempty"`
 }
 
 // banKey identifies a ban. Adding another with the same criteria replaces it.
 type banKey struct {
 	clientID, username string
 	network            netip.Prefix
+	tenant             string
 }
 
 func (b *Ban) key() (banKey, error) {
@@ -48,6 +56,9 @@ func (b *Ban) key() (banKey, error) {
 	}
 	if k == (banKey{}) {
 		return k, errors.New("a ban requires a client ID, a username or a network")
+	}
+	if k.tenant = b.Tenant; b.Tenant != "" && b.ClientID != "" {
+		k.clientID = "@" + b.Tenant + "/" + strings.TrimPrefix(b.ClientID, "@"+b.Tenant+"/") // it may be local or full
 	}
 	return k, nil
 }
@@ -70,7 +81,8 @@ func parseNetwork(s string) (netip.Prefix, error) {
 // Bans is a list of bans, kept in a file if it was opened from one. The zero
 // value is an empty list in memory. It is safe for concurrent use.
 type Bans struct {
-	path string
+	path   string
+	server atomic.Pointer[mqtt.Server] // that enforces the bans; nil unless it has tenants
 
 	mu        sync.Mutex
 	bans      map[banKey]*Ban
@@ -123,6 +135,12 @@ func (b *Bans) Add(ban Ban) error {
 	if ban.Created.IsZero() {
 		ban.Created = time.Now().UTC().Truncate(time.Second) //arch:ok it is shown and written, and nothing is timed by it
 	}
+	if ban.TenantID = b.tenantID(ban.Tenant); ban.Tenant != "" && ban.TenantID == "" {
+		return fmt.Errorf("ban: tenant %.100q does not exist", ban.Tenant)
+	}
+	if ban.Tenant != "" && b.server.Load().Options().Store == nil {
+		ban.TenantID = ""
+	}
 	if err := b.put(ban); err != nil {
 		return fmt.Errorf("ban: %w", err)
 	}
@@ -164,18 +182,28 @@ func (b *Bans) List() []Ban {
 		if c := y.Created.Compare(x.Created); c != 0 {
 			return c
 		}
-		return strings.Compare(x.ClientID+"\x00"+x.Username+"\x00"+x.Network, y.ClientID+"\x00"+y.Username+"\x00"+y.Network)
+		return strings.Compare(x.ClientID+"\x00"+x.Username+"\x00"+x.Network+"\x00"+x.Tenant, y.ClientID+"\x00"+y.Username+"\x00"+y.Network+"\x00"+y.Tenant)
 	})
 	return list
 }
 
-// Find returns a ban that applies to the client. addr need not be valid.
+// Find returns a ban that applies to the client. A tenant's clientID is its full name. addr need not be valid.
 func (b *Bans) Find(clientID, username string, addr netip.Addr) (ban Ban, banned bool) {
 	return b.find(clientID, username, addr, true)
 }
 
 // find is Find, with or without the automatic bans.
 func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) (ban Ban, banned bool) {
+	tenant, _ := mqtt.SplitClientID(clientID)
+	if ban, banned = b.findIn("", clientID, username, addr, automatic); banned || tenant == "" {
+		return ban, banned
+	}
+	return b.findIn(tenant, clientID, username, addr, automatic)
+}
+
+// findIn searches the bans of one tenant, or those without a tenant.
+func (b *Bans) findIn(tenant, clientID, username string, addr netip.Addr, automatic bool) (ban Ban, banned bool) {
+	tenantID := b.tenantID(tenant)
 	now := time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -194,7 +222,8 @@ func (b *Bans) find(clientID, username string, addr netip.Addr, automatic bool) 
 	for _, id := range [...]string{clientID, ""} {
 		for _, user := range [...]string{username, ""} {
 			for _, network := range networks {
-				if found := b.bans[banKey{id, user, network}]; found != nil && found.active(now) && (automatic || !found.Automatic) {
+				found := b.bans[banKey{id, user, network, tenant}]
+				if found != nil && (found.TenantID == "" || found.TenantID == tenantID) && found.active(now) && (automatic || !found.Automatic) {
 					return *found, true
 				}
 			}

@@ -106,6 +106,7 @@ func (h *Hook) Init(config any) error {
 func (h *Hook) Attach(s *mqtt.Server) {
 	h.server = s
 	h.options.Bans.onChange(s.RecheckAccess)
+	h.options.Bans.attachTenants(s)
 	o := &h.options
 	if o.TopicLevels > 0 || o.TopicBytes > 0 || len(o.RefusedFilters) > 0 {
 		h.addPart(&topicLimit{h})
@@ -202,7 +203,7 @@ func (h *Hook) checkConnections(cl *mqtt.Client, c *connection) error {
 // describe describes the ban for the operator.
 func (b *Ban) describe() string {
 	words := []string{"banned"}
-	for _, w := range [][2]string{{"client ID", b.ClientID}, {"username", b.Username}, {"network", b.Network}} {
+	for _, w := range [][2]string{{"client ID", b.ClientID}, {"username", b.Username}, {"network", b.Network}, {"tenant", b.Tenant}} {
 		if w[1] != "" {
 			words = append(words, w[0]+" "+w[1])
 		}

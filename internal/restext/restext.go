@@ -25,6 +25,8 @@ type Host struct {
 	RecordChange func(ctx context.Context, status int, attrs ...slog.Attr)
 	// Tenant returns the tenant that a request's login is confined to, or "". Package rest lists the routes that accept such logins.
 	Tenant func(ctx context.Context) string
+	// ReviewUsers sets the function that returns the warnings after the routes under /users have changed a user.
+	ReviewUsers func(review func(username string) []string)
 	// Problem converts an error to a response.
 	Problem func(error) error
 	// Matches reports whether an If-Match header contains a version.

@@ -32,7 +32,7 @@ var importRules = []importRule{
 	{packages: "mqtt/internal/migration", may: []string{"mqtt/internal/clock", "mqtt/internal/linkproto", "packets", "topics"}},
 	{packages: "mqtt/internal/retainsync", may: []string{"mqtt/internal/linkproto"}},
 	{packages: "mqtt/internal/delayed", may: []string{"mqtt/internal/usage", "mqtt/internal/bucket", "mqtt/internal/clock", "packets"}},
-	{packages: "mqtt", may: []string{"internal/pause", "internal/duration", "mqtt/internal/*", "internal/hangup", "packets", "topics", "internal/buffer", "internal/workerpool", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
+	{packages: "mqtt", may: []string{"internal/accessext", "internal/pause", "internal/duration", "mqtt/internal/*", "internal/hangup", "packets", "topics", "internal/buffer", "internal/workerpool", "internal/loopback", "internal/ratelimit", "internal/socket", "internal/wrongport"}},
 	{packages: "listeners", may: []string{"internal/tlsrecord", "internal/pause", "internal/yield", "internal/hangup", "internal/bare", "internal/workerpool", "internal/loopback", "internal/origin", "internal/ratelimit", "internal/retry", "internal/wrongport"}, modules: []string{"github.com/gobwas/ws"}},
 	{packages: "listeners/coap", may: append([]string{"internal/pause", "internal/boundedmap", "internal/client", "internal/datagram", "internal/ratelimit"}, core...), modules: []string{"github.com/plgd-dev/go-coap/v3", "github.com/pion"}},
 	{packages: "listeners/quic", may: []string{"internal/pause", "internal/datagram", "internal/ratelimit", "mqtt"}, modules: []string{"github.com/quic-go/quic-go"}},
@@ -49,7 +49,7 @@ var importRules = []importRule{
 	{packages: "hooks/auth/tlsid", may: append([]string{"internal/clientcert"}, core...)},
 	{packages: "hooks/auth/jwt", may: append([]string{"internal/outbound", "hooks/auth/internal/tenantfield", "hooks/auth", "internal/hosts"}, core...), modules: []string{"github.com/go-jose/go-jose/v4"}},
 	{packages: "hooks/auth/redis", may: []string{"hooks/auth/internal/tenantfield", "hooks/auth", "hooks/auth/directory", "internal/redisurl"}, modules: []string{"github.com/redis/go-redis/v9"}},
-	{packages: "hooks/auth", may: append([]string{"internal/clientcert", "internal/erlang", "internal/filewatch", "internal/textfile"}, core...), modules: []string{"golang.org/x/crypto", "go.yaml.in/yaml/v4"}}, // mqtttest exposes it to users
+	{packages: "hooks/auth", may: append([]string{"internal/topictemplate", "internal/clientcert", "internal/erlang", "internal/filewatch", "internal/textfile"}, core...), modules: []string{"golang.org/x/crypto", "go.yaml.in/yaml/v4"}}, // mqtttest exposes it to users
 	{packages: "hooks/auth/passwd", may: []string{"internal/filewatch", "internal/textfile", "internal/wholefile"}, modules: []string{"golang.org/x/crypto"}},
 	{packages: "hooks/storage", may: append([]string{"hooks/storage/kv", "internal/retry", "internal/yield"}, core...)},
 	{packages: "hooks/storage/kv", may: []string{"internal/retry"}},
@@ -70,6 +70,7 @@ var importRules = []importRule{
 	{packages: "hooks/source", may: append([]string{"hooks/bridge", "internal/quote", "internal/ratelimit", "internal/retry"}, core...)},                                                                                                // for its templates
 	{packages: "hooks/rules", may: append([]string{"internal/lease", "internal/pause", "hooks/bridge", "hooks/rules/internal/value", "internal/emqxsql", "internal/suggest"}, core...), modules: []string{"github.com/expr-lang/expr"}}, // it filters a bridge's messages
 	{packages: "hooks/rules/internal/value", may: []string{"internal/jsonstring"}, modules: []string{"github.com/expr-lang/expr"}},
+	{packages: "hooks/emqx", may: append([]string{"internal/topictemplate"}, core...)},
 	{packages: "hooks/limits", may: append([]string{"internal/ratelimit", "internal/wholefile"}, core...)},
 	{packages: "hooks/auth/guard", may: append([]string{"hooks/auth/internal/cachecheck", "hooks/auth/verified", "internal/boundedmap", "internal/ratelimit", "internal/yield"}, core...)},
 	{packages: "hooks/*", may: core, modules: []string{"**"}},
@@ -88,7 +89,7 @@ var importRules = []importRule{
 	{packages: "rest/internal/scan", may: []string{"mqtt"}},
 	{packages: "rest/internal/traffic", may: append([]string{"rest/internal/format"}, core...)},
 	{packages: "internal/restext", modules: []string{"github.com/danielgtaylor/huma/v2"}},
-	{packages: "rest", may: append([]string{"internal/hangup", "internal/restext", "rest/internal/*", "internal/client", "internal/quote", "internal/ratelimit", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
+	{packages: "rest", may: append([]string{"internal/accessext", "internal/hangup", "internal/restext", "rest/internal/*", "internal/client", "internal/quote", "internal/ratelimit", "internal/textfile", "internal/wholefile"}, core...), modules: []string{"**"}},
 
 	// The binary: each package imports only those below it.
 	{packages: "cmd/linnet", may: []string{"cmd/linnet/internal/commands"}},
@@ -106,11 +107,11 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/bridges", may: append([]string{"internal/outbound", "internal/client", "internal/lease", "cmd/linnet/internal/config", "cmd/linnet/internal/tables", "hooks/bridge", "hooks/bridge/*", "hooks/rules", "hooks/source", "hooks/webhook", "internal/payload", "internal/pemfile", "internal/quote", "rest/adapt/ruleview", "rest", "rest/adapt", "listeners/quic"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/adminauth", may: []string{"internal/retry", "internal/outbound", "cmd/linnet/internal/config", "dashboard", "hooks/auth/passwd", "internal/loopback", "internal/pemfile", "internal/ratelimit", "internal/textfile", "rest"}, modules: []string{"github.com/coreos/go-oidc/v3", "github.com/go-jose/go-jose/v4", "github.com/prometheus/client_golang/prometheus", "golang.org/x/oauth2"}},
 	{packages: "cmd/linnet/internal/tables", may: []string{"cmd/linnet/internal/config", "internal/filewatch", "internal/mysqlurl", "internal/pgurl", "internal/retry", "internal/textfile"}, modules: []string{"github.com/prometheus/client_golang/prometheus"}},
-	{packages: "cmd/linnet/internal/access", may: append([]string{"internal/outbound", "cmd/linnet/internal/ldapauth", "cmd/linnet/internal/dynsec", "cmd/linnet/internal/userapi", "internal/restext", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/manage", "cmd/linnet/internal/migrate", "cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/*", "hooks/limits", "hooks/notices", "internal/loopback", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners", "rest", "rest/adapt"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/redis/go-redis/v9", "github.com/spf13/cobra", "golang.org/x/term"}},
+	{packages: "cmd/linnet/internal/access", may: append([]string{"internal/accessext", "internal/topictemplate", "internal/clientcert", "hooks/emqx", "hooks/sparkplug", "internal/outbound", "cmd/linnet/internal/ldapauth", "cmd/linnet/internal/dynsec", "cmd/linnet/internal/userapi", "internal/restext", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/manage", "cmd/linnet/internal/migrate", "cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/*", "hooks/limits", "hooks/notices", "internal/loopback", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners", "rest", "rest/adapt"}, core...), modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/redis/go-redis/v9", "github.com/spf13/cobra", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/certificates", may: []string{"cmd/linnet/internal/acme", "cmd/linnet/internal/cli", "cmd/linnet/internal/cluster", "cmd/linnet/internal/config", "hooks/auth/tlsid", "internal/pemfile", "internal/textfile", "internal/wholefile", "listeners/tlsconf", "mqtt", "rest"}, modules: []string{"github.com/prometheus/client_golang/prometheus", "github.com/spf13/cobra"}},
 	{packages: "cmd/linnet/internal/backups", may: []string{"cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/stores", "hooks/storage", "internal/bytesize", "internal/wholefile", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/stores", may: []string{"cmd/linnet/internal/cluster", "internal/wholefile", "internal/bytesize", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/mosquittodb", "hooks/storage", "hooks/storage/*", "internal/yield", "mqtt", "rest"}, modules: []string{"github.com/cockroachdb/pebble/v2/vfs", "github.com/spf13/cobra", "github.com/prometheus/client_golang/prometheus"}},
-	{packages: "cmd/linnet/internal/manage", may: []string{"internal/outbound", "cmd/linnet/internal/userdb", "cmd/linnet/internal/userfiles", "hooks/auth/passwd", "internal/duration", "internal/bytesize", "internal/retry", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
+	{packages: "cmd/linnet/internal/manage", may: []string{"internal/restext", "internal/outbound", "cmd/linnet/internal/userdb", "cmd/linnet/internal/userfiles", "hooks/auth/passwd", "internal/duration", "internal/bytesize", "internal/retry", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/client", "internal/pemfile", "internal/textfile", "mqtt", "packets", "rest", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 	{packages: "cmd/linnet/internal/pubsub", may: []string{"internal/duration", "cmd/linnet/internal/cli", "internal/client", "internal/payload", "internal/pemfile", "internal/retry", "internal/textfile", "mqtt", "packets", "topics", "listeners/quic"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag"}},
 	{packages: "cmd/linnet/internal/userfiles", may: []string{"cmd/linnet/internal/migrate", "cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/passwd", "topics"}},
 	{packages: "cmd/linnet/internal/migrate", may: []string{"internal/pemfile", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "cmd/linnet/internal/migrate/hocon", "hooks/auth", "hooks/auth/passwd", "hooks/limits", "internal/emqxsql", "internal/erlang", "internal/loopback", "internal/origin", "internal/suggest", "internal/textfile", "topics"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v4"}},
@@ -119,12 +120,12 @@ var importRules = []importRule{
 	{packages: "cmd/linnet/internal/migrate/mosquittodb", may: core},
 	{packages: "cmd/linnet/internal/userapi", may: []string{"cmd/linnet/internal/userdb", "hooks/auth", "hooks/auth/passwd", "internal/restext", "internal/textfile", "mqtt"}, modules: []string{"github.com/danielgtaylor/huma/v2", "golang.org/x/text"}},
 	{packages: "cmd/linnet/internal/ldapauth", may: []string{"internal/outbound", "cmd/linnet/internal/config", "hooks/auth", "hooks/auth/directory", "internal/hosts", "internal/loopback", "internal/pemfile"}, modules: []string{"github.com/go-ldap/ldap/v3", "github.com/go-asn1-ber/asn1-ber"}},
-	{packages: "cmd/linnet/internal/userdb", may: append([]string{"hooks/auth", "hooks/auth/guard", "hooks/auth/passwd"}, core...)},
+	{packages: "cmd/linnet/internal/userdb", may: append([]string{"internal/topictemplate", "hooks/auth", "hooks/auth/guard", "hooks/auth/passwd"}, core...)},
 	{packages: "cmd/linnet/internal/acme", may: []string{"internal/outbound", "cmd/linnet/internal/cli", "cmd/linnet/internal/config", "cmd/linnet/internal/datadir", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners", "rest"}, modules: []string{"github.com/mholt/acmez/v3", "github.com/prometheus/client_golang/prometheus"}},
 	{packages: "cmd/linnet/internal/datadir", may: []string{"cmd/linnet/internal/cli", "internal/loopback", "internal/wholefile"}},
 	{packages: "cmd/linnet/internal/logfile"},
 	{packages: "cmd/linnet/internal/config/gen", may: []string{"cmd/linnet/internal/config"}},
-	{packages: "cmd/linnet/internal/config", may: []string{"internal/outbound", "internal/wholefile", "internal/bytesize", "internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
+	{packages: "cmd/linnet/internal/config", may: []string{"internal/topictemplate", "internal/outbound", "internal/wholefile", "internal/bytesize", "internal/duration", "internal/hosts", "internal/loopback", "internal/origin", "internal/payload", "internal/suggest", "internal/textfile", "mqtt", "topics"}, modules: []string{"go.yaml.in/yaml/v4"}},
 	{packages: "cmd/linnet/internal/cluster", may: []string{"internal/filewatch", "internal/edge", "hooks/storage/kv", "hooks/storage/pebble", "internal/loopback", "internal/pemfile", "internal/retry", "internal/wholefile", "listeners/tlsconf"}, modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/go-hclog", "github.com/hashicorp/yamux", "github.com/cockroachdb/pebble/v2/vfs", "golang.org/x/sys"}},
 	{packages: "cmd/linnet/internal/cli", may: []string{"internal/bytesize", "internal/duration", "internal/suggest", "internal/textfile"}, modules: []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "golang.org/x/term"}},
 
@@ -165,6 +166,8 @@ var importRules = []importRule{
 	{packages: "internal/retry"},
 	{packages: "internal/socket", may: []string{"packets", "internal/tlsrecord", "internal/bare", "internal/buffer"}},
 	{packages: "internal/suggest"},
+	{packages: "internal/accessext", may: []string{"packets"}},
+	{packages: "internal/topictemplate", may: []string{"topics"}},
 	{packages: "internal/textfile"},
 	{packages: "internal/wholefile"},
 	{packages: "internal/wrongport", may: []string{"packets"}},

@@ -24,6 +24,8 @@ const (
 	DNSName    Field = "dns"
 	Email      Field = "email"
 	URI        Field = "uri"
+	// Subject is the whole subject, such as CN=pump,O=Example,C=AT, as Mosquitto's use_subject_as_username writes it.
+	Subject Field = "subject"
 )
 
 // Options configures a Hook; the zero value is fine.
@@ -45,9 +47,9 @@ func New(o Options) (*Hook, error) {
 	switch o.Field {
 	case "":
 		o.Field = CommonName
-	case CommonName, DNSName, Email, URI:
+	case CommonName, DNSName, Email, URI, Subject:
 	default:
-		return nil, fmt.Errorf("invalid certificate field %q; use %s, %s, %s or %s", o.Field, CommonName, DNSName, Email, URI)
+		return nil, fmt.Errorf("invalid certificate field %q; use %s, %s, %s, %s or %s", o.Field, CommonName, DNSName, Email, URI, Subject)
 	}
 	return &Hook{o}, nil
 }
@@ -95,6 +97,8 @@ func (h *Hook) name(cert *x509.Certificate) (string, error) {
 	switch h.o.Field {
 	case CommonName, "":
 		name = cert.Subject.CommonName
+	case Subject:
+		name = subjectOf(cert)
 	case DNSName:
 		name = first(cert.DNSNames)
 	case Email:

@@ -175,7 +175,7 @@ func TestPlainConnectionsAreLeftToOthers(t *testing.T) {
 
 func TestNewRefuses(t *testing.T) {
 	t.Parallel()
-	if _, err := New(Options{Field: "serial"}); err == nil || !strings.Contains(err.Error(), "use cn, dns, email or uri") {
+	if _, err := New(Options{Field: "serial"}); err == nil || !strings.Contains(err.Error(), "use cn, dns, email, uri or subject") {
 		t.Errorf("error %v", err)
 	}
 }

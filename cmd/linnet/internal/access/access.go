@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -19,9 +20,13 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth/directory"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
+	"github.com/linnetmq/linnet/hooks/auth/tlsid"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
+	"github.com/linnetmq/linnet/hooks/emqx"
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/hooks/notices"
+	"github.com/linnetmq/linnet/hooks/sparkplug"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -47,6 +52,12 @@ type Access struct {
 	rules     *auth.Hook            // nil without any backend, in which case anonymous decides alone
 	explainer *auth.Hook            // makes the same decisions as the broker, and can explain them
 
+	identities map[identitySettings]*tlsid.Hook
+	tenantCAs  tenantCAs
+	rewriter   *emqx.Rewriter // nil without topic rewriting
+	dryRunner  accessext.DryRunner[*mqtt.Client]
+	started    atomic.Bool // the server has loaded its tenants
+
 	rechecks sync.WaitGroup // the goroutines of RecheckSoon
 	deleted  deletedUsers
 }
@@ -69,25 +80,37 @@ func Add(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error
 	if a.bans, err = limits.OpenBans(filepath.Join(cfg.DataDir, datadir.BansFile)); err != nil {
 		return nil, err
 	}
-	if cfg.Capabilities.ControlTopicsReserved {
-		srv.ReserveTopics(controlTopics, controlRefusal)
-	}
-	sources, err := a.chain(cfg, log)
-	if err != nil {
+	if err := a.addHooks(); err != nil {
 		return nil, err
+	}
+	for _, file := range Exposed(cfg) {
+		log.Warn("credentials file is world-readable", "file", file, "cure", "chmod o= "+file)
+	}
+	a.recordLedgerRules()
+	return a, nil
+}
+
+// addHooks opens the backends, and adds the hooks in the order in which they run. It writes no files unless there is a
+// user database, so "acl explain" uses it too.
+func (a *Access) addHooks() error {
+	if a.config.Capabilities.ControlTopicsReserved {
+		a.server.ReserveTopics(controlTopics, controlRefusal)
+	}
+	sources, err := a.chain(a.config, a.log)
+	if err != nil {
+		return err
 	}
 	addRules := func() error { return a.addRules(sources) }
 	for _, add := range []func() error{
-		a.importInitialUsers, a.addIgnoreUsers, a.addUserStatus, a.addIdentities, a.addTokenNames, a.addLimits, a.addClientIDs, a.addVerified, a.addDynamicSecurity, addRules,
-		a.addTenants, a.addMountPoints,
+		a.importInitialUsers, a.addNames, a.addLogins, a.addLimits, a.addClientIDs, a.addVerified, a.addDynamicSecurity, addRules,
+		a.addMountPoints, a.addPresence, a.addEMQX, a.addSparkplug,
 	} {
 		if err := add(); err != nil {
 			a.closeDatabases()
-			return nil, err
+			return err
 		}
 	}
-	a.recordLedgerRules()
-	return a, addPresence(srv, &cfg.Notices, log)
+	return nil
 }
 
 // addRules adds the hook that authenticates and authorizes clients.
@@ -100,28 +123,17 @@ func (a *Access) addRules(sources []auth.Source) error {
 	}
 	a.rules = a.explainer
 	o := &auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private, ReloadInterval: filePollInterval, Logger: a.log, PartialSubscriptions: a.config.Access.PartialSubscriptions}
-	o.SoleAuthenticator = func(listener string) bool { // certificates are authenticated by a separate hook
+	o.SoleAuthenticator = func(listener string) bool { // certificates are authenticated outside the chain
 		l := a.live.Load().Listener(listener)
 		return l != nil && l.TLS.Identity == ""
+	}
+	if o.Authenticates = a.authenticates; a.config.Tenants.Enabled {
+		o.OtherUser = a.isOtherUser
 	}
 	if a.guard != nil {
 		o.Guard = a.guard
 	}
-	return a.server.AddHook(accessRules{a.rules, &userStatus{db: a.UserDatabase()}, a.commands != nil}, o)
-}
-
-// Open reads the files, except the bans, to explain their decisions, and adds no hook. If srv is
-// nil, only the explaining hook may be used.
-func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, error) {
-	a := newAccess(srv, cfg, log)
-	sources, err := a.chain(cfg, log)
-	if err != nil {
-		return nil, err
-	}
-	for _, file := range Exposed(cfg) {
-		log.Warn("credentials file is world-readable", "file", file, "cure", "chmod o= "+file)
-	}
-	return a, a.explainer.Init(&auth.Options{Sources: sources, Order: a.order(sources), Private: a.anonymous.private})
+	return a.server.AddHook(accessRules{a.rules, a}, o)
 }
 
 func newAccess(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) *Access {
@@ -137,9 +149,12 @@ func Check(cfg *config.Config) (warnings []string, err error) {
 	sources, err := a.open(cfg, slog.New(slog.DiscardHandler))
 	a.closeDatabases()
 	for _, source := range sources {
-		if rules, ok := source.(*aclFiles); ok {
-			warnings = rules.Warnings()
+		if rules, ok := source.(interface{ Warnings() []string }); ok {
+			warnings = append(warnings, rules.Warnings()...)
 		}
+	}
+	if deniesFileUsers(cfg) {
+		warnings = append(warnings, "access.user_database: "+fileUsersWarning)
 	}
 	if ldapauth.Unencrypted(&cfg.Access.LDAP) {
 		warnings = append(warnings, ldapUnencrypted)
@@ -171,7 +186,7 @@ func (a *Access) open(cfg *config.Config, log *slog.Logger) (sources []auth.Sour
 	}
 	if cfg.Access.UserDatabase && a.server != nil { // it is in the server's store
 		err = a.openUserDatabase(log)
-		add(a.userDB, err)
+		add(&databaseSource{a.userDB, databaseDecidesAlone(cfg)}, err)
 	}
 	if a.aclFiles, err = openACLFiles(cfg); a.aclFiles != nil {
 		add(a.aclFiles, err)
@@ -250,11 +265,20 @@ func (a *Access) Prepare(next *config.Config) (apply func(), err error) {
 }
 
 // addPresence adds the hook that publishes presence events when clients connect and disconnect.
-func addPresence(srv *mqtt.Server, cfg *config.Notices, log *slog.Logger) error {
+func (a *Access) addPresence() error {
+	cfg := &a.config.Notices
 	if !cfg.Enabled {
 		return nil
 	}
-	return srv.AddHook(new(notices.Hook), &notices.Options{
-		QoS: cfg.QoS, Retain: cfg.Retain, Username: cfg.Username, Remote: cfg.Remote, Reason: cfg.Reason, Logger: log,
+	return a.server.AddHook(new(notices.Hook), &notices.Options{
+		QoS: cfg.QoS, Retain: cfg.Retain, Username: cfg.Username, Remote: cfg.Remote, Reason: cfg.Reason, Logger: a.log,
 	})
+}
+
+// addSparkplug adds the hook for $sparkplug topics, which has a delivery check.
+func (a *Access) addSparkplug() error {
+	if !a.config.Sparkplug {
+		return nil
+	}
+	return a.server.AddHook(new(sparkplug.Hook), nil)
 }

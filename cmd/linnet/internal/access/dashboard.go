@@ -6,8 +6,10 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // isDashboardClient reports whether a client is one of the dashboard's test clients. The
@@ -17,23 +19,26 @@ func isDashboardClient(cl *mqtt.Client) bool { return cl.Listener() == config.Tr
 // accessRules applies auth.Hook to all clients except the dashboard's test clients.
 type accessRules struct {
 	*auth.Hook
-	status *userStatus
-	// mosquittoCodes refuses wrong credentials as not authorized, as dynamic security does.
-	mosquittoCodes bool
+	a *Access
 }
 
-// OnConnectAuthenticate asks the sources.
-func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
+// OnConnectAuthenticate authenticates a client by its certificate or else by the backends, and checks its principal.
+func (r accessRules) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (d mqtt.Decision, err error) {
 	if isDashboardClient(cl) {
 		return mqtt.Allow, nil
 	}
-	d, err := r.Hook.OnConnectAuthenticate(cl, pk)
-	if d == mqtt.Allow && err == nil {
-		if err := r.status.check(cl); err != nil {
+	if hook := r.a.certificateHook(cl); hook != nil {
+		d, err = hook.OnConnectAuthenticate(cl, pk)
+	}
+	if d == mqtt.Pass {
+		d, err = r.Hook.OnConnectAuthenticate(cl, pk)
+	}
+	if d == mqtt.Allow && err == nil && r.a.checksPrincipals() {
+		if _, err := r.a.admitClient(cl); err != nil {
 			return mqtt.Deny, err
 		}
 	}
-	if r.mosquittoCodes && errors.Is(err, packets.ErrBadUsernameOrPassword) {
+	if r.a.commands != nil && errors.Is(err, packets.ErrBadUsernameOrPassword) { // as dynamic security reports it
 		err = fmt.Errorf("%w: %w", packets.ErrNotAuthorized, err)
 	}
 	return d, err
@@ -62,3 +67,23 @@ func (r accessRules) OnExclusiveCheck(cl *mqtt.Client, filter string) error {
 	}
 	return r.Hook.OnExclusiveCheck(cl, filter)
 }
+
+// AuthorizeShared asks the sources about a shared subscription.
+func (r accessRules) AuthorizeShared(cl *mqtt.Client, filter string) (mqtt.Decision, error) {
+	if isDashboardClient(cl) {
+		return mqtt.Allow, nil
+	}
+	return r.AuthorizeShare(cl, filter)
+}
+
+// MayUnsubscribe asks the sources that have rules about unsubscribing, all of which need the user database.
+func (r accessRules) MayUnsubscribe(cl *mqtt.Client, filter string) bool {
+	return isDashboardClient(cl) || r.a.userDB == nil || r.AuthorizeUnsubscribe(cl, r.a.withSharePrefixOnly(filter))
+}
+
+// withSharePrefixOnly removes a filter's $exclusive or $history prefix.
+func (a *Access) withSharePrefixOnly(filter string) string {
+	return (a.server.Prefixes() &^ topics.SharePrefix).ParseFilter(filter).Topic
+}
+
+var _ accessext.FilterChecker[*mqtt.Client, mqtt.Decision] = accessRules{}

@@ -6,7 +6,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
-	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -19,11 +18,13 @@ func (a *Access) addDynamicSecurity() error {
 		return nil
 	}
 	setup := dynsec.Setup{File: cfg.Import, PasswordFile: cfg.AdminPasswordFile, Cluster: a.config.Cluster.Address != "", Logger: a.log}
+	setup.DataDir, setup.Tenants = a.config.DataDir, a.config.Tenants.Enabled
 	if err := setup.Apply(context.Background(), a.userDB.DB); err != nil {
 		return a.config.KeyError(dynamicSecurityKey, err)
 	}
 	a.commands = dynsec.New(a.server, a.userDB.DB, dynsec.Options{
-		Authenticated: func(cl *mqtt.Client) bool { return !isDashboardClient(cl) }, MaySubscribe: a.filterRules().mayKeep, Logger: a.log,
+		Authenticated: func(cl *mqtt.Client) bool { return !isDashboardClient(cl) }, MaySubscribe: a.mayKeep, Logger: a.log,
+		Tenant: cfg.Tenant, CheckUser: userReviewer{a}.tenantProblem,
 	})
 	return a.server.AddHook(a.commands, nil)
 }
@@ -36,21 +37,13 @@ func CheckDynamicSecurity(cfg *config.Config) error {
 	return dynsec.Check(cfg.Access.DynamicSecurity.Import)
 }
 
-// explainControl explains a PUBLISH to a reserved $CONTROL topic.
-func (a *Access) explainControl(r *auth.Request) (auth.Explanation, error) {
-	switch {
-	case a.commands == nil:
-		return auth.Explanation{Decision: mqtt.Deny, Rule: controlRefusal}, nil
-	case r.Topic != dynsec.Topic:
-		return auth.Explanation{Decision: mqtt.Deny, Rule: "under $CONTROL, clients can publish only directly to " + dynsec.Topic}, nil
+// mayKeep reports whether a subscription is still allowed by the database, whose change the chain has not seen yet. A
+// disabled user keeps all, to resume them later.
+func (a *Access) mayKeep(cl *mqtt.Client, filter string) bool {
+	r := a.requestOf(cl)
+	if p, err := a.identify(r, r.AuthenticatedBy()); err != nil || p.user.Refusal != "" || a.sharesOperatorName(p) {
+		return true
 	}
-	e, err := a.explainer.Explain(r)
-	if err != nil || e.Decision != mqtt.Allow {
-		return e, err
-	}
-	d, err := a.userDB.Try(userdb.Request{Username: r.Username, ClientID: r.ClientID, Action: userdb.Publish, Topic: r.Topic}, nil)
-	if d.Result != mqtt.Allow {
-		e.Decision, e.Rule = mqtt.Deny, dynsec.NeedsRule
-	}
-	return e, err
+	d, err := a.userDB.Decide(cl, userdb.Subscribe, a.withSharePrefixOnly(filter))
+	return err != nil || d.Result == mqtt.Allow || d.Result == mqtt.Pass && !databaseDecidesAlone(a.config)
 }

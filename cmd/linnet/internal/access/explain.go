@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -10,68 +11,118 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/rest/adapt"
 	"github.com/linnetmq/linnet/topics"
 )
 
-// Manage adds access explanations, bans and users to the management API's options.
+// Manage adds access explanations, principals, bans and users to the management API's options.
 func (a *Access) Manage(o *rest.Options) {
-	o.Explain, o.Bans, o.UserFile = a.Explain, a.Bans(), a.users()
+	o.Explain, o.Principal, o.Bans, o.UserFile = a.Explain, a.Principal, a.Bans(), a.users()
 }
 
-// Explain answers the management API: a ban first, then the chain of access.
+// AttachDryRunner receives the server's access checks. It is a method of the hook that every configuration has.
+func (h names) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dryRunner = d }
+
+var _ accessext.DryRunHook[*mqtt.Client] = names{}
+
+// Explain answers the management API.
 func (a *Access) Explain(ctx context.Context, q rest.AccessQuestion) (rest.AccessAnswer, error) {
-	return adapt.Explain(a.explainNow)(ctx, q)
+	return adapt.Explain(func(r *auth.Request) (auth.Explanation, error) { return a.explain(ctx, r, r.Action.String()) })(ctx, q)
 }
 
-// explainNow is like explain, but also considers bans and the client's live connection.
-func (a *Access) explainNow(r *auth.Request) (auth.Explanation, error) {
-	asked := r.Remote.Addr()
-	if err := completeListener(a.live.Load(), r); err != nil {
+// noRuleMatches is the auth hook's explanation for a request that no backend decides.
+const noRuleMatches = "no ACL rule matches"
+
+// test answers the user database's test, for which ctx may have unsaved changes. Pass means that nothing has decided.
+func (a *Access) test(ctx context.Context, q userdb.Request) (auth.Explanation, error) {
+	action, _ := auth.ParseAction(strings.TrimPrefix(string(q.Action), "un")) // the API has validated it
+	e, err := a.explain(ctx, &auth.Request{Username: q.Username, ClientID: q.ClientID, Action: action, Topic: q.Topic}, string(q.Action))
+	if e.Rule == noRuleMatches {
+		e.Decision, e.Rule = mqtt.Pass, ""
+	}
+	return e, err
+}
+
+// explain decides a request and explains why. If the client is connected with that username, its certificate, token and
+// backend apply, and by default its listener and address.
+func (a *Access) explain(ctx context.Context, asked *auth.Request, action string) (auth.Explanation, error) {
+	r, addr, fullID := *asked, asked.Remote.Addr(), cmp.Or(accessext.FullID(ctx), asked.ClientID)
+	cl, connected := a.server.Client(fullID)
+	connected = connected && cl.Username() == r.Username && a.live.Load().Listener(cl.Listener()) != nil
+	if connected {
+		r.Listener = cmp.Or(r.Listener, cl.Listener())
+	}
+	if err := completeListener(a.live.Load(), &r); err != nil {
 		return auth.Explanation{}, fmt.Errorf("unknown listener %q", r.Listener)
 	}
-	if cl, ok := a.server.Client(r.ClientID); ok && cl.Username() == r.Username {
-		live := auth.RequestOf(cl)
-		r.Certificate = live.Certificate
-		if r.Listener == live.Listener && asked == cl.RemoteIP() {
-			r.Remote, r.Via = live.Remote, live.Via
+	if connected && r.Listener == cl.Listener() {
+		live := a.requestOf(cl)
+		if addr = cmp.Or(addr, cl.RemoteIP()); addr != cl.RemoteIP() {
+			live.Remote, live.Via = r.Remote, r.Via
 		}
+		live.Action, live.Topic = r.Action, r.Topic
+		r = *live
+	} else if l := a.live.listener(r.Listener); l.IgnoreUsers && l.TLS.Identity == "" {
+		r.Username = ""
+	} else if l.UsernameAsID {
+		fullID, r.ClientID = strings.TrimSuffix(fullID, r.ClientID)+r.Username, r.Username
 	}
-	if ban, banned := a.bans.Find(r.ClientID, r.Username, asked); banned && r.Action == auth.Connect {
-		return auth.Explanation{Decision: mqtt.Deny, Rule: "the client is banned", Steps: []auth.Step{{
-			Rule: datadir.BansFile, Text: ban.Reason, Decision: mqtt.Deny, Why: "the client matches all criteria of the ban",
-		}}}, nil
+	if r.Action == auth.Connect {
+		return a.explainLogin(&r, fullID, addr)
 	}
-	return a.explain(r)
+	return a.explainRequest(ctx, &r, fullID, action)
 }
 
-// explain explains the decision on a request: first who owns the client identifier, if the
-// request has one, then the access chain.
-func (a *Access) explain(r *auth.Request) (auth.Explanation, error) {
-	if r.Action == auth.Connect && r.ClientID != "" {
-		if why := (clientIDs{&a.live}).denialReason(r.ClientID, r.Username, r.Listener); why != "" {
-			return auth.Explanation{Decision: mqtt.Deny, Rule: "the client ID is not allowed: " + why}, nil
-		}
+// explainRequest has the server check a request, while the auth hook records its steps.
+func (a *Access) explainRequest(ctx context.Context, r *auth.Request, fullID, action string) (auth.Explanation, error) {
+	valid, kind := topics.ValidName, "topic"
+	if r.Action == auth.Subscribe {
+		valid, kind = topics.ValidFilter, "filter"
 	}
-	if r.Action == auth.Connect && a.userDB != nil {
-		if why, err := a.userDB.Refusal(r); why != "" || err != nil {
-			return auth.Explanation{Decision: mqtt.Deny, Rule: why}, err
-		}
+	if err := valid(r.Topic); err != nil {
+		return auth.Explanation{}, fmt.Errorf("explain: %s %q: %w", kind, r.Topic, err)
 	}
-	if r.Action == auth.Publish && a.config.Capabilities.ControlTopicsReserved &&
-		topics.FirstLevel(topics.DelayedPrefix.ParseName(r.Topic).Topic) == controlTopics {
-		return a.explainControl(r)
+	cl := a.dryRunner.NewClient(fullID, r.Username, r.Listener)
+	result := func() (auth.Explanation, error) { return a.explainer.Explain(r) }
+	if a.rules != nil {
+		result = a.rules.DryRun(ctx, cl, r)
 	}
-	if r.Action == auth.Subscribe && a.userDB != nil {
-		if e := a.filterRules().explainShared(r); e.Decision != mqtt.Pass {
-			return e, nil
-		}
+	denial := a.dryRunner.Check(cl, action, r.Topic)
+	if denial == nil && r.Action == auth.Publish {
+		denial = a.checkAfterACL(cl, r.Topic)
 	}
-	return a.explainer.Explain(r)
+	e, err := result()
+	if denial != nil && e.Decision != mqtt.Deny { // a limit or a reserved topic, for example
+		e = denied(e, denial)
+	}
+	return e, err
+}
+
+// checkAfterACL runs the checks that can refuse a PUBLISH that the ACL allows.
+func (a *Access) checkAfterACL(cl *mqtt.Client, topic string) (err error) {
+	if a.commands != nil && topic == dynsec.Topic {
+		return a.commands.Authorize(cl)
+	}
+	if a.rewriter != nil {
+		_, err = a.rewriter.OnPublish(cl, &packets.Publish{Topic: a.server.Prefixes().ParseName(topic).Topic})
+	}
+	return err
+}
+
+// denied ends an explanation with a check other than the ACL.
+func denied(e auth.Explanation, why error) auth.Explanation {
+	text := strings.TrimPrefix(why.Error(), packets.ErrNotAuthorized.Error()+": ")
+	if detailed, ok := errors.AsType[*packets.Error](why); ok {
+		text = detailed.Detail
+	}
+	return auth.Explanation{Decision: mqtt.Deny, Rule: text, Steps: append(e.Steps, auth.Step{Rule: "broker", Decision: mqtt.Deny, Why: text})}
 }
 
 // completeListener fills in the listener, and whether a client at the address would be local there.

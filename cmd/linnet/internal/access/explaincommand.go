@@ -23,15 +23,17 @@ import (
 
 // explainFlags are the flags of acl explain as they were given.
 type explainFlags struct {
+	serverOptions func(*config.Config, *slog.Logger) *mqtt.Options
+
 	configFile                   string
 	aclFiles, ledgers            []string
 	client, username, ip, action string
 	topic, listener              string
 }
 
-// NewExplainCommand creates "linnet acl explain".
-func NewExplainCommand(std cli.Streams) *cobra.Command {
-	var f explainFlags
+// NewExplainCommand creates "linnet acl explain". serverOptions returns the options of a broker with a configuration.
+func NewExplainCommand(std cli.Streams, serverOptions func(*config.Config, *slog.Logger) *mqtt.Options) *cobra.Command {
+	f := explainFlags{serverOptions: serverOptions}
 	cmd := &cobra.Command{
 		Use:   "explain",
 		Short: "Show which ACL rule allows or denies a request, and why",
@@ -96,7 +98,10 @@ func (f *explainFlags) explain(ctx context.Context, r *auth.Request) (e auth.Exp
 	if cfg != nil && cfg.Access.UserDatabase {
 		return askBroker(ctx, cfg.DataDir, f.question())
 	}
-	explain, err := f.rules(cfg)
+	if cfg != nil {
+		return f.explainOffline(ctx, cfg, r)
+	}
+	explain, err := f.rules()
 	if err != nil {
 		return e, err
 	}
@@ -120,15 +125,24 @@ func askBroker(ctx context.Context, dataDir string, q rest.AccessQuestion) (auth
 	return e, nil
 }
 
-// rules reads the files of the configuration or, if that is nil, of the flags. It returns what explains their decisions.
-func (f *explainFlags) rules(cfg *config.Config) (func(*auth.Request) (auth.Explanation, error), error) {
-	if cfg != nil {
-		a, err := Open(nil, cfg, slog.New(slog.DiscardHandler))
-		if err != nil {
-			return nil, err
-		}
-		return a.explain, nil
+// explainOffline asks a server that has the broker's access hooks, but no listeners, store, tenants or bans.
+func (f *explainFlags) explainOffline(ctx context.Context, cfg *config.Config, r *auth.Request) (e auth.Explanation, err error) {
+	log := slog.New(slog.DiscardHandler)
+	o := f.serverOptions(cfg, log)
+	o.Tenants = false
+	a := newAccess(mqtt.New(o), cfg, log)
+	defer func() { _ = a.server.Close() }() // it has nothing to save
+	if err := a.addHooks(); err != nil {
+		return e, err
 	}
+	if e, err = a.explain(ctx, r, r.Action.String()); err != nil {
+		return e, cli.WrongUsage(err)
+	}
+	return e, nil
+}
+
+// rules reads the files of the flags. It returns what explains their decisions.
+func (f *explainFlags) rules() (func(*auth.Request) (auth.Explanation, error), error) {
 	var sources []auth.Source
 	for _, path := range f.aclFiles {
 		s, err := auth.OpenACLFile(path)
@@ -151,7 +165,7 @@ func (f *explainFlags) rules(cfg *config.Config) (func(*auth.Request) (auth.Expl
 	return hook.Explain, hook.Init(&auth.Options{Sources: sources})
 }
 
-// config loads the configuration, and fills in the listener if r has none. It returns nil without --config.
+// config loads the configuration, and checks that it has the listener. It returns nil without --config.
 func (f *explainFlags) config(r *auth.Request) (*config.Config, error) {
 	if f.configFile == "" {
 		return nil, nil
@@ -166,7 +180,7 @@ func (f *explainFlags) config(r *auth.Request) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cfg, completeListener(cfg, r)
+	return cfg, completeListener(cfg, new(*r))
 }
 
 // printExplanation writes the decision, then a line for every rule asked.

@@ -2,10 +2,14 @@ package access
 
 import (
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Bans do not count for "linnet acl explain", so whoever asks need not be able to read them.
@@ -18,7 +22,7 @@ func TestExplainWithoutBans(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := explainFlags{configFile: file, ip: "::1", action: "connect"}
+	f := explainFlags{serverOptions: defaultOptions, configFile: file, ip: "::1", action: "connect"}
 	if err := f.run(t.Context(), io.Discard); err != nil {
 		t.Error(err)
 	}
@@ -33,9 +37,11 @@ func TestExplainClientIDs(t *testing.T) {
 	}
 	for client, want := range map[string]string{"joe:1": "allow: access.anonymous", "": "allow: access.anonymous", "boiler-1": `deny: the client ID is not allowed: client_ids requires a client ID that starts with "joe:"`} {
 		var out strings.Builder
-		f := explainFlags{configFile: file, ip: "::1", action: "connect", client: client, username: "joe"}
+		f := explainFlags{serverOptions: defaultOptions, configFile: file, ip: "::1", action: "connect", client: client, username: "joe"}
 		if err := f.run(t.Context(), &out); (err == nil) != strings.HasPrefix(want, "allow") || !strings.HasPrefix(out.String(), want) {
 			t.Errorf("%s: %q, %v; want %q", client, out.String(), err, want)
 		}
 	}
 }
+
+func defaultOptions(*config.Config, *slog.Logger) *mqtt.Options { return new(mqtt.Options) }

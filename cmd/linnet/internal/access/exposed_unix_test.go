@@ -37,7 +37,10 @@ func TestExposedFiles(t *testing.T) {
 		}
 	}
 	var log bytes.Buffer
-	a, err := Open(mqtt.New(nil), cfg, slog.New(slog.NewTextHandler(&log, nil)))
+	cfg.DataDir = dir
+	server := mqtt.New(nil)
+	defer server.Close()
+	a, err := Add(server, cfg, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

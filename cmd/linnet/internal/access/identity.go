@@ -3,15 +3,13 @@ package access
 import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/tlsid"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// identities sets the username from the client certificate, as configured for each listener.
-type identities struct {
-	live  *liveConfig
-	hooks map[identitySettings]*tlsid.Hook
-}
+// names is the hook that determines a client's username and client ID. It precedes the hooks that use them.
+type names struct{ a *Access }
 
 type identitySettings struct {
 	field          string
@@ -20,73 +18,70 @@ type identitySettings struct {
 
 // identityFields maps the values used in the configuration to fields.
 var identityFields = map[string]tlsid.Field{
-	config.CommonName: tlsid.CommonName, config.SANDNS: tlsid.DNSName, config.SANEmail: tlsid.Email, config.SANURI: tlsid.URI,
+	config.CommonName: tlsid.CommonName, config.SANDNS: tlsid.DNSName, config.SANEmail: tlsid.Email, config.SANURI: tlsid.URI, config.Subject: tlsid.Subject,
 }
 
-// addIdentities adds the hook if there are users. It must precede the hooks that use the username.
-func (a *Access) addIdentities() error {
-	if !a.config.DefinesUsers() {
-		return nil
-	}
-	all := identities{&a.live, map[identitySettings]*tlsid.Hook{}}
+func (a *Access) addNames() (err error) {
+	a.identities = map[identitySettings]*tlsid.Hook{}
 	for name, field := range identityFields {
 		for _, ignore := range []bool{false, true} {
-			hook, err := tlsid.New(tlsid.Options{Field: field, IgnoreUsername: ignore})
-			if err != nil {
+			if a.identities[identitySettings{name, ignore}], err = tlsid.New(tlsid.Options{Field: field, IgnoreUsername: ignore}); err != nil {
 				return err
 			}
-			all.hooks[identitySettings{name, ignore}] = hook
 		}
 	}
-	return a.server.AddHook(all, nil)
+	return a.server.AddHook(names{a}, nil)
 }
 
-// hookFor returns nil if the client's listener does not identify users by certificate.
-func (all identities) hookFor(cl *mqtt.Client) *tlsid.Hook {
-	l := all.live.listener(cl.Listener())
-	return all.hooks[identitySettings{l.TLS.Identity, l.TLS.IgnoreUsername}]
+// certificateHook returns nil if the client's listener does not identify users by certificate.
+func (a *Access) certificateHook(cl *mqtt.Client) *tlsid.Hook {
+	l := a.live.listener(cl.Listener())
+	return a.identities[identitySettings{l.TLS.Identity, l.TLS.IgnoreUsername}]
 }
 
 // ID names the hook.
-func (identities) ID() string { return "tls-identity" }
+func (names) ID() string { return "names" }
 
-// OnConnect names the client by its certificate.
-func (all identities) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	if hook := all.hookFor(cl); hook != nil {
-		return hook.OnConnect(cl, pk)
+// OnConnect sets the username, unless ReplaceClientID has.
+func (h names) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
+	if l := h.a.live.listener(cl.Listener()); !l.UsernameAsID {
+		return h.setUsername(cl, pk, l)
 	}
 	return nil
 }
 
-// OnConnectAuthenticate admits clients with a certificate.
-func (all identities) OnConnectAuthenticate(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
-	if hook := all.hookFor(cl); hook != nil {
-		return hook.OnConnectAuthenticate(cl, pk)
+const errNeedsUsername = refusal("the listener has username_as_client_id, but the client sent no username")
+
+// ReplaceClientID returns the username if the listener makes that the client ID.
+func (h names) ReplaceClientID(cl *mqtt.Client, pk *packets.Connect) (string, error) {
+	l := h.a.live.listener(cl.Listener())
+	if !l.UsernameAsID {
+		return "", nil
 	}
-	return mqtt.Pass, nil
+	err := h.setUsername(cl, pk, l)
+	if err == nil && pk.Username == "" {
+		err = errNeedsUsername
+	}
+	return pk.Username, err
 }
 
-// ignoreUsers is a hook for the listeners that ignore usernames and passwords.
-type ignoreUsers struct{ live *liveConfig }
-
-func (all ignoreUsers) at(listener string) bool { return all.live.listener(listener).IgnoreUsers }
-
-// addIgnoreUsers adds the hook. It must precede the hooks that use the username.
-func (a *Access) addIgnoreUsers() error { return a.server.AddHook(ignoreUsers{&a.live}, nil) }
-
-// ID names the hook.
-func (ignoreUsers) ID() string { return "ignore-users" }
-
-// OnConnect removes the credentials.
-func (all ignoreUsers) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	if all.at(cl.Listener()) {
+// setUsername removes the credentials if the listener ignores them, and takes the name from a certificate or token.
+func (h names) setUsername(cl *mqtt.Client, pk *packets.Connect, l *config.Listener) error {
+	if l.IgnoreUsers {
 		pk.Username, pk.UsernameFlag, pk.Password, pk.PasswordFlag = "", false, nil, false
+	}
+	if hook := h.a.certificateHook(cl); hook != nil {
+		if err := hook.OnConnect(cl, pk); err != nil {
+			return err
+		}
+	}
+	if h.a.tokens != nil && l.Allows("jwt") {
+		h.a.tokens.Identify(cl, pk)
 	}
 	return nil
 }
 
 var (
-	_ mqtt.OnConnect            = ignoreUsers{}
-	_ mqtt.OnConnect            = identities{}
-	_ mqtt.ConnectAuthenticator = identities{}
+	_ mqtt.OnConnect                           = names{}
+	_ accessext.ClientIDReplacer[*mqtt.Client] = names{}
 )

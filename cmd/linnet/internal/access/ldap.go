@@ -37,23 +37,33 @@ func (a *Access) withRoles(d *directory.Source, c *config.LDAP) (_ auth.Source, 
 func (s *ldapWithRoles) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
 	v, err := s.Source.Authorize(ctx, r) // this also caches the user
 	roles := s.Roles(r)
-	if err != nil || v.Decision != mqtt.Pass || len(roles) == 0 {
+	if err != nil || v.Decision != mqtt.Pass || len(roles) == 0 || r.OtherUser {
 		return v, err
 	}
-	d, err := s.roles.Decide(roles, r, false)
+	d, err := s.roles.Decide(ctx, roles, r, false)
 	return auth.Verdict{Decision: d.Result, Rule: d.Rule, Narrower: d.Narrower || v.Narrower}, err
+}
+
+// AuthorizeUnsubscribe applies the rules of the user's roles.
+func (s *ldapWithRoles) AuthorizeUnsubscribe(ctx context.Context, r *auth.Request) auth.Verdict {
+	roles := s.Roles(r)
+	if len(roles) == 0 || r.OtherUser {
+		return auth.Verdict{}
+	}
+	d, _ := s.roles.DecideUnsubscribe(ctx, roles, r) // it passes after an error
+	return auth.Verdict{Decision: d.Result, Rule: d.Rule}
 }
 
 // Explain lists the rules that Authorize evaluates.
 func (s *ldapWithRoles) Explain(r *auth.Request) []auth.Step {
 	steps, roles := s.Source.Explain(r), s.Roles(r)
-	if r.Action == auth.Connect || steps[len(steps)-1].Decision != mqtt.Pass {
+	if r.Action == auth.Connect || r.OtherUser || steps[len(steps)-1].Decision != mqtt.Pass {
 		return steps
 	}
 	if len(roles) == 0 {
 		return append(steps, auth.Step{Rule: "access.ldap.groups", Why: "the user is in none of these groups"})
 	}
-	d, err := s.roles.Decide(roles, r, true)
+	d, err := s.roles.Decide(context.Background(), roles, r, true)
 	if err != nil {
 		return append(steps, auth.Step{Rule: s.Name(), Decision: mqtt.Deny, Why: err.Error()})
 	}

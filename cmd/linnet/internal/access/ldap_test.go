@@ -116,3 +116,23 @@ func TestLDAPWithoutTLSIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestLDAPRolesStayWithTheirUser(t *testing.T) {
+	t.Parallel()
+	server := testdb.LDAP(t)
+	if err := server.Run(testdb.LDAPUser("fay", "pw") + testdb.LDAPGroup("staff", "fay")); err != nil {
+		t.Fatal(err)
+	}
+	b := newConfiguredBroker(t, fmt.Sprintf(`listeners: [{id: memory, operators: true}]
+tenants: {enabled: true, from: [jwt]}
+access: {user_database: true, jwt: {secret: SECRET}, ldap: {url: %q, base_dn: "ou=people,dc=example,dc=com", timeout: 1m,
+  groups: [{dn: "cn=staff,ou=groups,dc=example,dc=com", roles: [staff]}]}}`, server.URL()), "")
+	b.put(&userdb.Role{Name: "staff", Rules: []userdb.Rule{{Action: userdb.SubscribeOnly, Match: userdb.Mosquitto, Topic: "$share/closed/#"}, allowAll[0]}})
+	employee := b.login("fay", "pw")
+	if !mayPublish(employee, "x") || mayPublish(b.login("fay", tenantToken(`,"tenant":"a"`)), "x") {
+		t.Error("the role does not apply to exactly the LDAP user")
+	}
+	if !employee.Subscribe("$share/closed/x", 0).Failed() || employee.Subscribe("$share/open/x", 0).Failed() {
+		t.Error("the role's rule about $share does not apply")
+	}
+}

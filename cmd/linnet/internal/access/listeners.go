@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth"
 )
 
 // liveConfig gives hooks the settings of the current listeners, which a reload may add and remove.
@@ -40,4 +41,21 @@ func (a *Access) prepareListeners(next *config.Config) (apply func(), err error)
 			a.log.Error("cannot apply the limits of listeners", "err", err) // cannot happen with a validated configuration
 		}
 	}, errors.Join(ofPasswords, ofACLs)
+}
+
+// anyListener reports whether a condition holds for a listener whose clients can have usernames.
+func (a *Access) anyListener(holds func(*config.Listener) bool) bool {
+	all := a.live.Load().Listeners
+	for i := range all {
+		if l := &all[i]; l.ForClients() && (!l.IgnoreUsers || l.TLS.Identity != "") && holds(l) {
+			return true
+		}
+	}
+	return false
+}
+
+// authenticates reports whether a listener's choice of backends includes a source.
+func (a *Access) authenticates(s auth.Source, listener string) bool {
+	key := keyOf(s)
+	return key == anonymousBackend || a.live.listener(listener).Allows(key)
 }

@@ -37,12 +37,12 @@ func (a *Access) queuedLogins() float64 {
 // loginMetrics exports the outcomes of password logins to Prometheus.
 type loginMetrics struct{ guard *guard.Guard }
 
-var logins = prometheus.NewDesc("linnet_logins_total",
+var loginOutcomes = prometheus.NewDesc("linnet_logins_total",
 	"Password logins by outcome. Accepted by a password file or the user database: remembered (cached), verified (hashed). Refused: wrong, limited (too many failed attempts), busy, failed.",
 	[]string{"outcome"}, nil)
 
 // Describe sends the description.
-func (loginMetrics) Describe(c chan<- *prometheus.Desc) { c <- logins }
+func (loginMetrics) Describe(c chan<- *prometheus.Desc) { c <- loginOutcomes }
 
 // Collect sends the metrics.
 func (m loginMetrics) Collect(c chan<- prometheus.Metric) {
@@ -50,7 +50,7 @@ func (m loginMetrics) Collect(c chan<- prometheus.Metric) {
 	for outcome, n := range map[string]uint64{
 		"remembered": s.Remembered, "verified": s.Verified, "wrong": s.Wrong, "limited": s.Limited, "busy": s.Busy, "failed": s.Failed,
 	} {
-		c <- prometheus.MustNewConstMetric(logins, prometheus.CounterValue, float64(n), outcome)
+		c <- prometheus.MustNewConstMetric(loginOutcomes, prometheus.CounterValue, float64(n), outcome)
 	}
 }
 

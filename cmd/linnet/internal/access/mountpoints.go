@@ -1,12 +1,9 @@
 package access
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // mountPoints is the hook that prefixes the topics of a listener's clients.
@@ -21,14 +18,15 @@ func (mountPoints) ID() string { return "mount-points" }
 // since all such clients would share their topics, and so is one with a slash, which would reach another client's.
 func (h mountPoints) MountPoint(cl *mqtt.Client) (prefix string, inACL bool, err error) {
 	l := h.live.listener(cl.Listener())
-	if !strings.Contains(l.MountPoint, "%") {
-		return l.MountPoint, l.MountPointInACL, nil
+	prefix, err = mountPoint(l, cl.Username(), cl.LocalID())
+	return prefix, l.MountPointInACL, err
+}
+
+func mountPoint(l *config.Listener, username, clientID string) (string, error) {
+	t := topictemplate.New(l.MountPoint, topictemplate.Percent|topictemplate.Braces)
+	prefix, ok := t.Expand(topictemplate.OneLevel, &topictemplate.Values{Username: username, ClientID: clientID})
+	if !ok {
+		return "", refusal("the username or client ID for mount_point is empty, contains /, + or #, or would begin the topic with $")
 	}
-	values := []string{"%u", cl.Username(), "%c", cl.LocalID()}
-	for pair := range slices.Chunk(values, 2) {
-		if strings.Contains(l.MountPoint, pair[0]) && (pair[1] == "" || strings.ContainsAny(pair[1], "/+#")) {
-			return "", false, fmt.Errorf("%w: the value for %s in mount_point is empty or contains /, + or #", packets.ErrNotAuthorized, pair[0])
-		}
-	}
-	return strings.NewReplacer(values...).Replace(l.MountPoint), l.MountPointInACL, nil
+	return prefix, nil
 }

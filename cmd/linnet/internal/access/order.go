@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -23,7 +22,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 	users, rights := cfg.Asked()
 	o := &auth.Order{AllowRest: cfg.Otherwise == "allow"}
 	if slices.ContainsFunc(a.config.Listeners, func(l config.Listener) bool { return l.IgnoreUsers }) {
-		o.Users = append(o.Users, &ignoreUsersSource{anonymousSource{a.anonymous}, ignoreUsers{&a.live}})
+		o.Users = append(o.Users, &ignoreUsersSource{anonymousSource{a.anonymous}, &a.live})
 	}
 	compared := false // a source that compares passwords came before, where EMQX refuses clients without one
 	for _, key := range users {
@@ -57,7 +56,7 @@ func (a *Access) order(sources []auth.Source) *auth.Order {
 // client by its identifier, address or certificate.
 type ignoreUsersSource struct {
 	anonymousSource
-	ignored ignoreUsers
+	live *liveConfig
 }
 
 // Authenticate admits clients of those listeners by their rule, and passes on others.
@@ -67,7 +66,7 @@ func (s *ignoreUsersSource) Authenticate(_ context.Context, r *auth.Request) (mq
 
 // Recheck makes the same decision as Authenticate.
 func (s *ignoreUsersSource) Recheck(r *auth.Request) (mqtt.Decision, string, error) {
-	if !s.ignored.at(r.Listener) {
+	if !s.live.listener(r.Listener).IgnoreUsers {
 		return mqtt.Pass, "", nil
 	}
 	return s.anonymousSource.Recheck(r)
@@ -81,7 +80,7 @@ func (s *ignoreUsersSource) CheckUser(_ context.Context, r *auth.Request) (bool,
 
 // Foretell is a dry run of Authenticate.
 func (s *ignoreUsersSource) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
-	if !s.ignored.at(r.Listener) {
+	if !s.live.listener(r.Listener).IgnoreUsers {
 		return auth.Step{Rule: "ignore_users", Why: "it is disabled on this listener"}, false
 	}
 	return s.anonymousSource.Foretell(r)
@@ -92,7 +91,9 @@ func keyOf(s auth.Source) string {
 	switch s.(type) {
 	case *passwords:
 		return "password_file"
-	case *userdb.Backend:
+	case *anonymousSource, *ignoreUsersSource:
+		return anonymousBackend
+	case *databaseSource:
 		return config.UserDatabase
 	case *aclFiles:
 		return "acl_file"

@@ -54,10 +54,7 @@ func (a *Access) inUserDatabase(username string) bool {
 func (a *Access) logOrphanedSessions(usernames []string) {
 	gone := map[string]bool{}
 	for _, username := range usernames {
-		inPasswords, inLedger := a.passwords != nil && a.passwords.has(username), a.ledger != nil && a.ledger.Knows(username)
-		if !inPasswords && !inLedger && !a.inUserDatabase(username) {
-			gone[username] = true
-		}
+		gone[username] = true
 	}
 	sessions, owners := 0, []string{}
 	for q := (mqtt.SessionQuery{Limit: 10_000}); len(gone) > 0; {
@@ -69,6 +66,9 @@ func (a *Access) logOrphanedSessions(usernames []string) {
 			s := &page.Sessions[i]
 			if !gone[s.Username] || s.SessionExpiryInterval == 0 { // or it ends with its connection
 				continue
+			}
+			if a.passwords != nil && a.passwords.has(s.Username) || a.ledger != nil && a.ledger.Knows(s.Username) || a.inUserDatabase(s.Username) {
+				continue // looked up only now, because most deleted users have no session
 			}
 			if sessions++; len(owners) < 10 && !slices.Contains(owners, s.Username) {
 				owners = append(owners, s.Username)

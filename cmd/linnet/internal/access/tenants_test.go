@@ -171,7 +171,7 @@ func TestTenantFromCertificate(t *testing.T) {
 		near, far := net.Pipe()
 		t.Cleanup(func() { near.Close() })
 		chain := []*x509.Certificate{{Subject: pkix.Name{CommonName: "b", Organization: strings.Fields(organizations)}}}
-		got, err := tenantLogins{b.Access}.ResolveTenant(b.server.NewClient(certifiedConn{far, chain}, "memory", "c", false))
+		got, err := logins{b.Access}.ResolveTenant(b.server.NewClient(certifiedConn{far, chain}, "memory", "c", false))
 		if got != want || (err == nil) != (want != "") {
 			t.Errorf("organizations %q: tenant %q, %v", organizations, got, err)
 		}
@@ -186,9 +186,9 @@ func certificateListener(t *testing.T) string {
 }
 
 // loginWithCertificate returns nil if the client is refused.
-func (b *userBroker) loginWithCertificate(name string) *mqtttest.Client {
+func (b *userBroker) loginWithCertificate(name string, organization ...string) *mqtttest.Client {
 	near, far := net.Pipe()
-	go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: name}}}})
+	go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: name, Organization: organization}}}})
 	c := mqtttest.NewClient(b.t, near, packets.V5)
 	c.Send(&packets.Connect{Version: packets.V5, ClientID: name, CleanStart: true})
 	if mqtttest.Expect[*packets.Connack](c).Code.Failed() {

@@ -9,8 +9,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/jwt"
 	"github.com/linnetmq/linnet/internal/outbound"
-	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // openTokens creates the source for JSON Web Tokens.
@@ -39,26 +37,6 @@ func openTokens(c *config.Tokens, log *slog.Logger) (*jwt.Source, error) {
 	return source, nil
 }
 
-// tokenNames gives clients the usernames of their tokens.
-type tokenNames struct{ tokens *jwt.Source }
-
-// addTokenNames adds the hook, if tokens are accepted, before those that go by usernames.
-func (a *Access) addTokenNames() error {
-	if a.tokens == nil {
-		return nil
-	}
-	return a.server.AddHook(tokenNames{a.tokens}, nil)
-}
-
-// ID names the hook.
-func (tokenNames) ID() string { return "token-names" }
-
-// OnConnect names the client by its token.
-func (h tokenNames) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
-	h.tokens.Identify(cl, pk)
-	return nil
-}
-
 // pairs converts name=value strings to a map.
 func pairs(items []string) map[string]string {
 	all := map[string]string{}
@@ -68,5 +46,3 @@ func pairs(items []string) map[string]string {
 	}
 	return all
 }
-
-var _ mqtt.OnConnect = tokenNames{}

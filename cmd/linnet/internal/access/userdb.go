@@ -3,7 +3,6 @@ package access
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // UserDatabase returns the built-in user database, or nil if access.user_database is off. It is valid until
@@ -27,12 +25,15 @@ func (a *Access) UserDatabase() *userdb.DB {
 
 // openUserDatabase opens the built-in user database in the server's store.
 func (a *Access) openUserDatabase(log *slog.Logger) error {
-	db, err := userdb.Open(a.server, userdb.Options{Private: a.anonymous.private, OnUsersDeleted: a.logOrphanedSessionsAsync, Logger: log})
+	db, err := userdb.Open(a.server, userdb.Options{Private: a.anonymous.private, OnUsersDeleted: a.logOrphanedSessionsAsync, Reviewer: userReviewer{a}, Logger: log})
 	if err != nil {
 		return err
 	}
 	if !db.Durable() {
 		log.Warn("no store configured; the user database will be empty after a restart", "cure", "set store.engine to a value other than none")
+	}
+	if db.Stats().Counts == (userdb.Counts{}) && deniesFileUsers(a.config) {
+		log.Warn("the user database is empty", "why", fileUsersWarning)
 	}
 	a.userDB = &userdb.Backend{DB: db}
 	return nil
@@ -69,7 +70,7 @@ func (a *Access) guardUserDatabase(cfg *config.Config, log *slog.Logger) (err er
 	if a.passwords != nil {
 		asked, _ := cfg.Access.Order.Asked()
 		databaseAt, filesAt := slices.Index(asked, config.UserDatabase), slices.Index(asked, "password_file")
-		both := &accounts{files: a.passwords, database: database, databaseFirst: databaseAt >= 0 && (filesAt < 0 || databaseAt < filesAt)}
+		both := &accounts{live: &a.live, files: a.passwords, database: database, databaseFirst: databaseAt >= 0 && (filesAt < 0 || databaseAt < filesAt)}
 		o.Source, o.Account = both, both.accountOf
 	}
 	a.guard, err = guard.New(o)
@@ -81,6 +82,7 @@ func (a *Access) guardUserDatabase(cfg *config.Config, log *slog.Logger) (err er
 
 // accounts combines the accounts of the password files and of the user database.
 type accounts struct {
+	live          *liveConfig
 	files         *passwords
 	database      userdb.Passwords
 	databaseFirst bool // in the order of the backends
@@ -88,8 +90,8 @@ type accounts struct {
 
 // accountOf returns the account in the first backend that has a password for the user.
 func (s *accounts) accountOf(cl *mqtt.Client, username string) string {
-	inFile := s.files.accountOf(cl, username)
-	if !s.databaseFirst && s.files.Knows(inFile) {
+	l, inFile := s.live.listener(cl.Listener()), s.files.accountOf(cl, username)
+	if l.Allows("password_file") && (!s.databaseFirst || !l.Allows(config.UserDatabase)) && s.files.Knows(inFile) {
 		return inFile
 	}
 	if inDatabase := s.database.Account(cl, username); s.database.Knows(inDatabase) || s.files.of(cl.Listener()) == nil {
@@ -127,66 +129,30 @@ func (s *accounts) Encoded(account string) string { return s.source(account).Enc
 // Generation is that of the files; the database's never changes.
 func (s *accounts) Generation() uint64 { return s.files.Generation() }
 
-// userStatus is the hook that keeps out the database's disabled and expired users, and those with the wrong
-// client ID, whatever has authenticated them. It must precede the hook that accepts certificates. For other
-// logins, accessRules calls it.
-type userStatus struct {
-	filterRules
-	db   *userdb.DB // nil without a database
-	live *liveConfig
+// databaseSource is the user database as a backend.
+type databaseSource struct {
+	*userdb.Backend
+	alone bool // see databaseDecidesAlone
 }
 
-// addUserStatus adds the hook if there is a user database.
-func (a *Access) addUserStatus() error {
-	if a.userDB == nil {
-		return nil
-	}
-	return a.server.AddHook(&userStatus{
-		filterRules: a.filterRules(),
-		db:          a.userDB.DB,
-		live:        &a.live,
-	}, nil)
+// databaseDecidesAlone reports whether nothing can allow what the user database leaves undecided.
+func databaseDecidesAlone(cfg *config.Config) bool {
+	a := &cfg.Access
+	return a.ACLFile == "" && a.LedgerFile == "" && len(a.Databases()) == 0 && a.Order.Otherwise != "allow" &&
+		!slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.ACLFile != "" })
 }
 
-// ID names the hook.
-func (*userStatus) ID() string { return "user-status" }
-
-// OnConnectAuthenticate checks a client that its certificate authenticates.
-func (h *userStatus) OnConnectAuthenticate(cl *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
-	if h.live.listener(cl.Listener()).TLS.Identity == "" || auth.RequestOf(cl).Certificate == nil {
-		return mqtt.Pass, nil
+// AuthorizeUnsubscribe applies the database's rules and default. Users of other backends need no permission, and
+// nobody does while the store is down.
+func (s *databaseSource) AuthorizeUnsubscribe(ctx context.Context, r *auth.Request) auth.Verdict {
+	d, err := s.DecideUnsubscribe(ctx, r)
+	if err == nil && d.Result == mqtt.Pass && s.alone && !d.UnknownUser {
+		return auth.Verdict{Decision: mqtt.Deny, Rule: noRuleMatches}
 	}
-	if err := h.check(cl); err != nil {
-		return mqtt.Deny, err
-	}
-	return mqtt.Pass, nil
-}
-
-// OnReadmit checks a connected client. While the store is down, the client stays connected and is denied its requests.
-func (h *userStatus) OnReadmit(cl *mqtt.Client) error {
-	if err := h.check(cl); !errors.Is(err, packets.ErrServerUnavailable) {
-		return err
-	}
-	return nil
-}
-
-// OnRevocationCheck checks the publisher of a delayed message, or the holder of an exclusive subscription.
-func (h *userStatus) OnRevocationCheck(cl *mqtt.Client) error { return h.check(cl) }
-
-func (h *userStatus) check(cl *mqtt.Client) error {
-	if h.db == nil || isDashboardClient(cl) {
-		return nil
-	}
-	why, err := h.db.Refusal(&auth.Request{Client: cl, ClientID: cl.LocalID(), Username: cl.Username()})
-	if why != "" {
-		return fmt.Errorf("%w (%s)", packets.ErrNotAuthorized, why)
-	}
-	return err
+	return auth.Verdict{Decision: d.Result, Rule: d.Rule}
 }
 
 var (
-	_ guard.HashSource          = (*accounts)(nil)
-	_ mqtt.ConnectAuthenticator = (*userStatus)(nil)
-	_ mqtt.OnReadmit            = (*userStatus)(nil)
-	_ mqtt.RevocationChecker    = (*userStatus)(nil)
+	_ guard.HashSource           = (*accounts)(nil)
+	_ auth.UnsubscribeAuthorizer = (*databaseSource)(nil)
 )

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/dynsec"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userapi"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
@@ -16,15 +15,18 @@ import (
 
 // builtInUsers lets the management API's routes for names and passwords work on the user database.
 type builtInUsers struct {
-	db       *userdb.DB
-	commands *dynsec.API // may be nil
+	db *userdb.DB
+	a  *Access
 }
 
 // Register adds the operations that are specific to the database, and gives dynamic security the audit log.
 func (d builtInUsers) Register(host restext.Host) {
-	userapi.API{DB: d.db}.Register(host)
-	if d.commands != nil {
-		d.commands.Audit = host.RecordChange
+	userapi.API{DB: d.db, Explain: d.a.test}.Register(host)
+	if d.a.passwords != nil && d.a.passwords.general != nil {
+		host.ReviewUsers(d.a.reviewFileChange)
+	}
+	if d.a.commands != nil {
+		d.a.commands.Audit = host.RecordChange
 	}
 }
 

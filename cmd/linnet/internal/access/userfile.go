@@ -19,11 +19,11 @@ func (a *Access) users() rest.UserFile {
 	case a.passwords != nil && a.passwords.general != nil:
 		file := a.passwords.general.managed
 		if setter, ok := file.(restext.ReadOnlySetter); ok && a.userDB != nil {
-			return fileAndDatabase{file, setter, builtInUsers{a.userDB.DB, a.commands}}
+			return fileAndDatabase{file, setter, builtInUsers{a.userDB.DB, a}}
 		}
 		return file
 	case a.userDB != nil:
-		return builtInUsers{a.userDB.DB, a.commands}
+		return builtInUsers{a.userDB.DB, a}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/migrate"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/serve"
 )
 
 func newACL(std cli.Streams) *cobra.Command {
@@ -15,6 +16,6 @@ func newACL(std cli.Streams) *cobra.Command {
 		Args:  cli.NoCommand,
 		RunE:  cli.NameCommand,
 	}
-	cmd.AddCommand(access.NewExplainCommand(std), migrate.NewACLImport(std))
+	cmd.AddCommand(access.NewExplainCommand(std, serve.ServerOptions), migrate.NewACLImport(std))
 	return cmd
 }

@@ -1,12 +1,17 @@
 package config
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/linnetmq/linnet/mqtt"
+)
 
 // DynamicSecurity configures the API of Mosquitto's dynamic security plugin.
 type DynamicSecurity struct {
 	Enabled           bool
 	Import            string
 	AdminPasswordFile string
+	Tenant            string // of the users that createClient adds
 }
 
 func (d *DynamicSecurity) keys() Keys {
@@ -17,6 +22,8 @@ func (d *DynamicSecurity) keys() Keys {
 			"does not exist and the database is empty, Mosquitto's default users and roles are created."},
 		{"admin_password_file", restart, File(&d.AdminPasswordFile, ""), "File whose first line is the password of the user admin, who is created if the " +
 			"database is empty and there is no file to import. Default: the environment variable MOSQUITTO_DYNSEC_PASSWORD."},
+		{"tenant", restart, Checked(&d.Tenant, "", "a tenant name", mqtt.ValidTenantName), "Tenant of the users that createClient adds, unless the command " +
+			"has the field tenant or operator. Requires tenants.enabled."},
 	}
 }
 
@@ -26,6 +33,8 @@ func (v *validation) dynamicSecurity() {
 	a := &v.c.Access
 	switch users, rights := a.Order.Asked(); {
 	case !a.DynamicSecurity.Enabled:
+	case a.DynamicSecurity.Tenant != "" && !v.c.Tenants.Enabled:
+		v.add("access.dynamic_security.tenant", needsTenants)
 	case !a.UserDatabase:
 		v.add(key, "dynamic security manages the user database; set access.user_database to true")
 	case !slices.Contains(users, UserDatabase) || !slices.Contains(rights, UserDatabase):

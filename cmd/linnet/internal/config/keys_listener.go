@@ -36,6 +36,10 @@ func (l *Listener) keys() Keys {
 			"Ignore usernames and passwords on this listener. All clients are treated as anonymous, so the anonymous setting decides whether they can connect.",
 		},
 		{
+			"backends", restart, Words(&l.Backends, Either(userSources), oneOf(userSources...)),
+			"Authentication backends for the clients of this listener. They are consulted in the order of access.order.users. Default: all.",
+		},
+		{
 			"password_file", restart, File(&l.PasswordFile, ""),
 			"Password file for this listener, used instead of access.password_file. A username identifies the same user on all listeners. " + reloadedDoc,
 		},
@@ -46,6 +50,10 @@ func (l *Listener) keys() Keys {
 		{
 			"client_ids", restart, Checked(&l.ClientIDs, "", clientIDsWant, validClientIDs),
 			"Pattern that client IDs must match on this listener, used instead of access.client_ids. * allows any client ID.",
+		},
+		{
+			"username_as_client_id", restart, Boolean(&l.UsernameAsID, false),
+			"Replace each client's ID with its username, so that a user has one session. Clients without a username are refused.",
 		},
 		{
 			"tenant", restart, Checked(&l.Tenant, "", "1 to 64 ASCII letters, digits, dots, hyphens and underscores", mqtt.ValidTenantName),
@@ -116,13 +124,16 @@ func (c *Certificates) keys() Keys {
 		"alpn", reload, Words(&c.ALPN, "protocol names of 1 to 255 bytes, or *", validALPN),
 		`Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that do not use ALPN are always accepted. Default: mqtt.`,
 	}, Key{
-		"identity", restart, Choice(&c.Identity, "", CommonName, SANDNS, SANEmail, SANURI),
-		"Field of the client certificate that authenticates the client and becomes its username: the common name, or the first subject alternative name of " +
+		"identity", restart, Choice(&c.Identity, "", CommonName, SANDNS, SANEmail, SANURI, Subject),
+		"Field of the client certificate that authenticates the client and becomes its username: the common name, the whole subject, or the first subject alternative name of " +
 			"the given type. A CONNECT with a different username is refused unless ignore_username is set. Behind a proxy that terminates TLS, " +
 			"the name comes from the PROXY header (see docs/proxy.md). Default: certificates are not used to identify users.",
 	}, Key{
 		"ignore_username", restart, Boolean(&c.IgnoreUsername, false),
 		"Ignore the username and password in CONNECT when identity is set.",
+	}, Key{
+		"require_user", restart, Boolean(&c.RequireUser, false),
+		"Accept a certificate only if the user database has a user with its identity, so that deleting the user locks the certificate out.",
 	}, Key{
 		"tenant_from", restart, Choice(&c.TenantFrom, "", Organization, OrganizationalUnit, CommonName),
 		"Field of the client certificate's subject that names the client's tenant. See docs/tenants.md.",

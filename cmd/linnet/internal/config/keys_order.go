@@ -44,8 +44,8 @@ func (o *Order) keys() Keys {
 	}
 }
 
-// order refuses the names of sources that are not there.
-func (v *validation) order() {
+// configuredBackends returns the keys of the backends that are configured.
+func (v *validation) configuredBackends() map[string]bool {
 	a := &v.c.Access
 	has := map[string]bool{None: true, UserDatabase: a.UserDatabase, "password_file": a.PasswordFile != "", "acl_file": a.ACLFile != "", "ledger_file": a.LedgerFile != ""}
 	for i := range v.c.Listeners {
@@ -55,6 +55,12 @@ func (v *validation) order() {
 	for _, d := range a.databases() {
 		has[d.key.Name] = d.given
 	}
+	return has
+}
+
+// order refuses the names of sources that are not there.
+func (v *validation) order() {
+	a, has := &v.c.Access, v.configuredBackends()
 	for _, name := range slices.Concat(a.Order.Users, a.Order.Rights) {
 		if !has[name] {
 			v.add("access.order", "%s is listed but not configured; set access.%s, or remove it from the list", name, name)

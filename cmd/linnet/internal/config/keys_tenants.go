@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -64,6 +65,7 @@ func quotaKeys(q *mqtt.TenantQuota) Keys {
 // ValidMountPoint returns an error unless a listener can have the mount point. A placeholder must be followed by a
 // slash somewhere, or the user a could reach the topics of the user ab.
 func ValidMountPoint(text string) error {
+	text = topictemplate.ToPercent(text)
 	last := max(strings.LastIndex(text, "%u"), strings.LastIndex(text, "%c"))
 	if topics.ValidName(text) != nil || text[0] == '$' || strings.Contains(text, "${") || last > strings.LastIndexByte(text, '/') {
 		return errors.New("invalid mount point")

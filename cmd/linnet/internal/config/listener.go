@@ -32,7 +32,9 @@ type Listener struct {
 	PasswordFile     string // overrides the one in Access, as does the next
 	ACLFile          string
 	ClientIDs        string
-	Path             string // of a WebSocket
+	UsernameAsID     bool     // the username replaces the client ID
+	Backends         []string // that authenticate its clients; none: all
+	Path             string   // of a WebSocket
 	Origins          []string
 	TLS              Certificates
 	ProxyProtocol    bool
@@ -62,6 +64,7 @@ type Certificates struct {
 	Identity          string            // which part of their certificate is the username; "": none
 	TenantFrom        string            // the field that names the tenant
 	IgnoreUsername    bool              // of a CONNECT; else one that is not Identity is refused
+	RequireUser       bool              // Identity must name a user of the user database
 	CRLFile           string            // of revoked certificates
 	MinimumVersion    string            // "1.2", "1.3"
 	OldDevices        bool              // also accept insecure TLS versions and ciphers
@@ -82,6 +85,7 @@ const (
 	SANDNS     = "san_dns"
 	SANEmail   = "san_email"
 	SANURI     = "san_uri"
+	Subject    = "subject"
 )
 
 // Given reports whether any certificate setting is given.

@@ -152,6 +152,7 @@ func (v *validation) listener(path string, l *Listener) {
 	v.address(path+".address", l)
 	v.certificates(path+".tls", l)
 	v.listenerTenants(path, l)
+	v.listenerLogins(path, l)
 	if !l.IsWebSocket() {
 		v.rejectInapplicable(path+".path", l.Path != "", l, "ws and wss")
 		v.rejectInapplicable(path+".origins", len(l.Origins) > 0, l, "ws and wss")

@@ -30,13 +30,17 @@ const NeedsRule = "dynamic security commands require a rule in the user database
 // requestTimeout limits the time that the commands of one message take, apart from hashing.
 const requestTimeout = time.Minute
 
-// Options configures an API. All fields are required.
+// Options configures an API.
 type Options struct {
 	// Authenticated reports whether a client's username has been verified, if it has one.
 	Authenticated func(*mqtt.Client) bool
 	// MaySubscribe reports whether a client may keep a subscription.
 	MaySubscribe func(cl *mqtt.Client, filter string) bool
-	Logger       *slog.Logger
+	// Tenant, if set, is the default tenant for createClient.
+	Tenant string
+	// CheckUser, if set, returns why a new user could not log in, or "".
+	CheckUser func(*userdb.User) string
+	Logger    *slog.Logger
 }
 
 // API is the hook that runs commands, and the collector of their metrics.
@@ -65,10 +69,8 @@ func (*API) CommandTopics() (command, response string) { return Topic, ResponseT
 // RunCommand runs the commands of a message that the ACL allows. The server calls done, if it is not nil, after
 // it has published the response.
 func (a *API) RunCommand(cl *mqtt.Client, payload []byte) (reply []byte, done func(), err error) {
-	if allowed, err := a.allows(cl, userdb.Publish, Topic); err != nil {
-		return nil, nil, fmt.Errorf("%w: %w: %w", packets.ErrImplementationSpecific, packets.ErrServerUnavailable, err)
-	} else if !allowed {
-		return nil, nil, fmt.Errorf("%w: %s", packets.ErrNotAuthorized, NeedsRule)
+	if err := a.Authorize(cl); err != nil {
+		return nil, nil, err
 	}
 	commands := parseRequest(payload)
 	if err := a.hashPasswords(commands); err != nil {
@@ -96,6 +98,16 @@ func (a *API) RunCommand(cl *mqtt.Client, payload []byte) (reply []byte, done fu
 	}
 	reply, err = json.Marshal(fields{"responses": responses})
 	return reply, done, err
+}
+
+// Authorize returns why a client may not send commands although the ACL allows their topic, or nil.
+func (a *API) Authorize(cl *mqtt.Client) error {
+	if allowed, err := a.allows(cl, userdb.Publish, Topic); err != nil {
+		return fmt.Errorf("%w: %w: %w", packets.ErrImplementationSpecific, packets.ErrServerUnavailable, err)
+	} else if !allowed {
+		return fmt.Errorf("%w: %s", packets.ErrNotAuthorized, NeedsRule)
+	}
+	return nil
 }
 
 func (a *API) allows(cl *mqtt.Client, action userdb.Action, topic string) (bool, error) {

@@ -17,6 +17,14 @@ func createClient(c *change) error {
 	); err != nil {
 		return err
 	}
+	if u.Operator, _ = c.flag("operator"); !u.Operator {
+		u.Tenant = c.options.Tenant
+	}
+	if c.setText("tenant", &u.Tenant); c.options.CheckUser != nil {
+		if why := c.options.CheckUser(u); why != "" {
+			return refusal("The client could not log in, because " + why + " (see the fields tenant and operator, and access.dynamic_security.tenant)")
+		}
+	}
 	return c.tx.Create(u)
 }
 
@@ -77,7 +85,7 @@ func enableClient(c *change) error {
 
 func disableClient(c *change) error {
 	return c.editUser(c.nameOf(clients), func(u *userdb.User) error {
-		u.Disabled = true
+		u.Disable()
 		return nil
 	})
 }

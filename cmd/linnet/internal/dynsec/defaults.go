@@ -39,7 +39,7 @@ func (s *Setup) createDefaults(ctx context.Context, db *userdb.DB) error {
 		if u.password == "" {
 			continue
 		}
-		user := &userdb.User{Name: u.name}
+		user := &userdb.User{Name: u.name, Operator: s.Tenants}
 		if user.PasswordHash, err = passwd.Hash(passwd.Argon2id, []byte(u.password)); err != nil {
 			return fmt.Errorf("%s: %w", source, err)
 		}
@@ -77,7 +77,13 @@ func (s *Setup) passwords() (admin, demo, source string, err error) {
 		return admin, "", passwordVariable, nil
 	}
 	admin, demo, source = rand.Text(), rand.Text(), s.File+".pw"
-	if err := wholefile.Replace(source, fmt.Appendf(nil, "admin %s\ndemoclient %s\n", admin, demo), wholefile.Own); err != nil {
+	text := "admin " + admin + "\n"
+	if s.Tenants { // it would need a tenant, or see those of all customers
+		demo = ""
+	} else {
+		text += "democlient " + demo + "\n"
+	}
+	if err := wholefile.Replace(source, []byte(text), wholefile.Own); err != nil {
 		return "", "", "", fmt.Errorf("%s does not exist, and new passwords cannot be saved next to it; correct the path or its permissions: %w", s.File, err)
 	}
 	return admin, demo, source, nil

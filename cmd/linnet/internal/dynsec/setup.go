@@ -23,6 +23,8 @@ type Setup struct {
 	File         string // Mosquitto's dynamic-security.json; may be empty
 	PasswordFile string // has the password of a new administrator; may be empty
 	Cluster      bool   // other nodes may have the File that this one lacks
+	Tenants      bool   // they are enabled, so a new administrator is an operator
+	DataDir      string // of the broker; if empty, no receipt is read or written
 	Logger       *slog.Logger
 }
 
@@ -40,9 +42,18 @@ func (s *Setup) Apply(ctx context.Context, db *userdb.DB) error {
 			s.Logger.Warn("dynamic security file differs from the one that was imported, and is ignored", "file", s.File,
 				"cure", "make changes with mosquitto_ctrl or linnet users while the broker runs, and remove the file")
 		}
+		if err == nil {
+			s.writeReceipt(db)
+		}
 		return nil
 	case err == nil:
-		return s.importFile(ctx, db, raw)
+		if err := s.checkReceipt(db); err != nil {
+			return err
+		}
+		if err = s.importFile(ctx, db, raw); err == nil {
+			s.writeReceipt(db)
+		}
+		return err
 	case s.File != "" && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case s.File != "" && s.Cluster:

@@ -48,11 +48,17 @@ func TestFiles(t *testing.T) {
 	for i := range 5000 {
 		many = append(many, fields{"username": fmt.Sprint(i)})
 	}
+	var roles, acls []fields
+	for i := range 1001 {
+		roles, acls = append(roles, fields{"rolename": fmt.Sprint(i)}), append(acls, fields{"acltype": "publishClientSend", "topic": fmt.Sprint(i)})
+	}
+	large := fields{"clients": []fields{{"username": "a", "roles": roles}}, "roles": append([]fields{{"rolename": "large", "acls": acls}}, roles...)}
 	const imported = `"changeIndex":7,"clientCount":2`
 	for name, tt := range map[string]struct{ text, want string }{
 		"BOM and CRLF":    {"\ufeff" + strings.ReplaceAll(basicFile, ",", ",\r\n"), imported},
 		"UTF-16":          {string(utf16), imported},
 		"several batches": {encode(fields{"clients": many}), `"changeIndex":0,"clientCount":5000`},
+		"large objects":   {encode(large), `"clientCount":1`},
 		"leftovers":       {`{"clients":[1,{},{"username":"a","roles":[{"rolename":"gone"}]},{"username":"a"}],"anonymousGroup":"gone"}`, `"clientCount":1`},
 		"empty":           {"", "is empty"},
 		"truncated":       {"{\n\"clients\": [", "dynsec.json:2: not valid JSON"},

@@ -23,6 +23,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest"
@@ -192,6 +193,8 @@ type apiClient struct {
 	dataDir           string    // where the URL was looked for; "" if the user gave one
 	unresolved        *apiFlags // not nil while dataDir has no URL; see resolve
 
+	warnings []string // about the changes so far
+
 	changedMember string // the only member that a change has applied to; "": there was no such change
 	memberNotice  string // replaces the default notice about that; %s is the member
 }
@@ -287,6 +290,9 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 	}
 	if member := resp.Header.Get(rest.MemberOnlyHeader); member != "" {
 		c.changedMember = member
+	}
+	if warnings := restext.WarningsIn(resp.Header); warnings != nil {
+		c.warnings = append(c.warnings, warnings...)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices {
 		return resp, nil

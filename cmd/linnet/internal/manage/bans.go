@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,19 +36,24 @@ func banCells(b *rest.Ban) []string {
 	if b.Automatic {
 		by = "broker"
 	}
-	return []string{b.ClientID, b.Username, b.Network, ago(&b.Created), until, by, b.Reason}
+	user := b.Username
+	if b.Tenant != "" {
+		user = strings.TrimSpace(user + " (tenant " + b.Tenant + ")")
+	}
+	return []string{b.ClientID, user, b.Network, ago(&b.Created), until, by, b.Reason}
 }
 
 // banFlags are the criteria of a ban.
 type banFlags struct {
 	apiFlags
-	client, username, network string
+	client, username, network, tenant string
 }
 
 func (f *banFlags) criteria(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.client, "client", "", "client `ID`")
 	cmd.Flags().StringVarP(&f.username, "username", "u", "", "user `name`")
 	cmd.Flags().StringVar(&f.network, "network", "", "IP `address`, or a network such as 10.0.0.0/8")
+	cmd.Flags().StringVar(&f.tenant, "tenant", "", "only clients of this `tenant`")
 }
 
 func (f *banFlags) check(command string) error {
@@ -66,7 +72,7 @@ func newAddBan() *cobra.Command {
 			if err := f.check("bans add"); err != nil {
 				return err
 			}
-			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Reason: reason}
+			in := rest.Ban{ClientID: f.client, Username: f.username, Network: f.network, Tenant: f.tenant, Reason: reason}
 			if duration > 0 {
 				in.Until = time.Now().Add(duration).UTC().Truncate(time.Second)
 			}
@@ -93,6 +99,7 @@ func newRemoveBan() *cobra.Command {
 			set(q, "client_id", f.client)
 			set(q, "username", f.username)
 			set(q, "network", f.network)
+			set(q, "tenant", f.tenant)
 			return api.call(ctx, http.MethodDelete, "/bans", q, nil, nil)
 		})
 	f.criteria(cmd)

@@ -52,6 +52,9 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 				return err
 			}
 			err = run(cmd.Context(), api, args)
+			for _, warning := range api.warnings {
+				cli.Eprintf(cmd.ErrOrStderr(), "linnet: warning: %s\n", printableText(warning))
+			}
 			if api.changedMember != "" {
 				notice := cmp.Or(api.memberNotice, "this command applies only to member %s; to apply it to another member, run it there")
 				cli.Eprintf(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))

@@ -64,7 +64,8 @@ func needsDatabase(run apiRun) apiRun {
 	return func(ctx context.Context, api *apiClient, args []string) error {
 		err := run(ctx, api, args)
 		if e, ok := errors.AsType[*apiError](err); ok && strings.HasPrefix(e.text, "unknown path") {
-			return errors.New("the broker has no user database; set access.user_database to true, or use linnet passwd for a password file")
+			return errors.New("the broker has no user database; set access.user_database to true, or use linnet passwd for a password file. " +
+				"With the database, users need permissions; to keep allowing everything, also set access.order.otherwise to allow")
 		}
 		return err
 	}

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,6 +100,10 @@ func (f *objectFlags) define(cmd *cobra.Command, kind userdb.Kind, isNew bool) {
 	if kind == userdb.KindUser {
 		f.links("group", isNew, func(o *databaseObject) *[]userdb.Link { return &o.Groups })
 		f.text("client", "the only client `ID` with which the user can connect", func(o *databaseObject) *string { return &o.ClientID })
+		f.change("login-method", "limit the user to one login `method`: password, certificate or any", func(o *databaseObject, value string) error {
+			o.LoginMethod = cmp.Or(userdb.LoginMethod(value), userdb.AnyMethod)
+			return nil
+		})
 		f.text("tenant", "`name` of the user's tenant", func(o *databaseObject) *string { return &o.Tenant })
 		f.boolean("operator", "let the user connect without a tenant, and see the topics of all tenants", func(o *databaseObject) *bool { return &o.Operator })
 		f.boolean("read-only", "do not allow the user to publish", func(o *databaseObject) *bool { return &o.ReadOnly })
@@ -188,7 +193,9 @@ func (c objectCommands) setDisabled(verb, short string, disabled bool) *cobra.Co
 	f := &apiFlags{}
 	return c.command(verb+" NAME", short, "", f, func(ctx context.Context, api *apiClient, args []string) error {
 		if err := editResource(ctx, api, c.path(args[0]), func(o *databaseObject) error {
-			o.Disabled = disabled
+			if o.Disabled = false; disabled {
+				o.Disable()
+			}
 			return nil
 		}); err != nil {
 			return err

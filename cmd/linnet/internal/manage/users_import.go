@@ -32,6 +32,8 @@ type userImport struct {
 	std           cli.Streams
 	format        string
 	merge         bool
+	dryRun        bool
+	moveUsers     bool
 	replaceCommon bool
 }
 
@@ -49,6 +51,8 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 			"completely unless you pass --merge. The other formats always merge.", &im.apiFlags, 1, 4, needsDatabase(im.run))
 	cmd.Flags().StringVar(&im.format, "format", "", "`format` of the file (default: csv for .csv and .tsv, emqx for .gz, jsonl for .jsonl, .ndjson, .json and -)")
 	cmd.Flags().BoolVar(&im.merge, "merge", false, "leave the fields of existing objects that the file omits unchanged")
+	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "check the file and show what it would change, without changing anything")
+	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
 	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
 	return cmd
 }
@@ -152,25 +156,59 @@ func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.
 	if im.format == "csv" {
 		kind = "text/csv"
 	}
-	body, err := api.open(ctx, http.MethodPost, path, url.Values{"merge": {strconv.FormatBool(im.merge)}}, progress.CountReads(file), kind)
+	query := url.Values{"merge": {strconv.FormatBool(im.merge)}}
+	if im.moveUsers {
+		query.Set("move_users", "true")
+	}
+	if im.dryRun {
+		if err := checkDryRun(ctx, api, path); err != nil {
+			return err
+		}
+		query.Set("dry_run", "true")
+	}
+	body, err := api.open(ctx, http.MethodPost, path, query, progress.CountReads(file), kind)
 	if _, invalid := errors.AsType[cli.UsageError](err); invalid {
 		return errors.New(err.Error()) // the file is wrong, not the command line
 	} else if err != nil {
 		return err
 	}
-	var done struct {
-		Created  userdb.Counts `json:"created"`
-		Replaced userdb.Counts `json:"replaced"`
-	}
+	var done userdb.ImportSummary
 	if err := errors.Join(json.NewDecoder(body).Decode(&done), body.Close()); err != nil {
 		return fmt.Errorf("invalid response from %s: %w", api.base, err)
 	}
 	if im.json {
 		return printJSON(progress.Out, done)
 	}
-	c, r := done.Created, done.Replaced
-	return progress.Print(fmt.Sprintf("imported %s, %s and %s (%d already existed)\n",
-		plural(c.Users+r.Users, "user"), plural(c.Groups+r.Groups, "group"), plural(c.Roles+r.Roles, "role"), r.Users+r.Groups+r.Roles))
+	api.warnings = done.Warnings
+	return progress.Print(describeImport(&done))
+}
+
+// checkDryRun sends an empty file first, because an older broker may ignore dry_run and import the real one.
+func checkDryRun(ctx context.Context, api *apiClient, path string) error {
+	var done userdb.ImportSummary
+	err := api.call(ctx, http.MethodPost, path, url.Values{"dry_run": {"true"}}, nil, &done)
+	if err == nil && !done.DryRun {
+		return errors.New("the broker does not support --dry-run; upgrade it")
+	}
+	return err
+}
+
+func describeImport(done *userdb.ImportSummary) string {
+	var b strings.Builder
+	c, r, verb := done.Created, done.Replaced, "imported"
+	if done.DryRun {
+		verb = "dry run: would import"
+	}
+	fmt.Fprintf(&b, "%s %s, %s and %s (%d already existed)\n", verb,
+		plural(c.Users+r.Users, "user"), plural(c.Groups+r.Groups, "group"), plural(c.Roles+r.Roles, "role"), r.Users+r.Groups+r.Roles)
+	for _, change := range done.Changes {
+		names := printableText(strings.Join(change.Examples, ", "))
+		if more := change.Users - len(change.Examples); more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		fmt.Fprintf(&b, "  %s: %s\n", change.Change, names)
+	}
+	return b.String()
 }
 
 func newExportUsers(std cli.Streams) *cobra.Command {

@@ -91,6 +91,7 @@ func defineSettings(s *userdb.Settings) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.StringVar(&s.AnonymousGroup, "anonymous-group", s.AnonymousGroup, "the `group` of clients without a username")
 	flags.StringVar(&s.CommonGroup, "common-group", s.CommonGroup, "the `group` that applies to every client")
+	flags.StringVar(&s.EnforcedGroup, "enforced-group", s.EnforcedGroup, "the `group` whose rules precede the own rules of tenants' users")
 	d := &s.Defaults
 	for action, value := range map[string]*bool{"publish": &d.Publish, "subscribe": &d.Subscribe, "receive": &d.Receive, "unsubscribe": &d.Unsubscribe} {
 		flags.BoolVar(value, "default-"+action, *value, "allow clients to "+action+" if no rule matches")
@@ -100,7 +101,7 @@ func defineSettings(s *userdb.Settings) *pflag.FlagSet {
 
 func newDatabaseSettings(std cli.Streams) *cobra.Command {
 	f, given := &apiFlags{}, defineSettings(new(userdb.Settings))
-	cmd := apiCommand("settings", "Show or change the defaults and the anonymous and common groups", "", f, 0, 0,
+	cmd := apiCommand("settings", "Show or change the defaults and the anonymous, common and enforced groups", "", f, 0, 0,
 		needsDatabase(func(ctx context.Context, api *apiClient, _ []string) error {
 			var changes []string
 			given.VisitAll(func(flag *pflag.Flag) {

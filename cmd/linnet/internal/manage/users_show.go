@@ -63,6 +63,7 @@ func (o *databaseObject) status() string {
 		{"expired", expired},
 		{"tenant " + o.Tenant, o.Tenant != ""},
 		{"operator", o.Operator},
+		{string(o.LoginMethod) + " only", o.LoginMethod.Limited()},
 		{"read-only", o.ReadOnly},
 		{"no password", o.Username != "" && !o.HasPassword},
 		{"denies wildcard subscriptions", o.DenyWildcards},

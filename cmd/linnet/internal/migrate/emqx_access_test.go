@@ -137,7 +137,21 @@ func TestEMQXDecisions(t *testing.T) {
 		{"no export", installation{conf: "authentication = [" + builtIn + "]"}, true, nobody},
 		{"no data directory", installation{conf: "node.data_dir = elsewhere"}, true, nobody},
 		{"a mountpoint with an attribute", installation{conf: `listeners.tcp.default.mountpoint = "${client_attrs.tns}/"`}, true, nobody},
-		{"a listener's own authentication", installation{conf: "listeners.tcp.default.authentication = [" + tokens + "]"}, true, nobody},
+		{"a listener's own authentication", installation{conf: "listeners.tcp.default.authentication = [" + tokens + "]"}, false, decisions{
+			anybody: "refused", {"c1", "x", token(`{}`), far}: "+publish a",
+		}},
+		{"it replaces the global one", installation{conf: "authentication = [" + builtIn + "]\nlisteners.tcp.default.authentication = [" + tokens + "]", exported: true}, true, decisions{
+			{"c1", "ann", "ann-pw", far}: "refused", {"c1", "x", token(`{}`), far}: "+publish a",
+		}},
+		{"it stays on its listener", installation{conf: "authentication = [" + builtIn + "]\nlisteners.ws.default.authentication = [" + tokens + "]", exported: true}, true, decisions{
+			{"c1", "ann", "ann-pw", far}: "+publish a", {"c1", "x", token(`{}`), far}: "refused",
+		}},
+		{"it has its own built-in users", installation{conf: "listeners.tcp.default.authentication = [" + builtIn + "]", exported: true}, true, decisions{
+			{"c1", "ann", "ann-pw", far}: "refused",
+		}},
+		{"the username as the client ID", installation{conf: noWebSocket + "mqtt.clientid_override = username", files: acl(`{deny, {clientid, "ann"}, all, ["no"]}.`)}, false, decisions{
+			{"c1", "ann", "", far}: "-publish no +publish a",
+		}},
 		{"a hook", installation{conf: "exhook.servers = [{name = a}]"}, true, nobody},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -283,7 +297,11 @@ func TestEMQXEventsNeedARule(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if first := c.Message().Topic; (first == event) != tt.open {
+				first := c.Message().Topic
+				for first != event && first != figure { // the broker's own statistics
+					first = c.Message().Topic
+				}
+				if (first == event) != tt.open {
 					t.Errorf("the first message is to %s", first)
 				}
 				c.Close()

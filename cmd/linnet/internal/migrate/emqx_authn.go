@@ -21,6 +21,10 @@ type emqxAuthn struct {
 	byClientID       *hocon.Node // set if the built-in database identifies users by client ID
 	superusers       []string    // of the built-in database
 
+	global   []string       // the part of order for the listeners without authenticators of their own
+	own      []emqxOwnChain // the listeners' own authenticators
+	listener string         // the ID of the listener whose authenticators are being imported
+
 	open, disabled []string // the listeners that need no login, and those left without an authenticator
 }
 
@@ -35,12 +39,25 @@ func (im *emqxImporter) authentication() {
 	if chain == nil && im.partial {
 		im.disableAll(im.File+" has no authentication settings, but emqx.conf or EMQX's environment variables might", "Also pass emqx.conf or the Compose file")
 	}
+	im.authn.any = im.authenticators(chain)
+	im.authn.global = slices.Clone(im.authn.order)
+	if !im.authn.any && im.hardened() {
+		im.disableAll("With the hardened security profile and no authenticator, EMQX refuses every client", "Add a password_file under access")
+	}
+	im.Config.Access.Order.Users = im.authn.order
+	if len(im.authn.order) == 0 {
+		im.Config.Access.Order.Users = []string{config.None}
+	}
+}
+
+// authenticators imports a chain, and reports whether it has an enabled authenticator.
+func (im *emqxImporter) authenticators(chain *hocon.Node) (found bool) {
 	var gap, tokenGap *hocon.Node // the first one not imported; after a JWT authenticator, only an HTTP service could accept a token
 	for _, n := range chain.List() {
 		if !im.enabled(n) {
 			continue
 		}
-		im.authn.any = true
+		found = true
 		mechanism := n.Get("mechanism").Text("")
 		kind := cmp.Or(n.Get("backend").Text(""), mechanism)
 		if kind == "http" {
@@ -62,16 +79,43 @@ func (im *emqxImporter) authentication() {
 			}
 		}
 	}
-	if !im.authn.any && im.hardened() {
-		im.disableAll("With the hardened security profile and no authenticator, EMQX refuses every client", "Add a password_file under access")
+	return found
+}
+
+// emqxOwnChain is a listener's list of authenticators, and the backends that it has become.
+type emqxOwnChain struct {
+	from     *hocon.Node
+	backends []string
+}
+
+// listenerAuthentication imports the authenticators that replace the global ones on a listener.
+func (im *emqxImporter) listenerAuthentication(l *emqxListener, chain *hocon.Node) {
+	a := &im.authn
+	l.authenticates = true
+	for _, other := range a.own {
+		if other.from.Equal(chain) && !slices.Contains(other.backends, "password_file") { // each listener has its own built-in users
+			l.Backends = other.backends
+			chain.Take()
+			return
+		}
 	}
-	im.Config.Access.Order.Users = im.authn.order
-	if len(im.authn.order) == 0 {
-		im.Config.Access.Order.Users = []string{config.None}
+	before := len(a.order)
+	a.listener = l.ID
+	im.authenticators(chain)
+	if a.listener = ""; len(a.order) == before {
+		l.unsupportedRestriction(chain, "the listener's authenticators", "the listener's backends or password_file")
+		return
 	}
+	l.Backends, im.Config.Access.Order.Users = slices.Clone(a.order[before:]), a.order
+	a.own = append(a.own, emqxOwnChain{chain, l.Backends})
 }
 
 func (im *emqxImporter) authenticator(kind string, n *hocon.Node) (err error) {
+	key := cmp.Or(map[string]string{"built_in_database": "password_file", "ldap_bind": "ldap"}[kind], kind)
+	if im.authn.listener != "" && slices.Contains(im.authn.order, key) {
+		n.Take()
+		return errors.New("another chain already uses access." + key + ", and Linnet has one backend of each kind")
+	}
 	before, superusers := im.Config.Access, im.authn.superusers
 	switch kind {
 	case "built_in_database":

@@ -189,7 +189,7 @@ func (im *emqxImporter) superusers() string {
 	if len(names) == 0 {
 		return ""
 	}
-	if im.authn.order[0] != "password_file" || im.Config.HasCertificateUsers() {
+	if im.authn.order[0] != "password_file" || len(im.authn.own) > 0 && len(im.authn.order) > 1 || im.Config.HasCertificateUsers() {
 		im.skipImportant("%d superusers, such as %q, are imported as ordinary users, because a client that authenticates in another way could use the same "+
 			"name. Add ACL rules for them to the acl_file.", len(names), names[0])
 		return ""

@@ -84,7 +84,7 @@ func (im *emqxImporter) readUsers(n *hocon.Node) (users map[string]emqxUser, exp
 		if len(r) < 5 {
 			return nil, false, errors.New("the export contains users in an unknown format")
 		}
-		if group, name := erlang.Tagged(r[1]); group == "mqtt:global" && len(name) == 1 { // other groups belong to listeners and gateways
+		if group, name := erlang.Tagged(r[1]); string(group) == cmp.Or(im.authn.listener, "mqtt:global") && len(name) == 1 { // each chain has its own group
 			users[textOf(name[0])] = emqxUser{hash: textOf(r[2]), salt: textOf(r[3]), super: r[4] == erlang.Atom("true")}
 		}
 	}

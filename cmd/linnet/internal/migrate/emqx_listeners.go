@@ -247,10 +247,12 @@ func (im *emqxImporter) listenerAccess(l *emqxListener) {
 	n := l.from
 	authn := im.choice(n.Get("enable_authn"), "true", "false", "quick_deny_anonymous")
 	l.authenticates = authn != "false" && im.authn.any
-	if own := n.Get("authentication").Take(); len(own.List()) > 0 && authn != "false" {
-		l.unsupportedRestriction(own, "per-listener authentication", "the listener's password_file")
+	if own := n.Get("authentication"); len(own.List()) > 0 && authn != "false" {
+		im.listenerAuthentication(l, own)
+	} else {
+		own.Take()
 	}
-	if authn == "quick_deny_anonymous" && (!im.authn.any || im.authn.usernameOptional) {
+	if authn == "quick_deny_anonymous" && (!l.authenticates || im.authn.usernameOptional) {
 		l.unsupportedRestriction(n.Get("enable_authn"), authn, "client_ids, or a password_file")
 	}
 	if rules := n.Get("access_rules").Take(); len(rules.List()) > 0 && strings.Join(strings.Fields(rules.List()[0].Text("")), " ") != "allow all" {
@@ -277,16 +279,20 @@ func (im *emqxImporter) identity(l *emqxListener) {
 	tied := im.mqtt(l.zone, "use_username_as_clientid").Take() // a certificate overrides it
 	switch as := id.Text("disabled"); {
 	case certified && as == "cn" && l.TLS.Identity != "":
-		im.bindClientIDs(l, id)
+		l.UsernameAsID = true
 	case certified && as != "disabled":
-		l.unsupportedRestriction(id, "peer_cert_as_clientid = "+as, `tls.identity with client_ids: "%u"`)
+		l.unsupportedRestriction(id, "peer_cert_as_clientid = "+as, "tls.identity with username_as_client_id")
 	case im.boolean(tied, false):
-		im.bindClientIDs(l, tied)
+		l.UsernameAsID = true
 	case l.authenticates && im.authn.byClientID != nil:
 		im.bindClientIDs(l, im.authn.byClientID)
 	}
-	if n := im.mqtt(l.zone, "clientid_override"); n.Text("disabled") != "disabled" {
-		l.unsupportedRestriction(n, "clientid_override", "client_ids")
+	switch n := im.mqtt(l.zone, "clientid_override"); strings.TrimSpace(n.Text("disabled")) {
+	case "disabled":
+	case "username":
+		l.UsernameAsID = true
+	default:
+		l.unsupportedRestriction(n, "clientid_override", "username_as_client_id or client_ids")
 	}
 }
 
@@ -297,7 +303,10 @@ func (im *emqxImporter) bindClientIDs(l *emqxListener, why *hocon.Node) {
 
 // setAnonymous decides whether a listener allows anonymous clients.
 func (im *emqxImporter) setAnonymous(l *emqxListener) {
-	noUsers := l.authenticates && len(im.authn.order) == 0
+	noUsers := l.authenticates && len(l.Backends)+len(im.authn.global) == 0
+	if l.authenticates && l.Backends == nil && len(im.authn.global) < len(im.authn.order) {
+		l.Backends = im.authn.global
+	}
 	if l.forwarded && len(l.restrictions)+len(im.disableReasons) == 0 && !noUsers {
 		im.proxies.listeners = append(im.proxies.listeners, l.ID)
 	}
@@ -315,7 +324,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 		l.Anonymous = config.Everybody
 		im.authn.open = append(im.authn.open, l.ID)
 		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.HasCertificateUsers()) {
-			l.IgnoreUsers, l.ClientIDs = true, ""
+			l.IgnoreUsers, l.ClientIDs, l.UsernameAsID = true, "", false
 			im.note(l.path+".ignore_users", "Usernames are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
 		}
 	}

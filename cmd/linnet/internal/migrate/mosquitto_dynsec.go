@@ -17,6 +17,9 @@ func isDynamicSecurity(file string) bool {
 func (m *mosquittoFile) dynamicSecurityOption(name, value string) {
 	switch strings.ToLower(name) {
 	case "config_file":
+		if m.dynamic.Import != "" && filepath.Clean(m.dynamic.Import) != filepath.Clean(value) {
+			m.fail("plugin_opt_config_file", "dynamic security already uses %s, and Linnet has one user database for all listeners; merge the files, or run a broker for each", m.dynamic.Import)
+		}
 		m.dynamic.Import = value
 	case "password_init_file":
 		m.dynamic.AdminPasswordFile = value

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -25,6 +26,17 @@ func TestMosquittoDynamicSecurity(t *testing.T) {
 		if a.DynamicSecurity.Enabled != works || (a.DynamicSecurity.Import == "d.json") != works || im.Config.Listeners[0].IgnoreUsers == works ||
 			a.PartialSubscriptions || !strings.Contains(strings.Join(im.Missing, ""), tt.missing) {
 			t.Errorf("%s\ngives %+v and %q", tt.conf, a.DynamicSecurity, im.Missing)
+		}
+	}
+}
+
+func TestTwoDynamicSecurityFiles(t *testing.T) {
+	t.Parallel()
+	const listener = "listener %d\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file %s\n"
+	for second, valid := range map[string]bool{"./a.json": true, "b.json": false} {
+		err := newImporter(Mosquitto, "mosquitto.conf").mosquitto(fmt.Appendf(nil, "per_listener_settings true\n"+listener+listener, 1883, "a.json", 1884, second))
+		if (err == nil) != valid {
+			t.Errorf("%s: %v", second, err)
 		}
 	}
 }

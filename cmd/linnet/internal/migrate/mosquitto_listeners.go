@@ -117,11 +117,7 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	if l.mountPoint != "" && what == "" {
 		m.im.warn("listener %s: mount_point: clients cannot publish to $SYS or other reserved topics, whereas Mosquitto accepts them below the mount point.", name)
 	}
-	if l.usernameAsClientID && what == "" {
-		out.ClientIDs = "%u"
-		m.im.warn("listener %s: use_username_as_clientid: Linnet refuses clients whose client ID differs from their username, whereas Mosquitto replaces "+
-			"the ID. Set the client ID to the username in each client.", name)
-	}
+	out.UsernameAsID = l.usernameAsClientID
 	if out.Secure() {
 		out.TLS = m.certificates(l)
 	}
@@ -221,7 +217,7 @@ func (m *mosquittoFile) hoistAnonymous() {
 		}
 		if cmp.Or(l.Anonymous, c.Access.Anonymous) == config.Everybody && l.PasswordFile == "" && c.Access.PasswordFile == "" && l.TLS.Identity == "" &&
 			!c.Access.UserDatabase && c.DefinesUsers() {
-			if l.ClientIDs != "" {
+			if l.UsernameAsID {
 				m.im.closeListener(l, path, l.Address, restriction("use_username_as_clientid without authentication", "users"))
 				continue
 			}

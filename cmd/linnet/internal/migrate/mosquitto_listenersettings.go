@@ -52,9 +52,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 			}
 		}),
 		"use_identity_as_username": listenerFlag(func(l *mosquittoListener, on bool) {
-			if l.tls.Identity = ""; on {
-				l.tls.Identity = config.CommonName
-			}
+			l.setIdentity(config.CommonName, on)
 		}),
 		"tls_version": enumSetting([]string{"tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1"}, func(m *mosquittoFile, version string) {
 			switch m.current.tls.MinimumVersion = "1.2"; version {
@@ -71,7 +69,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 
 		"psk_hint":                      unsupportedRestriction("certificates"),
 		"mount_point":                   mosquittoMountPoint,
-		"use_subject_as_username":       ifOn(unsupportedRestriction("use_identity_as_username")),
+		"use_subject_as_username":       listenerFlag(func(l *mosquittoListener, on bool) { l.setIdentity(config.Subject, on) }),
 		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.usernameAsClientID = on }),
 		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port on which the proxy accepts only TLS")),
 		"bind_interface": func(m *mosquittoFile, name, value string) {
@@ -90,6 +88,16 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				m.current.host = config.DefaultHost
 			}
 		}),
+	}
+}
+
+// setIdentity turns use_identity_as_username or use_subject_as_username on or off. The former takes precedence
+// (mosquitto.conf(5)).
+func (l *mosquittoListener) setIdentity(field string, on bool) {
+	if on && l.tls.Identity != config.CommonName {
+		l.tls.Identity = field
+	} else if !on && l.tls.Identity == field {
+		l.tls.Identity = ""
 	}
 }
 

@@ -82,7 +82,7 @@ func TestMosquittoListeners(t *testing.T) {
 		{"a plugin beside certificates", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_identity_as_username true\nplugin x.so\n", []string{"tls 127.0.0.1:8883 shut"}, "plugin x.so"},
 		{"a plugin by its name", "plugin_load acl x.so\nlistener 1883\nplugin_use acl\nlistener 1884\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut", "tcp :1884 everybody"}, "plugin_use acl"},
 		{"a plugin that stores", "plugin mosquitto_persist_sqlite.so\nlistener 1883\nallow_anonymous true\n", []string{"tcp :1883 everybody"}, ""},
-		{"a whole subject", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_subject_as_username true\n", []string{"tls 127.0.0.1:8883 shut"}, "use_subject_as_username"},
+		{"a whole subject", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_subject_as_username true\n", []string{"tls :8883 nobody"}, ""},
 		{"not a whole subject", "listener 8883\n" + pair + "use_subject_as_username false\nallow_anonymous true\n", []string{"tls :8883 everybody"}, ""},
 		{"certificates without TLS", "listener 1883\nrequire_certificate true\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut"}, "require_certificate"},
 		{"certificates on a Unix socket", "listener 0 /s\n" + pair + "allow_anonymous true\n", []string{"unix /s shut"}, "certfile c"},

@@ -19,7 +19,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/members"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replica"
-	"github.com/linnetmq/linnet/hooks/sparkplug"
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -102,14 +101,6 @@ func (b *broker) build() error {
 	choose()
 	if b.access, err = access.Add(b.Server, b.accessConfig(), b.log); err != nil {
 		return err
-	}
-	if err := b.addEMQX(); err != nil {
-		return err
-	}
-	if b.config.Sparkplug {
-		if err := b.AddHook(new(sparkplug.Hook), nil); err != nil {
-			return err
-		}
 	}
 	if b.births, err = bridges.AddBirths(b.Server, &b.payloads, b.config.Sparkplug, b.log); err != nil {
 		return err

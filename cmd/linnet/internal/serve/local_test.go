@@ -93,7 +93,7 @@ func newNeighbourhood(t *testing.T) *neighbourhood {
 	near.SetAnonymous(config.Loopback)
 	n.anonymous = access.NewAnonymous(&near)
 	var err error
-	if n.near, err = access.Open(n.Server, &near, slog.New(slog.DiscardHandler)); err != nil {
+	if n.near, err = access.Add(n.Server, &near, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if n.rules, err = auth.ParseACL("acl", []byte("allow ip localhost 3 near")); err != nil {

@@ -51,7 +51,7 @@ var mosquittoCases = []struct{ name, conf, rules, told string }{
 	{name: "a plugin and everybody", conf: "listener 1883\nallow_anonymous true\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file DIR/dynsec.json"},
 	{name: "a limit and a prefix", conf: "clientid_prefixes case\nlistener 1883\nallow_anonymous true\nmax_connections 100"},
 	{name: "another prefix", conf: "clientid_prefixes other\nlistener 1883\nallow_anonymous true"},
-	{name: "usernames for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true", told: "refuses clients whose client ID differs from their username"},
+	{name: "usernames for identifiers", conf: "listener 1883\npassword_file DIR/users\nuse_username_as_clientid true"},
 }
 
 // Who gets into Mosquitto, and what he may do there, is the same here, or the import says why

@@ -153,3 +153,6 @@ func sysSeconds(d time.Duration) int64 {
 	}
 	return int64(d / time.Second)
 }
+
+// ServerOptions returns the server options for a configuration, without a store.
+func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options { return options(cfg, log) }

@@ -13,8 +13,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/internal/restext"
-	"github.com/linnetmq/linnet/mqtt"
 )
 
 const (
@@ -23,12 +23,17 @@ const (
 )
 
 // API is a restext.Extension for a database.
-type API struct{ DB *userdb.DB }
+type API struct {
+	DB *userdb.DB
+	// Explain decides a request as the broker would. It passes ctx, which has the unsaved changes, to the database.
+	Explain func(ctx context.Context, q userdb.Request) (auth.Explanation, error)
+}
 
 // routes holds what the operations share.
 type routes struct {
 	restext.Host
 	db        *userdb.DB
+	explain   func(context.Context, userdb.Request) (auth.Explanation, error)
 	importing atomic.Pointer[importer] // nil unless an import is running
 
 	tenantHashing sync.Mutex // confined logins hash one password at a time
@@ -36,7 +41,7 @@ type routes struct {
 
 // Register adds the operations under /api/v1/user-database, and comqtt's under /api/v1/auth.
 func (a API) Register(host restext.Host) {
-	r := &routes{Host: host, db: a.DB}
+	r := &routes{Host: host, db: a.DB, explain: a.Explain}
 	r.users().register(r)
 	r.groups().register(r)
 	r.roles().register(r)
@@ -81,6 +86,16 @@ func (r *routes) update(ctx context.Context, f func(*userdb.Tx) error) error {
 	return r.problem(r.db.Applied(ctx))
 }
 
+// change is like update, and responds with the warnings about the change.
+func (r *routes) change(ctx context.Context, f func(*userdb.Tx) error) (response *restext.Warnings, err error) {
+	err = r.update(ctx, func(tx *userdb.Tx) error {
+		err := f(tx)
+		response = restext.Warn(tx.Warnings())
+		return err
+	})
+	return response, err
+}
+
 type settingsInput struct {
 	IfMatch string `header:"If-Match"`
 	Body    userdb.Settings
@@ -117,7 +132,7 @@ type testRequest struct {
 }
 
 type testResult struct {
-	Decision string `json:"decision" enum:"allow,deny,pass" doc:"pass means denied, unless another backend allows it."`
+	Decision string `json:"decision" enum:"allow,deny,pass" doc:"pass means denied, because no rule of any backend matches."`
 	Rule     string `json:"rule" doc:"What determined the result."`
 	Narrower bool   `json:"narrower" doc:"Whether some of the messages that match the filter are not delivered."`
 }
@@ -125,7 +140,7 @@ type testResult struct {
 func (r *routes) test(ctx context.Context, in *struct{ Body testRequest }) (*struct{ Body testResult }, error) {
 	r.SkipAudit(ctx)
 	q := &in.Body
-	d, err := r.db.Try(userdb.Request{Username: q.Username, ClientID: q.ClientID, Action: q.Action, Topic: q.Topic}, func(tx *userdb.Tx) error {
+	ctx, err := r.db.WithUnsaved(ctx, func(tx *userdb.Tx) error {
 		for _, e := range q.Changes {
 			if e.User != nil {
 				e.User.Password = "" // it does not affect the result, so do not hash it
@@ -139,6 +154,6 @@ func (r *routes) test(ctx context.Context, in *struct{ Body testRequest }) (*str
 	if err != nil {
 		return nil, r.problem(err)
 	}
-	names := map[mqtt.Decision]string{mqtt.Allow: "allow", mqtt.Deny: "deny", mqtt.Pass: "pass"}
-	return &struct{ Body testResult }{testResult{names[d.Result], d.Rule, d.Narrower}}, nil
+	e, err := r.explain(ctx, userdb.Request{Username: q.Username, ClientID: q.ClientID, Action: q.Action, Topic: q.Topic})
+	return &struct{ Body testResult }{testResult{e.Decision.String(), e.Rule, e.Narrower}}, r.problem(err)
 }

@@ -72,6 +72,9 @@ func (r *routes) confineChange(ctx context.Context, next, previous any) error {
 		}
 		old = new(userdb.User)
 	}
+	if err := u.RestrictAsTenant(old); err != nil {
+		return fmt.Errorf("%w %w", errConfined, err)
+	}
 	size := 0
 	for _, rule := range u.Rules {
 		size += len(rule.Topic) + len(rule.ClientID)
@@ -81,6 +84,18 @@ func (r *routes) confineChange(ctx context.Context, next, previous any) error {
 		return fmt.Errorf("%w cannot change roles or groups; give the user its own rules", errConfined)
 	case (len(u.Rules) > maximumTenantRules || size > maximumTenantRuleBytes) && !slices.Equal(u.Rules, old.Rules):
 		return fmt.Errorf("%w can give a user at most %d rules, with %d KiB in total", errConfined, maximumTenantRules, maximumTenantRuleBytes>>10)
+	}
+	return nil
+}
+
+// confineDeletion keeps a tenant from lifting the operator's restrictions by deleting a user and adding it again.
+func (r *routes) confineDeletion(ctx context.Context, o any) error {
+	u, isUser := o.(*userdb.User)
+	if r.Tenant(ctx) == "" || !isUser || !strings.HasSuffix(u.Name, "@"+u.Tenant) {
+		return nil
+	}
+	if err := new(userdb.User).RestrictAsTenant(u); err != nil {
+		return fmt.Errorf("%w cannot delete this user, because it %w", errConfined, err)
 	}
 	return nil
 }

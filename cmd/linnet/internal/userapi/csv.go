@@ -40,6 +40,7 @@ var columns = []column{
 	{"description", func(a *account) any { return &a.Description }},
 	{"tenant", func(a *account) any { return &a.Tenant }},
 	{"operator", func(a *account) any { return &a.Operator }},
+	{"login_method", func(a *account) any { return (*string)(&a.LoginMethod) }},
 	{"password", func(a *account) any { return &a.Password }},
 }
 
@@ -56,7 +57,7 @@ func (im *importer) readCSV(body *bufio.Reader) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	limited := &io.LimitedReader{R: body}
+	limited := &io.LimitedReader{R: &quotedCRLF{from: body}}
 	rows := csv.NewReader(limited)
 	rows.FieldsPerRecord, rows.ReuseRecord = -1, true
 	start, _, _ = bytes.Cut(bytes.TrimLeft(start, "\r\n"), []byte("\n"))
@@ -132,6 +133,9 @@ func (im *importer) readRow(header []column, cells []string) error {
 			a.PasswordHash = ""
 		}
 		err = a.setCells(header, cells)
+		if a.Password == "" { // an empty cell does not remove the password
+			a.PasswordHash = cmp.Or(a.PasswordHash, stored.PasswordHash)
+		}
 	}
 	if err != nil && !errors.Is(err, userdb.ErrNotFound) {
 		return err
@@ -148,8 +152,8 @@ func (a *account) setCells(header []column, cells []string) error {
 			continue
 		}
 		c := header[i]
-		if c.name != "password" && needsEscape(cell) { // an export has no passwords
-			cell = strings.TrimPrefix(cell, "'")
+		if c.name != "password" { // an export has no passwords
+			cell = unescapeCell(cell)
 		}
 		if err := cmp.Or(textfile.Check([]byte(cell)), parseCell(c.field(a), cell)); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
@@ -158,27 +162,15 @@ func (a *account) setCells(header []column, cells []string) error {
 	return nil
 }
 
-// needsEscape reports whether a spreadsheet would take a cell for a formula. It ignores leading apostrophes, so
-// that an import can always remove the one that an export adds.
-func needsEscape(cell string) bool {
-	bare := strings.TrimLeft(cell, "'")
-	return textfile.EscapeFormula(bare) != bare
-}
-
 func parseCell(field any, cell string) (err error) {
 	word := strings.TrimSpace(cell)
 	switch field := field.(type) {
 	case *string:
 		*field = cell
 	case *bool:
-		word = strings.ToLower(word)
-		if *field = word == "true" || word == "yes" || word == "1"; !*field && !slices.Contains([]string{"", "false", "no", "0"}, word) {
-			return errors.New("must be true or false")
-		}
+		*field, err = parseBool(word)
 	case *time.Time:
-		if *field, err = time.Parse(time.RFC3339, word); err != nil && word != "" {
-			return errTime
-		}
+		*field, err = parseTime(word)
 	case *[]userdb.Rule:
 		return parseRules(field, word)
 	case *[]userdb.Link:
@@ -190,7 +182,7 @@ func parseCell(field any, cell string) (err error) {
 			*field = append(*field, userdb.Link{Name: strings.TrimSpace(name)})
 		}
 	}
-	return nil
+	return err
 }
 
 func parseRules(rules *[]userdb.Rule, cell string) error {
@@ -223,13 +215,14 @@ func (r *routes) writeCSV(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
+		r.db.PrepareExport(u)
 		a := &account{User: *u}
 		for i, c := range exported {
 			if cells[i], err = formatCell(c.field(a)); err != nil {
 				return err
 			}
-			if needsEscape(cells[i]) {
-				cells[i] = "'" + cells[i]
+			if _, isBool := c.field(a).(*bool); !isBool {
+				cells[i] = escapeCell(cells[i])
 			}
 		}
 		if err := rows.Write(cells); err != nil {

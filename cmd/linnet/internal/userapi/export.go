@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 )
 
 type exportInput struct {
@@ -41,6 +43,9 @@ func (r *routes) writeJSONLines(ctx context.Context, out io.Writer) error {
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
 	for o, err := range r.db.Export(ctx) {
+		if u, ok := o.(*userdb.User); ok {
+			r.db.PrepareExport(u)
+		}
 		if err == nil {
 			err = encoder.Encode(entryOf(o))
 		}

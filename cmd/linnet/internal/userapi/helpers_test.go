@@ -2,6 +2,7 @@ package userapi
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"log/slog"
 	"net/http/httptest"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -36,7 +38,11 @@ func newTestAPI(t testing.TB) *testAPI {
 	server := mqtt.New(&mqtt.Options{Tenants: true})
 	db, err := userdb.Open(server, userdb.Options{})
 	must(t, err)
-	a := &testAPI{API: API{db}, t: t}
+	a := &testAPI{API: API{DB: db}, t: t}
+	a.Explain = func(_ context.Context, q userdb.Request) (auth.Explanation, error) {
+		d, err := db.Try(q, nil)
+		return auth.Explanation{Decision: d.Result, Rule: d.Rule}, err
+	}
 	a.handler, err = rest.New(rest.Options{
 		Server: server, Secret: "secret", UserFile: a, Logger: slog.New(slog.DiscardHandler), Audit: slog.New(slog.NewTextHandler(&a.audit, nil)),
 		Accounts: []rest.Account{{Name: "customer", Password: "secret", Scopes: []rest.Scope{rest.ScopeAdmin}, Tenant: "acme"}},

@@ -35,8 +35,10 @@ func bulkContent() map[string]*huma.MediaType {
 
 // importInput gives the operation the body as a stream.
 type importInput struct {
-	Merge   bool `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
-	request huma.Context
+	Merge     bool `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
+	DryRun    bool `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
+	MoveUsers bool `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
+	request   huma.Context
 }
 
 // Resolve implements huma.Resolver.
@@ -53,10 +55,7 @@ func (in *importInput) Read(b []byte) (int, error) {
 	return n, err
 }
 
-type importResult struct {
-	Created  userdb.Counts `json:"created"`
-	Replaced userdb.Counts `json:"replaced"`
-}
+type importResult userdb.ImportSummary
 
 type importProgress struct {
 	Running bool  `json:"running"`
@@ -79,27 +78,35 @@ func (r *routes) registerImport() {
 }
 
 func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body importResult }, error) {
-	done, err := r.db.Import(ctx, nil, func(tx *userdb.Tx) error {
-		im := &importer{tx: tx, merge: in.Merge, canceled: ctx.Err}
+	im := &importer{merge: in.Merge, dryRun: in.DryRun, moveUsers: in.MoveUsers, canceled: ctx.Err}
+	_, err := r.db.Import(ctx, nil, func(tx *userdb.Tx) error {
+		im.tx = tx
 		r.importing.Store(im)
 		defer r.importing.Store(nil)
-		return im.read(in, strings.HasPrefix(strings.ToLower(in.request.Header("Content-Type")), csvType))
+		err := im.read(in, strings.HasPrefix(strings.ToLower(in.request.Header("Content-Type")), csvType))
+		if err == nil && in.DryRun {
+			return errDryRun
+		}
+		return err
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errDryRun) {
 		_, _ = io.Copy(io.Discard, in) // a client that is still sending would see a reset instead of the response
 		return nil, r.problem(err)
 	}
-	result := importResult(done)
-	r.Audit(ctx, slog.Bool("merge", in.Merge), slog.String("content", auditText(result)))
+	result := importResult(im.result())
+	r.Audit(ctx, slog.Bool("merge", in.Merge), slog.Bool("dry_run", in.DryRun), slog.String("content", auditText(result)))
 	return &struct{ Body importResult }{result}, r.problem(r.db.Applied(ctx))
 }
 
 // importer reads one file into a transaction.
 type importer struct {
-	tx       *userdb.Tx
-	merge    bool
-	canceled func() error
-	objects  atomic.Int64
+	tx        *userdb.Tx
+	merge     bool
+	dryRun    bool
+	moveUsers bool
+	summary   userdb.ImportSummary
+	canceled  func() error
+	objects   atomic.Int64
 }
 
 // read accepts UTF-8, and UTF-16 with a byte order mark.
@@ -119,5 +126,15 @@ func (im *importer) put(e *entry) error {
 		return err
 	}
 	im.objects.Add(1)
-	return e.write(im.tx.PutOnce)
+	if u := e.User; im.dryRun && u != nil && u.Password != "" && u.PasswordHash == "" {
+		u.Password, u.PasswordHash = "", unusableHash
+	}
+	return e.write(func(o userdb.Object) error {
+		if u, ok := o.(*userdb.User); ok {
+			if err := im.summarize(u); err != nil {
+				return err
+			}
+		}
+		return im.tx.PutOnce(o)
+	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
@@ -178,12 +179,12 @@ func (c *collection[T, V]) register(r *routes) {
 			return &tagged[V]{etag(version), c.view(o)}, nil
 		})
 	huma.Register(r.API, r.operation("add"+id, http.MethodPost, all, "Add a "+kind),
-		func(ctx context.Context, in *struct{ Body V }) (*struct{}, error) {
+		func(ctx context.Context, in *struct{ Body V }) (*restext.Warnings, error) {
 			o, err := c.accept(ctx, r, &in.Body)
 			if err != nil {
 				return nil, r.problem(err)
 			}
-			return nil, r.update(ctx, func(tx *userdb.Tx) error {
+			return r.change(ctx, func(tx *userdb.Tx) error {
 				if err := r.confineChange(ctx, o, nil); err != nil {
 					return err
 				}
@@ -191,13 +192,17 @@ func (c *collection[T, V]) register(r *routes) {
 			})
 		})
 	registerNamed(r.API, r.operation("put"+id, http.MethodPut, one, "Add or replace a "+kind),
-		func(ctx context.Context, in *putInput[V]) (*struct{}, error) { return nil, c.put(ctx, r, in) })
+		func(ctx context.Context, in *putInput[V]) (*restext.Warnings, error) { return c.put(ctx, r, in) })
 	registerNamed(r.API, r.operation("delete"+id, http.MethodDelete, one, "Delete a "+kind),
-		func(ctx context.Context, in *deleteInput) (*struct{}, error) {
+		func(ctx context.Context, in *deleteInput) (*restext.Warnings, error) {
 			r.Audit(ctx, nameAttr(in.Name))
-			return nil, r.update(ctx, func(tx *userdb.Tx) error {
-				if o, err := c.current(ctx, r, in.Name, in.IfMatch); o == nil || err != nil {
+			return r.change(ctx, func(tx *userdb.Tx) error {
+				o, err := c.current(ctx, r, in.Name, in.IfMatch)
+				if o == nil || err != nil {
 					return cmp.Or(err, c.notFound(in.Name))
+				}
+				if err := r.confineDeletion(ctx, o); err != nil {
+					return err
 				}
 				return tx.Delete(c.kind, in.Name)
 			})
@@ -245,15 +250,15 @@ func (c *collection[T, V]) accept(ctx context.Context, r *routes, v *V) (*T, err
 	return o, err
 }
 
-func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) error {
+func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) (*restext.Warnings, error) {
 	o, err := c.accept(ctx, r, &in.Body)
 	if err != nil {
-		return r.problem(err)
+		return nil, r.problem(err)
 	}
 	if name, _ := c.identify(o); name != in.Name {
-		return huma.Error422UnprocessableEntity("the name in the body must be the same as in the path")
+		return nil, huma.Error422UnprocessableEntity("the name in the body must be the same as in the path")
 	}
-	return r.update(ctx, func(tx *userdb.Tx) error {
+	return r.change(ctx, func(tx *userdb.Tx) error {
 		previous, err := c.current(ctx, r, in.Name, in.IfMatch)
 		if err == nil {
 			err = r.confineChange(ctx, o, previous)

@@ -33,7 +33,7 @@ type state struct {
 	key     string
 	rules   ruleList
 
-	roles, groups, anonymous, common []edge
+	roles, groups, anonymous, common, enforced []edge
 }
 
 // edge is a link to a node.
@@ -58,7 +58,7 @@ func newState(key string, raw []byte, nodeOf func(key string) (*node, error)) (*
 		return s, err
 	}
 	s.rules = compile(key, r.Rules)
-	edges := [...]*[]edge{&s.roles, &s.groups, &s.anonymous, &s.common} // in the order of linkLists
+	edges := [...]*[]edge{&s.roles, &s.groups, &s.anonymous, &s.common, &s.enforced} // in the order of linkLists
 	for i, list := range r.linkLists() {
 		for _, l := range *list.links {
 			n, err := nodeOf(list.kind.prefix() + l.Name)

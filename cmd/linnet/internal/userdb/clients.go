@@ -36,7 +36,7 @@ func (db *DB) uses(user *node, keys map[string][]byte) bool {
 	defer db.cache.states.RUnlock()
 	s, settings := user.state, db.cache.settings.state
 	return keys[user.key] != nil || reaches(s.roles, keys) || reaches(s.groups, keys) || reaches(settings.common, keys) ||
-		user.key == userPrefix && reaches(settings.anonymous, keys)
+		user.key == userPrefix && reaches(settings.anonymous, keys) || s.hasTenant() && reaches(settings.enforced, keys)
 }
 
 func reaches(edges []edge, keys map[string][]byte) bool {

@@ -20,6 +20,8 @@ type Options struct {
 	Private auth.Private
 	// OnUsersDeleted, if set, is called after a commit that deletes users. It must not block.
 	OnUsersDeleted func(usernames []string)
+	// Reviewer may be nil.
+	Reviewer Reviewer
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -34,6 +36,7 @@ type DB struct {
 	log     *slog.Logger
 
 	onUsersDeleted func(usernames []string) // may be nil
+	reviewer       Reviewer                 // may be nil
 
 	// lifetime ends with Stop. Writes use it instead of their caller's context, so that their outcome is known.
 	lifetime   context.Context
@@ -64,7 +67,7 @@ type DB struct {
 // auth.Hook that has the database as a source calls Stop; otherwise the caller must.
 func Open(server *mqtt.Server, o Options) (*DB, error) {
 	db := &DB{
-		server: server, book: server.Notebook(notebook), private: o.Private, log: o.Logger, onUsersDeleted: o.OnUsersDeleted,
+		server: server, book: server.Notebook(notebook), private: o.Private, log: o.Logger, onUsersDeleted: o.OnUsersDeleted, reviewer: o.Reviewer,
 		importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
 	}
 	if db.log == nil {
@@ -80,9 +83,7 @@ func Open(server *mqtt.Server, o Options) (*DB, error) {
 	}
 	db.issued = db.meta.Version
 	db.lifetime, db.stop = context.WithCancel(context.Background())
-	if tenants := server.Tenants(); tenants != nil {
-		tenants.OnDelete(db.DeleteTenant)
-	}
+	server.Tenants().Register(db.tenantResource())
 	db.background.Go(db.runRechecks)
 	db.background.Go(db.runMaintenance)
 	signal(db.tidyWanted)

@@ -9,6 +9,7 @@
 //   - cache.go, recheck.go: the objects that connected clients use, and how changes reach those clients.
 //   - evaluate.go, rule.go: the decisions.
 //   - source.go, login.go: the backend.
+//   - review.go: defaults and warnings that apply to every way of making a change.
 //   - tenant.go: the users of tenants.
 //
 // docs/dev/users.md describes the design.

@@ -18,7 +18,8 @@ type Request struct {
 	Action   Action // Publish, Subscribe, Receive or Unsubscribe
 	Topic    string
 
-	share string // the $share prefix, once splitShare has removed it from Topic
+	share     string // the $share prefix, once splitShare has removed it from Topic
+	otherUser bool   // see auth.Request
 }
 
 // Decision is the database's answer to a Request.
@@ -64,6 +65,12 @@ func (db *DB) Try(q Request, f func(*Tx) error) (Decision, error) {
 			return Decision{}, err
 		}
 	}
+	q.splitShare()
+	return tx.decide(&q, true)
+}
+
+// decide evaluates a request with the transaction's changes.
+func (tx *Tx) decide(q *Request, explain bool) (Decision, error) {
 	settings, err := tx.node(settingsKey)
 	if err != nil {
 		return Decision{}, err
@@ -72,8 +79,7 @@ func (db *DB) Try(q Request, f func(*Tx) error) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
-	q.splitShare()
-	e := evaluation{Request: &q, user: user.state, settings: settings.state, private: db.private, explain: true}
+	e := evaluation{Request: q, user: user.state, settings: settings.state, private: tx.db.private, explain: explain}
 	return e.run()
 }
 
@@ -138,12 +144,19 @@ func (e *evaluation) run() (Decision, error) {
 			return Decision{}, s.err
 		}
 	}
+	if e.otherUser && e.user.record != nil {
+		e.conclude(mqtt.Pass, describe(e.user.key), "it is a different user with the same name")
+		e.user = &state{key: e.user.key}
+	}
 	var d Decision
 	if why := e.user.restriction(e.Action); why != "" {
 		d = e.conclude(mqtt.Deny, describe(e.user.key)+" "+why, "it applies regardless of the rules")
 	} else if d = e.byRules(); d.Result == mqtt.Pass {
 		d = e.byDefault()
 		d.UnknownUser = !e.hasDefaults()
+	}
+	if e.share != "" && e.Action == Subscribe && d.Result == mqtt.Pass && e.decidesPlain() {
+		d = e.conclude(mqtt.Deny, "no rule allows the filter with its $share prefix", "the rule for the plain filter does not cover it")
 	}
 	if e.Action == Subscribe && d.Result != mqtt.Deny {
 		d.Narrower = e.narrower(d.Result == mqtt.Allow)
@@ -153,6 +166,14 @@ func (e *evaluation) run() (Decision, error) {
 	}
 	d.Steps = e.steps
 	return d, nil
+}
+
+// decidesPlain reports whether a rule decides on the filter without its $share prefix. The prefix must then not be a
+// way to get another backend's answer.
+func (e *evaluation) decidesPlain() bool {
+	plain := evaluation{Request: new(*e.Request), user: e.user, settings: e.settings}
+	plain.share = ""
+	return plain.byRules().Result != mqtt.Pass
 }
 
 // restriction returns why a user may not do something regardless of the rules, or "".
@@ -173,7 +194,8 @@ func (s *state) restriction(action Action) string {
 // owners returns the user and the roles whose rules apply, in the order of evaluation.
 func (e *evaluation) owners() iter.Seq[*state] {
 	return func(yield func(*state) bool) {
-		_ = (e.user.record == nil || yield(e.user)) && e.follow(e.user.roles, yield) && e.follow(e.user.groups, yield) &&
+		_ = (!e.user.hasTenant() || e.follow(e.settings.enforced, yield)) &&
+			(e.user.record == nil || yield(e.user)) && e.follow(e.user.roles, yield) && e.follow(e.user.groups, yield) &&
 			(e.Username != "" || e.follow(e.settings.anonymous, yield)) && e.follow(e.settings.common, yield)
 	}
 }
@@ -317,7 +339,7 @@ func (e *evaluation) conclude(d mqtt.Decision, by, why string) Decision {
 // requestOf converts a request of the auth package.
 func requestOf(r *auth.Request) *Request {
 	action := [...]Action{auth.Publish: Publish, auth.Subscribe: Subscribe, auth.Receive: Receive}[r.Action]
-	return &Request{Username: r.Username, ClientID: r.ClientID, Action: action, Topic: r.Topic}
+	return &Request{Username: r.Username, ClientID: r.ClientID, Action: action, Topic: r.Topic, share: r.Share, otherUser: r.OtherUser}
 }
 
 // refusal returns why a user may not connect regardless of the credentials, or "".

@@ -1,6 +1,7 @@
 package userdb
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -34,13 +35,44 @@ func (x *ExternalRoles) Missing() []string {
 	})
 }
 
-// Decide returns the decision for a user who has the given roles, in this order, and no rules of its own.
-func (x *ExternalRoles) Decide(roles []string, r *auth.Request, explain bool) (Decision, error) {
+// Decide returns the decision for a user who has the given roles, in this order, and no rules of its own. A rule about
+// $share can deny a shared subscription, but only one for the plain filter allows it.
+func (x *ExternalRoles) Decide(ctx context.Context, roles []string, r *auth.Request, explain bool) (Decision, error) {
+	q := requestOf(r)
+	if q.share != "" {
+		if d, err := x.decide(ctx, roles, q, explain); err != nil || d.Result == mqtt.Deny && d.Explicit {
+			return d, err
+		}
+		q.share = ""
+	}
+	return x.decide(ctx, roles, q, explain)
+}
+
+// DecideUnsubscribe decides on removing the subscription in r.
+func (x *ExternalRoles) DecideUnsubscribe(ctx context.Context, roles []string, r *auth.Request) (Decision, error) {
+	q := requestOf(r)
+	q.Action = Unsubscribe
+	return x.decide(ctx, roles, q, false)
+}
+
+func (x *ExternalRoles) decide(ctx context.Context, roles []string, q *Request, explain bool) (_ Decision, err error) {
+	nodes, settings := x.nodes, x.db.cache.settings
+	if tx := unsavedIn(ctx); tx != nil {
+		nodes = map[string]*node{}
+		for _, name := range roles {
+			if nodes[name], err = tx.node(rolePrefix + name); err != nil {
+				return Decision{}, err
+			}
+		}
+		if settings, err = tx.node(settingsKey); err != nil {
+			return Decision{}, err
+		}
+	}
 	x.db.cache.states.RLock()
 	defer x.db.cache.states.RUnlock()
-	e := evaluation{Request: requestOf(r), user: &state{record: new(record)}, settings: x.db.cache.settings.state, private: x.db.private, explain: explain}
+	e := evaluation{Request: q, user: &state{record: new(record)}, settings: settings.state, private: x.db.private, explain: explain}
 	for _, name := range roles {
-		switch n := x.nodes[name]; {
+		switch n := nodes[name]; {
 		case n.state.err != nil:
 			return Decision{}, n.state.err
 		case n.state.record == nil:

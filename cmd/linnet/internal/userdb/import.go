@@ -18,6 +18,22 @@ const (
 // Progress counts the users, groups and roles that an import has written. An object counts each time.
 type Progress struct{ Created, Replaced Counts }
 
+// ImportSummary is what the management API reports about an import.
+type ImportSummary struct {
+	Created  Counts        `json:"created"`
+	Replaced Counts        `json:"replaced"`
+	DryRun   bool          `json:"dry_run,omitempty"`
+	Changes  []UserChanges `json:"changes,omitempty" nullable:"false"`
+	Warnings []string      `json:"warnings,omitempty" nullable:"false"`
+}
+
+// UserChanges counts the users that an import changes in one way.
+type UserChanges struct {
+	Change   string   `json:"change" example:"password removed"`
+	Users    int      `json:"users"`
+	Examples []string `json:"examples" nullable:"false" doc:"The first few usernames."`
+}
+
 // importRun is the state of a running import.
 type importRun struct {
 	flush    func() error
@@ -85,6 +101,9 @@ func (db *DB) Import(ctx context.Context, progress func(Progress), f func(*Tx) e
 	db.log.Info("imported into the user database", "created", run.progress.Created.Users, "replaced", run.progress.Replaced.Users)
 	return run.progress, nil
 }
+
+// Progress returns what an import has written so far.
+func (tx *Tx) Progress() Progress { return tx.run.progress }
 
 // count records that an object was written, and writes the batch if it is full. run may be nil.
 func (run *importRun) count(tx *Tx, key string, created bool) error {
@@ -190,5 +209,6 @@ func (tx *Tx) finishImport() error {
 		return err
 	}
 	db.commits.Add(1)
+	tx.logWarnings()
 	return nil
 }

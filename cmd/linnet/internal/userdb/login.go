@@ -4,12 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // Backend is the database as an authentication and authorization backend.
@@ -70,6 +72,28 @@ func (b *Backend) Foretell(r *auth.Request) (step auth.Step, byPassword bool) {
 		step.Why, byPassword = "the user exists; the result depends on the password", true
 	}
 	return step, byPassword
+}
+
+// Status is what the database specifies about the logins with a username, whatever authenticates them. It is the
+// zero value for an unknown user.
+type Status struct {
+	Exists, HasPassword, Operator bool
+	Tenant                        string
+	LoginMethod                   LoginMethod
+	// Refusal, if set, is why the client may not connect: the user is disabled, expired or bound to another client ID.
+	Refusal string
+}
+
+// Status returns the current status of a client's user. r.Client may be nil.
+func (db *DB) Status(r *auth.Request) (Status, error) {
+	_, s, err := db.userOf(r.Client, r.Username)
+	if err != nil {
+		return Status{}, fmt.Errorf("%w: %s: %w", packets.ErrServerUnavailable, sourceName, err)
+	}
+	if s.record == nil {
+		return Status{}, nil
+	}
+	return Status{Exists: true, HasPassword: s.hasPassword(), Operator: s.Operator, Tenant: s.Tenant, LoginMethod: s.LoginMethod, Refusal: s.refusal(r.ClientID)}, nil
 }
 
 func (s *state) hasPassword() bool { return s.record != nil && s.Hash != "" }

@@ -9,8 +9,8 @@ import (
 const (
 	MaximumName    = 1024   // bytes in a name or a client ID
 	MaximumText    = 4096   // bytes in a display name, a description or a rule's topic
-	MaximumRules   = 1000   // rules of one user or role
-	MaximumLinks   = 100    // roles of one user or group, and groups of one user
+	MaximumRules   = 50_000 // rules of one user or role
+	MaximumLinks   = 10_000 // roles of one user or group, and groups of one user
 	MaximumChanges = 10_000 // objects that one Update changes; Import has no limit
 )
 
@@ -69,6 +69,10 @@ type User struct {
 	// Tenant is the tenant of the user's clients. An Operator has none, and sees the topics of all tenants.
 	Tenant   string `json:"tenant,omitempty"`
 	Operator bool   `json:"operator,omitempty"`
+	// LoginMethod, if set, limits how the user logs in. If it is empty, a write leaves it unchanged.
+	LoginMethod LoginMethod `json:"login_method,omitempty"`
+	// SetByTenant lists the restrictions, by their JSON names, that the tenant has set and may lift. The others are the operator's.
+	SetByTenant []string `json:"set_by_tenant,omitempty"`
 	// ClientID, if set, is the only client ID with which the user can connect.
 	ClientID string `json:"client_id,omitempty"`
 	Disabled bool   `json:"disabled,omitempty"`
@@ -80,7 +84,22 @@ type User struct {
 	Roles   []Link    `json:"roles,omitempty"`
 	Groups  []Link    `json:"groups,omitempty"`
 	Version uint64    `json:"-"`
+
+	byTenant bool // see RestrictAsTenant
 }
+
+// LoginMethod is a way to prove a username.
+type LoginMethod string
+
+// The login methods that a user can be limited to.
+const (
+	AnyMethod     LoginMethod = "any"
+	ByPassword    LoginMethod = "password"
+	ByCertificate LoginMethod = "certificate"
+)
+
+// Limited reports whether a user with this setting has only one way to log in.
+func (m LoginMethod) Limited() bool { return m != "" && m != AnyMethod }
 
 // Group gives its roles to its members. Membership is part of the User.
 type Group struct {
@@ -115,7 +134,9 @@ type Settings struct {
 	AnonymousGroup string `json:"anonymous_group,omitempty"`
 	// CommonGroup is the last group of every client, including those whose user is not in the database.
 	CommonGroup string `json:"common_group,omitempty"`
-	Version     uint64 `json:"-"`
+	// EnforcedGroup applies to every user who has a tenant, before the user's own rules, which the tenant can write.
+	EnforcedGroup string `json:"enforced_group,omitempty"`
+	Version       uint64 `json:"-"`
 }
 
 // Defaults specify what the database's users and anonymous clients may do if no rule matches. What is not

@@ -23,9 +23,10 @@ const (
 	userPrefix   = "u" // and the name
 
 	// format is raised by a release whose records an older release would misinterpret.
-	format        = tenantFormat
+	format        = limitsFormat
 	initialFormat = 1
 	tenantFormat  = 2 // from the first user with a tenant, whose rules an older release would apply to all topics
+	limitsFormat  = 3 // from the first login method or enforced group, which an older release would ignore
 	// headerSize is the length of the version and the ID that precede the JSON of a record.
 	headerSize = 16
 )
@@ -88,8 +89,12 @@ type record struct {
 	Roles         []link    `json:"roles,omitempty"`
 	Groups        []link    `json:"groups,omitempty"`
 
+	LoginMethod LoginMethod `json:"login_method,omitempty"`
+	SetByTenant []string    `json:"set_by_tenant,omitempty"`
+
 	Defaults  Defaults `json:"defaults,omitzero"`
 	Anonymous []link   `json:"anonymous,omitempty"` // at most one
+	Enforced  []link   `json:"enforced,omitempty"`  // at most one
 	Common    []link   `json:"common,omitempty"`    // at most one
 
 	Value int64 `json:"value,omitempty"` // of a marker
@@ -108,12 +113,13 @@ type linkList struct {
 	links *[]link
 }
 
-func (r *record) linkLists() [4]linkList {
+func (r *record) linkLists() [5]linkList {
 	return [...]linkList{
 		{"roles", KindRole, &r.Roles},
 		{"groups", KindGroup, &r.Groups},
 		{"anonymous_group", KindGroup, &r.Anonymous},
 		{"common_group", KindGroup, &r.Common},
+		{"enforced_group", KindGroup, &r.Enforced},
 	}
 }
 
@@ -235,6 +241,7 @@ func (u *User) record() (string, *record) {
 	return userPrefix + u.Name, &record{
 		Labels: u.Labels, Hash: u.PasswordHash, ClientID: u.ClientID, Disabled: u.Disabled, ReadOnly: u.ReadOnly, Expires: u.Expires.UTC(),
 		Rules: slices.Clone(u.Rules), Roles: storedLinks(u.Roles), Groups: storedLinks(u.Groups), Tenant: u.Tenant, Operator: u.Operator,
+		LoginMethod: u.LoginMethod,
 	}
 }
 
@@ -242,6 +249,7 @@ func (r *record) user(name string) *User {
 	return &User{
 		Name: name, Labels: r.Labels, PasswordHash: r.Hash, ClientID: r.ClientID, Disabled: r.Disabled, ReadOnly: r.ReadOnly, Expires: r.Expires,
 		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Tenant: r.Tenant, Operator: r.Operator, Version: r.version,
+		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant,
 	}
 }
 
@@ -268,7 +276,7 @@ func (s *Settings) record() (string, *record) {
 		}
 		return []link{{Link: Link{Name: name}}}
 	}
-	return settingsKey, &record{Defaults: s.Defaults, Anonymous: optional(s.AnonymousGroup), Common: optional(s.CommonGroup)}
+	return settingsKey, &record{Defaults: s.Defaults, Anonymous: optional(s.AnonymousGroup), Common: optional(s.CommonGroup), Enforced: optional(s.EnforcedGroup)}
 }
 
 func (r *record) settings(string) *Settings {
@@ -278,5 +286,5 @@ func (r *record) settings(string) *Settings {
 		}
 		return links[0].Name
 	}
-	return &Settings{Defaults: r.Defaults, AnonymousGroup: name(r.Anonymous), CommonGroup: name(r.Common), Version: r.version}
+	return &Settings{Defaults: r.Defaults, AnonymousGroup: name(r.Anonymous), CommonGroup: name(r.Common), EnforcedGroup: name(r.Enforced), Version: r.version}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -58,9 +59,9 @@ func (r Rule) String() string {
 // rule is a Rule that is prepared for evaluation.
 type rule struct {
 	*Rule
-	actions      actions
-	where        string // such as `role "sensors", rule 2`
-	placeholders []int  // the offsets of %u and %c in Topic
+	actions actions
+	where   string // such as `role "sensors", rule 2`
+	topic   topictemplate.Template
 }
 
 // ruleList holds the rules of a user or role, in order.
@@ -80,11 +81,11 @@ func compile(key string, rules []Rule) (l ruleList) {
 	}
 	for i := range rules {
 		r := &rules[i]
-		one := rule{Rule: r, actions: r.Action.covers(), where: fmt.Sprintf("%s, rule %d", describe(key), i+1), placeholders: r.placeholders()}
+		one := rule{Rule: r, actions: r.Action.covers(), where: fmt.Sprintf("%s, rule %d", describe(key), i+1), topic: r.template()}
 		l.all = append(l.all, one)
 		switch {
 		case l.index == nil:
-		case len(one.placeholders) > 0 || strings.HasPrefix(r.Topic, sharePrefix):
+		case one.topic.Syntax != 0 || strings.HasPrefix(r.Topic, sharePrefix):
 			l.others = append(l.others, i)
 		default:
 			l.index.Put(r.Topic, i, i)
@@ -93,20 +94,39 @@ func compile(key string, rules []Rule) (l ruleList) {
 	return l
 }
 
-func (r *Rule) placeholders() (offsets []int) {
-	t := r.Topic
-	for i := 0; i+1 < len(t) && r.Match != Literal; i++ {
-		wholeLevel := (i == 0 || t[i-1] == '/') && (i+2 == len(t) || t[i+2] == '/')
-		if t[i] == '%' && (t[i+1] == 'u' || t[i+1] == 'c') && (wholeLevel || r.Match == Pattern) {
-			offsets = append(offsets, i)
-		}
+// template returns the topic with its placeholders. In a stored allow rule, ${username} is plain text, as it was in
+// earlier releases; see Tx.normalizeRules.
+func (r *Rule) template() topictemplate.Template {
+	switch {
+	case r.Match == Literal:
+		return topictemplate.Template{Text: r.Topic}
+	case r.Match == Mosquitto:
+		return topictemplate.New(r.Topic, topictemplate.PercentLevels)
+	case r.Allow:
+		return topictemplate.New(r.Topic, topictemplate.Percent)
 	}
-	return offsets
+	return topictemplate.New(topictemplate.ToPercent(r.Topic), topictemplate.Percent)
+}
+
+// warning returns why the rule probably never matches, or "".
+func (r *Rule) warning() string {
+	t, advice := r.template(), topictemplate.UsePercent
+	switch r.Match {
+	case Literal:
+		advice = "a literal rule has no placeholders"
+	case Mosquitto:
+		advice += ", as whole levels"
+	case Pattern:
+	}
+	if r.seesShare() {
+		t.Text = strings.TrimPrefix(t.Text, sharePrefix)
+	}
+	return t.Warning(advice)
 }
 
 // HasPartialPlaceholder reports whether %u or %c stands for a part of a level, which Mosquitto does not support.
 func (r Rule) HasPartialPlaceholder() bool {
-	return len(r.placeholders()) > len((&Rule{Topic: r.Topic, Match: Mosquitto}).placeholders())
+	return r.template().Count() > topictemplate.New(r.Topic, topictemplate.PercentLevels).Count()
 }
 
 const sharePrefix = "$share/"
@@ -150,27 +170,15 @@ func (r *rule) filter(q *Request) (filter string, ok bool) {
 	if r.ClientID != "" && r.ClientID != q.ClientID {
 		return "", false
 	}
-	if len(r.placeholders) == 0 {
+	if r.topic.Syntax == 0 {
 		return r.Topic, true
 	}
-	strict := r.Allow || r.Match == Mosquitto
-	var b strings.Builder
-	b.Grow(len(r.Topic) + len(q.Username) + len(q.ClientID))
-	rest := 0
-	for _, at := range r.placeholders {
-		name := q.Username
-		if r.Topic[at+1] == 'c' {
-			name = q.ClientID
-		}
-		if strings.ContainsAny(name, "+#") || strict && (name == "" || strings.Contains(name, "/") || at == 0 && name[0] == '$') {
-			return "", false
-		}
-		b.WriteString(r.Topic[rest:at])
-		b.WriteString(name)
-		rest = at + 2
+	policy := topictemplate.Verbatim
+	if r.Allow || r.Match == Mosquitto {
+		policy = topictemplate.OneLevel
 	}
-	b.WriteString(r.Topic[rest:])
-	return b.String(), b.Len() > 0
+	filter, _ = r.topic.Expand(policy, &topictemplate.Values{Username: q.Username, ClientID: q.ClientID})
+	return filter, filter != ""
 }
 
 // matches reports whether a rule for the requested action decides the request, and why.

@@ -2,11 +2,9 @@ package userdb
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/packets"
 )
 
 const sourceName = "user database"
@@ -53,9 +51,16 @@ func (*DB) Name() string { return sourceName }
 
 // Authorize decides by the rules and defaults. It never reports that there are no rules, so an empty database
 // allows nothing.
-func (db *DB) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
-	d, err := db.decide(r.Client, requestOf(r), false)
+func (db *DB) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
+	d, err := db.decideIn(ctx, r.Client, requestOf(r))
 	return auth.Verdict{Decision: d.Result, Rule: d.Rule, Narrower: d.Narrower}, err
+}
+
+// DecideUnsubscribe decides on removing the subscription in r.
+func (db *DB) DecideUnsubscribe(ctx context.Context, r *auth.Request) (Decision, error) {
+	q := requestOf(r)
+	q.Action = Unsubscribe
+	return db.decideIn(ctx, r.Client, q)
 }
 
 // Explain lists the rules that Authorize evaluates.
@@ -75,25 +80,18 @@ type restrictions struct{ db *DB }
 
 func (restrictions) Name() string { return sourceName }
 
-func (x restrictions) Authorize(_ context.Context, r *auth.Request) (auth.Verdict, error) {
+func (x restrictions) Authorize(ctx context.Context, r *auth.Request) (auth.Verdict, error) {
 	_, s, err := x.db.userOf(r.Client, r.Username)
+	if tx := unsavedIn(ctx); tx != nil {
+		s, err = tx.state(userPrefix + r.Username)
+	}
 	if err != nil {
 		return auth.Verdict{}, err
 	}
-	if why := s.restriction(requestOf(r).Action); why != "" {
+	if why := s.restriction(requestOf(r).Action); why != "" && !r.OtherUser {
 		return auth.Verdict{Decision: mqtt.Deny, Rule: describe(s.key) + " " + why}, nil
 	}
 	return auth.Verdict{NoRules: true}, nil
-}
-
-// Refusal returns why a user may not connect, whatever has authenticated it: it is disabled or expired, or bound
-// to another client ID. It returns "" otherwise, and for a user that is not in the database. r.Client may be nil.
-func (db *DB) Refusal(r *auth.Request) (string, error) {
-	_, s, err := db.userOf(r.Client, r.Username)
-	if err != nil {
-		return "", fmt.Errorf("%w: %s: %w", packets.ErrServerUnavailable, sourceName, err)
-	}
-	return s.refusal(r.ClientID), nil
 }
 
 var (

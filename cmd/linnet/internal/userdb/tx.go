@@ -26,6 +26,11 @@ type Tx struct {
 	added   Counts
 	format  int      // that its records require, or 0
 	deleted []uint64 // IDs of roles and groups
+
+	bulk     bool // it deletes the users of a tenant
+	unsaved  bool // it is never committed
+	warnings []string
+	omitted  int // warnings beyond maximumWarnings
 }
 
 // change is the old and new value of a record; nil means that it does not exist.
@@ -103,6 +108,9 @@ func (tx *Tx) Delete(kind Kind, name string) error {
 	case raw == nil:
 		return fmt.Errorf("%s %w", describe(key), ErrNotFound)
 	}
+	if replacement := tx.reviewDeletion(key, raw); replacement != nil {
+		return tx.store(key, raw, replacement)
+	}
 	if err := tx.set(key, raw, nil, nil); err != nil {
 		return err
 	}
@@ -153,9 +161,15 @@ func (tx *Tx) put(o Object, mode putMode) error {
 	case mode != create && expected != 0 && expected != version:
 		return fmt.Errorf("%s %w; read it again", describe(key), ErrChanged)
 	}
+	previous, _ := decode(key, current) // a damaged record can be replaced
+	if u, ok := o.(*User); ok {
+		r.SetByTenant = u.tenantsRestrictions(previous)
+	}
+	tx.complete(key, previous, r)
 	if err := tx.store(key, current, r); err != nil {
 		return err
 	}
+	tx.review(key, previous, r)
 	*o.version() = tx.version
 	return tx.run.count(tx, key, current == nil)
 }
@@ -172,7 +186,10 @@ func (tx *Tx) store(key string, current []byte, r *record) error {
 		return err
 	}
 	if r.Tenant != "" {
-		tx.format = tenantFormat
+		tx.format = max(tx.format, tenantFormat)
+	}
+	if r.LoginMethod.Limited() || r.Enforced != nil {
+		tx.format = limitsFormat
 	}
 	r.sort()
 	r.version = tx.version
@@ -266,6 +283,7 @@ func (tx *Tx) commit() error {
 		return err
 	}
 	db.commits.Add(1)
+	tx.logWarnings()
 	tx.reportDeletedUsers()
 	if len(next.Deleted) > 0 {
 		signal(db.tidyWanted)

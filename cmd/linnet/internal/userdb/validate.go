@@ -38,6 +38,9 @@ func (r *record) validate(key string) error {
 			return err
 		}
 	}
+	if m := r.LoginMethod; m.Limited() && m != ByPassword && m != ByCertificate {
+		return invalid("login_method", "unknown value %.100q; use password, certificate or any", m)
+	}
 	if year := r.Expires.Year(); year < 0 || year > 9999 {
 		return invalid("expires", "the year %d is out of range", year)
 	}
@@ -78,8 +81,9 @@ func validLinks(field string, links []link) *InvalidError {
 	if len(links) > MaximumLinks {
 		return invalid(field, "has %d entries; the limit is %d", len(links), MaximumLinks)
 	}
+	seen := map[string]bool{}
 	for i, l := range links {
-		if slices.ContainsFunc(links[:i], func(other link) bool { return other.Name == l.Name }) {
+		if seen[l.Name] = true; len(seen) <= i {
 			return invalid(fmt.Sprintf("%s[%d]", field, i), "%.100q is listed twice", l.Name)
 		}
 	}

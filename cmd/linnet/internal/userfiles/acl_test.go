@@ -111,9 +111,9 @@ func TestRefusedACL(t *testing.T) {
 		`{deny, {user, {re, "^a"}}, all, ["a"]}.`:     "more than a fixed username",
 		`{deny, all, {publish, [{qos, 1}]}, ["a"]}.`:  "depends on qos",
 		`{allow, all, all, ["${cert_common_name}"]}.`: "depends on ${cert_common_name}",
-		"topic a":                           `already names the group "guests"`,
-		strings.Repeat("pattern a\n", 1001): "do not fit into one role",
-		"user ann\n" + strings.Repeat("topic a\n", 1001): `user "ann": rules: has 1001`,
+		"topic a": `already names the group "guests"`,
+		strings.Repeat("pattern a\n", userdb.MaximumRules+1):              "do not fit into one role",
+		"user ann\n" + strings.Repeat("topic a\n", userdb.MaximumRules+1): `user "ann": rules: has 50001`,
 	} {
 		file, err := auth.ParseACL("acl", []byte(text))
 		must(t, err)

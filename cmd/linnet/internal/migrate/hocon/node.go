@@ -220,3 +220,11 @@ func nest(path []string, n *Node) *Node {
 	}
 	return n
 }
+
+// Equal reports whether two nodes have the same content. It marks nothing as read.
+func (n *Node) Equal(other *Node) bool {
+	if n == nil || other == nil {
+		return n == other
+	}
+	return n.kind == other.kind && n.text == other.text && slices.EqualFunc(n.items, other.items, (*Node).Equal) && maps.EqualFunc(n.fields, other.fields, (*Node).Equal)
+}

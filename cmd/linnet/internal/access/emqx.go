@@ -1,4 +1,4 @@
-package serve
+package access
 
 import (
 	"slices"
@@ -8,13 +8,13 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// addEMQX adds the hooks for clients that were written for EMQX.
-func (b *broker) addEMQX() error {
-	cfg := &b.config.EMQX
+// addEMQX adds the hooks for clients that were written for EMQX. They change the filters that the ACL sees.
+func (a *Access) addEMQX() error {
+	cfg := &a.config.EMQX
 	if !cfg.Enabled {
 		return nil
 	}
-	o := emqx.Options{Node: cfg.Node, Logger: b.log}
+	o := emqx.Options{Node: cfg.Node, Logger: a.log}
 	if len(cfg.Events) > 0 {
 		o.Events = slices.DeleteFunc(slices.Clone(cfg.Events), func(e string) bool { return e == config.None })
 	}
@@ -25,7 +25,7 @@ func (b *broker) addEMQX() error {
 	}
 	hook, err := emqx.New(o)
 	if err == nil {
-		err = b.AddHook(hook, nil)
+		err = a.server.AddHook(hook, nil)
 	}
 	if err != nil || len(cfg.Rewrites) == 0 { // a hook that may change messages slows each one down
 		return err
@@ -34,9 +34,9 @@ func (b *broker) addEMQX() error {
 	for _, r := range cfg.Rewrites {
 		rules = append(rules, emqx.Rewrite{Publish: r.Action != "subscribe", Subscribe: r.Action != "publish", Filter: r.Filter, Match: r.Match, To: r.To})
 	}
-	rewriter, err := emqx.NewRewriter(rules)
+	a.rewriter, err = emqx.NewRewriter(rules)
 	if err != nil {
 		return err
 	}
-	return b.AddHook(rewriter, nil)
+	return a.server.AddHook(a.rewriter, nil)
 }

@@ -1,0 +1,81 @@
+package access
+
+import (
+	"bytes"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/clientcert"
+	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// tenantCAs holds the client CAs of the listeners with tenant_from, by path. A file is read again when it is a second
+// old, because the listeners reload it too.
+type tenantCAs struct {
+	mu     sync.Mutex
+	readAt time.Time
+	byPath map[string][]*x509.Certificate
+}
+
+func (t *tenantCAs) in(path string) ([]*x509.Certificate, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if time.Since(t.readAt) > filePollInterval {
+		t.readAt, t.byPath = time.Now(), map[string][]*x509.Certificate{}
+	}
+	var err error
+	if t.byPath[path] == nil {
+		t.byPath[path], err = pemfile.AuthoritiesIn(path)
+	}
+	return t.byPath[path], err
+}
+
+// checkCertificateTenant refuses a certificate that another listener assigns to a different tenant. byListener reports
+// that only the listener makes the client an operator; the tenant then need not exist, because it may have been deleted.
+func (a *Access) checkCertificateTenant(p *principal, byListener bool) error {
+	cert, cfg := p.request.Certificate, a.live.Load()
+	if cert == nil || p.listener.TLS.TenantFrom != "" || p.Method != byCertificate && p.Method != noCredentials {
+		return nil
+	}
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		if l.TLS.TenantFrom == "" {
+			continue
+		}
+		name := certificateTenant(cert, l.TLS.TenantFrom)
+		if name == p.Tenant || mqtt.ValidTenantName(name) != nil || !byListener && a.server.Tenants().Get(name) == nil {
+			continue
+		}
+		if trusted, err := a.trusts(l, p); err != nil {
+			return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
+		} else if trusted {
+			return refuse("the certificate belongs to tenant %s on listener %s; give this listener its own CA, or list its operators in tenants.operators", name, l.ID)
+		}
+	}
+	return nil
+}
+
+// trusts reports whether one of a listener's client CAs is in the chain of a principal's certificate.
+func (a *Access) trusts(l *config.Listener, p *principal) (bool, error) {
+	if l.TLS.CAFile == p.listener.TLS.CAFile {
+		return true, nil
+	}
+	chain := []*x509.Certificate{p.request.Certificate}
+	if cl := p.request.Client; cl != nil {
+		if state := clientcert.State(cl.Conn()); state != nil {
+			chain = slices.Concat(state.VerifiedChains...)
+		}
+	}
+	authorities, err := a.tenantCAs.in(l.TLS.CAFile)
+	return slices.ContainsFunc(authorities, func(ca *x509.Certificate) bool {
+		return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+			return c.Equal(ca) || bytes.Equal(c.RawIssuer, ca.RawSubject) && c.CheckSignatureFrom(ca) == nil
+		})
+	}), err
+}

@@ -1,0 +1,117 @@
+package userdb
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/linnetmq/linnet/internal/topictemplate"
+)
+
+// Reviewer knows the broker's listeners and its other backends, which determine the effect of a change to a user.
+type Reviewer interface {
+	// DefaultMethod returns the login method for a new user who has none, or "".
+	DefaultMethod(u *User) LoginMethod
+	// MustStayDisabled returns why deleting a user would let its clients in with more access, or "".
+	MustStayDisabled(u *User) string
+	// Review returns warnings about a change. previous is nil for a new user, and next for a deleted one. If bulk is
+	// set, it must not query the network.
+	Review(previous, next *User, bulk bool) []string
+}
+
+// maximumWarnings bounds the warnings of a transaction, which are sent in HTTP headers.
+const maximumWarnings = 6
+
+// Warnf records that a change may not have the intended effect.
+func (tx *Tx) Warnf(format string, args ...any) {
+	if len(tx.warnings) == maximumWarnings {
+		tx.omitted++
+		return
+	}
+	tx.warnings = append(tx.warnings, fmt.Sprintf(format, args...))
+}
+
+// Warnings returns the warnings about the changes so far. A commit also logs them.
+func (tx *Tx) Warnings() []string {
+	if tx.omitted > 0 {
+		return append(slices.Clip(tx.warnings), fmt.Sprintf("further warnings omitted: %d", tx.omitted))
+	}
+	return tx.warnings
+}
+
+func (tx *Tx) logWarnings() {
+	if tx.warnings != nil {
+		tx.db.log.Warn("a change to the user database may not work as intended", "warnings", tx.Warnings())
+	}
+}
+
+// complete fills in what a write leaves to the database. previous may be nil.
+func (tx *Tx) complete(key string, previous, r *record) {
+	tx.normalizeRules(previous, r)
+	switch {
+	case key[:1] != userPrefix:
+	case previous != nil:
+		r.LoginMethod = cmp.Or(r.LoginMethod, previous.LoginMethod)
+	case r.LoginMethod == "" && tx.db.reviewer != nil:
+		r.LoginMethod = tx.db.reviewer.DefaultMethod(r.user(key[1:]))
+	}
+}
+
+// normalizeRules rewrites ${username} and ${clientid} in new allow rules. Earlier releases stored them as plain text,
+// and such a rule must not become wider when its owner is edited, or is exported and imported.
+func (tx *Tx) normalizeRules(previous, r *record) {
+	for i, rule := range r.Rules {
+		if !rule.Allow || rule.Match != Pattern || tx.run != nil || !strings.Contains(rule.Topic, "${") {
+			continue
+		}
+		if previous == nil || !slices.ContainsFunc(previous.Rules, func(old Rule) bool { return old.Allow && old.Topic == rule.Topic }) {
+			r.Rules[i].Topic = topictemplate.ToPercent(rule.Topic)
+		}
+	}
+}
+
+// review collects the warnings about a record that was written. previous may be nil.
+func (tx *Tx) review(key string, previous, r *record) {
+	for i := range r.Rules {
+		if warning := r.Rules[i].warning(); warning != "" {
+			tx.Warnf("%s, rule %d %.400s", describe(key), i+1, warning)
+		}
+	}
+	if key[:1] != userPrefix || tx.db.reviewer == nil || tx.unsaved {
+		return
+	}
+	var before *User
+	if previous != nil {
+		before = previous.user(key[1:])
+	}
+	tx.reviewUser(key, before, r.user(key[1:]))
+}
+
+func (tx *Tx) reviewUser(key string, previous, next *User) {
+	for _, warning := range tx.db.reviewer.Review(previous, next, tx.bulk || tx.run != nil) {
+		tx.Warnf("%s %s", describe(key), warning)
+	}
+}
+
+// reviewDeletion returns the record to store instead of deleting one, or nil.
+func (tx *Tx) reviewDeletion(key string, raw []byte) *record {
+	r, _ := decode(key, raw) // a damaged record can be deleted
+	if r == nil || key[:1] != userPrefix || tx.db.reviewer == nil {
+		return nil
+	}
+	u := r.user(key[1:])
+	if why := tx.db.reviewer.MustStayDisabled(u); why != "" {
+		tx.Warnf("%s was removed from its tenant, but remains as a disabled user: %s", describe(key), why)
+		return &record{Disabled: true, Labels: Labels{Description: "Deleted from a tenant, but " + why}}
+	}
+	tx.reviewUser(key, u, nil)
+	return nil
+}
+
+// PrepareExport makes a user's login method explicit if an import would otherwise give it the default for new users.
+func (db *DB) PrepareExport(u *User) {
+	if u.LoginMethod == "" && db.reviewer != nil && db.reviewer.DefaultMethod(u) != "" {
+		u.LoginMethod = AnyMethod
+	}
+}

@@ -1,0 +1,59 @@
+// Package accessext declares how the binary's access control works with packages mqtt and rest, beyond their
+// public API. It cannot import mqtt, so its type parameters stand for *mqtt.Client and mqtt.Decision.
+package accessext
+
+import (
+	"context"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// FilterChecker is an ACL hook that also has rules about $share and about unsubscribing.
+type FilterChecker[Client, Decision any] interface {
+	OnACLCheck(c Client, topic string, write bool) (Decision, error)
+	// AuthorizeShared replaces this hook's OnACLCheck for a shared subscription, and gets the filter with its prefix.
+	// The other ACL hooks are called as usual, before and after it.
+	AuthorizeShared(c Client, filter string) (Decision, error)
+	// MayUnsubscribe reports whether a client may remove a subscription. The filter has its prefix.
+	MayUnsubscribe(c Client, filter string) bool
+}
+
+// ClientIDReplacer is a hook that can replace the client ID of a CONNECT.
+type ClientIDReplacer[Client any] interface {
+	// ReplaceClientID is called before OnConnect. It returns "" to leave the ID unchanged.
+	ReplaceClientID(c Client, pk *packets.Connect) (string, error)
+}
+
+// The actions of a dry run.
+const (
+	Publish     = "publish"
+	Subscribe   = "subscribe"
+	Receive     = "receive"
+	Unsubscribe = "unsubscribe"
+)
+
+// DryRunner runs a server's access checks without counting, logging or changing anything.
+type DryRunner[Client any] interface {
+	// NewClient returns a client without a connection, session or mount point. clientID is a full name.
+	NewClient(clientID, username, listener string) Client
+	// Check returns why such a client would be denied an action, or nil. The topic is a local name, with any prefix.
+	Check(c Client, action, topic string) error
+}
+
+// DryRunHook is a hook that receives the server's DryRunner when it is added.
+type DryRunHook[Client any] interface {
+	AttachDryRunner(DryRunner[Client])
+}
+
+type fullIDKey struct{}
+
+// WithFullID attaches a client's full ID to a question that has its local one.
+func WithFullID(ctx context.Context, clientID string) context.Context {
+	return context.WithValue(ctx, fullIDKey{}, clientID)
+}
+
+// FullID returns the ID that WithFullID has attached, or "".
+func FullID(ctx context.Context) string {
+	id, _ := ctx.Value(fullIDKey{}).(string) // "" if there is none
+	return id
+}

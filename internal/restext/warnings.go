@@ -1,0 +1,41 @@
+package restext
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// WarningHeader reports that a successful change may not have the intended effect. Its value is a comma-separated list
+// of percent-encoded messages, because they contain users' text.
+const WarningHeader = "Linnet-Warning"
+
+// Warnings is a response without a body.
+type Warnings struct {
+	Warnings string `header:"Linnet-Warning" doc:"Why the change may not have the intended effect, as a comma-separated list of percent-encoded messages."`
+}
+
+// Warn returns a response with the messages, shortened to fit the 4 KiB that proxies allow for headers.
+func Warn(messages []string) *Warnings {
+	var encoded []string
+	room := 2500
+	for _, m := range messages {
+		text := strings.ReplaceAll(url.PathEscape(m), "%20", " ")
+		if room -= len(text); room < 0 {
+			encoded = append(encoded, "further warnings are in the log")
+			break
+		}
+		encoded = append(encoded, text)
+	}
+	return &Warnings{strings.Join(encoded, ",")}
+}
+
+// WarningsIn returns the messages of a response.
+func WarningsIn(header http.Header) (messages []string) {
+	for text := range strings.SplitSeq(header.Get(WarningHeader), ",") {
+		if m, err := url.PathUnescape(text); err == nil && m != "" {
+			messages = append(messages, m)
+		}
+	}
+	return messages
+}

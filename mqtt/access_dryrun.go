@@ -1,0 +1,68 @@
+package mqtt
+
+import (
+	"cmp"
+
+	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// dryRunner passes a request through the functions that check a real one, so that explanations match decisions.
+type dryRunner struct{ server *Server }
+
+func (s *Server) attachDryRunner(hook any) {
+	if h, ok := hook.(accessext.DryRunHook[*Client]); ok {
+		h.AttachDryRunner(dryRunner{s})
+	}
+}
+
+func (d dryRunner) NewClient(clientID, username, listener string) *Client {
+	c := d.server.NewClient(nil, listener, clientID, false)
+	c.username = username
+	if t := d.server.tenants.ofClient(clientID); t != nil {
+		c.ns = &t.ns
+	}
+	return c
+}
+
+func (d dryRunner) Check(c *Client, action, topic string) error {
+	set := *c.hooks()
+	set.onAccessDecided = nil
+	switch action {
+	case accessext.Publish:
+		return d.publish(&set, c, topic)
+	case accessext.Subscribe:
+		return d.subscribe(&set, c, topic)
+	case accessext.Receive:
+		if check := set.hookDeliveryCheck(c, topic); check == nil || (*check)(topic) {
+			return nil
+		}
+	case accessext.Unsubscribe:
+		pk := set.changeUnsubscribe(c, &packets.Unsubscribe{Filters: []string{topic}})
+		if set.filterChecker == nil || set.filterChecker.MayUnsubscribe(c, pk.Filters[0]) {
+			return nil
+		}
+	}
+	return errNotAuthorized
+}
+
+func (d dryRunner) publish(set *hookSet, c *Client, topic string) error {
+	s := d.server
+	if e := s.commands.Load(); e != nil && topic == e.topic && c.ns == nil {
+		return set.checkACL(c, topic, true)
+	}
+	p := s.newPublisher(c) // it is never finished, so nothing is counted
+	return p.authorize(set, &packets.Publish{Topic: c.ns.FullTopic(cmp.Or(s.Prefixes().ParseName(topic).Topic, topic))}, false)
+}
+
+func (dryRunner) subscribe(set *hookSet, c *Client, filter string) error {
+	pk := set.changeSubscribe(c, &packets.Subscribe{Subscriptions: []packets.Subscription{{Filter: filter}}})
+	request, err := c.parseFilterRequest(pk.Subscriptions[0], &pk.Properties)
+	if err == nil {
+		_, err = c.grant(set, request.plain, false)
+	}
+	if err == nil && request.exclusive {
+		err = set.checkExclusive(c, c.ns.FullFilter(pk.Subscriptions[0].Filter))
+	}
+	return err
+}
