@@ -18,7 +18,8 @@ export class APIError extends Error {
 }
 
 /**
- * Connection events: "up", "down", "member-down", "logged-out", or "member" when another member is selected.
+ * Connection events: "up", "down", "member-down", "logged-out", or "member" when another member is selected. A "warning"
+ * has a message about a successful change as its detail.
  * @type {EventTarget}
  */
 export const connection = new EventTarget();
@@ -81,6 +82,7 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
   }
   tell(response.status === 502 && 'Linnet-Member' in headers ? 'member-down' : 'up');
   if (response.ok && response.headers.has('Linnet-Member-Only')) member.localChanges++;
+  for (const text of response.headers.get('Linnet-Warning')?.split(',') ?? []) connection.dispatchEvent(new CustomEvent('warning', { detail: decodeURIComponent(text) }));
   if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag'), headers: response.headers } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
   throw new APIError(response.status, await detail(response));

@@ -1,6 +1,6 @@
 // Confirmation dialogs and brief notifications.
 
-import { member } from './api.js';
+import { connection, member } from './api.js';
 import { h } from './dom.js';
 
 /**
@@ -57,3 +57,5 @@ export async function attempt(f) {
     return false;
   }
 }
+
+connection.addEventListener('warning', (e) => notice(`Warning: ${/** @type {CustomEvent<string>} */ (e).detail}`, 'bad'));

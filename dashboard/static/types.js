@@ -252,6 +252,8 @@
  * @property {Record<string, boolean>} [defaults]
  * @property {string} [anonymous_group]
  * @property {string} [common_group]
+ * @property {string} [enforced_group]
+ * @property {string} [login_method]
  */
 
 export {};

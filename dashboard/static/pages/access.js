@@ -12,7 +12,7 @@ import { endSessions, newPassword } from '../users/account.js';
 import { hasDatabase } from '../users/database.js';
 import { withTenants } from '../tenants/tenancy.js';
 
-/** @typedef {{client_id?: string, username?: string, network?: string, until?: string, reason?: string, automatic?: boolean}} Ban */
+/** @typedef {{client_id?: string, username?: string, network?: string, tenant?: string, until?: string, reason?: string, automatic?: boolean}} Ban */
 /** @typedef {{rule: string, text: string, decision: string, why: string}} Step */
 
 /** @param {import('../main.js').View} view */
@@ -77,11 +77,11 @@ function refused({ signal }) {
 /** @param {import('../main.js').View} view */
 function bans({ signal, may }) {
   const lift = (/** @type {Ban} */ b) => attempt(async () => {
-    await send('DELETE', 'bans', { query: { client_id: b.client_id, username: b.username, network: b.network } });
+    await send('DELETE', 'bans', { query: { client_id: b.client_id, username: b.username, network: b.network, tenant: b.tenant } });
     refresh();
     return 'Ban removed.';
   });
-  const who = (/** @type {Ban} */ b) => [b.client_id && `client ${visible(b.client_id)}`, b.username && `user ${visible(b.username)}`, b.network && `from ${b.network}`].filter(Boolean).join(', ');
+  const who = (/** @type {Ban} */ b) => [b.client_id && `client ${visible(b.client_id)}`, b.username && `user ${visible(b.username)}`, b.network && `from ${b.network}`, b.tenant && `in tenant ${b.tenant}`].filter(Boolean).join(', ');
   const table = new Table(/** @type {import('../table.js').Options<Ban>} */ ({
     label: 'Bans', key: who,
     columns: [
@@ -97,10 +97,11 @@ function bans({ signal, may }) {
   const add = async () => {
     const kind = h('select', {}, [['client_id', 'Client ID'], ['username', 'User'], ['network', 'Address or network']].map(([value, text]) => h('option', { value }, text)));
     const name = h('input', { required: true, autocapitalize: 'none', spellcheck: 'false' });
-    const how = await askBan('Add ban', h('label', {}, 'Ban by', kind), h('label', {}, 'Name or address', name));
+    const tenant = h('input', { placeholder: 'All tenants', autocapitalize: 'none', spellcheck: 'false' });
+    const how = await askBan('Add ban', h('label', {}, 'Ban by', kind), h('label', {}, 'Name or address', name), withTenants(h('label', {}, 'Tenant', tenant)));
     if (!how) return;
     attempt(async () => {
-      await send('POST', 'bans', { body: { [kind.value]: name.value, ...how } });
+      await send('POST', 'bans', { body: { [kind.value]: name.value, ...tenant.value && { tenant: tenant.value }, ...how } });
       refresh();
       return 'Ban added.';
     });

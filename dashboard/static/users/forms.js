@@ -3,7 +3,7 @@
 import { h } from '../dom.js';
 import { to } from '../route.js';
 import { aclEditor } from './acl.js';
-import { checkbox, expiryField, textField } from './fields.js';
+import { checkbox, choiceField, expiryField, textField } from './fields.js';
 import { groupSetting, linksEditor } from './links.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
@@ -18,7 +18,8 @@ export const forms = {
   user: (user, password) => [
     details(user,
       h('div', { class: 'form' },
-        h('label', {}, 'Required client ID', textField(user, 'client_id', { placeholder: 'Any' })), h('label', {}, 'Expires (local time)', expiryField(user))),
+        h('label', {}, 'Required client ID', textField(user, 'client_id', { placeholder: 'Any' })), h('label', {}, 'Expires (local time)', expiryField(user)),
+        h('label', {}, 'Login method', choiceField(user, 'login_method', [[user.login_method ? 'any' : '', 'Any'], ['password', 'Password only'], ['certificate', 'Certificate only']]))),
       withTenants(h('div', { class: 'form' }, h('label', {}, 'Tenant', textField(user, 'tenant')), checkbox(user, 'operator', 'Operator (all tenants)'))),
       h('div', { class: 'form' }, password),
       h('p', { class: 'quiet' }, user.has_password ? 'Changing the password disconnects the clients that logged in with the old one.'
@@ -42,5 +43,6 @@ export const forms = {
       h('div', { class: 'stack' }, ['publish', 'subscribe', 'receive', 'unsubscribe'].map((action) => checkbox(settings.defaults ??= {}, action, `Allow ${action}`)))),
     groupSetting(settings, 'anonymous_group', 'Anonymous group', 'Its roles apply to clients without a username.'),
     groupSetting(settings, 'common_group', 'Common group', 'Its roles apply to every client, after the client’s other rules.'),
+    withTenants(groupSetting(settings, 'enforced_group', 'Enforced group', 'Its roles apply to tenants’ users, before their own rules.')),
   ],
 };

@@ -71,7 +71,7 @@ export function linksEditor(entry, kind) {
 /**
  * Edits a setting that names a group.
  * @param {Entry} settings
- * @param {'anonymous_group' | 'common_group'} key
+ * @param {'anonymous_group' | 'common_group' | 'enforced_group'} key
  * @param {string} title
  * @param {string} help
  */

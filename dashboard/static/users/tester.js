@@ -1,4 +1,4 @@
-// Tests a request against the user database as if the editor's changes were saved.
+// Tests a request as if the editor's changes were saved.
 
 import { send } from '../api.js';
 import { h, put } from '../dom.js';
@@ -9,7 +9,7 @@ import { refusal } from './list.js';
 
 /** @typedef {{decision: 'allow' | 'deny' | 'pass', rule: string, narrower: boolean}} Result */
 
-const decisions = { allow: 'Allowed', deny: 'Denied', pass: 'Denied, unless another backend allows it' };
+const decisions = { allow: 'Allowed', deny: 'Denied', pass: 'Denied, because no rule matches' };
 
 /**
  * Returns the form, and a function that removes a result that is out of date.
@@ -46,7 +46,7 @@ export function tester(kind, entry, validate) {
   }
   const element = h('form', { class: 'card beside', onsubmit: submitting(run), oninput: clear },
     h('h2', {}, 'Test before saving'),
-    h('p', { class: 'quiet' }, 'The test includes your unsaved changes. It checks only the user database.'),
+    h('p', { class: 'quiet' }, 'The test includes your unsaved changes. It checks all backends and topic limits.'),
     h('div', { class: 'stack' },
       kind !== 'user' && h('label', {}, 'Username', textField(request, 'username', { placeholder: 'Anonymous' })),
       assignable && checkbox(options, 'alone', `Assume that the user has only this ${kind}`),

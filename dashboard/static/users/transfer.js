@@ -5,6 +5,7 @@ import { ask, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { counted, visible } from '../format.js';
 import { errorText, submitting } from './fields.js';
+import { withTenants } from '../tenants/tenancy.js';
 
 /** @typedef {{users: number, groups: number, roles: number}} Counts */
 
@@ -15,13 +16,13 @@ const summary = ({ users, groups, roles }) => `${counted(users, 'user')}, ${coun
  * Imports a file. It uses XMLHttpRequest because fetch does not report the progress of an upload.
  * @param {File} file
  * @param {string} format
- * @param {boolean} merge
+ * @param {string} query
  * @param {HTMLProgressElement} progress
- * @returns {Promise<{created: Counts, replaced: Counts}>}
+ * @returns {Promise<{created: Counts, replaced: Counts, changes?: {change: string, users: number, examples: string[]}[], warnings?: string[]}>}
  */
-async function upload(file, format, merge, progress) {
+async function upload(file, format, query, progress) {
   const request = new XMLHttpRequest();
-  request.open('POST', `api/v1/user-database/import?merge=${merge}`);
+  request.open('POST', `api/v1/user-database/import?${query}`);
   request.setRequestHeader('Content-Type', format);
   request.upload.onprogress = ({ loaded, total }) => {
     if (loaded < total) progress.value = loaded / total;
@@ -44,18 +45,24 @@ export function transfer(signal) {
   const input = h('input', { type: 'file', required: true });
   input.addEventListener('change', () => { format.selectedIndex = /\.[ct]sv$/i.test(input.value) ? 1 : 0; });
   const merge = h('input', { type: 'checkbox' });
+  const move = h('input', { type: 'checkbox' });
+  const dryRun = h('input', { type: 'checkbox' });
   const button = h('button', { class: 'main' }, 'Import');
   const result = h('div', { role: 'status' });
   async function start() {
     const file = input.files?.[0];
     const effect = merge.checked ? 'updated with the fields in the file' : 'replaced, including their passwords and rules';
-    if (!file || !await ask(`Import ${visible(file.name)}?`, `Existing users, groups and roles with the same names will be ${effect}.`, 'Import')) return;
+    const dry = dryRun.checked;
+    if (!file || !dry && !await ask(`Import ${visible(file.name)}?`, `Existing users, groups and roles with the same names will be ${effect}.`, 'Import')) return;
     const progress = h('progress', { 'aria-label': 'Import progress' });
     put(result, progress, ' Importing. Keep this browser tab open.');
     button.disabled = true;
     try {
-      const { created, replaced } = await upload(file, format.value, merge.checked, progress);
-      put(result, h('p', { class: 'good' }, `Created ${summary(created)}. Replaced ${summary(replaced)}.`));
+      const { created, replaced, changes = [], warnings = [] } = await upload(file, format.value, `merge=${merge.checked}&move_users=${move.checked}&dry_run=${dry}`, progress);
+      put(result, h('p', { class: 'good' }, dry ? `Nothing was changed. An import would create ${summary(created)}, and replace ${summary(replaced)}.`
+        : `Created ${summary(created)}. Replaced ${summary(replaced)}.`),
+      changes.map(({ change, users, examples }) => h('p', {}, `${counted(users, 'user')}, ${change}: ${visible(examples.join(', '))}${users > examples.length ? ', …' : ''}`)),
+      warnings.map((text) => h('p', { class: 'warn' }, `Warning: ${visible(text)}`)));
     } catch (err) {
       put(result, errorText(err));
     }
@@ -67,7 +74,8 @@ export function transfer(signal) {
     h('section', { class: 'card' }, h('h2', {}, 'Import'),
       h('p', { class: 'quiet' }, 'If any line is invalid, nothing is imported. See the manual for the ', h('a', { href: 'docs/users.html#import-and-export', target: 'linnet-manual' }, 'file formats'), '.'),
       h('form', { class: 'form', onsubmit: submitting(start) }, h('label', {}, 'File', input), h('label', {}, 'Format', format),
-        h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), h('div', {}, button)), result),
+        h('label', { class: 'check' }, merge, 'Keep fields that the file omits'), withTenants(h('label', { class: 'check' }, move, 'Allow users to change tenants')),
+        h('label', { class: 'check' }, dryRun, 'Dry run'), h('div', {}, button)), result),
     h('section', { class: 'card' }, h('h2', {}, 'Export'),
       h('p', { class: 'quiet' }, 'An export contains password hashes. Protect it like a password file.'),
       h('div', { class: 'inline' }, h('a', { class: 'button', href: 'api/v1/user-database/export', download: 'users.jsonl' }, 'Download JSON Lines'),
