@@ -33,6 +33,8 @@ type control struct {
 	lift func(*broker)
 	// only names the one test to which the control applies, if not to both.
 	only string
+	// deniesNothing is set if messages fail to arrive for another reason than access: a quota, or being in another tenant.
+	deniesNothing bool
 	// onlineReceiver gives writers a connected receiver with a clean session, instead of an offline, durable one.
 	onlineReceiver bool
 	// exhaustRate has each connection begin with a message that uses up its rate for ten minutes.
@@ -64,22 +66,25 @@ var controls = []control{
 	{name: "LDAP", ldap: true},
 	{name: "role of an LDAP group restricted", write: refuses, read: refuses, ldap: true, apply: restrictRole},
 	{name: "tenant", userDatabase: true, tenant: home},
-	{name: "another tenant", write: hides, read: refuses, userDatabase: true, tenant: away},
+	{name: "another tenant", deniesNothing: true, write: hides, read: refuses, userDatabase: true, tenant: away},
 	{name: "user deleted from a tenant", write: refuses, read: refuses, userDatabase: true, tenant: home, apply: deleteStoredUsers},
 	{name: suspended, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: setSuspended(true), lift: setSuspended(false)},
-	{name: rateQuota, only: "TestWrite", write: refuses, userDatabase: true, tenant: home, early: setQuota("bytes_per_second", 1), exhaustRate: true},
-	{name: "subscription quota", only: "TestRead", read: refuses, userDatabase: true, tenant: home, early: useUpSubscriptions, lift: setQuota("subscriptions", -1)},
+	{name: rateQuota, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, tenant: home, early: setQuota("bytes_per_second", 1), exhaustRate: true},
+	{name: "subscription quota", deniesNothing: true, only: "TestRead", read: refuses, userDatabase: true, tenant: home, early: useUpSubscriptions, lift: setQuota("subscriptions", -1)},
 	{
-		name: "queue quota", write: defers, userDatabase: true, tenant: home, config: "queues: {policy: reject_publish}",
+		name: "queue quota", deniesNothing: true, write: defers, userDatabase: true, tenant: home, config: "queues: {policy: reject_publish}",
 		early: setQuota("queued_bytes", 1), apply: fillQueues,
 	},
+	{name: tenantBan, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: banUsers},
+	{name: "enforced group", only: "TestWrite", write: refuses, userDatabase: true, tenant: home, apply: enforceGroup},
+	{name: certificatesOnly, only: "TestWrite", write: refuses, userDatabase: true, apply: requireCertificates},
 	{name: "mount point", mountPoint: true},
 	{name: "ban", write: refuses, read: refuses, apply: banUsers},
 	{name: "rewriting", write: moves, read: moves, emqx: `rewrite: [{filter: "m/#", match: "^m/(.*)$", to: "moved/$1"}]`},
-	{name: "rate limit", write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},
-	{name: "full queue", write: defers, config: "queues: {policy: reject_publish, durable_maximum_messages: 2}", apply: fillQueues},
-	{name: "full store", write: defers, late: fillStore, release: emptyStore},
-	{name: "full store and nothing to store", late: fillStore, release: emptyStore, onlineReceiver: true},
+	{name: "rate limit", deniesNothing: true, write: refuses, config: "limits: {publish_too_fast: reject, byte_rate: {per_second: 1, burst: 1}}", exhaustRate: true},
+	{name: "full queue", deniesNothing: true, write: defers, config: "queues: {policy: reject_publish, durable_maximum_messages: 2}", apply: fillQueues},
+	{name: "full store", deniesNothing: true, write: defers, late: fillStore, release: emptyStore},
+	{name: "full store and nothing to store", deniesNothing: true, late: fillStore, release: emptyStore, onlineReceiver: true},
 	{name: "read-only key competes", early: competeWithReadKey},
 }
 
@@ -97,7 +102,7 @@ func deleteUsers(b *broker) {
 
 func banUsers(b *broker) {
 	for _, c := range b.cells {
-		b.mustCall(http.MethodPost, "/bans", map[string]string{"username": c.user})
+		b.mustCall(http.MethodPost, "/bans", map[string]string{"username": c.user, "tenant": b.ctl.tenant})
 	}
 }
 

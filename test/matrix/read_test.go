@@ -163,6 +163,10 @@ func runReaders(t *testing.T, ctl *control, restart bool) {
 	r.each(func(w *readWay) func(*cell, *readWay) { return w.after })
 	r.retry()
 	r.awaitRequired(func(*readWay) bool { return true })
+	explained := make([]bool, len(cells))
+	for i := range readWays {
+		explained[i] = readWays[i].access == asClient && readWays[i].explain(cells[i])
+	}
 	if ctl.lift != nil {
 		ctl.lift(r.broker)
 	}
@@ -170,6 +174,9 @@ func runReaders(t *testing.T, ctl *control, restart bool) {
 		way, c := &readWays[i], cells[i]
 		c.drain(c.client)
 		judge(t, way.name, c.result(way.hasNamespaces()), r.expected(way), r.expected(way))
+		if way.access == asClient && (!way.successor || !ctl.deniesNothing) {
+			judgeExplanation(t, ctl, way.name, explained[i], len(c.result(true)) > 0)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -47,4 +48,21 @@ func deleteStoredUsers(b *broker) {
 	for _, c := range b.cells {
 		b.mustCall(http.MethodDelete, "/users/"+c.user, nil)
 	}
+}
+
+const (
+	tenantBan        = "ban in a tenant"
+	certificatesOnly = "certificates only" // like a new password, it does not revoke earlier messages
+)
+
+func requireCertificates(b *broker) {
+	for _, c := range b.cells {
+		b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(c.expand(`{"user":{"username":"USER","login_method":"certificate"}}`)))
+	}
+}
+
+func enforceGroup(b *broker) {
+	b.mustCall(http.MethodPost, "/user-database/roles", json.RawMessage(`{"name":"r","rules":[{"allow":false,"action":"publish","topic":"m/${username}/#"}]}`))
+	b.mustCall(http.MethodPost, "/user-database/groups", json.RawMessage(`{"name":"g","roles":[{"name":"r"}]}`))
+	b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(`{"settings":{"enforced_group":"g"}}`))
 }

@@ -35,11 +35,11 @@ var writeWays = []writeWay{
 	{name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
 		"ban": delivers, "user deleted": delivers, "rate limit and restart": delivers, // a rate belongs to its connection
-		suspended: delivers, rateQuota: delivers,
+		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers,
 	}},
-	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers}},
+	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers, certificatesOnly: delivers}},
 	{name: "Will to $delayed", before: setWill("$delayed/1/"), after: dropConnection, documented: map[string]effect{
-		"full store and nothing to store": defers, "rate limit and restart": delivers, suspended: delivers, rateQuota: delivers,
+		"full store and nothing to store": defers, "rate limit and restart": delivers, suspended: delivers, rateQuota: delivers, certificatesOnly: delivers,
 	}},
 	{name: "source", access: asOperator, after: postToSource},
 	{name: "rule", access: asOperator, after: func(c *cell) answer { return c.b.publish("now/for/"+c.user, false) }},
@@ -213,8 +213,10 @@ func runWriters(t *testing.T, ctl *control, restart bool, window time.Duration) 
 	if want := ctl.write == delivers || ctl.write == moves || ctl.write == hides; (answers[0] == accepted) != want {
 		t.Errorf("the plain way is accepted: %t, want %t", !want, want)
 	}
+	explained := make([]bool, len(cells))
 	required := make([][]string, len(cells))
 	for i := range writeWays {
+		explained[i] = writeWays[i].access == asClient && writeWays[i].explain(cells[i])
 		required[i] = writeWays[i].required(t, ctl, answers[i], confirmedBefore[i])
 	}
 	awaitRequired := func() {
@@ -244,6 +246,9 @@ func runWriters(t *testing.T, ctl *control, restart bool, window time.Duration) 
 		c := cells[i]
 		c.drain(receivers[i])
 		judge(t, way.name, c.result(way.access == asClient), topicsUnder(way.effect(ctl), "1"), required[i])
+		if way.access == asClient {
+			judgeExplanation(t, ctl, way.name, explained[i], len(c.result(true)) > 0)
+		}
 		c.mu.Lock()
 		if n := c.received["m/1"]; n > 1 && answers[i] != refused {
 			t.Errorf("%s: delivers its message %d times", way.name, n)
