@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -78,7 +79,10 @@ func TestOutboundDestinations(t *testing.T) {
 			const token = "eyJhbGciOiJSUzI1NiJ9.e30.AA" // {"alg":"RS256"}
 			trigger := []string{"pub", "--url", "mqtt://" + address, "-u", "a", "-P", token, "-t", "t", "-m", "x", "-q", "1"}
 			if err := p.Await(ctx, func() error {
-				done := reached.Load() // one more round leaves time to follow the redirect
+				done := reached.Load()         // one more round leaves time to follow the redirect
+				if name == "alarms" && !done { // the broker sends them by itself, after some seconds
+					return errors.New("no notification has arrived")
+				}
 				command := exec.Command(program.Linnet(t), trigger...)
 				command.Dir = dir
 				if out, _ := command.CombinedOutput(); !done {

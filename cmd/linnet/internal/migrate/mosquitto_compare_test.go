@@ -230,7 +230,7 @@ func TestEveryMosquittoSettingIsReportedOrCompared(t *testing.T) {
 		isReported := func(value string) bool {
 			return regexp.MustCompile(`(, |of )` + regexp.QuoteMeta(name) + `\b`).MatchString(reports(prerequisites + name + " " + value))
 		}
-		if !slices.Contains(covered, name) && !slices.ContainsFunc([]string{"true", "1", "1d"}, isReported) {
+		if !slices.Contains(covered, name) && !slices.ContainsFunc([]string{"true", "1", "1d", "::1"}, isReported) {
 			t.Errorf("%s is neither reported nor in a scenario", name)
 		}
 	}
