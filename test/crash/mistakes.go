@@ -77,7 +77,7 @@ func (c *Cluster) recover(ctx context.Context) (err error) {
 	return nil
 }
 
-// wrongAddress restarts a node while its name resolves to another follower. Connections outlast the wrong answer.
+// wrongAddress restarts a node while its name resolves to another follower. No connection may outlast the wrong answer.
 func (c *Cluster) wrongAddress(ctx context.Context, victim int) (plan, error) {
 	other := c.follower(victim, 1)
 	if other == int(c.leader.Load()) {
@@ -91,7 +91,14 @@ func (c *Cluster) wrongAddress(ctx context.Context, victim int) (plan, error) {
 		},
 		repair: func() error {
 			m.held = false
-			return errors.Join(c.awaitUnsafe(ctx, "responds at that address"), c.writeHosts(0, 0), m.Process.launch())
+			return errors.Join(c.awaitUnsafe(ctx, "responds at that address"), c.writeHosts(0, 0), m.Process.launch(), await(ctx, func() error {
+				ss := &Process{Program: "ss", Through: c.Network.through(other)}
+				out, err := ss.command("-Htn", "state", "established", "src", secondAddress(other)).CombinedOutput()
+				if len(out) > 0 {
+					return fmt.Errorf("connections for node %d still lead to node %d:\n%s", victim, other, out)
+				}
+				return err
+			}))
 		},
 	}, nil
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Network connects the nodes, each in its own network namespace, through a bridge in another namespace. It
-// needs root, and the ip and tc commands of iproute2.
+// needs root, and the ip, ss and tc commands of iproute2.
 type Network struct {
 	name string // the bridge's namespace; those of the nodes add a number
 
@@ -50,6 +50,7 @@ func (n *Network) plug(i int) error {
 		"-n SWITCH link set plugI master switch up",
 		"-n NS link set lo up",
 		"-n NS address add " + host(i) + "/24 dev eth0",
+		"-n NS address add " + secondAddress(i) + "/24 dev eth0",
 		"-n NS link set eth0 up",
 	} {
 		if err := ip(strings.NewReplacer("SWITCH", n.name, "NS", n.namespace(i), "plugI", fmt.Sprint("plug", i)).Replace(command)); err != nil {

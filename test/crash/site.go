@@ -58,16 +58,21 @@ func (c *Cluster) prepareSite(ctx context.Context) error {
 	return cmp.Or(err, c.startBridges(ctx))
 }
 
+// secondAddress is an address of a node that only wrong DNS answers have, so that the resulting connections can be counted.
+func secondAddress(i int) string { return fmt.Sprint("10.77.0.", 51+i) }
+
 func (c *Cluster) hostsFile() string { return filepath.Join(c.Dir, "hosts") }
 
-// writeHosts makes the name of one node resolve to the address of another, and all other names to their own. It overwrites
+// writeHosts makes the name of one node resolve to the second address of another, and all other names to their own. It overwrites
 // the file in place, because it is mounted.
 func (c *Cluster) writeHosts(name, address int) error {
 	hosts := c.Network.hosts()
-	hosts[name] = hosts[address]
+	if name != address {
+		hosts[name] = secondAddress(address)
+	}
 	text := []byte("127.0.0.1 localhost\n")
 	for i, h := range hosts {
-		text = fmt.Appendln(text, h, hostName(i))
+		text = fmt.Appendf(text, "%-15s %s\n", h, hostName(i)) // the length never changes
 	}
 	f, err := os.OpenFile(c.hostsFile(), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
