@@ -2,10 +2,7 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"runtime"
 	"time"
@@ -51,8 +48,9 @@ func dialLink(ctx context.Context, dial dialer, leader, name string) (net.Conn, 
 	}
 	limitUnsent(conn)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	sent := writeHello(conn, LinkHello{Version: edge.Version, Node: name, Cores: runtime.GOMAXPROCS(0)})
-	answer, err := readHello(conn) // read even after a failed write: a TLS alert has the reason
+	sent := writeMessage(conn, LinkHello{Version: edge.Version, Node: name, Cores: runtime.GOMAXPROCS(0)})
+	var answer LinkHello
+	err = readMessage(conn, &answer) // read even after a failed write: a TLS alert has the reason
 	switch {
 	case !stop():
 		err = ctx.Err()
@@ -85,8 +83,8 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 		return LinkHello{}, err
 	}
 	limitUnsent(conn)
-	hello, err := readHello(conn)
-	if err != nil {
+	var hello LinkHello
+	if err := readMessage(conn, &hello); err != nil {
 		return hello, err
 	}
 	cores, others := runtime.GOMAXPROCS(0), max(len(n.allPeers())+len(n.edges.list()), 1)
@@ -95,7 +93,7 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 		answer.Links = 1
 	}
 	hello.Links = min(answer.Links, maxLinks)
-	if err := writeHello(conn, answer); err != nil {
+	if err := writeMessage(conn, answer); err != nil {
 		return hello, err
 	}
 	return hello, conn.SetDeadline(time.Time{})
@@ -124,25 +122,4 @@ func (n *Node) HasPolled() bool {
 		}
 	}
 	return true
-}
-
-func writeHello(conn net.Conn, hello LinkHello) error {
-	text, err := json.Marshal(hello)
-	if err == nil {
-		_, err = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(text))), text...))
-	}
-	return err
-}
-
-func readHello(conn net.Conn) (hello LinkHello, err error) {
-	var size [2]byte
-	if _, err := io.ReadFull(conn, size[:]); err != nil {
-		return hello, err
-	}
-	text := make([]byte, binary.BigEndian.Uint16(size[:]))
-	if _, err := io.ReadFull(conn, text); err != nil {
-		return hello, err
-	}
-	err = json.Unmarshal(text, &hello)
-	return hello, err
 }

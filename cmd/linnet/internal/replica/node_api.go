@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -91,10 +92,17 @@ func callBack(ctx context.Context, method, path, authorization string) ([]byte, 
 		return nil, err
 	}
 	request.Header.Set("Authorization", authorization)
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) { return cluster.CallBack(from.via) }}
-	response, err := transport.RoundTrip(request)
+	conn, err := cluster.CallBack(from.via)
 	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err := request.Write(conn); err != nil {
 		return nil, fmt.Errorf("pass the request to the node: %w", err)
+	}
+	response, err := http.ReadResponse(bufio.NewReader(conn), request)
+	if err != nil {
+		return nil, fmt.Errorf("read the node's response: %w", err)
 	}
 	defer response.Body.Close() //nolint:errcheck // read-only, so the error does not matter
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxCallbackBytes))
