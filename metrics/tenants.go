@@ -14,18 +14,19 @@ import (
 const maximumTenantLabels = 100
 
 var (
-	tenantCount    = describe("tenants", "Tenants by state: active, suspended or deleting.", "state")
-	tenantsFull    = describe("tenants_near_quota", "Tenants that use at least 90% of a quota.", "quota")
-	tenantsRefused = describe("tenants_refused_total", "Refusals because of a quota, for all existing tenants.", "quota")
-	tenantUsage    = describe("tenant_usage", "A tenant's usage of a quota. Only the 100 oldest tenants have series.", "tenant", "quota")
-	tenantLimit    = describe("tenant_limit", "A tenant's quota in effect. Omitted if it is unlimited.", "tenant", "quota")
-	tenantRefused  = describe("tenant_refused_total", "Refusals because of a tenant's quota.", "tenant", "quota")
-	tenantMessages = describe("tenant_messages_received_total", "Messages that a tenant has published.", "tenant")
-	tenantBytes    = describe("tenant_received_bytes_total", "Size of the messages that a tenant has published.", "tenant")
+	tenantCount       = describe("tenants", "Tenants by state: active, suspended or deleting.", "state")
+	tenantsFull       = describe("tenants_near_quota", "Tenants that use at least 90% of a quota.", "quota")
+	tenantsRefused    = describe("tenants_refused_total", "Refusals because of a quota, for all existing tenants.", "quota")
+	tenantsRestricted = describe("tenants_memory_restricted", "Tenants that are refused memory because the budget is nearly exhausted.")
+	tenantUsage       = describe("tenant_usage", "A tenant's usage of a quota. Only the 100 oldest tenants have series.", "tenant", "quota")
+	tenantLimit       = describe("tenant_limit", "A tenant's quota in effect. Omitted if it is unlimited.", "tenant", "quota")
+	tenantRefused     = describe("tenant_refused_total", "Refusals because of a tenant's quota.", "tenant", "quota")
+	tenantMessages    = describe("tenant_messages_received_total", "Messages that a tenant has published.", "tenant")
+	tenantBytes       = describe("tenant_received_bytes_total", "Size of the messages that a tenant has published.", "tenant")
 )
 
 func describeTenants(ch chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{tenantCount, tenantsFull, tenantsRefused, tenantUsage, tenantLimit, tenantRefused, tenantMessages, tenantBytes} {
+	for _, desc := range []*prometheus.Desc{tenantCount, tenantsFull, tenantsRefused, tenantsRestricted, tenantUsage, tenantLimit, tenantRefused, tenantMessages, tenantBytes} {
 		ch <- desc
 	}
 }
@@ -82,7 +83,11 @@ func collectTenants(ch chan<- prometheus.Metric, tenants *mqtt.Tenants) {
 
 func collectTenantTotals(ch chan<- prometheus.Metric, all []*mqtt.TenantInfo) {
 	states, full, refused := map[string]float64{"active": 0, "suspended": 0, "deleting": 0}, map[string]float64{}, map[string]int64{}
+	restricted := 0.0
 	for _, t := range all {
+		if t.Restricted {
+			restricted++
+		}
 		switch {
 		case t.Deleting:
 			states["deleting"]++
@@ -97,6 +102,7 @@ func collectTenantTotals(ch chan<- prometheus.Metric, all []*mqtt.TenantInfo) {
 			}
 		}
 	}
+	ch <- prometheus.MustNewConstMetric(tenantsRestricted, prometheus.GaugeValue, restricted)
 	for state, n := range states {
 		ch <- prometheus.MustNewConstMetric(tenantCount, prometheus.GaugeValue, n, state)
 	}

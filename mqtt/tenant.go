@@ -73,6 +73,8 @@ type TenantInfo struct {
 	CreatedAt time.Time
 	// Deleting reports whether Delete is in progress or was interrupted.
 	Deleting bool
+	// Restricted reports whether it is refused memory, because the budget is nearly exhausted.
+	Restricted bool
 	TenantSettings
 	// Limits is the quota with the defaults filled in; 0 means unlimited.
 	Limits TenantQuota
@@ -131,7 +133,7 @@ func (t *Tenant) ID() string {
 // tenantID derives an ID from the creation time, which has nanoseconds and is unique. So the records of all releases
 // have an ID, and keep it when an older node of a cluster rewrites them.
 func tenantID(name string, createdAt time.Time) string {
-	sum := sha256.Sum256([]byte(name + "/" + createdAt.UTC().Format(time.RFC3339Nano)))
+	sum := sha256.Sum256([]byte(name + "/" + createdAt.UTC().Format(time.RFC3339Nano))) //arch:ok a stored date
 	return hex.EncodeToString(sum[:16])
 }
 
@@ -146,6 +148,7 @@ func (t *Tenant) Info() TenantInfo {
 	s, state := t.ns.server, t.state.Load()
 	info := TenantInfo{
 		Name: t.name, CreatedAt: state.CreatedAt, Deleting: state.Deleting, TenantSettings: state.TenantSettings, Limits: state.limits,
+		Restricted: s.memory.tightFor(t),
 		Usage: TenantUsage{
 			Connections: t.connections.Load(), Sessions: t.sessionCount(), Subscriptions: t.subscriptions.Load(), QueuedBytes: t.queuedBytes.Load(),
 			RetainedBytes: s.retained.usageOf(t.name), HistoryBytes: s.histories.Usage(t.name), DelayedBytes: s.delayed.Usage(t.name),

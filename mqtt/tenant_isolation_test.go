@@ -218,8 +218,8 @@ func TestLargestTenantIsRefusedMemoryFirst(t *testing.T) {
 				sc.stall("a", 20, 50, pause)
 				sc.wantRefused("a", "new", packets.ErrQuotaExceeded)
 				a, b := sc.Tenants().Get("a"), sc.Tenants().Get("b")
-				if used, _ := a.Resources(t.Context()); used["memory_bytes"] < 7<<20 {
-					t.Errorf("a is charged %d bytes", used["memory_bytes"])
+				if used, _ := a.Resources(t.Context()); used["memory_bytes"] < 7<<20 || !a.Info().Restricted || b.Info().Restricted {
+					t.Errorf("a is charged %d bytes, and should be the only restricted tenant", used["memory_bytes"])
 				}
 				if err := sc.Crowded(); err != nil || sc.ReserveMemory(a, 1000) || !sc.ReserveMemory(b, 1000) || a.HasMemoryFor(1) || !b.HasMemoryFor(1) {
 					t.Errorf("memory is refused to the wrong tenant; Crowded: %v", err)

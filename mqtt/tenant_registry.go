@@ -173,7 +173,7 @@ func (ts *Tenants) Create(ctx context.Context, name string, settings TenantSetti
 
 // creationTime returns the current time, but never the same one twice, even if the clock is coarse. ts.changing is held.
 func (ts *Tenants) creationTime() time.Time {
-	now := ts.server.clock.WallNow().Round(0)
+	now := ts.server.clock.WallNow().Round(0) //arch:ok a stored date
 	if behind := ts.lastCreated.Sub(now); behind >= 0 && behind < time.Millisecond {
 		now = ts.lastCreated.Add(1)
 	}
