@@ -296,6 +296,8 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	w.persister = h.newPersister(w)
 	w.rule.quota.moveTo(s)
 	w.persister.restore()
+	// On a running server, this discards the state of deleted tenants before the first message arrives.
+	s.Tenants().Register(mqtt.TenantResource{Reconcile: w.tenantResource(h).Reconcile})()
 	w.rule.learnRetained(s)
 	if err := h.Bridge.Attach(s); err != nil {
 		w.persister = nil // the stored state may belong to a running rule with this name

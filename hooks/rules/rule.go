@@ -277,6 +277,9 @@ func (r *Rule) groupOf(in *evalContext) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.perTenant && r.per != nil && t == nil { // so that no tenant takes it over after a restart
+		k.Tenant, k.unattributed = severalTenants, false
+	}
 	if k.calls == nil {
 		k.calls = r.freshCalls()
 	}

@@ -54,6 +54,10 @@ func (s *stateTable) find(key string) *entry {
 // limitError. t is the tenant of the message, or nil. The caller has checked under the table's lock that it is not deleted.
 func (s *stateTable) getOrCreate(t *mqtt.Tenant, key, clientID string) (*entry, error) {
 	k := s.find(key)
+	if k != nil && k.tenant != t && k.isOfUnknownTenant(t) {
+		s.remove(k)
+		k = nil
+	}
 	if k == nil {
 		if err := s.makeRoom(t, key, clientID); err != nil {
 			s.recordLost(t, key)

@@ -15,6 +15,11 @@ func (s *stateTable) tenantOf(topic string) *mqtt.Tenant {
 	return s.quota.tenants.Load().OfTopic(topic)
 }
 
+// isOfUnknownTenant reports whether the entry was restored for a tenant other than t, and is not reconciled yet.
+func (k *entry) isOfUnknownTenant(t *mqtt.Tenant) bool {
+	return k.tenant == nil && k.Tenant != "" && k.Tenant != severalTenants && k.Tenant != t.ID()
+}
+
 // claim updates the tenant of an entry that is used for a message of another one; t may be nil.
 func (s *stateTable) claim(k *entry, t *mqtt.Tenant) {
 	switch k.Tenant {
