@@ -140,6 +140,7 @@ type grant struct {
 	err     error // why the token could not be checked
 	refused error // why the token is rejected
 	expires time.Time
+	issued  int64 // the claim iat, or 0
 	tenant  tenantfield.Name
 	rules   *auth.UserRules // nil if the token has no permissions
 }
@@ -205,6 +206,9 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 	if g.refused = registered.Validate(expected); g.refused != nil {
 		return g, ""
 	}
+	if issued, err := json.Number(textOf(all["iat"])).Float64(); err == nil {
+		g.issued = int64(issued)
+	}
 	if registered.Expiry != nil {
 		g.expires = registered.Expiry.Time()
 	}
@@ -241,6 +245,12 @@ func (s *Source) SignedTenant(cl *mqtt.Client) string {
 		return string(g.tenant)
 	}
 	return ""
+}
+
+// IssuedBefore reports whether a client's token has the claim iat, and that is in an earlier second than t.
+func (s *Source) IssuedBefore(cl *mqtt.Client, t time.Time) bool {
+	g, ok := cl.Value(s).(*grant)
+	return ok && g.issued != 0 && g.issued < t.Unix() //arch:ok dates are compared
 }
 
 var decimal = regexp.MustCompile(`^(0|[1-9]\d*)(\.\d+)?$`)

@@ -100,6 +100,8 @@ func (a *Access) addHooks() error {
 	if err != nil {
 		return err
 	}
+	a.separateLoginsByTenant()
+	a.trackDeletedTenants()
 	addRules := func() error { return a.addRules(sources) }
 	for _, add := range []func() error{
 		a.importInitialUsers, a.addNames, a.addLogins, a.addLimits, a.addClientIDs, a.addVerified, a.addDynamicSecurity, addRules,

@@ -77,6 +77,9 @@ func (a *Access) assignTenant(p *principal) error {
 	case p.user.Tenant != "" && p.Tenant != p.user.Tenant: // its rules were written for that tenant
 		return refuse("this username belongs to tenant %s in the user database; log in with that user's password or certificate", p.user.Tenant)
 	case p.Tenant != "":
+		if err := a.checkTokenAge(p.request.Client, p.Tenant); err != nil {
+			return err
+		}
 	case grant != "":
 		p.OperatorGrant = grant
 	case p.listener.Operators:
