@@ -17,7 +17,7 @@ type deliveryCheck func(topic string) bool
 func (p *publisher) authorize(set *hookSet, pk *packets.Publish, sampled bool) error {
 	c, topic, checked := p.client, pk.Topic, pk.Topic
 	if ns := c.ns; ns != nil {
-		if !ns.contains(topic) || ns.tenant.isDeleted() {
+		if !ns.contains(topic) || ns.tenant.Deleted() {
 			p.traffic.denied++
 			return errOutsideNamespace
 		}

@@ -195,8 +195,6 @@ func (t *Tenant) checkActive() error {
 }
 
 // Deleted reports whether the tenant is deleted or being deleted; t may be nil.
-func (t *Tenant) Deleted() bool { return t.isDeleted() }
-
-func (t *Tenant) isDeleted() bool { return t != nil && t.state.Load().Deleting }
+func (t *Tenant) Deleted() bool { return t != nil && t.state.Load().Deleting }
 
 func (t *Tenant) limits() *TenantQuota { return &t.state.Load().limits }

@@ -316,6 +316,13 @@ func (d *diagnosis) checkExclusive() {
 // isOnlySubscriber reports whether a shared subscription has no other subscriber.
 func (d *diagnosis) isOnlySubscriber(sub *mqtt.SubscriptionInfo) bool {
 	page, err := d.server.Subscriptions(mqtt.SubscriptionQuery{Filter: sub.Filter, Limit: 1})
+	if t := d.server.Tenants().OfTopic(d.in.Topic); t != nil && err == nil { // the tenant and the operators have separate groups
+		inTenant, _ := d.server.Subscriptions(mqtt.SubscriptionQuery{Filter: sub.Filter, Tenant: t.Name(), Limit: 1}) // as above
+		if name, _ := mqtt.SplitClientID(sub.ClientID); name != "" {
+			return inTenant.Total <= 1
+		}
+		page.Total -= inTenant.Total
+	}
 	return err == nil && page.Total <= 1
 }
 
