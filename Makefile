@@ -67,6 +67,7 @@ regression: ## compare the instructions per message with the last release, or wi
 acceptance: regression ## long random runs, bridges to real servers that are killed under load, and every installation method
 	LINNET_LONG=1 $(GO) test -count 1 -v $(GOTESTFLAGS) ./test/crash/refusing
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|TenantsSeeTheirOwn' -v $(GOTESTFLAGS) ./mqtt
+	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run CustomersSeeTheirOwn $(GOTESTFLAGS) ./cmd/linnet/internal/serve
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run 'TestMembers|TestRollingRestart' -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m -run TestCluster -v $(GOTESTFLAGS) ./test/crash
 	LINNET_LONG=1 $(GO) test -count 1 -timeout 40m $(GOTESTFLAGS) ./test/matrix -edge
