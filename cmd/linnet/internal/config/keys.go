@@ -423,7 +423,7 @@ func (q *Queues) keys() Keys {
 		},
 		{
 			"total_maximum_messages", restart, or(Number(&q.TotalMaximumMessages, 0, 1, math.MaxInt64), &q.TotalMaximumMessages, "none").defaulting("none"),
-			"Maximum number of messages queued across all sessions, counting only queues that have been used since startup. At the limit, the policy applies " +
+			"Maximum number of messages queued across all sessions. At the limit, the policy applies " +
 				"to every queue that is not empty. The total size is limited by limits.memory_budget and store.maximum_bytes.",
 		},
 		{

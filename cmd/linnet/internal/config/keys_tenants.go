@@ -54,7 +54,7 @@ func quotaKeys(q *mqtt.TenantQuota) Keys {
 		{"sessions", reload, number(&q.Sessions), "Maximum number of sessions, connected or not."},
 		{"subscriptions", reload, number(&q.Subscriptions), "Maximum number of subscriptions."},
 		{"messages_per_second", reload, number(&q.MessagesPerSecond), "Maximum number of messages published per second."},
-		{"bytes_per_second", reload, size(&q.BytesPerSecond), "Maximum size of the topics and payloads published per second."},
+		{"bytes_per_second", reload, size(&q.BytesPerSecond), "Maximum size of the topics, payloads and properties published per second."},
 		{"queued_bytes", reload, size(&q.QueuedBytes), "Maximum size of the messages that are queued or in flight."},
 		{"retained_bytes", reload, size(&q.RetainedBytes), "Maximum size of the retained messages."},
 		{"history_bytes", reload, size(&q.HistoryBytes), "Maximum size of the messages in histories."},

@@ -6,8 +6,8 @@
 data_dir: linnet-data
 
 # Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s,
-# because undelivered messages are persisted. An edge node disconnects its clients gradually within this time.
-# Allowed: a duration from 0s to 1d, such as 10s, 5m or 1h30m.
+# because undelivered messages are persisted. A follower or an edge node disconnects its clients gradually
+# within this time. Allowed: a duration from 0s to 1d, such as 10s, 5m or 1h30m.
 shutdown_timeout: 10s
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
@@ -46,6 +46,10 @@ listeners:
   #   # Ignore usernames and passwords on this listener. All clients are treated as anonymous, so the
   #   # anonymous setting decides whether they can connect.
   #   ignore_users: false
+  #   # Authentication backends for the clients of this listener. They are consulted in the order of
+  #   # access.order.users. Default: all. Allowed: jwt, password_file, user_database, ledger_file, postgresql,
+  #   # mysql, redis, http or ldap.
+  #   backends: []
   #   # Password file for this listener, used instead of access.password_file. A username identifies the same
   #   # user on all listeners. The file is reloaded automatically within seconds of a change, and on a
   #   # configuration reload. Changing its path requires a restart.
@@ -57,6 +61,9 @@ listeners:
   #   # Pattern that client IDs must match on this listener, used instead of access.client_ids. * allows any
   #   # client ID. Allowed: a pattern such as %u:*, with * only at the end.
   #   client_ids: ""
+  #   # Replace each client's ID with its username, so that a user has one session. Clients without a username
+  #   # are refused.
+  #   username_as_client_id: false
   #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/tenants.md.
   #   # Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
   #   tenant: ""
@@ -142,23 +149,33 @@ listeners:
   #     # CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with
   #     # openssl rehash.
   #     client_ca_file: ""
+  #     # Directory of CA certificates, prepared with openssl rehash, that count as part of both chain_file
+  #     # and client_ca_file.
+  #     ca_directory: ""
   #     # Whether a client certificate signed by one of those CAs is required or optional (mTLS). Default: no
   #     # client certificate is requested. Allowed: optional or required.
   #     verify_client: ""
   #     # Also accept TLS 1.0 and 1.1, CBC ciphers and RSA key exchange, for legacy devices. These have known
   #     # weaknesses, so enable them only on a dedicated listener.
   #     old_devices: false
+  #     # Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with
+  #     # small buffers that cannot ask for a limit. By default it is 16KiB, or less if the client asks. See
+  #     # docs/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or default.
+  #     maximum_record_size: default
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
   #     # do not use ALPN are always accepted. Default: mqtt. Allowed: protocol names of 1 to 255 bytes, or *.
   #     alpn: []
   #     # Field of the client certificate that authenticates the client and becomes its username: the common
-  #     # name, or the first subject alternative name of the given type. A CONNECT with a different username
-  #     # is refused unless ignore_username is set. Behind a proxy that terminates TLS, the name comes from
-  #     # the PROXY header (see docs/proxy.md). Default: certificates are not used to identify users. Allowed:
-  #     # common_name, san_dns, san_email or san_uri.
+  #     # name, the whole subject, or the first subject alternative name of the given type. A CONNECT with a
+  #     # different username is refused unless ignore_username is set. Behind a proxy that terminates TLS, the
+  #     # name comes from the PROXY header (see docs/proxy.md). Default: certificates are not used to identify
+  #     # users. Allowed: common_name, san_dns, san_email, san_uri or subject.
   #     identity: ""
   #     # Ignore the username and password in CONNECT when identity is set.
   #     ignore_username: false
+  #     # Accept a certificate only if the user database has a user with its identity, so that deleting the
+  #     # user locks the certificate out.
+  #     require_user: false
   #     # Field of the client certificate's subject that names the client's tenant. See docs/tenants.md.
   #     # Allowed: organization, organizational_unit or common_name.
   #     tenant_from: ""
@@ -169,6 +186,9 @@ listeners:
   #     # refused if the CRL of their issuer is missing or out of date. Connected clients are disconnected
   #     # when their certificate is revoked.
   #     crl_file: ""
+  #     # Allow CRLs in crl_file from intermediate CAs that clients present, and that are not in
+  #     # client_ca_file.
+  #     intermediate_crls: false
   #     # Minimum TLS version. Allowed: 1.2 or 1.3.
   #     minimum_version: "1.2"
   #     # Additional server certificates, each with cert_file and key_file, selected by the server name (SNI)
@@ -205,6 +225,9 @@ listeners:
   #       # the root of the previous certificate, or else the CA's default. Allowed: the common name of a root
   #       # certificate.
   #       preferred_chain: ""
+  #       # Certificate profile that the CA offers, such as shortlived. A change orders a new certificate.
+  #       # Default: the CA chooses. Allowed: a profile name.
+  #       profile: ""
   #       # Key ID for external account binding (EAB), if the CA requires it. Allowed: a key identifier.
   #       eab_key_id: ""
   #       # HMAC key for external account binding, in base64url as the CA provides it. The value is never
@@ -245,6 +268,9 @@ access:
     # File whose first line is the password of the user admin, who is created if the database is empty and
     # there is no file to import. Default: the environment variable MOSQUITTO_DYNSEC_PASSWORD.
     #admin_password_file: ""
+    # Tenant of the users that createClient adds, unless the command has the field tenant or operator.
+    # Requires tenants.enabled. Allowed: a tenant name.
+    #tenant: ""
   # ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. The
   # file is reloaded automatically within seconds of a change, and on a configuration reload. Changing its
   # path requires a restart.
@@ -275,9 +301,9 @@ access:
     # Result of a PUBLISH or SUBSCRIBE that no backend allows or denies. Allowed: deny or allow.
     otherwise: deny
   # Random secret of at least 16 characters. If set, successful password checks are cached in the store, so
-  # passwords do not have to be hashed again after a restart or failover. Store it separately from the data
-  # directory and its backups. See docs/reconnects.md. The value is never logged or displayed. Allowed: a
-  # string; set either remember_key or remember_key_file, not both.
+  # passwords do not have to be hashed again after a restart. A cluster needs no key for a failover. Store it
+  # separately from the data directory and its backups. See docs/reconnects.md. The value is never logged or
+  # displayed. Allowed: a string; set either remember_key or remember_key_file, not both.
   #remember_key: ""
   # File that contains the value of remember_key on a single line.
   #remember_key_file: ""
@@ -526,6 +552,12 @@ access:
     # Size of each of the two connection pools: one for searches, and one for password checks. Allowed: an
     # integer from 1 to 1000.
     connections: 8
+    # Number of incorrect passwords at which the directory locks an account. The broker stays below it. auto
+    # reads it from an Active Directory domain. Allowed: an integer from 2 to 65535, or auto.
+    lockout_threshold: auto
+    # Time after which the directory forgets incorrect passwords. auto reads it from an Active Directory
+    # domain, and is otherwise 30m. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or auto.
+    lockout_window: auto
     # Timeout for a request to the backend. Clients that depend on a request that timed out are refused with
     # "server unavailable". Allowed: a duration from 1ms to 1m, such as 10s, 5m or 1h30m.
     timeout: 5s
@@ -547,6 +579,15 @@ access:
     #public_key_file: ""
     # URL of a JSON Web Key Set (JWKS). Use it instead of secret or public_key_file. Allowed: a URL.
     #jwks_url: ""
+    # TLS settings for jwks_url.
+    tls:
+      # CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash.
+      # Default: the system's CAs.
+      #ca_file: ""
+      # Client certificate for mTLS, including its chain.
+      #cert_file: ""
+      # Private key for the client certificate.
+      #key_file: ""
     # Interval at which the key set is reloaded. It is also reloaded when a token refers to an unknown key.
     # Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m.
     refresh: 1h
@@ -597,6 +638,9 @@ admin:
     # CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with
     # openssl rehash.
     #client_ca_file: ""
+    # Directory of CA certificates, prepared with openssl rehash, that count as part of both chain_file and
+    # client_ca_file.
+    #ca_directory: ""
     # Whether a client certificate signed by one of those CAs is required or optional (mTLS). Default: no
     # client certificate is requested. Allowed: optional or required.
     #verify_client: ""
@@ -604,6 +648,8 @@ admin:
     # if the CRL of their issuer is missing or out of date. Connected clients are disconnected when their
     # certificate is revoked.
     #crl_file: ""
+    # Allow CRLs in crl_file from intermediate CAs that clients present, and that are not in client_ca_file.
+    intermediate_crls: false
     # Minimum TLS version. Allowed: 1.2 or 1.3.
     minimum_version: "1.2"
     # Additional server certificates, each with cert_file and key_file, selected by the server name (SNI) that
@@ -645,6 +691,9 @@ admin:
       # root of the previous certificate, or else the CA's default. Allowed: the common name of a root
       # certificate.
       #preferred_chain: ""
+      # Certificate profile that the CA offers, such as shortlived. A change orders a new certificate.
+      # Default: the CA chooses. Allowed: a profile name.
+      #profile: ""
       # Key ID for external account binding (EAB), if the CA requires it. Allowed: a key identifier.
       #eab_key_id: ""
       # HMAC key for external account binding, in base64url as the CA provides it. The value is never logged
@@ -784,6 +833,15 @@ capabilities:
   topic_alias_maximum: 32
   # Support retained messages.
   retain_available: true
+  # How long a new message stays retained if it has no expiry interval. Queued copies are not affected.
+  # Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, 5m or 1h30m, in whole seconds, or never.
+  default_retained_expiry: never
+  # Maximum number of retained messages. At the limit, a message on another topic is delivered, but not
+  # retained. Allowed: an integer from 1 to 2147483647, or none.
+  maximum_retained_messages: none
+  # Maximum payload size of a retained message. A larger message is delivered, and the previous one stays
+  # retained. Allowed: a size from 1B to 268435460B, such as 64KiB or 1MiB, or none.
+  maximum_retained_payload_size: none
   # Allow the wildcards + and # in subscriptions.
   wildcard_subscription_available: true
   # Allow subscription identifiers.
@@ -948,8 +1006,8 @@ tenants:
     subscriptions: none
     # Maximum number of messages published per second. Allowed: an integer from 1 to 2147483647, or none.
     messages_per_second: none
-    # Maximum size of the topics and payloads published per second. Allowed: a size from 1B to 1048576GiB,
-    # such as 64KiB or 1MiB, or none.
+    # Maximum size of the topics, payloads and properties published per second. Allowed: a size from 1B to
+    # 1048576GiB, such as 64KiB or 1MiB, or none.
     bytes_per_second: none
     # Maximum size of the messages that are queued or in flight. Allowed: a size from 1B to 1048576GiB, such
     # as 64KiB or 1MiB, or none.
@@ -994,9 +1052,9 @@ queues:
   # exceeds this value. Allowed: a duration from 1s to 49710d6h28m15s, such as 10s, 5m or 1h30m, in whole
   # seconds, or none.
   durable_maximum_age: none
-  # Maximum number of messages queued across all sessions, counting only queues that have been used since
-  # startup. At the limit, the policy applies to every queue that is not empty. The total size is limited by
-  # limits.memory_budget and store.maximum_bytes. Allowed: an integer from 1 to 9223372036854775807, or none.
+  # Maximum number of messages queued across all sessions. At the limit, the policy applies to every queue
+  # that is not empty. The total size is limited by limits.memory_budget and store.maximum_bytes. Allowed: an
+  # integer from 1 to 9223372036854775807, or none.
   total_maximum_messages: none
   # Action when a queue is full and contains no QoS 0 message to drop. drop_newest: drop the new message.
   # drop_oldest: drop the oldest message. disconnect: disconnect the subscriber. reject_publish: refuse the
@@ -1129,7 +1187,8 @@ cluster:
   #cert_file: ""
   # Private key file for the certificate.
   #key_file: ""
-  # Certificate file of the CA that signed the certificates of all nodes.
+  # Certificate file of the CA that signed the certificates of all nodes. It is reloaded automatically,
+  # together with cert_file and key_file.
   #ca_file: ""
 
 # Scale-out. Members share the load and appear to clients as a single broker. See docs/members.md.
@@ -1156,7 +1215,8 @@ members:
   #cert_file: ""
   # Private key file for the certificate.
   #key_file: ""
-  # Certificate file of the CA that signed the certificates of all members.
+  # Certificate file of the CA that signed the certificates of all members. It is reloaded automatically,
+  # together with cert_file and key_file.
   #ca_file: ""
   # Refuse a client that requests a durable session if an unreachable member might hold that session. If
   # false, the client gets a new session that is merged later, and a QoS 2 message might be delivered twice.
@@ -1267,6 +1327,15 @@ sparkplug: false
   #   header: ""
   #   # File that contains the value of header on a single line.
   #   header_file: ""
+  #   # TLS settings for an https URL.
+  #   tls:
+  #     # CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash.
+  #     # Default: the system's CAs.
+  #     ca_file: ""
+  #     # Client certificate for mTLS, including its chain.
+  #     cert_file: ""
+  #     # Private key for the client certificate.
+  #     key_file: ""
   #   # Maximum number of queued events. Additional events are dropped and counted. Allowed: an integer from 1
   #   # to 10000000.
   #   queue_size: 10000
@@ -1341,7 +1410,8 @@ sparkplug: false
   #     # Topics to bridge. The first entry that matches a message applies.
   #     topics: []
   #     # Client ID on the remote broker, where it must be unique. Default: the host name, a dot and the
-  #     # bridge name.
+  #     # bridge name. The host name is stored when it is first used, so the ID stays the same on another
+  #     # host.
   #     client_id: ""
   #     # Username on the remote broker.
   #     username: ""
@@ -1359,9 +1429,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1385,7 +1459,8 @@ sparkplug: false
   #     # Keep Alive interval, used to detect a dead connection. Allowed: a duration from 5s to 18h12m15s,
   #     # such as 10s, 5m or 1h30m, in whole seconds.
   #     keep_alive: 1m
-  #     # Timeout for each connection attempt. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m.
+  #     # Timeout for each connection attempt, and for an acknowledgment. Allowed: a duration from 1ms to 1h,
+  #     # such as 10s, 5m or 1h30m.
   #     timeout: 30s
   #     # Minimum delay between connection attempts. The delay increases with random jitter, so that many
   #     # bridges do not reconnect at the same time. Allowed: a duration from 1ms to 1h, such as 10s, 5m or
@@ -1407,6 +1482,9 @@ sparkplug: false
   #     # Larger messages are dropped, counted and logged. Allowed: a size from 20B to 268435460B, such as
   #     # 64KiB or 1MiB, or off.
   #     maximum_packet_size: "off"
+  #     # Which outbound messages are queued while the bridge is disconnected. Unless it is all, each
+  #     # connection begins with the current retained messages. Allowed: all, except_qos0 or none.
+  #     offline_queue: all
   #     # Preserve the retain flag on messages sent to the remote broker.
   #     retain: true
   #     # Unsubscribe on the remote broker from outgoing-only topics, to remove subscriptions left by an
@@ -1465,9 +1543,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1512,9 +1594,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1563,9 +1649,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1641,9 +1731,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1868,9 +1962,13 @@ sparkplug: false
   #       cert_file: ""
   #       # Private key for the client certificate.
   #       key_file: ""
-  #       # How the server certificate is verified. host: verify the CA and the host name. authority: verify
-  #       # the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all traffic.
-  #       # Allowed: host, authority or none.
+  #       # Directory of CA certificates, prepared with openssl rehash, that are trusted in addition to
+  #       # ca_file.
+  #       ca_directory: ""
+  #       # How the server certificate is verified. host: verify the CA and the host name. common_name: also
+  #       # accept the host name in the common name of a certificate without alternative names. authority:
+  #       # verify the CA only. none: do not verify, which allows a man-in-the-middle to read and modify all
+  #       # traffic. Allowed: host, common_name, authority or none.
   #       verify: host
   #       # ALPN protocol name to request, for servers that offer several protocols on one port.
   #       alpn: ""
@@ -1928,6 +2026,15 @@ alarms:
     #to: []
     # SMTP username. Default: no authentication.
     #username: ""
+    # TLS settings for the SMTP server.
+    tls:
+      # CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash.
+      # Default: the system's CAs.
+      #ca_file: ""
+      # Client certificate for mTLS, including its chain.
+      #cert_file: ""
+      # Private key for the client certificate.
+      #key_file: ""
     # SMTP password. The value is never logged or displayed. Allowed: a string; set either password or
     # password_file, not both.
     #password: ""
@@ -1943,6 +2050,15 @@ alarms:
     #secret: ""
     # File that contains the value of secret on a single line.
     #secret_file: ""
+    # TLS settings for an https URL.
+    tls:
+      # CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash.
+      # Default: the system's CAs.
+      #ca_file: ""
+      # Client certificate for mTLS, including its chain.
+      #cert_file: ""
+      # Private key for the client certificate.
+      #key_file: ""
     # Header added to each request, such as Authorization: Bearer TOKEN. The value is never logged or
     # displayed. Allowed: a string; set either header or header_file, not both.
     #header: ""
@@ -1965,6 +2081,15 @@ tracing:
   #header: ""
   # File that contains the value of header on a single line.
   #header_file: ""
+  # TLS settings for an https endpoint.
+  tls:
+    # CA certificates used to verify the server: a PEM file, or a directory prepared with openssl rehash.
+    # Default: the system's CAs.
+    #ca_file: ""
+    # Client certificate for mTLS, including its chain.
+    #cert_file: ""
+    # Private key for the client certificate.
+    #key_file: ""
   # Service name of this broker in traces.
   service_name: linnet
 
