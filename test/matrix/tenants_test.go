@@ -55,7 +55,7 @@ func (c *control) withPrefix(text string) string {
 func (b *broker) createTenants() {
 	for _, name := range []string{home, away} {
 		b.await("tenant "+name, func() bool {
-			ok, _ := b.call("", http.MethodPost, "/tenants", map[string]string{"name": name})
+			ok, _ := b.call("", http.MethodPost, "/tenants", map[string]any{"name": name, "adopt": true})
 			return ok
 		})
 	}
