@@ -121,7 +121,8 @@ func (g *group) reserve(n int) (addresses []string, err error) {
 func (g *group) configuration(i int, clients string, all []string) string {
 	text := fmt.Sprintf("data_dir: '%d'\nlisteners: [{protocol: tcp, address: %q}]\nadmin: {address: '127.0.0.1:0'}\n", i, clients)
 	if g.passwords != "" {
-		text = strings.Replace(text, "protocol: tcp", "protocol: tls, tls: {cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key}", 1)
+		text = strings.Replace(text, "protocol: tcp", // brokerproc needs a TCP listener to notice that a node is ready
+			"protocol: tcp, address: '127.0.0.1:0'}, {protocol: tls, tls: {cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key}", 1)
 		text += "access: {password_file: passwords}\n"
 	}
 	if i >= len(all) {
