@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -266,7 +267,13 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 			subscribeAgain = nil
 			t.resubscribe(c)
 		case <-ping:
-			if err := t.ping(c); err != nil {
+			err := t.ping(c)
+			if errors.Is(err, errSilent) { // after a pause of this process, the answer may not have been read yet
+				if grace := pause.Grace(c.pingedAt.Add(c.pingInterval())); grace > 0 && pause.Sleep(grace, nil, ctx.Done()) {
+					err = t.ping(c)
+				}
+			}
+			if err != nil {
 				return err
 			}
 		case <-idle:
