@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -34,7 +35,8 @@ func CheckDynamicSecurity(cfg *config.Config) error {
 	if !cfg.Access.DynamicSecurity.Enabled {
 		return nil
 	}
-	return dynsec.Check(cfg.Access.DynamicSecurity.Import)
+	file := cfg.Access.DynamicSecurity.Import
+	return cmp.Or(dynsec.Check(file), dynsec.CheckDataDir(file, cfg.DataDir))
 }
 
 // mayKeep reports whether a subscription is still allowed by the database, whose change the chain has not seen yet. A

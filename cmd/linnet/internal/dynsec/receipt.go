@@ -19,14 +19,31 @@ const receiptSuffix = ".imported"
 
 // checkReceipt returns an error if another database has imported the file.
 func (s *Setup) checkReceipt(db *userdb.DB) error {
-	text, err := os.ReadFile(s.File + receiptSuffix)
-	if s.DataDir == "" || !db.Durable() || errors.Is(err, fs.ErrNotExist) {
+	if s.DataDir == "" || !db.Durable() {
+		return nil
+	}
+	return checkImportedElsewhere(s.File, "")
+}
+
+// CheckDataDir returns an error if a file was imported into a different data directory.
+func CheckDataDir(file, dataDir string) error {
+	dir, err := filepath.Abs(dataDir)
+	if _, missing := os.Stat(file); missing != nil || err != nil {
+		return err
+	}
+	return checkImportedElsewhere(file, dir)
+}
+
+// checkImportedElsewhere returns an error if a file has a receipt, unless that names dir.
+func checkImportedElsewhere(file, dir string) error {
+	text, err := os.ReadFile(file + receiptSuffix)
+	if errors.Is(err, fs.ErrNotExist) || string(text) == dir+"\n" {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	return fmt.Errorf("%s was already imported into the data directory %.300q, and lacks all later changes; start with that data (--data) or restore a backup, "+
-		"or delete %s to import the file again", s.File, bytes.TrimSpace(text), s.File+receiptSuffix)
+		"or delete %s to import the file again", file, bytes.TrimSpace(text), file+receiptSuffix)
 }
 
 func (s *Setup) writeReceipt(db *userdb.DB) {
