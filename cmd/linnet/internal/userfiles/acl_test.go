@@ -113,7 +113,7 @@ func TestRefusedACL(t *testing.T) {
 		`{allow, all, all, ["${cert_common_name}"]}.`: "depends on ${cert_common_name}",
 		"topic a": `already names the group "guests"`,
 		strings.Repeat("pattern a\n", userdb.MaximumRules+1):              "do not fit into one role",
-		"user ann\n" + strings.Repeat("topic a\n", userdb.MaximumRules+1): `user "ann": rules: has 50001`,
+		"user ann\n" + strings.Repeat("topic a\n", userdb.MaximumRules+1): `user "ann": rules: has 25001`,
 	} {
 		file, err := auth.ParseACL("acl", []byte(text))
 		must(t, err)
