@@ -79,6 +79,9 @@ var clientScenarios = []scenario{
 		r.saw(r.tryCertificate(r.pathCA.Issue(named("bob")), 0) != nil)
 		r.accepts(r.tryCertificate(ann, 0), "ann/x", "bob/x")
 	}, "false false false true true false"},
+	{"certificate subjects", certificates + "; use_subject_as_username true", func(r *scenarioRun) {
+		r.accepts(r.tryCertificate(r.fileCA.Issue(named("ann")), 0), "CN=ann/x", "ann/x")
+	}, "true false"},
 	{"WebSocket", "listener 0 socket; OPEN; protocol websockets; socket_domain ipv4", func(r *scenarioRun) {
 		r.url = strings.Replace(r.url, "mqtt:", "ws:", 1)
 		r.accepts(r.connect("c"), "t")

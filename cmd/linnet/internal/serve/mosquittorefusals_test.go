@@ -100,6 +100,7 @@ func (tr *trial) run(t *testing.T) (theirs, ours []allowed, found bool) {
 	if tr.silent = false; err == nil {
 		tr.forgetNames(cfg)
 		tr.unshareMounted(cfg)
+		tr.avoidTakeovers(cfg)
 		tr.silent = cfg.Validate() == nil && len(cfg.Imported.Missing)+len(cfg.Imported.Warnings) == 0
 	}
 	if theirs, found = tr.askMosquitto(t, file); !found {
@@ -120,6 +121,31 @@ func (tr *trial) forgetNames(cfg *config.Config) {
 			if v := &tr.visitors[j]; l.IgnoreUsers && cfg.AnonymousAt(l) == config.Everybody && strings.HasSuffix(v.url, l.Address) {
 				v.login = nil
 			}
+		}
+	}
+}
+
+// avoidTakeovers leaves one client for each name where that becomes the client ID. Clients connect at the same time, so
+// which of several stays connected would be chance.
+func (tr *trial) avoidTakeovers(cfg *config.Config) {
+	seen := map[string]bool{}
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		port := l.Address[strings.LastIndexByte(l.Address, ':')+1:]
+		for j := range tr.visitors {
+			v, name := &tr.visitors[j], ""
+			switch {
+			case !l.UsernameAsID || !strings.Contains(v.url, ":"+port) && tr.port == "":
+				continue
+			case l.TLS.Identity != "":
+				name = v.certificate
+			case len(v.login) > 0:
+				name = v.login[0]
+			}
+			if seen[name] {
+				v.login, v.certificate = nil, ""
+			}
+			seen[name] = name != ""
 		}
 	}
 }
