@@ -40,6 +40,7 @@ type client struct {
 	in      window
 	pending []byte        // from the leader, not yet written
 	writing bool          // a goroutine has the writer's role
+	blocked bool          // that goroutine has had to wait for the socket
 	broken  bool          // a write has failed
 	layers  bool          // TLS or WebSocket has output of its own to write
 	written chan struct{} // closed when writing ends; nil if nobody waits

@@ -27,6 +27,9 @@ func (c *client) queue(b []byte) (flush, ok bool) {
 		c.grantLocked(len(b))
 		return false, true
 	}
+	if !c.blocked { // it is about to be written, so a large buffer wastes nothing
+		c.pending = buffer.Grow(c.pending, len(b))
+	}
 	c.pending = appendData(c.pending, b)
 	return c.claimWriterLocked(), true
 }
@@ -79,6 +82,12 @@ func (c *client) afterTry(b []byte, n int, all bool, err error) {
 
 // writeRest writes b from an offset on, and then whatever has arrived meanwhile. It blocks as needed.
 func (c *client) writeRest(b []byte, offset int) {
+	c.mu.Lock()
+	c.blocked = true
+	c.mu.Unlock()
+	if len(b) < cap(b)/4 {
+		b = buffer.Shrink(b)
+	}
 	for c.writeAll(b, offset) {
 		b, offset = c.take(), 0
 	}
@@ -109,6 +118,7 @@ func (c *client) wrote(b []byte, err error) (more bool) {
 	}
 	c.writing = false
 	if more = c.claimWriterLocked(); !more {
+		c.blocked = false
 		release(&c.written)
 	}
 	return more

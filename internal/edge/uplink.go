@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/hangup"
 )
@@ -66,6 +67,7 @@ type Uplink struct {
 	// Owned by the reader.
 	history history
 	heard   bool // a frame has arrived
+	queued  int  // bytes for clients since the last flush
 
 	mu      sync.Mutex
 	clients []*client // by stream number; nil once the link has ended
@@ -225,7 +227,9 @@ func (l *Uplink) read() error {
 		l.readAt.Store(int64(now))
 		var err error
 		for f, ok := frames.next(); ok && err == nil; f, ok = frames.next() {
-			touched, err = l.handle(&f, touched)
+			if touched, err = l.handle(&f, touched); l.queued >= max(maxQueued, min(len(touched), 8*flushGroup)*buffer.Large) {
+				touched = l.flush(touched)
+			}
 		}
 		touched = l.flush(touched)
 		l.enforceBudget()
@@ -255,6 +259,7 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 		if err != nil {
 			return touched, err
 		}
+		l.queued += len(data)
 		flush, ok := c.queue(data)
 		if !ok {
 			return touched, fmt.Errorf("%w: stream %d has exceeded its credit", errProtocol, f.stream)
@@ -286,6 +291,10 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 	return touched, nil
 }
 
+// maxQueued is how much data is collected before it is written, unless it is for many clients, whose writes
+// other goroutines can share. One read of the link may repeat many megabytes.
+const maxQueued = buffer.Burst - maxData
+
 // flushGroup is how many clients one goroutine writes to at a time.
 const flushGroup = 32
 
@@ -293,6 +302,7 @@ const flushGroup = 32
 // since encryption and system calls cost far more than reading the link.
 func (l *Uplink) flush(touched []*client) []*client {
 	rest := touched
+	l.queued = 0
 	for ; len(rest) > flushGroup; rest = rest[flushGroup:] {
 		group := append([]*client(nil), rest[:flushGroup]...)
 		l.wg.Go(func() { flushAll(group) })
