@@ -88,6 +88,7 @@ func TestTenantAndOperatorDoNotShareSubscriptions(t *testing.T) {
 				sc.publish("a/t", "before", 1)
 				sc.crash()
 				sc.publish("a/t", "after", 1)
+				synctest.Wait() // a message whose commit is still being completed can move ahead of older ones
 				for tenant, filter := range filters {
 					c := sc.login(tenant, "2")
 					if refused := c.Subscribe(filter, 1).Failed(); refused != (prefix == "$exclusive/") {
@@ -110,8 +111,10 @@ func TestEndedSessionsMessagesStayWithTheirGroup(t *testing.T) {
 			offline(t, sc.Server, tenantConnect("", id), "$share/g/a/t", 1)
 		}
 		join("ends")
-		sc.publish("a/t", "stored", 1)
 		join("stays")
+		sc.publish("a/t", "stored", 1) // one for each subscriber
+		sc.publish("a/t", "stored", 1)
+		advance(time.Second)
 		sc.fail(kv.ErrNoSpace)
 		sc.endSession("ends")
 		sc.endSession("@a/ends")
@@ -122,8 +125,8 @@ func TestEndedSessionsMessagesStayWithTheirGroup(t *testing.T) {
 		o.Store = store
 		sc.Server = mqtttest.NewServerWith(t, &o)
 		advance(time.Second)
-		expectMessages(t, sc.login("a", "stays"), "stored")
-		expectMessages(t, sc.login("", "stays"), "stored")
+		expectMessages(t, sc.login("a", "stays"), "stored", "stored")
+		expectMessages(t, sc.login("", "stays"), "stored", "stored")
 	})
 }
 
@@ -203,6 +206,7 @@ func (sc tenantScenario) stall(tenant string, subscribers, messages int, pause t
 		last = sc.login(tenant, fmt.Sprint("stalled", i))
 		last.Subscribe("video", 0)
 	}
+	advance(time.Millisecond) // so that the memory budget is not checked at the same instant
 	for range messages {
 		sc.publish(tenant+"/video", strings.Repeat("x", 16<<10), 0)
 		advance(pause)

@@ -83,6 +83,7 @@ func (b *tenantBroker) replace(name string) {
 // send publishes from a client that is named after the topic.
 func (b *tenantBroker) send(tenant, topic, payload string) {
 	mqtttest.Dial(b.t, b.Server, mqtttest.Login(topic, tenant, "")).Publish(topic, payload, 1, false)
+	synctest.Wait()
 }
 
 func (b *tenantBroker) expect(want string) {

@@ -133,8 +133,13 @@ func (h *customerHistory) play(r *rand.Rand, kind string) {
 		h.moveRover(c)
 	case kind == "act" && h.plays(c):
 		h.act(r, c)
-	case kind == "greed" && h.only == allCustomers:
-		h.useEverything(h.step)
+	case kind == "greed":
+		if h.only == allCustomers {
+			h.useEverything(h.step)
+		}
+		if h.plays(c) {
+			h.record(c, "a new device", mqtttest.Expect[*packets.Connack](h.connect(fmt.Sprint("new", h.step), "everybody", c.token)).Code)
+		}
 	case kind == "old" && h.only == allCustomers:
 		h.tryOldCredentials()
 	}

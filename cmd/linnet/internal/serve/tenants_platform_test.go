@@ -232,10 +232,10 @@ func (p *platform) useEverything(round int) {
 	for range 16 {
 		p.check(greedy.Publish(&packets.Publish{Topic: "video", Payload: make([]byte, 32<<10)}))
 	}
+	<-time.After(time.Second)
 	for range 55 {
 		p.connect("expired", "everybody", platformToken("greedy", -time.Hour))
 	}
-	<-time.After(2 * time.Second)
 	synctest.Wait()
 	if greedy.HasMemoryFor(1) {
 		p.t.Error("the greedy tenant has not exhausted the memory budget")
