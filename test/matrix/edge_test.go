@@ -31,7 +31,11 @@ func (b *broker) startEdge() {
 	}
 	peer := testport.Address(b.t)
 	b.process.Args = append(b.process.Args, "--cluster", peer, "--cluster-peers", peer)
-	b.write("edge.yaml", fmt.Sprintf(edgeConfiguration, peer))
+	text := fmt.Sprintf(edgeConfiguration, peer)
+	if b.ctl.mountPoint { // the access settings of listeners must match
+		text = b.ctl.withPrefix(text)
+	}
+	b.write("edge.yaml", text)
 	edge, err := brokerproc.Start(context.WithoutCancel(b.t.Context()), brokerproc.Options{
 		Command: []string{b.process.Program, "serve", "--config", filepath.Join(b.dir, "edge.yaml")}, Dir: b.dir, Env: b.process.Env,
 	})
