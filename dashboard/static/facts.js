@@ -82,7 +82,7 @@ export const whyLost = ({ lost = {}, withheld = 0 }) => Object.entries({ ...lost
 /** @type {Record<string, string>} */
 const reasons = {
   queue_full: 'queue full', refused: 'rejected by the target', expired: 'expired', too_large: 'too large for the target',
-  slow_connection: 'target too slow (QoS 0)', not_connected: 'target unreachable (QoS 0)', not_stored: 'could not be stored',
+  slow_connection: 'target too slow (QoS 0)', not_connected: 'target unreachable', not_stored: 'could not be stored',
 };
 
 /**

@@ -13,6 +13,12 @@ import (
 // It holds their IDs, separated by spaces.
 type delivered string
 
+// resentMark is in the list of every resent dead letter. It is not the ID of any part.
+const resentMark = "resent"
+
+// Resent reports whether SendAgain has queued the message. At is still the time of its first arrival.
+func (m *Message) Resent() bool { return m.inflight != nil && m.inflight.delivered.has(resentMark) }
+
 // partID returns a short ID without spaces for any name.
 func partID(name string) string {
 	sum := sha256.Sum256([]byte(name))

@@ -35,6 +35,7 @@ import (
 type forwarder struct {
 	bridge  *Bridge
 	target  Target
+	queue   *queueControl
 	window  int
 	hops    int          // see Options.Hops
 	broker  brokerTarget // the target if it is a broker, else nil
@@ -96,9 +97,9 @@ type inflight struct {
 	delivered delivered // empty unless it is a resent dead letter
 }
 
-func newForwarder(b *Bridge, o *Options) *forwarder {
+func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 	c := &forwarder{
-		bridge: b, target: o.Target, window: o.Window, hops: o.Hops, refused: o.Refused, inbox: newInbox(),
+		bridge: b, target: o.Target, queue: queue, window: o.Window, hops: o.Hops, refused: o.Refused, inbox: newInbox(),
 		stopping: make(chan struct{}), sendLoopDone: make(chan struct{}), runDone: make(chan struct{}),
 		drained: make(chan struct{}, 1), deadLetterWake: make(chan struct{}, 1), targetClosed: make(chan struct{}), deadLetterLoopDone: make(chan struct{}),
 	}
@@ -138,6 +139,9 @@ func (c *forwarder) run(ctx context.Context) {
 		err = s.handshake(first)
 		if err == nil {
 			state.Up()
+			if first {
+				c.routines.Go(c.queue.setServing) // it may send to the session, which this goroutine must read
+			}
 			first = false
 			c.attach(s)
 			err = s.read(c)
@@ -379,6 +383,10 @@ func (c *forwarder) Down(err error) {
 		c.bridge.log.Info("idle bridge disconnected")
 	case c.broker == nil && IsPassing(err): // a target that publishes in this broker, as rules do
 		c.bridge.log.Warn("broker temporarily cannot accept message; it stays queued for retry", "err", err)
+	case c.queue.connected.Load():
+		c.bridge.log.Warn("target connected, but some messages are not forwarded", "err", err)
+	case c.queue.discards:
+		c.bridge.log.Warn("target unreachable; discarding messages according to offline_queue", "err", err)
 	default:
 		c.bridge.log.Warn("target unreachable; queuing messages", "err", err)
 	}

@@ -38,6 +38,9 @@ type Options struct {
 	// Queue sets the limits and the overflow policy of the queue that holds messages while the target is
 	// unreachable. Its Filters, Skip and Retries are ignored.
 	Queue mqtt.CollectorOptions
+	// QueueBurst raises the limits of Queue while an OfflineTarget is connected: by this many bytes, and by one
+	// message for each 128 of them.
+	QueueBurst int64
 	// Window is how many messages the target may have outstanding at a time; default
 	// 10,000, at most 65,535. That many may be redelivered after a crash.
 	Window int
@@ -68,8 +71,8 @@ func (o *Options) withDefaults() (Options, error) {
 		return out, fmt.Errorf("bridge %q: Target is nil", out.Name)
 	case out.Window < 1 || out.Window > 65_535:
 		return out, fmt.Errorf("bridge %q: Window is %d; must be 1 to 65,535", out.Name, out.Window)
-	case out.Hops < 0:
-		return out, fmt.Errorf("bridge %q: Hops must not be negative", out.Name)
+	case out.Hops < 0 || out.QueueBurst < 0:
+		return out, fmt.Errorf("bridge %q: QueueBurst and Hops must not be negative", out.Name)
 	}
 	for _, e := range out.Events {
 		if !slices.Contains([]Event{Started, Published, Connected, Disconnected, Subscribed, Unsubscribed}, e) {
@@ -134,7 +137,8 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if o.Target == nil {
 		return errors.New("bridge: create the bridge with New")
 	}
-	c, err := s.AddCollector(SessionPrefix+o.Name, b.streak.endOnShortcut(b.withOfflineFilter(&o)))
+	queue := newQueueControl(b, &o)
+	c, err := s.AddCollector(SessionPrefix+o.Name, queue.options)
 	if err != nil {
 		return err
 	}
@@ -146,12 +150,12 @@ func (b *Bridge) Attach(s *mqtt.Server) error {
 	if m := s.Members(); m != nil {
 		b.member = m.Name()
 	}
-	return b.startForwarder(&o)
+	return b.startForwarder(&o, queue)
 }
 
 // startForwarder opens the target and starts forwarding to it.
-func (b *Bridge) startForwarder(o *Options) error {
-	c := newForwarder(b, o)
+func (b *Bridge) startForwarder(o *Options, queue *queueControl) error {
+	c := newForwarder(b, o, queue)
 	b.loops.restart()
 	if err := o.Target.Open(c); err != nil {
 		return fmt.Errorf("bridge %q: %w", o.Name, err)
@@ -180,13 +184,14 @@ func (b *Bridge) Change(o Options) error {
 		return errNotAdded
 	}
 	b.stopForwarder() // first, or the old target would reject messages that match the new filters
-	if err := b.collector.SetOptions(b.streak.endOnShortcut(b.withOfflineFilter(&o))); err != nil {
+	queue := newQueueControl(b, &o)
+	if err := b.collector.SetOptions(queue.options); err != nil {
 		return err
 	}
 	b.mu.Lock()
 	b.options = o
 	b.mu.Unlock()
-	return b.startForwarder(&o)
+	return b.startForwarder(&o, queue)
 }
 
 // stopForwarder stops the current forwarder and waits for its goroutines.

@@ -88,12 +88,15 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 			return err
 		}
 		if info, _ := b.collector.Session(); info.Queued > 0 &&
-			(info.Queued >= cmp.Or(queue.MaximumMessages, 1_000_000) || info.QueuedBytes+int64(len(record)) > cmp.Or(queue.MaximumBytes, 1<<30)) {
+			(info.Queued >= cmp.Or(queue.MaximumMessages, defaultQueueMessages) || info.QueuedBytes+int64(len(record)) > cmp.Or(queue.MaximumBytes, defaultQueueBytes)) {
 			return ErrQueueFull
 		}
 		if !r.Message.age(time.Since(r.At)) {
 			b.stats.expired.Add(1)
 			return nil
+		}
+		if !r.delivered.has(resentMark) {
+			r.delivered = r.delivered.with(resentMark)
 		}
 		return b.enqueue(r.Message, r.delivered)
 	})

@@ -16,6 +16,8 @@ type Status struct {
 	Connected bool
 	Since     time.Time
 	Paused    bool
+	// Degraded reports that Connected is false although a connection is open, as after a refused subscription.
+	Degraded bool
 	// LastError is the most recent error, or "" if there was none. LastErrorAt is its time.
 	LastError   string
 	LastErrorAt time.Time
@@ -95,7 +97,7 @@ func (b *Bridge) Status() Status {
 		st.Waiting, st.UnderWay, st.WaitingBytes = info.Queued+info.Inflight, info.Inflight, info.QueuedBytes
 	}
 	if c != nil {
-		st.Oldest = c.oldest()
+		st.Oldest, st.Degraded = c.oldest(), !st.Connected && c.queue.connected.Load()
 	}
 	return st
 }

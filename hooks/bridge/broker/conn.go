@@ -123,11 +123,8 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	defer context.AfterFunc(alive, func() { // the writer may be blocked on the remote broker
 		time.AfterFunc(2*disconnectTimeout, func() { _ = c.Close() })
 	})()
-	t.connected.Store(true)
-	defer t.connected.Store(false)
-	if t.resendRetained != nil {
-		t.resendRetained()
-	}
+	t.setConnected(true)
+	defer t.setConnected(false)
 	if t.begin(c) {
 		t.up()
 	}

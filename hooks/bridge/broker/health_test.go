@@ -88,3 +88,46 @@ func TestDiscardedMessageReleasesItsPacketID(t *testing.T) {
 		}
 	})
 }
+
+func TestRetainedMessageOfRuleSurvivesOutage(t *testing.T) {
+	t.Parallel()
+	l := newLine(t, packets.V5)
+	l.o.OfflineQueue = QueueNone
+	c := l.connect()
+	for _, retain := range []bool{false, true} {
+		l.Send(&bridge.Message{Topic: "a", QoS: 1, Retain: retain, At: time.Now().Add(-time.Hour)}, func(error) {})
+		if sent := len(l.sent(c)) > 0; sent != retain {
+			t.Errorf("retain %t: sent %t", retain, sent)
+		}
+	}
+}
+
+func TestAcknowledgedRetainedMessageIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	l := newLine(t, packets.V5)
+	l.o.OfflineQueue = QueueExceptQoS0
+	for i, step := range []struct {
+		payload                 string
+		live, sessionLost, sent bool
+	}{
+		{payload: "on", live: true, sent: true},
+		{payload: "on"},
+		{payload: "on", live: true, sent: true},
+		{payload: "off", sent: true},
+		{payload: "off"},
+		{payload: "off", sessionLost: true, sent: true},
+	} {
+		c := l.newConn(nil, nil, &packets.Connack{SessionPresent: i > 0 && !step.sessionLost}, connectParams{version: packets.V5})
+		l.begin(c)
+		m := &bridge.Message{Topic: "a", Payload: []byte(step.payload), QoS: 1, Retain: true}
+		if step.live {
+			m.At = time.Now()
+		}
+		l.Send(m, func(error) {})
+		if sent := len(l.sent(c)) > 0; sent != step.sent {
+			t.Errorf("step %d: sent %t", i, sent)
+		}
+		l.handleAck(c, packets.TypePuback, 1, packets.CodeSuccess, "")
+		l.handleDisconnect(c, errSilent)
+	}
+}

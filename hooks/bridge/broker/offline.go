@@ -21,11 +21,11 @@ func (q OfflineQueue) discards(qos byte) bool {
 }
 
 // OfflineFilter implements bridge.OfflineTarget.
-func (t *Target) OfflineFilter(resendRetained func()) func(topic string, qos byte) bool {
+func (t *Target) OfflineFilter(connected func(bool)) func(topic string, qos byte) bool {
+	t.onConnection = connected
 	if t.o.OfflineQueue == QueueAll {
 		return nil
 	}
-	t.resendRetained = resendRetained
 	return func(topic string, qos byte) bool {
 		if t.connected.Load() {
 			return false
@@ -35,11 +35,20 @@ func (t *Target) OfflineFilter(resendRetained func()) func(topic string, qos byt
 	}
 }
 
+func (t *Target) setConnected(connected bool) {
+	if t.connected.Store(connected); t.onConnection != nil {
+		t.onConnection(connected)
+	}
+}
+
 // missedConnection reports whether a message was queued for an earlier connection, and must not be sent on c.
 // It compares ages, because the wall clock may have been set since c was opened.
 func (t *Target) missedConnection(c *conn, f *outbound) bool {
 	m := f.message
-	return t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && time.Since(m.At) > time.Since(c.since)
+	if m.Retain && t.onConnection == nil { // nothing would resend the current value
+		return false
+	}
+	return t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && !m.Resent() && time.Since(m.At) > time.Since(c.since)
 }
 
 var _ bridge.OfflineTarget = (*Target)(nil)

@@ -65,6 +65,9 @@ func (t *Target) transmit(f *outbound) {
 		t.finish(f.done, err)
 		return
 	}
+	if f.message.Retain {
+		t.forgetRetained(f.topic)
+	}
 	c.out = b
 	c.wakeUp()
 	if pk.QoS == 0 {
@@ -151,6 +154,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	if code.Failed() {
 		t.outbox.remove(f)
 	} else {
+		t.rememberRetained(c, f)
 		t.outbox.delivered(f)
 	}
 	recovered := t.clearOverdue() || c.fullReported

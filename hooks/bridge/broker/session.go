@@ -26,9 +26,12 @@ type session struct {
 	known      bool // this Target has connected to it before
 	subscribed bool
 	inbound    map[uint16]*inbound // by packet identifier, until PUBACK or PUBREL
+	retained   map[uint64]uint64   // by the hash of a remote topic, the hash of its last acknowledged retained message
 }
 
-func newSession() *session { return &session{inbound: make(map[uint16]*inbound)} }
+func newSession() *session {
+	return &session{inbound: make(map[uint16]*inbound), retained: make(map[uint64]uint64)}
+}
 
 // begin resumes the session on a new connection. It reports whether the connection is up; otherwise it will
 // be once SUBACK arrives.

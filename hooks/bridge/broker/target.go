@@ -34,7 +34,7 @@ type Target struct {
 	markOnly []packets.UserProperty // the User Properties for a message that has none
 	link     bridge.Link
 
-	resendRetained func() // nil unless the bridge discards messages between connections
+	onConnection func(bool) // nil if OfflineFilter was not called, as for the target of a rule
 
 	last      int  // the address tried last; owned by run
 	served    bool // the remote broker has acknowledged a message; owned by run
@@ -130,6 +130,8 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		t.finish(done, errNoMapping)
 	case bridge.Passed(m.Properties.User, t.mark):
 		t.finish(done, nil) // it has already crossed this bridge
+	case t.repeatsRetained(m, topic):
+		t.finish(done, bridge.ErrNoNews)
 	default:
 		f := t.outboundFor(m)
 		t.outbox.count++

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/quote"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -13,13 +14,26 @@ func (set *Set) Alarms() (all []rest.Alarm) {
 	all = set.conflicts.alarms()
 	for _, b := range set.running() {
 		if s := b.hook.Status(); !s.Connected && s.LastError != "" {
-			all = append(all, rest.Alarm{
-				Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s is unreachable: %s", s.Name, quote.Omit(s.LastError)),
-				Help: "run linnet bridges try " + s.Name + " to reconnect immediately and see the error. Messages are queued until the target is reachable",
-			})
+			all = append(all, targetAlarm(&s, b.config.MQTT.OfflineQueue))
 		}
 	}
 	return all
+}
+
+// targetAlarm describes a bridge that is down, and what happens to its messages.
+func targetAlarm(s *bridge.Status, offlineQueue string) rest.Alarm {
+	state, help := "is unreachable", "run linnet bridges try "+s.Name+" to reconnect immediately and see the error. "
+	switch {
+	case s.Degraded:
+		state, help = "is connected, but some messages are not forwarded", "correct the cause; the bridge retries automatically"
+	case offlineQueue == "none":
+		help += "Messages are discarded until the target is reachable"
+	case offlineQueue == "except_qos0":
+		help += "QoS 0 messages are discarded, and others are queued until the target is reachable"
+	default:
+		help += "Messages are queued until the target is reachable"
+	}
+	return rest.Alarm{Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s %s: %s", s.Name, state, quote.Omit(s.LastError)), Help: help}
 }
 
 // Alarms reports targets of bridges, rules and webhooks that refuse every message or have dead letters.

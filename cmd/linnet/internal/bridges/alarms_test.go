@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtttest"
 )
 
@@ -53,4 +54,21 @@ rules:
 			}
 		}
 	})
+}
+
+func TestTargetAlarm(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		degraded                 bool
+		offlineQueue, text, help string
+	}{
+		{false, "all", "is unreachable", "Messages are queued"},
+		{false, "none", "is unreachable", "Messages are discarded"},
+		{false, "except_qos0", "is unreachable", "QoS 0 messages are discarded"},
+		{true, "all", "is connected", "retries automatically"},
+	} {
+		if a := targetAlarm(&bridge.Status{Degraded: tt.degraded}, tt.offlineQueue); !strings.Contains(a.Text, tt.text) || !strings.Contains(a.Help, tt.help) {
+			t.Errorf("%+v: have %+v", tt, a)
+		}
+	}
 }

@@ -71,7 +71,7 @@ func (set *Set) find(name string) (*bridge.Bridge, error) {
 func bridgeOptions(b *config.Bridge, create targetFactory, log *slog.Logger) (bridge.Options, error) {
 	o := bridge.Options{
 		Name: b.Name, Filters: b.Filters, Hops: b.Hops, Window: b.Window, Logger: log,
-		Queue: queueOf(&b.Queue), Refused: refusedOf(&b.Refused),
+		Queue: queueOf(&b.Queue), QueueBurst: b.MQTT.QueueBurst, Refused: refusedOf(&b.Refused),
 	}
 	for _, e := range b.Events {
 		o.Events = append(o.Events, bridge.Event(e))

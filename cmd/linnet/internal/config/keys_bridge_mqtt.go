@@ -30,6 +30,7 @@ type BridgeMQTT struct {
 	MaximumPacket  uint32 // 0: as the other broker says
 	Topics         []BridgeTopic
 	OfflineQueue   string // all, except_qos0 or none
+	QueueBurst     int64
 	Retain         bool
 	Unsubscribe    bool
 	State          string // both, here or off
@@ -99,6 +100,10 @@ func (m *BridgeMQTT) keys() Keys {
 		{
 			"offline_queue", reload, Choice(&m.OfflineQueue, "all", "all", "except_qos0", "none"),
 			"Which outbound messages are queued while the bridge is disconnected. Unless it is all, each connection begins with the current retained messages.",
+		},
+		{
+			"queue_burst", reload, or(Size(&m.QueueBurst, 0, 1<<10, 1<<40), &m.QueueBurst, "off").defaulting("off"),
+			"Additional room in the queue while the bridge is connected: this many bytes, and one message for each 128 of them.",
 		},
 		{"retain", reload, Boolean(&m.Retain, true), "Preserve the retain flag on messages sent to the remote broker."},
 		{"unsubscribe", reload, Boolean(&m.Unsubscribe, true), "Unsubscribe on the remote broker from outgoing-only topics, to remove subscriptions left by an earlier configuration."},

@@ -5,6 +5,10 @@ import "cmp"
 // mosquittoInflight is the default of max_inflight_messages.
 const mosquittoInflight = 20
 
+// mosquittoQueueBurst replaces the socket buffers, to which Mosquitto writes a burst without queuing it. In Linnet,
+// every message passes through the bridge's queue.
+const mosquittoQueueBurst = 16 << 20
+
 // importBridgeQueue applies the limits in the file to a bridge, which Mosquitto treats as a client. Limits that
 // the file does not set keep Linnet's defaults.
 func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
@@ -20,6 +24,8 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 	limited := messages > 0 || bytes > 0
 	if limited { // the window also fills during an outage, so it must be small compared with the queue
 		b.Queue.Policy, b.Window = "drop_newest", min(mosquittoInflight, b.Queue.MaximumMessages)
+		b.MQTT.QueueBurst = mosquittoQueueBurst
+		m.im.skipMinor("connection %s: the queue limit applies during an outage; while the bridge is connected, queue_burst raises it.", b.name)
 	}
 	if _, ok := m.number("max_inflight_messages", nil); ok {
 		b.Window = min(int(m.im.Config.Capabilities.MaximumInflight), b.Queue.MaximumMessages)

@@ -210,6 +210,19 @@ var bridgeScenarios = []scenario{
 		}
 		r.saw(more <= 2)
 	}, "t=1 t=2 true"},
+	{"burst on a bridge", quiet + "; max_queued_messages 2", func(r *scenarioRun) {
+		c := r.bridge()
+		r.publish("t", 1, false, "first")
+		r.receive(c, 1)
+		local := r.connect("burst")
+		for range 200 {
+			local.Send(&packets.Publish{Topic: "t", Payload: []byte("x")})
+		}
+		for range 199 {
+			c.Message()
+		}
+		r.receive(c, 1)
+	}, "t=first t=x"},
 	{"lazy bridge", quiet + "; start_type lazy; threshold 1", func(r *scenarioRun) {
 		r.publish("t", 1, false, "1")
 		r.receive(r.bridge(), 1)

@@ -1485,6 +1485,9 @@ sparkplug: false
   #     # Which outbound messages are queued while the bridge is disconnected. Unless it is all, each
   #     # connection begins with the current retained messages. Allowed: all, except_qos0 or none.
   #     offline_queue: all
+  #     # Additional room in the queue while the bridge is connected: this many bytes, and one message for
+  #     # each 128 of them. Allowed: a size from 1KiB to 1024GiB, such as 64KiB or 1MiB, or off.
+  #     queue_burst: "off"
   #     # Preserve the retain flag on messages sent to the remote broker.
   #     retain: true
   #     # Unsubscribe on the remote broker from outgoing-only topics, to remove subscriptions left by an
