@@ -35,10 +35,11 @@ func (s *Source) clientAuth(next *loaded) error {
 	if next.crls, err = loadCRLs(s.o.CRLFile, authorities, s.o.IntermediateCRLs); err != nil {
 		return err
 	}
-	if before := s.current.Load(); before != nil && next.crls.carryOver(before.crls, time.Now()) {
+	if next.crls.carryOver(s.previousCRLs(authorities), time.Now()) {
 		next.keepsCRL = true
 		s.log.Warn("new revocation list is outdated; keeping the previous list", "file", s.o.CRLFile)
 	}
+	s.saveCRLs(next.crls)
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		return next.crls.verify(state.VerifiedChains, time.Now())
 	}

@@ -30,14 +30,15 @@ type revocationList struct {
 	until   time.Time      // zero: forever
 	reasons map[string]int // by serial number
 
+	der    []byte
 	signed *x509.RevocationList             // only what its signature check needs
 	signer atomic.Pointer[x509.Certificate] // nil until the signature has been verified
 }
 
 // parseCRL parses a list of version 1 or 2. It does not verify the signature.
 func parseCRL(der []byte) (*revocationList, error) {
-	der, signed := asVersion2(der)
-	l, err := x509.ParseRevocationList(der)
+	converted, signed := asVersion2(der)
+	l, err := x509.ParseRevocationList(converted)
 	if err != nil {
 		return nil, err
 	}
@@ -46,8 +47,8 @@ func parseCRL(der []byte) (*revocationList, error) {
 	}
 	list := &revocationList{
 		scope: scopeOf(l), issuer: l.Issuer.String(), keyID: string(l.AuthorityKeyId), number: l.Number, issued: l.ThisUpdate, until: l.NextUpdate,
-		reasons: map[string]int{},
-		signed:  &x509.RevocationList{RawIssuer: l.RawIssuer, RawTBSRevocationList: signed, Signature: l.Signature, SignatureAlgorithm: l.SignatureAlgorithm},
+		reasons: map[string]int{}, der: der,
+		signed: &x509.RevocationList{RawIssuer: l.RawIssuer, RawTBSRevocationList: signed, Signature: l.Signature, SignatureAlgorithm: l.SignatureAlgorithm},
 	}
 	for i := range l.RevokedCertificateEntries {
 		e := &l.RevokedCertificateEntries[i]

@@ -62,7 +62,7 @@ func (r revocations) carryOver(before revocations, now time.Time) (kept bool) {
 }
 
 // KeepsPreviousCRL reports whether the file has an older revocation list than it had before, or an expired one.
-// The previous list then stays in effect, but only in memory.
+// The previous list then stays in effect; after a restart, only with Options.SavedCRLFile.
 func (s *Source) KeepsPreviousCRL() bool { return s.current.Load().keepsCRL }
 
 // CRL is the validity of an issuer's certificate revocation list.

@@ -59,6 +59,8 @@ type Options struct {
 	IntermediateCRLs bool
 	// Previous, if not nil, is the Source that this one replaces. Its lists stay in effect if CRLFile has older ones.
 	Previous *Source
+	// SavedCRLFile, if not empty, is where the lists in effect are saved. Without Previous, they are read from it.
+	SavedCRLFile string
 
 	// MinVersion is tls.VersionTLS12 (the default) or tls.VersionTLS13.
 	MinVersion uint16

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,10 +23,11 @@ import (
 // Live holds a listener's certificates, which track their files; a reload
 // replaces them. A connection keeps the ones it started with.
 type Live struct {
-	current atomic.Pointer[source]
-	tickets *tlsconf.Tickets // nil: their keys are in memory
-	acme    *acme.Manager
-	overUDP bool
+	current   atomic.Pointer[source]
+	tickets   *tlsconf.Tickets // nil: their keys are in memory
+	acme      *acme.Manager
+	overUDP   bool
+	savedCRLs string // a file, or ""
 }
 
 // source is a Source with its configuration, which is too large to be made for each handshake.
@@ -36,13 +39,16 @@ type source struct {
 
 // New loads the certificates of a listener; see Load.
 func New(l *config.Listener, changed func(), log *slog.Logger) (*Live, error) {
-	return NewWithTickets(l, nil, nil, changed, log)
+	return NewWithTickets(nil, l, nil, nil, changed, log)
 }
 
 // NewWithTickets is New for a listener whose session tickets have these keys, and whose ACME certificate and
-// challenges come from manager. Both may be nil.
-func NewWithTickets(l *config.Listener, tickets *tlsconf.Tickets, manager *acme.Manager, changed func(), log *slog.Logger) (*Live, error) {
+// challenges come from manager. Its revocation lists are saved in the data directory of cfg. All three may be nil.
+func NewWithTickets(cfg *config.Config, l *config.Listener, tickets *tlsconf.Tickets, manager *acme.Manager, changed func(), log *slog.Logger) (*Live, error) {
 	c := &Live{tickets: tickets, acme: cmp.Or(manager, new(acme.Manager)), overUDP: l.OverUDP()}
+	if cfg != nil && cfg.DataDir != "" && !cfg.Cluster.IsEdge() {
+		c.savedCRLs = filepath.Join(cfg.DataDir, "crl-"+url.QueryEscape(l.ID)+".pem")
+	}
 	loaded, err := c.load(l, changed, log)
 	if err != nil {
 		return nil, err
@@ -110,9 +116,18 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 	if l.TLS.VerifyClient == config.Optional {
 		o.ClientAuth = tlsconf.OptionalClientCert
 	}
+	return c.open(o, request)
+}
+
+// open reads the files, and keeps the revocation lists that they would replace with older ones.
+func (c *Live) open(o tlsconf.Options, request *acme.Request) (*source, error) {
+	before := c.current.Load()
+	if before == nil {
+		o.SavedCRLFile = c.savedCRLs
+	}
 	s, err := tlsconf.New(o)
-	if before := c.current.Load(); err == nil && before != nil && o.CRLFile != "" && s.Outdated() == nil { // Prepare refuses an expired list
-		o.Previous = before.Source
+	if err == nil && before != nil && o.CRLFile != "" && (s.Outdated() == nil || before.Outdated() != nil) { // otherwise Prepare refuses the expired list
+		o.Previous, o.SavedCRLFile = before.Source, c.savedCRLs
 		s, err = tlsconf.New(o)
 	}
 	if err != nil {

@@ -37,9 +37,13 @@ func CheckCRLs(s *tlsconf.Source) error {
 func (c *Live) crlAlarms(listener string) []rest.Alarm {
 	all := c.crlExpiryAlarms(listener)
 	if c.current.Load().KeepsPreviousCRL() {
+		until := "the broker restarts"
+		if c.savedCRLs != "" {
+			until = "you delete " + c.savedCRLs + " and restart"
+		}
 		all = append(all, rest.Alarm{
 			Name: "revocation_list_outdated", Subject: listener, Help: "install the CA's current list in crl_file",
-			Text: "the revocation list of listener " + listener + " was replaced by an older or expired one; the previous list applies only until the broker restarts",
+			Text: "the revocation list of listener " + listener + " was replaced by an older or expired one; the previous list applies until " + until,
 		})
 	}
 	return all

@@ -167,3 +167,26 @@ func TestCRLAlarm(t *testing.T) {
 		})
 	}
 }
+
+func TestOlderCRLAfterRestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ca := newTestCA(t, "--client", "stolen")
+		ca.must("crl", "--crl", ca.path("older.pem"))
+		<-time.After(time.Hour)
+		ca.must("revoke", "stolen")
+		cfg, l := &config.Config{DataDir: t.TempDir()}, &config.Listener{ID: "mqtts"}
+		l.TLS.CertFile, l.TLS.KeyFile = ca.path("server.pem"), ca.path("server.key")
+		l.TLS.VerifyClient, l.TLS.CAFile = config.Required, ca.path("ca.pem")
+		for i, file := range []string{"crl.pem", "older.pem", "older.pem", "crl.pem"} {
+			l.TLS.CRLFile = ca.path(file)
+			live, err := NewWithTickets(cfg, l, nil, nil, nil, slog.New(slog.DiscardHandler))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if kept := live.current.Load().KeepsPreviousCRL(); kept != (file == "older.pem") || kept != (len(live.crlAlarms(l.ID)) > 0) {
+				t.Errorf("start %d with %s: kept %t, alarms %+v", i, file, kept, live.crlAlarms(l.ID))
+			}
+		}
+	})
+}

@@ -141,7 +141,7 @@ func (s *followerAPI) serveLocked() error {
 	}
 	var secure *tls.Config
 	if own.Secure() {
-		certs, err := certificates.NewWithTickets(&own, nil, s.acme, func() {}, s.log)
+		certs, err := certificates.NewWithTickets(s.config, &own, nil, s.acme, func() {}, s.log)
 		if err != nil {
 			return err
 		}

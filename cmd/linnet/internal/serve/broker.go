@@ -218,7 +218,7 @@ func (b *broker) listenerConfig(l *config.Listener) (*listeners.Config, error) {
 	if !l.Secure() {
 		return c, nil
 	}
-	certs, err := certificates.NewWithTickets(l, b.handshakes.ticketsOf(b.config, l, b.log), b.acme, b.access.RecheckSoon, b.log)
+	certs, err := certificates.NewWithTickets(b.config, l, b.handshakes.ticketsOf(b.config, l, b.log), b.acme, b.access.RecheckSoon, b.log)
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func gatewayListeners(cfg *config.Config, sockets *listeners.Sockets, manager *a
 			return nil, err
 		}
 		if c.Healthy = healthy; l.Secure() {
-			certs, err := certificates.NewWithTickets(l, h.ticketsOf(cfg, l, log), manager, func() {}, log) // the leader rechecks connected clients
+			certs, err := certificates.NewWithTickets(cfg, l, h.ticketsOf(cfg, l, log), manager, func() {}, log) // the leader rechecks connected clients
 			if err != nil {
 				return nil, err
 			}
