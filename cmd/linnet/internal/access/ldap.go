@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/ldapauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
@@ -29,6 +30,7 @@ func (a *Access) withRoles(d *directory.Source, c *config.LDAP) (_ auth.Source, 
 	for _, g := range c.Groups {
 		names = append(names, g.Roles...)
 	}
+	ldapauth.StoreGroupIDs(d, a.server)
 	a.ldapRoles, err = a.userDB.ExternalRoles(names)
 	return &ldapWithRoles{d, a.ldapRoles}, err
 }

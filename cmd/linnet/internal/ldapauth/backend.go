@@ -193,6 +193,7 @@ func (b *backend) permissions(e *ldap.Entry) (rights auth.Rights) {
 
 // Ping checks that the service account can reach the entries under which it searches, and locates the groups.
 func (b *backend) Ping(ctx context.Context) error {
+	defer b.groups.storeIDs(ctx)
 	return b.searches.use(ctx, func(c *ldap.Conn) error {
 		base := b.config.BaseDN
 		if b.users.variableBase {

@@ -139,6 +139,23 @@ var domainTests = map[string]func(*domainTest){
 		d.guess(d.source(""), d.user, "too many incorrect passwords")
 		d.expectLogin(s, d.user, correct, "roles")
 	},
+	"count reset elsewhere": func(d *domainTest) {
+		s := d.source("")
+		d.guess(s, d.user, "incorrect password")
+		d.expectLogin(s, d.user, correct, "too many incorrect passwords")
+		must(d.T, d.bind(d.user, correct))
+		d.expectLogin(s, d.user, correct, "roles")
+	},
+	"group renamed during a restart": func(d *domainTest) {
+		rename, server := d.addGroup("Interns", d.user), mqtttest.NewServer(d.T)
+		settings := fmt.Sprintf(", groups: [{dn: %q, roles: [restricted]}]", dnOf("Interns"))
+		before, after := d.source(settings), d.source(settings)
+		StoreGroupIDs(before, server.Server)
+		must(d.T, before.Backend().Ping(d.Context()))
+		rename("Visitors")
+		StoreGroupIDs(after, server.Server)
+		d.expectLogin(after, d.user, correct, "roles [restricted]")
+	},
 	"locked elsewhere": func(d *domainTest) {
 		s := d.source("")
 		server := d.serve(s)

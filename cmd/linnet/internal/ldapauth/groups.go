@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/directory"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // groupPageSize is below the default limits of OpenLDAP (500 entries) and Active Directory (1,000).
@@ -23,6 +24,7 @@ type groupMap struct {
 	dns    []*ldap.DN // of config.Groups
 
 	locations atomic.Pointer[[]groupLocation] // likewise; nil before the first locate
+	storedIDs atomic.Pointer[mqtt.Notebook]   // groupLocation.idFilter by configured DN; may be nil
 }
 
 func newGroupMap(c *config.LDAP) (m *groupMap, err error) {
@@ -59,6 +61,11 @@ func (m *groupMap) attributes() []string {
 func (m *groupMap) roles(c *ldap.Conn, user *ldap.Entry, username string) (roles []string, err error) {
 	if len(m.dns) == 0 {
 		return nil, nil
+	}
+	if m.locations.Load() == nil { // a login can precede the first refresh
+		if err := m.locate(c); err != nil {
+			return nil, err
+		}
 	}
 	names, err := m.groupsOf(c, user, username)
 	if err != nil {

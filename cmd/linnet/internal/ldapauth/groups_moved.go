@@ -1,11 +1,13 @@
 package ldapauth
 
 import (
+	"context"
 	"slices"
 
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/linnetmq/linnet/hooks/auth/directory"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // A group that is renamed or moved would silently lose its roles, which may deny something. So the groups are
@@ -25,7 +27,36 @@ func (m *groupMap) location(i int) groupLocation {
 	if all := m.locations.Load(); all != nil {
 		return (*all)[i]
 	}
-	return groupLocation{}
+	return groupLocation{idFilter: m.storedID(i)}
+}
+
+// StoreGroupIDs lets a source from New find moved groups after a restart or failover. Call it before the source is used.
+func StoreGroupIDs(s *directory.Source, server *mqtt.Server) {
+	if b, ok := s.Backend().(*backend); ok {
+		b.groups.storedIDs.Store(server.Notebook("ldap-groups"))
+	}
+}
+
+func (m *groupMap) storedID(i int) string {
+	book := m.storedIDs.Load()
+	if book == nil {
+		return ""
+	}
+	id, _ := book.Get(m.config.Groups[i].DN) // after an error, a moved group is reported as missing
+	return string(id)
+}
+
+// storeIDs writes the IDs that have changed.
+func (m *groupMap) storeIDs(ctx context.Context) {
+	var changed []mqtt.Note
+	for i, g := range m.config.Groups {
+		if id := m.location(i).idFilter; id != "" && id != m.storedID(i) {
+			changed = append(changed, mqtt.Note{Key: g.DN, Value: []byte(id)})
+		}
+	}
+	if book := m.storedIDs.Load(); book != nil && changed != nil {
+		_ = book.Write(ctx, changed...) // the store reports its failures, and the next refresh tries again
+	}
 }
 
 // locate looks up each configured group.

@@ -50,6 +50,7 @@ type budget struct {
 	wrong    []auth.Secret
 	failures int64
 	failedAt time.Time
+	seenBad  int64 // the latest badPasswordTime that was read before an attempt
 }
 
 var errNoAttemptsLeft = errors.New("too many incorrect passwords; to keep the directory from locking the account, only passwords that have worked are tried")
@@ -115,9 +116,15 @@ func (bs *budgets) allow(b *budget, e *ldap.Entry, p lockoutPolicy, secret auth.
 	if time.Since(b.failedAt) > p.window {
 		b.failures, b.wrong = 0, nil
 	}
+	// A count of 0 after a later failure means an unlock or a login elsewhere. The count alone may be stale, or
+	// from another domain controller.
+	lastBad := integer(e, "badPasswordTime")
+	if lastBad > b.seenBad && e.GetEqualFoldAttributeValue("badPwdCount") == "0" {
+		b.failures = 0
+	}
 	// The directory's count includes other brokers and services, and survives a restart.
 	failures := b.failures
-	if time.Since(fileTime(integer(e, "badPasswordTime"))) <= p.window {
+	if time.Since(fileTime(lastBad)) <= p.window {
 		failures = max(failures, integer(e, "badPwdCount"))
 	}
 	switch {
@@ -127,7 +134,7 @@ func (bs *budgets) allow(b *budget, e *ldap.Entry, p lockoutPolicy, secret auth.
 	case failures >= max(p.threshold-lockoutMargin, min(2, p.threshold-1), 1):
 		return errNoAttemptsLeft
 	}
-	b.failures = failures
+	b.failures, b.seenBad = failures, max(b.seenBad, lastBad)
 	return nil
 }
 
