@@ -47,7 +47,7 @@ func (o options) users(ctx context.Context, program string) (password, file stri
 	password, hash, err := passwd.NewSecret()
 	if err == nil && !o.generated {
 		cmd := exec.CommandContext(ctx, program, "passwd", "hash")
-		password = "chosen by a person"
+		password = "chosen by a person" //nolint:gosec // of the benchmark's own users
 		cmd.Stdin = strings.NewReader(password + "\n")
 		var text []byte
 		text, err = cmd.Output()

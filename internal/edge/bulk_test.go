@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -39,7 +40,7 @@ func (w *wire) Read(b []byte) (int, error) {
 
 func (w *wire) Write(b []byte) (int, error) {
 	if w.old {
-		w.old, b[4] = false, 0xff // the kind of the first frame
+		w.old, b = false, slices.Concat(b[:4], []byte{0xff}, b[5:]) // the kind of the first frame
 	}
 	return w.Conn.Write(b)
 }
