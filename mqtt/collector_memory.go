@@ -23,7 +23,7 @@ func (t *Tenant) HasMemoryFor(bytes int64) bool { return t.ns.server.hasMemoryFo
 func (s *Server) hasMemoryFor(t *Tenant, bytes int64) bool {
 	total, limit := s.collectors.memory.Load()+bytes, s.options.MemoryBudget/2
 	return s.options.MemoryBudget == 0 ||
-		total <= limit && s.memory.mayHold(t, bytes) && (t == nil || !usage.ExceedsShare(t.hookMemory.Load()+bytes, total, limit))
+		total <= limit && s.memory.mayHold(t, bytes) && (!t.competes() || !usage.ExceedsShare(t.hookMemory.Load()+bytes, total, limit))
 }
 
 // ReserveMemory charges bytes that are needed briefly, such as those of a request body, against Options.MemoryBudget

@@ -28,7 +28,7 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 		tenantOf = func(clientID string) string { return s.tenants.ofClient(clientID).ID() }
 	}
 	return delayed.New(delayed.Config{
-		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf,
+		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf, SeveralTenants: func() bool { return s.tenants.several.Load() },
 		Clock: s.clock, Log: s.log, AllowWarning: s.limitedWarnings.allows, ErrClosed: ErrServerClosed,
 		Limits: delayed.Limits{
 			Messages: int64(limits.MaximumDelayedMessages), Bytes: limits.MaximumDelayedBytes,

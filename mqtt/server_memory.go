@@ -145,7 +145,7 @@ func (mb *memoryBudget) mayRetain(m *Message) bool {
 // mayHold reports whether the long-lived memory of a tenant, or with nil of the operators, may grow.
 func (mb *memoryBudget) mayHold(t *Tenant, growth int64) bool {
 	total, limit := mb.longLived()+growth, mb.server.options.MemoryBudget/4*3
-	return !mb.tightFor(t) && total <= limit && (t == nil || !usage.ExceedsShare(t.longLivedMemory()+growth, total, limit))
+	return !mb.tightFor(t) && total <= limit && (!t.competes() || !usage.ExceedsShare(t.longLivedMemory()+growth, total, limit))
 }
 
 // pendingLimit returns the outbound buffer size above which QoS 0 messages to a connection are dropped, unless

@@ -290,6 +290,17 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 					t.Errorf("accepted of 50: %v", accepted)
 				}
 			})
+			withLimitedTenants(t, tc.options, func(t *testing.T, sc tenantScenario) {
+				if err := sc.Tenants().Delete(t.Context(), "b"); err != nil {
+					t.Fatal(err)
+				}
+				offline(t, sc.Server, tenantConnect("a", "offline"), "q/#", 1)
+				for i := range 50 {
+					if !tc.use(sc, "a", i) {
+						t.Fatalf("the only tenant gets %d of 50", i)
+					}
+				}
+			})
 		})
 	}
 }

@@ -108,7 +108,7 @@ func restrictionsFor(users []*Tenant, usage map[*Tenant]int64, held, budget int6
 	}
 	for i, others := 0, held; i < len(users) && (i == 0 || others > allowance); i++ {
 		t := users[i]
-		r.users[t] = t != nil || held >= budget // a tenant stops growing early, to leave the rest to the others
+		r.users[t] = t.competes() || held >= budget // a tenant stops growing early, to leave the rest to the others
 		others -= usage[t]
 	}
 	return r

@@ -94,7 +94,7 @@ func (t *Tenant) countStored() {
 // exceedsQueueShare reports whether the rest of Capabilities.MaximumQueuedMessages is reserved for smaller tenants;
 // t may be nil.
 func (t *Tenant) exceedsQueueShare() bool {
-	if t == nil {
+	if !t.competes() {
 		return false
 	}
 	s := t.ns.server

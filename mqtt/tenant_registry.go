@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
@@ -37,6 +38,8 @@ type Tenants struct {
 	changing    sync.Mutex // held while a record is written
 	lastCreated time.Time  // guarded by changing
 	deleting    sync.Mutex // held by Delete; taken before changing
+
+	several atomic.Bool // there is more than one tenant
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
@@ -83,6 +86,7 @@ func (ts *Tenants) apply(name string, record tenantRecord) *Tenant {
 		t = &Tenant{name: strings.Clone(name), id: tenantID(name, record.CreatedAt), sessions: make(map[*session]struct{})}
 		t.ns = Namespace{server: ts.server, tenant: t, prefix: name + "/"}
 		ts.byName[t.name] = t
+		ts.several.Store(len(ts.byName) > 1)
 	}
 	t.state.Store(&tenantState{record, record.Quota.withDefaults(ts.defaults)})
 	return t
@@ -103,6 +107,9 @@ func (ts *Tenants) Get(name string) *Tenant {
 	defer ts.mu.RUnlock()
 	return ts.byName[name]
 }
+
+// competes reports whether there are other tenants to reserve a part of the server's limits for; t may be nil.
+func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.several.Load() }
 
 // ofClient returns the tenant of a full ClientID, or nil; ts may be nil.
 func (ts *Tenants) ofClient(clientID string) *Tenant {
@@ -258,5 +265,6 @@ func (ts *Tenants) remove(ctx context.Context, name string) error {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	delete(ts.byName, name)
+	ts.several.Store(len(ts.byName) > 1)
 	return nil
 }

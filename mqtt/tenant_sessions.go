@@ -135,7 +135,7 @@ func (t *Tenant) checkAttach(existing *session) error {
 
 func (t *Tenant) exceedsConnectionShare() bool {
 	s := t.ns.server
-	return usage.ExceedsShare(t.connections.Load(), s.stats.connected.Load(), s.maximumClients.Load())
+	return t.competes() && usage.ExceedsShare(t.connections.Load(), s.stats.connected.Load(), s.maximumClients.Load())
 }
 
 // reserveSubscription charges the tenant for a subscription that the current SUBSCRIBE will add.

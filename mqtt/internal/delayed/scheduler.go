@@ -30,6 +30,8 @@ type Config struct {
 	Limits    Limits
 	// TenantOf returns the ID of the tenant of a ClientID. It is nil without tenants, which disables Usage.
 	TenantOf func(clientID string) string
+	// SeveralTenants reports whether tenants compete for the limits. It is required with TenantOf, and must not block.
+	SeveralTenants func() bool
 }
 
 // Limits bound the pending messages. For all but Messages and Bytes, 0 means no limit.
@@ -182,7 +184,7 @@ func (s *Scheduler) checkLimitsLocked(e *entry, tight bool) error {
 		return quotaErrorf("delayed message limit reached (%d messages, %d bytes)", limits.Messages, limits.Bytes)
 	case limits.MemoryBudget > 0 && (memory > limits.MemoryBudget/2 || tight): // they alone must not lock clients out
 		return quotaErrorf("the memory budget does not allow another delayed message")
-	case e.owner.tenant != "" && s.exceedsShareLocked(e, memory):
+	case e.owner.tenant != "" && s.exceedsShareLocked(e, memory) && s.cfg.SeveralTenants():
 		return quotaErrorf("the server is near its limit for delayed messages, and the rest is reserved for smaller tenants")
 	case e.owner == owner{}:
 	case limits.MessagesPerPublisher > 0 && own.messages >= limits.MessagesPerPublisher:
