@@ -15,7 +15,8 @@ func (b *Bans) tenantID(name string) string {
 	return ""
 }
 
-// attachTenants makes a tenant's bans end with it.
+// attachTenants makes a tenant's bans end with it. Those of a tenant that the store lacks have no effect, but are kept,
+// because restoring a backup can bring the tenant back.
 func (b *Bans) attachTenants(s *mqtt.Server) {
 	if s.Tenants() == nil {
 		return
@@ -28,9 +29,6 @@ func (b *Bans) attachTenants(s *mqtt.Server) {
 		},
 		Delete: func(_ context.Context, t *mqtt.Tenant) error {
 			return b.removeAll(func(ban *Ban) bool { return ban.Tenant == t.Name() })
-		},
-		Reconcile: func(context.Context) error {
-			return b.removeAll(func(ban *Ban) bool { return ban.TenantID != "" && ban.TenantID != b.tenantID(ban.Tenant) })
 		},
 	})
 }

@@ -1,0 +1,38 @@
+package limits_test
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/hooks/limits"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func TestTenantsBanSurvivesAStartWithAnotherStore(t *testing.T) {
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	bans, original := new(limits.Bans), bridgetest.NewDisk()
+	for i, disk := range []bridgetest.Disk{original, bridgetest.NewDisk(), original} {
+		hook, err := limits.New(limits.Options{Bans: bans})
+		check(err)
+		o := disk.Options(t)
+		o.Tenants = true
+		s := mqtttest.NewServerWith(t, o, hook)
+		if i == 0 {
+			_, err = s.Tenants().Create(t.Context(), "a", mqtt.TenantSettings{}, false)
+			check(err)
+			check(bans.Add(limits.Ban{Username: "stolen", Tenant: "a"}))
+		}
+		if _, banned := bans.Find("@a/c", "stolen", netip.Addr{}); banned != (i != 1) {
+			t.Errorf("start %d: banned = %t", i, banned)
+		}
+		check(s.Close())
+	}
+}
