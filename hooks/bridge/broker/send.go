@@ -113,9 +113,7 @@ func (t *Target) packet(c *conn, f *outbound) packets.Publish {
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
 		*expiry -= min(*expiry, f.waited()) // [MQTT-3.3.2-6]
 	}
-	if pk.Properties.User = t.markOnly; len(m.Properties.User) > 0 {
-		pk.Properties.User = bridge.Marked(m.Properties.User, t.mark)
-	}
+	pk.Properties.User = t.withMarks(m)
 	return pk
 }
 

@@ -128,8 +128,8 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		t.finish(done, bridge.ErrRecalled)
 	case p == nil:
 		t.finish(done, errNoMapping)
-	case bridge.Passed(m.Properties.User, t.mark):
-		t.finish(done, nil) // it has already crossed this bridge
+	case t.hasCrossed(m):
+		t.finish(done, nil)
 	case t.repeatsRetained(m, topic):
 		t.finish(done, bridge.ErrNoNews)
 	default:

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestTenantCannotSkipTheBridge(t *testing.T) {
+	t.Parallel()
+	l := newLine(t, packets.V5)
+	c := l.connect()
+	send := func(clientID, payload string, user []packets.UserProperty) []packets.Packet {
+		l.Send(&bridge.Message{ClientID: clientID, Topic: "a/t", Payload: []byte(payload), QoS: 1, Properties: packets.Properties{User: user}}, func(error) {})
+		return l.sent(c)
+	}
+	l.sent(c)
+	route := send("@a/c", "first", nil)[0].(*packets.Publish).Properties.User
+	for _, tc := range []struct {
+		name, clientID, payload string
+		user                    []packets.UserProperty
+		want                    int
+	}{
+		{"the mark of an inbound message", "@a/c", "first", l.markOnly, 1},
+		{"the marks of another message", "@a/c", "second", route, 1},
+		{"a ring through a tenant", "@a/c", "first", route, 0},
+		{"a ring through an operator", "c", "second", l.markOnly, 0},
+	} {
+		if got := len(send(tc.clientID, tc.payload, tc.user)); got != tc.want {
+			t.Errorf("%s: %d packets were sent, want %d", tc.name, got, tc.want)
+		}
+	}
+}
