@@ -16,6 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/internal/cachecheck"
+	"github.com/linnetmq/linnet/hooks/auth/internal/rulewarning"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/hooks/auth/verified"
 	"github.com/linnetmq/linnet/internal/ratelimit"
@@ -82,6 +83,7 @@ type Source struct {
 	flights     singleflight.Group            // queries in progress
 	health      health
 	version     version
+	warnings    rulewarning.Limiter
 
 	mu    sync.Mutex
 	users map[string]*entry // by key
@@ -268,6 +270,7 @@ func (s *Source) newEntry(key string, user *User, fetchedAt time.Time) *entry {
 	}
 	var compileErr, err error
 	e.rules, compileErr = user.Rights.Compile(e.where)
+	s.warnings.Check(s.log, e.where, &user.Rights)
 	if !s.backendVerifies() && user.Password != "" { // otherwise another source authenticates the user, and only permissions come from here
 		if e.stored, err = s.o.Format.Read(user.Password, user.Salt); err == nil {
 			s.dummyHash.Store(e.stored)

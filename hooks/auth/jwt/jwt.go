@@ -25,6 +25,7 @@ import (
 	token "github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/hooks/auth/internal/rulewarning"
 	"github.com/linnetmq/linnet/hooks/auth/internal/tenantfield"
 	"github.com/linnetmq/linnet/internal/hosts"
 	"github.com/linnetmq/linnet/mqtt"
@@ -80,6 +81,7 @@ type Source struct {
 	key        any     // from Secret or PublicKey
 	keys       *keySet // from JWKS
 	server     atomic.Pointer[mqtt.Server]
+	warnings   rulewarning.Limiter
 }
 
 var (
@@ -233,7 +235,7 @@ func (s *Source) verify(text, clientID, username string) (g *grant, subject stri
 		return g, ""
 	}
 	if claim, ok := all[s.o.Rights]; ok && s.o.Rights != None {
-		g.rules, g.refused = rulesOf(claim, "jwt "+subject)
+		g.rules, g.refused = s.rulesOf(claim, "jwt "+subject)
 	}
 	return g, subject
 }
@@ -247,10 +249,13 @@ func (s *Source) SignedTenant(cl *mqtt.Client) string {
 	return ""
 }
 
-// IssuedBefore reports whether a client's token has the claim iat, and that is in an earlier second than t.
-func (s *Source) IssuedBefore(cl *mqtt.Client, t time.Time) bool {
+// Issued returns the claim iat of a client's token. It is zero if the claim is missing, or in the future as LenientTimes allows.
+func (s *Source) Issued(cl *mqtt.Client) time.Time {
 	g, ok := cl.Value(s).(*grant)
-	return ok && g.issued != 0 && g.issued < t.Unix() //arch:ok dates are compared
+	if !ok || g.issued <= 0 || g.issued > time.Now().Add(token.DefaultLeeway).Unix() { //arch:ok dates are compared
+		return time.Time{}
+	}
+	return time.Unix(g.issued, 0) //arch:ok a date in a token
 }
 
 var decimal = regexp.MustCompile(`^(0|[1-9]\d*)(\.\d+)?$`)
@@ -292,7 +297,7 @@ func (s *Source) open(parsed *token.JSONWebToken, payload *json.RawMessage) (ref
 	return refused, err
 }
 
-func rulesOf(claim any, where string) (*auth.UserRules, error) {
+func (s *Source) rulesOf(claim any, where string) (*auth.UserRules, error) {
 	text, err := json.Marshal(claim)
 	if err != nil {
 		return nil, err
@@ -301,6 +306,7 @@ func rulesOf(claim any, where string) (*auth.UserRules, error) {
 	if err := permissions.UnmarshalJSON(text); err != nil {
 		return nil, err
 	}
+	s.warnings.Check(s.o.Logger, where, &permissions)
 	return permissions.Compile(where)
 }
 

@@ -19,7 +19,7 @@ func (a *Access) addDynamicSecurity() error {
 		return nil
 	}
 	setup := dynsec.Setup{File: cfg.Import, PasswordFile: cfg.AdminPasswordFile, Cluster: a.config.Cluster.Address != "", Logger: a.log}
-	setup.DataDir, setup.Tenants = a.config.DataDir, a.config.Tenants.Enabled
+	setup.DataDir, setup.DefaultDir, setup.Tenants = a.config.DataDir, a.config.DataDir == config.DefaultData, a.config.Tenants.Enabled
 	if err := setup.Apply(context.Background(), a.userDB.DB); err != nil {
 		return a.config.KeyError(dynamicSecurityKey, err)
 	}

@@ -88,6 +88,9 @@ func (h logins) OnStarting() {
 // ResolveTenant returns the tenant of an authenticated client.
 func (h logins) ResolveTenant(cl *mqtt.Client) (string, error) {
 	p, err := h.a.admitClient(cl)
+	if err == nil {
+		err = h.a.checkReusedNames(p)
+	}
 	if err != nil {
 		return "", err
 	}

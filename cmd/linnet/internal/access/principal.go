@@ -73,32 +73,29 @@ func (a *Access) Principal(cl *mqtt.Client) rest.Principal {
 	return p.Principal
 }
 
-// isOtherUser reports whether a backend's user with the client's name is a different principal. That is so if the
-// client's credentials are for one tenant, and the backend's user is an operator or belongs elsewhere.
+// isOtherUser reports whether a backend's user with the client's name is a different principal. That is so if it
+// belongs to another tenant, or if it is an operator and the client's credentials are for one tenant.
 func (a *Access) isOtherUser(ctx context.Context, s auth.Source, r *auth.Request) bool {
 	by := r.AuthenticatedBy()
 	if r.Client == nil || r.Client.Tenant() == "" || by != nil && keyOf(by) == keyOf(s) {
 		return false
+	}
+	key := keyOf(s)
+	if key == "jwt" || key == "http" { // they decide on the client, and have no list of users
+		return false
+	}
+	if d, ok := s.(*directory.Source); ok && slices.Contains(a.config.Tenants.From, key) {
+		_, _ = d.Authorize(ctx, r) // this caches the user; the chain gets any error next
+		if tenant := d.UserTenant(r); tenant != "" {
+			return tenant != r.Client.Tenant()
+		}
 	}
 	p, err := a.identify(r, by)
 	if err != nil || !a.hasTenantCredentials(p) { // after an error, the user database denies the request
 		return false
 	}
 	users, _ := a.config.Access.Order.Asked()
-	switch key := keyOf(s); {
-	case key == "jwt", key == "http": // they decide on the client, and have no list of users
-		return false
-	case key == "ldap" && slices.Contains(users, key): // its users have no tenant
-		return true
-	case slices.Contains(a.config.Tenants.From, key):
-		if d, ok := s.(*directory.Source); ok {
-			_, _ = d.Authorize(ctx, r) // this caches the user; the chain gets any error next
-			if tenant := d.UserTenant(r); tenant != "" {
-				return tenant != r.Client.Tenant()
-			}
-		}
-	}
-	return a.nameIsOperators(p)
+	return key == "ldap" && slices.Contains(users, key) || a.nameIsOperators(p) // LDAP users have no tenant
 }
 
 // hasTenantCredentials reports whether a login's credentials are valid for only one tenant, which may therefore use

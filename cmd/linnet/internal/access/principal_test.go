@@ -51,7 +51,7 @@ func newConfiguredBroker(t *testing.T, text, acl string) *userBroker {
 	check(cfg.Validate())
 	server := mqtt.New(&mqtt.Options{Tenants: cfg.Tenants.Enabled})
 	b := &userBroker{t: t, memory: listeners.NewMemory("memory")}
-	b.Access, err = Add(server, cfg, slog.New(slog.DiscardHandler))
+	b.Access, err = Add(server, cfg, slog.New(slog.NewTextHandler(&b.logged, nil)))
 	check(err)
 	check(server.AddListener(b.memory))
 	check(server.Serve())
@@ -214,7 +214,7 @@ func TestTokenWithAnOperatorsName(t *testing.T) {
 func TestBanInOneTenant(t *testing.T) {
 	t.Parallel()
 	b := newConfiguredBroker(t, "listeners: [{id: memory}]\naccess: {jwt: {secret: SECRET}}\ntenants: {enabled: true, from: [jwt], create_on_login: true}", "")
-	login := func(tenant string) *mqtttest.Client { return b.login("fay", tenantToken(`,"tenant":"`+tenant+`"`)) }
+	login := func(tenant string) *mqtttest.Client { return b.login("fay", currentToken(tenant)) }
 	b.expect("POST /bans", `{"username":"fay","tenant":"none"}`, "does not exist")
 	b.expect("POST /bans", `{"username":"other"}`, "in all tenants")
 	for _, criterion := range []string{"username", "client_id"} {
@@ -285,14 +285,19 @@ func TestDynamicSecurityWithTenants(t *testing.T) {
 	b := newConfiguredBroker(t, "listeners: [{id: memory}]\naccess: {user_database: true, dynamic_security: {enabled: true, admin_password_file: DIR/acl}}"+withTenants, "admin's password")
 	admin := b.login("admin", "admin's password")
 	admin.Subscribe(dynsec.ResponseTopic, 0)
-	for _, fields := range []string{"", `,"tenant":"a"`} {
+	for _, fields := range []string{`,"tenant":"missing"`, `,"tenant":"a"`} {
 		admin.Publish(dynsec.Topic, `{"commands":[{"command":"createClient","username":"pump","password":"p"`+fields+`}]}`, 0, false)
 		response := string(mqtttest.ExpectWithin[*packets.Publish](admin, time.Minute).Payload)
-		if strings.Contains(response, "it has no tenant") != (fields == "") {
+		if strings.Contains(response, "does not exist") != strings.Contains(fields, "missing") {
 			t.Errorf("%q: %s", fields, response)
 		}
 	}
 	if b.login("pump", "p") == nil {
 		t.Error("the new client cannot log in")
+	}
+	admin.Publish(dynsec.Topic, `{"commands":[{"command":"createClient","username":"later","password":"p"}]}`, 0, false)
+	mqtttest.ExpectWithin[*packets.Publish](admin, time.Minute)
+	if _, err := b.userDB.User("later"); err != nil {
+		t.Errorf("a client cannot be created first, and get its tenant later: %v", err)
 	}
 }

@@ -39,6 +39,16 @@ func (t *tenantCAs) in(path string) ([]*x509.Certificate, error) {
 // checkCertificateTenant refuses a certificate that another listener assigns to a different tenant. byListener reports
 // that only the listener makes the client an operator; the tenant then need not exist, because it may have been deleted.
 func (a *Access) checkCertificateTenant(p *principal, byListener bool) error {
+	return a.checkOtherListeners(p, func(l *config.Listener, name string) error {
+		if name == p.Tenant || !byListener && a.server.Tenants().Get(name) == nil {
+			return nil
+		}
+		return refuse("the certificate belongs to tenant %s on listener %s; give this listener its own CA, or list its operators in tenants.operators", name, l.ID)
+	})
+}
+
+// checkOtherListeners checks the tenants that other listeners would take from a principal's certificate.
+func (a *Access) checkOtherListeners(p *principal, check func(l *config.Listener, tenant string) error) error {
 	cert, cfg := p.request.Certificate, a.live.Load()
 	if cert == nil || p.listener.TLS.TenantFrom != "" || p.Method != byCertificate && p.Method != noCredentials {
 		return nil
@@ -49,13 +59,17 @@ func (a *Access) checkCertificateTenant(p *principal, byListener bool) error {
 			continue
 		}
 		name := certificateTenant(cert, l.TLS.TenantFrom)
-		if name == p.Tenant || mqtt.ValidTenantName(name) != nil || !byListener && a.server.Tenants().Get(name) == nil {
+		if mqtt.ValidTenantName(name) != nil {
+			continue
+		}
+		denial := check(l, name)
+		if denial == nil {
 			continue
 		}
 		if trusted, err := a.trusts(l, p); err != nil {
 			return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
 		} else if trusted {
-			return refuse("the certificate belongs to tenant %s on listener %s; give this listener its own CA, or list its operators in tenants.operators", name, l.ID)
+			return denial
 		}
 	}
 	return nil

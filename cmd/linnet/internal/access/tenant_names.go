@@ -1,79 +1,180 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/userdb"
+	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// Tokens, certificates and external databases name a tenant, and know nothing of its ID. The broker cannot delete them, so
-// it remembers which names it has deleted.
+// Tokens, certificates and external databases name a tenant or a user, and know nothing of a tenant's ID. The broker cannot
+// delete them, so it remembers which names it has deleted. For a name that was never deleted, credentials can have any age.
 
-// deletedTenantsNotebook holds, by name, when a tenant was last deleted.
-const deletedTenantsNotebook = "deleted-tenants"
+// The notebooks that hold a deletion for each name.
+const (
+	deletedTenantsNotebook = "deleted-tenants"
+	deletedUsersNotebook   = "deleted-users"
+)
 
-func (a *Access) trackDeletedTenants() {
-	a.server.Tenants().Register(mqtt.TenantResource{InUse: a.externalCredentialsOf, Delete: a.recordDeletion})
+// deletion records when a name was last deleted, in whole seconds like the times in tokens and certificates.
+type deletion struct {
+	At time.Time `json:"at"`
+	// TenantID is the tenant of a user, and Elsewhere is when its name was last deleted from any other tenant.
+	TenantID  string    `json:"tenant_id,omitempty"`
+	Elsewhere time.Time `json:"elsewhere,omitzero"`
 }
 
-func (a *Access) recordDeletion(ctx context.Context, t *mqtt.Tenant) error {
-	if !a.hasExternalTenants() {
+// outside returns when a user was last deleted from another tenant than t, which is nil for an operator.
+func (d deletion) outside(t *mqtt.Tenant) time.Time {
+	if d.TenantID == t.ID() {
+		return d.Elsewhere
+	}
+	return d.At
+}
+
+// lastDeletion returns the zero value for a name that was never deleted.
+func (a *Access) lastDeletion(notebook, name string) (d deletion, err error) {
+	value, err := a.server.Notebook(notebook).Get(name)
+	if value != nil {
+		err = json.Unmarshal(value, &d)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: read %s: %w", packets.ErrServerUnavailable, notebook, err)
+	}
+	return d, err
+}
+
+// recordDeletions stores deletions by name, with the current time.
+func (a *Access) recordDeletions(ctx context.Context, notebook string, all map[string]deletion) error {
+	if len(all) == 0 {
 		return nil
 	}
-	err := a.server.Notebook(deletedTenantsNotebook).Write(ctx, mqtt.Note{Key: t.Name(), Value: time.Now().UTC().AppendFormat(nil, time.RFC3339)})
-	if errors.Is(err, mqtt.ErrStoreFull) { // deleting a tenant is a way to free the store
-		a.log.Warn("cannot record the deletion of a tenant; revoke its tokens and certificates before reusing its name", "tenant", t.Name(), "err", err)
+	notes := make([]mqtt.Note, 0, len(all))
+	for name, d := range all {
+		d.At = time.Now().UTC().Truncate(time.Second) //arch:ok a stored date
+		value, err := json.Marshal(d)
+		if err != nil {
+			return err
+		}
+		notes = append(notes, mqtt.Note{Key: name, Value: value})
+	}
+	err := a.server.Notebook(notebook).Write(ctx, notes...)
+	if errors.Is(err, mqtt.ErrStoreFull) { // deleting is a way to free the store
+		a.log.Warn("cannot record the deletion of tenants or users; revoke their tokens and certificates before reusing their names", "name", notes[0].Key, "count", len(notes), "err", err)
 		return nil
 	}
 	return err
 }
 
-func (a *Access) hasExternalTenants() bool {
-	cfg := a.live.Load()
-	return len(cfg.Tenants.From) > 0 || slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.TLS.TenantFrom != "" })
+func (a *Access) trackDeletedTenants() {
+	a.server.Tenants().Register(mqtt.TenantResource{InUse: a.externalCredentialsOf, Delete: func(ctx context.Context, t *mqtt.Tenant) error {
+		return a.recordDeletions(ctx, deletedTenantsNotebook, map[string]deletion{t.Name(): {}})
+	}})
 }
 
-// lastDeletion returns when an earlier tenant with this name was deleted, or zero. It ignores tenants that the
-// configuration creates again automatically, since those belong to the same customer.
-func (a *Access) lastDeletion(name string) (time.Time, error) {
-	cfg := a.live.Load()
-	if !a.hasExternalTenants() || cfg.Tenants.CreateOnLogin || slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Tenant == name }) {
-		return time.Time{}, nil
+// BeforeDeletion records the tenants' users that may have certificates. The tenant's own record covers names such as
+// pump@acme. Those are all that a customer can add, so it cannot fill the store with records.
+func (a userReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) error {
+	if a.server.Tenants() == nil || !a.anyListener(func(l *config.Listener) bool { return l.TLS.Identity != "" }) {
+		return nil
 	}
-	value, err := a.server.Notebook(deletedTenantsNotebook).Get(name)
-	if value == nil {
-		return time.Time{}, err
+	all := map[string]deletion{}
+	for _, u := range users {
+		t := a.server.Tenants().Get(u.Tenant)
+		if t == nil || u.LoginMethod == userdb.ByPassword || strings.HasSuffix(u.Name, "@"+u.Tenant) {
+			continue
+		}
+		previous, err := a.lastDeletion(deletedUsersNotebook, u.Name)
+		if err != nil {
+			return err
+		}
+		all[u.Name] = deletion{TenantID: t.ID(), Elsewhere: previous.outside(t)}
 	}
-	return time.Parse(time.RFC3339, string(value))
+	return a.recordDeletions(ctx, deletedUsersNotebook, all)
 }
 
-func (a *Access) externalCredentialsOf(_ context.Context, name string) (string, error) {
-	if deleted, err := a.lastDeletion(name); deleted.IsZero() {
+// automaticCreation is a context key. It marks a creation that the configuration asks for, which nobody could confirm.
+type automaticCreation struct{}
+
+func (a *Access) externalCredentialsOf(ctx context.Context, name string) (string, error) {
+	external := len(a.config.Tenants.From) > 0 || a.anyListener(func(l *config.Listener) bool { return l.TLS.TenantFrom != "" })
+	if !external || ctx.Value(automaticCreation{}) != nil || a.acceptsOldCredentials(name) {
+		return "", nil
+	}
+	if d, err := a.lastDeletion(deletedTenantsNotebook, name); d.At.IsZero() {
 		return "", err
 	}
-	return "a deleted tenant's certificates, tokens or external users, which must be revoked first", nil
+	return "a deleted tenant's accounts in other systems, which must be removed first", nil
 }
 
-// checkTokenAge refuses a token that was issued for an earlier tenant with the same name.
-func (a *Access) checkTokenAge(cl *mqtt.Client, name string) error {
-	if a.tokens == nil || cl == nil {
+func (a *Access) acceptsOldCredentials(tenant string) bool {
+	return slices.Contains(a.live.Load().Tenants.AcceptOld, tenant)
+}
+
+// checkReusedNames refuses a token or certificate that was issued for a deleted tenant or user. It may read the store.
+// Connected clients need no recheck, because the deletion disconnects them.
+func (a *Access) checkReusedNames(p *principal) error {
+	if !a.config.Tenants.Enabled {
 		return nil
 	}
-	if t := a.server.Tenants().Get(name); t == nil || !a.tokens.IssuedBefore(cl, t.CreatedAt()) { // most logins need no read
+	if p.Method == byToken && slices.Contains(a.config.Tenants.From, p.Backend) {
+		if err := a.checkTenantAge(p, p.Tenant, "the token's iat is missing or", a.tokens.Issued(p.request.Client)); err != nil {
+			return err
+		}
+	}
+	if p.request.Certificate == nil {
 		return nil
 	}
-	deleted, err := a.lastDeletion(name)
-	if err != nil {
-		return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
+	issued, l := clientcert.Issued(p.request.Certificate), p.listener
+	checkTenant := func(name string) error { return a.checkTenantAge(p, name, "the certificate dates from", issued) }
+	if l.TLS.TenantFrom != "" {
+		return checkTenant(p.Tenant)
 	}
-	if a.tokens.IssuedBefore(cl, deleted) {
-		return refuse("the token was issued before an earlier tenant named %s was deleted; issue a new one", name)
+	err := a.checkOtherListeners(p, func(_ *config.Listener, name string) error { return checkTenant(name) })
+	if err != nil || p.Method != byCertificate || l.Tenant != "" { // on a tenant's listener, the name does not select the tenant
+		return err
 	}
-	return nil
+	if strings.HasSuffix(p.Name, "@"+p.Tenant) {
+		err = checkTenant(p.Tenant)
+	}
+	return cmp.Or(err, a.checkUserAge(p, issued))
+}
+
+const oldCredentialsAdvice = "issue a new one, or for the same customer, list the tenant in tenants.accept_old_credentials"
+
+// checkTenantAge checks credentials that name a tenant. what begins the reason for a refusal.
+func (a *Access) checkTenantAge(p *principal, name, what string, issued time.Time) error {
+	if name == "" || name == p.Tenant && a.acceptsOldCredentials(name) {
+		return nil
+	}
+	if t := a.server.Tenants().Get(name); t != nil && issued.After(t.CreatedAt()) { // most logins need no read
+		return nil
+	}
+	d, err := a.lastDeletion(deletedTenantsNotebook, name)
+	if issued.Before(d.At) {
+		return refuse("%s before %s, when tenant %s was deleted; %s", what, d.At.Format(time.RFC3339), name, oldCredentialsAdvice)
+	}
+	return err
+}
+
+// checkUserAge checks a certificate whose name alone selects its tenant or operator grant.
+func (a *Access) checkUserAge(p *principal, issued time.Time) error {
+	if a.userDB == nil || a.acceptsOldCredentials(p.Tenant) {
+		return nil
+	}
+	d, err := a.lastDeletion(deletedUsersNotebook, p.Name)
+	if deleted := d.outside(a.server.Tenants().Get(p.Tenant)); issued.Before(deleted) {
+		return refuse("the certificate dates from before %s, when a user with its name was deleted from another tenant; %s", deleted.Format(time.RFC3339), oldCredentialsAdvice)
+	}
+	return err
 }

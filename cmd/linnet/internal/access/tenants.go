@@ -38,6 +38,7 @@ func (a *Access) ensureTenant(ctx context.Context, name string) error {
 	if name == "" || a.server.Tenants().Get(name) != nil {
 		return nil
 	}
+	ctx = context.WithValue(ctx, automaticCreation{}, true)
 	if _, err := a.server.Tenants().Create(ctx, name, mqtt.TenantSettings{}, false); !errors.Is(err, mqtt.ErrTenantExists) {
 		return err
 	}
@@ -77,9 +78,6 @@ func (a *Access) assignTenant(p *principal) error {
 	case p.user.Tenant != "" && p.Tenant != p.user.Tenant: // its rules were written for that tenant
 		return refuse("this username belongs to tenant %s in the user database; log in with that user's password or certificate", p.user.Tenant)
 	case p.Tenant != "":
-		if err := a.checkTokenAge(p.request.Client, p.Tenant); err != nil {
-			return err
-		}
 	case grant != "":
 		p.OperatorGrant = grant
 	case p.listener.Operators:

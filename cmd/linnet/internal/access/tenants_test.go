@@ -187,10 +187,15 @@ func certificateListener(t *testing.T) string {
 
 // loginWithCertificate returns nil if the client is refused.
 func (b *userBroker) loginWithCertificate(name string, organization ...string) *mqtttest.Client {
+	return b.present(&x509.Certificate{Subject: pkix.Name{CommonName: name, Organization: organization}})
+}
+
+// present logs in with a certificate, and returns nil if the client is refused.
+func (b *userBroker) present(cert *x509.Certificate) *mqtttest.Client {
 	near, far := net.Pipe()
-	go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{{Subject: pkix.Name{CommonName: name, Organization: organization}}}})
+	go b.server.EstablishConnection("memory", certifiedConn{far, []*x509.Certificate{cert}})
 	c := mqtttest.NewClient(b.t, near, packets.V5)
-	c.Send(&packets.Connect{Version: packets.V5, ClientID: name, CleanStart: true})
+	c.Send(&packets.Connect{Version: packets.V5, ClientID: cert.Subject.CommonName, CleanStart: true})
 	if mqtttest.Expect[*packets.Connack](c).Code.Failed() {
 		return nil
 	}

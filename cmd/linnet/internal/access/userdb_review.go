@@ -66,7 +66,7 @@ func (a userReviewer) Review(previous, next *userdb.User, bulk bool) (warnings [
 	}
 	if previous == nil && a.nameSelectsTenant(next) {
 		if next.LoginMethod != userdb.ByPassword {
-			warn("accepts every valid certificate with this name; revoke those of any earlier user with the name")
+			warn("accepts any valid certificate with this name, unless it predates the recorded deletion of such a user from another tenant; revoke any others")
 		} else {
 			warn("can log in only with its password; to accept certificates too, set its login_method to any")
 		}

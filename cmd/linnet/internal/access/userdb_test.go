@@ -17,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
+	"github.com/linnetmq/linnet/test/logbuffer"
 )
 
 var (
@@ -29,6 +30,7 @@ type userBroker struct {
 	*Access
 	t      *testing.T
 	memory *listeners.Memory
+	logged logbuffer.Buffer // only with newConfiguredBroker
 }
 
 func newUserBroker(t *testing.T, settings string) *userBroker {

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/cluster"
+	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
@@ -148,17 +148,15 @@ func (m *certMaker) issue(name string, template *x509.Certificate) error {
 }
 
 // clockSkew is how far certificates and revocation lists are backdated.
-const clockSkew = time.Hour
+const clockSkew = clientcert.Backdating
 
 // sign completes a template with a serial number and the validity, and signs it.
 func (m *certMaker) sign(template *x509.Certificate, key crypto.PublicKey, signer crypto.Signer) (der []byte, err error) {
-	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)); err != nil {
-		return nil, fmt.Errorf("certs: %w", err)
-	}
+	clientcert.SetIssued(template, time.Now())
 	if m.rsa && !template.IsCA {
 		template.KeyUsage |= x509.KeyUsageKeyEncipherment // for RSA key exchange
 	}
-	template.NotBefore, template.NotAfter = time.Now().Add(-clockSkew), m.until
+	template.NotAfter = m.until
 	parent := cmp.Or(m.ca, template)
 	if parent.NotAfter.Before(template.NotAfter) {
 		template.NotAfter = parent.NotAfter

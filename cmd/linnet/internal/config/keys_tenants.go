@@ -18,6 +18,7 @@ type Tenants struct {
 	From          []string // backends
 	Operators     []string // usernames
 	CreateOnLogin bool
+	AcceptOld     []string // tenants
 	Quota         mqtt.TenantQuota
 }
 
@@ -42,6 +43,8 @@ func (t *Tenants) keys() Keys {
 			"each login. The user database always does."},
 		{"operators", reload, Words(&t.Operators, "usernames", nil), "Users who see the topics of all tenants, unless their login has a tenant."},
 		{"create_on_login", reload, Boolean(&t.CreateOnLogin, false), "Create a tenant when its first client logs in, unless topics under its name are in use."},
+		{"accept_old_credentials", reload, Words(&t.AcceptOld, "tenant names", mqtt.ValidTenantName), "Tenants that accept tokens and certificates " +
+			"from before a tenant or user with the same name was deleted. Use it if the same customer returns."},
 		{"quota", reload, Group(quotaKeys(&t.Quota)), "Default quota for each tenant. Use linnet tenants to change it for one tenant."},
 	}
 }
@@ -77,7 +80,7 @@ const needsTenants = "has no effect unless tenants.enabled is true"
 
 func (v *validation) tenants() {
 	t, a := &v.c.Tenants, &v.c.Access
-	if !t.Enabled && (len(t.From)+len(t.Operators) > 0 || t.CreateOnLogin || t.Quota != mqtt.TenantQuota{}) {
+	if !t.Enabled && (len(t.From)+len(t.Operators)+len(t.AcceptOld) > 0 || t.CreateOnLogin || t.Quota != mqtt.TenantQuota{}) {
 		v.add("tenants", needsTenants)
 	}
 	if t.Enabled && v.c.Members.Name != "" {

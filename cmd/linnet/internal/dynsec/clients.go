@@ -20,7 +20,7 @@ func createClient(c *change) error {
 	if u.Operator, _ = c.flag("operator"); !u.Operator {
 		u.Tenant = c.options.Tenant
 	}
-	if c.setText("tenant", &u.Tenant); c.options.CheckUser != nil {
+	if c.setText("tenant", &u.Tenant); u.Tenant != "" && c.options.CheckUser != nil { // without one, it can be assigned later
 		if why := c.options.CheckUser(u); why != "" {
 			return refusal("The client could not log in, because " + why + " (see the fields tenant and operator, and access.dynamic_security.tenant)")
 		}

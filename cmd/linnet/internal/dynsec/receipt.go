@@ -17,12 +17,20 @@ import (
 // one would import the outdated file again, and deleted clients would return.
 const receiptSuffix = ".imported"
 
-// checkReceipt returns an error if another database has imported the file.
+// checkReceipt returns an error if another database has imported the file, or if that could easily go unnoticed.
 func (s *Setup) checkReceipt(db *userdb.DB) error {
 	if s.DataDir == "" || !db.Durable() {
 		return nil
 	}
-	return checkImportedElsewhere(s.File, "")
+	if err := checkImportedElsewhere(s.File, ""); err != nil || !s.DefaultDir {
+		return err
+	}
+	probe, err := os.CreateTemp(filepath.Dir(s.File), filepath.Base(s.File)+receiptSuffix)
+	if err != nil {
+		return fmt.Errorf("cannot record the import of %s, so each new working directory would import it again and bring deleted clients back; "+
+			"give --data an absolute path, or make the file's directory writable: %w", s.File, err)
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
 // CheckDataDir returns an error if a file was imported into a different data directory.
@@ -30,6 +38,9 @@ func CheckDataDir(file, dataDir string) error {
 	dir, err := filepath.Abs(dataDir)
 	if _, missing := os.Stat(file); missing != nil || err != nil {
 		return err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "store")); err == nil { // it may have been moved or restored; only the store can tell
+		return nil
 	}
 	return checkImportedElsewhere(file, dir)
 }

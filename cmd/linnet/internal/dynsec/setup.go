@@ -25,6 +25,7 @@ type Setup struct {
 	Cluster      bool   // other nodes may have the File that this one lacks
 	Tenants      bool   // they are enabled, so a new administrator is an operator
 	DataDir      string // of the broker; if empty, no receipt is read or written
+	DefaultDir   bool   // nobody has chosen DataDir, so it depends on the working directory
 	Logger       *slog.Logger
 }
 

@@ -260,7 +260,11 @@ func (h *customerHistory) tryOldCredentials() {
 			continue
 		}
 		attempts[fmt.Sprint("the password of ", i)] = h.connect("old", "device@"+c.tenant, c.password)
-		h.putUser("POST", c.certificateName(), "greedy", "another password") // another tenant takes the name
+		password := "another password"
+		if slices.Contains(h.deleted, c) {
+			password = ""
+		}
+		h.putUser("POST", c.certificateName(), "greedy", password) // another tenant takes the name
 		if code := mqtttest.Expect[*packets.Connack](h.connect("old", c.certificateName(), "")).Code; code != packets.ErrNotAuthorized {
 			h.t.Errorf("step %d: the certificate of %d gets %v", h.step, i, code)
 		}

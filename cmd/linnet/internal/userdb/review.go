@@ -2,6 +2,7 @@ package userdb
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ type Reviewer interface {
 	// Review returns warnings about a change. previous is nil for a new user, and next for a deleted one. If bulk is
 	// set, it must not query the network.
 	Review(previous, next *User, bulk bool) []string
+	// BeforeDeletion is called before a commit that deletes users, and can make it fail.
+	BeforeDeletion(ctx context.Context, users []*User) error
 }
 
 // maximumWarnings bounds the warnings of a transaction, which are sent in HTTP headers.
@@ -101,6 +104,7 @@ func (tx *Tx) reviewDeletion(key string, raw []byte) *record {
 		return nil
 	}
 	u := r.user(key[1:])
+	tx.deletedUsers = append(tx.deletedUsers, u)
 	if why := tx.db.reviewer.MustStayDisabled(u); why != "" {
 		tx.Warnf("%s was removed from its tenant, but remains as a disabled user: %s", describe(key), why)
 		return &record{Disabled: true, Labels: Labels{Description: "Deleted from a tenant, but " + why}}

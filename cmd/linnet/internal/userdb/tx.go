@@ -31,6 +31,8 @@ type Tx struct {
 	unsaved  bool // it is never committed
 	warnings []string
 	omitted  int // warnings beyond maximumWarnings
+
+	deletedUsers []*User // for the Reviewer, if there is one
 }
 
 // change is the old and new value of a record; nil means that it does not exist.
@@ -55,6 +57,11 @@ func (db *DB) Update(ctx context.Context, f func(*Tx) error) error {
 		tx := db.newTx(db.issued + 1)
 		if err := f(tx); err != nil {
 			return err
+		}
+		if tx.deletedUsers != nil {
+			if err := db.reviewer.BeforeDeletion(db.lifetime, tx.deletedUsers); err != nil {
+				return err
+			}
 		}
 		if err := db.running.observe(db, tx); err != nil {
 			return err
