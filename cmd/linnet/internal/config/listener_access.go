@@ -23,7 +23,7 @@ var (
 	// transportKeys are enforced by the node that handles the protocol, so they must match only if that is the leader.
 	transportKeys = []string{
 		"protocol", "origins", "proxy_protocol", "proxy_trusted",
-		"tls.client_ca_file", "tls.verify_client", "tls.crl_file", "tls.minimum_version", "tls.old_devices",
+		"tls.client_ca_file", "tls.ca_directory", "tls.verify_client", "tls.crl_file", "tls.intermediate_crls", "tls.minimum_version", "tls.old_devices",
 	}
 )
 

@@ -39,6 +39,10 @@ func TestCheckEdgeListener(t *testing.T) {
 		{edge: mutual + ", proxy_protocol: true"},
 		{edge: mutual, leader: secure, relayed: true, want: "(tls.verify_client)"},
 		{edge: secure, leader: mutual, want: "(tls.verify_client)"},
+		{edge: "protocol: tls, tls: {ca_directory: /a, intermediate_crls: true}", leader: "protocol: tls, tls: {ca_directory: /b}"},
+		{edge: "protocol: tls, tls: {ca_directory: /a}", leader: secure, relayed: true, want: "(tls.ca_directory)"},
+		{edge: "protocol: tls, tls: {require_user: true}", leader: secure, want: "(tls.require_user)"},
+		{edge: "backends: [ldap], username_as_client_id: true", want: "(backends, username_as_client_id)"},
 		{leader: secure, want: "uses TLS"},
 		{leader: "protocol: http", want: "no listener"},
 	} {
