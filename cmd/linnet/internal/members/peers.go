@@ -38,6 +38,7 @@ type peerState struct {
 	lastHeard    time.Time // zero: never
 	waitingSince time.Time // when this member started waiting for its reports
 	reportErr    error     // why no reports arrive; nil if they do
+	dialErr      error     // why a new connection is refused; see testDials
 	lastAgreed   time.Time // when its settings were last seen to be the same
 	dropped      int64     // messages for it that were dropped
 	lastDrop     time.Time // when dropped last increased
@@ -80,6 +81,9 @@ func (s *Set) startLocked(o *peer) {
 	o.mu.Unlock()
 	s.tasks.Go(func() { s.followReports(o) })
 	s.tasks.Go(func() { s.watchReachability(o) })
+	if s.tls != nil {
+		s.tasks.Go(func() { s.testDials(o) })
+	}
 	if o.name < s.name {
 		s.tasks.Go(func() { s.maintainLink(o) })
 	}

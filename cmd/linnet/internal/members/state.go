@@ -204,6 +204,9 @@ func (s *Set) linkProblems(n *peerState, l *mqtt.MemberStatus) (all []problem) {
 
 func (s *Set) reportProblems(own *report, n *peerState) []problem {
 	all := expiring(n.report.Expires)
+	if n.dialErr != nil {
+		all = append(all, problem{alarm: "member_certificate", text: "new connections to it fail, so the link would not survive a restart", help: n.dialErr.Error(), lasting: true})
+	}
 	if names := differing(own, &n.report); len(names) > 0 {
 		all = append(all, problem{
 			alarm: "member_differs", text: "configuration differs from member " + s.name + " in " + strings.Join(names, ", "),
