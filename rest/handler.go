@@ -139,7 +139,7 @@ const profilePath = "/debug/pprof/"
 func isPublicPath(path string) bool { return path == "/healthz" || path == "/readyz" }
 
 // standbyPaths are served even while Options.Away is set.
-var standbyPaths = []string{"/api/v1/health", "/api/v1/cluster", "/api/v1/reload", "/metrics"}
+var standbyPaths = []string{"/api/v1/health", "/api/v1/cluster"}
 
 // isV1Path reports whether errors on a path are sent as problem documents.
 func isV1Path(path string) bool { return strings.HasPrefix(path, "/api/") }

@@ -72,7 +72,7 @@ type Options struct {
 	Leave func() error
 
 	// Away is the reason why no broker is serving behind this API, for example on a cluster node that is not
-	// the leader. While it is not empty, only health, cluster, metrics and reload requests are served.
+	// the leader. While it is not empty, only requests about health and the cluster are served.
 	Away string
 
 	// Audit receives a line for every change; nil means Logger.

@@ -11,6 +11,7 @@ groups:
           summary: "Linnet on {{ $labels.instance }} is unreachable"
           description: "The metrics endpoint has not responded for one minute. Check that the process is running, and check its log."
 
+      # Needs a job that scrapes /metrics?scope=node.
       - alert: LinnetNoLeader
         expr: linnet_node_has_leader == 0
         for: 1m

@@ -23,7 +23,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/datadir"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/listeners"
-	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -37,13 +36,12 @@ type followerAPI struct {
 	log     *slog.Logger
 	acme    *acme.Manager
 	conns   *Endpoints
-	api     atomic.Pointer[rest.Handler]
+	api     atomic.Pointer[localAPI]
 
 	mu        sync.Mutex
 	ended     bool
 	server    *http.Server       // nil: not needed yet
 	logins    *filewatch.Watcher // watches the files that api was created from; nil forces a rebuild
-	closeAPI  func()             // closes api and its server; nil if there is none
 	announced bool               // the API's address was written to the data directory
 }
 
@@ -109,7 +107,7 @@ func (s *followerAPI) ensureLocalAPI() error {
 			return err
 		}
 	}
-	if s.member == nil && s.closeAPI == nil {
+	if s.member == nil && s.api.Load() == nil {
 		return s.openLocked(rand.Text(), nil) // nobody knows it, so only admin.users can log in
 	}
 	if s.member == nil || s.logins != nil && !s.logins.CheckNow() {
@@ -169,13 +167,16 @@ func (s *followerAPI) serveLocked() error {
 	return nil
 }
 
-// answerWithoutLeader is the API of an edge node that cannot reach a leader.
+// answerWithoutLeader is the API of an edge node that cannot relay a request to a leader.
 func (s *followerAPI) answerWithoutLeader(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
-	case path == "/metrics" && s.gateway.scrapers.allows(r):
+	case isNodeMetrics(r) && s.gateway.scrapers.allows(r):
 		s.gateway.metrics.ServeHTTP(w, r)
-	case (path == "/metrics" || path == "/api/v1/reload") && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "): // only a leader can verify a token
+	case isAboutNode(r) && !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer "): // only a leader can verify a token
 		s.api.Load().ServeHTTP(w, r)
+	case path == "/healthz" && (s.config.AdminAt() == nil || r.URL.Query().Has("live")): // the process is alive
+	case s.gateway.links.check.unready() != nil:
+		http.Error(w, "a listener of this edge node does not match the leader's; see its log, or ask a data node", http.StatusServiceUnavailable)
 	case path != "/healthz":
 		http.Error(w, "this edge node cannot reach a cluster leader; see its log, or ask a data node", http.StatusServiceUnavailable)
 	}
@@ -189,21 +190,16 @@ func (s *followerAPI) openLocked(secret string, keys *rest.Keys) error {
 	if err != nil {
 		return err
 	}
-	emptyServer := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	options := rest.Options{
-		Server: emptyServer, Logger: s.log, Secret: secret, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
-		Cluster: s.member.ClusterAPI(nil), Away: "the cluster has no leader", Reload: s.gateway.reload, Metrics: s.gateway.metrics,
+		Logger: s.log, Secret: secret, Local: access.LocalRequests(s.log), From: listeners.ClientOf, Keys: keys, Version: cli.Release(),
+		Cluster: s.member.ClusterAPI(nil), Reload: s.gateway.reload, Metrics: s.gateway.metrics,
 	}
 	logins.Manage(&options)
-	api, err := rest.New(options)
+	api, err := newLocalAPI(&options)
 	if err != nil {
 		return err
 	}
-	s.api.Store(api)
-	if s.closeAPI != nil {
-		s.closeAPI()
-	}
-	s.closeAPI = func() { api.Close(); _ = emptyServer.Close() } // it has no clients
+	s.api.Swap(api).close()
 	return nil
 }
 
@@ -222,9 +218,7 @@ func (s *followerAPI) close() {
 		_ = s.server.Shutdown(ctx) // Close handles the rest
 		_ = s.server.Close()       // it closes the connections
 	}
-	if s.closeAPI != nil {
-		s.closeAPI()
-	}
+	s.api.Load().close()
 	if s.announced {
 		_ = datadir.Forget(s.config.DataDir) // the leader writes it again
 	}

@@ -12,7 +12,7 @@ import (
 
 func TestEdgeMetricsWithoutLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gateway{metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+		g := &gateway{links: new(uplinks), metrics: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
 		request := func(path, token string) *http.Request {
 			r := httptest.NewRequest(http.MethodGet, path, nil)
 			r.Header.Set("Authorization", "Bearer "+token)
@@ -23,7 +23,13 @@ func TestEdgeMetricsWithoutLeader(t *testing.T) {
 			after       time.Duration
 			path, token string
 			want        int
-		}{{time.Minute, "/metrics", "known", 200}, {0, "/metrics", "other", 503}, {0, "/api/v1/reload", "known", 503}, {time.Hour, "/metrics", "known", 503}} {
+		}{
+			{time.Minute, "/metrics?scope=node", "known", 200},
+			{0, "/metrics", "known", 503},
+			{0, "/metrics?scope=node", "other", 503},
+			{0, "/api/v1/reload", "known", 503},
+			{time.Hour, "/metrics?scope=node", "known", 503},
+		} {
 			<-time.After(tt.after)
 			w := httptest.NewRecorder()
 			if (&followerAPI{gateway: g}).answerWithoutLeader(w, request(tt.path, tt.token)); w.Code != tt.want {
