@@ -155,7 +155,7 @@ func (h *recordHash) add(key, value []byte) {
 type checksumSchedule struct {
 	busy    atomic.Bool
 	last    time.Time // owned by watch
-	retries int       // early requests since the last regular one; owned by watch
+	retries int       // early requests since the last regular or complete round; owned by watch
 }
 
 // maxChecksumRetries bounds the cost of a node that never has a result.
@@ -178,8 +178,11 @@ func (n *Node) requestChecksum(t *Term, own *report, peers []*peer) {
 		differs = differs || o.differingChecksum().Index > 0
 		if answers && n.sameGeneration(r) && !n.isOutside(o.address) {
 			missing = missing || r.Named && !r.Blank && r.Applied >= last.Index && r.Checksum.Index != last.Index
-			full = full || r.Full || r.Stuck // writing the file could make that node fail
+			full = full || r.pausesChecksums()
 		}
+	}
+	if !missing {
+		s.retries = 0
 	}
 	regular := age >= checksumInterval*n.opts.Timeout
 	if full || !regular && (!missing || s.retries >= maxChecksumRetries) || !s.busy.CompareAndSwap(false, true) {
@@ -198,6 +201,9 @@ func (n *Node) requestChecksum(t *Term, own *report, peers []*peer) {
 		}
 	})
 }
+
+// pausesChecksums reports whether the node's disk is so full that writing a request could make it fail.
+func (r *report) pausesChecksums() bool { return r.Full || r.Stuck }
 
 // compareChecksums records whether a peer's replica differs from this node's.
 func (n *Node) compareChecksums(o *peer, answer *report) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -90,4 +91,21 @@ func TestDivergedReplica(t *testing.T) {
 	g.start(2)
 	eventually(t, "a comparison", func() bool { return !g.nodes[2].Status().Machines[1].Compared.IsZero() })
 	g.awaitBlocker("")
+
+	// A node that returns with other data is not called safe before its first comparison.
+	g.stop(2)
+	g.awaitBlocker("unreachable")
+	if err := os.WriteFile(filepath.Join(Replica(g.opts[2].Dir), filePrefix+"stray"), make([]byte, 9), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g.start(2)
+	eventually(t, "the difference", func() bool {
+		return slices.ContainsFunc(g.nodes[:2], func(n *Node) bool {
+			s := n.Status()
+			if len(s.RestartBlockers()) == 0 {
+				t.Fatal("a restart is called safe")
+			}
+			return s.Serves && slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Diverged })
+		})
+	})
 }

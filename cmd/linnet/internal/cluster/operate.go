@@ -21,6 +21,8 @@ type Status struct {
 	Err      error        // why this node can no longer take part, nil if it can
 	Machines []Machine    // this one first
 	Edges    []EdgeStatus // the edge nodes that are connected to this one
+
+	checksumsPaused bool
 }
 
 // Machine is the status of one node.
@@ -50,6 +52,7 @@ type Machine struct {
 
 	Trailing    bool      // it lacks entries that were committed a moment ago
 	Compared    time.Time // when its replica was last compared with this node's; zero: never
+	Uncompared  bool      // its replica has not been compared since it connected, and its release supports that
 	Diverged    bool      // its replica differs from this node's or, for this node, from those of a quorum
 	Connections []string  // why its next connections would fail
 	Unverified  []string  // the nodes to which it is not known to be able to connect
@@ -74,6 +77,7 @@ func (n *Node) Status() Status {
 			m.Connections = append([]string{r.CredentialsProblem}, m.Connections...)
 		}
 		last = max(last, r.Last)
+		s.checksumsPaused = s.checksumsPaused || r.pausesChecksums()
 		s.Machines = append(s.Machines, m)
 	}
 	diverged := n.isDiverged()
@@ -82,7 +86,7 @@ func (n *Node) Status() Status {
 		o.mu.Lock()
 		add(o.report, Machine{
 			Address: o.address, Err: o.err, Heard: o.lastHeard, Lags: o.lags(n.opts.Timeout), Ahead: o.skew, Differs: o.differs, Apart: !o.splitSince.IsZero(), Settles: !o.splitReported,
-			Trailing: o.trailing, Compared: o.comparedAt, Diverged: o.differing.Index > 0 && !diverged,
+			Trailing: o.trailing, Compared: o.comparedAt, Uncompared: o.report.Named && o.compared == 0, Diverged: o.differing.Index > 0 && !diverged,
 		})
 		o.mu.Unlock()
 	}

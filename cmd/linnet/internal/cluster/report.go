@@ -97,7 +97,7 @@ type peer struct {
 	applied    uint64 // see trackApplied
 	committed  uint64 // this node's applied index at the previous poll
 	trailing   bool   // it has not applied that entry yet
-	compared   uint64 // the index of the last checksum that was compared
+	compared   uint64 // the index of the last checksum that was compared; 0 if none since it was unreachable
 	comparedAt time.Time
 	differing  checksum // its checksum at that index, if that differs from this node's
 
@@ -144,7 +144,7 @@ func (n *Node) poll(o *peer) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		if err != nil && o.err == nil {
-			o.unreachableSince = time.Now()
+			o.unreachableSince, o.compared = time.Now(), 0 // it may return with another directory
 			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)
 		} else if isMismatch(err) && !isMismatch(o.err) {
 			n.opts.Logger.Warn("cluster node unreachable", "machine", o.address, "err", err)

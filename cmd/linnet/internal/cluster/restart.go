@@ -37,5 +37,8 @@ func (s *Status) couldTakeOver(m *Machine) error {
 			return fmt.Errorf("the node has not connected to %s yet", other.Address)
 		}
 	}
+	if m.Uncompared && !s.checksumsPaused {
+		return errors.New("the node's data has not been compared with the leader's yet")
+	}
 	return nil
 }
