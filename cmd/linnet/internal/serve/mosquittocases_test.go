@@ -65,16 +65,17 @@ func TestMosquittoCases(t *testing.T) {
 			t.Parallel()
 			tr := newCase(t, i, tt.conf, tt.rules)
 			file := tr.write(t)
-			theirs, found := tr.askMosquitto(t, file)
-			if !found {
-				t.Fatalf("Mosquitto does not start:\n%s", tr)
-			}
 			cfg, err := migrate.Load(file, nil)
 			if err == nil {
 				err = cfg.Validate()
 			}
 			if err != nil {
 				t.Fatalf("%v\n%s", err, tr)
+			}
+			tr.avoidTakeovers(cfg)
+			theirs, found := tr.askMosquitto(t, file)
+			if !found {
+				t.Fatalf("Mosquitto does not start:\n%s", tr)
 			}
 			told := strings.Join(slices.Concat(cfg.Imported.Missing, cfg.Imported.Warnings), "\n")
 			excused := func(v *visitor) bool {
