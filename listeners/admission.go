@@ -30,7 +30,7 @@ type admission struct {
 // init must be called once, before the first connection is accepted.
 func (a *admission) init(cfg *Config, done <-chan struct{}) {
 	a.sourceAddr, a.timeout, a.done = cfg.sourceAddr, cfg.HandshakeTimeout, done
-	a.perAddress.Each, a.memorySlots = cfg.ArrivingPerAddress, ratelimit.NewSemaphore(maxPendingHandshakes())
+	a.perAddress.Each, a.memorySlots = cfg.ArrivingPerAddress, ratelimit.NewSemaphore(maxPendingHandshakes(cfg.MaximumHeaderBytes))
 }
 
 // enter counts a connection and waits until there is memory for it: after a restart all devices connect at
@@ -55,9 +55,9 @@ func (a *admission) leave(conn net.Conn) {
 }
 
 // maxPendingHandshakes returns how many connections may be in a handshake at once, or 0 for no limit. If Go
-// has a memory limit, handshakes get an eighth of it; each needs 10 to 140 KB.
-func maxPendingHandshakes() int {
-	const each = 64 << 10
+// has a memory limit, handshakes get an eighth of it; each needs 10 to 140 KB, or more with large headers.
+func maxPendingHandshakes(headerBytes int) int {
+	each := max(64<<10, 4*int64(headerBytes))
 	limit := debug.SetMemoryLimit(-1) // only reads the limit
 	if limit == math.MaxInt64 {
 		return 0

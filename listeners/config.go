@@ -57,6 +57,10 @@ type Config struct {
 	// common name.
 	ProxyCertificates bool
 
+	// MaximumHeaderBytes raises the limit of 8 KiB on the headers of an HTTP request. Under a Go memory limit,
+	// fewer connections are then served at once.
+	MaximumHeaderBytes int
+
 	// WebsocketPath is the one path that upgrades to WebSocket, "/mqtt" when
 	// empty. "*" accepts every path.
 	WebsocketPath string

@@ -20,9 +20,7 @@ import (
 const (
 	alpnHTTP       = "http/1.1"
 	maxHeaderBytes = 8 << 10
-	// maxPageHeaderBytes allows a 64 KiB token, and the cookies that an authenticating proxy forwards with it.
-	maxPageHeaderBytes = 160 << 10
-	httpIdle           = 30 * time.Second
+	httpIdle       = 30 * time.Second
 )
 
 // httpListener is a listener that feeds an HTTP server. Connections are accepted and prepared as usual, and
@@ -44,11 +42,8 @@ func (d *httpListener) build(id, protocol, addr string, cfg *Config, handler htt
 		ReadTimeout:       d.cfg.HandshakeTimeout,
 		WriteTimeout:      d.cfg.HandshakeTimeout,
 		IdleTimeout:       httpIdle,
-		MaxHeaderBytes:    maxHeaderBytes,
+		MaxHeaderBytes:    max(maxHeaderBytes, d.cfg.MaximumHeaderBytes),
 		ConnState:         d.trackState,
-	}
-	if d.cfg.WebsocketPages != nil {
-		d.srv.MaxHeaderBytes = maxPageHeaderBytes
 	}
 }
 
@@ -161,7 +156,6 @@ type HTTP struct{ httpOnlyListener }
 func NewHTTP(id, addr string, cfg *Config, handler http.Handler) *HTTP {
 	h := &HTTP{}
 	h.build(id, protocolName(cfg, "http", "https"), addr, cfg, handler)
-	h.srv.MaxHeaderBytes = maxPageHeaderBytes
 	return h
 }
 

@@ -12,7 +12,7 @@ import (
 
 func TestPagesAcceptLargeTokens(t *testing.T) {
 	t.Parallel()
-	l := listeners.NewHTTP("api", "127.0.0.1:0", nil, http.NotFoundHandler())
+	l := listeners.NewHTTP("api", "127.0.0.1:0", &listeners.Config{MaximumHeaderBytes: 80 << 10}, http.NotFoundHandler())
 	if err := l.Listen(slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}

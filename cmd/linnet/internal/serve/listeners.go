@@ -16,12 +16,18 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
+// ssoHeaderBytes allows a 64 KiB token, or the cookies that an authenticating proxy forwards.
+const ssoHeaderBytes = 80 << 10
+
 // commonListenerConfig returns the settings of a listener that are the same on every node, apart from TLS.
 func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *listeners.Sockets) (c *listeners.Config, err error) {
 	c = &listeners.Config{
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
 		Sockets: sockets, MaximumTLSRecord: int(l.TLS.RecordSize),
 		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&cfg.Limits),
+	}
+	if a := &cfg.Admin; (a.OIDC.Issuer != "" || a.TrustedHeaders.Enabled) && (l.ID == config.AdminID || cfg.AdminAt() == l) {
+		c.MaximumHeaderBytes = ssoHeaderBytes
 	}
 	if l.TCPKeepAlive == 0 {
 		c.KeepAlive = -1 // off
