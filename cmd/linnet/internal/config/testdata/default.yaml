@@ -996,6 +996,9 @@ tenants:
   #operators: []
   # Create a tenant when its first client logs in, unless topics under its name are in use.
   create_on_login: false
+  # Tenants that accept tokens and certificates from before a tenant or user with the same name was deleted.
+  # Use it if the same customer returns. Allowed: tenant names.
+  #accept_old_credentials: []
   # Default quota for each tenant. Use linnet tenants to change it for one tenant.
   quota:
     # Maximum number of connections. Allowed: an integer from 1 to 2147483647, or none.
