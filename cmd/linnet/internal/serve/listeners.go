@@ -26,7 +26,7 @@ func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *liste
 		Sockets: sockets, MaximumTLSRecord: int(l.TLS.RecordSize),
 		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&cfg.Limits),
 	}
-	if a := &cfg.Admin; (a.OIDC.Issuer != "" || a.TrustedHeaders.Enabled) && (l.ID == config.AdminID || cfg.AdminAt() == l) {
+	if a, shared := &cfg.Admin, cfg.AdminAt(); (a.OIDC.Issuer != "" || a.TrustedHeaders.Enabled) && (l.ID == config.AdminID || shared != nil && shared.ID == l.ID) {
 		c.MaximumHeaderBytes = ssoHeaderBytes
 	}
 	if l.TCPKeepAlive == 0 {
