@@ -150,7 +150,7 @@ func (a *Access) checkReusedNames(p *principal) error {
 	return cmp.Or(err, a.checkUserAge(p, issued))
 }
 
-const oldCredentialsAdvice = "issue a new one, or for the same customer, list the tenant in tenants.accept_old_credentials"
+const oldCredentialsAdvice = "issue a new one, or for the same customer, list the tenant in tenants.accept_old_credentials" //nolint:gosec // the text of an error
 
 // checkTenantAge checks credentials that name a tenant. what begins the reason for a refusal.
 func (a *Access) checkTenantAge(p *principal, name, what string, issued time.Time) error {
