@@ -82,6 +82,15 @@ func (s *search) run(from []byte) ([]byte, error) {
 			low = at
 		}
 	}
+	// Keys that differ only in trailing zeros have the same number, and the block may end between them.
+	for at := append(s.key(low), 0); len(at) <= s.size; at = append(at, 0) {
+		if bytes.Compare(at, from) <= 0 {
+			continue
+		}
+		if readable, err := s.readable(at, s.to); err != nil || readable {
+			return at, err
+		}
+	}
 	if high.Cmp(end) == 0 {
 		return nil, nil
 	}
