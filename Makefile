@@ -61,9 +61,9 @@ regression: ## compare the instructions per message with the last release, or wi
 	rm -rf bin/regression
 	mkdir -p bin/regression/source
 	git archive $(RELEASED) | tar -x -C bin/regression/source
-	CGO_ENABLED=0 $(GO) build -C bin/regression/source -buildvcs=false -o ../released ./cmd/linnet
+	CGO_ENABLED=0 $(GO) build -C bin/regression/source -trimpath -buildvcs=false -o ../released ./cmd/linnet
 	rm -rf bin/regression/source
-	CGO_ENABLED=0 $(GO) build -buildvcs=false -o bin/regression/current ./cmd/linnet
+	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o bin/regression/current ./cmd/linnet
 	$(GO) run ./bench/regression bin/regression/released bin/regression/current
 
 acceptance: ## long runs, real servers and every installation method; or some parts: make acceptance PARTS="soak kafka"

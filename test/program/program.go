@@ -84,7 +84,8 @@ func Commit(t testing.TB, commit string) string {
 			t.Fatalf("get commit %s, which needs a clone with the whole history: %s: %v\n%s", commit, args[0], err, out)
 		}
 	}
-	if _, err := Go("build", "-C", source, "-buildvcs=false", "-o", path, "./cmd/linnet"); err != nil {
+	// With -trimpath, the build cache does not depend on the temporary directory.
+	if _, err := Go("build", "-C", source, "-trimpath", "-buildvcs=false", "-o", path, "./cmd/linnet"); err != nil {
 		t.Fatal(err)
 	}
 	return path
