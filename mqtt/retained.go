@@ -39,29 +39,12 @@ const seqRemoved = math.MaxUint64
 // receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
 func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
 	s, c := p.server, p.client
-	if err := s.tenants.checkRetained(c, pub.asMessage()); err != nil {
-		if pub.getsReasonCode() && !pub.due {
-			return nil, err
-		}
-		s.stats.drop(DropTenantQuota, c.session.Load())
-		return to, nil
+	fits, err := p.checkRetainedLimits(pub)
+	if err != nil {
+		return nil, err
 	}
-	if limit := s.retained.exceededLimit(pub); limit != "" {
-		s.stats.drop(DropNotRetained, c.session.Load())
-		if s.limitedInfo.allows() {
-			s.log.Info("message not retained: limit reached", "key", limit, "client_id", c.clientID, "topic", pk.Topic)
-		}
+	if !fits {
 		p.clearOutdated(set, pub, pk)
-		return to, nil
-	}
-	if !s.memory.mayRetain(pub.asMessage()) {
-		if pub.getsReasonCode() {
-			return nil, errNoRoomRetained
-		}
-		s.stats.drop(DropNotRetained, c.session.Load())
-		if s.limitedInfo.allows() {
-			s.log.Info("message not retained: not enough memory in the budget", "client_id", c.clientID, "topic", pk.Topic)
-		}
 		return to, nil
 	}
 	result, seq := s.retained.set(pub.asMessage(), p.changes(pk.Topic))
@@ -73,6 +56,36 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 		return p.selected(set, now, pk), nil
 	}
 	return to, nil
+}
+
+// checkRetainedLimits reports whether pub may be retained, and counts it as dropped if not. An error rejects the whole message.
+func (p *publisher) checkRetainedLimits(pub *publication) (bool, error) {
+	s, c := p.server, p.client
+	if err := s.tenants.checkRetained(c, pub.asMessage()); err != nil {
+		if pub.getsReasonCode() && !pub.due {
+			return false, err
+		}
+		s.stats.drop(DropTenantQuota, c.session.Load())
+		return false, nil
+	}
+	if limit := s.retained.exceededLimit(pub); limit != "" {
+		s.stats.drop(DropNotRetained, c.session.Load())
+		if s.limitedInfo.allows() {
+			s.log.Info("message not retained: limit reached", "key", limit, "client_id", c.clientID, "topic", pub.topic)
+		}
+		return false, nil
+	}
+	if !s.memory.mayRetain(pub.asMessage()) {
+		if pub.getsReasonCode() {
+			return false, errNoRoomRetained
+		}
+		s.stats.drop(DropNotRetained, c.session.Load())
+		if s.limitedInfo.allows() {
+			s.log.Info("message not retained: not enough memory in the budget", "client_id", c.clientID, "topic", pub.topic)
+		}
+		return false, nil
+	}
+	return true, nil
 }
 
 // clearOutdated deletes the retained message that pub would have replaced, which must not pass for the current value.

@@ -120,6 +120,8 @@ func TestBudgetForRetainedMessagesFromGoAndWills(t *testing.T) {
 	if err := s.Publish("t", make([]byte, 750<<10), true, 0); err != nil {
 		t.Error(err)
 	}
+	c.Publish("w", "online", 1, true) // the Will makes it outdated
+	live.Message()
 	c.Close()
 	live.Message()
 	if st := s.Stats(); st.Retained != 1 || st.Dropped["not_retained"] != 1 {

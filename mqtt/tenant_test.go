@@ -220,6 +220,19 @@ func TestFullTenantStillDeliversQoS0(t *testing.T) {
 	})
 }
 
+func TestFullTenantKeepsNoOutdatedRetainedMessage(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{RetainedBytes: 1000}, func(t *testing.T, sc tenantScenario) {
+		c := sc.login("a", "c")
+		for i, payload := range []string{"old", strings.Repeat("x", 1000)} {
+			c.Publish("state", payload, 0, true)
+			c.Ping()
+			if used := sc.usage("a").RetainedBytes; (used > 0) != (i == 0) {
+				t.Errorf("%d bytes are retained after message %d", used, i)
+			}
+		}
+	})
+}
+
 func TestTenantSessionQuotas(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{Connections: 2, Sessions: 3}, func(t *testing.T, sc tenantScenario) {
 		sc.Tenants().SetDefaultQuota(mqtt.TenantQuota{Connections: 1, Subscriptions: 2})
