@@ -151,7 +151,8 @@ func (w *instance) sameRule(o *HookOptions) bool {
 
 // Change applies new options, except Name and Logger. No queued message is lost. The rule's state is
 // discarded if its filters, expressions or durations differ, but Silence keeps tracking the known topics
-// that still match a filter, unless both Filters and When differ. Changing only the limits discards nothing.
+// that still match a filter, unless both Filters and When differ, or the new When excludes their last message.
+// Changing only the limits discards nothing.
 func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
 	if err != nil {
@@ -175,7 +176,7 @@ func (h *Hook) Change(o HookOptions) error {
 	before.end()
 	before.persister.erase()
 	if before.silent != nil && next.silent != nil {
-		next.silent.takeOver(before.silent)
+		next.silent.takeOver(before.silent, next.rule)
 	}
 	next.persister = h.newPersister(next)
 	next.begin(h)

@@ -196,11 +196,15 @@ func (r *Rule) Apply(m *bridge.Message) ([][]byte, error) {
 	return r.evaluate(in)
 }
 
-func (r *Rule) evaluate(in *evalContext) (payloads [][]byte, err error) {
+func (r *Rule) prepareContext(in *evalContext) {
 	if r.readsPayload {
 		in.decode() // always decode: one Sparkplug message determines how to read the next
 	}
 	in.stepsLeft = MaximumSteps + min(len(in.message.Payload), maximumExtraSteps)
+}
+
+func (r *Rule) evaluate(in *evalContext) (payloads [][]byte, err error) {
+	r.prepareContext(in)
 	switch {
 	case r.state == nil:
 		payloads, err = r.decide(in, r.when)

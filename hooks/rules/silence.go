@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -35,6 +36,7 @@ type lastMessage struct {
 	condition  string    // see silence
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
+	original   bool      // it is known to have the payload that was published
 	stored     bool      // its timer has fired, and is still in the store
 	restored   time.Time // when its timer started, if that was during an earlier run
 }
@@ -85,6 +87,7 @@ func (s *silence) record(m *bridge.Message, payload []byte) error {
 		made.OmitPayload()
 	}
 	k.silent = &lastMessage{Message: cloned(&made), incomplete: !hasPayload || !hasProperties, condition: s.condition}
+	k.silent.original = bytes.Equal(made.Payload, m.Payload)
 	return nil
 }
 
@@ -105,8 +108,25 @@ func (s *silence) inherits(topic string, m *lastMessage) bool {
 	return m.condition == s.condition && matchesAny(s.filters, topic) && (!m.never || s.named[topic])
 }
 
-// takeOver imports the timers that it inherits from a detector that has been stopped, or all if the filters are the same.
-func (s *silence) takeOver(from *silence) {
+// keepsTimer reports whether a timer that was started under another When keeps running. Its last message decides. If
+// that cannot be evaluated again, a tenant's timer is discarded, because the rule may now serve another tenant.
+func (r *Rule) keepsTimer(k *entry) bool {
+	m := k.silent
+	if m.never || r.when == nil {
+		return true
+	}
+	if r.state != nil || m.incomplete || r.readsPayload && !m.original {
+		return k.tenant == nil
+	}
+	in := contextFor(&m.Message, r.sources)
+	defer in.Release()
+	r.prepareContext(in)
+	holds, _ := passes(in, r.when) // a message that causes an error does not pass
+	return holds
+}
+
+// takeOver imports the timers that still apply to the rule from a detector that has been stopped.
+func (s *silence) takeOver(from *silence, r *Rule) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	s.mu.Lock()
@@ -114,7 +134,8 @@ func (s *silence) takeOver(from *silence) {
 	sameFilters := slices.Equal(s.filters, from.filters)
 	for e := from.topics.order.Front(); e != nil; e = e.Next() {
 		old := entryIn(e)
-		if old.tenant.Deleted() || !sameFilters && !s.inherits(old.key, old.silent) {
+		applies := s.inherits(old.key, old.silent) || sameFilters && r.keepsTimer(old)
+		if old.tenant.Deleted() || !applies {
 			continue
 		}
 		if e := s.topics.byKey[old.key]; e != nil {

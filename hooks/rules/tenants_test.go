@@ -59,13 +59,18 @@ func (b *tenantBroker) restartWithoutRule() {
 	b.Server = mqtttest.NewServerWith(b.t, o, tenantByUsername{})
 }
 
-func (b *tenantBroker) restart() {
-	b.restartWithoutRule()
+// options returns the rule with a new target.
+func (b *tenantBroker) options() rules.HookOptions {
 	b.rule.Name, b.rule.Filters = "r", []string{"+/in/#"}
 	b.rule.Target = mustPublisher(b.t, rules.PublisherOptions{
 		Rule: "r", Topic: "${topic[0]}/out", Within: []string{"+/out"}, Origin: rules.Origin{Sources: &rules.Sources{Tenants: b.Tenants()}},
 	})
-	b.hook, b.out = mustHook(b.t, b.rule), listen(b.t, b.Server, "+/out")
+	return b.rule
+}
+
+func (b *tenantBroker) restart() {
+	b.restartWithoutRule()
+	b.hook, b.out = mustHook(b.t, b.options()), listen(b.t, b.Server, "+/out")
 	b.check(b.AddHook(b.hook, nil))
 }
 
@@ -238,4 +243,28 @@ func TestRepublishedRouteOfATenantIsNotTrusted(t *testing.T) {
 		}
 		b.expect("a/out 1")
 	})
+}
+
+// A rule that is edited to serve another tenant does not report the first one's topics.
+func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ when, value, want string }{
+		{`topic[0] != "b"`, "", "a/out 1"},
+		{`topic[0] != "b"`, `"silent"`, "a/out silent"},
+		{`payload > 0`, "", "a/out 1"},
+		{`topic[0] == "b"`, "", ""},
+		{`payload == 2`, "payload + 1", ""},
+		{`changed(payload) && topic[0] == "b"`, "", ""},
+	} {
+		rule := rules.HookOptions{Silence: time.Minute, Options: rules.Options{When: `topic[0] == "a"`, Value: tt.value}}
+		withTenantRule(t, rule, func(b *tenantBroker) {
+			b.send("a", "in/x", "1")
+			b.rule.When = tt.when
+			b.check(b.hook.Change(b.options()))
+			<-time.After(2 * time.Minute)
+			if got := b.out.arrived(); got != tt.want {
+				b.t.Errorf("%s: got %q, want %q", tt.when, got, tt.want)
+			}
+		})
+	}
 }
