@@ -265,9 +265,11 @@ func TestGroupSearchExceedsLimit(t *testing.T) {
 	must(t, before.Backend().Ping(t.Context()))
 	d.expectLogin(before, d.user, correct, "roles [restricted]")
 
+	StoreGroupIDs(after, broker.Server)
+	d.expectLogin(after, d.user, correct, "roles [restricted]") // it has never seen the new DN
+
 	server.change(func() { delete(server.entries, dnOf("Visitors")) })
 	must(t, before.Backend().Ping(t.Context()))
-	StoreGroupIDs(after, broker.Server)
 	for _, s := range []*directory.Source{before, after} {
 		d.expectLogin(s, d.user, correct, "roles []")
 		if got := MissingGroups(s); !slices.Equal(got, []MissingGroup{{DN: dnOf("Interns")}}) {

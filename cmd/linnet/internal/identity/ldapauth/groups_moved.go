@@ -22,6 +22,8 @@ type groupLocation struct {
 	idFilter string // finds it by its ID; "" if that is unknown
 	missing  bool   // it is not at the configured DN
 	movedTo  string // its new DN, or ""
+	// unsearchable is set if the search for it exceeds a limit of the server, as it may without an index.
+	unsearchable bool
 }
 
 func (m *groupMap) location(i int) groupLocation {
@@ -69,10 +71,7 @@ func (m *groupMap) locate(c *ldap.Conn) error {
 		if e != nil {
 			at.idFilter = idFilter(e)
 		} else if err == nil && at.idFilter != "" {
-			e, err = findMoved(c, g.DN, m.location(i))
-			if e != nil {
-				at.movedTo = e.DN
-			}
+			err = at.findMoved(c, g.DN, m.location(i).movedTo)
 		}
 		if err != nil {
 			return err
@@ -83,17 +82,29 @@ func (m *groupMap) locate(c *ldap.Conn) error {
 	return nil
 }
 
-// findMoved searches for a group by its ID. If that exceeds a limit of the server, as it may without an index, it
-// checks only where the group was last seen. A group that is not there is reported as missing, like a deleted one.
-func findMoved(c *ldap.Conn, dn string, last groupLocation) (*ldap.Entry, error) {
-	e, err := searchOne(c, &ldap.SearchRequest{BaseDN: domainOf(dn), Scope: ldap.ScopeWholeSubtree, Filter: last.idFilter, Attributes: noAttributes})
-	switch {
-	case !errors.Is(err, directory.ErrNoAnswer):
-		return e, err
-	case last.movedTo == "":
-		return nil, nil
+// findMoved searches for the group by its ID. If it is unsearchable, it checks only where the group was last seen.
+func (at *groupLocation) findMoved(c *ldap.Conn, configured, lastSeen string) error {
+	e, err := searchOne(c, &ldap.SearchRequest{BaseDN: domainOf(configured), Scope: ldap.ScopeWholeSubtree, Filter: at.idFilter, Attributes: noAttributes})
+	if at.unsearchable = errors.Is(err, directory.ErrNoAnswer); at.unsearchable {
+		e, err = at.findAmong(c, lastSeen)
 	}
-	return searchOne(c, &ldap.SearchRequest{BaseDN: last.movedTo, Filter: last.idFilter, Attributes: noAttributes})
+	if e != nil {
+		at.movedTo = e.DN
+	}
+	return err
+}
+
+// findAmong returns the group's entry if it has one of these DNs. That needs no index.
+func (at *groupLocation) findAmong(c *ldap.Conn, dns ...string) (*ldap.Entry, error) {
+	for _, dn := range dns {
+		if dn == "" {
+			continue
+		}
+		if e, err := searchOne(c, &ldap.SearchRequest{BaseDN: dn, Filter: at.idFilter, Attributes: noAttributes}); e != nil || err != nil {
+			return e, err
+		}
+	}
+	return nil, nil
 }
 
 func idFilter(e *ldap.Entry) string {
@@ -108,8 +119,16 @@ func idFilter(e *ldap.Entry) string {
 // isInMoved reports whether a configured group has a new DN, and a user is in it. filter matches the user's
 // groups, if group_base_dn is set; the group may no longer be under that.
 func (m *groupMap) isInMoved(c *ldap.Conn, i int, groups []*ldap.DN, filter string) (bool, error) {
-	moved := m.location(i).movedTo
+	at := m.location(i)
+	moved := at.movedTo
 	switch {
+	case moved == "" && at.unsearchable:
+		var dns []string
+		for _, dn := range groups {
+			dns = append(dns, dn.String())
+		}
+		e, err := at.findAmong(c, dns...)
+		return e != nil, err
 	case moved == "":
 		return false, nil
 	case filter != "":

@@ -141,7 +141,7 @@ func (d *standIn) search(base string, filter *ber.Packet, wanted []*ber.Packet) 
 	for dn, e := range d.entries {
 		matches := strings.EqualFold(dn, base)
 		if filter.Tag == ldap.FilterEqualityMatch {
-			matches = e[filter.Children[0].Data.String()] == filter.Children[1].Data.String()
+			matches = (matches || strings.EqualFold(base, domainDN)) && e[filter.Children[0].Data.String()] == filter.Children[1].Data.String()
 		}
 		if !matches {
 			continue
