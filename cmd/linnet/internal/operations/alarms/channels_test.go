@@ -29,20 +29,22 @@ func TestCorrectedChannelSendsPendingNotifications(t *testing.T) {
 	})
 }
 
-func TestFailingWebhookRaisesAnAlarm(t *testing.T) {
+func TestFailingChannelRaisesAnAlarm(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		wrong := Channel{Name: webhookChannel, Send: func(context.Context, []rest.Alarm) error { return errors.New("404") }}
-		l := New(Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{wrong}}, func() []rest.Alarm { return []rest.Alarm{{Name: "disk"}} })
-		defer l.Watch(func([]rest.Alarm) {})()
-		expect(t, l.Active, interval, "disk")
-		expect(t, l.Active, time.Minute, "disk, webhook alarms.webhook")
-		l.SetChannels([]Channel{{Name: webhookChannel, Send: func(_ context.Context, changes []rest.Alarm) error {
-			if len(changes) != 1 || changes[0].Name != "disk" {
-				t.Errorf("the webhook received %v", changes)
-			}
-			return nil
-		}}})
-		expect(t, l.Active, 2*clearDelay, "disk")
-	})
+	for _, name := range []string{"webhook", "mail"} {
+		synctest.Test(t, func(t *testing.T) {
+			wrong := Channel{Name: name, Send: func(context.Context, []rest.Alarm) error { return errors.New("404") }}
+			l := New(Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{wrong}}, func() []rest.Alarm { return []rest.Alarm{{Name: "disk"}} })
+			defer l.Watch(func([]rest.Alarm) {})()
+			expect(t, l.Active, interval, "disk")
+			expect(t, l.Active, time.Minute, "disk, "+name+" alarms."+name)
+			l.SetChannels([]Channel{{Name: name, Send: func(_ context.Context, changes []rest.Alarm) error {
+				if len(changes) != 1 || changes[0].Name != "disk" {
+					t.Errorf("%s received %v", name, changes)
+				}
+				return nil
+			}}})
+			expect(t, l.Active, 2*clearDelay, "disk")
+		})
+	}
 }

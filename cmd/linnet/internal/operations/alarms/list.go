@@ -135,7 +135,7 @@ func (l *List) poll() {
 		return
 	}
 	l.lastPoll = now
-	found := l.webhookAlarms()
+	found := l.channelAlarms()
 	for _, source := range l.sources {
 		found = append(found, source()...)
 	}
@@ -205,7 +205,7 @@ func (l *List) enqueue(a rest.Alarm) {
 		return
 	}
 	for channel, o := range l.Outboxes {
-		if channel != webhookChannel || !isWebhookFailure(&a) { // a notification about the failure could fail in turn
+		if a.Name != channel || a.Subject != channelKey(channel) { // a notification about its own failure could fail in turn
 			o.add(a)
 		}
 	}

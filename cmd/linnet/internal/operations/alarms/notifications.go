@@ -45,7 +45,7 @@ func Channels(cfg *config.Config, broker string) (all []Channel, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{Name: webhookChannel, Send: w.send})
+		all = append(all, Channel{Name: "webhook", Send: w.send})
 	}
 	return all, nil
 }
@@ -197,6 +197,26 @@ func (l *List) send(ctx context.Context, c Channel) error {
 	l.save(ctx)
 	return nil
 }
+
+// channelAlarms reports the channels that have been failing for a minute. It omits the error, which may contain a secret URL.
+func (l *List) channelAlarms() (all []rest.Alarm) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.channels {
+		o, key := l.Outboxes[c.Name], channelKey(c.Name)
+		if len(o.Waiting) == 0 || o.failingSince.IsZero() || time.Since(o.failingSince) < time.Minute {
+			continue
+		}
+		all = append(all, rest.Alarm{
+			Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s is not accepting notifications (%d queued)", key, len(o.Waiting)),
+			Help: "check " + key + " and that server; the log has the error",
+		})
+	}
+	return all
+}
+
+// channelKey returns a channel's key in the configuration.
+func channelKey(name string) string { return "alarms." + name }
 
 // headline summarizes a notification in one line: its first urgent item, or else its first item.
 func headline(broker string, changes []rest.Alarm) string {

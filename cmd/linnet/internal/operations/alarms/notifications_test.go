@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -53,7 +54,7 @@ func (n *night) send(_ context.Context, changes []rest.Alarm) error {
 		return errors.New("away")
 	}
 	var words []string
-	for _, a := range changes {
+	for _, a := range withoutChannelAlarms(changes) {
 		word := "+" + a.Name
 		if !a.Ended.IsZero() {
 			word = "-" + a.Name
@@ -63,8 +64,15 @@ func (n *night) send(_ context.Context, changes []rest.Alarm) error {
 		}
 		words = append(words, word)
 	}
-	n.notices = append(n.notices, strings.Join(words, " "))
+	if words != nil {
+		n.notices = append(n.notices, strings.Join(words, " "))
+	}
 	return nil
+}
+
+// withoutChannelAlarms omits the alarms about failing channels, which have their own test.
+func withoutChannelAlarms(all []rest.Alarm) []rest.Alarm {
+	return slices.DeleteFunc(slices.Clone(all), func(a rest.Alarm) bool { return a.Subject == channelKey(a.Name) })
 }
 
 // pass lets a time pass in which something is wrong, and returns the notices of that time.
@@ -110,7 +118,7 @@ func TestNotificationsOverRestarts(t *testing.T) {
 			}
 		}
 		n.stop()
-		if got := told(n.list.Past(), began); got != "bridge 2m15s-5m15s, disk 15s-2m15s" {
+		if got := told(withoutChannelAlarms(n.list.Past()), began); got != "bridge 2m15s-5m15s, disk 15s-2m15s" {
 			t.Error(got)
 		}
 	})

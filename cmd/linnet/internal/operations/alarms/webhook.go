@@ -6,17 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/eventpost"
 	"github.com/linnetmq/linnet/internal/outbound"
 	"github.com/linnetmq/linnet/rest"
-)
-
-const (
-	webhookChannel = "webhook"
-	webhookSubject = "alarms.webhook" // of the alarm for its failure
 )
 
 // webhook sends notifications by HTTP POST.
@@ -65,19 +59,3 @@ func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
 	}
 	return w.sender.Post(ctx, body)
 }
-
-// webhookAlarms reports a webhook that has been failing for a minute. It omits the error, which may contain a secret URL.
-func (l *List) webhookAlarms() []rest.Alarm {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o := l.Outboxes[webhookChannel]
-	if o == nil || len(o.Waiting) == 0 || o.failingSince.IsZero() || time.Since(o.failingSince) < time.Minute {
-		return nil
-	}
-	return []rest.Alarm{{
-		Name: "webhook", Subject: webhookSubject, Text: fmt.Sprintf("the endpoint of alarms.webhook is not accepting notifications (%d queued)", len(o.Waiting)),
-		Help: "check alarms.webhook.url and the endpoint; the log has the error",
-	}}
-}
-
-func isWebhookFailure(a *rest.Alarm) bool { return a.Name == "webhook" && a.Subject == webhookSubject }
