@@ -46,12 +46,24 @@ type compiler struct {
 	tables       map[string]string // the tables that are looked up, each with the option that uses it
 	latest       latestUse
 	readsPayload bool
+	whenReads    messageParts
 
 	// State for the expression being compiled.
 	option string
 	source file.Source
 	lets   map[string]bool // its variables, which may shadow most built-in names
 	err    error           // its first error
+}
+
+// messageParts records what an expression reads, including the arguments of its stateful calls.
+type messageParts struct {
+	payload  bool
+	metadata bool // anything else, such as the topic or the client ID
+}
+
+func (m *messageParts) add(p *accessor) {
+	isPayload := p.part != nil || p.name == "bytes"
+	m.payload, m.metadata = m.payload || isPayload, m.metadata || !isPayload
 }
 
 // precomputed describes an identifier whose value is computed before the expressions are evaluated: a
@@ -127,6 +139,9 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 		if p := c.accessors[n.Value]; p != nil && env[n.Value] == nil {
 			env[n.Value], x.reads = p.is, append(x.reads, p)
 			c.readsPayload = c.readsPayload || p.part != nil
+			if c.option == "when" {
+				c.whenReads.add(p)
+			}
 		} else if a, ok := c.precomputed[n.Value]; ok {
 			env[n.Value], x.atEnd = a.is, x.atEnd || a.atEnd
 		} else if library[n.Value] != nil {

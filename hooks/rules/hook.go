@@ -151,7 +151,7 @@ func (w *instance) sameRule(o *HookOptions) bool {
 
 // Change applies new options, except Name and Logger. No queued message is lost. The rule's state is
 // discarded if its filters, expressions or durations differ, but Silence keeps tracking the known topics
-// that still match a filter, unless both Filters and When differ, or the new When excludes their last message.
+// that still match a filter, and reports them unless the new When excludes their last message.
 // Changing only the limits discards nothing.
 func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
@@ -176,7 +176,7 @@ func (h *Hook) Change(o HookOptions) error {
 	before.end()
 	before.persister.erase()
 	if before.silent != nil && next.silent != nil {
-		next.silent.takeOver(before.silent, next.rule)
+		next.silent.takeOver(before.silent)
 	}
 	next.persister = h.newPersister(next)
 	next.begin(h)
@@ -361,6 +361,9 @@ func (w *instance) begin(h *Hook) {
 	}
 	if w.silent != nil {
 		w.silent.begin(h.isServing, func(last *lastMessage) {
+			if last.condition != w.silent.condition && !w.rule.stillSelects(last, h.server.Tenants().OfTopic(last.Topic) != nil) {
+				return
+			}
 			if last.incomplete { // a target that does not need what is missing still gets the alarm
 				w.rule.failures.record(&last.Message, errLongSilent)
 			}

@@ -58,6 +58,7 @@ type Rule struct {
 	passed                  atomic.Int64
 	sources                 *Sources
 	readsPayload            bool
+	whenReads               messageParts
 	perTenant               bool
 	state                   *ruleState // nil if the rule is stateless
 	calls                   []*call
@@ -138,6 +139,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		}
 	}
 	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.precomputed), c.tables, c.readsPayload
+	r.whenReads = c.whenReads
 	if r.window != nil {
 		r.window.aggregates = c.aggregates
 	}

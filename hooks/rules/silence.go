@@ -3,6 +3,7 @@ package rules
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ type lastMessage struct {
 	condition  string    // see silence
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
-	original   bool      // it is known to have the payload that was published
+	original   bool      // it has the payload that was published
 	stored     bool      // its timer has fired, and is still in the store
 	restored   time.Time // when its timer started, if that was during an earlier run
 }
@@ -105,37 +106,41 @@ func (h *Hook) Tracks(topic string) bool {
 
 // inherits reports whether a timer from before an edit of the rule still applies.
 func (s *silence) inherits(topic string, m *lastMessage) bool {
-	return m.condition == s.condition && matchesAny(s.filters, topic) && (!m.never || s.named[topic])
+	return matchesAny(s.filters, topic) && (!m.never || s.named[topic])
 }
 
-// keepsTimer reports whether a timer that was started under another When keeps running. Its last message decides. If
-// that cannot be evaluated again, a tenant's timer is discarded, because the rule may now serve another tenant.
-func (r *Rule) keepsTimer(k *entry) bool {
-	m := k.silent
-	if m.never || r.when == nil {
+var errUnknownSelection = errors.New("the topic is silent, but its last message predates an edit of when, which may now select another tenant")
+
+// stillSelects reports whether a silent topic is reported although its last message passed another When. That is decided
+// when the timer fires, so that a mistake that was corrected in the meantime loses nothing.
+func (r *Rule) stillSelects(m *lastMessage, hasTenant bool) bool {
+	if m.never {
 		return true
 	}
-	if r.state != nil || m.incomplete || r.readsPayload && !m.original {
-		return k.tenant == nil
+	if r.state == nil && !m.incomplete && (m.original || !r.whenReads.payload) {
+		in := contextFor(&m.Message, r.sources)
+		defer in.Release()
+		r.prepareContext(in)
+		if holds, err := passes(in, r.when); err == nil {
+			return holds
+		}
 	}
-	in := contextFor(&m.Message, r.sources)
-	defer in.Release()
-	r.prepareContext(in)
-	holds, _ := passes(in, r.when) // a message that causes an error does not pass
-	return holds
+	if hasTenant && r.whenReads.metadata {
+		r.failures.record(&m.Message, errUnknownSelection)
+		return false
+	}
+	return true
 }
 
-// takeOver imports the timers that still apply to the rule from a detector that has been stopped.
-func (s *silence) takeOver(from *silence, r *Rule) {
+// takeOver imports the timers that it inherits from a detector that has been stopped.
+func (s *silence) takeOver(from *silence) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sameFilters := slices.Equal(s.filters, from.filters)
 	for e := from.topics.order.Front(); e != nil; e = e.Next() {
 		old := entryIn(e)
-		applies := s.inherits(old.key, old.silent) || sameFilters && r.keepsTimer(old)
-		if old.tenant.Deleted() || !applies {
+		if old.tenant.Deleted() || !s.inherits(old.key, old.silent) {
 			continue
 		}
 		if e := s.topics.byKey[old.key]; e != nil {
@@ -147,7 +152,6 @@ func (s *silence) takeOver(from *silence, r *Rule) {
 		k := s.topics.add(old.key, old.creator.clientID)
 		s.topics.setTenant(k, old.tenant)
 		k.silent, k.used, k.changed = old.silent, old.used, true
-		k.silent.condition = s.condition
 		s.unsaved.Store(true)
 		s.topics.setSize(k, old.messageBytes)
 		s.topics.order.MoveToBack(s.topics.byKey[k.key])

@@ -245,7 +245,7 @@ func TestRepublishedRouteOfATenantIsNotTrusted(t *testing.T) {
 	})
 }
 
-// A rule that is edited to serve another tenant does not report the first one's topics.
+// A rule that is edited to serve another tenant does not report the first one's topics. Other edits lose no timer.
 func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ when, value, want string }{
@@ -253,18 +253,29 @@ func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
 		{`topic[0] != "b"`, `"silent"`, "a/out silent"},
 		{`payload > 0`, "", "a/out 1"},
 		{`topic[0] == "b"`, "", ""},
-		{`payload == 2`, "payload + 1", ""},
+		{`payload == 1`, "payload + 1", "a/out 2"},
+		{`topic[0] != "b"`, "payload + 1", "a/out 2"},
+		{`payload == 2`, "", ""},
+		{`payload > 0 && topic[0] == "a"`, "", "a/out 1"},
+		{`payload > 0 && topic[0] == "b"`, "payload + 1", ""},
 		{`changed(payload) && topic[0] == "b"`, "", ""},
 	} {
 		rule := rules.HookOptions{Silence: time.Minute, Options: rules.Options{When: `topic[0] == "a"`, Value: tt.value}}
-		withTenantRule(t, rule, func(b *tenantBroker) {
-			b.send("a", "in/x", "1")
-			b.rule.When = tt.when
-			b.check(b.hook.Change(b.options()))
-			<-time.After(2 * time.Minute)
-			if got := b.out.arrived(); got != tt.want {
-				b.t.Errorf("%s: got %q, want %q", tt.when, got, tt.want)
-			}
-		})
+		for _, restarts := range []bool{false, true} {
+			withTenantRule(t, rule, func(b *tenantBroker) {
+				b.send("a", "in/x", "1")
+				for _, b.rule.When = range []string{`topic[0] == "mistyped"`, tt.when} {
+					if restarts {
+						b.restart()
+					} else {
+						b.check(b.hook.Change(b.options()))
+					}
+				}
+				<-time.After(2 * time.Minute)
+				if got := b.out.arrived(); got != tt.want {
+					b.t.Errorf("%s, restarts %t: got %q, want %q", tt.when, restarts, got, tt.want)
+				}
+			})
+		}
 	}
 }
