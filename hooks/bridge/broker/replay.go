@@ -40,9 +40,9 @@ func (t *Target) beginReplay(c *conn) {
 	c.replay = replay{seen: make(map[digest]int), lastActive: time.Now()}
 }
 
-// expectReplay records that a subscription was granted in a new session.
+// expectReplay records that a subscription was granted. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
 func (t *Target) expectReplay(c *conn, s *subscription) {
-	if r := &c.replay; t.offline != nil && !c.sessionPresent && s.share == "" {
+	if r := &c.replay; t.offline != nil && (!c.sessionPresent || c.version != packets.V5) && s.share == "" {
 		r.granted = append(r.granted, *s)
 		r.markActive()
 	}
@@ -82,7 +82,7 @@ func (t *Target) isOutdated(c *conn, local *packets.Publish, v topicValue) bool 
 	current, inbound := t.offline.Retained(local.Topic)
 	record, _ := t.records.get(v.key)
 	switch {
-	case c.sessionPresent && local.QoS > 0: // it may be a queued message
+	case c.sessionPresent && local.QoS > 0 && len(c.replay.granted) == 0: // it may be a queued message
 		return false
 	case current.Message != nil && bytes.Equal(current.Payload, local.Payload): // it may be a repeated command
 		return false

@@ -97,6 +97,25 @@ func TestReplayDoesNotRevertLocalChanges(t *testing.T) {
 	}
 }
 
+// After a restart or a reload, the bridge subscribes again, and MQTT 3 replays even in a resumed session.
+func TestReplayInAResumedSessionDoesNotRevertLocalChanges(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{"new", ""} {
+		d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Version = packets.V311 })
+		c, _ := d.accept(packets.V311, new(packets.Connack))
+		d.grant(c, "t/#", 0)
+		d.sendRetained(c, "t/a=old t/b=old")
+		d.must(d.bridge.Change(d.options()))
+		d.must(d.local.Publish("t/a", []byte(value), true, 1))
+		c, _ = d.accept(packets.V311, &packets.Connack{SessionPresent: true})
+		subscribe := mqtttest.Expect[*packets.Subscribe](c)
+		d.expect(c, "t/a="+value)
+		c.Send(&packets.Suback{PacketID: subscribe.PacketID, Codes: []packets.Code{1}})
+		d.sendRetained(c, "t/a=old t/b=new")
+		d.expectLocal("t/b=new t/a=" + value)
+	}
+}
+
 func TestChangedInboundTopics(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.In, 1, durable)
