@@ -145,6 +145,7 @@ func (fs *findings) hasRoom(all map[string]*finding, topic string) bool {
 }
 
 // alarms returns the findings that are neither hidden nor ended, and deletes the ended ones unless a write is in progress.
+// Hidden ones end if they would leave less than half of the room for others.
 func (fs *findings) alarms(ended, hidden func(*finding) bool) (all []rest.Alarm) {
 	mayDelete := fs.writing.TryLock()
 	if mayDelete {
@@ -155,7 +156,7 @@ func (fs *findings) alarms(ended, hidden func(*finding) bool) (all []rest.Alarm)
 	for rule, byTopic := range fs.byRule {
 		var active []*finding
 		for topic, f := range byTopic {
-			if time.Now().Before(f.Until) && !ended(f) {
+			if time.Now().Before(f.Until) && !ended(f) && (len(byTopic) <= maxFindings/2 || !hidden(f)) {
 				active = append(active, f)
 			} else if mayDelete {
 				delete(byTopic, topic)

@@ -78,3 +78,12 @@ func TestSilenceAlarmEndsWithItsFilter(t *testing.T) {
 		}
 	})
 }
+
+func TestHiddenAlarmsMakeRoom(t *testing.T) {
+	t.Parallel()
+	fs := &withTenantAlarms(t, maxFindings).findings
+	fs.alarms(func(*finding) bool { return false }, func(*finding) bool { return true })
+	if all := fs.byRule["r"]; len(all) == 0 || !fs.hasRoom(all, "a/freezer") {
+		t.Errorf("%d hidden alarms are kept", len(all))
+	}
+}
