@@ -109,13 +109,25 @@ type page[V any] struct {
 
 // NameInput identifies an object. It is exported because huma ignores embedded types that are not.
 type NameInput struct {
-	Name    string `path:"name" doc:"Encode slashes as %2F."`
-	DotName string `query:"dot_name" enum:".,.." doc:"Replaces the name in the path. Browsers cannot send these two names in a path."`
+	Name    string  `path:"name" doc:"Encode slashes as %2F."`
+	DotName dotName `query:"dot_name" enum:".,.." doc:"Replaces the name in the path. Browsers cannot send these two names in a path."`
+}
+
+// dotName is "." or "..".
+type dotName string
+
+var _ huma.SchemaTransformer = dotName("")
+
+// TransformSchema names the values for code generators, which cannot derive identifiers from dots.
+// See https://openapi-generator.tech/docs/templating/#enum.
+func (dotName) TransformSchema(_ huma.Registry, s *huma.Schema) *huma.Schema {
+	s.Extensions = map[string]any{"x-enum-varnames": []string{"Dot", "DotDot"}}
+	return s
 }
 
 // Resolve implements huma.Resolver.
 func (in *NameInput) Resolve(huma.Context) []error {
-	in.Name = cmp.Or(in.DotName, in.Name)
+	in.Name = cmp.Or(string(in.DotName), in.Name)
 	return nil
 }
 
