@@ -25,6 +25,16 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 			return err
 		}
 	}
+	if s.events.flushed.Swap(false) {
+		if err := s.mergeSmallTables(); err != nil {
+			return err
+		}
+	}
+	return s.applyLocked(b, durable)
+}
+
+// applyLocked commits a batch that has been admitted. The caller holds s.mu.
+func (s *Store) applyLocked(b *kv.Batch, durable bool) error {
 	batch, err := s.fillBatch(b)
 	if err != nil {
 		return s.abandonBatch(fmt.Errorf("fill batch: %w", err))

@@ -17,6 +17,7 @@ type events struct {
 	fence *fence
 
 	corruptions, background atomic.Uint64
+	flushed                 atomic.Bool // a flush has ended since the last Apply
 
 	mu         sync.Mutex
 	last       time.Time // when repeats were last logged
@@ -51,6 +52,7 @@ func (e *events) listener() *pebble.EventListener {
 				e.log.Error("store background work failed", "err", err, "not_logged", notLogged)
 			}
 		},
+		FlushEnd: func(pebble.FlushInfo) { e.flushed.Store(true) },
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			if noRoom := errors.Is(info.Err, errNoRoom); noRoom || info.Err == nil {
 				e.fence.compactions.ended(!noRoom)

@@ -28,7 +28,7 @@ import (
 //     torn tail (logchunks.go).
 //
 // salvage.go and rebuild.go recover a store that no longer opens. deadranges.go and trim.go release the space
-// of deleted ranges early.
+// of deleted ranges early, and smalltables.go limits the number of files.
 
 // Store is a kv.KV in a directory of its own.
 type Store struct {
