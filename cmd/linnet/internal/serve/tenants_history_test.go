@@ -198,7 +198,8 @@ func (c *customer) expectDisconnected(name string) {
 	}
 }
 
-// moveRover moves a user to another tenant. On their own brokers, one customer deletes it, and the other creates it.
+// moveRover moves a user to another tenant. On their own brokers, one customer disables it, and the other creates it.
+// Deleting it would differ: after a restart, an unknown name may be a token's, and keeps its exclusive subscription.
 func (h *customerHistory) moveRover(to *customer) {
 	from := h.rover
 	switch h.rover = to; {
@@ -207,8 +208,11 @@ func (h *customerHistory) moveRover(to *customer) {
 	case h.plays(from) && h.plays(to):
 		h.putUser("PUT", "rover", to.tenant, "rover")
 	case h.plays(from):
-		h.must("DELETE /user-database/users/rover", "")
+		h.must("PUT /user-database/users/rover", fmt.Sprintf(`{"username":"rover","tenant":%q,"disabled":true}`, from.tenant))
 	case h.plays(to):
+		if h.only != allCustomers {
+			h.call("", "DELETE /user-database/users/rover", "") // it may have been here before
+		}
 		h.putUser("POST", "rover", to.tenant, "rover")
 	}
 	if h.plays(from) {
