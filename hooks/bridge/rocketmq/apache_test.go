@@ -174,16 +174,18 @@ var stored = regexp.MustCompile(`client_id=(device\d+)[,}].* BODY: (\d+)$`)
 // there again.
 func (a *apache) wantAll(topic string, load bridgetest.Load) {
 	a.t.Helper()
-	for before := -1; ; {
+	const maxStall = 2 * time.Minute // after the server's restart, the bridge may be waiting for a timeout and a backoff
+	for before, progressed := 0, time.Now(); ; {
 		records, complete := a.read(topic, load)
 		if complete {
 			a.t.Logf("%d stored of %d messages, all in their order", records, load.Devices*load.Messages)
 			return
 		}
-		if records == before {
+		if records != before {
+			before, progressed = records, time.Now()
+		} else if time.Since(progressed) > maxStall {
 			a.t.Fatalf("%d messages are there, and some of %d are missing", records, load.Devices*load.Messages)
 		}
-		before = records
 	}
 }
 
