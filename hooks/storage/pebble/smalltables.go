@@ -3,6 +3,7 @@ package pebble
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -49,7 +50,9 @@ func (s *Store) endsOfSmallTables() (keys [][]byte) {
 	if err != nil {
 		return nil // the next flush tries again
 	}
-	for _, tables := range levels[1:] { // those of L0 are not sorted by key
+	// The other levels are sorted already.
+	slices.SortFunc(levels[0], func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Smallest.UserKey, b.Smallest.UserKey) })
+	for _, tables := range levels {
 		for len(tables) > 0 && len(keys) < 2*maxMergesPerFlush {
 			n := countSmallTables(tables[:min(len(tables), maxMergedTables)])
 			if n >= minMergedTables {

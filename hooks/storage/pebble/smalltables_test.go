@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -49,5 +50,36 @@ func TestSlowRunKeepsFewTables(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// Without a manual compaction, tables that overlap nothing stay in L0, while those of a busy run are compacted.
+func TestSlowRunBesideABusyOneKeepsFewTables(t *testing.T) {
+	t.Parallel()
+	s, err := Open(Options{Dir: "store", FS: vfs.NewMem(), Reserve: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var between kv.Batch // its table keeps the busy run's compactions from extending to the slow run
+	between.Put([]byte("b"), nil)
+	if err := errors.Join(s.Apply(&between, true), s.Compact()); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 100 {
+		var b kv.Batch
+		b.Put(fmt.Appendf(nil, "a%03d", i), nil)
+		b.Put([]byte("c"), nil)
+		if err := errors.Join(s.Apply(&b, true), s.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		for began := time.Now(); s.db.Metrics().Levels[0].Sublevels > 1; <-time.After(time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatalf("L0 is not compacted:\n%v", s.db.Metrics())
+			}
+		}
+	}
+	if n := s.db.Metrics().Total().TablesCount; n > 4*minMergedTables {
+		t.Errorf("there are %d tables", n)
 	}
 }
