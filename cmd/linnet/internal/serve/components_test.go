@@ -221,7 +221,7 @@ func (s *setting) randomValue(r *rand.Rand, dir string) any {
 	values := []any{"a", "a/#", "#", "$share/g/a", "$SYS/#", "$delayed/1/a", "${topic}", "${", "(", "a b", "A: b", "*", "0s", "1s", "9999d", "0", "1", "1KiB", "100MiB", strings.Repeat("a", 300)}
 	switch {
 	case pathKey.MatchString(s.key):
-		values = []any{dir, dir + "/empty", dir + "/garbage", dir + "/garbage/below", dir + "/" + s.path + "/missing"}
+		values = []any{dir, dir + "/" + s.path + ".empty", dir + "/garbage", dir + "/garbage/below", dir + "/" + s.path + "/missing"}
 	case s.Enum != nil:
 		values = slices.DeleteFunc(slices.Clone(s.Enum), func(v any) bool { return v == config.Redis })
 	case s.Type == "boolean":
@@ -254,6 +254,7 @@ func TestCheckAndStartAgree(t *testing.T) {
 			for range 10 {
 				s := all[r.IntN(len(all))]
 				before, had := s.in[s.key]
+				in.write(t, s.path+".empty", "") // its own, since a log would fill a file that another setting reads
 				s.in[s.key] = s.randomValue(r, in.dir)
 				if _, err := in.load(); err == nil {
 					t.Logf("%s: %.80s", s.path, fmt.Sprint(s.in[s.key]))
