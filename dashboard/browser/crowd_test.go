@@ -94,7 +94,7 @@ var crowdPages = [][2]string{
 	{"#/bans", "No bans"},
 	{"#/rules", "no output"},
 	{"#/rule/hot", " passed, "},
-	{"#/history", "Count"},
+	{"#/history", "Reason"},
 	{"#/alarms", "Past alarms"},
 	{"#/settings", "Maximum clients"},
 	{"#/server", "Free disk space"},
