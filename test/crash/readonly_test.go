@@ -50,7 +50,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	log, files, well := new(logged), &readOnly{tried: make(chan struct{})}, make(chan struct{}, 1)
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	store, err := pebble.NewStore(
-		pebble.Options{Dir: storeDir, FS: errorfs.Wrap(closableDisk{vfs.NewMem()}, files), Logger: logger},
+		pebble.Options{Dir: storeDir, FS: errorfs.Wrap(vfs.NewMem(), files), Logger: logger},
 		storage.Options{Logger: logger, Commit: kv.Options{ReopenAfter: time.Millisecond, ReopenMax: time.Millisecond, OnState: func(err error) {
 			if err == nil {
 				well <- struct{}{}

@@ -2,10 +2,8 @@ package crash
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -86,7 +84,7 @@ func TestTrouble(t *testing.T) {
 			tr := &trouble{period: tt.period, length: tt.length, err: tt.err, fits: tt.fits}
 			b := &InProcess{Options: func(files vfs.FS) (*mqtt.Options, error) {
 				store, err := pebble.NewStore(
-					pebble.Options{Dir: storeDir, FS: errorfs.Wrap(closableDisk{files}, tr), MemTableSize: 64 << 10},
+					pebble.Options{Dir: storeDir, FS: errorfs.Wrap(files, tr), MemTableSize: 64 << 10},
 					storage.Options{Commit: kv.Options{ReopenMax: 200 * time.Millisecond}})
 				if err != nil {
 					return nil, err
@@ -108,48 +106,4 @@ func TestTrouble(t *testing.T) {
 			t.Logf("%d operations failed", tr.failed.Load())
 		})
 	}
-}
-
-// closableDisk makes the files of a file system in memory as safe to close as
-// those of the operating system are: a failed store is abandoned with readers
-// still in it.
-type closableDisk struct{ vfs.FS }
-
-func (d closableDisk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := d.FS.Open(name, opts...)
-	if err != nil {
-		return nil, err
-	}
-	return &closableFile{File: f}, nil
-}
-
-type closableFile struct {
-	vfs.File
-	mu     sync.RWMutex
-	closed bool
-}
-
-func (f *closableFile) ReadAt(p []byte, off int64) (int, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	if f.closed {
-		return 0, fs.ErrClosed
-	}
-	return f.File.ReadAt(p, off)
-}
-
-func (f *closableFile) Stat() (vfs.FileInfo, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	if f.closed {
-		return nil, fs.ErrClosed
-	}
-	return f.File.Stat()
-}
-
-func (f *closableFile) Close() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.closed = true
-	return f.File.Close()
 }

@@ -36,8 +36,8 @@ type fence struct {
 	once   sync.Once
 	reason atomic.Pointer[error]
 
-	mu    sync.RWMutex // read-locked during a write
-	ended bool         // no write may begin any more
+	mu    sync.RWMutex // read-locked during a read or a write
+	ended bool         // none may begin any more
 
 	filesMu sync.Mutex
 	files   map[*file]struct{}
@@ -67,14 +67,14 @@ func (f *fence) err() error {
 	return nil
 }
 
-// end waits for the writes in progress, and lets no other begin.
+// end waits for the reads and writes in progress, and lets no other begin.
 func (f *fence) end() {
 	f.mu.Lock()
 	f.ended = true
 	f.mu.Unlock()
 }
 
-// abandon ends writing and closes the files an abandoned handle still holds.
+// abandon ends all access and closes the files an abandoned handle still holds.
 func (f *fence) abandon() {
 	f.end()
 	f.filesMu.Lock()
@@ -116,6 +116,18 @@ func (f *fence) try(do func() error) error {
 	return do()
 }
 
+// read runs do, which changes nothing. It does not return once the fence has ended: the files are closed then, and
+// Pebble would repeat a compaction that cannot read them forever. Until then, a caller of the Store may be waiting.
+func read[T any](f *fence, do func() (T, error)) (T, error) {
+	f.mu.RLock()
+	if f.ended {
+		f.mu.RUnlock()
+		select {} // blocks forever
+	}
+	defer f.mu.RUnlock()
+	return do()
+}
+
 // inside reports whether path belongs to the store: a full disk under a snapshot
 // must not fail it.
 func (f *fence) inside(path string) bool {
@@ -123,6 +135,7 @@ func (f *fence) inside(path string) bool {
 	return path == f.dir || strings.HasPrefix(path, f.dir+string(filepath.Separator))
 }
 
+// open keeps track of a file. The caller holds f.mu.
 func (f *fence) open(name string, open func() (vfs.File, error)) (vfs.File, error) {
 	inner, err := open()
 	if err != nil {
@@ -131,10 +144,6 @@ func (f *fence) open(name string, open func() (vfs.File, error)) (vfs.File, erro
 	opened := &file{File: inner, fence: f, path: name}
 	f.filesMu.Lock()
 	defer f.filesMu.Unlock()
-	if f.files == nil {
-		_ = inner.Close() // nobody will use it
-		return nil, fs.ErrClosed
-	}
 	f.files[opened] = struct{}{}
 	return opened, nil
 }
@@ -182,12 +191,16 @@ func (f *fence) Rename(old, name string) error {
 
 // Open only reads, but the file is closed with the handle.
 func (f *fence) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	return f.open(name, func() (vfs.File, error) { return f.FS.Open(name, opts...) })
+	return read(f, func() (vfs.File, error) {
+		return f.open(name, func() (vfs.File, error) { return f.FS.Open(name, opts...) })
+	})
 }
 
 // OpenDir opens a directory to sync it.
 func (f *fence) OpenDir(name string) (vfs.File, error) {
-	return f.open(name, func() (vfs.File, error) { return f.FS.OpenDir(name) })
+	return read(f, func() (vfs.File, error) {
+		return f.open(name, func() (vfs.File, error) { return f.FS.OpenDir(name) })
+	})
 }
 
 // Link, Remove, RemoveAll and MkdirAll may fail; they must not run after the
@@ -223,6 +236,16 @@ type file struct {
 	fence *fence
 	path  string
 }
+
+func (w *file) Read(p []byte) (int, error) {
+	return read(w.fence, func() (int, error) { return w.File.Read(p) })
+}
+
+func (w *file) ReadAt(p []byte, off int64) (int, error) {
+	return read(w.fence, func() (int, error) { return w.File.ReadAt(p, off) })
+}
+
+func (w *file) Stat() (vfs.FileInfo, error) { return read(w.fence, w.File.Stat) }
 
 func (w *file) Write(p []byte) (n int, err error) {
 	err = w.fence.write("write", w.path, func() error { n, err = w.File.Write(p); return err })

@@ -33,7 +33,9 @@ func (s *Store) mergeSmallTables() error {
 		value, closer, err := s.db.Get(key)
 		if err == nil {
 			b.Put(key, value)
-			_ = closer.Close() // the value has been read
+			if closer.Close() != nil {
+				b.Reset() // the value may be incomplete
+			}
 		} else if errors.Is(err, pebble.ErrNotFound) {
 			b.Delete(key)
 		}

@@ -218,7 +218,7 @@ func bounds(from, to []byte) *pebble.IterOptions {
 func (s *Store) enter() error { return s.gate.EnterUnless(s.fence.err) }
 
 // Close implements kv.KV. A store that has failed is abandoned rather than
-// closed: nothing more is written, and the lock is released when writes in
+// closed: nothing more is written, and the lock is released when calls in
 // progress have returned from the operating system.
 func (s *Store) Close() error {
 	if !s.gate.Close() {
