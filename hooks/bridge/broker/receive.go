@@ -61,6 +61,7 @@ func (t *Target) toLocal(c *conn, pk *packets.Publish) *packets.Publish {
 func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.extendReplay(c)
 	if a := c.session.inbound[pk.PacketID]; a != nil && (pk.QoS == 2 || pk.Dup && a.is(local)) {
 		if a.conn = c; a.stored {
 			c.acknowledge(packets.TypePubrec, a.id, packets.CodeSuccess)

@@ -19,6 +19,9 @@ import (
 // maxReplayedTopics ends a replay that a steady stream of new topics would prolong forever.
 const maxReplayedTopics = 1_000_000
 
+// maxBacklogWait limits the wait for a replay behind queued messages, which steady traffic would prolong forever.
+const maxBacklogWait = 10 * time.Minute
+
 // replay is a connection's state for this file.
 type replay struct {
 	temporary bool // the last SUBSCRIBE was that of replayNested
@@ -26,6 +29,7 @@ type replay struct {
 	granted []subscription // those whose retained messages are arriving
 	seen    map[digest]int // how many have arrived, by record key
 
+	grantedAt  time.Time
 	lastActive time.Time // when the last replayed message arrived
 	barrier    int       // the number of the PINGREQ that was sent since then, or 0
 }
@@ -43,7 +47,14 @@ func (t *Target) beginReplay(c *conn) {
 // expectReplay records that a subscription was granted. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
 func (t *Target) expectReplay(c *conn, s *subscription) {
 	if r := &c.replay; t.offline != nil && (!c.sessionPresent || c.version != packets.V5) && s.share == "" {
-		r.granted = append(r.granted, *s)
+		r.granted, r.grantedAt = append(r.granted, *s), time.Now()
+		r.markActive()
+	}
+}
+
+// extendReplay is called for each message of QoS 1 or 2. In a resumed session, the replay follows the queued messages.
+func (t *Target) extendReplay(c *conn) {
+	if r := &c.replay; len(r.granted) > 0 && c.sessionPresent && len(t.out) > 0 && time.Since(r.grantedAt) < maxBacklogWait {
 		r.markActive()
 	}
 }

@@ -111,6 +111,12 @@ func TestReplayInAResumedSessionDoesNotRevertLocalChanges(t *testing.T) {
 		subscribe := mqtttest.Expect[*packets.Subscribe](c)
 		d.expect(c, "t/a="+value)
 		c.Send(&packets.Suback{PacketID: subscribe.PacketID, Codes: []packets.Code{1}})
+		if value != "" { // a queued message precedes the replay, so the bridge must check again whether that is over
+			mqtttest.Expect[*packets.Pingreq](c)
+			c.Publish("t/queued", "1", 1, false)
+			c.Send(new(packets.Pingresp))
+			mqtttest.Expect[*packets.Pingreq](c)
+		}
 		d.sendRetained(c, "t/a=old t/b=new")
 		d.expectLocal("t/b=new t/a=" + value)
 	}
