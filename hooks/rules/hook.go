@@ -75,13 +75,13 @@ type instance struct {
 	sources      *Sources
 	prefiltered  atomic.Int64 // the number of messages that the prefilter dropped
 	sampled      atomic.Int64 // when an example was taken, in nanoseconds since 1970
+	silent       *silence     // nil: messages are forwarded as they arrive
 	readsPayload bool
 	prefilter    prefilter
 
 	mark      string
 	options   HookOptions // without the target and its queue
 	rule      *Rule
-	silent    *silence // nil: messages are forwarded as they arrive
 	recent    recent
 	persister *persister // nil: nothing is stored
 
@@ -127,7 +127,7 @@ func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 	}
 	w.options.Target, w.options.Queue = nil, mqtt.CollectorOptions{}
 	if o.Silence > 0 {
-		w.silent = newSilence(o, &rule.quota)
+		w.silent = newSilence(o, rule)
 	}
 	return w, nil
 }
@@ -249,14 +249,15 @@ func (w *instance) choose(pk *packets.Publish, about *mqtt.Collected) (payloads 
 		payloads = w.recent.evaluate(w.rule, &in.message)
 	case (in.decoded || !w.readsPayload) && w.prefilter.drops(in):
 		w.prefiltered.Add(1)
-		return nil
 	default:
 		payloads, _ = w.rule.evaluate(in) // the rule counts errors, and reports them
 	}
-	if w.silent == nil || len(payloads) == 0 {
+	if w.silent == nil {
 		return payloads
 	}
-	if err := w.silent.record(&in.message, payloads[0]); err != nil {
+	if len(payloads) == 0 {
+		w.silent.recordRejected(pk.Topic)
+	} else if err := w.silent.record(&in.message, payloads[0]); err != nil {
 		w.rule.failures.record(&in.message, err)
 	}
 	return nil
@@ -361,7 +362,11 @@ func (w *instance) begin(h *Hook) {
 	}
 	if w.silent != nil {
 		w.silent.begin(h.isServing, func(last *lastMessage) {
-			if last.condition != w.silent.condition && !w.rule.stillSelects(last, h.server.Tenants().OfTopic(last.Topic) != nil) {
+			selected, err := w.silent.stillSelects(last)
+			if err != nil {
+				w.rule.failures.record(&last.Message, err)
+			}
+			if !selected {
 				return
 			}
 			if last.incomplete { // a target that does not need what is missing still gets the alarm

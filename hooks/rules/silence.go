@@ -3,7 +3,6 @@ package rules
 import (
 	"bytes"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,21 +19,24 @@ import (
 type silence struct {
 	after     time.Duration
 	filters   []string
+	rule      *Rule
 	condition string // a digest of When. Timers of another condition may be for topics that this one excludes
 	stop      chan struct{}
 	done      sync.WaitGroup
 	// unsaved is set when a timer is added or has fired. That is stored sooner than a timer's reset.
 	unsaved atomic.Bool
 
-	mu     sync.Mutex
-	topics stateTable      // an entry's last use is the arrival of its last message
-	named  map[string]bool // filters without wildcards; exempt from the limits
+	mu        sync.Mutex
+	topics    stateTable      // an entry's last use is the arrival of its last message
+	named     map[string]bool // filters without wildcards; exempt from the limits
+	inherited []string        // topics whose timers may have another condition; see evictExcluded
 }
 
 // lastMessage is a topic's last message.
 type lastMessage struct {
 	bridge.Message
 	condition  string    // see silence
+	rejectedBy string    // another condition, which a later message did not pass
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
 	original   bool      // it has the payload that was published
@@ -43,8 +45,11 @@ type lastMessage struct {
 }
 
 // newSilence expects messages on each filter that is a plain topic, from now on.
-func newSilence(o *HookOptions, q *quota) *silence {
-	s := &silence{after: o.Silence, filters: slices.Clone(o.Filters), stop: make(chan struct{}), topics: stateTable{quota: q}, named: make(map[string]bool)}
+func newSilence(o *HookOptions, r *Rule) *silence {
+	s := &silence{
+		after: o.Silence, filters: slices.Clone(o.Filters), rule: r, stop: make(chan struct{}),
+		topics: stateTable{quota: &r.quota}, named: make(map[string]bool),
+	}
 	if o.When != "" {
 		s.condition = fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.When)))
 	}
@@ -73,6 +78,7 @@ func (s *silence) record(m *bridge.Message, payload []byte) error {
 	if s.named[m.Topic] && s.topics.find(m.Topic) == nil {
 		s.topics.add(m.Topic, "")
 	}
+	s.evictExcluded(t, m)
 	k, err := s.topics.getOrCreate(t, m.Topic, m.ClientID)
 	if err != nil {
 		return err
@@ -102,60 +108,6 @@ func (h *Hook) Tracks(topic string) bool {
 	defer s.mu.Unlock()
 	e := s.topics.byKey[topic]
 	return e != nil && !entryIn(e).silent.never
-}
-
-// inherits reports whether a timer from before an edit of the rule still applies.
-func (s *silence) inherits(topic string, m *lastMessage) bool {
-	return matchesAny(s.filters, topic) && (!m.never || s.named[topic])
-}
-
-var errUnknownSelection = errors.New("the topic is silent, but its last message predates an edit of when, which may now select another tenant")
-
-// stillSelects reports whether a silent topic is reported although its last message passed another When. That is decided
-// when the timer fires, so that a mistake that was corrected in the meantime loses nothing.
-func (r *Rule) stillSelects(m *lastMessage, hasTenant bool) bool {
-	if m.never {
-		return true
-	}
-	if r.state == nil && !m.incomplete && (m.original || !r.whenReads.payload) {
-		in := contextFor(&m.Message, r.sources)
-		defer in.Release()
-		r.prepareContext(in)
-		if holds, err := passes(in, r.when); err == nil {
-			return holds
-		}
-	}
-	if hasTenant && r.whenReads.metadata {
-		r.failures.record(&m.Message, errUnknownSelection)
-		return false
-	}
-	return true
-}
-
-// takeOver imports the timers that it inherits from a detector that has been stopped.
-func (s *silence) takeOver(from *silence) {
-	from.mu.Lock()
-	defer from.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for e := from.topics.order.Front(); e != nil; e = e.Next() {
-		old := entryIn(e)
-		if old.tenant.Deleted() || !s.inherits(old.key, old.silent) {
-			continue
-		}
-		if e := s.topics.byKey[old.key]; e != nil {
-			if !entryIn(e).silent.never {
-				continue
-			}
-			s.topics.remove(entryIn(e))
-		}
-		k := s.topics.add(old.key, old.creator.clientID)
-		s.topics.setTenant(k, old.tenant)
-		k.silent, k.used, k.changed = old.silent, old.used, true
-		s.unsaved.Store(true)
-		s.topics.setSize(k, old.messageBytes)
-		s.topics.order.MoveToBack(s.topics.byKey[k.key])
-	}
 }
 
 // takeSilent returns the last messages of topics that have been silent for long enough, and stops tracking

@@ -13,7 +13,7 @@ func TestSilenceWhenTheClockIsSet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := New(Options{})
-		s := newSilence(&HookOptions{Silence: time.Minute}, &r.quota)
+		s := newSilence(&HookOptions{Silence: time.Minute}, r)
 		if err := s.record(&bridge.Message{Topic: "t", At: time.Now().AddDate(-1, 0, 0)}, nil); err != nil {
 			t.Fatal(err)
 		}

@@ -279,3 +279,38 @@ func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
 		}
 	}
 }
+
+func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, value, when string
+		later             []string // TOPIC=PAYLOAD
+		want              string
+	}{
+		{"a later message does not pass", "payload + 10", "payload == 2", []string{"x=1"}, ""},
+		{"the condition fails", "", "payload.temp.max > 0", []string{"x=1"}, ""},
+		{"the last message still passes", "", "payload == 1", []string{"x=3"}, "a/out 1"},
+		{"a new topic replaces it", "", "payload == 2", []string{"y=2"}, "a/out 2"},
+		{"replaced after a later message", "payload + 10", "payload == 2", []string{"y=2", "x=1", "y=2"}, "a/out 12"},
+		{"a selected topic is not replaced", "", "payload < 5", []string{"y=2"}, "a/out 1"},
+	} {
+		rule := rules.Options{When: "payload > 0", Value: tt.value, State: rules.StateOptions{MaximumKeys: 1}}
+		for _, restarts := range []bool{false, true} {
+			withTenantRule(t, rules.HookOptions{Silence: time.Minute, Options: rule}, func(b *tenantBroker) {
+				b.send("a", "in/x", "1")
+				b.rule.When = tt.when
+				b.check(b.hook.Change(b.options()))
+				for _, m := range tt.later {
+					topic, payload, _ := strings.Cut(m, "=")
+					if b.send("a", "in/"+topic, payload); restarts {
+						b.restart()
+					}
+				}
+				<-time.After(2 * time.Minute)
+				if got := b.out.arrived(); got != tt.want {
+					b.t.Errorf("%s, restarts %t: got %q, want %q", tt.name, restarts, got, tt.want)
+				}
+			})
+		}
+	}
+}
