@@ -40,6 +40,7 @@ type finding struct {
 	Until time.Time `json:"until"`
 
 	stored time.Time // the value of Until in the store
+	hidden bool      // as of the last call of alarms
 }
 
 func (f *finding) key() string {
@@ -105,24 +106,38 @@ func (fs *findings) raise(ctx context.Context, rule string, m *bridge.Message, l
 	defer fs.writing.Unlock()
 	fs.mu.Lock()
 	all, topic, now := fs.topicsOf(rule), strings.Clone(textfile.Excerpt(m.Topic, maxFindingText)), time.Now()
+	var evicted []mqtt.Note
 	if all[topic] == nil && !fs.hasRoom(all, topic) {
-		topic, lasts = "", min(lasts, time.Hour) // no message clears it
+		if evicted = evictHidden(all); evicted == nil {
+			topic, lasts = "", min(lasts, time.Hour) // no message clears it
+		}
 	}
 	f := cmp.Or(all[topic], &finding{Rule: rule, Topic: topic, Since: now})
 	f.Text, f.Until = strings.Clone(textfile.Excerpt(strings.ToValidUTF8(string(m.Payload), "?"), maxFindingText)), now.Add(lasts)
-	all[topic] = f
+	all[topic], f.hidden = f, false
 	fs.mu.Unlock()
 	if f.Until.Sub(f.stored).Abs() <= lasts/10 {
 		return nil
 	}
 	value, err := json.Marshal(f)
 	if err == nil {
-		err = fs.book.Write(ctx, mqtt.Note{Key: f.key(), Value: value})
+		err = fs.book.Write(ctx, append(evicted, mqtt.Note{Key: f.key(), Value: value})...)
 	}
 	if err == nil {
 		f.stored = f.Until
 	}
 	return err
+}
+
+// evictHidden deletes one hidden finding, and returns the deletion to store. It returns nil if none is hidden.
+func evictHidden(all map[string]*finding) []mqtt.Note {
+	for topic, f := range all {
+		if f.hidden {
+			delete(all, topic)
+			return []mqtt.Note{{Key: f.key()}}
+		}
+	}
+	return nil
 }
 
 // hasRoom reports whether a rule with these findings can have another one for a topic.
@@ -145,7 +160,6 @@ func (fs *findings) hasRoom(all map[string]*finding, topic string) bool {
 }
 
 // alarms returns the findings that are neither hidden nor ended, and deletes the ended ones unless a write is in progress.
-// Hidden ones end if they would leave less than half of the room for others.
 func (fs *findings) alarms(ended, hidden func(*finding) bool) (all []rest.Alarm) {
 	mayDelete := fs.writing.TryLock()
 	if mayDelete {
@@ -156,14 +170,16 @@ func (fs *findings) alarms(ended, hidden func(*finding) bool) (all []rest.Alarm)
 	for rule, byTopic := range fs.byRule {
 		var active []*finding
 		for topic, f := range byTopic {
-			if time.Now().Before(f.Until) && !ended(f) && (len(byTopic) <= maxFindings/2 || !hidden(f)) {
-				active = append(active, f)
+			if time.Now().Before(f.Until) && !ended(f) {
+				if f.hidden = hidden(f); !f.hidden {
+					active = append(active, f)
+				}
 			} else if mayDelete {
 				delete(byTopic, topic)
 				deleted = append(deleted, mqtt.Note{Key: f.key()})
 			}
 		}
-		if all = append(all, fs.alarmsOf(rule, slices.DeleteFunc(active, hidden))...); len(byTopic) == 0 {
+		if all = append(all, fs.alarmsOf(rule, active)...); len(byTopic) == 0 {
 			delete(fs.byRule, rule)
 		}
 	}

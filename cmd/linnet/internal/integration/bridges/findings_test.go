@@ -81,9 +81,16 @@ func TestSilenceAlarmEndsWithItsFilter(t *testing.T) {
 
 func TestHiddenAlarmsMakeRoom(t *testing.T) {
 	t.Parallel()
-	fs := &withTenantAlarms(t, maxFindings).findings
+	set := withTenantAlarms(t, maxFindings)
+	fs := &set.findings
 	fs.alarms(func(*finding) bool { return false }, func(*finding) bool { return true })
-	if all := fs.byRule["r"]; len(all) == 0 || !fs.hasRoom(all, "a/freezer") {
-		t.Errorf("%d hidden alarms are kept", len(all))
+	if err := fs.raise(t.Context(), "r", &bridge.Message{Topic: "a/freezer"}, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	for _, when := range []string{"in memory", "in the store"} {
+		if all := fs.byRule["r"]; len(all) != maxFindings+1 || all["a/freezer"] == nil {
+			t.Errorf("%s: have %d alarms, and %+v for the new topic", when, len(all), all["a/freezer"])
+		}
+		fs.load(fs.book, set.log)
 	}
 }
