@@ -39,14 +39,26 @@ type topicValue struct{ key, payload digest }
 
 func (r *replay) markActive() { r.lastActive, r.barrier = time.Now(), 0 }
 
-// beginReplay initializes a new connection's state.
-func (t *Target) beginReplay(c *conn) {
-	c.replay = replay{seen: make(map[digest]int), lastActive: time.Now()}
+// beginReplay initializes a new connection's state. An interrupted replay continues in a resumed session.
+func (t *Target) beginReplay(c *conn, isFirst bool) {
+	c.replay = replay{seen: make(map[digest]int), grantedAt: time.Now(), lastActive: time.Now()}
+	if r := c.session.interrupted; len(r.granted) > 0 {
+		c.replay.granted, c.replay.seen = r.granted, r.seen
+	}
+	c.session.interrupted = replay{}
+	if isFirst && (!c.sessionPresent || !c.replays()) { // no replay of an earlier run is expected
+		t.records.clearFormer()
+	}
 }
 
-// expectReplay records that a subscription was granted. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
+// replays reports whether a subscription causes a replay. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
+func (c *conn) replays() bool {
+	return !c.sessionPresent || c.version != packets.V5
+}
+
+// expectReplay records that a subscription was granted.
 func (t *Target) expectReplay(c *conn, s *subscription) {
-	if r := &c.replay; t.offline != nil && (!c.sessionPresent || c.version != packets.V5) && s.share == "" {
+	if r := &c.replay; t.offline != nil && c.replays() && s.share == "" {
 		r.granted, r.grantedAt = append(r.granted, *s), time.Now()
 		r.markActive()
 	}
@@ -61,8 +73,8 @@ func (t *Target) extendReplay(c *conn) {
 
 // addFormerValue records a value that a replay may still contain after the topic's record has changed.
 func (t *Target) addFormerValue(key, payload digest) {
-	if len(t.in) > 0 && len(t.formerValues) < 2*maxRetainedRecords {
-		t.formerValues[topicValue{key, payload}] = true
+	if len(t.in) > 0 {
+		t.records.addFormer(topicValue{key, payload})
 	}
 }
 
@@ -88,16 +100,21 @@ func (c *conn) countReplayed(key digest, topic string) bool {
 	return true
 }
 
+// mayRepeatReplay reports whether a redelivered message may be part of a replay that was interrupted.
+func (c *conn) mayRepeatReplay() bool {
+	return len(c.replay.granted) > 0 || c.subscribing != nil && c.replays()
+}
+
 // isOutdated reports whether the local broker has replaced or deleted a replayed value.
 func (t *Target) isOutdated(c *conn, local *packets.Publish, v topicValue) bool {
 	current, inbound := t.offline.Retained(local.Topic)
 	record, _ := t.records.get(v.key)
 	switch {
-	case c.sessionPresent && local.QoS > 0 && len(c.replay.granted) == 0: // it may be a queued message
+	case c.sessionPresent && local.QoS > 0 && !c.mayRepeatReplay(): // it may be a queued message
 		return false
 	case current.Message != nil && bytes.Equal(current.Payload, local.Payload): // it may be a repeated command
 		return false
-	case inbound, record.payload != v.payload && !t.formerValues[v]:
+	case inbound, record.payload != v.payload && !t.records.isFormer(v):
 		return false
 	case current.Message == nil && local.Properties.MessageExpiryInterval > 0 && !record.superseded: // it has outlived the local copy
 		return false
@@ -116,7 +133,8 @@ func (t *Target) advanceReplay(c *conn) {
 	}
 	if c.isQuiet() || time.Since(r.lastActive) >= t.o.Timeout+lookupQuietTime && !c.busy.Load() {
 		t.replayNested(c)
-		r.granted, r.seen, t.formerValues = nil, make(map[digest]int), make(map[topicValue]bool)
+		r.granted, r.seen = nil, make(map[digest]int)
+		t.records.clearFormer()
 	}
 }
 

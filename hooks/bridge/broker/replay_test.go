@@ -122,6 +122,50 @@ func TestReplayInAResumedSessionDoesNotRevertLocalChanges(t *testing.T) {
 	}
 }
 
+func TestInterruptedReplayDoesNotRevertLocalChanges(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		for _, value := range []string{"new", ""} {
+			d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Version = packets.V311 })
+			resume := func(restarts bool) *mqtttest.Client {
+				if restarts {
+					d.must(d.bridge.Change(d.options()))
+				}
+				c, _ := d.accept(packets.V311, &packets.Connack{SessionPresent: true})
+				if restarts {
+					d.grant(c, "t/#", 0)
+				}
+				return c
+			}
+			c, _ := d.accept(packets.V311, new(packets.Connack))
+			d.grant(c, "t/#", 0)
+			d.sendRetained(c, "t/a=old")
+			c = resume(true)
+			d.must(d.local.Publish("t/a", []byte(value), true, 1))
+			c.Send(&packets.Puback{PacketID: expectAfterPings[*packets.Publish](t, c).PacketID})
+			d.sendRetained(c, "t/b=1")
+			if !restarts {
+				c.Close()
+			}
+			c = resume(restarts)
+			d.sendRetained(c, "t/a=old")
+			if restarts {
+				d.must(d.bridge.Change(d.options()))
+			} else {
+				c.Close()
+			}
+			if c = resume(false); restarts {
+				mqtttest.Expect[*packets.Subscribe](c) // redelivered messages precede the SUBACK
+			}
+			c.Send(&packets.Publish{Topic: "t/a", Payload: []byte("old"), Retain: true, QoS: 1, Dup: true, PacketID: 1})
+			expectAfterPings[*packets.Puback](t, c)
+			d.expectLocal("t/a=" + value)
+			d.sendRetained(c, "t/a=old") // this is a new message
+			d.expectLocal("t/a=old")
+		}
+	}
+}
+
 func TestChangedInboundTopics(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.In, 1, durable)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -47,11 +48,17 @@ type retainedRecords struct {
 	byKey   map[digest]retainedRecord
 	unsaved map[digest]bool
 
+	// See Target.addFormerValue. Each is stored under its key and its payload's digest, in hexadecimal.
+	former, unsavedFormer map[topicValue]bool
+
 	filters, savedFilters string // see filtersKey
 }
 
 func newRetainedRecords() *retainedRecords {
-	return &retainedRecords{byKey: make(map[digest]retainedRecord), unsaved: make(map[digest]bool)}
+	return &retainedRecords{
+		byKey: make(map[digest]retainedRecord), unsaved: make(map[digest]bool),
+		former: make(map[topicValue]bool), unsavedFormer: make(map[topicValue]bool),
+	}
 }
 
 func (r *retainedRecords) get(key digest) (retainedRecord, bool) {
@@ -84,6 +91,32 @@ func (r *retainedRecords) supersede(key digest) {
 	}
 }
 
+func (r *retainedRecords) addFormer(v topicValue) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if v.payload == (digest{}) || r.former[v] || len(r.former) >= 2*maxRetainedRecords {
+		return
+	}
+	if r.former[v] = true; r.notebook != nil {
+		r.unsavedFormer[v] = true
+	}
+}
+
+func (r *retainedRecords) isFormer(v topicValue) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.former[v]
+}
+
+func (r *retainedRecords) clearFormer() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.notebook != nil {
+		maps.Copy(r.unsavedFormer, r.former)
+	}
+	r.former = make(map[topicValue]bool)
+}
+
 // replaceFilters records the inbound filters, and returns the most recent ones that are no longer configured.
 func (r *retainedRecords) replaceFilters(current []string) (former []string) {
 	r.mu.Lock()
@@ -107,19 +140,22 @@ func (r *retainedRecords) remove(key digest) {
 }
 
 func (r *retainedRecords) load(notebook *mqtt.Notebook) error {
-	loaded := make(map[digest]retainedRecord)
+	loaded, former := make(map[digest]retainedRecord), make(map[topicValue]bool)
 	var filters string
 	err := notebook.Range("", "", func(name string, value []byte) bool {
-		if key, err := hex.DecodeString(name); err == nil && len(key) == len(digest{}) && len(value) >= len(digest{}) {
+		switch key, err := hex.DecodeString(name); {
+		case err == nil && len(key) == len(digest{}) && len(value) >= len(digest{}):
 			loaded[digest(key)] = retainedRecord{payload: digest(value), superseded: len(value) > len(digest{})}
-		} else if name == filtersKey {
+		case err == nil && len(key) == 2*len(digest{}):
+			former[topicValue{digest(key), digest(key[len(digest{}):])}] = true
+		case name == filtersKey:
 			filters = string(value)
 		}
 		return true
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notebook, r.byKey, r.filters, r.savedFilters = notebook, loaded, filters, filters
+	r.notebook, r.byKey, r.former, r.filters, r.savedFilters = notebook, loaded, former, filters, filters
 	return err
 }
 
@@ -132,8 +168,8 @@ func (r *retainedRecords) saveLoop(ctx context.Context) {
 
 func (r *retainedRecords) save(ctx context.Context) error {
 	r.mu.Lock()
-	keys := r.unsaved
-	r.unsaved = make(map[digest]bool)
+	keys, values := r.unsaved, r.unsavedFormer
+	r.unsaved, r.unsavedFormer = make(map[digest]bool), make(map[topicValue]bool)
 	notes := make([]mqtt.Note, 0, len(keys))
 	for key := range keys {
 		note := mqtt.Note{Key: hex.EncodeToString(key[:])}
@@ -141,6 +177,13 @@ func (r *retainedRecords) save(ctx context.Context) error {
 			if note.Value = record.payload[:]; record.superseded {
 				note.Value = append(note.Value, 1)
 			}
+		}
+		notes = append(notes, note)
+	}
+	for v := range values {
+		note := mqtt.Note{Key: hex.EncodeToString(append(v.key[:], v.payload[:]...))}
+		if r.former[v] {
+			note.Value = []byte{1}
 		}
 		notes = append(notes, note)
 	}
@@ -158,9 +201,8 @@ func (r *retainedRecords) save(ctx context.Context) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.savedFilters = ""
-		for key := range keys {
-			r.unsaved[key] = true
-		}
+		maps.Copy(r.unsaved, keys)
+		maps.Copy(r.unsavedFormer, values)
 	}
 	return err
 }

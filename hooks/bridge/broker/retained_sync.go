@@ -134,14 +134,14 @@ func (t *Target) receiveRetained(c *conn, pk, local *packets.Publish) (discard b
 	key, payload := t.recordKey(c.addrIndex, pk.Topic), digestOf(pk.Payload)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s, replayed := &c.sync, c.countReplayed(key, pk.Topic)
+	s, replayed := &c.sync, c.countReplayed(key, pk.Topic) || pk.Dup && c.mayRepeatReplay()
 	if s.lastRetained = time.Now(); s.held[pk.Topic] != nil {
 		s.lastFound, replayed = s.lastRetained, true
 		delete(s.held, pk.Topic)
 	}
 	record, known := t.records.get(key)
 	discard = replayed && t.offline != nil && local != nil && len(pk.Payload) > 0 && t.isOutdated(c, local, topicValue{key, payload})
-	if local == nil || discard && (record.superseded || t.formerValues[topicValue{key, payload}]) {
+	if local == nil || discard && (record.superseded || t.records.isFormer(topicValue{key, payload})) {
 		if record.session = c.session; known {
 			t.records.put(key, record)
 		}

@@ -29,6 +29,7 @@ type session struct {
 
 	lookupFilters []string // temporary subscriptions; see retained_sync.go
 	lacksRetained bool     // this Target saw the session begin, so the remote broker may have lost its data
+	interrupted   replay   // that of the last connection
 }
 
 func newSession() *session {
@@ -40,6 +41,7 @@ func newSession() *session {
 func (t *Target) begin(c *conn) (up bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	isFirst := !slices.ContainsFunc(t.sessions, func(s *session) bool { return s.known })
 	if !c.sessionPresent {
 		t.sessions[c.addrIndex] = newSession()
 		t.sessions[c.addrIndex].lacksRetained = true
@@ -62,7 +64,7 @@ func (t *Target) begin(c *conn) (up bool) {
 		state.Retain = c.retain
 		c.append(state)
 	}
-	t.beginReplay(c)
+	t.beginReplay(c, isFirst)
 	up = t.subscribe(c)
 	t.outbox.rewind()
 	t.proceed()
@@ -206,7 +208,7 @@ func (t *Target) up() {
 func (t *Target) handleDisconnect(c *conn, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.conn = nil
+	t.conn, c.session.interrupted = nil, c.replay
 	t.abandonLookups(c, err)
 	overdue := errors.Is(err, errOverdue)
 	if !hungUp(err) && !overdue || c.unacked == 0 {

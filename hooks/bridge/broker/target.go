@@ -64,9 +64,8 @@ type Target struct {
 	refusal  error               // why a subscription is missing; nil if none is
 	overdue  *outbound           // the message whose missing acknowledgment closed a connection
 
-	failedLookups int                 // see maxFailedLookups
-	formerValues  map[topicValue]bool // see addFormerValue
-	formerFilters []string            // the inbound filters of earlier configurations
+	failedLookups int      // see maxFailedLookups
+	formerFilters []string // the inbound filters of earlier configurations
 }
 
 var _ bridge.Target = (*Target)(nil)
@@ -84,7 +83,7 @@ func New(o Options) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{o: o, mark: rand.Text()[:10], last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
-	t.records, t.formerValues = newRetainedRecords(), make(map[topicValue]bool)
+	t.records = newRetainedRecords()
 	t.markOnly = bridge.Marked(nil, t.mark)
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {
