@@ -36,7 +36,7 @@ type silence struct {
 type lastMessage struct {
 	bridge.Message
 	condition  string    // see silence
-	rejectedBy string    // another condition, which a later message did not pass
+	rejected   bool      // see recordRejected
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
 	original   bool      // it has the payload that was published

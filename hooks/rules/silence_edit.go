@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
@@ -17,25 +18,29 @@ var errUnknownSelection = errors.New("the topic is silent, but its last message 
 // stillSelects reports whether a silent topic is reported although its last message passed another When. That is decided
 // when the timer fires, so that a mistake that was corrected in the meantime loses nothing.
 func (s *silence) stillSelects(m *lastMessage) (bool, error) {
-	r := s.rule
-	if m.never || m.condition == s.condition {
-		return true, nil
+	if selected, known := s.recheck(m); known {
+		return selected, nil
 	}
-	if r.state == nil && !m.incomplete && (m.original || !r.whenReads.payload) {
-		in := contextFor(&m.Message, r.sources)
-		defer in.Release()
-		r.prepareContext(in)
-		if holds, err := passes(in, r.when); err == nil {
-			return holds, nil
-		}
-	}
-	if m.rejectedBy != "" && m.rejectedBy == s.condition {
-		return false, nil
-	}
-	if r.whenReads.metadata && s.topics.tenantOf(m.Topic) != nil {
+	if s.rule.whenReads.metadata && s.topics.tenantOf(m.Topic) != nil {
 		return false, errUnknownSelection
 	}
 	return true, nil
+}
+
+// recheck reports whether a last message passes the current When, if that can be determined.
+func (s *silence) recheck(m *lastMessage) (selected, known bool) {
+	r := s.rule
+	if m.never || m.condition == s.condition {
+		return true, true
+	}
+	if r.state != nil || m.incomplete || !m.original && r.whenReads.payload {
+		return false, false
+	}
+	in := contextFor(&m.Message, r.sources)
+	defer in.Release()
+	r.prepareContext(in)
+	selected, err := passes(in, r.when)
+	return selected, err == nil
 }
 
 // addInherited makes a timer of another condition a candidate for evictExcluded. The caller holds mu.
@@ -45,7 +50,8 @@ func (s *silence) addInherited(k *entry) {
 	}
 }
 
-// recordRejected records that a message did not pass the rule.
+// recordRejected records that a message did not pass the rule. That restarts a timer that recheck cannot decide, so that
+// a device that stops is still reported. One that keeps publishing is taken to be excluded.
 func (s *silence) recordRejected(topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,17 +59,25 @@ func (s *silence) recordRejected(topic string) {
 	if e == nil {
 		return
 	}
-	if k := entryIn(e); k.silent.condition != s.condition && k.silent.rejectedBy != s.condition {
-		k.silent.rejectedBy, k.changed = s.condition, true
+	k := entryIn(e)
+	if _, known := s.recheck(k.silent); known {
+		return
+	}
+	if time.Since(k.silent.At) >= s.after {
+		s.topics.remove(k)
+		return
+	}
+	if s.topics.find(topic).changed = true; !k.silent.rejected {
+		k.silent.rejected = true
 		s.addInherited(k)
 	}
 }
 
-// evictExcluded removes timers that would report nothing, until there is room for a message's topic. The caller holds mu.
+// evictExcluded removes the timers of excluded topics until there is room for a message's topic. The caller holds mu.
 func (s *silence) evictExcluded(t *mqtt.Tenant, m *bridge.Message) {
 	for len(s.inherited) > 0 && s.topics.byKey[m.Topic] == nil && s.topics.admits(t, m.Topic, m.ClientID) != nil {
 		if e := s.topics.byKey[s.inherited[0]]; e != nil {
-			if selected, _ := s.stillSelects(entryIn(e).silent); !selected {
+			if selected, _ := s.stillSelects(entryIn(e).silent); !selected || entryIn(e).silent.rejected {
 				s.topics.remove(entryIn(e))
 			}
 		}
@@ -91,6 +105,7 @@ func (s *silence) takeOver(from *silence) {
 		k := s.topics.add(old.key, old.creator.clientID)
 		s.topics.setTenant(k, old.tenant)
 		k.silent, k.used, k.changed = new(*old.silent), old.used, true
+		k.silent.rejected = false
 		s.addInherited(k)
 		s.unsaved.Store(true)
 		s.topics.setSize(k, old.messageBytes)

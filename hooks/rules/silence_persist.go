@@ -25,7 +25,7 @@ type storedTimer struct {
 	Started                   time.Time
 	At                        time.Time
 	ClientID, Username        string `json:",omitzero"`
-	Condition, RejectedBy     string `json:",omitzero"`
+	Condition                 string `json:",omitzero"`
 	QoS                       byte   `json:",omitzero"`
 	Retain, Never, Incomplete bool   `json:",omitzero"`
 	Original                  bool   `json:",omitzero"`
@@ -40,8 +40,7 @@ func encodeTimer(k *entry) (*storedTimer, error) {
 	return &storedTimer{
 		Started: time.Now().Add(-time.Since(k.used)), // the wall clock may have been set since
 		At:      m.At, ClientID: m.ClientID, Username: m.Username, QoS: m.QoS, Retain: m.Retain,
-		Never: m.never, Incomplete: m.incomplete, Original: m.original, Bytes: k.messageBytes, Publish: encoded,
-		Condition: m.condition, RejectedBy: m.rejectedBy,
+		Never: m.never, Incomplete: m.incomplete, Original: m.original, Bytes: k.messageBytes, Publish: encoded, Condition: m.condition,
 	}, err
 }
 
@@ -58,10 +57,7 @@ func (t *storedTimer) decode() (*lastMessage, error) {
 	}
 	var m bridge.Message
 	describe(&m, pk, &mqtt.Collected{At: t.At, ClientID: t.ClientID, Username: t.Username, QoS: t.QoS, Retain: t.Retain})
-	return &lastMessage{
-		Message: cloned(&m), never: t.Never, incomplete: t.Incomplete, original: t.Original, restored: t.Started,
-		condition: t.Condition, rejectedBy: t.RejectedBy,
-	}, nil
+	return &lastMessage{Message: cloned(&m), never: t.Never, incomplete: t.Incomplete, original: t.Original, restored: t.Started, condition: t.Condition}, nil
 }
 
 // restoreTimer adds a stored topic, if it still applies. The caller holds mu, and calls resumeTimers after the last one.

@@ -284,11 +284,12 @@ func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, value, when string
-		later             []string // TOPIC=PAYLOAD
+		later             []string // TOPIC=PAYLOAD, every 17 s
 		want              string
 	}{
-		{"a later message does not pass", "payload + 10", "payload == 2", []string{"x=1"}, ""},
-		{"the condition fails", "", "payload.temp.max > 0", []string{"x=1"}, ""},
+		{"later messages do not pass", "payload + 10", "payload == 2", []string{"x=1", "x=1", "x=1", "x=1"}, ""},
+		{"it stops after one of them", "payload + 10", "payload == 1", []string{"x=0"}, "a/out 11"},
+		{"the condition fails", "", "payload.temp.max > 0", []string{"x=1", "x=1", "x=1", "x=1"}, ""},
 		{"the last message still passes", "", "payload == 1", []string{"x=3"}, "a/out 1"},
 		{"a new topic replaces it", "", "payload == 2", []string{"y=2"}, "a/out 2"},
 		{"replaced after a later message", "payload + 10", "payload == 2", []string{"y=2", "x=1", "y=2"}, "a/out 12"},
@@ -298,13 +299,15 @@ func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			withTenantRule(t, rules.HookOptions{Silence: time.Minute, Options: rule}, func(b *tenantBroker) {
 				b.send("a", "in/x", "1")
-				b.rule.When = tt.when
-				b.check(b.hook.Change(b.options()))
+				if b.rule.When = tt.when; restarts {
+					b.restart()
+				} else {
+					b.check(b.hook.Change(b.options()))
+				}
 				for _, m := range tt.later {
 					topic, payload, _ := strings.Cut(m, "=")
-					if b.send("a", "in/"+topic, payload); restarts {
-						b.restart()
-					}
+					<-time.After(17 * time.Second)
+					b.send("a", "in/"+topic, payload)
 				}
 				<-time.After(2 * time.Minute)
 				if got := b.out.arrived(); got != tt.want {
