@@ -181,7 +181,9 @@ func (h *customerHistory) create(slot int) {
 func (h *customerHistory) delete(slot int) {
 	c := h.current[slot]
 	if h.current[slot], h.deleted = nil, append(slices.Clip(h.deleted), c); h.rover == c {
-		h.rover = nil
+		if h.rover = nil; !h.plays(c) { // the user is deleted with its tenant
+			h.call("", "DELETE /user-database/users/rover", "")
+		}
 	}
 	if h.plays(c) {
 		h.must("DELETE /tenants/"+c.tenant, "")
@@ -214,6 +216,10 @@ func (h *customerHistory) moveRover(to *customer) {
 			h.call("", "DELETE /user-database/users/rover", "") // it may have been here before
 		}
 		h.putUser("POST", "rover", to.tenant, "rover")
+	case from == nil: // the name is in use again
+		if i := slices.IndexFunc(h.current[:], h.plays); i >= 0 {
+			h.must("POST /user-database/users", fmt.Sprintf(`{"username":"rover","tenant":%q,"disabled":true}`, h.current[i].tenant))
+		}
 	}
 	if h.plays(from) {
 		from.expectDisconnected("rover")
