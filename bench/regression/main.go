@@ -1,5 +1,5 @@
 // Command regression compares the instructions per message of two builds of linnet, and fails if the second needs
-// more. It counts them with valgrind, so the result for batches hardly depends on the machine's load. Time spent in the
+// more. It counts them with valgrind, so the result for batches is repeatable on an idle machine. Time spent in the
 // kernel, on cache misses or waiting for locks is not included. "make regression" runs it against the last release.
 //
 //	go run ./bench/regression OLD NEW
