@@ -2,7 +2,7 @@
 # Builds the last commit as a release, and installs, upgrades and removes it with each method in
 # docs/deploying.md, in separate containers and a separate network. As root on Debian, with the packages
 #   aardvark-dns curl docker-registry iproute2 iptables lintian mmdebstrap mosquitto-clients netavark
-#   podman procps qemu-user systemd-container unzip
+#   podman procps qemu-user runc systemd-container unzip
 # and actionlint, docker-compose, etcd, helm, kube-apiserver and kubectl in PATH (conda-forge has them).
 # Arguments are passed to "go test". PLATFORMS selects the platforms. NEW and OLD are directories of releases
 # that are built already, OLD with a lower version; ROOTS caches the target root file systems.
@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 missing=()
-for p in actionlint curl docker-compose docker-registry etcd helm ip kube-apiserver kubectl lintian mmdebstrap mosquitto_sub pgrep podman qemu-arm systemd-nspawn unzip; do
+for p in actionlint curl docker-compose docker-registry etcd helm ip kube-apiserver kubectl lintian mmdebstrap mosquitto_sub pgrep podman qemu-arm runc systemd-nspawn unzip; do
 	command -v $p >/dev/null || missing+=("$p")
 done
 [ ${#missing[@]} = 0 ] || { echo "$0 needs ${missing[*]}: see its first lines" >&2; exit 1; }
@@ -35,7 +35,10 @@ root debian bookworm systemd,systemd-sysv,dbus,adduser
 
 export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf LINNET_TEST_APART=1
 printf '[storage]\ndriver = "overlay"\ngraphroot = "%s/images"\nrunroot = "/run/images"\n' "$work" >"$CONTAINERS_STORAGE_CONF"
-printf '[engine]\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n[network]\nnetwork_backend = "netavark"\nnetwork_config_dir = "%s/networks"\n' "$work" >"$CONTAINERS_CONF"
+# Unlike crun, runc also works on hosts that mount both versions of cgroups.
+printf '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n[network]\nnetwork_backend = "netavark"\nnetwork_config_dir = "%s/networks"\n' "$work" >"$CONTAINERS_CONF"
+# Podman's default limits may exceed those of the host, and containers then fail to start.
+printf '[containers]\ndefault_ulimits = ["nofile=%s", "nproc=4096:4096"]\n' "$(ulimit -Hn):$(ulimit -Hn)" >>"$CONTAINERS_CONF"
 # shellcheck disable=SC2016 # for the inner shell
 echo 'mount -t tmpfs tmpfs /run; ip link set lo up; exec "$@"' >"$work/apart"
 go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 60m -v -skip '^Test(VM|App|Windows|Helm)' -exec "unshare --net --mount sh -e $work/apart" "$@" .
