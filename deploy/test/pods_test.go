@@ -163,10 +163,13 @@ func TestManifests(t *testing.T) {
 	k.run("podman exec linnet-1 linnet cluster status --wait 2m; podman kill linnet-0")
 	k.find(alice + " -h " + address(1))
 
-	// A machine that lacks the users does not pass for ready.
+	// A node that lacks the password file reports that, and leads with the committed one.
 	k.run("kubectl set env statefulset/linnet LINNET_ACCESS_PASSWORD_FILE=/machines/nobody")
-	k.startPod(0)
-	k.run(`[ "$(podman wait linnet-0)" = 1 ]; podman logs linnet-0`, "would be unable to serve clients as the leader", "/machines/nobody")
+	k.restart(0)
+	k.await("{ podman exec linnet-1 linnet cluster status || true; } | grep '/machines/nobody is invalid'")
+	k.await("podman exec linnet-1 linnet cluster transfer linnet-0.linnet-headless:7401")
+	k.leave(alice + " -h " + address(0))
+	k.fails("mosquitto_pub -t a -n -h "+address(0), "Connection Refused")
 
 	k.run("kubectl delete -f cluster.yaml; kubectl delete secret linnet-machines")
 	k.empty()
