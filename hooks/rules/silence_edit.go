@@ -16,7 +16,7 @@ func (s *silence) inherits(topic string, m *lastMessage) bool {
 var errUnknownSelection = errors.New("the topic is silent, but its last message predates an edit of when, which may now select another tenant")
 
 // stillSelects reports whether a silent topic is reported although its last message passed another When. That is decided
-// when the timer fires, so that a mistake that was corrected in the meantime loses nothing.
+// when the timer fires, so that a typo that was corrected in the meantime loses nothing.
 func (s *silence) stillSelects(m *lastMessage) (bool, error) {
 	if selected, known := s.recheck(m); known {
 		return selected, nil
@@ -67,7 +67,7 @@ func (s *silence) recordRejected(topic string) {
 		s.topics.remove(k)
 		return
 	}
-	if s.topics.find(topic).changed = true; !k.silent.rejected {
+	if s.topics.find(topic).changed = true; !k.silent.rejected { // find restarts the timer
 		k.silent.rejected = true
 		s.addInherited(k)
 	}

@@ -29,8 +29,8 @@ type replay struct {
 	granted []subscription // those whose retained messages are arriving
 	seen    map[digest]int // how many have arrived, by record key
 
-	grantedAt  time.Time
-	lastActive time.Time // when the last replayed message arrived
+	grantedAt  time.Time // when the last subscription was granted, or the session resumed
+	lastActive time.Time // when the last replayed or queued message arrived
 	barrier    int       // the number of the PINGREQ that was sent since then, or 0
 }
 
@@ -40,6 +40,7 @@ type topicValue struct{ key, payload digest }
 func (r *replay) markActive() { r.lastActive, r.barrier = time.Now(), 0 }
 
 // beginReplay initializes a new connection's state. An interrupted replay continues in a resumed session.
+// isFirst is true for the first connection since the Target was opened.
 func (t *Target) beginReplay(c *conn, isFirst bool) {
 	c.replay = replay{seen: make(map[digest]int), grantedAt: time.Now(), lastActive: time.Now()}
 	if r := c.session.interrupted; len(r.granted) > 0 {

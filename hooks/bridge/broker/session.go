@@ -29,7 +29,7 @@ type session struct {
 
 	lookupFilters []string // temporary subscriptions; see retained_sync.go
 	lacksRetained bool     // this Target saw the session begin, so the remote broker may have lost its data
-	interrupted   replay   // that of the last connection
+	interrupted   replay   // the replay state when the last connection closed
 }
 
 func newSession() *session {
