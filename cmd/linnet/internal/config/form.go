@@ -29,7 +29,7 @@ func fieldsOf(ks Keys) (all []apitypes.ConfigField) {
 		switch v := k.Value.(type) {
 		case *Scalar:
 			f.Kind, f.Allowed, f.Default = "scalar", v.want, v.def
-			f.Choices, _ = v.schema["enum"].([]string)
+			f.Choices, _ = v.schema()["enum"].([]string)
 			switch v.typeName {
 			case "secret":
 				f.Kind, f.Allowed = "secret", ""

@@ -33,9 +33,9 @@ type Scalar struct {
 	plain    bool                    // numbers and booleans: never in quotes
 	read     func(text string) error // stores a string; the error is not shown
 	write    func() string           // the stored value as text
-	schema   schema
-	secret   bool          // write hides a secret
-	reveal   func() string // returns the secret in clear text
+	schema   func() schema           // built on demand, because every operation on a configuration builds all of its keys
+	secret   bool                    // write hides a secret
+	reveal   func() string           // returns the secret in clear text
 }
 
 func (s *Scalar) reset() {
@@ -100,7 +100,7 @@ type mappingList struct {
 	at         func(i int) Keys
 	fresh      func() Keys // the keys of a new element that is not in the list
 	def        func()      // fills in the default list
-	hasDefault bool        // the default list is not empty
+	hasDefault func() bool // the default list is not empty
 	copyFrom   func(from *mappingList)
 	list       any // the pointer to the list
 }
@@ -150,7 +150,7 @@ func ListOf[T any](one string, p *[]T, keysOf func(*T) Keys, def func() []T) Val
 		at:         func(i int) Keys { return keysOf(&(*p)[i]) },
 		fresh:      func() Keys { return keysOf(fresh()) },
 		def:        func() { *p = def() },
-		hasDefault: len(def()) > 0,
+		hasDefault: func() bool { return len(def()) > 0 },
 		list:       p,
 		copyFrom: func(from *mappingList) {
 			if list, ok := from.list.(*[]T); ok {

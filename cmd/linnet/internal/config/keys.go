@@ -53,7 +53,7 @@ func (c *Config) keys() Keys {
 			},
 			{"tls", Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is unencrypted."},
 			{
-				"users", ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil }),
+				"users", AccountList.in(c),
 				"Users who log in with a username and password. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
@@ -68,7 +68,7 @@ func (c *Config) keys() Keys {
 		{"store", Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
 		{"backups", Group(c.Backups.keys()), "Backups of the running broker, and their schedule. See docs/backup.md."},
 		{
-			"history", ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil }),
+			"history", HistoryList.in(c),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
 		},
 		{"delayed", Group(c.Delayed.keys()), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
@@ -91,11 +91,11 @@ func (c *Config) keys() Keys {
 			"HTTP endpoints that receive broker events in batches. See docs/webhook.md.",
 		},
 		{
-			"bridges", ListOf("bridge", &c.Bridges, (*Bridge).keys, func() []Bridge { return nil }),
+			"bridges", BridgeList.in(c),
 			"Bridges forward messages to external systems, each through its own durable queue. An MQTT bridge can also receive messages from the remote broker. See docs/bridges.md.",
 		},
 		{
-			"rules", ListOf("rule", &c.Rules, (*Rule).keys, func() []Rule { return nil }),
+			"rules", RuleList.in(c),
 			"The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts or convert units. See docs/rules.md.",
 		},
 		{

@@ -69,7 +69,7 @@ func ratio(p *float64, def float64) *Scalar {
 			return nil
 		},
 		write:  func() string { return strconv.FormatFloat(*p, 'f', -1, 64) },
-		schema: schema{"type": "number", "minimum": 0, "maximum": 1},
+		schema: func() schema { return schema{"type": "number", "minimum": 0, "maximum": 1} },
 	}
 }
 

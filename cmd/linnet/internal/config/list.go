@@ -27,8 +27,20 @@ var Lists = []List{RuleList, BridgeList, HistoryList}
 // Noun returns what one entry is called.
 func (l List) Noun() string { return strings.TrimSuffix(string(l), "s") }
 
+// in returns the list of a configuration without building its other keys. l must be one of storedLists.
 func (l List) in(c *Config) *mappingList {
-	list, _ := c.keys().find(string(l)).Value.(*mappingList)
+	var v Value
+	switch l {
+	case RuleList:
+		v = ListOf("rule", &c.Rules, (*Rule).keys, func() []Rule { return nil })
+	case BridgeList:
+		v = ListOf("bridge", &c.Bridges, (*Bridge).keys, func() []Bridge { return nil })
+	case HistoryList:
+		v = ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil })
+	case AccountList:
+		v = ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil })
+	}
+	list, _ := v.(*mappingList)
 	return list
 }
 

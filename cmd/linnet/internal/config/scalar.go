@@ -22,7 +22,7 @@ func AnyText(p *string, def, want string) *Scalar {
 		typeName: "text", want: want, def: def,
 		read:   func(text string) error { *p = text; return nil },
 		write:  func() string { return *p },
-		schema: schema{"type": "string"},
+		schema: func() schema { return schema{"type": "string"} },
 	}
 }
 
@@ -64,11 +64,12 @@ func Choice(p *string, def string, words ...string) *Scalar {
 		*p = text
 		return nil
 	}
-	accepted := words
-	if !slices.Contains(words, def) {
-		accepted = append([]string{def}, words...)
+	s.schema = func() schema {
+		if slices.Contains(words, def) {
+			return schema{"enum": words}
+		}
+		return schema{"enum": append([]string{def}, words...)}
 	}
-	s.schema = schema{"enum": accepted}
 	return s
 }
 
@@ -96,7 +97,7 @@ func Boolean(p *bool, def bool) *Scalar {
 			return nil
 		},
 		write:  func() string { return strconv.FormatBool(*p) },
-		schema: schema{"type": "boolean"},
+		schema: func() schema { return schema{"type": "boolean"} },
 	}
 }
 
@@ -117,7 +118,7 @@ func Number[T integer](p *T, def, lo, hi T) *Scalar {
 			return nil
 		},
 		write:  func() string { return fmt.Sprint(*p) },
-		schema: schema{"type": "integer", "minimum": lo, "maximum": hi},
+		schema: func() schema { return schema{"type": "integer", "minimum": lo, "maximum": hi} },
 	}
 }
 
@@ -135,7 +136,7 @@ func Size[T integer](p *T, def, lo, hi T) *Scalar {
 			return nil
 		},
 		write:  func() string { return formatSize(int64(*p)) },
-		schema: schema{"type": []string{"string", "integer"}, "pattern": bytesize.Pattern},
+		schema: func() schema { return schema{"type": []string{"string", "integer"}, "pattern": bytesize.Pattern} },
 	}
 }
 
@@ -168,14 +169,14 @@ func Duration(p *time.Duration, def, lo, hi, step time.Duration) *Scalar {
 			return nil
 		},
 		write:  func() string { return formatDuration(*p) },
-		schema: schema{"type": "string", "pattern": durationPattern},
+		schema: func() schema { return schema{"type": "string", "pattern": durationPattern} },
 	}
 }
 
 // orZero lets a word stand for a zero, and makes it the default if the default
 // is zero: "none", "never", "off".
 func (s *Scalar) orZero(word string, zero func() bool, clear func()) *Scalar {
-	read, write, open := s.read, s.write, s.reveal
+	read, write, open, inner := s.read, s.write, s.reveal, s.schema
 	s.want += ", or " + word
 	s.plain = false
 	s.read = func(text string) error {
@@ -199,7 +200,7 @@ func (s *Scalar) orZero(word string, zero func() bool, clear func()) *Scalar {
 			return open()
 		}
 	}
-	s.schema = schema{"anyOf": []schema{{"const": word}, s.schema}}
+	s.schema = func() schema { return schema{"anyOf": []schema{{"const": word}, inner()}} }
 	return s
 }
 

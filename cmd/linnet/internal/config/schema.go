@@ -2,7 +2,6 @@ package config
 
 import (
 	"encoding/json"
-	"maps"
 	"strings"
 )
 
@@ -29,7 +28,7 @@ func Schema() string {
 func schemaOf(v Value) schema {
 	switch v := v.(type) {
 	case *Scalar:
-		s := maps.Clone(v.schema)
+		s := v.schema()
 		if v.def != "" {
 			s["default"] = defaultOf(v)
 		}

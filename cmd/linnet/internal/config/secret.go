@@ -87,7 +87,7 @@ func secret(name string, p *Secret, doc string) Keys {
 		read:   func(text string) error { p.text = text; return p.checkExclusive() },
 		write:  p.redacted,
 		reveal: func() string { return p.text },
-		schema: schema{"type": "string"},
+		schema: func() schema { return schema{"type": "string"} },
 	}
 	twin := File(&p.file, "")
 	twin.read = func(text string) error { p.file = text; return p.checkExclusive() }

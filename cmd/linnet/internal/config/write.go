@@ -229,7 +229,7 @@ func (w *writer) wanted(path string, v Value) bool {
 		}
 		return false
 	case *mappingList:
-		return v.length() > 0 || v.hasDefault
+		return v.length() > 0 || v.hasDefault()
 	}
 	return text(v) != w.defaults[path]
 }
