@@ -12,7 +12,9 @@ import (
 )
 
 // keys is the table of the whole file.
-func (c *Config) keys() Keys {
+func (c *Config) keys() Keys { return onNewStack(c.buildKeys) }
+
+func (c *Config) buildKeys() Keys {
 	return Keys{
 		{
 			"data_dir", File(&c.DataDir, DefaultData),

@@ -42,7 +42,9 @@ func NewBridge() Bridge {
 	return b
 }
 
-func (b *Bridge) keys() Keys {
+func (b *Bridge) keys() Keys { return onNewStack(b.buildKeys) }
+
+func (b *Bridge) buildKeys() Keys {
 	ks := Keys{
 		{
 			"name", Checked(&b.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),

@@ -46,7 +46,9 @@ func BridgeKinds() []string {
 }
 
 // given lists the kinds of which any key is given.
-func (b *Bridge) given() []bridgeKind {
+func (b *Bridge) given() []bridgeKind { return onNewStack(b.findGiven) }
+
+func (b *Bridge) findGiven() []bridgeKind {
 	var all []bridgeKind
 	for _, k := range b.kinds() {
 		if !isDefault(Group(k.settings.keys())) {

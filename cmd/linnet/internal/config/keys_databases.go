@@ -137,7 +137,9 @@ type database struct {
 }
 
 // databases is the table of user databases.
-func (a *Access) databases() []database {
+func (a *Access) databases() []database { return onNewStack(a.buildDatabases) }
+
+func (a *Access) buildDatabases() []database {
 	return []database{
 		{
 			Key{"postgresql", Group(a.PostgreSQL.keys("such as postgres://user:password@host/database?sslmode=verify-full", "mqtt_user", "mqtt_acl")), "Authentication and authorization with PostgreSQL. See docs/databases.md."},

@@ -13,7 +13,9 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-func (l *Listener) keys() Keys {
+func (l *Listener) keys() Keys { return onNewStack(l.buildKeys) }
+
+func (l *Listener) buildKeys() Keys {
 	return Keys{
 		{"id", AnyText(&l.ID, "", "a unique name"), "Name that identifies the listener in logs, metrics and stored sessions. Default: derived from the protocol; the first tcp listener is named mqtt."},
 		{

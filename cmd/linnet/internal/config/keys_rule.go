@@ -86,7 +86,9 @@ func NewRule() Rule {
 	return r
 }
 
-func (r *Rule) keys() Keys {
+func (r *Rule) keys() Keys { return onNewStack(r.buildKeys) }
+
+func (r *Rule) buildKeys() Keys {
 	return Keys{
 		{
 			"name", Checked(&r.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),

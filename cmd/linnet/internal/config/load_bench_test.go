@@ -2,8 +2,7 @@ package config
 
 import "testing"
 
-// BenchmarkReload measures what a reload does with a small file. Watch the allocations: they come from very many call
-// stacks, and Go's heap profiler never frees a stack that it has sampled.
+// BenchmarkReload measures what a reload does with a small file.
 func BenchmarkReload(b *testing.B) {
 	const file = `
 bridges: [{name: out, filters: [a/#], http: {url: "http://127.0.0.1:9"}}]
