@@ -26,8 +26,9 @@ const maxBacklogWait = 10 * time.Minute
 type replay struct {
 	temporary bool // the last SUBSCRIBE was that of replayNested
 
-	granted []subscription // those whose retained messages are arriving
-	seen    map[digest]int // how many have arrived, by record key
+	granted []subscription    // those whose retained messages are arriving
+	seen    map[digest]int    // how many have arrived, by record key
+	ids     map[uint16]digest // their record keys, by packet ID
 
 	grantedAt  time.Time // when the last subscription was granted, or the session resumed
 	lastActive time.Time // when the last replayed or queued message arrived
@@ -42,9 +43,9 @@ func (r *replay) markActive() { r.lastActive, r.barrier = time.Now(), 0 }
 // beginReplay initializes a new connection's state. An interrupted replay continues in a resumed session.
 // isFirst is true for the first connection since the Target was opened.
 func (t *Target) beginReplay(c *conn, isFirst bool) {
-	c.replay = replay{seen: make(map[digest]int), grantedAt: time.Now(), lastActive: time.Now()}
+	c.replay = replay{seen: make(map[digest]int), ids: make(map[uint16]digest), grantedAt: time.Now(), lastActive: time.Now()}
 	if r := c.session.interrupted; len(r.granted) > 0 {
-		c.replay.granted, c.replay.seen = r.granted, r.seen
+		c.replay.granted, c.replay.seen, c.replay.ids = r.granted, r.seen, r.ids
 	}
 	c.session.interrupted = replay{}
 	if isFirst && (!c.sessionPresent || !c.replays()) { // no replay of an earlier run is expected
@@ -77,6 +78,18 @@ func (t *Target) addFormerValue(key, payload digest) {
 	if len(t.in) > 0 {
 		t.records.addFormer(topicValue{key, payload})
 	}
+}
+
+// trackReplayed reports whether a retained message is part of a replay or repeats one that was, and records it if so.
+// A redelivered message keeps its packet ID [MQTT-4.4.0-1], but a restart loses the IDs along with the counts.
+func (c *conn) trackReplayed(key digest, pk *packets.Publish) bool {
+	r := &c.replay
+	repeated := pk.Dup && c.mayRepeatReplay() && (r.seen[key] == 0 || r.ids[pk.PacketID] == key)
+	if !c.countReplayed(key, pk.Topic) && !repeated {
+		return false
+	}
+	r.ids[pk.PacketID] = key
+	return true
 }
 
 // countReplayed reports whether a retained message is part of a replay, and counts it if so.
@@ -134,7 +147,7 @@ func (t *Target) advanceReplay(c *conn) {
 	}
 	if c.isQuiet() || time.Since(r.lastActive) >= t.o.Timeout+lookupQuietTime && !c.busy.Load() {
 		t.replayNested(c)
-		r.granted, r.seen = nil, make(map[digest]int)
+		r.granted, r.seen, r.ids = nil, make(map[digest]int), make(map[uint16]digest)
 		t.records.clearFormer()
 	}
 }

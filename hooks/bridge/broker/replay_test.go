@@ -166,6 +166,28 @@ func TestInterruptedReplayDoesNotRevertLocalChanges(t *testing.T) {
 	}
 }
 
+func TestNewValueIsRedeliveredDuringAnInterruptedReplay(t *testing.T) {
+	t.Parallel()
+	d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Version = packets.V311 })
+	c, _ := d.accept(packets.V311, new(packets.Connack))
+	d.grant(c, "t/#", 0)
+	d.sendRetained(c, "t/a=off")
+	d.must(d.bridge.Change(d.options()))
+	c, _ = d.accept(packets.V311, &packets.Connack{SessionPresent: true})
+	d.grant(c, "t/#", 0)
+	d.must(d.local.Publish("t/a", []byte("on"), true, 1))
+	c.Send(&packets.Puback{PacketID: expectAfterPings[*packets.Publish](t, c).PacketID})
+	d.sendRetained(c, "t/a=off") // the replay
+	d.expectLocal("t/a=on")
+	id := c.PacketID()
+	c.Close()
+
+	c, _ = d.accept(packets.V311, &packets.Connack{SessionPresent: true})
+	c.Send(&packets.Publish{Topic: "t/a", Payload: []byte("off"), Retain: true, QoS: 1, Dup: true, PacketID: id})
+	expectAfterPings[*packets.Puback](t, c)
+	d.expectLocal("t/a=off")
+}
+
 func TestChangedInboundTopics(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.In, 1, durable)

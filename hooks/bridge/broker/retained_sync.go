@@ -134,7 +134,7 @@ func (t *Target) receiveRetained(c *conn, pk, local *packets.Publish) (discard b
 	key, payload := t.recordKey(c.addrIndex, pk.Topic), digestOf(pk.Payload)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s, replayed := &c.sync, c.countReplayed(key, pk.Topic) || pk.Dup && c.mayRepeatReplay()
+	s, replayed := &c.sync, c.trackReplayed(key, pk)
 	if s.lastRetained = time.Now(); s.held[pk.Topic] != nil {
 		s.lastFound, replayed = s.lastRetained, true
 		delete(s.held, pk.Topic)
