@@ -367,10 +367,15 @@ func BenchmarkPublish(b *testing.B) {
 			return []any{mustHook(b, publishing(b, "hot", filter, "alarms", rules.Options{When: "payload.temp > 30"}))}
 		}
 	}
+	silence := func(b *testing.B) []any {
+		o := publishing(b, "hot", "a/#", "alarms", rules.Options{When: "payload.temp > 30"})
+		o.Silence = time.Hour
+		return []any{mustHook(b, o)}
+	}
 	for _, bb := range []struct {
 		name  string
 		hooks func(b *testing.B) []any
-	}{{"no rule", none}, {"another topic", rule("b/#")}, {"this topic", rule("a/#")}} {
+	}{{"no rule", none}, {"another topic", rule("b/#")}, {"this topic", rule("a/#")}, {"silence", silence}} {
 		b.Run(bb.name, func(b *testing.B) {
 			s := mqtttest.NewServerWith(b, nil, bb.hooks(b)...)
 			payload := []byte(telemetry)

@@ -63,7 +63,7 @@ func (s *silence) recordRejected(topic string) {
 	if _, known := s.recheck(k.silent); known {
 		return
 	}
-	if time.Since(k.silent.At) >= s.after {
+	if k.silent.rejected && time.Since(k.silent.At) >= s.after { // after downtime, even the first message is that late
 		s.topics.remove(k)
 		return
 	}

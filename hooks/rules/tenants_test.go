@@ -317,3 +317,20 @@ func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
 		}
 	}
 }
+
+func TestOneRejectedMessageAfterDowntimeKeepsTheSilenceTimer(t *testing.T) {
+	t.Parallel()
+	rule := rules.Options{When: "payload > 0", Value: "payload + 10"}
+	withTenantRule(t, rules.HookOptions{Silence: time.Minute, Options: rule}, func(b *tenantBroker) {
+		b.send("a", "in/x", "5")
+		b.check(b.Close())
+		b.Server, b.rule.When = nil, "payload > 1"
+		<-time.After(time.Hour)
+		b.restart()
+		b.send("a", "in/x", "0")
+		<-time.After(2 * time.Minute)
+		if got := b.out.arrived(); got != "a/out 15" {
+			b.t.Errorf("got %q, want an alarm with the last message that passed", got)
+		}
+	})
+}
