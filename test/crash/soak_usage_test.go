@@ -31,6 +31,7 @@ func (s *soak) sample() soakSample {
 	}
 	_, metrics := s.call(s.nodes[0], http.MethodGet, "/metrics", nil)
 	sample := soakSample{"leader goroutines": number("go_goroutines", metrics), "leader heap goal MB": number("go_memstats_next_gc_bytes", metrics) / 1e6}
+	s.t.Logf("the leader's heap profiler uses %d KB", number("go_memstats_buck_hash_sys_bytes", metrics)/1e3) // part of its memory, and never freed
 	for i, role := range []string{"leader", "follower"} {
 		s.must(s.nodes[i].hasEnded())
 		proc := fmt.Sprint("/proc/", s.nodes[i].cmd.Process.Pid)
