@@ -100,6 +100,13 @@ func (h *history) dueShared() int {
 	return h.checker.DueShared()
 }
 
+// awaitsReplacement reports whether a client's read of the retained messages may be incomplete.
+func (h *history) awaitsReplacement(clientID string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.checker.awaitsReplacement(clientID)
+}
+
 func (h *history) violations() []Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()

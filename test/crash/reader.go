@@ -2,9 +2,13 @@ package crash
 
 import (
 	"net"
+	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
+
+// replacementTimeout limits the wait for a message that replaces a retained one during a read.
+const replacementTimeout = 5 * time.Second
 
 // readRetained reads all retained messages with a new session on conn, and closes conn.
 func (w *world) readRetained(conn net.Conn) error {
@@ -18,7 +22,7 @@ func (w *world) readRetained(conn net.Conn) error {
 	if err := l.send(&packets.Connect{Version: packets.V311, ClientID: "reader", CleanStart: true}); err != nil {
 		return err
 	}
-	asked := false
+	var asked time.Time
 	for {
 		pk, err := l.receive()
 		if err != nil {
@@ -28,7 +32,7 @@ func (w *world) readRetained(conn net.Conn) error {
 		case *packets.Connack:
 			note(Event{Kind: ConnackReceived, Present: pk.SessionPresent, Code: pk.Code})
 			note(Event{Kind: RetainedAsked})
-			asked = true
+			asked = time.Now()
 			// The PINGRESP follows the retained messages.
 			err = l.send(
 				&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: allRetained}}},
@@ -36,7 +40,12 @@ func (w *world) readRetained(conn net.Conn) error {
 		case *packets.Publish:
 			note(publishReceived(RetainedReceived, pk))
 		case *packets.Pingresp:
-			if asked {
+			if time.Since(asked) < replacementTimeout && w.history.awaitsReplacement("reader") {
+				<-time.After(tick)
+				err = l.send(&packets.Pingreq{})
+				break
+			}
+			if !asked.IsZero() {
 				note(Event{Kind: RetainedEnd})
 			}
 			return l.send(&packets.Disconnect{})

@@ -32,6 +32,19 @@ func (c *Checker) readRetained(e *Event) {
 	}
 }
 
+// awaitsReplacement reports whether a read lacks a topic that was being replaced. The broker then skips the old message,
+// and routes the new one like any other, so it can arrive after the PINGRESP.
+func (c *Checker) awaitsReplacement(clientID string) bool {
+	r := c.reading[clientID]
+	for topic, all := range c.retained {
+		_, found := r.found[topic]
+		if acked := all[len(all)-1].acked; !found && (acked == 0 || acked > r.asked) && wrongRetained(all, r, topic) != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // wrongRetained describes what is wrong with a topic's retained message, or returns "". Each topic has one
 // publisher and one QoS, so its messages are ordered.
 func wrongRetained(all []*message, r *reading, topic string) string {
