@@ -32,6 +32,7 @@ type File struct {
 	mu   sync.Mutex
 	file *os.File // nil after Close
 	size int64
+	next time.Time // the earliest time for the name of the next rotated file
 
 	cleanupMu  sync.Mutex     // held by the goroutine that compresses and removes old files
 	cleanups   sync.WaitGroup // waited for by Close
@@ -98,13 +99,19 @@ func (f *File) rotateLocked() error {
 	return old.Close()
 }
 
-// freeName returns an unused name with the time in it.
+// freeName returns an unused name with the time in it. It never reuses that of a removed file, which would sort as the
+// oldest. The caller holds mu.
 func (f *File) freeName() string {
-	for at := time.Now(); ; at = at.Add(time.Millisecond) {
+	at := time.Now()
+	if at.Before(f.next) {
+		at = f.next
+	}
+	for ; ; at = at.Add(time.Millisecond) {
 		name := f.prefix() + at.UTC().Format(timeLayout) + filepath.Ext(f.name)
 		_, plain := os.Lstat(name)
 		_, zipped := os.Lstat(name + compressed)
 		if errors.Is(plain, os.ErrNotExist) && errors.Is(zipped, os.ErrNotExist) {
+			f.next = at.Add(time.Millisecond)
 			return name
 		}
 	}

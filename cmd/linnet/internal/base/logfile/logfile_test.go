@@ -103,6 +103,20 @@ func TestRotation(t *testing.T) {
 	}
 }
 
+func TestRotationsInOneMillisecondKeepTheNewestFile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, name := open(t, Options{MaximumSize: 2, MaximumBackups: 1})
+		for _, line := range []string{"1\n", "2\n", "3\n", "4\n"} {
+			write(t, f, line)
+			f.cleanups.Wait()
+		}
+		if have, want := contents(t, name), []string{"3\n", "4\n"}; !slices.Equal(have, want) {
+			t.Errorf("have %q, want %q", have, want)
+		}
+	})
+}
+
 func TestOldFilesAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
