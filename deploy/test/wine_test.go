@@ -44,6 +44,10 @@ func TestWindowsService(t *testing.T) {
 	in.run("wineserver -k; wineserver -w; wineserver -p; wine wineboot")
 	s.await("mosquitto_sub -t retained -C 1 -W 5 " + alice)
 
+	// A full log file is rotated, although Windows cannot rename an open file.
+	in.run("wine net stop linnet; truncate -s 100M " + home + "/linnet.log; wine net start linnet")
+	in.await("ls " + home + "/linnet-*.log")
+
 	in.run("mv " + home + "/users /users")
 	in.fails("wine /new/linnet.exe service install", "linnet.log")
 	in.run("tail -n 1 "+home+"/linnet.log", "service stopped", "users")

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -29,20 +30,23 @@ type File struct {
 	name string
 	opts Options
 
-	mu   sync.Mutex
-	file *os.File // nil after Close
-	size int64
-	next time.Time // the earliest time for the name of the next rotated file
+	mu      sync.Mutex
+	file    *os.File // nil after Close
+	size    int64
+	regular bool      // not a device or a pipe, such as /dev/stdout
+	next    time.Time // the earliest time for the name of the next rotated file
 
 	cleanupMu  sync.Mutex     // held by the goroutine that compresses and removes old files
 	cleanups   sync.WaitGroup // waited for by Close
 	cleanupErr error          // the error of the last cleanup; guarded by cleanupMu
+	closed     chan struct{}
 }
 
 const (
 	filePermission = 0o640
 	timeLayout     = "20060102-150405.000"
 	compressed     = ".gz"
+	expiryInterval = 10 * time.Minute
 )
 
 // Open opens a file to append to, or makes it together with its directory.
@@ -50,10 +54,14 @@ func Open(name string, opts Options) (*File, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
 		return nil, fmt.Errorf("open log file: %w", err)
 	}
-	f := &File{name: name, opts: opts}
+	f := &File{name: name, opts: opts, closed: make(chan struct{})}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f, f.openLocked()
+	err := f.openLocked()
+	if err == nil && opts.MaximumAge > 0 {
+		f.cleanups.Go(f.expireLoop)
+	}
+	return f, err
 }
 
 func (f *File) openLocked() error {
@@ -65,7 +73,7 @@ func (f *File) openLocked() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("open log file: %w", err), file.Close())
 	}
-	f.file, f.size = file, info.Size()
+	f.file, f.size, f.regular = file, info.Size(), info.Mode().IsRegular()
 	return nil
 }
 
@@ -78,7 +86,7 @@ func (f *File) Write(line []byte) (int, error) {
 		return 0, os.ErrClosed
 	}
 	var rotateErr error
-	if limit := f.opts.MaximumSize; limit > 0 && f.size > 0 && f.size+int64(len(line)) > limit {
+	if limit := f.opts.MaximumSize; limit > 0 && f.regular && f.size > 0 && f.size+int64(len(line)) > limit {
 		rotateErr = f.rotateLocked()
 	}
 	n, err := f.file.Write(line)
@@ -88,33 +96,44 @@ func (f *File) Write(line []byte) (int, error) {
 
 // rotateLocked renames the file and starts a new one.
 func (f *File) rotateLocked() error {
-	old := f.file
-	if err := os.Rename(f.name, f.freeName()); err != nil {
+	var closeErr error
+	if runtime.GOOS == "windows" { // it cannot rename an open file
+		closeErr = closeIfOpen(f.file)
+	}
+	at := f.freeTime()
+	err := os.Rename(f.name, f.nameAt(at))
+	switch {
+	case err == nil:
+		f.next = at.Add(time.Millisecond)
+		f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
+	case errors.Is(err, os.ErrNotExist): // another program has moved or deleted it
+		err = nil
+	}
+	if err := errors.Join(closeErr, err, f.reopenLocked()); err != nil {
 		return fmt.Errorf("rotate log file: %w", err)
 	}
-	if err := f.openLocked(); err != nil {
-		return err // old is still written to, under its new name
-	}
-	f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
-	return old.Close()
+	return nil
 }
 
-// freeName returns an unused name with the time in it. It never reuses that of a removed file, which would sort as the
+// freeTime returns the time for an unused name. It never reuses that of a removed file, which would sort as the
 // oldest. The caller holds mu.
-func (f *File) freeName() string {
+func (f *File) freeTime() time.Time {
 	at := time.Now()
 	if at.Before(f.next) {
 		at = f.next
 	}
 	for ; ; at = at.Add(time.Millisecond) {
-		name := f.prefix() + at.UTC().Format(timeLayout) + filepath.Ext(f.name)
+		name := f.nameAt(at)
 		_, plain := os.Lstat(name)
 		_, zipped := os.Lstat(name + compressed)
-		if errors.Is(plain, os.ErrNotExist) && errors.Is(zipped, os.ErrNotExist) {
-			f.next = at.Add(time.Millisecond)
-			return name
+		if plain != nil && zipped != nil { // if the directory is inaccessible, the rename reports that
+			return at
 		}
 	}
+}
+
+func (f *File) nameAt(at time.Time) string {
+	return f.prefix() + at.UTC().Format(timeLayout) + filepath.Ext(f.name)
 }
 
 // prefix is how the names of rotated files begin.
@@ -127,11 +146,22 @@ func (f *File) Reopen() error {
 	if f.file == nil {
 		return os.ErrClosed
 	}
+	return f.reopenLocked()
+}
+
+func (f *File) reopenLocked() error {
 	old := f.file
 	if err := f.openLocked(); err != nil {
 		return err // old is still written to
 	}
-	return old.Close()
+	return closeIfOpen(old)
+}
+
+func closeIfOpen(file *os.File) error {
+	if err := file.Close(); !errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	return nil
 }
 
 // Close closes the file once old ones are compressed and removed. A second call
@@ -139,7 +169,9 @@ func (f *File) Reopen() error {
 func (f *File) Close() error {
 	f.mu.Lock()
 	file := f.file
-	f.file = nil
+	if f.file = nil; file != nil {
+		close(f.closed)
+	}
 	f.mu.Unlock()
 	f.cleanups.Wait()
 	f.cleanupMu.Lock()
@@ -147,7 +179,21 @@ func (f *File) Close() error {
 	if file == nil {
 		return nil
 	}
-	return errors.Join(file.Close(), f.cleanupErr)
+	return errors.Join(closeIfOpen(file), f.cleanupErr)
+}
+
+// expireLoop applies MaximumAge between rotations, until Close is called.
+func (f *File) expireLoop() {
+	for {
+		if slices.ContainsFunc(f.backups(), f.tooOld) {
+			f.removeOld()
+		}
+		select {
+		case <-time.After(expiryInterval):
+		case <-f.closed:
+			return
+		}
+	}
 }
 
 // removeOld compresses and removes rotated files.
@@ -166,7 +212,8 @@ func (f *File) removeOld() {
 	}
 }
 
-// backups are the names of rotated files, oldest first.
+// backups are the names of rotated files, oldest first. Those with a future time come first, because they were rotated
+// before the clock was set back.
 func (f *File) backups() []string {
 	entries, err := os.ReadDir(filepath.Dir(f.name))
 	if err != nil {
@@ -180,7 +227,8 @@ func (f *File) backups() []string {
 		}
 	}
 	slices.Sort(all)
-	return all
+	future, _ := slices.BinarySearch(all, filepath.Clean(f.nameAt(time.Now().Add(time.Minute)))) // freeTime may be slightly ahead
+	return slices.Concat(all[future:], all[:future])
 }
 
 // timeOf is the time in the name of a rotated file.
@@ -202,18 +250,20 @@ func compress(name string) error {
 	if err != nil {
 		return fmt.Errorf("compress log file: %w", err)
 	}
-	defer func() { _ = in.Close() }() // read-only, so the error does not matter
 	unfinished := name + compressed + ".part"
 	out, err := os.OpenFile(unfinished, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, filePermission)
 	if err != nil {
-		return fmt.Errorf("compress log file: %w", err)
+		return errors.Join(fmt.Errorf("compress log file: %w", err), in.Close())
 	}
 	z := gzip.NewWriter(out)
 	_, err = io.Copy(z, in)
-	if err := errors.Join(err, z.Close(), out.Close()); err != nil {
+	if err := errors.Join(err, z.Close(), out.Close(), in.Close()); err != nil {
 		return errors.Join(fmt.Errorf("compress log file: %w", err), os.Remove(unfinished))
 	}
-	return errors.Join(os.Rename(unfinished, name+compressed), os.Remove(name))
+	if err := os.Rename(unfinished, name+compressed); err != nil {
+		return fmt.Errorf("compress log file: %w", err)
+	}
+	return os.Remove(name)
 }
 
 var _ io.WriteCloser = (*File)(nil)

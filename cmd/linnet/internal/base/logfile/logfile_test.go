@@ -117,6 +117,36 @@ func TestRotationsInOneMillisecondKeepTheNewestFile(t *testing.T) {
 	})
 }
 
+func TestNewestFileIsKeptAfterTheClockIsSetBack(t *testing.T) {
+	t.Parallel()
+	f, name := open(t, Options{MaximumSize: 2, MaximumBackups: 2})
+	for _, year := range []string{"2998", "2999"} {
+		if err := os.WriteFile(f.prefix()+year+"0101-000000.000.log", []byte(year), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(t, f, "1\n", "2\n")
+	f.cleanups.Wait()
+	if have, want := contents(t, name), []string{"1\n", "2999", "2\n"}; !slices.Equal(have, want) {
+		t.Errorf("have %q, want %q", have, want)
+	}
+}
+
+func TestFilesExpireWithoutARotation(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, name := open(t, Options{MaximumSize: 2, MaximumAge: time.Hour})
+		write(t, f, "1\n", "2\n")
+		for _, want := range [][]string{{"1\n", "2\n"}, {"2\n"}} {
+			<-time.After(55 * time.Minute)
+			synctest.Wait()
+			if have := contents(t, name); !slices.Equal(have, want) {
+				t.Errorf("have %q, want %q", have, want)
+			}
+		}
+	})
+}
+
 func TestOldFilesAreRemoved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -168,20 +198,53 @@ func TestAppendsAndReopens(t *testing.T) {
 	}
 }
 
-// A file that cannot be put away is written to nevertheless.
+func TestRotationReplacesADeletedFile(t *testing.T) {
+	t.Parallel()
+	need.Unix(t, "deleting an open file")
+	f, name := open(t, Options{MaximumSize: 2})
+	write(t, f, "1\n")
+	if err := os.Remove(name); err != nil {
+		t.Fatal(err)
+	}
+	write(t, f, "2\n")
+	if have, want := contents(t, name), []string{"2\n"}; !slices.Equal(have, want) {
+		t.Errorf("have %q, want %q", have, want)
+	}
+}
+
+func TestDeviceIsNotRotated(t *testing.T) {
+	t.Parallel()
+	need.Unix(t, "a link to a device")
+	name := filepath.Join(t.TempDir(), "linnet.log")
+	if err := os.Symlink(os.DevNull, name); err != nil {
+		t.Fatal(err)
+	}
+	f, err := Open(name, Options{MaximumSize: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	write(t, f, "1\n", "2\n")
+	if have, want := contents(t, name), []string{""}; !slices.Equal(have, want) {
+		t.Errorf("have %q, want %q", have, want)
+	}
+}
+
+// A file that cannot be rotated is still written to.
 func TestLinesAreNotLost(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "renaming an open file")
 	f, name := open(t, Options{MaximumSize: 6})
 	write(t, f, "one..\n")
-	if err := os.Rename(name, name+".moved"); err != nil {
+	dir := filepath.Dir(name) // replaced by a file, so that even root cannot access it
+	if err := errors.Join(os.Rename(dir, dir+".moved"), os.WriteFile(dir, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	n, err := f.Write([]byte("two..\n"))
 	if n != 6 || err == nil || !strings.Contains(err.Error(), "rotate log file") {
 		t.Errorf("%d, %v", n, err)
 	}
-	if have, want := contents(t, name), []string{"one..\ntwo..\n"}; !slices.Equal(have, want) {
+	if have, want := contents(t, dir+".moved/"), []string{"one..\ntwo..\n"}; !slices.Equal(have, want) {
 		t.Errorf("have %q, want %q", have, want)
 	}
 	if err := os.RemoveAll(filepath.Dir(name)); err != nil {
