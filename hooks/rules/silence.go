@@ -36,7 +36,7 @@ type silence struct {
 type lastMessage struct {
 	bridge.Message
 	condition  string    // see silence
-	rejected   bool      // a later message did not pass; see recordRejected
+	rejectedAt time.Time // when a later message first did not pass; see recordRejected
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
 	original   bool      // it has the payload that was published

@@ -51,7 +51,7 @@ func (s *silence) addInherited(k *entry) {
 }
 
 // recordRejected records that a message did not pass the rule. That restarts a timer that recheck cannot decide, so that
-// a device that stops is still reported. One that keeps publishing is taken to be excluded.
+// a device that stops is still reported. One that keeps publishing for a whole period is taken to be excluded.
 func (s *silence) recordRejected(topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,21 +63,21 @@ func (s *silence) recordRejected(topic string) {
 	if _, known := s.recheck(k.silent); known {
 		return
 	}
-	if k.silent.rejected && time.Since(k.silent.At) >= s.after { // after downtime, even the first message is that late
+	if k.silent.rejectedAt.IsZero() {
+		k.silent.rejectedAt = time.Now()
+		s.addInherited(k)
+	} else if time.Since(k.silent.rejectedAt) >= s.after {
 		s.topics.remove(k)
 		return
 	}
-	if s.topics.find(topic).changed = true; !k.silent.rejected { // find restarts the timer
-		k.silent.rejected = true
-		s.addInherited(k)
-	}
+	s.topics.find(topic).changed = true // find restarts the timer
 }
 
 // evictExcluded removes the timers of excluded topics until there is room for a message's topic. The caller holds mu.
 func (s *silence) evictExcluded(t *mqtt.Tenant, m *bridge.Message) {
 	for len(s.inherited) > 0 && s.topics.byKey[m.Topic] == nil && s.topics.admits(t, m.Topic, m.ClientID) != nil {
 		if e := s.topics.byKey[s.inherited[0]]; e != nil {
-			if selected, _ := s.stillSelects(entryIn(e).silent); !selected || entryIn(e).silent.rejected {
+			if selected, _ := s.stillSelects(entryIn(e).silent); !selected || !entryIn(e).silent.rejectedAt.IsZero() {
 				s.topics.remove(entryIn(e))
 			}
 		}
@@ -105,7 +105,7 @@ func (s *silence) takeOver(from *silence) {
 		k := s.topics.add(old.key, old.creator.clientID)
 		s.topics.setTenant(k, old.tenant)
 		k.silent, k.used, k.changed = new(*old.silent), old.used, true
-		k.silent.rejected = false
+		k.silent.rejectedAt = time.Time{}
 		s.addInherited(k)
 		s.unsaved.Store(true)
 		s.topics.setSize(k, old.messageBytes)

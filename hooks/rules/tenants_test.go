@@ -287,9 +287,9 @@ func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
 		later             []string // TOPIC=PAYLOAD, every 17 s
 		want              string
 	}{
-		{"later messages do not pass", "payload + 10", "payload == 2", []string{"x=1", "x=1", "x=1", "x=1"}, ""},
+		{"later messages do not pass", "payload + 10", "payload == 2", []string{"x=1", "x=1", "x=1", "x=1", "x=1"}, ""},
 		{"it stops after one of them", "payload + 10", "payload == 1", []string{"x=0"}, "a/out 11"},
-		{"the condition fails", "", "payload.temp.max > 0", []string{"x=1", "x=1", "x=1", "x=1"}, ""},
+		{"the condition fails", "", "payload.temp.max > 0", []string{"x=1", "x=1", "x=1", "x=1", "x=1"}, ""},
 		{"the last message still passes", "", "payload == 1", []string{"x=3"}, "a/out 1"},
 		{"a new topic replaces it", "", "payload == 2", []string{"y=2"}, "a/out 2"},
 		{"replaced after a later message", "payload + 10", "payload == 2", []string{"y=2", "x=1", "y=2"}, "a/out 12"},
@@ -318,7 +318,7 @@ func TestSilenceOfTopicsThatAnEditExcludes(t *testing.T) {
 	}
 }
 
-func TestOneRejectedMessageAfterDowntimeKeepsTheSilenceTimer(t *testing.T) {
+func TestRejectedMessagesAfterDowntimeKeepTheSilenceTimer(t *testing.T) {
 	t.Parallel()
 	rule := rules.Options{When: "payload > 0", Value: "payload + 10"}
 	withTenantRule(t, rules.HookOptions{Silence: time.Minute, Options: rule}, func(b *tenantBroker) {
@@ -327,6 +327,7 @@ func TestOneRejectedMessageAfterDowntimeKeepsTheSilenceTimer(t *testing.T) {
 		b.Server, b.rule.When = nil, "payload > 1"
 		<-time.After(time.Hour)
 		b.restart()
+		b.send("a", "in/x", "0")
 		b.send("a", "in/x", "0")
 		<-time.After(2 * time.Minute)
 		if got := b.out.arrived(); got != "a/out 15" {
