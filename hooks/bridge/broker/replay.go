@@ -2,7 +2,6 @@ package broker
 
 import (
 	"bytes"
-	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -24,11 +23,15 @@ const maxBacklogWait = 10 * time.Minute
 
 // replay is a connection's state for this file.
 type replay struct {
-	temporary bool // the last SUBSCRIBE was that of replayNested
+	temporary bool // the last SUBSCRIBE was that of requestRetained
 
 	granted []subscription    // those whose retained messages are arriving
 	seen    map[digest]int    // how many have arrived, by record key
 	ids     map[uint16]digest // their record keys, by packet ID
+
+	resumed   bool // it may continue the replay of an earlier connection or run
+	restarted bool // it may continue that of an earlier run
+	recheck   recheck
 
 	grantedAt  time.Time // when the last subscription was granted, or the session resumed
 	lastActive time.Time // when the last replayed or queued message arrived
@@ -45,17 +48,30 @@ func (r *replay) markActive() { r.lastActive, r.barrier = time.Now(), 0 }
 func (t *Target) beginReplay(c *conn, isFirst bool) {
 	c.replay = replay{seen: make(map[digest]int), ids: make(map[uint16]digest), grantedAt: time.Now(), lastActive: time.Now()}
 	if r := c.session.interrupted; len(r.granted) > 0 {
-		c.replay.granted, c.replay.seen, c.replay.ids = r.granted, r.seen, r.ids
+		c.replay.granted, c.replay.seen, c.replay.ids, c.replay.recheck = r.granted, r.seen, r.ids, r.recheck
 	}
 	c.session.interrupted = replay{}
-	if isFirst && (!c.sessionPresent || !c.replays()) { // no replay of an earlier run is expected
+	if isFirst && !c.sessionPresent { // no replay of an earlier run is expected
 		t.records.clearFormer()
 	}
+	c.replay.resumed = t.records.hasFormer()
+	c.replay.restarted = isFirst && c.replay.resumed
 }
 
-// replays reports whether a subscription causes a replay. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
+// interruptReplay saves a closed connection's state. A SUBSCRIBE may have started a replay although its SUBACK was lost.
+func (t *Target) interruptReplay(c *conn) {
+	if len(c.replay.granted) == 0 {
+		for i := range c.subscribing {
+			t.expectReplay(c, &c.subscribing[i])
+		}
+	}
+	c.session.interrupted = c.replay
+}
+
+// replays reports whether a replay follows a subscription. In a resumed session, MQTT 3 always replays [MQTT-3.8.4-3],
+// and MQTT 5.0 only on request, or to finish a replay.
 func (c *conn) replays() bool {
-	return !c.sessionPresent || c.version != packets.V5
+	return !c.sessionPresent || c.version != packets.V5 || c.replay.temporary || c.replay.restarted
 }
 
 // expectReplay records that a subscription was granted.
@@ -145,20 +161,21 @@ func (t *Target) advanceReplay(c *conn) {
 	if len(r.granted) == 0 || c.subscribing != nil || c.unsubscribing || c.sync.awaitsAck || len(c.sync.lookup) > 0 {
 		return
 	}
-	if c.isQuiet() || time.Since(r.lastActive) >= t.o.Timeout+lookupQuietTime && !c.busy.Load() {
-		t.replayNested(c)
+	if t.isQuiet(c) {
+		t.requestRetained(c)
 		r.granted, r.seen, r.ids = nil, make(map[digest]int), make(map[uint16]digest)
 		t.records.clearFormer()
 	}
 }
 
-// isQuiet reports whether no replayed message has arrived for lookupQuietTime, and for a round trip after that.
-func (c *conn) isQuiet() bool {
+// isQuiet reports whether no replayed message has arrived for lookupQuietTime, and for a round trip after that. Without the
+// round trip, the link may be dead, and the next connection would repeat the replay.
+func (t *Target) isQuiet(c *conn) bool {
 	r := &c.replay
 	if r.barrier > 0 {
 		return c.pingresps >= r.barrier
 	}
-	if time.Since(r.lastActive) >= lookupQuietTime && !c.awaitsLocalBroker() {
+	if quiet := time.Since(r.lastActive); quiet >= lookupQuietTime && (!c.awaitsLocalBroker() || quiet >= t.o.Timeout+lookupQuietTime) {
 		r.barrier = c.sendPingreq()
 	}
 	return false
@@ -172,25 +189,4 @@ func (c *conn) awaitsLocalBroker() bool {
 		}
 	}
 	return false
-}
-
-// replayNested asks for the nested topics that the replay lacked, because RabbitMQ replays nothing for a wildcard. It
-// unsubscribes in the same write, so that new messages do not arrive twice.
-func (t *Target) replayNested(c *conn) {
-	if t.o.NoUnsubscribe || c.refused != nil {
-		return
-	}
-	var exact []subscription
-	for _, s := range c.replay.granted {
-		for _, p := range s.nested {
-			if !strings.ContainsAny(p.filter, "+#") && c.replay.seen[t.recordKey(c.addrIndex, p.filter)] == 0 {
-				exact, c.session.lookupFilters = append(exact, subscription{mapping: p}), append(c.session.lookupFilters, p.filter)
-			}
-		}
-	}
-	if len(exact) > 0 {
-		c.sendSubscribe(exact, 0)
-		c.replay.temporary = true
-		c.unsubscribe(c.session.lookupFilters)
-	}
 }

@@ -208,7 +208,8 @@ func (t *Target) up() {
 func (t *Target) handleDisconnect(c *conn, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.conn, c.session.interrupted = nil, c.replay
+	t.conn = nil
+	t.interruptReplay(c)
 	t.abandonLookups(c, err)
 	overdue := errors.Is(err, errOverdue)
 	if !hungUp(err) && !overdue || c.unacked == 0 {
