@@ -33,8 +33,9 @@ type File struct {
 	mu      sync.Mutex
 	file    *os.File // nil after Close
 	size    int64
-	regular bool      // not a device or a pipe, such as /dev/stdout
+	regular bool      // not a device or a pipe, or /dev/stdout redirected to a file
 	next    time.Time // the earliest time for the name of the next rotated file
+	rotated []string  // the last MaximumBackups files that were rotated since Open, oldest first
 
 	cleanupMu  sync.Mutex     // held by the goroutine that compresses and removes old files
 	cleanups   sync.WaitGroup // waited for by Close
@@ -51,9 +52,6 @@ const (
 
 // Open opens a file to append to, or makes it together with its directory.
 func Open(name string, opts Options) (*File, error) {
-	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
-		return nil, fmt.Errorf("open log file: %w", err)
-	}
 	f := &File{name: name, opts: opts, closed: make(chan struct{})}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -65,6 +63,9 @@ func Open(name string, opts Options) (*File, error) {
 }
 
 func (f *File) openLocked() error {
+	if err := os.MkdirAll(filepath.Dir(f.name), 0o750); err != nil {
+		return fmt.Errorf("open log file: %w", err)
+	}
 	file, err := os.OpenFile(f.name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, filePermission)
 	if err != nil {
 		return fmt.Errorf("open log file: %w", err)
@@ -73,7 +74,7 @@ func (f *File) openLocked() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("open log file: %w", err), file.Close())
 	}
-	f.file, f.size, f.regular = file, info.Size(), info.Mode().IsRegular()
+	f.file, f.size, f.regular = file, info.Size(), info.Mode().IsRegular() && filepath.Dir(f.name) != "/dev"
 	return nil
 }
 
@@ -104,7 +105,8 @@ func (f *File) rotateLocked() error {
 	err := os.Rename(f.name, f.nameAt(at))
 	switch {
 	case err == nil:
-		f.next = at.Add(time.Millisecond)
+		f.next, f.rotated = at.Add(time.Millisecond), append(f.rotated, filepath.Clean(f.nameAt(at)))
+		f.rotated = f.rotated[max(0, len(f.rotated)-f.opts.MaximumBackups):]
 		f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
 	case errors.Is(err, os.ErrNotExist): // another program has moved or deleted it
 		err = nil
@@ -212,8 +214,8 @@ func (f *File) removeOld() {
 	}
 }
 
-// backups are the names of rotated files, oldest first. Those with a future time come first, because they were rotated
-// before the clock was set back.
+// backups are the names of rotated files, oldest first. Those that were rotated since Open come last, even if the clock
+// was set back.
 func (f *File) backups() []string {
 	entries, err := os.ReadDir(filepath.Dir(f.name))
 	if err != nil {
@@ -227,8 +229,14 @@ func (f *File) backups() []string {
 		}
 	}
 	slices.Sort(all)
-	future, _ := slices.BinarySearch(all, filepath.Clean(f.nameAt(time.Now().Add(time.Minute)))) // freeTime may be slightly ahead
-	return slices.Concat(all[future:], all[:future])
+	rank := make(map[string]int)
+	f.mu.Lock()
+	for i, name := range f.rotated {
+		rank[name], rank[name+compressed] = i+1, i+1
+	}
+	f.mu.Unlock()
+	slices.SortStableFunc(all, func(a, b string) int { return rank[a] - rank[b] })
+	return all
 }
 
 // timeOf is the time in the name of a rotated file.

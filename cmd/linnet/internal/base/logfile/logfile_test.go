@@ -120,7 +120,7 @@ func TestRotationsInOneMillisecondKeepTheNewestFile(t *testing.T) {
 func TestNewestFileIsKeptAfterTheClockIsSetBack(t *testing.T) {
 	t.Parallel()
 	f, name := open(t, Options{MaximumSize: 2, MaximumBackups: 2})
-	for _, year := range []string{"2998", "2999"} {
+	for _, year := range []string{"2001", "2998", "2999"} {
 		if err := os.WriteFile(f.prefix()+year+"0101-000000.000.log", []byte(year), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -198,12 +198,12 @@ func TestAppendsAndReopens(t *testing.T) {
 	}
 }
 
-func TestRotationReplacesADeletedFile(t *testing.T) {
+func TestRotationReplacesADeletedDirectory(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "deleting an open file")
 	f, name := open(t, Options{MaximumSize: 2})
 	write(t, f, "1\n")
-	if err := os.Remove(name); err != nil {
+	if err := os.RemoveAll(filepath.Dir(name)); err != nil {
 		t.Fatal(err)
 	}
 	write(t, f, "2\n")
@@ -247,11 +247,8 @@ func TestLinesAreNotLost(t *testing.T) {
 	if have, want := contents(t, dir+".moved/"), []string{"one..\ntwo..\n"}; !slices.Equal(have, want) {
 		t.Errorf("have %q, want %q", have, want)
 	}
-	if err := os.RemoveAll(filepath.Dir(name)); err != nil {
-		t.Fatal(err)
-	}
 	if err := f.Reopen(); err == nil {
-		t.Error("reopened in a directory that is gone")
+		t.Error("reopened below a file")
 	}
 	if _, err := Open(filepath.Join(os.DevNull, "x", "log"), Options{}); err == nil {
 		t.Error("opened below a file")
