@@ -80,7 +80,7 @@ func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {
 		}
 	}
 	if cfg.Output == "both" {
-		out = io.MultiWriter(l.file, stderr)
+		out = bothWriters{l.file, stderr}
 	}
 	l.text = cfg.Format == "text" || cfg.Format == "" && cli.IsTerminal(out)
 	opts := cli.LogOptions(&l.level)
@@ -96,6 +96,15 @@ func openLogs(of *config.Config, stderr io.Writer) (*logs, error) {
 		l.Warn("cannot open log file, logging to standard error", "err", unopened)
 	}
 	return l, nil
+}
+
+// bothWriters differs from io.MultiWriter in that it writes to the second one even if the first one fails.
+type bothWriters [2]io.Writer
+
+func (w bothWriters) Write(line []byte) (int, error) {
+	_, first := w[0].Write(line)
+	n, second := w[1].Write(line)
+	return n, errors.Join(first, second)
 }
 
 // setLevel sets the lowest level that is logged.
