@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -23,15 +24,11 @@ const maxBacklogWait = 10 * time.Minute
 
 // replay is a connection's state for this file.
 type replay struct {
-	temporary bool // the last SUBSCRIBE was that of requestRetained
+	temporary bool // the last SUBSCRIBE was that of replayNested
 
 	granted []subscription    // those whose retained messages are arriving
 	seen    map[digest]int    // how many have arrived, by record key
 	ids     map[uint16]digest // their record keys, by packet ID
-
-	resumed   bool // it may continue the replay of an earlier connection or run
-	restarted bool // it may continue that of an earlier run
-	recheck   recheck
 
 	grantedAt  time.Time // when the last subscription was granted, or the session resumed
 	lastActive time.Time // when the last replayed or queued message arrived
@@ -48,14 +45,12 @@ func (r *replay) markActive() { r.lastActive, r.barrier = time.Now(), 0 }
 func (t *Target) beginReplay(c *conn, isFirst bool) {
 	c.replay = replay{seen: make(map[digest]int), ids: make(map[uint16]digest), grantedAt: time.Now(), lastActive: time.Now()}
 	if r := c.session.interrupted; len(r.granted) > 0 {
-		c.replay.granted, c.replay.seen, c.replay.ids, c.replay.recheck = r.granted, r.seen, r.ids, r.recheck
+		c.replay.granted, c.replay.seen, c.replay.ids = r.granted, r.seen, r.ids
 	}
 	c.session.interrupted = replay{}
-	if isFirst && !c.sessionPresent { // no replay of an earlier run is expected
+	if isFirst && (!c.sessionPresent || !c.replays()) { // no replay of an earlier run is expected
 		t.records.clearFormer()
 	}
-	c.replay.resumed = t.records.hasFormer()
-	c.replay.restarted = isFirst && c.replay.resumed
 }
 
 // interruptReplay saves a closed connection's state. A SUBSCRIBE may have started a replay although its SUBACK was lost.
@@ -68,10 +63,9 @@ func (t *Target) interruptReplay(c *conn) {
 	c.session.interrupted = c.replay
 }
 
-// replays reports whether a replay follows a subscription. In a resumed session, MQTT 3 always replays [MQTT-3.8.4-3],
-// and MQTT 5.0 only on request, or to finish a replay.
+// replays reports whether a subscription causes a replay. In a resumed session, only MQTT 3 replays [MQTT-3.8.4-3].
 func (c *conn) replays() bool {
-	return !c.sessionPresent || c.version != packets.V5 || c.replay.temporary || c.replay.restarted
+	return !c.sessionPresent || c.version != packets.V5
 }
 
 // expectReplay records that a subscription was granted.
@@ -162,7 +156,7 @@ func (t *Target) advanceReplay(c *conn) {
 		return
 	}
 	if t.isQuiet(c) {
-		t.requestRetained(c)
+		t.replayNested(c)
 		r.granted, r.seen, r.ids = nil, make(map[digest]int), make(map[uint16]digest)
 		t.records.clearFormer()
 	}
@@ -189,4 +183,25 @@ func (c *conn) awaitsLocalBroker() bool {
 		}
 	}
 	return false
+}
+
+// replayNested asks for the nested topics that the replay lacked, because RabbitMQ replays nothing for a wildcard. It
+// unsubscribes in the same write, so that new messages do not arrive twice.
+func (t *Target) replayNested(c *conn) {
+	if t.o.NoUnsubscribe || c.refused != nil {
+		return
+	}
+	var exact []subscription
+	for _, s := range c.replay.granted {
+		for _, p := range s.nested {
+			if !strings.ContainsAny(p.filter, "+#") && c.replay.seen[t.recordKey(c.addrIndex, p.filter)] == 0 {
+				exact, c.session.lookupFilters = append(exact, subscription{mapping: p}), append(c.session.lookupFilters, p.filter)
+			}
+		}
+	}
+	if len(exact) > 0 {
+		c.sendSubscribe(exact, 0)
+		c.replay.temporary = true
+		c.unsubscribe(c.session.lookupFilters)
+	}
 }

@@ -190,13 +190,13 @@ func TestNewValueIsRedeliveredDuringAnInterruptedReplay(t *testing.T) {
 }
 
 // changeDuringReplay changes t/a from "off" to "on" in a new remote session, before its SUBSCRIBE is answered.
-func (d *discarding) changeDuringReplay(version packets.Version) (*mqtttest.Client, *packets.Suback) {
-	c, _ := d.accept(version, new(packets.Connack))
+func (d *discarding) changeDuringReplay() (*mqtttest.Client, *packets.Suback) {
+	c := d.connect()
 	suback := &packets.Suback{PacketID: mqtttest.Expect[*packets.Subscribe](c).PacketID, Codes: []packets.Code{1}}
 	c.Send(suback)
 	d.sendRetained(c, "t/a=off")
 	c.Close()
-	c, _ = d.accept(version, new(packets.Connack))
+	c = d.connect()
 	mqtttest.Expect[*packets.Subscribe](c)
 	d.must(d.local.Publish("t/a", []byte("on"), true, 1))
 	d.expect(c, "t/a=on")
@@ -212,7 +212,7 @@ func (d *discarding) redeliverOff(c *mqtttest.Client, id uint16) {
 func TestReplayAfterALostSubackDoesNotRevertLocalChanges(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.Both, 1, durable)
-	c, _ := d.changeDuringReplay(packets.V5)
+	c, _ := d.changeDuringReplay()
 	c.Close()
 	c = d.resume()
 	d.grant(c, "t/#", 1)
@@ -223,7 +223,7 @@ func TestReplayAfterALostSubackDoesNotRevertLocalChanges(t *testing.T) {
 func TestReplayDoesNotEndOnADeadLink(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Timeout, o.KeepAlive = 2*time.Second, 5*time.Second })
-	c, suback := d.changeDuringReplay(packets.V5)
+	c, suback := d.changeDuringReplay()
 	c.Send(suback)
 	mqtttest.Expect[*packets.Pingreq](c)
 	mqtttest.Expect[*packets.Pingreq](c) // for keep-alive, after Timeout has passed
@@ -232,44 +232,26 @@ func TestReplayDoesNotEndOnADeadLink(t *testing.T) {
 	d.expectLocal("t/a=on")
 }
 
-func TestUncertainValueIsRequestedAfterAnInterruptedReplay(t *testing.T) {
+func TestRedeliveredReplayDoesNotRevertChangesBeyondTheSendWindow(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name, filter, remote string
-		version              packets.Version
-		restarts             bool
-		received             int64
-	}{
-		{"repeated replay", "t/#", "on", packets.V5, false, 1},
-		{"reused packet ID", "t/#", "off", packets.V5, false, 2},
-		{"MQTT 5.0 restart", "t/#", "on", packets.V5, true, 1},
-		{"MQTT 3 restart", "t/#", "off", packets.V311, true, 2},
-		{"the bridge's own filter", "t/a", "off", packets.V5, false, 2},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Version, o.Topics[0].Pattern = tt.version, tt.filter })
-			c, suback := d.changeDuringReplay(tt.version)
-			c.Send(suback)
-			d.sendRetained(c, "t/a=off")
-			if tt.restarts {
-				d.must(d.bridge.Change(d.options()))
-			} else {
-				c.Close()
-			}
-			if c, _ = d.accept(tt.version, &packets.Connack{SessionPresent: true}); tt.restarts {
-				mqtttest.Expect[*packets.Subscribe](c)
-				c.Send(suback)
-			}
-			d.redeliverOff(c, 2)
-			d.expectLocal("t/a=on")
-			if d.grant(c, "t/a", 0); tt.filter != "t/a" {
-				expectUnsubscribe(t, c, "t/a")
-			}
-			d.sendRetained(c, "t/a="+tt.remote)
-			d.expectLocal("t/a=" + tt.remote)
-			d.expectReceived(tt.received)
-		})
+	for _, value := range []string{"on", ""} {
+		d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Inflight = 1 })
+		c := d.connect()
+		d.grant(c, "t/#", 1)
+		d.sendRetained(c, "t/a=off")
+		c.Close()
+		c = d.connect()
+		d.grant(c, "t/#", 1)
+		d.must(d.local.Publish("t/first", nil, false, 1))
+		first := expectAfterPings[*packets.Publish](t, c)
+		d.must(d.local.Publish("t/a", []byte(value), true, 1))
+		d.sendRetained(c, "t/a=off")
+		c.Send(&packets.Puback{PacketID: first.PacketID})
+		c.Send(&packets.Puback{PacketID: expectAfterPings[*packets.Publish](t, c).PacketID})
+		d.sendRetained(c, "t/b=1") // the bridge has read the PUBACK
+		c.Close()
+		d.redeliverOff(d.resume(), 1)
+		d.expectLocal("t/a=" + value)
 	}
 }
 

@@ -108,12 +108,6 @@ func (r *retainedRecords) isFormer(v topicValue) bool {
 	return r.former[v]
 }
 
-func (r *retainedRecords) hasFormer() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.former) > 0
-}
-
 func (r *retainedRecords) clearFormer() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

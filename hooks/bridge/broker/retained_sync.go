@@ -17,8 +17,6 @@ import (
 const (
 	// A lookup asks for at most so many topics and bytes of topic names.
 	maxLookupTopics, maxLookupBytes = 500, 32 << 10
-	// The overhead in a SUBSCRIBE.
-	subscribeHeaderBytes, bytesPerFilter = 8, 3
 	// lookupInterval is how often a lookup's progress is checked.
 	lookupInterval = 50 * time.Millisecond
 	// lookupQuietTime without a retained message ends a lookup, because MQTT does not mark the last one.
@@ -83,7 +81,7 @@ func (t *Target) supersedeRetained(c *conn, f *outbound) {
 	if !t.needsRecord(f) {
 		return
 	}
-	if c.mayRepeatReplay() {
+	if c.subscribing != nil || len(c.replay.granted) > 0 {
 		key := t.recordKey(c.addrIndex, f.topic)
 		if record, _ := t.records.get(key); record.session != c.session {
 			t.addFormerValue(key, record.payload)
@@ -141,13 +139,12 @@ func (t *Target) receiveRetained(c *conn, pk, local *packets.Publish) (discard b
 		s.lastFound, replayed = s.lastRetained, true
 		delete(s.held, pk.Topic)
 	}
-	if c.replay.recheck.confirms(topicValue{key, payload}) {
-		return true
-	}
 	record, known := t.records.get(key)
 	discard = replayed && t.offline != nil && local != nil && len(pk.Payload) > 0 && t.isOutdated(c, local, topicValue{key, payload})
 	former := discard && t.records.isFormer(topicValue{key, payload})
-	c.replay.recheck.record(pk.Topic, former && c.replay.resumed)
+	if discard && c.mayRepeatReplay() { // it may be redelivered after the local value was sent
+		t.addFormerValue(key, payload)
+	}
 	if local == nil || former || discard && record.superseded {
 		if record.session = c.session; known {
 			t.records.put(key, record)
@@ -220,21 +217,17 @@ func (t *Target) advanceLookup(c *conn) {
 	}
 }
 
-// lookupRoom returns how many bytes a lookup's filters may take.
-func (c *conn) lookupRoom() int {
-	return min(cmp.Or(c.maxPacketSize, maxLookupBytes), maxLookupBytes) - subscribeHeaderBytes
-}
-
 func (t *Target) startLookup(c *conn) {
 	s, pk := &c.sync, &packets.Subscribe{PacketID: unsubscribeID}
-	room := c.lookupRoom()
+	const header, perTopic = 8, 3 // bytes in a SUBSCRIBE
+	room := min(cmp.Or(c.maxPacketSize, maxLookupBytes), maxLookupBytes) - header
 	for len(s.waiting) > 0 && len(s.lookup) < maxLookupTopics {
 		topic := s.waiting[0]
 		if s.held[topic] == nil {
 			s.waiting = s.waiting[1:]
 			continue
 		}
-		if room -= len(topic) + bytesPerFilter; room < 0 && len(s.lookup) > 0 {
+		if room -= len(topic) + perTopic; room < 0 && len(s.lookup) > 0 {
 			break
 		}
 		s.waiting, s.lookup = s.waiting[1:], append(s.lookup, topic)
