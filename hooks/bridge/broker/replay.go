@@ -54,8 +54,9 @@ func (t *Target) beginReplay(c *conn, isFirst bool) {
 }
 
 // interruptReplay saves a closed connection's state. A SUBSCRIBE may have started a replay although its SUBACK was lost.
+// With MQTT 3, the repeated SUBSCRIBE accounts for that.
 func (t *Target) interruptReplay(c *conn) {
-	if len(c.replay.granted) == 0 {
+	if len(c.replay.granted) == 0 && c.version == packets.V5 {
 		for i := range c.subscribing {
 			t.expectReplay(c, &c.subscribing[i])
 		}

@@ -190,13 +190,13 @@ func TestNewValueIsRedeliveredDuringAnInterruptedReplay(t *testing.T) {
 }
 
 // changeDuringReplay changes t/a from "off" to "on" in a new remote session, before its SUBSCRIBE is answered.
-func (d *discarding) changeDuringReplay() (*mqtttest.Client, *packets.Suback) {
-	c := d.connect()
+func (d *discarding) changeDuringReplay(version packets.Version) (*mqtttest.Client, *packets.Suback) {
+	c, _ := d.accept(version, new(packets.Connack))
 	suback := &packets.Suback{PacketID: mqtttest.Expect[*packets.Subscribe](c).PacketID, Codes: []packets.Code{1}}
 	c.Send(suback)
 	d.sendRetained(c, "t/a=off")
 	c.Close()
-	c = d.connect()
+	c, _ = d.accept(version, new(packets.Connack))
 	mqtttest.Expect[*packets.Subscribe](c)
 	d.must(d.local.Publish("t/a", []byte("on"), true, 1))
 	d.expect(c, "t/a=on")
@@ -212,7 +212,7 @@ func (d *discarding) redeliverOff(c *mqtttest.Client, id uint16) {
 func TestReplayAfterALostSubackDoesNotRevertLocalChanges(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.Both, 1, durable)
-	c, _ := d.changeDuringReplay()
+	c, _ := d.changeDuringReplay(packets.V5)
 	c.Close()
 	c = d.resume()
 	d.grant(c, "t/#", 1)
@@ -220,10 +220,26 @@ func TestReplayAfterALostSubackDoesNotRevertLocalChanges(t *testing.T) {
 	d.expectLocal("t/a=on")
 }
 
+func TestNewValueArrivesAfterALostSubscribe(t *testing.T) {
+	t.Parallel()
+	for _, version := range []packets.Version{packets.V311, packets.V5} {
+		d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Version = version })
+		c, suback := d.changeDuringReplay(version)
+		c.Close()
+		c, _ = d.accept(version, &packets.Connack{SessionPresent: true})
+		mqtttest.Expect[*packets.Subscribe](c)
+		c.Send(suback)
+		d.sendRetained(c, "t/a=off") // the replay
+		d.expectLocal("t/a=on")
+		d.sendRetained(c, "t/a=off")
+		d.expectLocal("t/a=off")
+	}
+}
+
 func TestReplayDoesNotEndOnADeadLink(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Timeout, o.KeepAlive = 2*time.Second, 5*time.Second })
-	c, suback := d.changeDuringReplay()
+	c, suback := d.changeDuringReplay(packets.V5)
 	c.Send(suback)
 	mqtttest.Expect[*packets.Pingreq](c)
 	mqtttest.Expect[*packets.Pingreq](c) // for keep-alive, after Timeout has passed
