@@ -79,7 +79,11 @@ func (t *Target) expectReplay(c *conn, s *subscription) {
 
 // extendReplay is called for each message of QoS 1 or 2. In a resumed session, the replay follows the queued messages.
 func (t *Target) extendReplay(c *conn) {
-	if r := &c.replay; len(r.granted) > 0 && c.sessionPresent && len(t.out) > 0 && time.Since(r.grantedAt) < maxBacklogWait {
+	r := &c.replay
+	if !c.replays() && len(r.seen) == 0 { // the session began with its replay, so that comes first or was lost
+		return
+	}
+	if len(r.granted) > 0 && c.sessionPresent && len(t.out) > 0 && time.Since(r.grantedAt) < maxBacklogWait {
 		r.markActive()
 	}
 }

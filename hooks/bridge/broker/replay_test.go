@@ -236,6 +236,27 @@ func TestNewValueArrivesAfterALostSubscribe(t *testing.T) {
 	}
 }
 
+// A replay of QoS 0 is not redelivered.
+func TestTrafficDoesNotProlongALostReplay(t *testing.T) {
+	t.Parallel()
+	d := newConfigured(t, broker.Both, 1, func(o *broker.Options) {
+		durable(o)
+		o.Topics = append(o.Topics, inboundTopics("t/nested:1")...)
+	})
+	c, suback := d.changeDuringReplay(packets.V5)
+	c.Send(suback)
+	mqtttest.Expect[*packets.Pingreq](c)
+	c.Close()
+	c = d.resume()
+	mqtttest.Expect[*packets.Pingreq](c)
+	c.Publish("t/traffic", "1", 1, false)
+	c.Send(new(packets.Pingresp))
+	mqtttest.Expect[*packets.Subscribe](c) // for the nested topic, because the replay is over
+	expectUnsubscribe(t, c, "t/nested")
+	d.sendRetained(c, "t/a=off")
+	d.expectLocal("t/a=off")
+}
+
 func TestReplayDoesNotEndOnADeadLink(t *testing.T) {
 	t.Parallel()
 	d := newConfigured(t, broker.Both, 1, func(o *broker.Options) { durable(o); o.Timeout, o.KeepAlive = 2*time.Second, 5*time.Second })
