@@ -54,7 +54,7 @@ func (t *Target) beginReplay(c *conn, isFirst bool) {
 }
 
 // interruptReplay saves a closed connection's state. A SUBSCRIBE may have started a replay although its SUBACK was lost.
-// With MQTT 3, the repeated SUBSCRIBE accounts for that.
+// With MQTT 3, the repeated SUBSCRIBE starts a replay in any case, and expecting two could discard a new message.
 func (t *Target) interruptReplay(c *conn) {
 	if len(c.replay.granted) == 0 && c.version == packets.V5 {
 		for i := range c.subscribing {
@@ -77,13 +77,10 @@ func (t *Target) expectReplay(c *conn, s *subscription) {
 	}
 }
 
-// extendReplay is called for each message of QoS 1 or 2. In a resumed session, the replay follows the queued messages.
+// extendReplay is called for each message of QoS 1 or 2. In a resumed session, a new replay follows the queued messages.
+// An interrupted one precedes them.
 func (t *Target) extendReplay(c *conn) {
-	r := &c.replay
-	if !c.replays() && len(r.seen) == 0 { // the session began with its replay, so that comes first or was lost
-		return
-	}
-	if len(r.granted) > 0 && c.sessionPresent && len(t.out) > 0 && time.Since(r.grantedAt) < maxBacklogWait {
+	if r := &c.replay; len(r.granted) > 0 && c.sessionPresent && c.replays() && len(t.out) > 0 && time.Since(r.grantedAt) < maxBacklogWait {
 		r.markActive()
 	}
 }
@@ -102,6 +99,9 @@ func (c *conn) trackReplayed(key digest, pk *packets.Publish) bool {
 	repeated := pk.Dup && c.mayRepeatReplay() && (r.seen[key] == 0 || r.ids[pk.PacketID] == key)
 	if !c.countReplayed(key, pk.Topic) && !repeated {
 		return false
+	}
+	if repeated {
+		r.markActive()
 	}
 	r.ids[pk.PacketID] = key
 	return true

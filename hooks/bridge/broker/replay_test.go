@@ -248,6 +248,7 @@ func TestTrafficDoesNotProlongALostReplay(t *testing.T) {
 	mqtttest.Expect[*packets.Pingreq](c)
 	c.Close()
 	c = d.resume()
+	d.sendRetained(c, "t/b=1")
 	mqtttest.Expect[*packets.Pingreq](c)
 	c.Publish("t/traffic", "1", 1, false)
 	c.Send(new(packets.Pingresp))
