@@ -107,13 +107,13 @@ func (f *File) rotateLocked() error {
 	case err == nil:
 		f.next, f.rotated = at.Add(time.Millisecond), append(f.rotated, filepath.Clean(f.nameAt(at)))
 		f.rotated = f.rotated[max(0, len(f.rotated)-f.opts.MaximumBackups):]
-		f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
 	case errors.Is(err, os.ErrNotExist): // another program has moved or deleted it
 		err = nil
 	}
 	if err := errors.Join(closeErr, err, f.reopenLocked()); err != nil {
 		return fmt.Errorf("rotate log file: %w", err)
 	}
+	f.cleanups.Go(f.removeOld) // ends when old files are compressed and removed
 	return nil
 }
 
