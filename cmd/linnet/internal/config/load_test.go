@@ -251,6 +251,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(DefaultFile()))
 	f.Add([]byte("listeners: [{protocol: tls, tls: &a {cert_file: c}}, {tls: *a}]"))
 	f.Add([]byte("listeners: []"))
+	f.Add([]byte("listeners: [{}, {}]"))
 	f.Add([]byte("a: &a [*a]"))
 	f.Add([]byte("? {a: b}\n: - c\n"))
 	f.Add([]byte("log:\n  level: !!binary aGk=\n"))
@@ -267,7 +268,11 @@ func FuzzParse(f *testing.F) {
 			}
 			t.Fatalf("what was read is written so that it cannot be read: %v\n%s", err, c.File())
 		}
-		if changes := Changes(c, again); len(changes) > 0 {
+		var want []Change
+		if c.Validate() != nil {
+			want = Changes(c, c) // listeners with conflicting addresses always count as changed
+		}
+		if changes := Changes(c, again); !slices.Equal(changes, want) {
 			t.Errorf("%+v changed when written and read again:\n%s", changes, c.File())
 		}
 	})
