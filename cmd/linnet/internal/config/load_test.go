@@ -272,6 +272,9 @@ func FuzzParse(f *testing.F) {
 		if c.Validate() != nil {
 			want = Changes(c, c) // listeners with conflicting addresses always count as changed
 		}
+		if len(want) > 0 && again.File() != c.File() { // Changes does not compare their settings
+			t.Errorf("written as\n%s\nand then as\n%s", c.File(), again.File())
+		}
 		if changes := Changes(c, again); !slices.Equal(changes, want) {
 			t.Errorf("%+v changed when written and read again:\n%s", changes, c.File())
 		}
