@@ -5,7 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-RELEASED ?= 8cd28430
+RELEASED ?= cd1b98ad
 PARTS    ?= all
 
 .DEFAULT_GOAL := test

@@ -1,6 +1,7 @@
 package released
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -54,7 +55,12 @@ func TestManagedData(t *testing.T) {
 }
 
 // layout selects a variant of the managed deployment.
-type layout struct{ tenants, cluster bool }
+type layout struct {
+	tenants, cluster bool
+	file             string // the configuration file, if it is not linnet.yaml
+}
+
+func (l layout) configFile() string { return cmp.Or(l.file, "linnet.yaml") }
 
 func (l layout) fill(t *testing.T, program, dir string) {
 	t.Helper()
@@ -107,11 +113,16 @@ func (l layout) create(t *testing.T, program, dir string) *managed {
 	if l.tenants {
 		config += "tenants:\n  enabled: true\n  operators: [file-user, file-reader]\n"
 	}
+	return l.createWith(t, program, dir, config)
+}
+
+func (l layout) createWith(t *testing.T, program, dir, config string) *managed {
+	t.Helper()
 	for _, node := range l.nodes(dir) {
 		if err := os.Mkdir(node, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, filepath.Join(node, "linnet.yaml"), config)
+		writeFile(t, filepath.Join(node, l.configFile()), config)
 		writeFile(t, filepath.Join(node, "passwords"), "file-user:"+cheapHash("file-user")+"\n")
 	}
 	m := l.start(t, program, dir)
@@ -129,7 +140,7 @@ func (l layout) start(t *testing.T, program, dir string) *managed {
 			Program: program, Dir: "data", Patience: 2 * time.Minute,
 			WorkDir: node,
 			Env:     []string{"LINNET_ADMIN_ADDRESS=127.0.0.1:0"},
-			Args:    []string{"--config", "linnet.yaml"},
+			Args:    []string{"--config", l.configFile()},
 		}
 		if l.cluster {
 			peers := clusterPeers(t, dir)

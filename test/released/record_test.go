@@ -44,5 +44,6 @@ func recordRelease(t *testing.T, lists map[string][]string) {
 	}
 	writeDeployments(t, program.Linnet(t), filepath.Join(dir, format2Dir), deployments())
 	writeDeployments(t, program.Linnet(t), filepath.Join(dir, managedDir), managedDeployments())
+	writeDeployments(t, program.Linnet(t), filepath.Join(dir, changesDir), changedDeployments())
 	writeFile(t, filepath.Join(dir, "openapi.json"), string(binaryOpenAPI(t)))
 }
