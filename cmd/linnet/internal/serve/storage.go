@@ -48,7 +48,16 @@ func prepareDataDir(p *plan) startFunc {
 		if err := datadir.RestrictPermissions(dir); err != nil {
 			p.log.Warn("management api credential files may be readable by other users; make the broker's user their owner and set mode 600", "err", err)
 		}
+		recordRelease := func() {
+			if err := data.RecordRelease(); err != nil {
+				p.log.Info("cannot record the release in the data directory, so config check may repeat its upgrade advice", "err", err)
+			}
+		}
+		if p.config.Cluster.Address != "" { // a follower may never serve
+			recordRelease()
+		}
 		return running{
+			serve:   func() func() { recordRelease(); return func() {} },
 			stop:    func() error { markStopped(); return data.Close() },
 			alarms:  []alarms.Source{alarms.Disk(dir), alarms.Crash(p.crashDetected)},
 			metrics: []prometheus.Collector{stores.Disk(dir)},

@@ -43,9 +43,11 @@ func Open(path string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot lock data directory %s: %w; make it writable for this user, or choose another with --data", path, cli.PlainPath(err))
 	}
-	_ = writePID(lock) // may fail on a full disk; others then report "another process"
-	_ = Forget(path)   // left by a crash; Announce reports a file that cannot be removed
-	return &Dir{path, lock}, nil
+	d := &Dir{path, lock}
+	d.preserveRelease()
+	d.writeLock(writePID)
+	_ = Forget(path) // left by a crash; Announce reports a file that cannot be removed
+	return d, nil
 }
 
 // Open retries the lock because Crashed holds it for a moment.
@@ -112,7 +114,7 @@ func Holder(name string) string {
 // Close releases the directory. The file stays: removing it would let two
 // processes lock two files of the same name.
 func (d *Dir) Close() error {
-	_ = d.lock.Truncate(0) // for MayBeInUse and Crashed
+	d.writeLock(func(f *os.File) error { return f.Truncate(0) }) // for MayBeInUse and Crashed
 	return d.lock.Close()
 }
 

@@ -13,8 +13,11 @@ import (
 // tenants that existed until then.
 const RestoredFile = "restored-at"
 
-// RecordRestore writes the current time to RestoredFile.
+// RecordRestore writes the current time to RestoredFile, and forgets the release of the previous data.
 func RecordRestore(dir string) error {
+	if err := Remove(filepath.Join(dir, releaseFile)); err != nil {
+		return err
+	}
 	now := time.Now().Format(time.RFC3339Nano)
 	return wholefile.Replace(filepath.Join(dir, RestoredFile), []byte(now), wholefile.Own)
 }

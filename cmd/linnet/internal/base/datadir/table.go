@@ -97,6 +97,7 @@ var table = []Entry{
 	{Name: StoreDir + ".*", Flags: Preserved}, // a store that is being built, or the original of a converted one
 
 	// The state and the output of this node.
+	{Name: releaseFile, Flags: Preserved}, // RecordRestore deletes it
 	{Name: ACMEPinsFile},
 	{Name: CRLFile("*"), Flags: Archived},
 	{Name: ListsFile},
