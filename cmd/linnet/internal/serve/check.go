@@ -13,12 +13,21 @@ import (
 
 // CheckConfig checks a configuration and prints the result. Warnings alone do not cause an error.
 func CheckConfig(std cli.Streams, name string, environ []string) error {
+	p, err := checkConfig(std, name, environ)
+	if err != nil {
+		return err
+	}
+	return p.printVerdict(std)
+}
+
+// checkConfig loads and inspects a configuration, and prints the warnings.
+func checkConfig(std cli.Streams, name string, environ []string) (*plan, error) {
 	if name == "" {
 		cli.Eprintf(std.Err, "%s\n", describeSource(migrate.FileVariable(environ)))
 	}
 	cfg, err := effective(migrate.LoadAndValidate(name, environ))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c := inspect(cfg)
 	for _, name := range config.IgnoredPorts(environ) {
@@ -36,10 +45,14 @@ func CheckConfig(std cli.Streams, name string, environ []string) error {
 	for _, w := range c.warnings {
 		cli.Eprintf(std.Err, "warning: %s\n", w)
 	}
-	if err := c.err(); err != nil {
+	return c, nil
+}
+
+func (p *plan) printVerdict(std cli.Streams) error {
+	if err := p.err(); err != nil {
 		return err
 	}
-	return std.Print(strings.Join(append(c.notes, "the configuration is valid\n"), "\n"))
+	return std.Print(strings.Join(append(p.notes, "the configuration is valid\n"), "\n"))
 }
 
 // describeSource describes what is checked when no file is given, and suggests a file that may have been

@@ -93,9 +93,12 @@ func newConfigCheck(std cli.Streams) *cobra.Command {
 			"to expire, directories are writable and addresses are free. Addresses are not\n" +
 			"checked if a broker is running with the same data directory.\n\n" +
 			"Without a file, it checks the file in LINNET_CONFIG, or else the defaults.\n" +
-			"A single broker's stored changes are included.",
+			"A single broker's stored changes are included.\n\n" +
+			"Before an upgrade, run the new binary's check while the old broker is running. It\n" +
+			"changes nothing, and lists what the upgrade changes for this installation and\n" +
+			"what it could not inspect.",
 		Args: cmdline.AtMostOne,
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			name := ""
 			if len(args) > 0 {
 				name = args[0]
@@ -106,7 +109,7 @@ func newConfigCheck(std cli.Streams) *cobra.Command {
 				environ = append(slices.DeleteFunc(environ, func(v string) bool { return strings.HasPrefix(v, variable) }), variable+data)
 				environ = append(environ, config.DefaultDataVariable+"=") // no other directory replaces that of the flag
 			}
-			return serve.CheckConfig(std, name, environ)
+			return serve.CheckUpgrade(cmd.Context(), std, name, environ, manage.GetLocal)
 		},
 	}
 	cmd.Flags().StringVar(&data, "data", "", "the data `directory`, if the broker is started with --data")

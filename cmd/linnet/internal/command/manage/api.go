@@ -43,6 +43,14 @@ type apiFlags struct {
 	member                  string
 	tls                     tlsFlags
 	json                    bool
+	localOnly               bool // ignore the environment, which may describe another broker
+}
+
+func (f *apiFlags) getenv(name string) string {
+	if f.localOnly {
+		return ""
+	}
+	return os.Getenv(name)
 }
 
 func (f *apiFlags) register(to *pflag.FlagSet) {
@@ -63,7 +71,7 @@ func (f *apiFlags) register(to *pflag.FlagSet) {
 // If none of them has a URL, an API key is sent to the default address, since its user may have no access to the
 // data directory. The admin secret is not: the directory's broker is not there, and another program may be.
 func (f *apiFlags) client() (*apiClient, error) {
-	c, pinned := &apiClient{base: cmp.Or(f.url, os.Getenv("LINNET_API")), member: f.member}, ""
+	c, pinned := &apiClient{base: cmp.Or(f.url, f.getenv("LINNET_API")), member: f.member}, ""
 	if c.base == "" {
 		text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile))
 		switch c.dataDir = f.data; {
@@ -91,7 +99,7 @@ func (f *apiFlags) client() (*apiClient, error) {
 
 // hasKey reports whether an API key is used instead of the admin secret.
 func (f *apiFlags) hasKey() bool {
-	return f.keyFile != "" || f.key != "" || os.Getenv("LINNET_API_KEY") != ""
+	return f.keyFile != "" || f.key != "" || f.getenv("LINNET_API_KEY") != ""
 }
 
 // announceTimeout is how long a request waits for a running broker to record its URL, which is missing while it
@@ -139,7 +147,7 @@ func (c *apiClient) unreachable(err error) error {
 // be on another port, and a node that joins a cluster gets the cluster's secret.
 func (f *apiFlags) refresh(c *apiClient) *apiClient {
 	next := *c
-	if f.url == "" && os.Getenv("LINNET_API") == "" {
+	if f.url == "" && f.getenv("LINNET_API") == "" {
 		if text, err := os.ReadFile(filepath.Join(f.data, datadir.URLFile)); err == nil {
 			next.base = strings.TrimSpace(string(text))
 		} else if next.secret != "" { // the broker has given up its address
@@ -164,13 +172,13 @@ func (f *apiFlags) credentials(c *apiClient) error {
 		c.key = strings.TrimSpace(line)
 		return nil
 	}
-	if c.key = cmp.Or(f.key, os.Getenv("LINNET_API_KEY")); c.key != "" {
+	if c.key = cmp.Or(f.key, f.getenv("LINNET_API_KEY")); c.key != "" {
 		return nil
 	}
 	path := filepath.Join(f.data, datadir.SecretFile)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if f.url != "" || os.Getenv("LINNET_API") != "" {
+		if f.url != "" || f.getenv("LINNET_API") != "" {
 			source := "--api"
 			if f.url == "" {
 				source = "LINNET_API"

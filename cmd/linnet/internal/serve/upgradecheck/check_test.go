@@ -1,0 +1,158 @@
+package upgradecheck
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/testcert"
+)
+
+func TestOnlyLaterReleasesAreReported(t *testing.T) {
+	finds := func(err error, names ...string) finder {
+		return func(context.Context, *Installation) ([]string, error) { return names, err }
+	}
+	table := []item{
+		{release: "0.5", name: "a", text: "fix", find: finds(nil, strings.Fields("1 2 3 4 5 6 7 8 9 10 11 12")...)},
+		{release: "0.5", name: "b", text: "fix", find: finds(nil)},
+		{release: "0.10", name: "c", text: "fix", find: finds(errors.New("down"), "x"), blocks: true},
+	}
+	blockers, uninspected := []string{"c (x): fix"}, []string{"c (down): fix"}
+	for release, want := range map[datadir.Release]Report{
+		"0.4":  {[]string{"a (1, 2, 3, 4, 5, 6, 7, 8, 9, 10 and 2 more): fix"}, blockers, uninspected},
+		"0.5":  {nil, blockers, uninspected},
+		"0.10": {},
+	} {
+		if got := run(t.Context(), nil, release, table); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %q", release, got)
+		}
+	}
+}
+
+// installationOf returns a broker with responses by path, followed by the cursor. Other requests fail.
+func installationOf(t *testing.T, settings string, responses map[string]string) *Installation {
+	t.Helper()
+	cfg, err := config.Parse("linnet.yaml", []byte(settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Installation{
+		Config: cfg,
+		Get: func(_ context.Context, path string, query url.Values, out any) error {
+			return json.Unmarshal([]byte(responses[path+query.Get("cursor")]), out)
+		},
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			return map[string]*url.URL{"https": {Host: "proxy"}}[r.URL.Scheme], nil
+		},
+	}
+}
+
+func TestPlainInstallation(t *testing.T) {
+	for _, tt := range []struct{ name, file, node, uninspected string }{
+		{"no data", "other", "", "the effects of an upgrade"},
+		{"0.4", datadir.LockFile, `{"version": "0.4.0"}`, "scripts"},
+		{"0.5", datadir.LockFile, `{"version": "0.5.0"}`, ""},
+		{"unknown release", datadir.LockFile, "", "scripts, the installed release"},
+		{"upgraded leader", datadir.LockFile, fmt.Sprintf(`{"version": %q}`, datadir.CurrentRelease()), "scripts, the installed release"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			if err := os.WriteFile(tt.file, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			r := Run(t.Context(), installationOf(t, "data_dir: .\naccess: {password_file: users}", map[string]string{"/config/rules": "{}", "/node": tt.node}))
+			names := collect(r.Uninspected, func(line *string) []string { return strings.Split(*line, " (")[:1] })
+			if len(r.Changes)+len(r.Blockers) > 0 || shortList(names) != tt.uninspected {
+				t.Errorf("got %q", r)
+			}
+		})
+	}
+}
+
+func TestItems(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ca, namesake := testcert.Authority("CA"), testcert.Authority("CA")
+	for name, text := range map[string]string{
+		"ca": ca.PEM(), "copy": ca.PEM(), "intermediate": ca.Below("sub").PEM(), "other": namesake.PEM(), "both": ca.PEM() + namesake.PEM(),
+		"denies": "deny clientid * all a/${username}\n", "allows": "# deny clientid * all ${username}\nallow clientid * all ${username}\ndeny clientid * all %u\n",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	operators := func(ca string) string {
+		return fmt.Sprintf("listeners: [{id: a, protocol: tls, tls: {client_ca_file: ca, tenant_from: organization}}, {id: b, protocol: tls, operators: true, tls: {client_ca_file: %s}}]", ca)
+	}
+	type api = map[string]string
+	const (
+		unknown     = "not inspected"
+		sharedCA    = "listener b shares a CA with a, which has tenant_from: organization"
+		withTenants = "tenants: {enabled: true}\n"
+		withUsers   = "access: {user_database: true}"
+		mqttBridges = "bridges: [{name: a, mqtt: {addresses: ['mqtt://a']}}, {name: b, mqtt: {addresses: ['mqtt://b'], client_id: b}}]"
+	)
+	for _, tt := range []struct {
+		item, settings, want string
+		responses            api
+	}{
+		{"read-only configuration", "", "linnet.yaml", api{"/config/rules": `{"read_only": "denied"}`}},
+		{"read-only configuration", "", unknown, nil},
+		{"read-only configuration", "runtime_changes: false", "", nil},
+		{"read-only configuration", "admin: {address: off}", "", nil},
+		{"alarm notifications", "alarms: {webhook: {url: 'http://a'}}", "alarms.webhook", nil},
+		{"full store", "store: {maximum_bytes: 1GiB}", "store.maximum_bytes", nil},
+		{"memory budget", "limits: {memory_budget: 1GiB}", "limits.memory_budget", nil},
+		{"deny rules in ACL files", "access: {acl_file: allows}\nlisteners: [{acl_file: denies}]", "denies", nil},
+		{"deny rules in ACL files", "access: {acl_file: missing}", unknown, nil},
+		{"rules in the user database", withUsers, unknown, nil},
+		{"rules in the user database", withUsers, `role "r", user "b"`, api{
+			"/user-database/roles":  `{"items": [{"name": "r", "rules": [{"allow": true, "topic": "$share/g/a"}]}]}`,
+			"/user-database/users":  `{"items": [{"username": "a", "rules": [{"allow": true, "topic": "${username}"}, {"topic": "%u"}]}], "next": "2"}`,
+			"/user-database/users2": `{"items": [{"username": "b", "rules": [{"topic": "${clientid}"}]}]}`,
+		}},
+		{"topic rewriting", "emqx: {rewrite: [{to: a/$1}, {to: 'b/${username}'}]}", "b/${username}", nil},
+		{"dynamic security", "access: {dynamic_security: {import: a.json}}", "a.json", nil},
+		{"CAs with the same name", "listeners: [{id: a, tls: {client_ca_file: ca, crl_file: c}}, {id: b, tls: {client_ca_file: both, crl_file: c}}]", "listener b", nil},
+		{"revocation lists", "listeners: [{id: a, tls: {crl_file: c}}]", "listener a", nil},
+		{"JWKS redirects", "access: {jwt: {jwks_url: 'https://a'}}", unknown, nil},
+		{"expired LDAP accounts", "access: {ldap: {url: 'ldap://a'}}", "access.ldap", nil},
+		{"Keycloak groups", "admin: {oidc: {issuer: 'https://a/realms/b', grants: {admin: [/ops, dev]}}}", "dev", nil},
+		{"Keycloak groups", "admin: {oidc: {issuer: 'https://a', grants: {admin: [dev]}}}", "", nil},
+		{"operator certificates", operators("copy"), sharedCA, nil},
+		{"operator certificates", operators("intermediate"), sharedCA, nil},
+		{"operator certificates", operators("other"), "", nil},
+		{"operator certificates", operators("missing"), unknown, nil},
+		{"usernames in tenants", "listeners: [{tenant: a, password_file: users}]", "users", nil},
+		{"credentials of deleted tenants", "tenants: {from: [jwt]}", "tenants.from", nil},
+		{"credentials of deleted tenants", withTenants + withUsers, "", nil},
+		{"deleting users of tenants", withTenants + withUsers, "", nil},
+		{"deleting users of tenants", withTenants + "access: {user_database: true, password_file: users}", "users", nil},
+		{"creating tenants", withTenants, "tenants.enabled", nil},
+		{"byte quotas", withTenants, "tenant b", api{"/tenants": `{"tenants": [{"name": "a", "limits": {"sessions": 1}}, {"name": "b", "limits": {"delayed_bytes": 1}}]}`}},
+		{"rule state", withTenants + "rules: [{name: a, per: topic, to: [{publish: a}]}, {name: b, per: topic, to: [{publish: '${topic[0]}/b'}]}]", "rule b", nil},
+		{"bridge client IDs", mqttBridges, "", nil},
+		{"bridge client IDs", "cluster: {address: 'a:1'}\n" + mqttBridges, "a", nil},
+		{"pausing bridges", mqttBridges, "a, b", nil},
+		{"RocketMQ through a proxy", "bridges: [{name: a, rocketmq: {endpoints: ['r:1'], encrypted: true}}]", "r:1 of bridge a", nil},
+		{"RocketMQ through a proxy", "bridges: [{name: a, rocketmq: {endpoints: ['r:1']}}]", unknown, nil},
+		{"RocketMQ through a proxy", mqttBridges, "", nil},
+	} {
+		t.Run(tt.item, func(t *testing.T) {
+			it := items[slices.IndexFunc(items, func(it item) bool { return it.name == tt.item })]
+			affected, err := it.find(t.Context(), installationOf(t, tt.settings, tt.responses))
+			if got := shortList(append(affected, when(err != nil, unknown)...)); got != tt.want {
+				t.Errorf("got %q (%v), want %q", got, err, tt.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,40 @@
+package upgradecheck
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+)
+
+func allBridges(c *config.Config) []string {
+	return collect(c.Bridges, func(b *config.Bridge) []string { return []string{b.Name} })
+}
+
+func bridgesNamedAfterHost(c *config.Config) []string {
+	hostMayChange := c.Installation().ImageRoot != "" || c.Cluster.Address != ""
+	return collect(c.Bridges, func(b *config.Bridge) []string {
+		return when(hostMayChange && len(b.MQTT.Addresses) > 0 && b.MQTT.ClientID == "", b.Name)
+	})
+}
+
+func proxiedRocketMQ(_ context.Context, in *Installation) (affected []string, err error) {
+	hasEndpoints := false
+	affected = collect(in.Config.Bridges, func(b *config.Bridge) []string {
+		scheme := "http"
+		if b.RocketMQ.Encrypted {
+			scheme = "https"
+		}
+		return collect(b.RocketMQ.Endpoints, func(endpoint *string) []string {
+			hasEndpoints = true
+			proxy, invalid := in.Proxy(&http.Request{URL: &url.URL{Scheme: scheme, Host: *endpoint}})
+			return when(proxy != nil || invalid != nil, *endpoint+" of bridge "+b.Name)
+		})
+	})
+	if hasEndpoints && len(affected) == 0 {
+		return nil, errors.New("this command's environment selects no proxy, but the broker's may")
+	}
+	return affected, nil
+}

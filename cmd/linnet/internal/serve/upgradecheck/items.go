@@ -1,0 +1,129 @@
+package upgradecheck
+
+// items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
+// or it concerns only a rollback or a deployment tool.
+var items = []item{
+	// Clusters and edge nodes.
+
+	// Configuration, commands and limits.
+	{
+		release: "0.5", name: "read-only configuration", find: readOnlyConfiguration,
+		text: "administrators can now change rules, bridges and histories through the API even if the broker cannot edit its file; to forbid that, " +
+			"set runtime_changes: false as the last step before the upgrade, because 0.4.0 does not start with it",
+	},
+	{
+		release: "0.5", name: "scripts", find: scripts,
+		text: `"setup" asks more questions on a terminal, "users import" needs --move-users to take users out of their tenant, and list, show, add and set ` +
+			`are now read as subcommands, as in "retained list"`,
+	},
+	{
+		release: "0.5", name: "alarm notifications", find: inConfig(alarmDestinations),
+		text: "a single rejected publish, rule failure or dead letter no longer raises an alarm; to be notified of each one, alert on the metrics",
+	},
+	{
+		release: "0.5", name: "full store", find: inConfig(storeLimit),
+		text: "a message that is refused because the store is full no longer reaches connected subscribers",
+	},
+	{
+		release: "0.5", name: "memory budget", find: inConfig(memoryBudget),
+		text: "API requests and incoming webhooks over 64 KiB can now get status 503 or 413, and a retained message that does not fit removes the topic's previous one; " +
+			"leave room in the budget",
+	},
+	{
+		release: "0.5", name: "capath", find: inConfig(caDirectories),
+		text: "the CAs in this directory are now trusted in addition to cafile; remove capath if they should not be",
+	},
+
+	// Users and certificates.
+	{
+		release: "0.5", name: "deny rules in ACL files", find: aclFilesWithPlaceholders,
+		text: "deny rules with ${username} or ${clientid} now take effect; check that they deny only what you intend",
+	},
+	{
+		release: "0.5", name: "rules in the user database", find: changedDatabaseRules,
+		text: "deny rules with ${username} or ${clientid} now take effect, $share rules follow access.order.rights and the topic limits, " +
+			"and deny rules for $share and unsubscribing also apply through LDAP groups; review such rules",
+	},
+	{
+		release: "0.5", name: "topic rewriting", find: inConfig(rewritesWithNames),
+		text: "a request is now refused if the client ID or username to insert contains a slash; rename such clients",
+	},
+	{
+		release: "0.5", name: "dynamic security", find: inConfig(dynamicSecurityImport),
+		text: "the import is now recorded in FILE.imported, and a broker with an empty data directory refuses to repeat it; keep the data directory on persistent storage",
+	},
+	{
+		release: "0.5", name: "CAs with the same name", find: namesakeCAs,
+		text: "a revocation list now covers only the CA whose key signed it; put the list of each CA in crl_file",
+	},
+	{
+		release: "0.5", name: "revocation lists", find: inConfig(revocationLists),
+		text: "an older list no longer undoes revocations after a restart; to go back on purpose, delete crl-LISTENER.pem in the data directory",
+	},
+	{
+		release: "0.5", name: "JWKS redirects", find: jwksRedirect,
+		text: "a redirect from HTTPS to HTTP is now refused; set access.jwt.jwks_url to the final URL",
+	},
+	{
+		release: "0.5", name: "expired LDAP accounts", find: inConfig(ldap),
+		text: "expired accounts, including by shadowExpire, are now refused and disconnected; renew those that are in use",
+	},
+	{
+		release: "0.5", name: "Keycloak groups", find: inConfig(keycloakGroupNames),
+		text: `a group name also matches subgroups with that name; turn on "Full group path" in Keycloak, and list paths in admin.oidc.grants`,
+	},
+
+	// Tenants.
+	{
+		release: "0.5", name: "operator certificates", find: operatorsWithTenantCA,
+		text: "an operator's certificate from the tenants' CA is now refused if that field could be a tenant's name, as O=Example could; " +
+			"list the operators in tenants.operators, or give them their own CA",
+	},
+	{
+		release: "0.5", name: "usernames in tenants", find: inConfig(tenantCredentials),
+		text: "these logins no longer get the permissions of an operator, an LDAP user or another tenant's user with the same name; " +
+			"if they rely on a database user that has operator set, give that user the tenant instead",
+	},
+	{
+		release: "0.5", name: "credentials of deleted tenants", find: inConfig(tenantSources),
+		text: "deleting a tenant now invalidates its certificates, tokens and external accounts, even if its name is reused, unless tenants.accept_old_credentials lists it; " +
+			"revoke those of tenants that you deleted before the upgrade",
+	},
+	{
+		release: "0.5", name: "deleting users of tenants", find: inConfig(backendsBesideTenantUsers),
+		text: "deleting a tenant's user now leaves a disabled user if another backend would accept the name outside that tenant",
+	},
+	{
+		release: "0.5", name: "creating tenants", find: inConfig(tenants),
+		text: "a new tenant now needs --adopt if a rule, bridge or source uses its topics, or if a deleted tenant's credentials could name it; " +
+			"API keys and accounts of a deleted tenant no longer open a new one with its name",
+	},
+	{
+		release: "0.5", name: "shared subscriptions", find: inConfig(tenants),
+		text: "an operator and a tenant with the same $share group or $exclusive filter now each get every message",
+	},
+	{
+		release: "0.5", name: "byte quotas", find: byteQuotas,
+		text: "MQTT 5.0 properties now count against bytes_per_second and delayed_bytes, and a message that exceeds retained_bytes removes the topic's previous one; " +
+			"raise tight quotas",
+	},
+	{
+		release: "0.5", name: "rule state", find: inConfig(rulesAcrossTenants),
+		text: "a rule that publishes into each tenant's topics now keeps separate state for each tenant's values of per",
+	},
+
+	// Bridges.
+	{
+		release: "0.5", name: "bridge client IDs", find: inConfig(bridgesNamedAfterHost),
+		text: "the default client ID contains the host name, and is stored at the next start; if that is in a new container or on another node, " +
+			"set client_id to the current ID first",
+	},
+	{
+		release: "0.5", name: "RocketMQ through a proxy", find: proxiedRocketMQ,
+		text: "RocketMQ bridges now use HTTPS_PROXY (with TLS) or HTTP_PROXY (without); to keep connecting directly, add their endpoints to NO_PROXY",
+	},
+	{
+		release: "0.5", name: "pausing bridges", find: inConfig(allBridges),
+		text: `a restart or failover no longer ends a pause; use "linnet bridges resume"`,
+	},
+}
