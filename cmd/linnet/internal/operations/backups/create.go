@@ -105,14 +105,46 @@ func WriteStopped(ctx context.Context, cfg *config.Config, w io.Writer) (err err
 	if err != nil {
 		return err
 	}
-	if store.Name != cfg.Store.Engine {
-		return fmt.Errorf("the store uses the %s engine, but store.engine is %s; use the broker's configuration and environment variables", store.Name, cfg.Store.Engine)
+	if err := checkEngine(store.Name, cfg); err != nil {
+		return err
 	}
 	return store.Use(func(opened kv.KV) error {
 		source.store, _ = opened.(kv.Snapshotter)
 		_, err := source.write(ctx, w)
 		return err
 	})
+}
+
+func checkEngine(found string, cfg *config.Config) error {
+	if found != cfg.Store.Engine {
+		return fmt.Errorf("the store uses the %s engine, but store.engine is %s; use the broker's configuration and environment variables", found, cfg.Store.Engine)
+	}
+	return nil
+}
+
+// WriteWithStoreBackup writes an archive of a broker that is running in another process. If it has a local store,
+// backUp must return the directory of a new backup of it.
+func WriteWithStoreBackup(ctx context.Context, cfg *config.Config, w io.Writer, backUp func() (dir string, err error)) error {
+	c, err := collect(cfg)
+	if err != nil {
+		return err
+	}
+	if !hasLocalStore(c.Engine) {
+		return writeArchive(ctx, w, &c.Manifest, c.files, "")
+	}
+	dir, err := backUp()
+	if err != nil {
+		return err
+	}
+	copied, err := storage.ReadManifest(dir)
+	if err == nil {
+		err = checkEngine(copied.Engine, cfg)
+	}
+	if err != nil {
+		return err
+	}
+	c.Records, c.Damaged = stores.CountRecords(&copied.Inventory), copied.Inventory.Damaged
+	return writeArchive(ctx, w, &c.Manifest, c.files, dir)
 }
 
 var _ restext.Archives = (*Manager)(nil)
