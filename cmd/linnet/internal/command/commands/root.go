@@ -60,6 +60,7 @@ func newRoot(std cli.Streams) *cobra.Command {
 		Args:          cmdline.NoCommand,
 		RunE:          cmdline.NameCommand, // see prepareArgs
 	}
+	root.PersistentPreRun = findImageInputs
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
