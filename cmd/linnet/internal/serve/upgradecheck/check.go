@@ -66,7 +66,8 @@ func (in *Installation) release(ctx context.Context) datadir.Release {
 	recorded := datadir.LastRelease(in.Config.DataDir)
 	var node struct{ Version string }
 	if recorded == datadir.UnknownRelease && in.Get(ctx, "/node", nil, &node) == nil {
-		if running := datadir.ParseRelease(node.Version); running != datadir.CurrentRelease() {
+		alone := in.Config.Cluster.Address == "" && !in.Config.Cluster.IsEdge()
+		if running := datadir.ParseRelease(node.Version); alone || running != datadir.CurrentRelease() {
 			return running
 		}
 	}

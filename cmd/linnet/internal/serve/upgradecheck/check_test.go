@@ -63,7 +63,6 @@ func TestPlainInstallation(t *testing.T) {
 		{"0.4", datadir.LockFile, `{"version": "0.4.0"}`, "scripts"},
 		{"0.5", datadir.LockFile, `{"version": "0.5.0"}`, ""},
 		{"unknown release", datadir.LockFile, "", "scripts, the installed release"},
-		{"upgraded leader", datadir.LockFile, fmt.Sprintf(`{"version": %q}`, datadir.CurrentRelease()), "scripts, the installed release"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -76,6 +75,13 @@ func TestPlainInstallation(t *testing.T) {
 				t.Errorf("got %q", r)
 			}
 		})
+	}
+}
+
+func TestUpgradedLeaderHidesNoItems(t *testing.T) {
+	in := installationOf(t, "cluster: {join: ['a:1']}", map[string]string{"/node": fmt.Sprintf(`{"version": %q}`, datadir.CurrentRelease())})
+	if got := in.release(t.Context()); got != datadir.UnknownRelease {
+		t.Errorf("got %s", got)
 	}
 }
 

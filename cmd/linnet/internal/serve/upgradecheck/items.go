@@ -9,7 +9,7 @@ var items = []item{
 	{
 		release: "0.5", name: "read-only configuration", find: readOnlyConfiguration,
 		text: "administrators can now change rules, bridges and histories through the API even if the broker cannot edit its file; to forbid that, " +
-			"set runtime_changes: false as the last step before the upgrade, because 0.4.0 does not start with it",
+			"set runtime_changes: false and reload right after the upgrade, because 0.4 rejects that setting",
 	},
 	{
 		release: "0.5", name: "scripts", find: scripts,
