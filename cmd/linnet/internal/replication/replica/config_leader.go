@@ -52,9 +52,10 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 		e, _ := c.entry.with(c.withLegacyEditsLocked(cfg, p))
 		return c.withLegacyListsLocked(cfg, e)
 	}
-	own := cfg.WithoutStored()
-	p.add(filesOf(cfg)[0], proposed{Content: []byte(own.CommittedSettings()), Digest: digest([]byte(own.ComparableSettings()))})
-	e, _ := c.entry.with(p)
+	e, err := c.firstEntryLocked(cfg, p)
+	if err != nil {
+		return nil, err
+	}
 	changes, err := datadir.ChangesIn(c.dataDir).Load()
 	if err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 			e.Parts[name] = p
 		}
 	}
-	return c.withLegacyListsLocked(cfg, e)
+	return e, nil
 }
 
 // beginWithLocked commits an entry if it is new, along with the files that a majority has started with, if those are valid.
@@ -82,7 +83,7 @@ func (c *Configuration) beginWithLocked(cfg *config.Config, e *entry) error {
 			return err
 		}
 	}
-	if e == c.entry && !e.imported {
+	if e == c.entry && !e.imported && !e.hasOutdatedLegacyUsers() { // release 0.5 has left them outdated
 		return nil
 	}
 	if e == c.entry {

@@ -1,8 +1,13 @@
 package replica
 
 import (
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
@@ -69,4 +74,127 @@ func TestRollbackRemovesUserThatTheAPIAdded(t *testing.T) {
 	if exported, err := node.File(legacyUsersFile); err != nil || len(exported) > 0 {
 		t.Errorf("a leader of the earlier release gets %q, %v", exported, err)
 	}
+}
+
+// histories returns a configuration with a history for each letter.
+func histories(names string) string {
+	if names == "" {
+		return "history: []\n"
+	}
+	var b strings.Builder
+	for _, name := range names {
+		fmt.Fprintf(&b, "  - {name: %c, filters: [t]}\n", name)
+	}
+	return "history:\n" + b.String()
+}
+
+func historyNames(cfg *config.Config) string {
+	return strings.Join(config.List("history").Names(cfg), "")
+}
+
+func (s *site) byList(history string) []byte {
+	raw, err := json.Marshal(map[string]string{"history": history})
+	s.must(err)
+	return raw
+}
+
+// problem returns what the node reports about its configuration file after the grace period.
+func (s *site) problem() string {
+	s.poll()
+	s.sources[""].differsSince = time.Now().Add(-differenceGrace)
+	s.poll()
+	return s.sources[""].problem
+}
+
+// The replicated list is always "ab".
+func TestUpgradeChoosesNewerList(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, written, file, want string }{
+		{"unchanged", "ab", "ab", "ab"},
+		{"edited", "ab", "ac", "ac"},
+		{"emptied", "ab", "", ""},
+		{"missed a change", "a", "a", "ab"},
+		{"missed the first entries", "", "", "ab"},
+	} {
+		for _, first := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, first commit %t", c.name, first), func(t *testing.T) {
+				t.Parallel()
+				node, term := aloneWithRelease(t, "0.4.0")
+				if !first {
+					newSite(t, node, "yaml", histories("a")).lead(term)
+				}
+				s := newSite(t, node, "yaml", histories(c.file))
+				s.write(datadir.ListsFile, string(s.byList(digest([]byte(histories(c.written))))))
+				s.must(term.PutFile(legacyListsFile, s.byList(histories("ab"))))
+				for range 2 {
+					if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || problem != "" {
+						t.Errorf("got %q, want %q; problem: %s", got, c.want, problem)
+					}
+					s.start(node)
+				}
+			})
+		}
+	}
+}
+
+func TestListSavedDuringUpgradeRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	node, term := aloneWithRelease(t, "0.4.0")
+	leader, early, edited := newSite(t, node, "yaml", histories("a")), newSite(t, node, "yaml", histories("a")), newSite(t, node, "yaml", histories("a"))
+	edited.write("yaml", histories("ax"))
+	leader.must(term.PutFile(legacyListsFile, leader.byList(histories("ab")))) // by a leader of the earlier release
+	cfg := leader.lead(term)
+	check := func(name string, s *site, file string, alarm bool) {
+		t.Helper()
+		if problem, got := s.problem(), historyNames(s.load()); (problem != "") != alarm || got != file {
+			t.Errorf("%s: the file has %q, want %q; problem: %s", name, got, file, problem)
+		}
+	}
+	check("the leader", leader, "ab", false)
+	check("upgraded before the change", early, "ab", false)
+	check("upgraded after it", newSite(t, node, "yaml", histories("ab")), "ab", false)
+	check("edited", edited, "ax", true)
+
+	cfg, err := cfg.Edit(time.Now(), config.StoredChange{Key: "history", Name: "c", Text: "{name: c, filters: [t]}"})
+	leader.must(err)
+	leader.must(leader.Save(cfg.Stored()))
+	check("upgraded before a stored change", early, "ab", false)
+	check("upgraded after it", newSite(t, node, "yaml", histories("abc")), "abc", false)
+	check("another file", newSite(t, node, "yaml", histories("ac")), "ac", true)
+}
+
+func TestRollbackFindsNothingOutdated(t *testing.T) {
+	t.Parallel()
+	ann, bob, eve := userLine(t, "ann"), userLine(t, "bob"), userLine(t, "eve")
+	const access = "access: {password_file: DIR/users}\n"
+	node, term := alone(t)
+	s := newSite(t, node, "yaml", access+histories("a"), "users", ann+bob)
+	s.must(term.PutFile(legacyUsersFile, []byte(ann+bob)))
+	s.must(term.PutFile(legacyListsFile, s.byList(histories("a"))))
+	expect := func(when, name, want string) {
+		t.Helper()
+		if got, err := node.File(name); string(got) != want || !s.entry.Upgraded {
+			t.Errorf("%s: %s has %q, %v, want %q; upgraded: %t", when, name, got, err, want, s.entry.Upgraded)
+		}
+	}
+	s.lead(term)
+	_, err := sharedUsers{config: s.Configuration, reload: func() {}}.Delete("ann")
+	s.must(err)
+	expect("after a deletion", legacyUsersFile, bob)
+
+	s.write("users", bob+eve)
+	s.write("yaml", access+histories("b"))
+	_, err = s.reload()
+	s.must(err)
+	expect("after a reload", legacyUsersFile, bob+eve)
+	expect("after a reload", legacyListsFile, "{}")
+
+	e := s.entry.next()
+	e.Parts[config.GeneralPasswordFile] = e.Parts[config.GeneralPasswordFile].with(digest([]byte(eve)), []byte(eve), e.Version)
+	raw, err := e.encode()
+	s.must(err)
+	s.must(term.PutFile(entryFile, raw))
+	s.start(node)
+	s.lead(term)
+	expect("after a deletion by release 0.5", legacyUsersFile, eve)
 }

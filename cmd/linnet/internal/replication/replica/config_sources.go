@@ -162,6 +162,7 @@ func (c *Configuration) scanLocked() {
 		}
 		c.updateOwnFileLocked(f)
 	}
+	c.catchUpFileLocked()
 }
 
 // updateOwnFileLocked writes the API's changes to this node's password file, so that a later edit does not undo them. It
@@ -203,7 +204,11 @@ func (c *Configuration) reportLocked() {
 			s.differsSince = time.Now()
 		}
 		if s.problem == "" && time.Since(s.differsSince) >= differenceGrace {
-			s.problem = c.diagnoseLocked(f, s)
+			if c.hasOnlyStoredChangesLocked(f, s) {
+				s.differsSince = time.Now()
+			} else {
+				s.problem = c.diagnoseLocked(f, s)
+			}
 		}
 		if s.problem != "" {
 			problems = append(problems, s.problem)
@@ -220,10 +225,7 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 		return fmt.Sprintf("%s is not replicated; reload this node, and keep all password, ACL and CRL files under %d MiB in total", name, maxEntryBytes>>20)
 	}
 	if err == nil {
-		var p Proposal
-		p.add(f, proposed{s.content, s.Digest, c.entry.Version + 1})
-		e, _ := c.entry.with(p)
-		_, err = c.validateLocked(c.current, e)
+		_, err = c.validateLocked(c.current, c.entryWithLocked(f, s))
 	}
 	if err != nil {
 		c.log().Error("a file is invalid; the cluster's committed version stays in effect", "file", name, "err", err)
@@ -232,4 +234,12 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 	s.missed = f.Path != ""
 	c.log().Warn("a file differs from the cluster's committed version, which stays in effect", "file", name, "version", c.entry.Version)
 	return name + ` differs from the committed version, which stays in effect; deploy the current file, or save this one and run "linnet reload" on this node to commit it`
+}
+
+// entryWithLocked returns the entry that would result from committing a file, whatever its age.
+func (c *Configuration) entryWithLocked(f config.SharedFile, s *source) *entry {
+	var p Proposal
+	p.add(f, proposed{s.content, s.Digest, c.entry.Version + 1})
+	e, _ := c.entry.with(p)
+	return e
 }

@@ -402,12 +402,11 @@ func TestImportFromEarlierRelease(t *testing.T) {
 	if len(cfg.History) != 1 || cfg.History[0].Name != "new" {
 		t.Errorf("the histories are %+v", cfg.History)
 	}
-	s.must(s.Save(nil))
 	s.write("users", ann+bob)
 	if s.start(node); len(s.deployedLocked().Parts) > 0 {
 		t.Error("a restart with another file would undo changes that were made through the API")
 	}
-	if cfg = s.lead(term); cfg.History[0].Name != "old" {
+	if version := s.entry.Version; s.lead(term).History[0].Name != "new" || s.entry.Version != version {
 		t.Error("the lists were imported a second time")
 	}
 }
