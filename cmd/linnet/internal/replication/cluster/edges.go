@@ -43,6 +43,7 @@ type EdgeStatus struct {
 	Listeners       map[string]string `json:"listeners,omitempty"`     // see Node.SetListeners
 
 	Connections []string `json:"connections,omitempty"` // why its next connections would fail
+	Files       []string `json:"files,omitempty"`       // how its access files differ from the leader's
 
 	// Set by the data node.
 	Mismatches  []string  `json:"-"` // how its listeners differ from the data node's

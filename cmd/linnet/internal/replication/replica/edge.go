@@ -30,6 +30,8 @@ type Edge struct {
 	started   chan struct{}                     // closed when the gateway has started
 	expiry    atomic.Pointer[time.Time]         // the earliest of the listeners' certificates
 	listeners atomic.Pointer[map[string]string] // see listenerSummaries
+
+	differingFiles atomic.Pointer[[]string]
 }
 
 // EdgeOptions returns the options of an edge node for a configuration.
@@ -72,11 +74,7 @@ func JoinAsEdge(ctx context.Context, cfg *config.Config, log *slog.Logger) (*Edg
 	close(e.started)
 	e.wg.Go(func() { e.load.run(e.relay.ctx, e.links.clients) })
 	e.wg.Go(func() { e.logLeaders("") })
-	e.wg.Go(func() {
-		for retry.Wait(e.relay.ctx.Done(), filewatch.Every) {
-			e.links.recheckFiles()
-		}
-	})
+	e.wg.Go(func() { e.watchFiles(e.relay.ctx) })
 	return e, nil
 }
 
@@ -85,6 +83,9 @@ func (e *Edge) status(s *cluster.EdgeStatus) {
 	s.Load, s.Problem, s.Draining = e.load.read(), e.links.problem(), e.links.draining.Load()
 	if end := e.expiry.Load(); end != nil {
 		s.ListenersExpire = *end
+	}
+	if files := e.differingFiles.Load(); files != nil {
+		s.Files = *files
 	}
 	if summaries := e.listeners.Load(); summaries != nil {
 		s.Listeners = *summaries

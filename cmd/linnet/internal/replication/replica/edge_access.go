@@ -59,7 +59,7 @@ type listenerCheck struct {
 	current  bool             // they come from a link that is still open
 	refusals map[string]error // by listener ID
 	changed  chan struct{}    // closed after any change; nil if nobody waits
-	files    fileCheck
+	files    fileDigests
 }
 
 // checkListener includes a listener in the comparison. It must be called before the listener accepts clients.
@@ -117,22 +117,9 @@ func (c *listenerCheck) compareLocked() (refusals map[string]error) {
 			refusals[id] = fmt.Errorf("listener %s: read the leader's settings: %w; run the same release on all nodes", id, unreadable)
 		} else if err := c.config.CheckEdgeListener(l, relayed, leader); err != nil {
 			refusals[id] = fmt.Errorf("listener %s: %w", id, err)
-		} else if err := c.files.compare(c.config.AccessFiles(l, relayed), leader[id].Files); err != nil {
-			refusals[id] = fmt.Errorf("listener %s: %w", id, err)
 		}
 	}
 	return refusals
-}
-
-// recheckFiles repeats the comparison, since this node's files may have changed. It wakes nobody if the result is the same.
-func (u *uplinks) recheckFiles() {
-	c := &u.check
-	c.mu.Lock()
-	same := maps.EqualFunc(c.refusals, c.compareLocked(), func(a, b error) bool { return a.Error() == b.Error() })
-	c.mu.Unlock()
-	if !same {
-		u.updateCheck(func(*listenerCheck) {})
-	}
 }
 
 var errRefusedListener = errors.New("this node refuses clients")

@@ -1,18 +1,20 @@
 package replica
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
 	"path"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/filewatch"
+	"github.com/linnetmq/linnet/internal/retry"
 )
 
 // fileDigests caches the digests of files. It is safe for concurrent use.
@@ -45,32 +47,48 @@ func (d *fileDigests) of(name string) string {
 	return f.text
 }
 
-// fileGracePeriod is how long two files that were identical may differ, since a change reaches the nodes one after another.
-const fileGracePeriod = 3 * time.Minute
-
-// fileCheck compares the access files that exist on an edge node with the leader's, which are the ones in effect.
-type fileCheck struct {
-	digests   fileDigests
-	matchedAt map[[2]string]time.Time // by this node's path and the leader's
-}
-
-// compare returns an error if the leader does not apply the content of one of this node's files.
-func (c *fileCheck) compare(own, leader map[string]config.AccessFile) error {
-	if c.matchedAt == nil {
-		c.matchedAt = map[[2]string]time.Time{}
-	}
-	for _, key := range slices.Sorted(maps.Keys(own)) {
-		name, theirs := own[key].Path, leader[key]
-		switch digest, pair := c.digests.of(name), [2]string{name, theirs.Path}; {
+// differences describes the files of an edge node whose content the leader does not apply.
+func (d *fileDigests) differences(own, leader map[string]config.AccessFile) (all []string) {
+	for key, f := range own {
+		switch digest, theirs := d.of(f.Path), leader[key]; {
 		case digest == "": // the name only refers to the leader's file
 		case theirs.Path == "":
-			return fmt.Errorf("the leader has no %s, so %s would have no effect; use the same access settings on all nodes", key, name)
-		case digest == theirs.Digest:
-			c.matchedAt[pair] = time.Now()
-		case theirs.Digest == "" && path.Base(name) == path.Base(theirs.Path): // see accessSettings
-		case time.Since(c.matchedAt[pair]) > fileGracePeriod:
-			return fmt.Errorf("%s %s differs from the leader's %s, which is the one in effect; make them identical, or delete this node's copy", key, name, theirs.Path)
+			all = append(all, fmt.Sprintf("the leader has no %s, so %s has no effect; use the same access settings on all nodes", key, f.Path))
+		case theirs.Digest == "" && path.Base(f.Path) == path.Base(theirs.Path): // see accessSettings
+		case digest != theirs.Digest:
+			all = append(all, fmt.Sprintf("%s %s differs from the leader's %s, which is the one in effect; make them identical, or delete this node's copy", key, f.Path, theirs.Path))
 		}
 	}
-	return nil
+	return all
+}
+
+// differingFiles compares the access files that exist on an edge node with the leader's. The node serves either way.
+func (c *listenerCheck) differingFiles() (all []string) {
+	c.mu.Lock()
+	cfg, relayed, settings := c.config, maps.Clone(c.relayed), c.leader
+	c.mu.Unlock()
+	var leader map[string]*config.ListenerAccess
+	_ = json.Unmarshal([]byte(settings), &leader) // compareLocked reports it
+	for id := range relayed {
+		if l := cfg.Listener(id); l != nil && leader[id] != nil {
+			all = append(all, c.files.differences(cfg.AccessFiles(l, relayed[id]), leader[id].Files)...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// watchFiles keeps e.differingFiles current until ctx ends.
+func (e *Edge) watchFiles(ctx context.Context) {
+	var before []string
+	for retry.Wait(ctx.Done(), filewatch.Every) {
+		now := e.links.check.differingFiles()
+		for _, text := range now {
+			if !slices.Contains(before, text) {
+				e.log.Load().Warn("a file of this edge node is not in effect", "reason", text)
+			}
+		}
+		before = now
+		e.differingFiles.Store(&now)
+	}
 }

@@ -37,8 +37,7 @@ func TestEdgeComparesFileContent(t *testing.T) {
 			{"no copy", write(leader, "ann bob"), ""},
 			{"fewer users", write(own, "ann"), "differs"},
 			{"identical", write(own, "ann bob"), ""},
-			{"a deployment begins", write(leader, "ann bob eve"), ""},
-			{"it does not finish", func() { <-time.After(fileGracePeriod) }, "differs"},
+			{"a later user", write(leader, "ann bob eve"), "differs"},
 			{"managed by the API", func() { replicated = true }, ""},
 			{"another managed file", func() { leader.Access.PasswordFile += ".all" }, "differs"},
 			{"no file on the leader", func() { leader.Access.PasswordFile = "" }, "has no password_file"},
@@ -46,8 +45,11 @@ func TestEdgeComparesFileContent(t *testing.T) {
 			step.do()
 			<-time.After(time.Second)
 			check.leader = settings()
-			if err := check.compareLocked()["l"]; (err == nil) != (step.want == "") || !strings.Contains(fmt.Sprint(err), step.want) {
-				t.Errorf("%s: got %v, want %q", step.name, err, step.want)
+			if err := check.compareLocked()["l"]; err != nil {
+				t.Errorf("%s: clients are refused: %v", step.name, err)
+			}
+			if got := check.differingFiles(); (got == nil) != (step.want == "") || !strings.Contains(fmt.Sprint(got), step.want) {
+				t.Errorf("%s: got %q, want %q", step.name, got, step.want)
 			}
 		}
 	})

@@ -176,7 +176,7 @@ func edgeStates(edges []cluster.EdgeStatus) (all []rest.ClusterEdge) {
 		} else if e.Problem != "" {
 			one.Problems = append(one.Problems, e.Problem)
 		}
-		more := slices.Concat(e.Mismatches, e.Connections, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
+		more := slices.Concat(e.Mismatches, e.Files, e.Connections, expiryProblem("cluster connections", e.Expires), expiryProblem("clients", e.ListenersExpire), fileLimitProblem(e.Load))
 		one.Problems = append(one.Problems, more...)
 		all = append(all, one)
 	}
