@@ -17,8 +17,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// render does what "helm template" does.
-func render(t *testing.T, release, values string) (objects, error) {
+// renderFiles does what "helm template" does.
+func renderFiles(t *testing.T, release, values string) (map[string]string, error) {
 	t.Helper()
 	chart, err := loader.Load("../helm/linnet")
 	if err != nil {
@@ -30,9 +30,14 @@ func render(t *testing.T, release, values string) (objects, error) {
 	}
 	all, err := chartutil.ToRenderValues(chart, given, chartutil.ReleaseOptions{Name: release, Namespace: "mqtt"}, nil)
 	if err != nil {
-		return objects{}, err
+		return nil, err
 	}
-	files, err := engine.Render(chart, all)
+	return engine.Render(chart, all)
+}
+
+func render(t *testing.T, release, values string) (objects, error) {
+	t.Helper()
+	files, err := renderFiles(t, release, values)
 	if err != nil {
 		return objects{}, err
 	}
@@ -87,7 +92,7 @@ affinity: {nodeAffinity: {}}`, 1, ""},
 			}
 			holdsTogether(t, all)
 			set := &all.sets[0]
-			if config := string(all.secrets[0].Data["linnet.yaml"]); len(all.secrets) != 1+tt.secrets || !strings.Contains(config, tt.config) {
+			if config := string(all.secrets[0].Data["linnet.yaml"]); len(all.secrets) != 2+tt.secrets || !strings.Contains(config, tt.config) {
 				t.Errorf("%d secrets, and\n%s", len(all.secrets), config)
 			}
 			if (len(all.budgets) == 1) != (*set.Spec.Replicas > 1) || len(set.Spec.ServiceName) > 63 {
@@ -134,11 +139,11 @@ func TestChartEdgeNodes(t *testing.T) {
 			}); !maps.Equal(got, want) {
 				t.Errorf("selected data and edge pods: %v, want %v", got, want)
 			}
-			if len(all.secrets) != 2+tt.secrets || (deployment.Replicas == nil) != tt.autoscaled || (len(all.autoscalers) == 1) != tt.autoscaled {
+			if len(all.secrets) != 4+tt.secrets || (deployment.Replicas == nil) != tt.autoscaled || (len(all.autoscalers) == 1) != tt.autoscaled {
 				t.Errorf("%d secrets, %d autoscalers, replicas %v", len(all.secrets), len(all.autoscalers), deployment.Replicas)
 			}
 			for _, v := range deployment.Template.Spec.Volumes {
-				if v.Secret != nil && v.Name != "config-revision" && !slices.Contains([]string{"linnet-edge", "e", "t"}, v.Secret.SecretName) {
+				if v.Secret != nil && !slices.Contains([]string{"linnet-edge", "e", "t"}, v.Secret.SecretName) {
 					t.Errorf("edge nodes can read the Secret %s", v.Secret.SecretName)
 				}
 			}
@@ -182,7 +187,7 @@ func TestChartUsers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := all.secrets[1].Data
+	data := all.secrets[2].Data
 	lines := strings.Fields(string(data["users"]))
 	if len(data) != 5 || string(data["password-ann"]) != "a: 'b" || len(data["password-bob"]) != 24 ||
 		len(lines) != 2 || !strings.HasPrefix(lines[0], "ann:$2") || !strings.HasPrefix(lines[1], "bob:$2") {
@@ -242,10 +247,48 @@ func TestChartSecretsLiveAsLongAsVolumes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, secret := range all.secrets[2:] {
+		for _, secret := range all.secrets[4:] {
 			if got := secret.Annotations["helm.sh/resource-policy"]; got != want {
 				t.Errorf("%s: %s has the policy %q", whenDeleted, secret.Name, got)
 			}
+		}
+	}
+}
+
+func TestChartWithoutHooks(t *testing.T) {
+	all, err := render(t, "linnet", "edge: {enabled: true}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, pod := range map[string]*corev1.PodSpec{"linnet.yaml": &all.sets[0].Spec.Template.Spec, "edge.yaml": &all.deployments[0].Spec.Template.Spec} {
+		var isHook []bool
+		for _, source := range pod.Volumes[0].Projected.Sources {
+			for _, s := range all.secrets {
+				if s.Name == source.Secret.Name && *source.Secret.Optional && len(s.Data[file]) > 0 {
+					isHook = append(isHook, s.Annotations["helm.sh/hook"] != "")
+				}
+			}
+		}
+		if !slices.Equal(isHook, []bool{false, true}) {
+			t.Errorf("%s: want an ordinary Secret and then a hook, but got the hooks %v", file, isHook)
+		}
+	}
+}
+
+func TestChartSkipsCheckOfFilesOnClaims(t *testing.T) {
+	const mounted = "config: {access: {acl_file: /own/acl}}\nextraVolumeMounts: [{name: own, mountPath: /own/}]\nextraVolumes: "
+	for values, want := range map[string]bool{
+		"config: {access: {acl_file: /data/acl}}":                        false,
+		"extraEnv: [{name: LINNET_ACCESS_ACL_FILE, value: /data/acl}]":   false,
+		mounted + "[{name: own, persistentVolumeClaim: {claimName: c}}]": false,
+		mounted + "[{name: own, secret: {secretName: s}}]":               true,
+		"config: {access: {acl_file: /database/acl}}":                    true,
+		"config: {log: {file: /data/log}}":                               true,
+	} {
+		files, err := renderFiles(t, "linnet", values)
+		checked, warned := strings.Contains(files["linnet/templates/checks.yaml"], "[config, check]"), strings.Contains(files["linnet/templates/NOTES.txt"], "Warning")
+		if err != nil || checked != want || warned == want {
+			t.Errorf("%s: checked %t, warned %t, %v", values, checked, warned, err)
 		}
 	}
 }

@@ -200,6 +200,13 @@ func (p *podRunner) syncVolumes() bool {
 		switch {
 		case v.Secret != nil:
 			files, version = p.read("secrets", v.Secret.SecretName)
+		case v.Projected != nil: // of optional Secrets
+			files = map[string]string{}
+			for _, source := range v.Projected.Sources {
+				data, sourceVersion := p.read("secrets", source.Secret.Name)
+				maps.Copy(files, data)
+				version += "-" + sourceVersion
+			}
 		case v.ConfigMap != nil:
 			files, version = p.read("configmaps", v.ConfigMap.Name)
 		case v.PersistentVolumeClaim != nil:

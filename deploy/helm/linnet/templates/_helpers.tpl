@@ -158,6 +158,24 @@ edge.yaml: {{ include "linnet.edgeConfig" . | b64enc }}
 {{ include "linnet.name" (first .) }}-config-{{ include (last .) (first .) | sha256sum | trunc 10 }}
 {{- end -}}
 
+{{- define "linnet.latestConfigName" -}}
+{{ include "linnet.name" (first .) }}-config-latest{{ if eq (last .) "linnet.edgeFiles" }}-edge{{ end }}
+{{- end -}}
+
+{{/* The settings that name files on a claim, which the Job for "config check" cannot mount while a broker is using it. */}}
+{{- define "linnet.filesOnClaims" -}}
+{{- $dirs := list "data" -}}
+{{- range $volume := .Values.extraVolumes -}}
+{{-   range $.Values.extraVolumeMounts -}}
+{{-     if and (eq .name $volume.name) (hasKey $volume "persistentVolumeClaim") }}{{ $dirs = append $dirs (trimAll "/" .mountPath | regexQuoteMeta) }}{{ end -}}
+{{-   end -}}
+{{- end -}}
+{{- $lines := omit (.Values.config | default dict) "log" | toYaml | splitList "\n" -}}
+{{- range .Values.extraEnv }}{{ $lines = append $lines (printf "%s: %v" .name .value) }}{{ end -}}
+{{- $input := printf `(?im)\w*(file|import|ca_directory|mosquitto_db|linnet_config): /?(%s)(/.*)?$` (join "|" $dirs) -}}
+{{- regexFindAll $input (join "\n" $lines) -1 | join ", " -}}
+{{- end -}}
+
 {{/* A Job's pod cannot be changed, so its name has a hash of the pod. Arguments: the context, the purpose and the pod. */}}
 {{- define "linnet.jobName" -}}
 {{ include "linnet.name" (first .) | trunc 44 | trimSuffix "-" }}-{{ index . 1 }}-{{ last . | sha256sum | trunc 8 }}

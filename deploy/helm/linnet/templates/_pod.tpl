@@ -46,7 +46,7 @@ securityContext:
 {{- end -}}
 
 {{- define "linnet.mounts" -}}
-- {name: config-revision, mountPath: /config, readOnly: true}
+- {name: config-files, mountPath: /config, readOnly: true}
 {{- if .Values.tls.existingSecret }}
 - {name: tls, mountPath: /tls, readOnly: true}
 {{- end }}
@@ -110,12 +110,22 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- include "linnet.mounts" . | nindent 0 }}
 {{- end -}}
 
+{{/*
+The pod's own configuration, or the latest one if no hook has created that. The last source that has a file wins: see
+collectData in Kubernetes' pkg/volume/projected/projected.go. The arguments are those of linnet.configName.
+*/}}
+{{- define "linnet.configVolume" -}}
+- name: config-files
+  projected:
+    defaultMode: 0440
+    sources:
+      - secret: {name: {{ include "linnet.latestConfigName" . }}, optional: true}
+      - secret: {name: {{ include "linnet.configName" . }}, optional: true}
+{{- end -}}
+
 {{- define "linnet.dataVolumes" -}}
 {{- $name := include "linnet.name" . -}}
-- name: config-revision
-  secret:
-    secretName: {{ include "linnet.configName" (list . "linnet.files") }}
-    defaultMode: 0440
+{{ include "linnet.configVolume" (list . "linnet.files") }}
 - name: users
   secret:
     secretName: {{ .Values.auth.existingSecret | default (printf "%s-users" $name) }}

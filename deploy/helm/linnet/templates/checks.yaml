@@ -85,7 +85,7 @@ data:
   tls.key: {{ b64enc $own.Key }}
   {{- end }}
 {{- range $event, $guards := dict "upgrade" $upgrade "rollback" $rollback }}
-{{- $config := and (eq $event "upgrade") (include "linnet.on" ($.Values.checks).config) }}
+{{- $config := and (eq $event "upgrade") (include "linnet.on" ($.Values.checks).config) (not (include "linnet.filesOnClaims" $)) }}
 {{- if or $guards $config }}
 {{- $pod := include "linnet.checkPod" (dict "root" $ "guards" $guards "config" $config "generatesCA" $generatesCA) }}
 ---

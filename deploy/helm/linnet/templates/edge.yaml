@@ -77,10 +77,7 @@ spec:
             - {name: edge, mountPath: /edge, readOnly: true}
             {{- include "linnet.mounts" . | nindent 12 }}
       volumes:
-        - name: config-revision
-          secret:
-            secretName: {{ include "linnet.configName" (list . "linnet.edgeFiles") }}
-            defaultMode: 0440
+        {{- include "linnet.configVolume" (list . "linnet.edgeFiles") | nindent 8 }}
         - name: edge
           secret:
             secretName: {{ $edge.existingSecret | default $name }}

@@ -42,6 +42,8 @@ spec:
 {{- $name := include "linnet.name" . }}
 {{- $previous := int (include "linnet.previousReplicas" .) }}
 {{- $unknown := not (or $previous (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt")) }}
+{{- /* Helm may be about to create the namespace. Whoever may read a namespace that does not exist may read all. */}}
+{{- if $unknown }}{{ $unknown = not (lookup "v1" "ConfigMap" "default" "kube-root-ca.crt") }}{{ end }}
 {{- $alone := eq (dig "metadata" "labels" "linnet-replicas" "" (lookup "v1" "Pod" .Release.Namespace (printf "%s-0" $name))) "1" }}
 {{- if and (gt (int .Values.replicas) 1) (or (eq $previous 1) $alone $unknown) (include "linnet.on" (.Values.growth).enabled) (not (.Values.maintenance).enabled) }}
 apiVersion: v1
