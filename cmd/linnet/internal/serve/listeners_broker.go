@@ -52,6 +52,10 @@ func (p *plan) inspectAddress(key string, l *config.Listener) {
 		p.warn(key, "the broker starts without this listener: %v", err)
 		return
 	}
+	if errors.Is(err, syscall.EADDRINUSE) && p.config.Cluster.IsEdge() { // it has no lock file that shows whether it is running
+		p.warn(key, "%s is in use, which is expected only if this edge node is running", l.Address)
+		return
+	}
 	p.fail(key, err)
 }
 

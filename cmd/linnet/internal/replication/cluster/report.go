@@ -327,6 +327,9 @@ func (n *Node) answer(request report) report {
 	n.recordClaim(leaderClaim{request.Machine, request.Term, time.Now()})
 	r := n.ownReport()
 	r.Outside, r.Had = n.isOutside(request.Machine), n.appliedBy(&request)
+	if !request.Named {
+		r.Config = withDifferences(r.Config, n.allPeers()...)
+	}
 	if request.Blank && !request.Named { // a probe
 		if last, err := n.log.lastPosition(); err == nil {
 			r.Last, r.LastTerm = last.index, last.term

@@ -255,7 +255,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 	say(m.Ahead.Abs() > clockTolerance, "clock differs by %s from %s; synchronize both with NTP", m.Ahead.Abs().Round(time.Millisecond), own.Address)
 	all = slices.Concat(all, expiryProblem("cluster connections", m.Expires), expiryProblem("clients", m.Clients), fileLimitProblem(m.Load))
 	say(m.Release != own.Release, "running release %s, but %s runs %s; upgrade the older node", m.Release, own.Address, own.Release)
-	say(len(m.Differs) > 0, "settings differ from %s; make these sections identical: %s", own.Address, strings.Join(m.Differs, ", "))
+	say(len(m.Differs) > 0, cluster.DifferenceFormat, own.Address, strings.Join(m.Differs, ", "))
 	say(!m.Listed, "not listed in cluster.machines on %s, so the node is dropped from the cluster if it stays offline; add it there", own.Address)
 	return all
 }

@@ -48,6 +48,9 @@ type Report struct {
 
 // Run checks an installation.
 func Run(ctx context.Context, in *Installation) Report {
+	if in.Config.Cluster.IsEdge() {
+		return edgeReport(in.Config)
+	}
 	dir := in.Config.DataDir
 	if !datadir.Exists(dir, datadir.LockFile) && !datadir.Exists(dir, datadir.StoreDir) {
 		return Report{Uninspected: []string{"the effects of an upgrade (" + dir + " has no data): for an existing broker, run the check on its host, with --data"}}

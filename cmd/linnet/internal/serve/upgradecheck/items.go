@@ -1,9 +1,34 @@
 package upgradecheck
 
+import "github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
+
 // items has a row for each entry under "Action required" in the changelog, unless "config check" always warns about it,
 // or it concerns only a rollback or a deployment tool.
 var items = []item{
-	// Clusters and edge nodes.
+	// Data nodes of a cluster. For edge nodes, see edgeReport.
+	{release: "0.5", name: "access settings of the nodes", find: inClusterStatus(replica.AccessConflicts), text: replica.AccessConflictRemedy, blocks: true},
+	{
+		release: "0.5", name: "other settings of the nodes", find: inClusterStatus(otherDifferences),
+		text: "one node's rules, bridges, history, limits, queues, alarms, admin.users and access settings of listeners will apply to all; make them identical first",
+	},
+	{
+		release: "0.5", name: "rolling upgrade", find: inConfig(dataNode),
+		text: `restart the nodes instead of using "linnet upgrade", with the leader last; change limits, queue and alarm settings, and accounts only after that`,
+	},
+	{
+		release: "0.5", name: "committed configuration", find: inConfig(dataNode),
+		text: `restarting a single node no longer applies its edited files, so run "linnet reload" on it; changes through the API are no longer written to the ` +
+			`configuration file, and "linnet config export" prints them`,
+	},
+	{
+		release: "0.5", name: "password file of a cluster", find: inConfig(clusterPasswordFile),
+		text: `if the API has ever changed this file, run "linnet reload" when you first deploy a new one after the upgrade; a rolling restart does not commit it`,
+	},
+	{
+		release: "0.5", name: "default listener IDs", find: inConfig(defaultListenerIDs),
+		text: "access settings are now committed by listener ID; set the same id on all nodes, and do not add, remove or reorder listeners along with the upgrade",
+	},
+	{release: "0.5", name: "HAProxy", find: loadBalancer, text: `add "timeout check 5s" to a backend that uses shutdown-sessions`},
 
 	// Configuration, commands and limits.
 	{
