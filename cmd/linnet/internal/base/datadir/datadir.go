@@ -44,7 +44,7 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("cannot lock data directory %s: %w; make it writable for this user, or choose another with --data", path, cli.PlainPath(err))
 	}
 	d := &Dir{path, lock}
-	d.preserveRelease()
+	PreserveRelease(path)
 	d.writeLock(writePID)
 	_ = Forget(path) // left by a crash; Announce reports a file that cannot be removed
 	return d, nil

@@ -102,21 +102,21 @@ func (d *Dir) RecordRelease() error {
 	if recordedRelease(d.path) == CurrentRelease() {
 		return nil
 	}
-	return d.writeRelease(CurrentRelease())
+	return writeRelease(d.path, CurrentRelease())
 }
 
-func (d *Dir) writeRelease(r Release) error {
-	return wholefile.Replace(filepath.Join(d.path, releaseFile), []byte(r+"\n"), wholefile.Public)
+func writeRelease(dir string, r Release) error {
+	return wholefile.Replace(filepath.Join(dir, releaseFile), []byte(r+"\n"), wholefile.Public)
 }
 
-// preserveRelease records an inferred release, before this process opens the store and so overwrites the evidence.
-func (d *Dir) preserveRelease() {
-	if recordedRelease(d.path) != UnknownRelease {
+// PreserveRelease records an inferred release. Call it, or Open, before opening the store, which overwrites the evidence.
+func PreserveRelease(dir string) {
+	if !Exists(dir, LockFile) || recordedRelease(dir) != UnknownRelease { // a backup has no lock file
 		return
 	}
-	_ = Remove(filepath.Join(d.path, releaseFile)) // also keeps a symbolic link from redirecting the write
-	if r := inferRelease(d.path); r != UnknownRelease {
-		_ = d.writeRelease(r) // a full disk must not prevent a start
+	_ = Remove(filepath.Join(dir, releaseFile)) // also keeps a symbolic link from redirecting the write
+	if r := inferRelease(dir); r != UnknownRelease {
+		_ = writeRelease(dir, r) // a full disk must not prevent a start
 	}
 }
 

@@ -39,7 +39,7 @@ func TestLastRelease(t *testing.T) {
 				d, err := Open(dir)
 				if check(err); event != "command" {
 					want = "7.10"
-					check(d.writeRelease(want))
+					check(writeRelease(dir, want))
 				}
 				if want != UnknownRelease {
 					openStore("33554432")
