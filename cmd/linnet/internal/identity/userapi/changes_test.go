@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 )
 
 func TestImportReportsAndGuardsChanges(t *testing.T) {
@@ -97,5 +99,17 @@ func TestChangedInitialUsersAreReported(t *testing.T) {
 		if strings.Contains(log.String(), "is ignored") != (name == "bob") {
 			t.Errorf("%s: %q", name, &log)
 		}
+	}
+}
+
+func TestInitialUsersWithoutChecksumAreNotReported(t *testing.T) {
+	t.Parallel()
+	a, path := newTestAPI(t), filepath.Join(t.TempDir(), "users.jsonl")
+	must(t, a.DB().Update(t.Context(), func(tx *userdb.Tx) error { return tx.SetMarker(seededMarker, 0) })) // as release 0.4 did
+	must(t, os.WriteFile(path, []byte(`{"user":{"username":"ann"}}`), 0o600))
+	var log strings.Builder
+	must(t, Seed(t.Context(), a.DB(), path, slog.New(slog.NewTextHandler(&log, nil))))
+	if users := a.DB().Stats().Users; log.Len() > 0 || users > 0 {
+		t.Errorf("%d users: %s", users, &log)
 	}
 }

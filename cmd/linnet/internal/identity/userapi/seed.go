@@ -21,7 +21,7 @@ func Seed(ctx context.Context, db *userdb.DB, path string, log *slog.Logger) err
 	due, sum := false, checksum(path)
 	if err := db.Update(ctx, func(tx *userdb.Tx) error {
 		imported, done, err := tx.Marker(seededMarker)
-		if done && sum != 0 && sum != imported {
+		if imported != 0 && sum != 0 && sum != imported {
 			log.Warn("the initial users file is ignored, because it is imported only once; it may have changed since", "file", path,
 				"cure", "make changes with linnet users, and remove access.initial_users_file")
 		}
