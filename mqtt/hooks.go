@@ -60,6 +60,7 @@ func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	s.attachCommandRunner(hook)
 	s.attachDryRunner(hook)
+	s.attachTenantSharing(hook)
 	s.attachGroup(hook)
 	switch h := hook.(type) {
 	case hookext.Attacher[*Server]:

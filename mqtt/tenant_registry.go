@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -39,7 +40,9 @@ type Tenants struct {
 	lastCreated time.Time  // guarded by changing
 	deleting    sync.Mutex // held by Delete; taken before changing
 
-	several atomic.Bool // there is more than one tenant
+	several      atomic.Bool  // there is more than one tenant
+	withSessions atomic.Int64 // the number of tenants that have a session
+	ignoreIdle   atomic.Bool  // see accessext.TenantSharing
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
@@ -109,7 +112,17 @@ func (ts *Tenants) Get(name string) *Tenant {
 }
 
 // competes reports whether there are other tenants to reserve a part of the server's limits for; t may be nil.
-func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.several.Load() }
+func (t *Tenant) competes() bool { return t != nil && t.ns.server.tenants.compete() }
+
+func (ts *Tenants) compete() bool {
+	return ts.several.Load() && (!ts.ignoreIdle.Load() || ts.withSessions.Load() > 1)
+}
+
+func (s *Server) attachTenantSharing(hook any) {
+	if h, ok := hook.(accessext.TenantSharing); ok && s.tenants != nil {
+		s.tenants.ignoreIdle.Store(h.IgnoresIdleTenants())
+	}
+}
 
 // ofClient returns the tenant of a full ClientID, or nil; ts may be nil.
 func (ts *Tenants) ofClient(clientID string) *Tenant {

@@ -45,6 +45,12 @@ type DryRunHook[Client any] interface {
 	AttachDryRunner(DryRunner[Client])
 }
 
+// TenantSharing is a hook that decides, when it is added, how tenants share the server's limits.
+type TenantSharing interface {
+	// IgnoresIdleTenants reports whether nothing is reserved for tenants without a session.
+	IgnoresIdleTenants() bool
+}
+
 type fullIDKey struct{}
 
 // WithFullID attaches a client's full ID to a question that has its local one.

@@ -19,7 +19,7 @@ export const forms = {
     details(user,
       h('div', { class: 'form' },
         h('label', {}, 'Required client ID', textField(user, 'client_id', { placeholder: 'Any' })), h('label', {}, 'Expires (local time)', expiryField(user)),
-        h('label', {}, 'Login method', choiceField(user, 'login_method', [[user.login_method ? 'any' : '', 'Any'], ['password', 'Password only'], ['certificate', 'Certificate only']]))),
+        h('label', {}, 'Login method', choiceField(user, 'login_method', [['', user.login_method ? 'Unchanged' : 'Default'], ['any', 'Any'], ['password', 'Password only'], ['certificate', 'Certificate only']]))),
       withTenants(h('div', { class: 'form' }, h('label', {}, 'Tenant', textField(user, 'tenant')), checkbox(user, 'operator', 'Operator (all tenants)'))),
       h('div', { class: 'form' }, password),
       h('p', { class: 'quiet' }, user.has_password ? 'Changing the password disconnects the clients that logged in with the old one.'

@@ -22,6 +22,7 @@ func prepareAccess(p *plan) startFunc {
 	p.onDiscard(a.Discard)
 	p.inspect(func() { p.warnings = append(p.warnings, a.Warnings()...) })
 	return func() (running, error) {
+		a.Migrated = b.migrated
 		if err := a.Start(); err != nil {
 			return running{}, err
 		}

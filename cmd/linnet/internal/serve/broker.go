@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/access"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
@@ -26,6 +27,7 @@ type broker struct {
 	config    *config.Config                // the initial configuration
 	listening atomic.Pointer[config.Config] // has the current listeners
 	environment
+	migrated  migration.Record
 	access    *access.Access
 	adminAuth *adminauth.Live
 	certs     *certificates.Set

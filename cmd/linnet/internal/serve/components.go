@@ -18,6 +18,7 @@ func components() []component {
 		{stage: hostStage, prepare: prepareStore},
 
 		{stage: mqttStage, prepare: prepareServer},
+		{stage: mqttStage, prepare: prepareMigration},
 		{stage: mqttStage, prepare: preparePayloads},
 		{stage: mqttStage, prepare: prepareListenerRemoval}, // a listener has no clients without its access settings
 		{stage: mqttStage, prepare: prepareAccess},
@@ -44,6 +45,7 @@ func components() []component {
 		{stage: managementStage, prepare: prepareAlarms}, // collects the alarms of those above
 		{stage: managementStage, prepare: prepareMutes},
 		{stage: managementStage, prepare: prepareAdmin}, // collects their metrics and routes
+		{stage: managementStage, prepare: prepareReleaseRecord},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
@@ -25,6 +26,7 @@ type instance struct {
 	cause    cause
 	log      *logs
 	env      environment
+	dataDir  *datadir.Dir  // nil until it is locked
 	store    mqtt.Store    // nil if everything is held in memory
 	term     *cluster.Term // nil unless this node has become the leader of a cluster
 	broker   *broker

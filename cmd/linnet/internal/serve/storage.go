@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/backups"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
@@ -48,20 +49,31 @@ func prepareDataDir(p *plan) startFunc {
 		if err := datadir.RestrictPermissions(dir); err != nil {
 			p.log.Warn("management api credential files may be readable by other users; make the broker's user their owner and set mode 600", "err", err)
 		}
-		recordRelease := func() {
-			if err := data.RecordRelease(); err != nil {
-				p.log.Info("cannot record the release in the data directory, so config check may repeat its upgrade advice", "err", err)
-			}
-		}
-		if p.config.Cluster.Address != "" { // a follower may never serve
-			recordRelease()
+		if p.dataDir = data; p.config.Cluster.Address != "" { // a follower may never serve
+			p.recordRelease()
 		}
 		return running{
-			serve:   func() func() { recordRelease(); return func() {} },
 			stop:    func() error { markStopped(); return data.Close() },
 			alarms:  []alarms.Source{alarms.Disk(dir), alarms.Crash(p.crashDetected)},
 			metrics: []prometheus.Collector{stores.Disk(dir)},
 		}, nil
+	}
+}
+
+// prepareReleaseRecord is the component that records this release once all others have started.
+func prepareReleaseRecord(p *plan) startFunc {
+	return func() (running, error) {
+		p.recordRelease()
+		return running{}, nil
+	}
+}
+
+func (in *instance) recordRelease() {
+	if in.dataDir == nil {
+		return
+	}
+	if err := in.dataDir.RecordRelease(); err != nil {
+		in.log.Info("cannot record the release in the data directory, so config check may repeat its upgrade advice", "err", err)
 	}
 }
 
@@ -113,6 +125,14 @@ func prepareStore(p *plan) startFunc {
 		}
 		p.store, err = open(p.log.Logger)
 		return running{}, err
+	}
+}
+
+// prepareMigration is the component that migrates the store, whether it is local or the cluster's.
+func prepareMigration(p *plan) startFunc {
+	return func() (running, error) {
+		p.broker.migrated = migration.Run(p.broker.Server, p.broker.log)
+		return running{}, nil
 	}
 }
 

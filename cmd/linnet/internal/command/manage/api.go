@@ -285,6 +285,7 @@ func (c *apiClient) sendTo(ctx context.Context, method, path string, query url.V
 		return nil, cli.Usagef("%w", err)
 	}
 	r.Header = header
+	r.Header.Set("User-Agent", "linnet/"+cli.Release())
 	if c.member != "" {
 		r.Header.Set(rest.MemberHeader, c.member)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/ldapauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
@@ -30,6 +31,9 @@ import (
 // Access decides who may connect and what they may do. It holds the state that outlives a reload. Everything that
 // depends on the configuration is in a policy.
 type Access struct {
+	// Migrated describes the store. Set it before Start.
+	Migrated migration.Record
+
 	server    *mqtt.Server
 	log       *slog.Logger
 	current   atomic.Pointer[policy]
@@ -192,6 +196,9 @@ func (h lifecycle) AttachGroup(replace func([]any) error) { h.a.setHooks = repla
 // AttachDryRunner receives the server's access checks.
 func (h lifecycle) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dryRunner = d }
 
+// IgnoresIdleTenants preserves the capacity that an installation of release 0.4 was sized for.
+func (h lifecycle) IgnoresIdleTenants() bool { return h.a.Migrated.TenantsFrom04() }
+
 // OnStarting is called once the stored tenants are loaded.
 func (h lifecycle) OnStarting() {
 	p := h.a.current.Load()
@@ -209,6 +216,7 @@ func (h lifecycle) Stop() error {
 var (
 	_ accessext.GroupOwner               = lifecycle{}
 	_ accessext.DryRunHook[*mqtt.Client] = lifecycle{}
+	_ accessext.TenantSharing            = lifecycle{}
 	_ mqtt.OnStarting                    = lifecycle{}
 	_ hookext.Stopper                    = lifecycle{}
 )

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -56,6 +58,11 @@ func (a *policy) checkStatus(p *principal) error {
 func (a *policy) checkMethod(p *principal) error {
 	if m := p.user.LoginMethod; m.Limited() && string(m) != p.Method && !a.sharesOperatorName(p) {
 		return refuse("user %.200q may log in only with a %s; see its login_method", p.Name, m)
+	}
+	cert, from := p.request.Certificate, p.user.CertificatesFrom
+	olderThanUser := p.Method == byCertificate && cert != nil && !from.IsZero() && clientcert.Issued(cert).Before(from)
+	if olderThanUser && !a.sharesOperatorName(p) {
+		return refuse("the certificate dates from before %s, when user %.200q was added; issue a new one, or set the user's login_method to any", from.Format(time.RFC3339), p.Name)
 	}
 	if p.Method == byCertificate && p.listener.TLS.RequireUser && !p.user.Exists {
 		return refuse("the user database has no user %.200q, and the listener has tls.require_user", p.Name)

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,8 +18,8 @@ import (
 // gapsKey is the record in deletedTenantsNotebook that lists the gaps. It is not a valid tenant name.
 const gapsKey = "$gaps"
 
-// recordGap is a time before which tenants may have been removed without a record: by a restore, or otherwise by release
-// 0.4.0. Any tenant that is created later may therefore have a former customer's name.
+// recordGap is a time before which tenants may have been removed without a record, so that any later tenant may have a
+// former customer's name. One that no restore has caused was stored by release 0.5, or stands in for a failed migration.
 type recordGap struct {
 	Until    time.Time `json:"until"`
 	Restored bool      `json:"restored,omitempty"`
@@ -39,6 +38,9 @@ func (a *policy) loadGaps() {
 		value, _ := json.Marshal(gaps) // these times always encode
 		err = notebook.Write(context.Background(), mqtt.Note{Key: gapsKey, Value: value})
 	}
+	if a.Migrated.MissesDeletions {
+		gaps = append(gaps, recordGap{Until: time.Now()})
+	}
 	if a.gaps.Store(&gaps); err != nil {
 		a.log.Warn("cannot update the record of deleted tenants; new tenants may refuse earlier credentials", "err", err)
 	}
@@ -46,12 +48,8 @@ func (a *policy) loadGaps() {
 
 func (a *policy) findGaps(notebook *mqtt.Notebook) (gaps []recordGap, changed bool, err error) {
 	value, err := notebook.Get(gapsKey)
-	switch changed = value == nil; {
-	case err != nil:
-	case value != nil:
+	if value != nil {
 		err = json.Unmarshal(value, &gaps)
-	case a.hasHadTenants():
-		gaps = []recordGap{{Until: time.Now()}}
 	}
 	if err != nil {
 		return nil, false, err
@@ -59,12 +57,12 @@ func (a *policy) findGaps(notebook *mqtt.Notebook) (gaps []recordGap, changed bo
 	restore := recordGap{Restored: true}
 	text, err := os.ReadFile(filepath.Join(a.config.DataDir, datadir.RestoredFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return gaps, changed, nil
+		return gaps, false, nil
 	} else if err == nil {
 		err = restore.Until.UnmarshalText(text)
 	}
 	if slices.ContainsFunc(gaps, func(g recordGap) bool { return g.Restored && g.Until.Equal(restore.Until) }) {
-		return gaps, changed, err
+		return gaps, false, err
 	}
 	if err == nil {
 		a.restoredAt.Store(&restore.Until)
@@ -79,18 +77,6 @@ func (a *Access) newRestore() *time.Time {
 		_, _, _ = a.current.Load().findGaps(notebook) // it sets restoredAt; loadGaps reports any error
 	}
 	return a.restoredAt.Load()
-}
-
-// hasHadTenants examines a store of release 0.4.0. If that has deleted all tenants, only its change log shows them.
-func (a *policy) hasHadTenants() (found bool) {
-	if len(a.server.Tenants().All()) > 0 {
-		return true
-	}
-	err := a.server.Notebook("history").Range("change/", "change0", func(_ string, value []byte) bool {
-		found = bytes.Contains(value, []byte(`"deleteTenant"`))
-		return !found
-	})
-	return found || err != nil
 }
 
 // checkGaps refuses credentials from before a gap for a tenant that is created after it. t is nil if the tenant does not

@@ -31,8 +31,10 @@ func (b *userBroker) afterEvent(event string) {
 	switch event {
 	case "restore":
 		check(os.WriteFile(file, []byte(time.Now().Format(time.RFC3339Nano)), 0o600))
-	case "upgrade":
-		check(notebook.Write(ctx, mqtt.Note{Key: gapsKey}))
+	case "upgrade to 0.5":
+		check(notebook.Write(ctx, mqtt.Note{Key: gapsKey, Value: fmt.Appendf(nil, `[{"until":%q}]`, time.Now().Format(time.RFC3339Nano))}))
+	case "failed migration":
+		b.Migrated.MissesDeletions = true
 	}
 	if at := b.newRestore(); (at != nil) != (event == "restore") {
 		b.t.Errorf("%s: before loadGaps, restored at %v", event, at)
@@ -54,8 +56,9 @@ func TestTenantRemovedWithoutRecord(t *testing.T) {
 		{"restore", "create_on_login: true", false, false},
 		{"restore", "accept_old_credentials: [a]", true, true},
 		{"restore", "accept_old_credentials: ['*']", true, true},
-		{"upgrade", "", false, true},
-		{"upgrade", "create_on_login: true", true, true},
+		{"failed migration", "", false, true},
+		{"upgrade to 0.5", "", false, true},
+		{"upgrade to 0.5", "create_on_login: true", true, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBrokerWithOptions(t, bridgetest.NewDisk().Options(t), "listeners: [{id: memory, protocol: tls, tls: {CERTS, tenant_from: organization}}]\n"+

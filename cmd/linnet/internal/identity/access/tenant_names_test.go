@@ -202,3 +202,31 @@ func TestEqualNamesInDatabases(t *testing.T) {
 		})
 	}
 }
+
+func TestNewUserRefusesOnlyOlderCertificates(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const text = "listeners: [{id: memory, protocol: tls, tls: {CERTS}}]\naccess: {user_database: true}" + withTenants
+		b, older := newConfiguredBroker(t, text, ""), currentCertificate("pump")
+		b.wantAccepted("without a user", b.present(older), false)
+		newer := currentCertificate("pump")
+		expect := func(what string, wantOlder, wantNewer bool) {
+			t.Helper()
+			b.wantAccepted(what+", older", b.present(older), wantOlder)
+			b.wantAccepted(what+", newer", b.present(newer), wantNewer)
+		}
+		for _, what := range []string{"added", "replaced"} {
+			b.put(&userdb.User{Name: "pump", Tenant: "a", PasswordHash: databaseHash})
+			expect(what, false, true)
+		}
+		b.expect("GET /user-database/users/pump", "", `{"username":"pump","tenant":"a","has_password":true}`)
+		export := b.call("GET /user-database/export", "")
+		b = newConfiguredBroker(t, text, "")
+		b.expect("POST /user-database/import", export[strings.Index(export, "{"):], "refuses certificates from before")
+		expect("imported", false, true)
+		for _, method := range []userdb.LoginMethod{userdb.ByPassword, userdb.AnyMethod} {
+			b.put(&userdb.User{Name: "pump", Tenant: "a", PasswordHash: databaseHash, LoginMethod: method})
+			expect(string(method), !method.Limited(), !method.Limited())
+		}
+	})
+}

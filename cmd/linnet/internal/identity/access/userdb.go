@@ -30,7 +30,10 @@ func (a *Access) openDatabase() (*userdb.DB, error) {
 	if db := a.database.Load(); db != nil {
 		return db, nil
 	}
-	db, err := userdb.Open(a.server, userdb.Options{OnUsersDeleted: a.logOrphanedSessionsAsync, Reviewer: currentReviewer{a}, Logger: a.log})
+	db, err := userdb.Open(a.server, userdb.Options{
+		OnUsersDeleted: a.logOrphanedSessionsAsync, Reviewer: currentReviewer{a}, Logger: a.log,
+		UnlockedVersion: func() uint64 { return a.Migrated.UsersVersion },
+	})
 	if err != nil {
 		return nil, err
 	}

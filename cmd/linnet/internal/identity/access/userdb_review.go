@@ -27,12 +27,9 @@ func (a userReviewer) nameSelectsTenant(u *userdb.User) bool {
 	})
 }
 
-// DefaultMethod keeps existing certificates from logging in as a new user who has a password.
-func (a userReviewer) DefaultMethod(u *userdb.User) userdb.LoginMethod {
-	if u.PasswordHash != "" && a.nameSelectsTenant(u) {
-		return userdb.ByPassword
-	}
-	return ""
+// RefusesOlderCertificates keeps existing certificates from logging in as a new user who has a password.
+func (a userReviewer) RefusesOlderCertificates(u *userdb.User) bool {
+	return u.PasswordHash != "" && a.nameSelectsTenant(u)
 }
 
 // MustStayDisabled keeps a tenant's user whose name would log in outside the tenant once the database no longer has it.
@@ -65,9 +62,12 @@ func (a userReviewer) Review(previous, next *userdb.User, bulk bool) (warnings [
 		}
 	}
 	if previous == nil && a.nameSelectsTenant(next) {
-		if next.LoginMethod != userdb.ByPassword {
+		switch {
+		case !next.CertificatesFrom.IsZero():
+			warn("refuses certificates from before %s; to accept those too, set its login_method to any", next.CertificatesFrom.Format(time.RFC3339))
+		case next.LoginMethod != userdb.ByPassword:
 			warn("accepts any valid certificate with this name, unless it predates the recorded deletion of such a user from another tenant; revoke any others")
-		} else {
+		default:
 			warn("can log in only with its password; to accept certificates too, set its login_method to any")
 		}
 	}
@@ -186,8 +186,8 @@ func (c currentReviewer) get() userReviewer {
 	return userReviewer{cmp.Or(c.a.importing.Load(), c.a.current.Load())}
 }
 
-func (c currentReviewer) DefaultMethod(u *userdb.User) userdb.LoginMethod {
-	return c.get().DefaultMethod(u)
+func (c currentReviewer) RefusesOlderCertificates(u *userdb.User) bool {
+	return c.get().RefusesOlderCertificates(u)
 }
 
 func (c currentReviewer) MustStayDisabled(u *userdb.User) string { return c.get().MustStayDisabled(u) }

@@ -36,7 +36,7 @@ func (a *Access) manageUsers(o *rest.Options) {
 		a.api.Store(&host)
 		host.ReviewUsers(func(username string) []string { return a.current.Load().reviewFileChange(username) })
 		userapi.API{
-			DB: a.database.Load, Enabled: func() bool { return a.UserDatabase() != nil },
+			DB: a.database.Load, Enabled: func() bool { return a.UserDatabase() != nil }, From04: a.Migrated.TenantsFrom04(),
 			Explain: func(ctx context.Context, q userdb.Request) (auth.Explanation, error) {
 				return a.current.Load().test(ctx, q)
 			},

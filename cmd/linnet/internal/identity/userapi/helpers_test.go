@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -24,6 +26,7 @@ type testAPI struct {
 	t       testing.TB
 	handler *rest.Handler
 	login   string // "" for admin
+	header  http.Header
 	audit   strings.Builder
 }
 
@@ -34,7 +37,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func newTestAPI(t testing.TB) *testAPI {
+func newTestAPI(t testing.TB, options ...func(*API)) *testAPI {
 	server := mqtt.New(&mqtt.Options{Tenants: true})
 	db, err := userdb.Open(server, userdb.Options{})
 	must(t, err)
@@ -42,6 +45,9 @@ func newTestAPI(t testing.TB) *testAPI {
 	a.Explain = func(_ context.Context, q userdb.Request) (auth.Explanation, error) {
 		d, err := db.Try(q, nil)
 		return auth.Explanation{Decision: d.Result, Rule: d.Rule}, err
+	}
+	for _, option := range options {
+		option(&a.API)
 	}
 	o := rest.Options{
 		Server: server, Secret: "secret", Logger: slog.New(slog.DiscardHandler), Audit: slog.New(slog.NewTextHandler(&a.audit, nil)),
@@ -63,6 +69,7 @@ func (a *testAPI) do(request, kind string, body io.Reader) *httptest.ResponseRec
 	r, w := httptest.NewRequestWithContext(a.t.Context(), method, "/api/v1"+path, body), httptest.NewRecorder()
 	r.SetBasicAuth(cmp.Or(a.login, "admin"), "secret")
 	r.Header.Set("Content-Type", kind)
+	maps.Copy(r.Header, a.header)
 	a.handler.ServeHTTP(w, r)
 	return w
 }

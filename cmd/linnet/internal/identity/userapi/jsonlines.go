@@ -109,6 +109,9 @@ func decodeEntry(line []byte) (*entry, error) {
 	}
 	switch _, badTime := errors.AsType[*time.ParseError](err); {
 	case badTime || err != nil && strings.HasPrefix(err.Error(), "Time."): // the error for a value that is not a string has no type
+		if bytes.Contains(line, []byte(`"certificates_from"`)) {
+			return nil, fmt.Errorf("expires or certificates_from: %w", errTime)
+		}
 		return nil, fmt.Errorf("expires: %w", errTime)
 	case err != nil:
 		return nil, fmt.Errorf(`%s; expected JSON Lines such as {"user":{"username":"ann"}}`, strings.TrimPrefix(err.Error(), "json: "))

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -59,7 +60,7 @@ func (r *routes) users() *collection[userdb.User, account] {
 		identify: func(u *userdb.User) (string, uint64) { return u.Name, u.Version },
 		view: func(u *userdb.User) account {
 			a := account{User: *u, HasPassword: u.PasswordHash != ""}
-			a.PasswordHash = ""
+			a.PasswordHash, a.CertificatesFrom = "", time.Time{} // earlier commands cannot edit a user with an unknown field
 			return a
 		},
 		parse: r.parseAccount,
@@ -111,6 +112,8 @@ type page[V any] struct {
 type NameInput struct {
 	Name    string  `path:"name" doc:"Encode slashes as %2F."`
 	DotName dotName `query:"dot_name" enum:".,.." doc:"Replaces the name in the path. Browsers cannot send these two names in a path."`
+
+	userAgent string
 }
 
 // dotName is "." or "..".
@@ -126,7 +129,8 @@ func (dotName) TransformSchema(_ huma.Registry, s *huma.Schema) *huma.Schema {
 }
 
 // Resolve implements huma.Resolver.
-func (in *NameInput) Resolve(huma.Context) []error {
+func (in *NameInput) Resolve(ctx huma.Context) []error {
+	in.userAgent = ctx.Header("User-Agent")
 	in.Name = cmp.Or(string(in.DotName), in.Name)
 	return nil
 }
@@ -186,6 +190,9 @@ func (c *collection[T, V]) register(r *routes) {
 			o, err := c.find(ctx, r, in.Name)
 			if err != nil {
 				return nil, r.problem(err)
+			}
+			if r.mayBeOldCommand(in) {
+				hideNewFields(o)
 			}
 			_, version := c.identify(o)
 			return &tagged[V]{etag(version), c.view(o)}, nil
@@ -272,6 +279,9 @@ func (c *collection[T, V]) put(ctx context.Context, r *routes, in *putInput[V]) 
 	}
 	return r.change(ctx, func(tx *userdb.Tx) error {
 		previous, err := c.current(ctx, r, in.Name, in.IfMatch)
+		if in.IfMatch != "" && r.mayBeOldCommand(&in.NameInput) {
+			restoreNewFields(o, previous)
+		}
 		if err == nil {
 			err = r.confineChange(ctx, o, previous)
 		}

@@ -21,6 +21,8 @@ type Options struct {
 	OnUsersDeleted func(usernames []string)
 	// Reviewer may be nil.
 	Reviewer Reviewer
+	// UnlockedVersion, if set, returns the last version at which restrictions were stored without their author.
+	UnlockedVersion func() uint64
 	// Logger may be nil.
 	Logger *slog.Logger
 }
@@ -34,8 +36,9 @@ type DB struct {
 	private atomic.Pointer[auth.Private]
 	log     *slog.Logger
 
-	onUsersDeleted func(usernames []string) // may be nil
-	reviewer       Reviewer                 // may be nil
+	onUsersDeleted  func(usernames []string) // may be nil
+	reviewer        Reviewer                 // may be nil
+	unlockedVersion func() uint64            // may be nil
 
 	// lifetime ends with Stop. Writes use it instead of their caller's context, so that their outcome is known.
 	lifetime   context.Context
@@ -66,7 +69,7 @@ type DB struct {
 // auth.Hook that has the database as a source calls Stop; otherwise the caller must.
 func Open(server *mqtt.Server, o Options) (*DB, error) {
 	db := &DB{
-		server: server, book: server.Notebook(notebook), log: o.Logger, onUsersDeleted: o.OnUsersDeleted, reviewer: o.Reviewer,
+		server: server, book: server.Notebook(notebook), log: o.Logger, onUsersDeleted: o.OnUsersDeleted, reviewer: o.Reviewer, unlockedVersion: o.UnlockedVersion,
 		importSlot: make(chan struct{}, 1), writeSlot: make(chan struct{}, 1), tidyWanted: make(chan struct{}, 1),
 	}
 	if db.log == nil {
@@ -127,7 +130,7 @@ func (db *DB) Stats() Stats {
 
 // User returns a user, or ErrNotFound.
 func (db *DB) User(name string) (*User, error) {
-	return fetch(db.get, userPrefix+name, (*record).user)
+	return fetch(db.get, userPrefix+name, db.user)
 }
 
 // Group returns a group, or ErrNotFound.

@@ -33,7 +33,7 @@ const scanBatch = 256
 // Users returns the users that a query selects, in bounded memory. An error is the last element. No lock is
 // held between elements, so changes that are made meanwhile may or may not be included.
 func (db *DB) Users(ctx context.Context, q Query) iter.Seq2[*User, error] {
-	return list(ctx, db, KindUser, q, (*record).user)
+	return list(ctx, db, KindUser, q, db.user)
 }
 
 // Groups is like Users for groups.

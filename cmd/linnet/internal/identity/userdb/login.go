@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/guard"
@@ -81,6 +82,7 @@ type Status struct {
 	Exists, HasPassword, Operator bool
 	Tenant                        string
 	LoginMethod                   LoginMethod
+	CertificatesFrom              time.Time
 	// Refusal, if set, is why the client may not connect: the user is disabled, expired or bound to another client ID.
 	Refusal string
 }
@@ -94,7 +96,10 @@ func (db *DB) Status(r *auth.Request) (Status, error) {
 	if s.record == nil {
 		return Status{}, nil
 	}
-	return Status{Exists: true, HasPassword: s.hasPassword(), Operator: s.Operator, Tenant: s.Tenant, LoginMethod: s.LoginMethod, Refusal: s.refusal(r.ClientID)}, nil
+	return Status{
+		Exists: true, HasPassword: s.hasPassword(), Operator: s.Operator, Tenant: s.Tenant,
+		LoginMethod: s.LoginMethod, CertificatesFrom: s.CertificatesFrom, Refusal: s.refusal(r.ClientID),
+	}, nil
 }
 
 func (s *state) hasPassword() bool { return s.record != nil && s.Hash != "" }

@@ -71,6 +71,9 @@ type User struct {
 	Operator bool   `json:"operator,omitempty"`
 	// LoginMethod, if set, limits how the user logs in. If it is empty, a write leaves it unchanged.
 	LoginMethod LoginMethod `json:"login_method,omitempty"`
+	// CertificatesFrom, if set, refuses older certificates, until the user gets a LoginMethod. If it is zero, a write
+	// leaves it unchanged.
+	CertificatesFrom time.Time `json:"certificates_from,omitzero" doc:"Older certificates are refused. Only exports show this field."`
 	// SetByTenant lists the restrictions, by their JSON names, that the tenant has set and may lift. The others are the operator's.
 	SetByTenant []string `json:"set_by_tenant,omitempty"`
 	// ClientID, if set, is the only client ID with which the user can connect.

@@ -89,8 +89,10 @@ type record struct {
 	Roles         []link    `json:"roles,omitempty"`
 	Groups        []link    `json:"groups,omitempty"`
 
-	LoginMethod LoginMethod `json:"login_method,omitempty"`
-	SetByTenant []string    `json:"set_by_tenant,omitempty"`
+	LoginMethod      LoginMethod `json:"login_method,omitempty"`
+	SetByTenant      []string    `json:"set_by_tenant,omitempty"`
+	Locked           bool        `json:"locked,omitempty"` // an operator has restricted a tenant's user; see DB.user
+	CertificatesFrom time.Time   `json:"certificates_from,omitzero"`
 
 	Defaults  Defaults `json:"defaults,omitzero"`
 	Anonymous []link   `json:"anonymous,omitempty"` // at most one
@@ -241,7 +243,7 @@ func (u *User) record() (string, *record) {
 	return userPrefix + u.Name, &record{
 		Labels: u.Labels, Hash: u.PasswordHash, ClientID: u.ClientID, Disabled: u.Disabled, ReadOnly: u.ReadOnly, Expires: u.Expires.UTC(),
 		Rules: slices.Clone(u.Rules), Roles: storedLinks(u.Roles), Groups: storedLinks(u.Groups), Tenant: u.Tenant, Operator: u.Operator,
-		LoginMethod: u.LoginMethod,
+		LoginMethod: u.LoginMethod, CertificatesFrom: u.CertificatesFrom.UTC(),
 	}
 }
 
@@ -249,7 +251,7 @@ func (r *record) user(name string) *User {
 	return &User{
 		Name: name, Labels: r.Labels, PasswordHash: r.Hash, ClientID: r.ClientID, Disabled: r.Disabled, ReadOnly: r.ReadOnly, Expires: r.Expires,
 		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Tenant: r.Tenant, Operator: r.Operator, Version: r.version,
-		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant,
+		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant, CertificatesFrom: r.CertificatesFrom,
 	}
 }
 

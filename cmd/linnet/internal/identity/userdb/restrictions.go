@@ -15,6 +15,27 @@ var restrictionFields = []struct {
 	{"read_only", func(a, b *User) bool { return a.ReadOnly == b.ReadOnly }},
 }
 
+// restrictions returns the names of the restrictionFields that are set.
+func (u *User) restrictions() (names []string) {
+	var unrestricted User
+	for _, f := range restrictionFields {
+		if !f.equal(u, &unrestricted) {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+// user converts a record. Restrictions that were stored without their author count as the tenant's, which could change
+// them at that time.
+func (db *DB) user(r *record, name string) *User {
+	u := r.user(name)
+	if r.Tenant != "" && !r.Locked && db.unlockedVersion != nil && r.version <= db.unlockedVersion() {
+		u.SetByTenant = u.restrictions()
+	}
+	return u
+}
+
 // RestrictAsTenant prepares a user for a write by its tenant, and sets SetByTenant. It returns an error if the write
 // would change one of the operator's restrictions.
 func (u *User) RestrictAsTenant(previous *User) error {

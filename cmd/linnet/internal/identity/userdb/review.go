@@ -6,14 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/topictemplate"
 )
 
 // Reviewer knows the broker's listeners and its other backends, which determine the effect of a change to a user.
 type Reviewer interface {
-	// DefaultMethod returns the login method for a new user who has none, or "".
-	DefaultMethod(u *User) LoginMethod
+	// RefusesOlderCertificates reports whether a new user without a login method gets CertificatesFrom.
+	RefusesOlderCertificates(u *User) bool
 	// MustStayDisabled returns why deleting a user would let its clients in with more access, or "".
 	MustStayDisabled(u *User) string
 	// Review returns warnings about a change. previous is nil for a new user, and next for a deleted one. If bulk is
@@ -52,12 +53,20 @@ func (tx *Tx) logWarnings() {
 // complete fills in what a write leaves to the database. previous may be nil.
 func (tx *Tx) complete(key string, previous, r *record) {
 	tx.normalizeRules(previous, r)
-	switch {
-	case key[:1] != userPrefix:
-	case previous != nil:
+	if key[:1] != userPrefix {
+		return
+	}
+	if previous != nil {
 		r.LoginMethod = cmp.Or(r.LoginMethod, previous.LoginMethod)
-	case r.LoginMethod == "" && tx.db.reviewer != nil:
-		r.LoginMethod = tx.db.reviewer.DefaultMethod(r.user(key[1:]))
+	}
+	switch {
+	case r.LoginMethod != "":
+		r.CertificatesFrom = time.Time{}
+	case !r.CertificatesFrom.IsZero():
+	case previous != nil:
+		r.CertificatesFrom = previous.CertificatesFrom
+	case tx.db.reviewer != nil && tx.db.reviewer.RefusesOlderCertificates(r.user(key[1:])):
+		r.CertificatesFrom = time.Now().UTC().Truncate(time.Second) //arch:ok a stored date
 	}
 }
 
@@ -115,7 +124,8 @@ func (tx *Tx) reviewDeletion(key string, raw []byte) *record {
 
 // PrepareExport makes a user's login method explicit if an import would otherwise give it the default for new users.
 func (db *DB) PrepareExport(u *User) {
-	if u.LoginMethod == "" && db.reviewer != nil && db.reviewer.DefaultMethod(u) != "" {
+	acceptsAll := u.LoginMethod == "" && u.CertificatesFrom.IsZero()
+	if acceptsAll && db.reviewer != nil && db.reviewer.RefusesOlderCertificates(u) {
 		u.LoginMethod = AnyMethod
 	}
 }

@@ -77,7 +77,7 @@ func (tx *Tx) Version() uint64 { return tx.version }
 
 // User returns a user, or ErrNotFound.
 func (tx *Tx) User(name string) (*User, error) {
-	return fetch(tx.get, userPrefix+name, (*record).user)
+	return fetch(tx.get, userPrefix+name, tx.db.user)
 }
 
 // Group returns a group, or ErrNotFound.
@@ -173,6 +173,7 @@ func (tx *Tx) put(o Object, mode putMode) error {
 	previous, _ := decode(key, current) // a damaged record can be replaced
 	if u, ok := o.(*User); ok {
 		r.SetByTenant = u.tenantsRestrictions(previous)
+		r.Locked = r.Tenant != "" && slices.ContainsFunc(u.restrictions(), func(name string) bool { return !slices.Contains(r.SetByTenant, name) })
 	}
 	tx.complete(key, previous, r)
 	if err := tx.store(key, current, r); err != nil {

@@ -1,0 +1,115 @@
+// Package migration records in the store which release has served from it, and adapts the data of earlier releases.
+// It is the only place that infers where a store came from. docs/dev/migrations.md states what it promises.
+package migration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// Where the Record is stored.
+const notebook, recordKey = "release", "record"
+
+// writeTimeout bounds how long a hung disk delays a start.
+const writeTimeout = 10 * time.Second
+
+// Record describes a store. Its zero value asks for no special treatment.
+type Record struct {
+	// Release is the last one that has served from the store, among those that write this record.
+	Release datadir.Release `json:"release"`
+	// Origin is the release that had managed the store's tenants before there was a record. It never changes.
+	Origin datadir.Release `json:"origin"`
+	// UsersVersion is the last version of the user database that release 0.4 may have written.
+	UsersVersion uint64 `json:"users_version,omitempty"`
+
+	// MissesDeletions reports that deleted tenants may lack a record, because Run has failed.
+	MissesDeletions bool `json:"-"`
+}
+
+// TenantsFrom04 reports whether the store's tenants came directly from release 0.4.
+func (r Record) TenantsFrom04() bool { return r.Origin == datadir.Release04 }
+
+// Run migrates the store of a server that does not serve yet. A failure does not prevent the start, because only a
+// running broker can drain a full store. The result is then still safe to use, and the next start tries again.
+func Run(server *mqtt.Server, log *slog.Logger) Record {
+	if !server.Notebook(notebook).Durable() {
+		return Record{}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	defer cancel()
+	m := &migration{server: server, log: log}
+	if err := m.run(ctx); err != nil {
+		log.Warn("cannot finish migrating the store; the next start tries again", "err", err, "new_tenants_refuse_earlier_credentials", m.MissesDeletions)
+	}
+	return m.Record
+}
+
+// migration is one run of the steps.
+type migration struct {
+	Record
+	server *mqtt.Server
+	log    *slog.Logger
+	stored Record // zero if the store has none
+}
+
+// run repeats every step at every start, because an earlier release may have served meanwhile.
+func (m *migration) run(ctx context.Context) error {
+	m.MissesDeletions = true
+	if err := m.read(notebook, recordKey, &m.stored); err != nil {
+		return err
+	}
+	found, err := m.examineTenants()
+	if err != nil {
+		return err
+	}
+	if m.Record = m.stored; m.Origin == "" {
+		m.Origin = found.origin()
+	}
+	m.Release = datadir.CurrentRelease()
+	m.MissesDeletions = m.Origin != datadir.Release05 && len(found.deleted) > 0
+	for _, step := range []func(context.Context, *tenantEvidence) error{m.unlockUsers, m.recordDeletions, m.save, m.prepareRollback} {
+		if err := step(ctx, found); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *migration) save(ctx context.Context, found *tenantEvidence) error {
+	if m.Record == m.stored {
+		return nil
+	}
+	if m.stored.Origin == "" && m.TenantsFrom04() {
+		m.log.Info("migrating the tenants of release 0.4; they keep control of their users, and idle tenants reserve no part of the broker's limits")
+		if found.logIsFull {
+			m.log.Warn("the change log may no longer list every tenant that release 0.4 has deleted; before you reuse the name of one, revoke its certificates and tokens")
+		}
+	}
+	return m.write(ctx, notebook, recordKey, m.Record)
+}
+
+// read decodes a JSON record. It leaves v unchanged if there is none.
+func (m *migration) read(book, key string, v any) error {
+	value, err := m.server.Notebook(book).Get(key)
+	if value == nil || err != nil {
+		return err
+	}
+	if err := json.Unmarshal(value, v); err != nil {
+		return fmt.Errorf("record %q of notebook %s is damaged; restore a backup: %w", key, book, err)
+	}
+	return nil
+}
+
+func (m *migration) write(ctx context.Context, book, key string, v any) error {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return m.server.Notebook(book).Write(ctx, mqtt.Note{Key: key, Value: value})
+}
