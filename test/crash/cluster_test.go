@@ -70,7 +70,7 @@ func clusterHolds(t *testing.T, c *Cluster, conf Config) *Report {
 }
 
 // TestClusterRollingRestart shuts down and restarts each of the five nodes in turn. With LINNET_LONG=1 it includes
-// the crowd, whose Will Messages take long, and upgrades from earlier releases.
+// the crowd, whose Will Messages take long.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
@@ -83,12 +83,6 @@ func TestClusterRollingRestart(t *testing.T) {
 	conf := Config{Seed: 2, Kills: len(c.faults), Events: 300}
 	if os.Getenv("LINNET_LONG") == "1" {
 		conf.Crowd = 300
-		for _, commit := range []string{lastWithoutLinks, lastWithoutHandshake} {
-			t.Run("upgrade from "+commit, func(t *testing.T) {
-				t.Parallel()
-				clusterIsUpgraded(t, commit)
-			})
-		}
 	}
 	c.faults = append(c.faults, noFault)
 	clusterHolds(t, c, conf)

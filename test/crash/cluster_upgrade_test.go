@@ -6,22 +6,33 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
 // lastWithoutLinks is the last release whose followers relay each client on a connection of its own.
 const lastWithoutLinks = "9db36a3e"
 
-// lastWithoutHandshake is the last release whose connections name neither the cluster nor the node.
-const lastWithoutHandshake = "8cd28430"
+// clusterChangesRelease upgrades clusters of the earlier releases, and rolls them back.
+func clusterChangesRelease(t *testing.T) {
+	t.Run("0.3.0/upgrade", func(t *testing.T) { clusterIsUpgraded(t, earlierProgram(t, lastWithoutLinks)) })
+	for version := range program.Releases() {
+		t.Run(version, func(t *testing.T) {
+			earlier := program.Release(t, version)
+			t.Run("upgrade", func(t *testing.T) { clusterIsUpgraded(t, earlier) })
+			t.Run("rollback", func(t *testing.T) { clusterIsRolledBack(t, earlier) })
+			t.Run("configuration", func(t *testing.T) { configurationIsUpgraded(t, earlier) })
+		})
+	}
+}
 
 // clusterIsUpgraded upgrades a cluster of an earlier release node by node, under the workload. Every node must
 // serve clients at each step, behind a leader of either release.
-func clusterIsUpgraded(t *testing.T, commit string) {
+func clusterIsUpgraded(t *testing.T, earlier string) {
 	c := cluster(t)
 	current := c.Program
 	c.Args = []string{"--admin", "127.0.0.1:0"}
-	c.Program = earlierProgram(t, commit)
+	c.Program = earlier
 	upgradeFollower := fault{"upgrade a follower", func(c *Cluster, leader int) error {
 		i := c.follower(leader, 1)
 		if c.nodes[i].Program == current {
@@ -58,13 +69,27 @@ func clusterIsUpgraded(t *testing.T, commit string) {
 		return c.awaitStatus(t.Context(), "10s", func(out string, safe bool) bool { return safe && strings.Contains(out, "cluster ID: ") })
 	}}
 	c.faults = []fault{upgradeFollower, electNew, killLeader, upgradeFollower, upgradeLast, haveID, killLeader, noFault}
-	clusterHolds(t, c, Config{Seed: 3, Kills: len(c.faults) - 1, Events: 1000, Crowd: 100})
+	clusterHolds(t, c, Config{Seed: 3, Kills: len(c.faults) - 1, Events: need.Size(200, 1000), Crowd: need.Size(0, 100)})
 }
 
-// configurationIsUpgraded makes changes under leaders of both releases while a cluster is upgraded from 0.4.0.
-func configurationIsUpgraded(t *testing.T) {
-	t.Parallel()
-	s, earlier := newConfigSite(t, 3, 0o600), earlierProgram(t, lastWithoutHandshake)
+// clusterIsRolledBack upgrades all data nodes and edge nodes in turn, and then returns them to the earlier release,
+// under the workload.
+func clusterIsRolledBack(t *testing.T, earlier string) {
+	c := cluster(t)
+	rollAll := func(verb, to string) {
+		for i := range nodeCount + edgeCount {
+			c.faults = append(c.faults, fault{fmt.Sprint(verb, " node ", i), func(c *Cluster, _ int) error { return c.roll(t.Context(), i, to) }})
+		}
+	}
+	rollAll("upgrade", c.Program)
+	rollAll("roll back", earlier)
+	c.Program, c.Edges, c.faults = earlier, true, append(c.faults, noFault)
+	clusterHolds(t, c, Config{Seed: 4, Kills: len(c.faults) - 1, Events: need.Size(200, 1000), Crowd: need.Size(0, 100)})
+}
+
+// configurationIsUpgraded makes changes under leaders of both releases while a cluster is upgraded.
+func configurationIsUpgraded(t *testing.T, earlier string) {
+	s := newConfigSite(t, 3, 0o600)
 	for _, n := range s.nodes {
 		n.Program = earlier
 	}

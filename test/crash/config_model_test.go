@@ -317,7 +317,7 @@ func (m *configModel) steps(changes int) []configStep {
 }
 
 // TestConfigurationModel changes the configuration in every way, and compares what is in effect with a model after each
-// step. It runs one round, or with LINNET_LONG=1 four rounds for each of three seeds, and an upgrade.
+// step. It runs one round, or with LINNET_LONG=1 four rounds for each of three seeds.
 func TestConfigurationModel(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
@@ -325,7 +325,6 @@ func TestConfigurationModel(t *testing.T) {
 	seeds, rounds, changes := uint64(1), 1, 3
 	if os.Getenv("LINNET_LONG") == "1" {
 		seeds, rounds, changes = 3, 4, 10
-		t.Run("upgrade", configurationIsUpgraded)
 	}
 	for _, site := range []struct {
 		name string

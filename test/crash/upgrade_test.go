@@ -10,7 +10,8 @@ import (
 )
 
 // TestUpgrade has a broker replaced under some load, by a program that serves and by one that
-// does not: no connection is refused, and nothing that was acknowledged is lost.
+// does not: no connection is refused, and nothing that was acknowledged is lost. With LINNET_LONG=1, it also
+// upgrades brokers and clusters of the earlier releases.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	need.Unix(t, "signals")
@@ -28,12 +29,14 @@ func TestUpgrade(t *testing.T) {
 		})
 	}
 	if os.Getenv("LINNET_LONG") == "1" {
-		t.Run("from 0.4.0", func(t *testing.T) {
-			t.Parallel()
-			u := Upgrade{Broker: linnet(t), Next: program.Linnet(t), Clients: 5000, Rate: 2500}
-			u.Broker.Program = earlierProgram(t, lastWithoutHandshake)
-			upgradeHolds(t, u)
-		})
+		for version := range program.Releases() {
+			t.Run("from "+version, func(t *testing.T) {
+				u := Upgrade{Broker: linnet(t), Next: program.Linnet(t), Clients: need.Size(40, 5000), Rate: need.Size(200, 2500)}
+				u.Broker.Program = program.Release(t, version)
+				upgradeHolds(t, u)
+			})
+		}
+		t.Run("cluster", clusterChangesRelease)
 	}
 }
 
