@@ -21,7 +21,7 @@ run() {
 	cluster) long 'TestCluster|TestFailoverWithHistory' ./test/crash ;;
 	configuration) long 'CheckAndStartAgree|TestConfigurationModel' ./cmd/linnet/internal/serve ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
-	upgrade) long 'TestUpgrade|TestFormatRises' ./test/crash ./test/released ;;
+	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
 	soak) long TestSoak -tags acceptance ./test/crash ;;
 	bridges) long . ./test/crash/refusing ;;
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;

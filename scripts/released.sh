@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Records a release's compatibility baseline in test/released/testdata, using that release's source
-# code and binary:
+# Records a release's compatibility baseline and its installations under test/released, using that
+# release's source code and binary:
 #   scripts/released.sh VERSION COMMIT
 # Then list the routes that the OpenAPI document does not describe: those of package rest in routes.txt,
 # and those that the binary adds in routes-binary.txt.
@@ -17,4 +17,7 @@ trap 'git worktree remove --force "$work/tree"; rm -rf "$work"' EXIT
 git worktree add --quiet --detach "$work/tree" "$commit"
 export CGO_ENABLED=0 # like a release, so that nothing is compiled twice
 go test -C "$work/tree" -timeout 30m -count 1 -run TestReleased/record ./test/released -record "$work/$version"
+go build -C "$work/tree" -o "$work/linnet" ./cmd/linnet
+go test -timeout 30m -count 1 -run TestInstallations ./test/released/installations -record "$version" -program "$work/linnet"
 mv -T "$work/$version" "test/released/testdata/$version" # fails if the release is already recorded
+echo "$version $(git rev-parse --short=8 "$commit^{commit}")" >>test/program/releases.txt

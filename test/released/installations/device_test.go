@@ -1,0 +1,112 @@
+package installations
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/packets"
+)
+
+const notConnected = "not connected"
+
+func (t *task) connect(ctx context.Context) string {
+	name := t.args[0]
+	options := t.clientOptions()
+	options.OnMessage = t.inboxNamed(name).addPublish
+	d, err := client.Dial(ctx, options)
+	t.devices[name] = d
+	if err != nil {
+		return t.outcome(err)
+	}
+	t.t.Cleanup(func() { _ = d.Close() }) // it may be closed already
+	if d.Connack().SessionPresent {
+		return "session present"
+	}
+	return ok
+}
+
+func (t *task) clientOptions() client.Options {
+	o := client.Options{ClientID: cmp.Or(t.option("id"), t.args[0]), Username: t.option("user"), Timeout: *taskTimeout, KeepAlive: -1}
+	if file := t.option("secret"); file != "" {
+		o.Password = []byte(t.secret(file))
+	} else if o.Username != "" {
+		o.Password = []byte(cmp.Or(t.option("password"), password))
+	}
+	if t.has("v3") {
+		o.Version = packets.V311
+	}
+	if t.has("durable") {
+		o.KeepSession, o.Properties.SessionExpiryInterval = true, math.MaxUint32
+	}
+	scheme := cmp.Or(t.option("scheme"), "mqtt")
+	if exists(t.node.path("certs/ca.pem")) {
+		o.TLS = &tls.Config{RootCAs: t.loadCertificate("ca").Pool()}
+	}
+	if name := t.option("cert"); name != "" {
+		scheme, o.TLS.Certificates = "mqtts", []tls.Certificate{t.loadCertificate(name).TLS()}
+	}
+	o.URL = scheme + "://" + t.address(cmp.Or(t.option("port"), t.node.name))
+	return o
+}
+
+// outcome returns the reason code of a refusal. Reason Strings may change.
+func (t *task) outcome(err error) string {
+	if err == nil {
+		return ok
+	}
+	if code, refused := errors.AsType[packets.Code](err); refused {
+		t.detail = err.Error()
+		return fmt.Sprintf("refused with 0x%02X", byte(code))
+	}
+	return t.failed(err)
+}
+
+func (t *task) login(ctx context.Context) string {
+	result := t.connect(ctx)
+	t.disconnect(ctx)
+	return result
+}
+
+func (t *task) disconnect(ctx context.Context) string {
+	d := t.devices[t.args[0]]
+	if d == nil {
+		return notConnected
+	}
+	return t.outcome(d.Disconnect(ctx, 0))
+}
+
+func (t *task) subscribe(ctx context.Context) string {
+	d := t.devices[t.args[0]]
+	if d == nil {
+		return notConnected
+	}
+	codes, err := d.Subscribe(ctx, packets.Properties{}, packets.Subscription{Filter: t.args[1], QoS: 2})
+	if err == nil && codes[0].Failed() {
+		err = codes[0]
+	}
+	return t.outcome(err)
+}
+
+func (t *task) publish(ctx context.Context) string {
+	d := t.devices[t.args[0]]
+	if d == nil {
+		return notConnected
+	}
+	qos, err := strconv.ParseUint(cmp.Or(t.option("qos"), "1"), 10, 2)
+	must(t.t, err)
+	pk := packets.Publish{Topic: t.args[1], QoS: byte(qos), Retain: t.has("retain")}
+	pk.Properties.ResponseTopic = t.option("response")
+	for _, payload := range expandRange(t.args[2]) {
+		pk.Payload = []byte(payload)
+		if err := d.Publish(ctx, &pk); err != nil {
+			return t.outcome(err)
+		}
+	}
+	return ok
+}
