@@ -36,7 +36,7 @@ func (c *apiClient) warnAboutRules(ctx context.Context, bridge string) {
 	}
 	for i := range list.Rules {
 		if r := &list.Rules[i]; slices.ContainsFunc(r.To, func(t rest.RuleTarget) bool { return t.Bridge == bridge }) {
-			c.warnings = append(c.warnings, fmt.Sprintf("rule %s also stops sending to %s, and to any other targets unless it has separate_queues", r.Name, bridge))
+			c.warnings = append(c.warnings, fmt.Sprintf("rule %s also stops sending to %s", r.Name, bridge))
 		}
 	}
 }

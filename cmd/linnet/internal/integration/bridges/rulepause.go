@@ -24,9 +24,11 @@ var _, _ pausable = (*rules.Hook)(nil), (*bridge.Bridge)(nil)
 func (rs *Rules) PauseWith(set *Set) {
 	set.rules = rs
 	rs.queues.isPaused = set.isPaused
-	rs.isPaused = func(r config.Rule) bool {
-		return !r.SeparateQueues && slices.ContainsFunc(r.To, func(t config.RuleTarget) bool { return set.isPaused(t.Bridge) })
-	}
+	rs.isPaused = func(r config.Rule) bool { return !r.SeparateQueues && rs.sendsToPaused(&r) }
+}
+
+func (rs *Rules) sendsToPaused(r *config.Rule) bool {
+	return rs.queues.isPaused != nil && slices.ContainsFunc(r.To, func(t config.RuleTarget) bool { return rs.queues.isPaused(t.Bridge) })
 }
 
 func (set *Set) isPaused(name string) bool {
@@ -39,6 +41,7 @@ func (set *Set) updateRules() {
 	if set.rules != nil {
 		set.rules.updatePauses()
 		set.rules.queues.updatePauses()
+		set.rules.separatePaused()
 	}
 }
 

@@ -43,6 +43,7 @@ func (f *fileBridges) restart() {
 	srv, log := mqtttest.NewServerWith(f.t, f.disk.Options(f.t)).Server, slog.New(slog.DiscardHandler)
 	f.Set, f.rules = New(srv, nil, log), NewRules(srv, nil, log)
 	f.rules.PauseWith(f.Set)
+	f.must(f.rules.startSeparation())
 }
 
 // bridge returns the settings of a bridge that writes the topic of its name to a directory.
@@ -79,7 +80,7 @@ func TestPausingABridgePausesItsRules(t *testing.T) {
 			f.must(f.server.Publish("in", []byte("m"), false, 1))
 			f.must(f.Resume("b"))
 			f.expectWritten("a", false)
-			f.expectWritten("b", separate)
+			f.expectWritten("b", true)
 			f.restart()
 			f.load(bridges, rule)
 			f.expectWritten("a", false)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -31,6 +32,7 @@ type Rules struct {
 	config       atomic.Pointer[config.Config]
 	queues       targetQueues
 	moving       sync.RWMutex // read-locked during a write to one of the queues
+	separation   separation
 	findings     findings
 	stalls       map[string]stall // by name; used only by Alarms
 }
@@ -65,6 +67,9 @@ func (rs *Rules) Start(apply func() error) error {
 	if err := rs.server.AddHook(rs.tables, nil); err != nil {
 		return err
 	}
+	if err := rs.startSeparation(); err != nil {
+		return err
+	}
 	rs.findings.load(rs.server.Notebook("alarms"), rs.log)
 	if err := apply(); err != nil {
 		return err
@@ -81,12 +86,28 @@ func (rs *Rules) Start(apply func() error) error {
 // Prepare reads rules that are new or changed. After apply the set matches the enabled
 // rules of next; unchanged rules keep running with their state.
 func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
+	readTables, ofTables := rs.tables.Prepare(next)
+	separated := rs.separation.current()
+	applyRules, err := rs.prepareRules(next, separated)
+	return func() error {
+		readTables()
+		rs.separation.mu.Lock()
+		defer rs.separation.mu.Unlock()
+		rs.config.Store(next)
+		if rs.recordSeparated(next); !maps.Equal(separated, rs.separation.names) {
+			return rs.rebuild(rs.separation.names)
+		}
+		return applyRules()
+	}, errors.Join(ofTables, err)
+}
+
+func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply func() error, err error) {
 	var entries []entry[config.Rule, rules.HookOptions]
 	var queues []queueEntry
 	changedQueues := map[string]*bridge.Options{}
-	readTables, err := rs.tables.Prepare(next)
-	errs := []error{err}
+	var errs []error
 	for i, r := range next.Rules {
+		r.SeparateQueues = r.SeparateQueues || separated[r.Name]
 		to := bridgesOf(next, &r)
 		e := entry[config.Rule, rules.HookOptions]{name: r.Name, config: r, deps: ruleDeps{to, digestOf(to...), next.TableNames()}} // first, so that the next reload notices a change made from now on
 		if old := rs.named(r.Name); old == nil || !reflect.DeepEqual(old.config, r) || !reflect.DeepEqual(old.deps, e.deps) || !rs.hasQueues(&r) {
@@ -106,11 +127,7 @@ func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 			entries, queues = append(entries, e), append(queues, queueEntries(&r, changedQueues)...)
 		}
 	}
-	return func() error {
-		readTables()
-		rs.config.Store(next)
-		return rs.applyWithQueues(entries, queues)
-	}, errors.Join(errs...)
+	return func() error { return rs.applyWithQueues(entries, queues) }, errors.Join(errs...)
 }
 
 // annotateRuleError adds the option's path to a rule's validation error.

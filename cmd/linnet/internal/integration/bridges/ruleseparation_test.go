@@ -1,0 +1,84 @@
+package bridges
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var numbered = regexp.MustCompile(`message-\d+`)
+
+// written returns the numbered payloads in a bridge's files, in the order of their first appearance.
+func (f *fileBridges) written(dir string) (all []string) {
+	f.t.Helper()
+	files, err := filepath.Glob(filepath.Join(f.dir, dir, "*"))
+	f.must(err)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		f.must(err)
+		for _, payload := range numbered.FindAllString(string(text), -1) {
+			if !slices.Contains(all, payload) {
+				all = append(all, payload)
+			}
+		}
+	}
+	return all
+}
+
+// A paused target gets nothing that was published during its pause, and every other target gets everything, in order.
+func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		synctest.Test(t, func(t *testing.T) {
+			f, random := newFileBridges(t), rand.New(rand.NewPCG(seed, 0))
+			targets, bridges := []string{"a", "b"}, f.bridge("a", "a")+", "+f.bridge("b", "b")
+			const rule = "{name: r, filters: [in], to: [{bridge: a}, {bridge: b}]}"
+			f.load(bridges, rule)
+			var sent []string
+			pausedAt := map[string]int{}
+			check := func() {
+				<-time.After(3 * mergeInterval)
+				for _, name := range targets {
+					got := f.written(name)
+					if limit, paused := pausedAt[name]; paused && len(got) > limit || !paused && !slices.Equal(got, sent) {
+						t.Fatalf("seed %d: %s has %q of %d messages; paused at %v", seed, name, got, len(sent), pausedAt)
+					}
+				}
+				if merged := len(f.rules.queues.running()) == 0; merged != (len(pausedAt) == 0) {
+					t.Fatalf("seed %d: the queues are merged: %t; paused at %v", seed, merged, pausedAt)
+				}
+			}
+			for range 25 {
+				switch name := targets[random.IntN(2)]; random.IntN(6) {
+				case 0:
+					apply, err := f.rules.Prepare(f.rules.config.Load()) // a reload is in progress
+					f.must(f.Pause(name))
+					f.must(applied(apply, err))
+					if _, paused := pausedAt[name]; !paused {
+						pausedAt[name] = len(sent)
+					}
+				case 1, 2:
+					f.must(f.Resume(name))
+					delete(pausedAt, name)
+				case 3:
+					f.restart()
+					f.load(bridges, rule)
+				default:
+					check()
+				}
+				sent = append(sent, fmt.Sprint("message-", len(sent)))
+				f.must(f.server.Publish("in", []byte(sent[len(sent)-1]), false, 1))
+			}
+			f.must(f.Resume("a"))
+			f.must(f.Resume("b"))
+			clear(pausedAt)
+			check()
+		})
+	}
+}
