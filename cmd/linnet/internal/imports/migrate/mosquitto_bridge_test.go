@@ -164,9 +164,11 @@ func TestMosquittoOverlappingTopicsKeepTheirQoS(t *testing.T) {
 
 func TestMosquittoBridgeVersion(t *testing.T) {
 	t.Parallel()
-	const echo, overlap = `topic "" out 1 ping r; topic "" in 1 pong r; `, "topic a/# both; topic a/b in; "
+	const echo, overlap = `topic "" out 1 ping r; topic "" in 1 pong r; `, "topic a/+ both; topic +/b in; "
 	for _, tt := range []struct{ text, want string }{
 		{overlap, "3.1.1"},
+		{"topic a/# both; topic a/b in", "auto"},
+		{"topic a/# in 0; topic a/b in 1", "3.1.1"},
 		{overlap + "bridge_protocol_version mqttv50", "5.0"},
 		{echo + "try_private false", "3.1.1"},
 		{echo, "auto"},

@@ -63,7 +63,7 @@ func reasonForMQTT3(b *config.BridgeMQTT) string {
 		for _, other := range b.Topics {
 			switch filter, otherFilter := in.Remote+in.Filter, other.Remote+other.Filter; {
 			case in.Direction == "out" || !topics.Overlaps(filter, otherFilter):
-			case other.Direction != "out" && filter != otherFilter:
+			case other.Direction != "out" && filter != otherFilter && !includes(in, other) && !includes(other, in):
 				return "messages that match both " + filter + " and " + otherFilter + " could arrive twice"
 			case other.Direction != "in" && !b.Private && !topics.Overlaps(in.Local+in.Filter, other.Local+other.Filter):
 				return "the bridge would not receive its own messages on " + filter
@@ -71,4 +71,10 @@ func reasonForMQTT3(b *config.BridgeMQTT) string {
 		}
 	}
 	return ""
+}
+
+// includes reports whether the bridge's subscription for one inbound topic also serves another, so that messages
+// arrive once. The bridge never raises a subscription of QoS 0 for that.
+func includes(wide, narrow config.BridgeTopic) bool {
+	return (wide.QoS > 0 || narrow.QoS == 0) && topics.Covers(wide.Remote+wide.Filter, narrow.Remote+narrow.Filter)
 }
