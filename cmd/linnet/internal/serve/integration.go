@@ -65,6 +65,7 @@ func prepareBridges(p *plan) startFunc {
 	p.inspect(func() {
 		tables, ambiguous := bridges.DescribeTables(p.config)
 		p.notes, p.warnings = append(p.notes, tables...), append(p.warnings, ambiguous...)
+		p.notes = append(p.notes, bridges.DescribeOutages(p.config)...)
 	})
 	return func() (running, error) {
 		return running{

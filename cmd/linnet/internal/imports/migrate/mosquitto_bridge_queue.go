@@ -1,6 +1,11 @@
 package migrate
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+)
 
 // mosquittoInflight is the default of max_inflight_messages.
 const mosquittoInflight = 20
@@ -25,7 +30,7 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 	if limited { // the window also fills during an outage, so it must be small compared with the queue
 		b.Queue.Policy, b.Window = "drop_newest", min(mosquittoInflight, b.Queue.MaximumMessages)
 		b.MQTT.QueueBurst = mosquittoQueueBurst
-		m.im.skipMinor("connection %s: the queue limit applies during an outage; while the bridge is connected, queue_burst raises it.", b.name)
+		m.im.skipMinor("connection %s: while the bridge is connected, queue_burst raises its queue limit.", b.name)
 	}
 	if _, ok := m.number("max_inflight_messages", nil); ok {
 		b.Window = min(int(m.im.Config.Capabilities.MaximumInflight), b.Queue.MaximumMessages)
@@ -38,9 +43,11 @@ func (m *mosquittoFile) importBridgeQueue(b *mosquittoBridge) {
 		return
 	case !queues.QoS0 && (hasQoS0 || limited):
 		b.MQTT.OfflineQueue = "except_qos0"
+	case !queues.QoS0 && slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "in" }):
+		m.im.warn("connection %s: QoS 0 messages are queued during an outage and arrive late, whereas Mosquitto discards them. "+
+			"If they are commands, set queue_qos0_messages to false.", b.name)
 	}
 	if !hasMessages && !limited {
-		m.im.skipMinor("connection %s: during an outage, the bridge queues %d messages instead of 1000, by default also at QoS 0; see max_queued_messages and queue_qos0_messages.",
-			b.name, b.Queue.MaximumMessages)
+		m.im.skipMinor("connection %s: during an outage, the bridge queues %d messages instead of 1000; see max_queued_messages.", b.name, b.Queue.MaximumMessages)
 	}
 }

@@ -1,0 +1,45 @@
+package bridges
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/bytesize"
+)
+
+// DescribeOutages returns a line for each bridge with outbound topics, about what it keeps while its target is down.
+func DescribeOutages(cfg *config.Config) (lines []string) {
+	for i := range cfg.Bridges {
+		if b := &cfg.Bridges[i]; len(b.Filters) > 0 || slices.ContainsFunc(b.MQTT.Topics, isOutbound) {
+			lines = append(lines, "bridge "+b.Name+": during an outage, it "+describeOutage(b, cfg.Store.Engine != config.None))
+		}
+	}
+	return lines
+}
+
+func isOutbound(t config.BridgeTopic) bool { return t.Direction != "in" }
+
+var whenFull = map[string]string{"drop_newest": "drops new ones", "drop_oldest": "drops the oldest", "reject_publish": "refuses new ones"}
+
+func describeOutage(b *config.Bridge, stored bool) string {
+	const retained = "; current retained messages are sent afterward"
+	place := "memory"
+	if stored {
+		place = "the store"
+	}
+	q := &b.Queue
+	keeps := fmt.Sprintf("keeps up to %d messages or %s in %s, and then %s", q.MaximumMessages, bytesize.Format(q.MaximumBytes), place, whenFull[q.Policy])
+	onlyQoS0 := !slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return isOutbound(t) && t.QoS > 0 })
+	switch {
+	case b.MQTT.OfflineQueue == "none":
+		return "discards all messages" + retained
+	case b.MQTT.OfflineQueue == "except_qos0" && onlyQoS0:
+		return "discards all messages, because its topics are forwarded at QoS 0" + retained
+	case b.MQTT.OfflineQueue == "except_qos0":
+		return "discards what is published or forwarded at QoS 0; of the rest, it " + keeps + retained
+	case !q.QoS0:
+		return "may discard what is published at QoS 0; of the rest, it " + keeps
+	}
+	return keeps + "; that includes QoS 0"
+}
