@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // OfflineQueue specifies which outbound messages wait for the next connection.
@@ -70,6 +71,9 @@ func (t *Target) missedConnection(c *conn, f *outbound) bool {
 	}
 	now := time.Now()
 	missed := t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && !m.Resent() && now.Sub(m.At) > now.Sub(c.onlineSince)
+	if link, ok := t.link.(hookext.BacklogKeeper); missed && ok && link.KeepsBacklog(m.At) {
+		return false
+	}
 	if missed && m.Retain && len(m.Payload) == 0 && c.retain { // a deletion applies until the topic has a new value
 		current, _ := t.offline.Retained(m.Topic)
 		return current.Message != nil

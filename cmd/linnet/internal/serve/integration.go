@@ -68,6 +68,7 @@ func prepareBridges(p *plan) startFunc {
 		p.notes = append(p.notes, bridges.DescribeOutages(p.config)...)
 	})
 	return func() (running, error) {
+		set.DeliverBacklog(b.migrated.BacklogUntil)
 		return running{
 			reload: trying(b.prepareBridges),
 			alarms: []alarms.Source{set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage,

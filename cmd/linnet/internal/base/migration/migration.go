@@ -27,6 +27,8 @@ type Record struct {
 	Origin datadir.Release `json:"origin"`
 	// UsersVersion is the last version of the user database that release 0.4 may have written.
 	UsersVersion uint64 `json:"users_version,omitempty"`
+	// BacklogUntil is the time up to which release 0.4 may have queued messages for bridges. It never changes.
+	BacklogUntil time.Time `json:"backlog_until,omitzero"`
 
 	// MissesDeletions reports that deleted tenants may lack a record, because Run has failed.
 	MissesDeletions bool `json:"-"`
@@ -69,7 +71,7 @@ func (m *migration) run(ctx context.Context) error {
 		return err
 	}
 	if m.Record = m.stored; m.Origin == "" {
-		m.Origin = found.origin()
+		m.Origin, m.BacklogUntil = found.origin(), m.backlogUntil()
 	}
 	m.Release = datadir.CurrentRelease()
 	m.MissesDeletions = m.Origin != datadir.Release05 && len(found.deleted) > 0

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"reflect"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -29,6 +30,10 @@ func New(srv *mqtt.Server, decoder *payload.Decoder, log *slog.Logger) *Set {
 	set.server, set.list, set.create, set.formats.Decoder = srv, "bridges", bridge.New, decoder
 	return set
 }
+
+// DeliverBacklog exempts the messages up to a time from offline_queue, because the release that acknowledged them had no
+// such setting. Call it before the first bridge starts.
+func (set *Set) DeliverBacklog(upgraded time.Time) { set.upgraded = upgraded }
 
 // Prepare creates the targets of bridges that are new, changed or not working. After apply the set matches
 // next; unchanged bridges run uninterrupted, and queued messages are preserved.

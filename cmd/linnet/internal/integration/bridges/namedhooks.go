@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -19,6 +20,7 @@ type namedHooks[C, O any, H changeable[O]] struct {
 
 	conflicts conflicts // of their MQTT targets
 	online    sync.Map  // the *onlineState of each open MQTT target, by name
+	upgraded  time.Time // see Set.DeliverBacklog
 
 	changing sync.Mutex // held while hooks are changed; taken before mu
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 )
 
@@ -17,6 +18,7 @@ type watchedTarget struct {
 	conflicts *conflicts
 	online    *sync.Map // see namedHooks.online
 	state     *onlineState
+	upgraded  *time.Time // see Set.DeliverBacklog
 }
 
 // onlineState is shared by a target and the one that replaces it, so that changing a rule is not an outage.
@@ -52,6 +54,13 @@ func (l *watchedLink) EndOutage() time.Time {
 	}
 	return s.since
 }
+
+// KeepsBacklog implements hookext.BacklogKeeper.
+func (l *watchedLink) KeepsBacklog(received time.Time) bool {
+	return !received.After(*l.target.upgraded)
+}
+
+var _ hookext.BacklogKeeper = (*watchedLink)(nil)
 
 // Down implements bridge.Link.
 func (l *watchedLink) Down(err error) {

@@ -1,0 +1,17 @@
+package migration
+
+import "time"
+
+// bridgesNotebook has a record once release 0.5 has paused a bridge, or discarded one of its messages.
+const bridgesNotebook = "bridges"
+
+// backlogUntil returns the time up to which queued messages may be from release 0.4, which kept all of them during an
+// outage. It is zero if the store shows that 0.5 has run the bridges. In doubt, messages are delivered.
+func (m *migration) backlogUntil() time.Time {
+	until := time.Now().UTC()
+	_ = m.server.Notebook(bridgesNotebook).Range("", "", func(string, []byte) bool { // an error leaves the doubt
+		until = time.Time{}
+		return false
+	})
+	return until
+}
