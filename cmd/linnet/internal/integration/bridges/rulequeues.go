@@ -122,7 +122,23 @@ func (rs *Rules) applyWithQueues(entries []entry[config.Rule, rules.HookOptions]
 			kept = append(kept, queueEntry{name: e.name})
 		}
 	}
-	return errors.Join(rs.queues.apply(kept), rs.apply(entries), rs.queues.apply(queues))
+	err := errors.Join(rs.queues.apply(kept), rs.apply(entries))
+	rs.recordOffsets()
+	return errors.Join(err, rs.queues.apply(queues))
+}
+
+// recordOffsets lets the queues that are about to be added continue their rules' counts of forwarded messages.
+func (rs *Rules) recordOffsets() {
+	for key := range rs.queueOffsets.Range {
+		if name, _ := key.(string); rs.queues.named(name) == nil { // all keys are strings
+			rs.queueOffsets.Delete(key)
+		}
+	}
+	for _, r := range rs.running() {
+		for _, e := range queueEntries(&r.config, nil) {
+			rs.queueOffsets.LoadOrStore(e.name, r.hook.Status().Forwarded)
+		}
+	}
 }
 
 // statuses returns the status of a rule's own queue, and then those of its targets' queues.
@@ -147,7 +163,9 @@ func (rs *Rules) status(r *namedHook[config.Rule, *rules.Hook]) bridge.Status {
 		if s.LastErrorAt.After(sum.LastErrorAt) {
 			sum.LastError, sum.LastErrorAt = s.Name+": "+s.LastError, s.LastErrorAt
 		}
-		sum.Forwarded, sum.Connected, sum.Refusing = min(sum.Forwarded, s.Forwarded), sum.Connected && s.Connected, sum.Refusing || s.Refusing
+		stored, _ := rs.queueOffsets.Load(s.Name)
+		offset, _ := stored.(int64) // zero if the queue has just been removed
+		sum.Forwarded, sum.Connected, sum.Refusing = min(sum.Forwarded, offset+s.Forwarded), sum.Connected && s.Connected, sum.Refusing || s.Refusing
 		sum.Paused = sum.Paused || s.Paused
 		for reason, n := range s.TotalDropped {
 			sum.TotalDropped[reason] += n

@@ -32,6 +32,7 @@ type Rules struct {
 	config       atomic.Pointer[config.Config]
 	queues       targetQueues
 	moving       sync.RWMutex // read-locked during a write to one of the queues
+	queueOffsets sync.Map     // by queue name: the int64 count of messages that its rule had forwarded before it existed
 	separation   separation
 	findings     findings
 	stalls       map[string]stall // by name; used only by Alarms
@@ -117,6 +118,9 @@ func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply f
 			}
 			if err == nil {
 				err = rs.checkDrained(&r)
+			}
+			if err == nil && separated[r.Name] {
+				err = rs.checkReplacedBridges(&next.Rules[i])
 			}
 			if err != nil {
 				errs = append(errs, annotateRuleError(next, i, err))

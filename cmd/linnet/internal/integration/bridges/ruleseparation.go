@@ -2,17 +2,21 @@ package bridges
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
 // A pause holds only the messages for the paused bridge. A rule whose targets share a queue therefore runs as if it had
-// separate_queues, from the start of the pause until the pause has ended and those queues are empty.
+// separate_queues, from the start of the pause until the pause has ended and those queues are empty. That must neither
+// lower the rule's counters nor leave messages behind.
 
 const (
 	// separatedNotebook has a record for each such rule, by name, so that its queues are drained after a restart too.
@@ -119,7 +123,7 @@ func (rs *Rules) mergeDrained() {
 	defer s.mu.Unlock()
 	for name := range s.names {
 		r := rs.named(name)
-		if r == nil || rs.sendsToPaused(&r.config) || rs.checkDrained(&config.Rule{Name: name, To: r.config.To}) != nil {
+		if r == nil || rs.needsQueues(r) {
 			continue
 		}
 		next := maps.Clone(s.names)
@@ -129,6 +133,40 @@ func (rs *Rules) mergeDrained() {
 			_ = rs.writeSeparated(mqtt.Note{Key: name}) // the next start removes a leftover record
 		}
 	}
+}
+
+// needsQueues reports whether removing a rule's separate queues would hold up a target, or lose messages or the stored
+// count of dropped ones.
+func (rs *Rules) needsQueues(r *namedHook[config.Rule, *rules.Hook]) bool {
+	for _, s := range rs.statuses(r)[1:] {
+		for _, dropped := range s.TotalDropped {
+			if dropped > 0 {
+				return true
+			}
+		}
+	}
+	return rs.sendsToPaused(&r.config) || rs.checkDrained(&config.Rule{Name: r.name, To: r.config.To}) != nil
+}
+
+// checkReplacedBridges refuses to replace a bridge that has a backlog in a separated rule. The shared queue that the
+// operator has configured would deliver it to the new bridge, but a separate one cannot.
+func (rs *Rules) checkReplacedBridges(next *config.Rule) error {
+	old := rs.named(next.Name)
+	isNew := func(t config.RuleTarget) bool { return t.Bridge != "" && !sendsTo(&old.config, t.Bridge) }
+	if old == nil || next.SeparateQueues || !slices.ContainsFunc(next.To, isNew) {
+		return nil
+	}
+	for _, e := range queueEntries(&old.config, nil) {
+		if q := rs.queues.named(e.name); q != nil && !sendsTo(next, e.config) && q.hook.Status().Waiting > 0 {
+			return &rules.Mistake{Option: "to", Err: fmt.Errorf("the messages that are queued for bridge %s since a pause would not reach the new bridge; "+
+				"change the destination of %[1]s and resume it, or first remove it from the rule to leave them undelivered", e.config)}
+		}
+	}
+	return nil
+}
+
+func sendsTo(r *config.Rule, bridgeName string) bool {
+	return slices.ContainsFunc(r.To, func(t config.RuleTarget) bool { return t.Bridge == bridgeName })
 }
 
 // rebuild applies the current configuration with another set of separated rules. The caller holds separation.mu.

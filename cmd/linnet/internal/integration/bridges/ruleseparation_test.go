@@ -7,9 +7,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
 )
 
 var numbered = regexp.MustCompile(`message-\d+`)
@@ -42,6 +45,7 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 			f.load(bridges, rule)
 			var sent []string
 			pausedAt := map[string]int{}
+			var forwarded int64
 			check := func() {
 				<-time.After(3 * mergeInterval)
 				for _, name := range targets {
@@ -55,7 +59,7 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 				}
 			}
 			for range 25 {
-				switch name := targets[random.IntN(2)]; random.IntN(6) {
+				switch name := targets[random.IntN(2)]; random.IntN(7) {
 				case 0:
 					apply, err := f.rules.Prepare(f.rules.config.Load()) // a reload is in progress
 					f.must(f.Pause(name))
@@ -69,8 +73,20 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 				case 3:
 					f.restart()
 					f.load(bridges, rule)
+					forwarded = 0
+				case 4:
+					check()
+					replaced := strings.Replace(rule, "bridge: "+name, "bridge: c", 1)
+					_, err := f.rules.Prepare(configOf(t, "bridges: ["+bridges+", "+f.bridge("c", "c")+"]\nrules: ["+replaced+"]"))
+					if hasBacklog := len(f.written(name)) < len(sent); hasBacklog != (err != nil) {
+						t.Fatalf("seed %d: replacing %s, which has a backlog (%t): %v", seed, name, hasBacklog, err)
+					}
 				default:
 					check()
+				}
+				before := forwarded
+				if forwarded = f.rules.List()[0].Forwarded; forwarded < before {
+					t.Fatalf("seed %d: forwarded fell from %d to %d", seed, before, forwarded)
 				}
 				sent = append(sent, fmt.Sprint("message-", len(sent)))
 				f.must(f.server.Publish("in", []byte(sent[len(sent)-1]), false, 1))
@@ -81,4 +97,33 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 			check()
 		})
 	}
+}
+
+func TestDropsDuringAPauseStayCounted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const rule, sent = "{name: r, filters: [in], to: [{publish: out}, {bridge: a}]}", 10
+		f := newFileBridges(t)
+		f.load(f.bridge("a", "a"), rule)
+		f.must(f.Pause("a"))
+		for i := range sent {
+			m := &bridge.Message{Event: bridge.Published, At: time.Now(), Topic: "in", Payload: fmt.Append(nil, "message-", i)}
+			m.Properties.MessageExpiryInterval = 22
+			f.must(f.rules.named("r").hook.AddBatch(t.Context(), []*bridge.Message{m}))
+			<-time.After(mergeInterval)
+		}
+		f.must(f.Resume("a"))
+		for _, event := range []string{"resuming", "a restart"} {
+			<-time.After(3 * mergeInterval)
+			var dropped int64
+			for _, n := range f.rules.List()[0].Dropped {
+				dropped += n
+			}
+			if written := len(f.written("a")); written == sent || written+int(dropped) != sent {
+				t.Errorf("after %s: %d written and %d dropped of %d", event, written, dropped, sent)
+			}
+			f.restart()
+			f.load(f.bridge("a", "a"), rule)
+		}
+	})
 }
