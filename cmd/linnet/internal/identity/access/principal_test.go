@@ -84,6 +84,9 @@ func (b *userBroker) call(request, body string) string {
 	r, w := httptest.NewRequestWithContext(b.t.Context(), method, "/api/v1"+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.SetBasicAuth("admin", "secret")
 	r.Header.Set("Content-Type", "application/json")
+	if strings.HasPrefix(body, "username,") {
+		r.Header.Set("Content-Type", "text/csv")
+	}
 	h.ServeHTTP(w, r)
 	return strings.Join(restext.WarningsIn(w.Header()), "\n") + w.Body.String()
 }
@@ -153,7 +156,7 @@ func TestLoginMethods(t *testing.T) {
 	if b.loginWithCertificate("old") == nil {
 		t.Error("an existing user has lost its certificate login")
 	}
-	b.expect("GET /user-database/export?format=csv", "", "a,false,any\nold,")
+	b.expect("GET /user-database/export?format=csv", "", "a,false,any,\nold,")
 }
 
 func TestRequireUser(t *testing.T) {

@@ -224,6 +224,10 @@ func TestNewUserRefusesOnlyOlderCertificates(t *testing.T) {
 		b = newConfiguredBroker(t, text, "")
 		b.expect("POST /user-database/import", export[strings.Index(export, "{"):], "refuses certificates from before")
 		expect("imported", false, true)
+		export = b.call("GET /user-database/export?format=csv", "")
+		b = newConfiguredBroker(t, text, "")
+		b.expect("POST /user-database/import", export[strings.Index(export, "username,"):], "refuses certificates from before")
+		expect("imported from CSV", false, true)
 		for _, method := range []userdb.LoginMethod{userdb.ByPassword, userdb.AnyMethod} {
 			b.put(&userdb.User{Name: "pump", Tenant: "a", PasswordHash: databaseHash, LoginMethod: method})
 			expect(string(method), !method.Limited(), !method.Limited())

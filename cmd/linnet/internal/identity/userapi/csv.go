@@ -41,6 +41,7 @@ var columns = []column{
 	{"tenant", func(a *account) any { return &a.Tenant }},
 	{"operator", func(a *account) any { return &a.Operator }},
 	{"login_method", func(a *account) any { return (*string)(&a.LoginMethod) }},
+	{"certificates_from", func(a *account) any { return &a.CertificatesFrom }},
 	{"password", func(a *account) any { return &a.Password }},
 }
 
