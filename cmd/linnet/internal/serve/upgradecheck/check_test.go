@@ -90,7 +90,7 @@ func TestItems(t *testing.T) {
 	ca, namesake := testcert.Authority("CA"), testcert.Authority("CA")
 	for name, text := range map[string]string{
 		"ca": ca.PEM(), "copy": ca.PEM(), "intermediate": ca.Below("sub").PEM(), "other": namesake.PEM(), "both": ca.PEM() + namesake.PEM(),
-		"denies": "deny clientid * all a/${username}\n", "allows": "# deny clientid * all ${username}\nallow clientid * all ${username}\ndeny clientid * all %u\n",
+		"release": "0.5\n", "denies": "deny clientid * all a/${username}\n", "allows": "# deny clientid * all ${username}\nallow clientid * all ${username}\ndeny clientid * all %u\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -116,6 +116,8 @@ func TestItems(t *testing.T) {
 		{"read-only configuration", "runtime_changes: false", "", nil},
 		{"read-only configuration", "admin: {address: off}", "", nil},
 		{"alarm notifications", "alarms: {webhook: {url: 'http://a'}}", "alarms.webhook", nil},
+		{"run-time changes of a cluster", "data_dir: .\ncluster: {address: 'a:1'}", unknown, nil},
+		{"run-time changes of a cluster", "data_dir: .", "", nil},
 		{"full store", "store: {maximum_bytes: 1GiB}", "store.maximum_bytes", nil},
 		{"memory budget", "limits: {memory_budget: 1GiB}", "limits.memory_budget", nil},
 		{"deny rules in ACL files", "access: {acl_file: allows}\nlisteners: [{acl_file: denies}]", "denies", nil},
@@ -143,6 +145,10 @@ func TestItems(t *testing.T) {
 		{"credentials of deleted tenants", withTenants + withUsers, "", nil},
 		{"deleting users of tenants", withTenants + withUsers, "", nil},
 		{"deleting users of tenants", withTenants + "access: {user_database: true, password_file: users}", "users", nil},
+		{"certificates of new users", withTenants + withUsers + "\nlisteners: [{id: a, tls: {identity: common_name}}, {id: b, tenant: b, tls: {identity: common_name}}]", "listener a", nil},
+		{"certificates of new users", withUsers + "\nlisteners: [{id: a, tls: {identity: common_name}}]", "", nil},
+		{"limits shared by tenants", withTenants + "limits: {maximum_clients: 100}", "limits.maximum_clients", nil},
+		{"limits shared by tenants", "limits: {maximum_clients: 100}", "", nil},
 		{"creating tenants", withTenants, "tenants.enabled", nil},
 		{"byte quotas", withTenants, "tenant b", api{"/tenants": `{"tenants": [{"name": "a", "limits": {"sessions": 1}}, {"name": "b", "limits": {"delayed_bytes": 1}}]}`}},
 		{"rule state", withTenants + "rules: [{name: a, per: topic, to: [{publish: a}]}, {name: b, per: topic, to: [{publish: '${topic[0]}/b'}]}]", "rule b", nil},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/rest"
@@ -47,6 +48,13 @@ func defaultListenerIDs(c *config.Config) []string {
 	return collect(c.ListenerBindings(), func(b *config.ListenerBinding) []string {
 		return when(isDataNode(c) && b.OwnAccess && !b.Explicit, "listener "+b.ID)
 	})
+}
+
+func committedChanges(_ context.Context, in *Installation) ([]string, error) {
+	if !isDataNode(in.Config) || !isBefore(datadir.Release04, datadir.LastRelease(in.Config.DataDir)) { // 0.4 writes them to the file
+		return nil, nil
+	}
+	return nil, errors.New("the check reads only this node's own configuration")
 }
 
 func loadBalancer(_ context.Context, in *Installation) ([]string, error) {

@@ -51,6 +51,21 @@ func backendsBesideTenantUsers(c *config.Config) []string {
 	return append(c.UserFiles(), c.Access.Databases()...)
 }
 
+func listenersWhereNameSelectsTenant(c *config.Config) []string {
+	return collect(c.Listeners, func(l *config.Listener) []string {
+		byNameAlone := l.TLS.Identity != "" && l.TLS.TenantFrom == "" && l.Tenant == ""
+		return when(c.Tenants.Enabled && c.Access.UserDatabase && byNameAlone, "listener "+l.ID)
+	})
+}
+
+func sharedLimits(c *config.Config) []string {
+	if !c.Tenants.Enabled {
+		return nil
+	}
+	return slices.Concat(when(c.Limits.MaximumClients > 0, "limits.maximum_clients"),
+		when(c.Queues.TotalMaximumMessages > 0, "queues.total_maximum_messages"), memoryBudget(c))
+}
+
 func byteQuotas(ctx context.Context, in *Installation) ([]string, error) {
 	if !in.Config.Tenants.Enabled {
 		return nil, nil

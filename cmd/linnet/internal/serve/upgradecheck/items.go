@@ -28,6 +28,10 @@ var items = []item{
 		release: "0.5", name: "default listener IDs", find: inConfig(defaultListenerIDs),
 		text: "access settings are now committed by listener ID; set the same id on all nodes, and do not add, remove or reorder listeners along with the upgrade",
 	},
+	{
+		release: "0.6", name: "run-time changes of a cluster", find: committedChanges,
+		text: `if "linnet config changes" lists any, compare them with "Action required" in the changelog`,
+	},
 	{release: "0.5", name: "HAProxy", find: loadBalancer, text: `add "timeout check 5s" to a backend that uses shutdown-sessions`},
 
 	// Configuration, commands and limits.
@@ -99,6 +103,15 @@ var items = []item{
 	},
 
 	// Tenants.
+	{
+		release: "0.6", name: "certificates of new users", find: inConfig(listenersWhereNameSelectsTenant),
+		text: "a user with a password and a tenant or operator that you add or import from now on refuses certificates that are older than itself, which 0.4 accepted, " +
+			"and accepts newer ones and tokens, which 0.5 refused; pass --login-method any or password to keep the earlier behavior",
+	},
+	{
+		release: "0.5", name: "limits shared by tenants", find: inConfig(sharedLimits),
+		text: "while several tenants have sessions, one of them can use only about 90% of such a limit; raise a tight one",
+	},
 	{
 		release: "0.5", name: "operator certificates", find: operatorsWithTenantCA,
 		text: "an operator's certificate from the tenants' CA is now refused if that field could be a tenant's name, as O=Example could; " +
