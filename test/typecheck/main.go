@@ -61,7 +61,7 @@ func check(ctx context.Context, system string) error {
 	if err != nil {
 		return err
 	}
-	c := &checker{files: token.NewFileSet(), sizes: types.SizesFor("gc", goarch), done: map[string]*types.Package{"unsafe": types.Unsafe}}
+	c := &checker{sizes: types.SizesFor("gc", goarch), done: map[string]*types.Package{"unsafe": types.Unsafe}}
 	for _, p := range packages {
 		if p.ImportPath != "unsafe" {
 			c.check(p)
@@ -100,7 +100,6 @@ func list(ctx context.Context, goos, goarch string) ([]*listed, error) {
 
 // checker holds the packages that are checked already.
 type checker struct {
-	files *token.FileSet
 	sizes types.Sizes
 	done  map[string]*types.Package
 	found []error
@@ -130,15 +129,39 @@ func (c *checker) check(p *listed) {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(p.Dir, name)
 		}
-		file, err := parser.ParseFile(c.files, name, nil, parser.SkipObjectResolution)
+		file, err := parse(name, ours)
 		if err != nil {
 			report(err)
 			return
 		}
 		parsed = append(parsed, file)
 	}
-	path, _, _ := strings.Cut(p.ImportPath, " ")                       // a package with its tests is "path [path.test]"
-	c.done[p.ImportPath], _ = config.Check(path, c.files, parsed, nil) // errors went to report
+	path, _, _ := strings.Cut(p.ImportPath, " ")                     // a package with its tests is "path [path.test]"
+	c.done[p.ImportPath], _ = config.Check(path, files, parsed, nil) // errors went to report
+}
+
+// Most files are the same for all systems, so each is parsed once.
+var (
+	files       = token.NewFileSet()
+	parsedFiles = map[string]*ast.File{}
+)
+
+// parse returns a file's syntax tree. Function bodies are emptied unless they are needed, to save memory.
+func parse(name string, needsBodies bool) (*ast.File, error) {
+	if file := parsedFiles[name]; file != nil {
+		return file, nil
+	}
+	file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, decl := range file.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil && !needsBodies {
+			f.Body.List = nil
+		}
+	}
+	parsedFiles[name] = file
+	return file, nil
 }
 
 // importer finds what a package imports among those that are checked.
