@@ -27,7 +27,6 @@ test-audit: ## fail if a test ran in neither of the above: make test test-all te
 
 check: ## everything a change must pass
 	$(MAKE) tidy lint generated cross test test-all
-	scripts/fuzz.sh 1s unguided
 
 lint: bin/golangci-lint ## run the linters of .golangci.yml, and the type checker on the dashboard
 	bin/golangci-lint run ./...

@@ -5,16 +5,27 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 export GO=${GO:-go}
 
-all=(regression fuzz histories tenants matrix members cluster configuration users upgrade soak bridges rabbitmq
+all=(regression fuzz histories seeds tenants matrix members cluster configuration users upgrade soak bridges rabbitmq
 	dashboard openapi keycloak samba kafka rocketmq http doors paho vm apps wine helm install)
 
 # long runs the long versions of the tests that match a pattern.
 long() { LINNET_LONG=1 "$GO" test -count 1 -timeout 90m -v -run "$@" "${flags[@]}"; }
 
+# sized_tests prints a pattern for the tests in those files of some directories that use need.Size.
+sized_tests() {
+	echo "^($(git grep -l 'need\.Size' -- "$@" | xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"
+}
+
 run() {
 	case $1 in
 	regression | fuzz) make "$1" ;;
 	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore' ./mqtt ;;
+	seeds)
+		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt &&
+			long "$(sized_tests topics hooks cmd)" ./topics ./hooks/... ./cmd/... &&
+			long . ./hooks/storage/... &&
+			long '^Test(CutConnections|Kill|PowerCut)$' ./test/crash
+		;;
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;

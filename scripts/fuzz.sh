@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
 # Runs every fuzzer of the module, each for the time given: fuzz.sh 5s
-# With "unguided" after the time, they mutate their inputs without coverage guidance. That saves compiling
-# the module again, which takes longer than a short run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-time=${1:?usage: fuzz.sh duration [unguided]}
+time=${1:?usage: fuzz.sh duration}
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -34,10 +32,7 @@ fuzzers=$(git ls-files -co --exclude-standard '*_test.go' | grep -v '/testdata/'
 
 # Instrument only our packages and the YAML parser. "go test -fuzz" would instrument, and therefore
 # recompile, every dependency.
-flags=(-vet=off)
-if [ "${2:-}" != unguided ]; then
-	flags+=(-gcflags=github.com/linnetmq/linnet/...=-d=libfuzzer -gcflags=go.yaml.in/yaml/v4=-d=libfuzzer)
-fi
+flags=(-vet=off -gcflags=github.com/linnetmq/linnet/...=-d=libfuzzer -gcflags=go.yaml.in/yaml/v4=-d=libfuzzer)
 mapfile -t packages < <(cut -d: -f1 <<<"$fuzzers" | uniq)
 go test -c "${flags[@]}" -ldflags=-w -o "$dir/" "${packages[@]}"
 

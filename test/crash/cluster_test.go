@@ -20,6 +20,7 @@ func cluster(t *testing.T) *Cluster {
 func network(t *testing.T) *Network {
 	t.Helper()
 	if testing.Short() {
+		need.Partial(t)
 		return nil
 	}
 	n, err := NewNetwork()

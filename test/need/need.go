@@ -98,14 +98,20 @@ func FullRun(t testing.TB) {
 	}
 }
 
-// SmallVariable is an environment variable. If it is set, all tests run, but [Size] selects their small versions.
-const SmallVariable = "LINNET_TEST_SMALL"
+// PartialAttribute is the test attribute that [Partial] sets.
+const PartialAttribute = "partial"
 
-// Size returns short with -short or [SmallVariable], and full otherwise. It must not be called before the flags are
-// parsed, as in the initializer of a global variable.
-func Size[T any](short, full T) T {
-	if testing.Short() || os.Getenv(SmallVariable) != "" {
-		return short
+// Partial marks a test that leaves something out with -short instead of skipping, so that CI runs it again in full.
+func Partial(t testing.TB) {
+	t.Helper()
+	t.Attr(PartialAttribute, "true")
+}
+
+// Size returns long in "make acceptance" without -short, and short otherwise. It must not be called before the flags
+// are parsed, as in the initializer of a global variable.
+func Size[T any](short, long T) T {
+	if os.Getenv("LINNET_LONG") == "1" && !testing.Short() {
+		return long
 	}
-	return full
+	return short
 }

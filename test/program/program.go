@@ -62,6 +62,7 @@ func LinnetPath() (string, error) { return linnet() }
 func Raced(t testing.TB) string {
 	t.Helper()
 	if testing.Short() || prebuilt == "" && os.Getenv("LINNET_LONG") != "1" {
+		need.Partial(t)
 		return Linnet(t)
 	}
 	return must(t, raced)

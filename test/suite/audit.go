@@ -20,15 +20,19 @@ func saveResults(dir, part string, results []result) error {
 	return os.WriteFile(filepath.Join(dir, part+".json"), text, 0o600)
 }
 
+func loadResults(dir, part string) (results []result, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, part+".json"))
+	if err == nil {
+		err = json.Unmarshal(text, &results)
+	}
+	return results, err
+}
+
 // audit checks that every part has left its results in dir, and that every test has passed.
 func audit(dir string, out *printer) error {
 	var all []result
 	for _, p := range append([]part{short}, full...) {
-		var results []result
-		text, err := os.ReadFile(filepath.Join(dir, p.name+".json"))
-		if err == nil {
-			err = json.Unmarshal(text, &results)
-		}
+		results, err := loadResults(dir, p.name)
 		if err != nil {
 			return fmt.Errorf("read the results of part %s: %w", p.name, err)
 		}
@@ -45,8 +49,8 @@ func audit(dir string, out *printer) error {
 	return nil
 }
 
-// gaps describes the tests that failed or did not run. Only the short part may skip a test. Passing there is not
-// enough, since it may run less of the test.
+// gaps describes the tests that failed or did not run. Only the short part may skip a test. Passing there is
+// enough only if nothing was left out, and no other mode applies.
 func gaps(tests []declared, results []result) []string {
 	var found []string
 	var expected []testID
@@ -65,8 +69,11 @@ func gaps(tests []declared, results []result) []string {
 		}
 		reported[r.testID] = true
 	}
+	done := completed(results)
 	for _, d := range tests {
-		expected = append(expected, d.testID)
+		if !done[d.testID] || !needsOneRun(d) {
+			expected = append(expected, d.testID)
+		}
 	}
 	for _, id := range expected {
 		if !reported[id] {

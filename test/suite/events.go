@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/program"
 )
 
@@ -27,13 +28,14 @@ type result struct {
 	Part    string
 	Outcome string
 	Seconds float64
+	Partial bool   `json:",omitempty"` // see need.Partial
 	Reason  string `json:",omitempty"` // why it was skipped, or an excerpt of the output of a failure
 }
 
 // event is a line of "go test -json". See "go doc test2json" and "go help buildjson".
 type event struct {
-	Action, Package, Test, Output string
-	Elapsed                       float64
+	Action, Package, Test, Output, Key string
+	Elapsed                            float64
 }
 
 // printer serializes the output of concurrent parts.
@@ -57,11 +59,12 @@ type progress struct {
 
 	done    int                 // packages
 	running map[testID][]string // the output of tests and packages that have no outcome yet
+	partial map[testID]bool
 	results []result
 }
 
 func (p *progress) read(r io.Reader) error {
-	p.running = map[testID][]string{}
+	p.running, p.partial = map[testID][]string{}, map[testID]bool{}
 	for lines := bufio.NewReader(r); ; {
 		line, err := lines.ReadBytes('\n')
 		var e event
@@ -84,12 +87,14 @@ func (p *progress) handle(e event) {
 	switch e.Action {
 	case "build-output":
 		p.out.printf("%s", e.Output)
+	case "attr":
+		p.partial[id] = p.partial[id] || e.Key == need.PartialAttribute
 	case "output":
 		if !strings.HasPrefix(e.Output, "=== ") {
 			p.running[id] = append(p.running[id], e.Output)
 		}
 	case passed, failed, skipped:
-		p.finish(result{testID: id, Part: p.part, Outcome: e.Action, Seconds: e.Elapsed})
+		p.finish(result{testID: id, Part: p.part, Outcome: e.Action, Seconds: e.Elapsed, Partial: p.partial[id]})
 	}
 }
 

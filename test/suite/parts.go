@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/linnetmq/linnet/test/need"
 )
 
 // part is one "go test" command.
@@ -17,8 +15,9 @@ type part struct {
 	flags   []string
 	// selects reports whether the part includes a test of its module. The default is all tests.
 	selects func(declared) bool
-	// byName runs only the selected tests, instead of their whole packages.
-	byName bool
+	// likeShort means that only -short distinguishes the part from "make test". It runs the selected tests by name,
+	// instead of their whole packages.
+	likeShort bool
 	// startsRaced means that the tests start the race-enabled build of linnet.
 	startsRaced bool
 }
@@ -41,16 +40,15 @@ var full = []part{
 		name: "raced", variant: withRace, flags: []string{"-shuffle=on"},
 		selects: func(d declared) bool { return d.Dir != "mqtt" && !startsPrograms(d) },
 	},
-	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true},
-	// The race detector gets fewer seeds of the random histories. The part "stored" runs them all.
-	{name: "core", variant: withRace, env: []string{need.SmallVariable + "=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
+	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true, likeShort: true},
+	{name: "core", variant: withRace, flags: []string{"-shuffle=on"}, selects: inCore},
 	// The other modules run without the race detector, because some client libraries have races of their own.
 	// -mod=mod updates their go.mod to match ours, and "make tidy" detects an uncommitted update.
 	{name: "browser", module: "dashboard/browser", flags: []string{"-mod=mod"}},
 	// Package mqtt once more, with a store behind every server.
 	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
 	// Tests that cannot run under the race detector, which empties pools at random and is ten times slower.
-	{name: "unraced", selects: func(d declared) bool { return d.noRace }, byName: true},
+	{name: "unraced", selects: func(d declared) bool { return d.noRace }, likeShort: true},
 	{name: "clients", module: "test/interop/clients", flags: []string{"-mod=mod"}},
 	{name: "examples", module: "examples", flags: []string{"-mod=mod"}},
 	{name: "deploy", module: "deploy/test"},
@@ -87,10 +85,14 @@ func selectParts(names []string) ([]part, error) {
 	return selected, nil
 }
 
+func (p part) includes(d declared) bool {
+	return d.module == p.module && (p.selects == nil || p.selects(d))
+}
+
 // selection returns the part's packages, relative to its module, and the names of its tests.
 func (p part) selection(tests []declared) (packages, names []string) {
 	for _, d := range tests {
-		if d.module == p.module && (p.selects == nil || p.selects(d)) {
+		if p.includes(d) {
 			packages = append(packages, "./"+strings.TrimPrefix(strings.TrimPrefix(d.Dir, p.module), "/"))
 			names = append(names, d.Test)
 		}

@@ -133,9 +133,12 @@ func (r *runner) goCommand(ctx context.Context, v variant, verb string, args ...
 }
 
 func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
-	packages, names := p.selection(r.tests)
-	if len(packages) == 0 {
+	if !slices.ContainsFunc(r.tests, p.includes) {
 		return nil, fmt.Errorf("part %s has no tests: run this command in the root of the repository", p.name)
+	}
+	packages, names := p.selection(r.remaining(p))
+	if len(packages) == 0 {
+		return nil, saveResults(r.resultsDir, p.name, nil)
 	}
 	args := []string{"-json", "-timeout=40m"} // the timeout only catches hangs, and must hold on an overloaded machine
 	if p.name == short.name {
@@ -153,7 +156,7 @@ func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
 	if p.selects == nil {
 		patterns = []string{"./..."} // also compiles the packages without tests
 	}
-	if p.byName {
+	if p.likeShort {
 		args = append(args, "-run=^("+strings.Join(names, "|")+")$")
 	}
 	cmd := r.goCommand(ctx, p.variant, "test", slices.Concat(args, p.flags, patterns, r.flags)...)

@@ -77,6 +77,39 @@ func TestGaps(t *testing.T) {
 	}
 }
 
+// A test is repeated in the same mode only if "make test" has left out some of it.
+func TestNoRepeats(t *testing.T) {
+	const main = "package main\nfunc main() {}"
+	repository(t, map[string]string{
+		"cmd/linnet/main.go":       main,
+		"bench/testbroker/main.go": main,
+		"a/a_test.go": "//go:build !race\n\n" + `package a
+			import "testing"
+			func TestWhole(t *testing.T) { if !testing.Short() { t.Error("repeated") } }
+			func TestSkips(t *testing.T) { t.Run("b", func(t *testing.T) { if testing.Short() { t.Skip() } }) }
+			func TestPartial(t *testing.T) { t.Run("b", func(t *testing.T) { t.Attr("` + need.PartialAttribute + `", "true") }) }`,
+	})
+	tests, err := declaredTests()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	var all []result
+	for _, step := range []struct {
+		part string
+		gaps int
+	}{{"short", 3}, {"unraced", 0}} {
+		var out strings.Builder
+		if err := command(t.Context(), []string{"-results", dir, step.part}, &out); err != nil {
+			t.Fatalf("%s: %v\n%s", step.part, err, &out)
+		}
+		results, err := loadResults(dir, step.part)
+		if all = append(all, results...); err != nil || len(gaps(tests, all)) != step.gaps {
+			t.Errorf("after %s: %q, %v; want %d gaps", step.part, gaps(tests, all), err, step.gaps)
+		}
+	}
+}
+
 // Every kind of failure must reach the output and the exit code.
 func TestRun(t *testing.T) {
 	const main, header = "package main\nfunc main() {}", "package p\nimport \"testing\"\n"
