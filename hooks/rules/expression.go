@@ -36,34 +36,23 @@ func (x *expression) value(r *evalContext) (any, error) {
 // topic[1], and each call of a stateful function with an identifier that stands for its value. The expr type
 // checker therefore sees only identifiers.
 type compiler struct {
-	sources      *Sources
-	state        *ruleState
-	hasWindow    bool
-	accessors    map[string]*accessor
-	precomputed  map[string]precomputed
-	calls        []*call
-	aggregates   []*aggregate
-	tables       map[string]string // the tables that are looked up, each with the option that uses it
-	latest       latestUse
-	readsPayload bool
-	whenReads    messageParts
+	sources          *Sources
+	state            *ruleState
+	hasWindow        bool
+	accessors        map[string]*accessor
+	precomputed      map[string]precomputed
+	calls            []*call
+	aggregates       []*aggregate
+	tables           map[string]string // the tables that are looked up, each with the option that uses it
+	latest           latestUse
+	readsPayload     bool
+	whenReadsPayload bool
 
 	// State for the expression being compiled.
 	option string
 	source file.Source
 	lets   map[string]bool // its variables, which may shadow most built-in names
 	err    error           // its first error
-}
-
-// messageParts records what an expression reads, including the arguments of its stateful calls.
-type messageParts struct {
-	payload  bool
-	metadata bool // anything else, such as the topic or the client ID
-}
-
-func (m *messageParts) add(p *accessor) {
-	isPayload := p.part != nil || p.name == "bytes"
-	m.payload, m.metadata = m.payload || isPayload, m.metadata || !isPayload
 }
 
 // precomputed describes an identifier whose value is computed before the expressions are evaluated: a
@@ -140,7 +129,7 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 			env[n.Value], x.reads = p.is, append(x.reads, p)
 			c.readsPayload = c.readsPayload || p.part != nil
 			if c.option == "when" {
-				c.whenReads.add(p)
+				c.whenReadsPayload = c.whenReadsPayload || p.part != nil || p.name == "bytes"
 			}
 		} else if a, ok := c.precomputed[n.Value]; ok {
 			env[n.Value], x.atEnd = a.is, x.atEnd || a.atEnd

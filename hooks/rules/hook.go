@@ -40,6 +40,9 @@ type HookOptions struct {
 	PerTenant bool
 	// Target is the destination of the messages; see Several for more than one.
 	Target bridge.Target
+	// TargetID identifies where Target sends to. Silence forwards a topic's last message only under the TargetID that
+	// it arrived with, also after a Change or a restart.
+	TargetID string
 	// Queue sets the limits of the queue for the target. Its Filters and Choose are ignored. Its QueuePolicy
 	// must not be RejectPublish, which would also reject messages that do not pass the rule.
 	Queue mqtt.CollectorOptions
@@ -67,6 +70,8 @@ type state struct {
 	current atomic.Pointer[instance]
 	paused  atomic.Bool
 	direct  atomic.Int64 // messages that were published without waiting in the queue
+
+	unreportedAt atomic.Pointer[time.Time]
 }
 
 // instance is a running rule with one set of options. Change replaces it.
@@ -151,7 +156,7 @@ func (w *instance) sameRule(o *HookOptions) bool {
 
 // Change applies new options, except Name and Logger. No queued message is lost. The rule's state is
 // discarded if its filters, expressions or durations differ, but Silence keeps tracking the known topics
-// that still match a filter, and reports them unless the new When excludes their last message.
+// that still match a filter, and reports them if their last message passes the new When and TargetID is the same.
 // Changing only the limits discards nothing.
 func (h *Hook) Change(o HookOptions) error {
 	next, err := h.prepare(&o)
@@ -159,7 +164,9 @@ func (h *Hook) Change(o HookOptions) error {
 		return err
 	}
 	if now := h.current.Load(); now.sameRule(&o) || h.server == nil { // without a server, Bridge.Change returns an error
+		previous := now.silent.swapTarget(o.TargetID)
 		if err := h.Bridge.Change(h.bridge(&o, now)); err != nil {
+			now.silent.swapTarget(previous)
 			return err
 		}
 		now.rule.quota.options.Store(next.rule.quota.limits())
@@ -167,8 +174,10 @@ func (h *Hook) Change(o HookOptions) error {
 	}
 	next.rule.quota.moveTo(h.server)
 	next.rule.learnRetained(h.server)
-	before := h.current.Swap(next) // first: the new target may ask for Stats when it opens
+	before := h.current.Swap(next)                   // first: the new target may ask for Stats when it opens
+	previous := before.silent.swapTarget(o.TargetID) // its timers run until the new target is open
 	if err := h.Bridge.Change(h.bridge(&o, next)); err != nil {
+		before.silent.swapTarget(previous)
 		h.current.Store(before)
 		next.rule.quota.moveTo(nil)
 		return err
@@ -194,6 +203,9 @@ func (h *Hook) Stats() Stats {
 	w := h.current.Load()
 	stats := w.rule.Stats()
 	stats.Matched += w.prefiltered.Load()
+	if at := h.unreportedAt.Load(); at != nil {
+		stats.UnreportedAt = *at
+	}
 	return stats
 }
 
@@ -252,12 +264,10 @@ func (w *instance) choose(pk *packets.Publish, about *mqtt.Collected) (payloads 
 	default:
 		payloads, _ = w.rule.evaluate(in) // the rule counts errors, and reports them
 	}
-	if w.silent == nil {
+	if w.silent == nil || len(payloads) == 0 {
 		return payloads
 	}
-	if len(payloads) == 0 {
-		w.silent.recordRejected(pk.Topic)
-	} else if err := w.silent.record(&in.message, payloads[0]); err != nil {
+	if err := w.silent.record(&in.message, payloads[0]); err != nil {
 		w.rule.failures.record(&in.message, err)
 	}
 	return nil
@@ -361,12 +371,10 @@ func (w *instance) begin(h *Hook) {
 		w.ticking.Go(func() { w.tick(h) })
 	}
 	if w.silent != nil {
+		h.logUnmatched(w.silent)
 		w.silent.begin(h.isServing, func(last *lastMessage) {
-			selected, err := w.silent.stillSelects(last)
-			if err != nil {
-				w.rule.failures.record(&last.Message, err)
-			}
-			if !selected {
+			if err := w.silent.mayFire(last); err != nil {
+				h.logUnreported(last.Topic, err)
 				return
 			}
 			if last.incomplete { // a target that does not need what is missing still gets the alarm

@@ -58,7 +58,7 @@ type Rule struct {
 	passed                  atomic.Int64
 	sources                 *Sources
 	readsPayload            bool
-	whenReads               messageParts
+	whenReadsPayload        bool
 	perTenant               bool
 	state                   *ruleState // nil if the rule is stateless
 	calls                   []*call
@@ -86,6 +86,8 @@ type Stats struct {
 	// Keys is how many keys the rule has state for now, and StateBytes their estimated memory.
 	// ExpiredKeys counts the idle keys that were deleted to make room for new ones.
 	Keys, StateBytes, ExpiredKeys int64
+	// UnreportedAt is when a change of a Hook last kept it from reporting a silent topic. The log names the topic.
+	UnreportedAt time.Time
 }
 
 // Mistake is a validation error in one of a rule's options, such as when or publish.
@@ -139,7 +141,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		}
 	}
 	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.precomputed), c.tables, c.readsPayload
-	r.whenReads = c.whenReads
+	r.whenReadsPayload = c.whenReadsPayload
 	if r.window != nil {
 		r.window.aggregates = c.aggregates
 	}

@@ -29,14 +29,15 @@ type silence struct {
 	mu        sync.Mutex
 	topics    stateTable      // an entry's last use is the arrival of its last message
 	named     map[string]bool // filters without wildcards; exempt from the limits
-	inherited []string        // topics whose timers may have another condition; see evictExcluded
+	target    string          // see HookOptions.TargetID
+	unmatched int             // the timers of an earlier version of the rule that match no filter
 }
 
 // lastMessage is a topic's last message.
 type lastMessage struct {
 	bridge.Message
 	condition  string    // see silence
-	rejectedAt time.Time // when a later message first did not pass; see recordRejected
+	target     string    // see silence
 	never      bool      // no message has arrived yet, but a filter names the topic
 	incomplete bool      // its payload or its properties did not fit
 	original   bool      // it has the payload that was published
@@ -48,7 +49,7 @@ type lastMessage struct {
 func newSilence(o *HookOptions, r *Rule) *silence {
 	s := &silence{
 		after: o.Silence, filters: slices.Clone(o.Filters), rule: r, stop: make(chan struct{}),
-		topics: stateTable{quota: &r.quota}, named: make(map[string]bool),
+		topics: stateTable{quota: &r.quota}, named: make(map[string]bool), target: o.TargetID,
 	}
 	if o.When != "" {
 		s.condition = fmt.Sprintf("%.8x", sha256.Sum256([]byte(o.When)))
@@ -78,7 +79,6 @@ func (s *silence) record(m *bridge.Message, payload []byte) error {
 	if s.named[m.Topic] && s.topics.find(m.Topic) == nil {
 		s.topics.add(m.Topic, "")
 	}
-	s.evictExcluded(t, m)
 	k, err := s.topics.getOrCreate(t, m.Topic, m.ClientID)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *silence) record(m *bridge.Message, payload []byte) error {
 	if !hasPayload {
 		made.OmitPayload()
 	}
-	k.silent = &lastMessage{Message: cloned(&made), incomplete: !hasPayload || !hasProperties, condition: s.condition}
+	k.silent = &lastMessage{Message: cloned(&made), incomplete: !hasPayload || !hasProperties, condition: s.condition, target: s.target}
 	k.silent.original = bytes.Equal(made.Payload, m.Payload)
 	return nil
 }

@@ -3,85 +3,93 @@ package rules
 import (
 	"errors"
 	"time"
-
-	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/mqtt"
 )
 
-// inherits reports whether a timer from before an edit of the rule still applies.
+// After an edit of its rule, a timer fires only if it still has the target that it started with, and its last message
+// passes the current When. That is decided when it expires, so a mistake that is corrected in time loses nothing. Every
+// timer that does not fire is logged.
+
+// The reasons why a timer does not fire.
+var (
+	errExcluded    = errors.New("the edited when excludes its last message")
+	errOtherTarget = errors.New("the rule's targets have changed since its last message")
+	errUndecided   = errors.New("the edited when cannot be evaluated for its last message")
+)
+
+// inherits reports whether a timer from before an edit of the rule still applies, and otherwise counts it. The caller holds mu.
 func (s *silence) inherits(topic string, m *lastMessage) bool {
-	return matchesAny(s.filters, topic) && (!m.never || s.named[topic])
+	applies := matchesAny(s.filters, topic) && (!m.never || s.named[topic])
+	if !applies {
+		s.unmatched++
+	}
+	return applies
 }
 
-var errUnknownSelection = errors.New("the topic is silent, but its last message predates an edit of when, which may now select another tenant")
-
-// stillSelects reports whether a silent topic is reported although its last message passed another When. That is decided
-// when the timer fires, so that a typo that was corrected in the meantime loses nothing.
-func (s *silence) stillSelects(m *lastMessage) (bool, error) {
-	if selected, known := s.recheck(m); known {
-		return selected, nil
+// mayFire returns nil if an expired timer's message goes to the rule's target.
+func (s *silence) mayFire(m *lastMessage) error {
+	if m.never { // it has no payload
+		return nil
 	}
-	if s.rule.whenReads.metadata && s.topics.tenantOf(m.Topic) != nil {
-		return false, errUnknownSelection
+	if err := s.recheck(m); err != nil {
+		return err
 	}
-	return true, nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m.target != s.target {
+		return errOtherTarget
+	}
+	return nil
 }
 
-// recheck reports whether a last message passes the current When, if that can be determined.
-func (s *silence) recheck(m *lastMessage) (selected, known bool) {
+// recheck returns nil if a last message passes the current When.
+func (s *silence) recheck(m *lastMessage) error {
 	r := s.rule
-	if m.never || m.condition == s.condition {
-		return true, true
+	if m.condition == s.condition {
+		return nil
 	}
-	if r.state != nil || m.incomplete || !m.original && r.whenReads.payload {
-		return false, false
+	lacksInput := m.incomplete || !m.original && r.whenReadsPayload
+	if lacksInput || r.state != nil {
+		return errUndecided
 	}
 	in := contextFor(&m.Message, r.sources)
 	defer in.Release()
 	r.prepareContext(in)
-	selected, err := passes(in, r.when)
-	return selected, err == nil
-}
-
-// addInherited makes a timer of another condition a candidate for evictExcluded. The caller holds mu.
-func (s *silence) addInherited(k *entry) {
-	if k.silent.condition != s.condition {
-		s.inherited = append(s.inherited, k.key)
+	switch selected, err := passes(in, r.when); {
+	case err != nil:
+		return errUndecided
+	case !selected:
+		return errExcluded
 	}
+	return nil
 }
 
-// recordRejected records that a message did not pass the rule. That restarts a timer that recheck cannot decide, so that
-// a device that stops is still reported. One that keeps publishing for a whole period is taken to be excluded.
-func (s *silence) recordRejected(topic string) {
+// swapTarget sets the target of new timers, and returns the previous one; s may be nil.
+func (s *silence) swapTarget(id string) (previous string) {
+	if s == nil {
+		return ""
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.topics.byKey[topic]
-	if e == nil {
-		return
-	}
-	k := entryIn(e)
-	if _, known := s.recheck(k.silent); known {
-		return
-	}
-	if k.silent.rejectedAt.IsZero() {
-		k.silent.rejectedAt = time.Now()
-		s.addInherited(k)
-	} else if time.Since(k.silent.rejectedAt) >= s.after {
-		s.topics.remove(k)
-		return
-	}
-	s.topics.find(topic).changed = true // find restarts the timer
+	previous, s.target = s.target, id
+	return previous
 }
 
-// evictExcluded removes the timers of excluded topics until there is room for a message's topic. The caller holds mu.
-func (s *silence) evictExcluded(t *mqtt.Tenant, m *bridge.Message) {
-	for len(s.inherited) > 0 && s.topics.byKey[m.Topic] == nil && s.topics.admits(t, m.Topic, m.ClientID) != nil {
-		if e := s.topics.byKey[s.inherited[0]]; e != nil {
-			if selected, _ := s.stillSelects(entryIn(e).silent); !selected || !entryIn(e).silent.rejectedAt.IsZero() {
-				s.topics.remove(entryIn(e))
-			}
-		}
-		s.inherited = s.inherited[1:]
+// logUnreported records a timer that has not fired.
+func (h *Hook) logUnreported(topic string, reason error) {
+	if errors.Is(reason, errExcluded) {
+		h.log.Info("topic is no longer monitored for silence", "topic", topic, "err", reason)
+		return
+	}
+	h.log.Warn("topic is silent, but not reported to the rule's targets", "topic", topic, "err", reason)
+	h.unreportedAt.Store(new(time.Now()))
+}
+
+// logUnmatched records the timers that an edit of the filters has removed.
+func (h *Hook) logUnmatched(s *silence) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.unmatched > 0 {
+		h.log.Warn("topics are no longer monitored for silence, because the rule's filters have changed", "topics", s.unmatched)
 	}
 }
 
@@ -105,8 +113,6 @@ func (s *silence) takeOver(from *silence) {
 		k := s.topics.add(old.key, old.creator.clientID)
 		s.topics.setTenant(k, old.tenant)
 		k.silent, k.used, k.changed = new(*old.silent), old.used, true
-		k.silent.rejectedAt = time.Time{}
-		s.addInherited(k)
 		s.unsaved.Store(true)
 		s.topics.setSize(k, old.messageBytes)
 		s.topics.order.MoveToBack(s.topics.byKey[k.key])

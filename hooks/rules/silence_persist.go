@@ -25,7 +25,7 @@ type storedTimer struct {
 	Started                   time.Time
 	At                        time.Time
 	ClientID, Username        string `json:",omitzero"`
-	Condition                 string `json:",omitzero"`
+	Condition, Target         string `json:",omitzero"`
 	QoS                       byte   `json:",omitzero"`
 	Retain, Never, Incomplete bool   `json:",omitzero"`
 	Original                  bool   `json:",omitzero"`
@@ -40,7 +40,7 @@ func encodeTimer(k *entry) (*storedTimer, error) {
 	return &storedTimer{
 		Started: time.Now().Add(-time.Since(k.used)), // the wall clock may have been set since
 		At:      m.At, ClientID: m.ClientID, Username: m.Username, QoS: m.QoS, Retain: m.Retain,
-		Never: m.never, Incomplete: m.incomplete, Original: m.original, Bytes: k.messageBytes, Publish: encoded, Condition: m.condition,
+		Never: m.never, Incomplete: m.incomplete, Original: m.original, Bytes: k.messageBytes, Publish: encoded, Condition: m.condition, Target: m.target,
 	}, err
 }
 
@@ -73,9 +73,10 @@ func (s *silence) restoreTimer(topic string, record []byte) error {
 	if k == nil {
 		k = s.topics.add(topic, last.ClientID)
 	}
-	k.silent, k.Tenant, k.stored, k.changed = last, stored.Tenant, true, false
+	k.silent, k.Tenant, k.stored = last, stored.Tenant, true
 	s.topics.setSize(k, stored.Timer.Bytes)
-	s.addInherited(k)
+	last.target = cmp.Or(stored.Timer.Target, s.target)
+	k.changed = last.target != stored.Timer.Target // it was stored without one
 	return nil
 }
 

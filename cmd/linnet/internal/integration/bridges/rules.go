@@ -2,6 +2,7 @@ package bridges
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -195,8 +196,19 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		queues[e.name] = &bridge.Options{Name: e.name, Target: group.target, Queue: o.Queue, Refused: o.Refused, Logger: log}
 		to = append(to, namedTarget{group.name, &queueWriter{queues: &rs.queues, moving: &rs.moving, name: e.name}})
 	}
-	o.Target = combine(to).target
+	o.Target, o.TargetID = combine(to).target, destinationsID(r)
 	return o, nil
+}
+
+// destinationsID identifies where a rule sends to, regardless of order and payloads. Silence timers store it, so the
+// format must not change.
+func destinationsID(r *config.Rule) string {
+	all := make([]string, len(r.To))
+	for i := range r.To {
+		all[i] = fmt.Sprintf("%q %q %q %q", r.To[i].Publish, r.To[i].Bridge, r.To[i].Topic, r.To[i].Key)
+	}
+	slices.Sort(all)
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, slices.Compact(all))))
 }
 
 // targetName identifies a target of a rule by what it sends where, so that reordering the targets does not
