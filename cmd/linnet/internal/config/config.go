@@ -121,6 +121,7 @@ type Notices struct {
 
 // Webhook is an HTTP address that events are posted to.
 type Webhook struct {
+	Name       string
 	URL        string
 	Events     []string // none: all
 	Filters    []string // of topics whose messages are posted

@@ -18,6 +18,10 @@ var events = []string{"started", "connected", "disconnected", "subscribed", "uns
 func (w *Webhook) keys() Keys {
 	ks := Keys{
 		{"url", Address(&w.URL, "", "an http or https URL", validHTTP), "URL that receives the batches as POST requests."},
+		{
+			"name", Checked(&w.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
+			"Name of the webhook's queue, which then survives a change of the URL. Default: a hash of the URL.",
+		},
 		{"events", Words(&w.Events, Either(events), validEvent), "Events to send. Default: all except started, which indicates that the broker has " +
 			"started and no clients are connected."},
 		{"filters", Words(&w.Filters, "topic filters such as alarm/#", topics.ValidFilter), "Topic filters that select the messages to send. Default: no messages are sent."},

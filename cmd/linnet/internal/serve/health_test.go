@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,6 +147,19 @@ var brokenStates = []healthState{
 	{"a bridge cannot convert some messages", "dead_letters", httpBridge(200, "${payload.temp}"), amidTraffic("plant/0", "unavailable")},
 	{"a bridge has a wrong field", "empty_placeholder", httpBridge(200, `{"t": ${payload.t}}`), oneRound},
 	{"a bridge has a wrong topic level", "empty_placeholder", httpBridge(200, "room ${topic[2]}"), oneRound},
+	{"a removed bridge has left messages", "orphaned_queue", httpBridge(0, "${payload}"), func(s *site) {
+		oneRound(s)
+		s.write("linnet.yaml", regexp.MustCompile(`(?m)^bridges:.*`).ReplaceAllString(s.settings, ""))
+		s.restart()
+		s.connectAll()
+		s.repeat()
+	}},
+	{"an edit keeps a rule from reporting silence", "silence_unreported", silenceRule, func(s *site) {
+		s.report()
+		s.write("linnet.yaml", strings.Replace(s.settings, "{alarm: '${topic[1]} is silent'}", "{publish: other}", 1))
+		s.reload()
+		s.repeat()
+	}},
 	{"a webhook is down", "webhook", webhookTo(0), oneRound},
 	{"a webhook rejects everything", "bridge_refusing", webhookTo(400), oneRound},
 	{"a rule's target is down", "rule_target", ruleToHTTP(0), oneRound},

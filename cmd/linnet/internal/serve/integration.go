@@ -125,7 +125,7 @@ func prepareDeadLetters(p *plan) startFunc {
 		all := bridges.Refused{Server: b.Server, Bridges: b.bridges, Rules: b.rules, Webhooks: b.webhooks, Removed: &bridges.RemovedQueues{Log: b.log}}
 		return running{
 			reload: committing(func(*config.Config) (func(), error) { return all.Removed.Invalidate, nil }),
-			alarms: []alarms.Source{all.Alarms}, metrics: []prometheus.Collector{all}, manage: all.Manage,
+			alarms: []alarms.Source{all.Alarms, all.OrphanAlarms()}, metrics: []prometheus.Collector{all}, manage: all.Manage,
 		}, nil
 	}
 }

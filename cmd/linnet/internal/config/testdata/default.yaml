@@ -1383,6 +1383,9 @@ sparkplug: false
   # All settings of one webhook:
   #   # URL that receives the batches as POST requests. Allowed: an http or https URL.
   # - url: ""
+  #   # Name of the webhook's queue, which then survives a change of the URL. Default: a hash of the URL.
+  #   # Allowed: at most 64 letters, digits, dots, underscores and hyphens.
+  #   name: ""
   #   # Events to send. Default: all except started, which indicates that the broker has started and no
   #   # clients are connected. Allowed: started, connected, disconnected, subscribed, unsubscribed or
   #   # published.

@@ -73,14 +73,14 @@ func (ws *Webhooks) Alarms() (all []rest.Alarm) {
 	stalls := ws.stalls
 	ws.stalls = map[string]stall{}
 	for i, w := range ws.running() {
-		f, s := w.Figures(), stalls[w.name]
-		if _, durable := w.webhookSender.(*durableWebhook); durable || f.Posted != s.done { // dead letters have their own alarm
+		f, s := w.hook.Figures(), stalls[w.name]
+		if _, durable := w.hook.(*durableWebhook); durable || f.Posted != s.done { // dead letters have their own alarm
 			s.failed = f.Failed
 		}
 		s = s.next(f.Posted, f.Waiting > 0 || f.Failed > s.failed)
 		if ws.stalls[w.name] = s; s.lasts() {
 			all = append(all, rest.Alarm{
-				Name: "webhook", Subject: w.name, Text: fmt.Sprintf("the endpoint of %s is not accepting events (%d queued)", config.Element("webhooks", i), f.Waiting),
+				Name: "webhook", Subject: w.config, Text: fmt.Sprintf("the endpoint of %s is not accepting events (%d queued)", config.Element("webhooks", i), f.Waiting),
 				Help: "check the endpoint; the log has the error",
 			})
 		}
@@ -150,6 +150,12 @@ func (rs *Rules) Alarms() (all []rest.Alarm) {
 				Help: fmt.Sprintf("%d messages have been affected so far; linnet rules shows examples", s.Limited),
 			})
 		}
+		if at := r.hook.Stats().UnreportedAt; !at.IsZero() && time.Since(at) < time.Hour {
+			all = append(all, rest.Alarm{
+				Name: "silence_unreported", Subject: r.name, Text: fmt.Sprintf("rule %s has not reported a silent topic, because the rule was edited after the topic's last message", r.name),
+				Help: "the log names the topics; check those devices",
+			})
+		}
 		help := "run linnet rules to see the cause"
 		if r.config.SharesQueue() {
 			help += "; with separate_queues: true, it does not hold up the rule's other targets"
@@ -182,7 +188,7 @@ func IsSubjectRemoved(cfg *config.Config, alarm, subject string) bool {
 			return false
 		}
 		owner, isRule = strings.CutPrefix(subject, rules.NamePrefix)
-	case "rule_alarm", "rule_failing", "rule_limit", "rule_target":
+	case "rule_alarm", "rule_failing", "rule_limit", "rule_target", "silence_unreported":
 	default:
 		return false
 	}

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// namedHooks are the hooks of a list in the configuration, bridges or rules. A reload
+// namedHooks are the hooks of a list in the configuration, such as bridges, rules or webhooks. A reload
 // changes those whose entry differs and leaves the others alone. They end with the server.
 type namedHooks[C, O any, H changeable[O]] struct {
 	server *mqtt.Server
@@ -21,6 +22,8 @@ type namedHooks[C, O any, H changeable[O]] struct {
 	conflicts conflicts // of their MQTT targets
 	online    sync.Map  // the *onlineState of each open MQTT target, by name
 	upgraded  time.Time // see Set.DeliverBacklog
+
+	removals atomic.Int64 // how many hooks have been removed
 
 	changing sync.Mutex // held while hooks are changed; taken before mu
 
@@ -79,6 +82,7 @@ func (nh *namedHooks[C, O, H]) apply(next []entry[C, O]) error {
 		}
 	}
 	failures := []error{nh.server.RemoveHooks(gone...)}
+	nh.removals.Add(int64(len(gone)))
 	var all []*namedHook[C, H]
 	byName := make(map[string]*namedHook[C, H])
 	for i := range next {

@@ -41,7 +41,7 @@ func (dlq Refused) all() (all []*bridge.Bridge) {
 		all = append(all, q.hook)
 	}
 	for _, w := range dlq.Webhooks.running() {
-		if durable, is := w.webhookSender.(*durableWebhook); is {
+		if durable, is := w.hook.(*durableWebhook); is {
 			all = append(all, durable.Bridge)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	bridged "github.com/linnetmq/linnet/hooks/bridge/webhook"
 	"github.com/linnetmq/linnet/hooks/webhook"
@@ -12,15 +13,24 @@ import (
 )
 
 // durableWebhook is a webhook whose events are queued in the store. It is implemented as a bridge.
-type durableWebhook struct{ *bridge.Bridge }
+type durableWebhook struct {
+	*bridge.Bridge
+	server *mqtt.Server
+}
+
+// webhookPrefix begins the name of a webhook's queue.
+const webhookPrefix = "webhook-"
 
 // webhookQueueBytes is the approximate size limit of a webhook's queue, as in package hooks/webhook.
 const webhookQueueBytes = 64 << 20
 
-// webhookName returns the name of a webhook's queue. It is keyed by the address, so that reordering the configuration
+// webhookName returns the name of a webhook's queue. By default it is keyed by the address, so that reordering the configuration
 // never sends events to the wrong one; uses counts the uses of each name.
-func webhookName(url string, uses map[string]int) string {
-	name := fmt.Sprintf("webhook-%x", sha256.Sum256([]byte(url)))[:20]
+func webhookName(w *config.Webhook, uses map[string]int) string {
+	if w.Name != "" {
+		return webhookPrefix + w.Name
+	}
+	name := fmt.Sprintf("%s%.6x", webhookPrefix, sha256.Sum256([]byte(w.URL)))
 	if uses[name]++; uses[name] > 1 {
 		return fmt.Sprintf("%s-%d", name, uses[name])
 	}
@@ -33,7 +43,16 @@ func newDurableWebhook(srv *mqtt.Server, name string, o *webhook.Options) (*dura
 		return nil, err
 	}
 	made, err := bridge.New(b)
-	return &durableWebhook{made}, err
+	return &durableWebhook{made, srv}, err
+}
+
+// Change applies new settings, and keeps the queue.
+func (w *durableWebhook) Change(s webhookSettings) error {
+	o, err := webhookBridge(w.server, s.name, &s.Options)
+	if err != nil {
+		return err
+	}
+	return w.Bridge.Change(o)
 }
 
 // webhookBridge returns the options of a webhook's bridge.

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -18,32 +17,54 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
-// Webhooks post events. They end with their server.
+// Webhooks post events. They end with their server. The configuration of each hook is the name that operators see.
 type Webhooks struct {
-	server *mqtt.Server
+	namedHooks[string, webhookSettings, webhookSender]
 	log    *slog.Logger
-	all    atomic.Pointer[[]namedWebhook] // in the order of the configuration
-	stalls map[string]stall               // by name; used only by Alarms
+	stalls map[string]stall // by name; used only by Alarms
 }
 
-type namedWebhook struct {
-	webhookSender
-	name     string
-	settings digest
+type webhookSettings struct {
+	webhook.Options
+	name string
 }
+
+// webhookSender is a memoryWebhook or a durableWebhook.
+type webhookSender interface {
+	changeable[webhookSettings]
+	Figures() webhook.Figures
+	Stop() error
+}
+
+// memoryWebhook is the webhook of a broker without a store.
+type memoryWebhook struct{ *webhook.Hook } //nolint:staticcheck // the configuration still offers in-memory queues
+
+// Change is never called, because other settings give such a webhook another entry.
+func (memoryWebhook) Change(webhookSettings) error { return errors.ErrUnsupported }
 
 // NewWebhooks returns a set without webhooks for a server. Prepare adds them.
 func NewWebhooks(srv *mqtt.Server, log *slog.Logger) *Webhooks {
-	return &Webhooks{server: srv, log: log}
+	ws := &Webhooks{log: log}
+	ws.server, ws.list = srv, "webhooks"
+	ws.create = func(s webhookSettings) (webhookSender, error) {
+		if srv.Options().Store != nil {
+			return newDurableWebhook(srv, s.name, &s.Options)
+		}
+		hook, err := webhook.New(s.Options) //nolint:staticcheck // see memoryWebhook
+		return &memoryWebhook{hook}, err
+	}
+	return ws
 }
 
 // running returns the current webhooks; ws may be nil.
-func (ws *Webhooks) running() []namedWebhook {
-	if ws == nil || ws.all.Load() == nil {
+func (ws *Webhooks) running() []*namedHook[string, webhookSender] {
+	if ws == nil {
 		return nil
 	}
-	return *ws.all.Load()
+	return ws.namedHooks.running()
 }
+
+type webhookEntry = entry[string, webhookSettings]
 
 // Prepare validates the webhooks of a configuration. apply makes them the running ones.
 func (ws *Webhooks) Prepare(cfg *config.Config) (apply func() error, err error) {
@@ -51,72 +72,45 @@ func (ws *Webhooks) Prepare(cfg *config.Config) (apply func() error, err error) 
 	if err != nil {
 		return nil, err
 	}
-	next, uses := make([]namedWebhook, len(options)), map[string]int{}
+	var entries []webhookEntry
+	uses := map[string]int{}
 	for i := range options {
-		key := config.Element("webhooks", i)
-		next[i] = namedWebhook{name: webhookName(options[i].URL, uses), settings: cfg.Fingerprint(key)}
-		trial, err := ws.create(next[i].name, &options[i])
-		if err != nil {
-			return nil, cfg.KeyError(key, err)
+		key, name := config.Element("webhooks", i), webhookName(&cfg.Webhooks[i], uses)
+		if cfg.Bridge(name) != nil || slices.ContainsFunc(entries, func(e webhookEntry) bool { return e.config == name }) {
+			return nil, cfg.KeyError(key, fmt.Errorf("another webhook or a bridge already has the queue %s; choose another name", name))
 		}
-		_ = trial.Stop() // it has no events to lose
+		e := webhookEntry{name: name, config: name, deps: cfg.Fingerprint(key)}
+		if ws.server.Options().Store == nil {
+			e.name = fmt.Sprint(name, e.deps)
+		}
+		if old := ws.named(e.name); old == nil || old.deps != e.deps {
+			e.options = &webhookSettings{options[i], name}
+			trial, err := ws.create(*e.options)
+			if err != nil {
+				return nil, cfg.KeyError(key, err)
+			}
+			_ = trial.Stop() // it has no events to lose
+		}
+		entries = append(entries, e)
 	}
-	return func() error { return ws.apply(next, options) }, nil
+	return func() error { return ws.replace(entries) }, nil
 }
 
-func (ws *Webhooks) create(name string, o *webhook.Options) (webhookSender, error) {
-	if ws.server.Options().Store == nil {
-		return webhook.New(*o) //nolint:staticcheck // the configuration still offers in-memory queues
+// replace removes webhooks last, and only if all others have started, so that no event is missed in between.
+func (ws *Webhooks) replace(next []webhookEntry) error {
+	both, kept := slices.Clone(next), make([]webhookEntry, len(next))
+	for _, w := range ws.running() {
+		if !slices.ContainsFunc(next, func(e webhookEntry) bool { return e.name == w.name }) {
+			both = append(both, webhookEntry{name: w.name})
+		}
 	}
-	return newDurableWebhook(ws.server, name, o)
-}
-
-// apply removes webhooks last, and only if all others have started.
-func (ws *Webhooks) apply(next []namedWebhook, options []webhook.Options) error {
-	rest := slices.Clone(ws.running())
+	if err := ws.apply(both); err != nil {
+		return err
+	}
 	for i := range next {
-		var old namedWebhook
-		if j := slices.IndexFunc(rest, func(w namedWebhook) bool { return w.name == next[i].name }); j >= 0 {
-			old, rest[j].settings = rest[j], digest{} // after an error, the next apply must change it again
-		}
-		var err error
-		if next[i].webhookSender = old.webhookSender; old.settings != next[i].settings {
-			next[i].webhookSender, err = ws.start(next[i].name, &options[i], old.webhookSender)
-		}
-		if err != nil {
-			ws.all.Store(new(slices.Concat(next[:i], rest)))
-			return fmt.Errorf("webhooks[%d]: %w", i, err)
-		}
-		rest = slices.DeleteFunc(rest, func(w namedWebhook) bool { return w.webhookSender == next[i].webhookSender })
+		kept[i].name = next[i].name
 	}
-	ws.all.Store(&next)
-	var gone []any
-	for _, w := range rest {
-		gone = append(gone, w.webhookSender)
-	}
-	return ws.server.RemoveHooks(gone...)
-}
-
-// start adds a webhook to the server. If old has a queue in the store, it is changed instead, so that it misses no event.
-func (ws *Webhooks) start(name string, o *webhook.Options, old webhookSender) (webhookSender, error) {
-	if durable, ok := old.(*durableWebhook); ok {
-		b, err := webhookBridge(ws.server, name, o)
-		if err != nil {
-			return nil, err
-		}
-		return old, durable.Change(b)
-	}
-	h, err := ws.create(name, o)
-	if err != nil {
-		return nil, err
-	}
-	return h, ws.server.AddHook(h, nil)
-}
-
-// webhookSender is a webhook with an in-memory queue, or a durableWebhook.
-type webhookSender interface {
-	Figures() webhook.Figures
-	Stop() error
+	return ws.apply(kept)
 }
 
 // webhookOptions reads the secrets of webhooks. Each line of the error names its key.
@@ -172,7 +166,7 @@ func (*Webhooks) Describe(c chan<- *prometheus.Desc) { c <- webhookEvents; c <- 
 // Collect sends the current metrics.
 func (ws *Webhooks) Collect(c chan<- prometheus.Metric) {
 	for i, h := range ws.running() {
-		f, n := h.Figures(), strconv.Itoa(i)
+		f, n := h.hook.Figures(), strconv.Itoa(i)
 		for outcome, count := range map[string]int64{"posted": f.Posted, "dropped": f.Dropped, "failed": f.Failed} {
 			c <- prometheus.MustNewConstMetric(webhookEvents, prometheus.CounterValue, float64(count), n, outcome)
 		}

@@ -75,8 +75,8 @@ func TestAnswersToWebhooks(t *testing.T) {
 			}
 			defer srv.Close()
 			for i, hook := range hooks.running() {
-				f := hook.Figures()
-				for ; f.Posted+f.Failed+f.Dropped == 0; f = hook.Figures() {
+				f := hook.hook.Figures()
+				for ; f.Posted+f.Failed+f.Dropped == 0; f = hook.hook.Figures() {
 					<-time.After(10 * time.Millisecond)
 				}
 				var number int
