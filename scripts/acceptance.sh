@@ -24,7 +24,7 @@ run() {
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt &&
 			long "$(sized_tests topics hooks cmd)" ./topics ./hooks/... ./cmd/... &&
 			long . ./hooks/storage/... &&
-			long '^Test(CutConnections|Kill|PowerCut)$' ./test/crash
+			long '^Test(CutConnections|Kill|PowerCut|DamagedFiles)$' ./test/crash
 		;;
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;

@@ -253,7 +253,7 @@ func TestDamagedFiles(t *testing.T) {
 			outcomes := make(map[string]int)
 			for _, name := range names {
 				for _, d := range damages {
-					for _, at := range []float64{0, 0.3, 0.77, 0.999} {
+					for _, at := range need.Size([]float64{0.3, 0.999}, []float64{0, 0.3, 0.77, 0.999}) {
 						copied := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 						if !spoil(t, copied, path.Join(storeDir, name), d, at) {
 							continue

@@ -38,7 +38,7 @@ var short = part{name: "short", variant: likeGoRun, flags: []string{"-short"}}
 var full = []part{
 	{
 		name: "raced", variant: withRace, flags: []string{"-shuffle=on"},
-		selects: func(d declared) bool { return d.Dir != "mqtt" && !startsPrograms(d) },
+		selects: func(d declared) bool { return d.Dir != "mqtt" && !startsPrograms(d) && !needsNoRaceDetector(d) },
 	},
 	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true, likeShort: true},
 	{name: "core", variant: withRace, flags: []string{"-shuffle=on"}, selects: inCore},
@@ -47,8 +47,8 @@ var full = []part{
 	{name: "browser", module: "dashboard/browser", flags: []string{"-mod=mod"}},
 	// Package mqtt once more, with a store behind every server.
 	{name: "stored", env: []string{"LINNET_TEST_STORE=1"}, flags: []string{"-shuffle=on"}, selects: inCore},
-	// Tests that cannot run under the race detector, which empties pools at random and is ten times slower.
-	{name: "unraced", selects: func(d declared) bool { return d.noRace }, likeShort: true},
+	// Tests that do not need or cannot use the race detector, which empties pools at random and is ten times slower.
+	{name: "unraced", selects: func(d declared) bool { return d.noRace || needsNoRaceDetector(d) }, likeShort: true},
 	{name: "clients", module: "test/interop/clients", flags: []string{"-mod=mod"}},
 	{name: "examples", module: "examples", flags: []string{"-mod=mod"}},
 	{name: "deploy", module: "deploy/test"},
@@ -56,6 +56,17 @@ var full = []part{
 }
 
 func inCore(d declared) bool { return d.Dir == "mqtt" }
+
+// withoutRaces are the directories of parsers, generators and benchmark drivers. They either start no goroutines, or are
+// not part of the product.
+var withoutRaces = []string{
+	"bench/compare", "cmd/linnet/internal/command/commanddocs", "cmd/linnet/internal/command/manpage", "cmd/linnet/internal/imports",
+	"dashboard/internal/manual", "internal/emqxsql", "internal/erlang", "packets",
+}
+
+func needsNoRaceDetector(d declared) bool {
+	return slices.ContainsFunc(withoutRaces, func(dir string) bool { return strings.HasPrefix(d.Dir+"/", dir+"/") })
+}
 
 // startsPrograms reports whether the broker under test runs in another process, where the test's race detector
 // would not see it.
