@@ -17,11 +17,13 @@ import (
 type Bridge struct {
 	Name      string    `json:"name"`
 	Target    string    `json:"target" doc:"The type of the target system. custom is a target provided by an application that embeds the broker." enum:"mqtt,kafka,rabbitmq,rocketmq,http,sql,file,custom"`
-	Connected bool      `json:"connected" doc:"Whether the target is reachable."`
+	Connected bool      `json:"connected" doc:"Whether the target is reachable and messages get through."`
 	Since     time.Time `json:"since,omitzero" doc:"When connected last changed. Omitted if the target has not responded since startup."`
 	Degraded  bool      `json:"degraded,omitempty" doc:"Whether connected is false although a connection is open, as after a refused subscription. last_error contains the cause."`
 	Refusing  bool      `json:"refusing,omitempty" doc:"Whether the target is rejecting every message. last_error contains its response."`
 	Paused    bool      `json:"paused" doc:"Whether forwarding is paused until the bridge is resumed."`
+
+	RetainedSync string `json:"retained_sync,omitempty" doc:"Whether an MQTT bridge keeps retained messages equal on both brokers. Omitted before its first connection." enum:"on,partial,off"`
 
 	Addresses []string `json:"addresses,omitempty" nullable:"false" doc:"The hosts or the directory of the target."`
 	Filters   []string `json:"filters,omitempty" nullable:"false" doc:"The local topic filters whose messages the bridge forwards or receives."`

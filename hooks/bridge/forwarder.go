@@ -36,14 +36,15 @@ import (
 type forwarder struct {
 	templates sync.Map // the set of *Template that have lacked a value
 
-	bridge  *Bridge
-	target  Target
-	queue   *queueControl
-	window  int
-	hops    int                  // see Options.Hops
-	broker  hookext.BrokerTarget // the target if it is a broker, else nil
-	opened  atomic.Bool          // the target's Open has returned
-	refused RefusedOptions
+	bridge   *Bridge
+	target   Target
+	queue    *queueControl
+	window   int
+	hops     int                  // see Options.Hops
+	broker   hookext.BrokerTarget // the target if it is a broker, else nil
+	opened   atomic.Bool          // the target's Open has returned
+	refused  RefusedOptions
+	progress progress
 
 	inbox        *inbox // at most a window of messages, and as many of QoS 0
 	inbound      inbound
@@ -109,6 +110,7 @@ func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 	}
 	c.broker, _ = o.Target.(hookext.BrokerTarget)
 	c.inbound.init()
+	c.progress.start, queue.forwarder = time.Now(), c
 	return c
 }
 
@@ -263,6 +265,9 @@ func (c *forwarder) send(u *inflight) {
 	c.sendCount++
 	u.sendSeq = c.sendCount
 	u.doneCalled.Store(false)
+	if c.outstanding.Load() == 0 {
+		c.progress.begin()
+	}
 	c.outstanding.Add(1)
 	if m.Properties.MessageExpiryInterval > 0 {
 		waited := time.Since(u.receivedAt).Truncate(time.Second)
@@ -297,6 +302,7 @@ func (u *inflight) done(err error) {
 		return
 	}
 	c := u.forwarder
+	c.progress.finish(err)
 	if err != nil && u.valueless.Load() && !isRedelivered(err) && !errors.Is(err, ErrExpired) {
 		err = ErrNoNews // resending it could never succeed
 	}

@@ -177,6 +177,36 @@ func (in *inbound) handlePubcomp(id uint16) {
 	in.changed.Broadcast()
 }
 
+// flush waits until the broker has read all messages. It uses a PINGREQ, because QoS 0 has no acknowledgment.
+func (in *inbound) flush(ctx context.Context) {
+	defer context.AfterFunc(ctx, func() {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.changed.Broadcast()
+	})()
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	var asked *session
+	for !in.closed && ctx.Err() == nil && (asked == nil || asked.pingresps < asked.pingreqs) {
+		if in.session != nil && in.session != asked {
+			asked = in.session
+			asked.pingreqs++
+			asked.queue(func(b []byte) []byte {
+				b, _ = (&packets.Pingreq{}).Append(b, packets.V5) // encoding a PINGREQ cannot fail
+				return b
+			})
+		}
+		in.changed.Wait()
+	}
+}
+
+func (in *inbound) handlePingresp(s *session) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	s.pingresps++
+	in.changed.Broadcast()
+}
+
 // inboundResultLoop reports the results of inbound messages to the target, in order, until inbound is closed.
 func (c *forwarder) inboundResultLoop() {
 	in := &c.inbound

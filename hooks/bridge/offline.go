@@ -27,7 +27,7 @@ type OfflineState interface {
 	SetConnected(connected bool)
 	// OnlineSince returns when the last outage ended. Reconnecting for Bridge.Change is not an outage.
 	OnlineSince() time.Time
-	// RetainedNotebook returns where the target records the retained messages that it has forwarded.
+	// RetainedNotebook returns where the target stores what it knows about the remote retained messages.
 	RetainedNotebook() *mqtt.Notebook
 	// Retained returns a local topic's retained message, and whether this bridge published it. m.Message is nil
 	// if there is none.
@@ -51,6 +51,12 @@ type queueControl struct {
 	connected atomic.Bool
 	reloading atomic.Bool // Change is replacing an open connection, which does not count as an outage
 
+	// See retained.go.
+	forwarder   *forwarder
+	targetSyncs bool
+	observe     func(topic string, payload []byte, at time.Time)
+	syncState   atomic.Pointer[string]
+
 	mu      sync.Mutex
 	serving bool      // the queue has been loaded from the store; the target may connect earlier
 	since   time.Time // when the last outage ended
@@ -63,23 +69,32 @@ func newQueueControl(b *Bridge, o *Options) *queueControl {
 		return q
 	}
 	skip, discards := q.options.Skip, t.OfflineFilter(q)
-	if q.discards = discards != nil; !q.discards {
+	if q.discards = discards != nil; !q.discards && q.observe == nil {
 		return q
 	}
 	q.options.Skip = func(pk *packets.Publish, about *mqtt.Collected) bool {
 		if skip != nil && skip(pk, about) {
 			return true
 		}
-		discarded := !q.reloading.Load() && discards(pk.Topic, pk.QoS, pk.Retain && !about.At.IsZero())
-		if pk.Retain && len(pk.Payload) == 0 { // a deletion leaves nothing for the next connection to resend
-			return false
-		}
+		discarded := q.discards && !q.reloading.Load() && q.isDiscarded(discards, pk, about)
 		if discarded && !about.At.IsZero() { // stored retained messages follow with the next connection
 			b.stats.offline.Add(1)
+		}
+		if !discarded && pk.Retain && q.observe != nil {
+			q.observe(pk.Topic, pk.Payload, about.At)
 		}
 		return discarded
 	}
 	return q
+}
+
+// isDiscarded applies the target's filter. A deletion is queued, since it leaves nothing for the next connection to send.
+func (q *queueControl) isDiscarded(discards func(string, byte, bool) bool, pk *packets.Publish, about *mqtt.Collected) bool {
+	isDeletion := pk.Retain && len(pk.Payload) == 0
+	if q.targetSyncs {
+		return !isDeletion && discards(pk.Topic, pk.QoS, pk.Retain)
+	}
+	return discards(pk.Topic, pk.QoS, pk.Retain && !about.At.IsZero()) && !isDeletion
 }
 
 // SetConnected implements OfflineState.
@@ -138,7 +153,7 @@ func (q *queueControl) currentOptions() mqtt.CollectorOptions {
 // apply updates the queue after the connection has opened or closed. The caller holds q.mu.
 func (q *queueControl) apply() {
 	q.applyLimits()
-	if q.connected.Load() && q.discards {
+	if q.connected.Load() && q.discards && !q.targetSyncs {
 		q.bridge.collector.ResendRetained()
 	}
 }

@@ -23,6 +23,8 @@ type session struct {
 	wake    chan struct{} // capacity 1; signaled when there is data to write
 	oldest  ageTracker
 
+	pingreqs, pingresps int // guarded by inbound.mu
+
 	mu     sync.Mutex
 	out    []byte // to be written
 	closed bool
@@ -84,6 +86,8 @@ func (s *session) read(c *forwarder) error {
 			c.inbound.handleAck(pk.PacketID, ackError(pk.Code, &pk.Properties), true)
 		case *packets.Pubcomp:
 			c.inbound.handlePubcomp(pk.PacketID)
+		case *packets.Pingresp:
+			c.inbound.handlePingresp(s)
 		case *packets.Disconnect:
 			err = fmt.Errorf("the broker closed the connection: %w %s", pk.Code, pk.Properties.ReasonString)
 		}
@@ -213,6 +217,13 @@ func (o *ageTracker) end(seq uint64) {
 		n++
 	}
 	o.first, o.since = o.first+uint64(n), o.since[n:]
+}
+
+// span returns the sequence numbers of the oldest pending message and of the next message.
+func (o *ageTracker) span() (first, next uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.first, o.first + uint64(len(o.since))
 }
 
 // at returns the oldest arrival time, or zero if no message is pending.

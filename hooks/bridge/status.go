@@ -10,13 +10,16 @@ import (
 // Status is a bridge's current state and its counters since it was created.
 type Status struct {
 	Name string
-	// Connected reports whether the remote system is reachable. Since is when that last changed; zero if it
-	// has never been reachable.
+	// Connected reports whether the remote system is reachable, and has not had messages for a minute without accepting
+	// or refusing one. Since is when that last changed; zero if it has never been reachable.
 	Connected bool
 	Since     time.Time
 	Paused    bool
 	// Degraded reports that Connected is false although a connection is open, as after a refused subscription.
 	Degraded bool
+	// RetainedSync reports whether retained messages are kept equal on both brokers: "on", "partial" or "off". It is ""
+	// unless the target is an MQTT broker and has been connected.
+	RetainedSync string
 	// LastError is the most recent error, or "" if there was none. LastErrorAt is its time.
 	LastError   string
 	LastErrorAt time.Time
@@ -92,6 +95,12 @@ func (b *Bridge) Status() Status {
 	if c != nil {
 		st.EmptyPlaceholders = c.emptyPlaceholders()
 		st.Oldest, st.Degraded = c.oldest(), !st.Connected && c.queue.connected.Load()
+		if state := c.queue.syncState.Load(); state != nil {
+			st.RetainedSync = *state
+		}
+		if since, stalled := c.progress.stalledSince(st.Since, c.outstanding.Load() > 0); stalled && st.Connected && !st.Paused {
+			st.Connected, st.Degraded, st.Since, st.LastError, st.LastErrorAt = false, true, since, errNoProgress.Error(), since
+		}
 	}
 	return st
 }

@@ -31,7 +31,7 @@ func (all bridges) List() []rest.Bridge {
 			Name: s.Name, Target: cmp.Or(targetKinds[fmt.Sprintf("%T", o.Target)], "custom"), Connected: s.Connected, Since: s.Since, Paused: s.Paused,
 			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
-			Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt,
+			Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
 		})
 	}
 	return list

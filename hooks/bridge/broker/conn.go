@@ -27,6 +27,8 @@ type conn struct {
 	keepAlive      time.Duration
 	sessionPresent bool // the remote broker had a session
 	retain         bool // it accepts retained messages
+	identifiers    bool // it supports Subscription Identifiers
+	asBridge       bool // it has accepted the bridge flag of MQTT 3
 	qos            byte // its maximum QoS
 	maxPacketSize  int  // maximum packet size in bytes; 0: unlimited
 	window         int  // the maximum number of unacknowledged messages
@@ -52,20 +54,30 @@ type conn struct {
 	full         bool      // the remote broker temporarily accepts no messages
 	fullReported bool      // that condition has been reported to the bridge
 
-	pingreqs, pingresps int       // how many were sent and received
-	oldest              *outbound // the oldest unacknowledged message at the last PINGRESP
-	oldestSince         time.Time
+	accepting   bool        // a message was acknowledged since the last pause for that condition
+	unconfirmed []*outbound // see confirm.go
+	sincePing   int         // how many of those follow the last PINGREQ
+	published   bool        // a message was sent
+	qos0Ping    int         // the number of the PINGREQ that follows the first QoS 0 message, or 0
 
-	subscribing    []subscription // those of the SUBSCRIBE that awaits its SUBACK
-	subscribePings int            // pingreqs when it was sent
-	subscribedAt   time.Time
-	refused        []subscription // those to subscribe to again
-	redundant      []string       // nested filters that the remote session may still be subscribed to
-	unsubscribing  bool           // the UNSUBSCRIBE for those awaits its UNSUBACK
-	announced      bool           // the first SUBACK has arrived
+	pingreqs, pingresps    int       // how many were sent and received
+	oldest                 *outbound // the oldest unacknowledged message at the last PINGRESP
+	oldestSince, checkedAt time.Time
 
-	sync   retainedSync
-	replay replay
+	subscribing     []subscription // those that have no answer yet
+	awaitedCodes    int            // how many of them are in the SUBSCRIBE that awaits its SUBACK
+	subscribePings  int            // pingreqs when it was sent
+	subscribedAt    time.Time
+	refused         []subscription // those to subscribe to again
+	refusedWith     packets.Code
+	inherited       bool       // the session may have subscriptions of an earlier configuration
+	redundant       []string   // filters that it may still be subscribed to
+	unsubscribing   [][]string // the filters of each UNSUBSCRIBE; the first has been sent
+	incomplete      bool       // subscriptions that the session lacks are waiting for the barrier
+	subscribedEarly bool       // they have stopped waiting
+	announced       bool       // the connection has been reported as up
+
+	sync *syncRun // nil if Target.queue is
 }
 
 // qos0End records where a QoS 0 message ends in the write buffer.
@@ -79,7 +91,8 @@ func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.C
 	c := &conn{
 		Conn: stream, reader: reader, version: g.version, since: time.Now(), keepAlive: t.o.KeepAlive, sessionPresent: ack.SessionPresent,
 		retain: !t.o.NoRetain, qos: 2, maxPacketSize: int(t.o.MaximumPacketSize), window: t.o.Inflight, wake: make(chan struct{}, 1),
-		onlineSince: time.Now(), sync: newRetainedSync(),
+		onlineSince: time.Now(), asBridge: g.bridge,
+		identifiers: g.version == packets.V5 && (!p.Has(packets.PropSubscriptionIDAvailable) || p.SubscriptionIDAvailable != 0),
 	}
 	if p.ServerKeepAlive > 0 { // with 0 pings are optional, but they detect missing acknowledgments
 		c.keepAlive = time.Duration(p.ServerKeepAlive) * time.Second // [MQTT-3.2.2-21]
@@ -100,9 +113,12 @@ func (t *Target) newConn(stream net.Conn, reader *packets.Reader, ack *packets.C
 }
 
 // wakeUp makes the writer check for work.
-func (c *conn) wakeUp() {
+func (c *conn) wakeUp() { signal(c.wake) }
+
+// signal wakes the goroutine that waits on a channel of capacity 1.
+func signal(wake chan<- struct{}) {
 	select {
-	case c.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }
@@ -135,11 +151,17 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	if since := t.outageEnd(); since.Before(c.onlineSince) {
 		c.onlineSince = since
 	}
+	if t.queue != nil {
+		t.prepareSync(alive, c)
+	}
 	if t.begin(c) {
 		t.up()
 	}
 	var work sync.WaitGroup
-	work.Go(func() { end(t.read(c)) })
+	work.Go(func() { end(t.read(alive, c)) })
+	if c.sync != nil {
+		work.Go(func() { t.synchronize(alive, c) })
+	}
 	if c.addrIndex > 0 && !t.o.RoundRobin {
 		work.Go(func() {
 			if better = t.firstAddress(alive); better != nil {
@@ -187,9 +209,6 @@ func (t *Target) disconnect(c *conn) {
 		state.Retain = c.retain
 		c.append(state)
 	}
-	if !c.sync.awaitsAck {
-		c.unsubscribe(c.session.lookupFilters)
-	}
 	c.append(&packets.Disconnect{})
 	t.conn = nil
 	t.mu.Unlock()
@@ -198,7 +217,7 @@ func (t *Target) disconnect(c *conn) {
 }
 
 // read handles incoming packets until the connection closes. It is started by serve.
-func (t *Target) read(c *conn) error {
+func (t *Target) read(ctx context.Context, c *conn) error {
 	for {
 		pk, err := c.reader.ReadPacket()
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -208,16 +227,16 @@ func (t *Target) read(c *conn) error {
 			return fmt.Errorf("receive: %w", err)
 		}
 		c.heard.Store(true)
-		if err := t.handle(c, pk); err != nil {
+		if err := t.handle(ctx, c, pk); err != nil {
 			return err
 		}
 	}
 }
 
-func (t *Target) handle(c *conn, pk packets.Packet) error {
+func (t *Target) handle(ctx context.Context, c *conn, pk packets.Packet) error {
 	switch pk := pk.(type) {
 	case *packets.Publish:
-		t.receive(c, pk)
+		t.receive(ctx, c, pk)
 	case *packets.Pubrel:
 		t.release(c, pk)
 	case *packets.Puback:
@@ -233,7 +252,7 @@ func (t *Target) handle(c *conn, pk packets.Packet) error {
 	case *packets.Pingresp:
 		return t.handlePingresp(c)
 	case *packets.Unsuback:
-		t.handleUnsuback(c, pk)
+		t.locked(c.handleUnsuback)
 	default:
 		return fmt.Errorf("unexpected %s from the remote broker", pk.Type())
 	}
@@ -247,7 +266,8 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	idle, stop := ticks(t.o.Idle)
 	defer stop()
 	pauses, subscribePauses := t.pauses(), t.pauses()
-	var again, subscribeAgain, lookup <-chan time.Time
+	pauses.First = min(pauses.First, time.Second) // quotas are usually per second
+	var again, subscribeAgain <-chan time.Time
 	var sent uint64
 	var spare []byte
 	for {
@@ -264,9 +284,6 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 		if subscribeAgain == nil && t.hasRefused(c) {
 			subscribeAgain = time.After(subscribePauses.Next())
 		}
-		if lookup == nil && t.hasLookups(c) {
-			lookup = time.After(lookupInterval)
-		}
 		if again == nil && t.isFull(c) {
 			again = time.After(pauses.Next())
 		}
@@ -276,14 +293,12 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 		case <-c.wake:
 		case <-again:
 			again = nil
-			t.resumeSending(c)
+			if progressed := t.resumeSending(c); progressed {
+				pauses.Reset()
+			}
 		case <-subscribeAgain:
 			subscribeAgain = nil
-			t.resubscribe(c)
-		case <-lookup:
-			lookup = nil
-			t.advanceReplay(c)
-			t.advanceLookup(c)
+			t.locked(func() { c.subscribe(c.refused) })
 		case <-ping:
 			if err := t.pingWithGrace(ctx, c); err != nil {
 				return err
@@ -336,7 +351,7 @@ func (t *Target) ping(c *conn) error {
 
 // sendPingreq queues a PINGREQ and returns its number. The caller holds Target.mu.
 func (c *conn) sendPingreq() int {
-	c.pingreqs++
+	c.pingreqs, c.sincePing = c.pingreqs+1, 0
 	c.append(&packets.Pingreq{})
 	return c.pingreqs
 }

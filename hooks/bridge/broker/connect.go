@@ -53,6 +53,24 @@ func (t *Target) fallback(g connectParams, err error) (next connectParams, ok bo
 	return g, true
 }
 
+// handshake is the history of one address.
+type handshake struct {
+	accepted   connectParams // those of the last connection
+	unanswered int           // how often they got no answer since
+}
+
+// fallbackInterval is how many attempts without an answer it takes to doubt parameters that have worked.
+const fallbackInterval = 5
+
+// blamesNetwork records a failed attempt, and reports whether it is no reason for a fallback.
+func (h *handshake) blamesNetwork(g connectParams, err error) bool {
+	if g != h.accepted || !errors.Is(err, client.ErrNoAnswer) {
+		return false
+	}
+	h.unanswered++
+	return h.unanswered%fallbackInterval != 0
+}
+
 // connect tries the addresses until one accepts.
 func (t *Target) connect(ctx context.Context) (*conn, error) {
 	first := 0
@@ -79,9 +97,15 @@ func (t *Target) connectTo(ctx context.Context, index int) (*conn, error) {
 	server := &t.servers[index]
 	for g := t.initialParams(); ; {
 		c, err := t.try(ctx, server, g)
+		if errors.Is(err, client.ErrNoAnswer) && t.handshakes[index] == (handshake{}) { // a single lost CONNACK proves nothing
+			c, err = t.try(ctx, server, g)
+		}
 		if err == nil {
-			c.addrIndex = index
+			c.addrIndex, t.handshakes[index] = index, handshake{accepted: g}
 			return c, nil
+		}
+		if t.handshakes[index].blamesNetwork(g, err) {
+			return nil, t.explain(server, err)
 		}
 		next, ok := t.fallback(g, err)
 		if _, refused := errors.AsType[*client.RefusedError](err); refused && !ok || next.version < packets.V5 {

@@ -14,7 +14,7 @@ import (
 // Reasons why a message cannot be sent.
 var (
 	errNoMapping        = errors.New("the message matches none of the bridge's topics")
-	errCausesDisconnect = errors.New("the remote broker disconnects when it receives a message; the message may be too large or not authorized")
+	errCausesDisconnect = errors.New("the remote broker disconnects when it receives a message; the message may be too large or not authorized, or exceed a rate limit")
 )
 
 // Reasons why a connection is closed.
@@ -24,7 +24,7 @@ var (
 	errLoop     = errors.New("messages are looping; switching to MQTT 5.0 to stop the loop")
 	errSilent   = errors.New("the remote broker stopped responding")
 	errHungUp   = client.ErrHungUp
-	errOverdue  = errors.New("the remote broker did not acknowledge a message, so it is resent on a new connection; if the remote broker limits the rate, lower the bridge's window")
+	errOverdue  = errors.New("the remote broker did not acknowledge a message, so it is resent on a new connection; if the remote broker limits the rate, set the bridge's maximum_rate")
 )
 
 // hungUp reports whether the remote broker may have closed the connection because of a packet it received.

@@ -101,33 +101,3 @@ func TestRetainedMessageOfRuleSurvivesOutage(t *testing.T) {
 		}
 	}
 }
-
-func TestAcknowledgedRetainedMessageIsNotRepeated(t *testing.T) {
-	t.Parallel()
-	l := newLine(t, packets.V5)
-	l.o.OfflineQueue = QueueExceptQoS0
-	for i, step := range []struct {
-		payload                 string
-		live, sessionLost, sent bool
-	}{
-		{payload: "on", live: true, sent: true},
-		{payload: "on"},
-		{payload: "on", live: true, sent: true},
-		{payload: "off", sent: true},
-		{payload: "off"},
-		{payload: "off", sessionLost: true}, // it is looked up first
-	} {
-		c := l.newConn(nil, nil, &packets.Connack{SessionPresent: i > 0 && !step.sessionLost}, connectParams{version: packets.V5})
-		l.begin(c)
-		m := &bridge.Message{Topic: "a", Payload: []byte(step.payload), QoS: 1, Retain: true}
-		if step.live {
-			m.At = time.Now()
-		}
-		l.Send(m, func(error) {})
-		if sent := len(l.sent(c)) > 0; sent != step.sent {
-			t.Errorf("step %d: sent %t", i, sent)
-		}
-		l.handleAck(c, packets.TypePuback, 1, packets.CodeSuccess, "")
-		l.handleDisconnect(c, errSilent)
-	}
-}

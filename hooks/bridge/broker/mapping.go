@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/topics"
@@ -102,4 +103,40 @@ func (t *Topic) checkPlain() error {
 		}
 	}
 	return nil
+}
+
+// destination returns the filter as the destination broker sees it.
+func (p *mapping) destination() string {
+	return p.toPrefix + strings.TrimPrefix(p.filter, p.fromPrefix)
+}
+
+// isTwoWay reports whether an inbound mapping may receive what the bridge sends.
+func (t *Target) isTwoWay(in mapping) bool {
+	return in.share == "" && slices.ContainsFunc(t.out, func(out mapping) bool { return topics.Overlaps(in.filter, out.destination()) })
+}
+
+// isTwoWayTopic reports whether a local topic is sent, and comes back under the same name.
+func (t *Target) isTwoWayTopic(topic string) bool {
+	if !t.twoWay {
+		return false
+	}
+	out, remote := find(t.out, topic)
+	if out == nil {
+		return false
+	}
+	_, local := find(t.in, remote)
+	return local == topic
+}
+
+// isRemapped reports whether topics of a remaining local filter may have a new remote name. Both maps have the
+// destination of each filter. The queue itself gets the values of a new filter.
+func isRemapped(before, after map[string]string) bool {
+	for filter, destination := range before {
+		for remaining := range after {
+			if after[filter] != destination && before[remaining] != "" && topics.Overlaps(filter, remaining) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -10,7 +11,7 @@ import (
 // OfflineQueue specifies which outbound messages wait for the next connection.
 type OfflineQueue byte
 
-// With any value but QueueAll, each new connection begins with the retained messages that the remote broker lacks.
+// With any value but QueueAll, the next connection sends the current value of each topic whose retained message was discarded.
 const (
 	QueueAll        OfflineQueue = iota
 	QueueExceptQoS0              // not those that would be forwarded at QoS 0
@@ -24,6 +25,11 @@ func (q OfflineQueue) discards(qos byte) bool {
 // OfflineFilter implements bridge.OfflineTarget.
 func (t *Target) OfflineFilter(state bridge.OfflineState) func(topic string, qos byte, retain bool) bool {
 	t.offline = state
+	if t.queue, _ = state.(hookext.RetainedQueue); t.queue != nil && t.twoWay {
+		t.queue.ObserveRetained(t.recordWrite)
+	} else if t.queue != nil {
+		t.queue.ObserveRetained(nil)
+	}
 	if t.o.OfflineQueue == QueueAll {
 		return nil
 	}
@@ -31,11 +37,8 @@ func (t *Target) OfflineFilter(state bridge.OfflineState) func(topic string, qos
 		if t.connected.Load() {
 			return false
 		}
-		p, remote := find(t.out, topic)
-		if p != nil && retain {
-			t.markSuperseded(remote)
-		}
-		return p != nil && t.o.OfflineQueue.discards(min(qos, p.qos))
+		p, _ := find(t.out, topic)
+		return p != nil && t.o.OfflineQueue.discards(min(qos, p.qos)) && (!retain || t.queue == nil || t.notes.addMissed(topic))
 	}
 }
 
@@ -66,19 +69,26 @@ func (t *Target) outageEnd() time.Time {
 // It compares ages, because the wall clock may have been set since c was opened.
 func (t *Target) missedConnection(c *conn, f *outbound) bool {
 	m := f.message
-	if m.Retain && t.offline == nil { // nothing would resend the current value
+	if !t.o.OfflineQueue.discards(min(m.QoS, f.qos)) || m.Resent() {
 		return false
 	}
-	now := time.Now()
-	missed := t.o.OfflineQueue.discards(min(m.QoS, f.qos)) && !m.At.IsZero() && !m.Resent() && now.Sub(m.At) > now.Sub(c.onlineSince)
-	if link, ok := t.link.(hookext.BacklogKeeper); missed && ok && link.KeepsBacklog(m.At) {
+	if !m.At.IsZero() {
+		now := time.Now()
+		if link, ok := t.link.(hookext.BacklogKeeper); now.Sub(m.At) <= now.Sub(c.onlineSince) || ok && link.KeepsBacklog(m.At) {
+			return false
+		}
+	}
+	if !m.Retain {
+		return !m.At.IsZero()
+	}
+	if t.offline == nil { // the current value of a rule's topic is unknown
 		return false
 	}
-	if missed && m.Retain && len(m.Payload) == 0 && c.retain { // a deletion applies until the topic has a new value
-		current, _ := t.offline.Retained(m.Topic)
-		return current.Message != nil
+	current, _ := t.offline.Retained(m.Topic) // a retained message applies until its topic changes
+	if current.Message == nil {
+		return len(m.Payload) > 0 || !c.retain
 	}
-	return missed
+	return !bytes.Equal(current.Payload, m.Payload)
 }
 
 var _ bridge.OfflineTarget = (*Target)(nil)

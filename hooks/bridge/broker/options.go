@@ -83,17 +83,20 @@ type Options struct {
 	Topics []Topic
 	// OfflineQueue specifies which messages are queued while there is no connection; by default, all.
 	OfflineQueue OfflineQueue
+	// RetainedSync specifies whether retained messages are synchronized after a reconnect.
+	RetainedSync RetainedSync
 	// NoRetain sends retained messages as ordinary ones. MQTT 5.0 brokers announce it
 	// themselves if they do not support them.
 	NoRetain bool
 	// NoUnsubscribe skips the UNSUBSCRIBE for outgoing-only topics, which removes
-	// subscriptions left by an earlier configuration. It also rules out the temporary subscriptions that
-	// find which retained messages the remote broker lacks, so they are all sent again.
+	// subscriptions left by an earlier configuration.
 	NoUnsubscribe bool
 
 	// Inflight is the maximum number of unacknowledged outbound messages; default 1000. The remote broker's
 	// Receive Maximum applies if it is lower.
 	Inflight int
+	// MaximumRate is the most messages to send per second; 0 means no limit.
+	MaximumRate int
 	// ReceiveMaximum is how many unacknowledged messages an MQTT 5.0 broker may send; 0: 65535.
 	ReceiveMaximum uint16
 	// MaximumPacketSize is the largest packet to send, in bytes. With 0, only the remote broker's limit
@@ -129,6 +132,7 @@ func (o *Options) withDefaults() (Options, error) {
 		return out, errors.New("bridge: ClientID is required and must be unique on the remote broker")
 	}
 	setDefault(&out.Inflight, 1000)
+	setDefault(&out.ReceiveMaximum, 65535) // without the property, Mosquitto applies its own limit
 	setDefault(&out.StateTopic, "$SYS/broker/connection/"+out.ClientID+"/state")
 	setDefault(&out.KeepAlive, time.Minute)
 	setDefault(&out.Timeout, 30*time.Second)
@@ -147,6 +151,8 @@ func (o *Options) withDefaults() (Options, error) {
 		return out, errors.New("bridge: durations must not be negative")
 	case out.OfflineQueue > QueueNone || out.OfflineQueue != QueueAll && out.Idle > 0:
 		return out, errors.New("bridge: OfflineQueue must be one of its constants, and QueueAll if Idle is set")
+	case out.MaximumRate < 0 || out.RetainedSync > SyncNever:
+		return out, errors.New("bridge: MaximumRate must not be negative, and RetainedSync must be one of its constants")
 	case out.RestartCap < out.RestartBase:
 		return out, fmt.Errorf("bridge: RestartCap (%s) is less than RestartBase (%s)", out.RestartCap, out.RestartBase)
 	case out.LocalAddress != "" && net.ParseIP(out.LocalAddress) == nil:

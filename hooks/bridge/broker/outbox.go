@@ -21,6 +21,7 @@ type outbound struct {
 	conn     *conn  // the connection it was last sent on; nil if unsent or QoS 0
 	sentQoS  byte   // the QoS it was sent with
 	pingreqs int    // how many PINGREQs preceded its last packet on conn
+	attempts int    // how often it was sent as a retained message of QoS 0
 	received bool   // PUBREC has arrived; PUBREL and PUBCOMP remain [MQTT-4.3.3-5]
 	parked   bool   // it was returned to the bridge; see outbox.park
 	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone
@@ -30,7 +31,7 @@ type outbound struct {
 }
 
 // outbox holds the outbound messages that are not done yet. A QoS 0 message occupies a slot until it is
-// written.
+// written, or confirmed if it is retained.
 type outbox struct {
 	slots     []*outbound // indexed by packet identifier; nil means free, and index 0 is unused
 	free      []uint16

@@ -155,3 +155,19 @@ func TestOldMessageReplacesNoRetainedOne(t *testing.T) {
 		})
 	}
 }
+
+// The remote broker would take a new message with the identifier of an incomplete flow for a duplicate.
+func TestFlowsOfAnEarlierRunAreReleasedUntilThatIsConfirmed(t *testing.T) {
+	t.Parallel()
+	l := newLine(t, packets.V5)
+	l.o.NoUnsubscribe = true
+	for confirmed := range 3 {
+		c := l.newConn(nil, nil, &packets.Connack{SessionPresent: true}, connectParams{version: packets.V5})
+		l.begin(c)
+		if got := len(l.sent(c)); got != l.o.Inflight-confirmed {
+			t.Errorf("sent %d packets after %d confirmations", got, confirmed)
+		}
+		l.handleAck(c, packets.TypePubcomp, uint16(confirmed+1), packets.CodeSuccess, "")
+		l.handleDisconnect(c, errSilent)
+	}
+}

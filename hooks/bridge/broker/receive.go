@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -24,13 +25,10 @@ type inbound struct {
 }
 
 // receive passes an incoming message to the bridge, and acknowledges it once it is stored.
-func (t *Target) receive(c *conn, pk *packets.Publish) {
+func (t *Target) receive(ctx context.Context, c *conn, pk *packets.Publish) {
 	c.busy.Store(true)
 	defer c.busy.Store(false)
-	local := t.toLocal(c, pk)
-	if pk.Retain && (t.offline != nil || t.o.OfflineQueue != QueueAll) && t.receiveRetained(c, pk, local) {
-		local = nil
-	}
+	local := t.toLocal(ctx, c, pk)
 	if pk.QoS > 0 {
 		if a := t.track(c, pk, local); a != nil {
 			t.publish(a)
@@ -41,15 +39,25 @@ func (t *Target) receive(c *conn, pk *packets.Publish) {
 }
 
 // toLocal converts an incoming message to the packet to publish locally. It returns nil if the message
-// matches no mapping, as after a configuration change, or has already passed through this bridge.
-func (t *Target) toLocal(c *conn, pk *packets.Publish) *packets.Publish {
+// matches no mapping, as after a configuration change, has already passed through this bridge, or is dropped by judge.
+func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *packets.Publish {
 	p, topic := find(t.in, pk.Topic)
-	if p == nil || bridge.Passed(pk.Properties.User, t.mark) {
+	if p == nil {
 		return nil
 	}
-	local := &packets.Publish{Topic: topic, Payload: pk.Payload, QoS: t.localQoS(pk.Topic, pk.QoS), Retain: pk.Retain, Properties: pk.Properties}
+	own, v := bridge.Passed(pk.Properties.User, t.mark), apply
+	if pk.Retain && c.sync != nil {
+		v = t.judge(ctx, c, pk, topic, own)
+	} else if own {
+		v = drop
+		c.sync.noteEcho()
+	}
+	if v == drop {
+		return nil
+	}
+	local := &packets.Publish{Topic: topic, Payload: pk.Payload, QoS: t.localQoS(pk.Topic, pk.QoS), Retain: pk.Retain && v == apply, Properties: pk.Properties}
 	local.Properties.Unset(packets.PropSubscriptionID)
-	if c.version == packets.V5 {
+	if c.version == packets.V5 && !own {
 		local.Properties.User = bridge.Marked(pk.Properties.User, t.mark)
 	}
 	return local
@@ -61,7 +69,7 @@ func (t *Target) toLocal(c *conn, pk *packets.Publish) *packets.Publish {
 func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.extendReplay(c)
+	c.noteQueued(pk)
 	if a := c.session.inbound[pk.PacketID]; a != nil && (pk.QoS == 2 || pk.Dup && a.is(local)) {
 		if a.conn = c; a.stored {
 			c.acknowledge(packets.TypePubrec, a.id, packets.CodeSuccess)
@@ -84,6 +92,16 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 	}
 	t.storing++
 	return a
+}
+
+// isStoringSince reports whether a message has been waiting for the local broker for so long. The caller holds Target.mu.
+func (c *conn) isStoringSince(d time.Duration) bool {
+	for _, a := range c.session.inbound {
+		if a.conn == c && !a.stored && time.Since(a.receivedAt) >= d {
+			return true
+		}
+	}
+	return false
 }
 
 // is reports whether a redelivered message is this one. Some brokers renumber the messages they

@@ -20,7 +20,7 @@ func (t *Target) hasRoom() bool {
 // canSend reports whether flow control allows another message on the connection. The caller holds t.mu.
 func (t *Target) canSend(c *conn) bool {
 	return !c.full && len(c.out) < maxUnwrittenBytes && c.unacked < c.window && (t.outbox.alone == nil || c.unacked == 0) &&
-		(c.version == packets.V5 || c.unackedQoS2 < maxQoS2Inflight)
+		(c.version == packets.V5 || c.unackedQoS2 < maxQoS2Inflight) && t.isWithinRate()
 }
 
 // maxQoS2Inflight limits the in-flight QoS 2 messages to an MQTT 3 broker, which cannot announce a limit.
@@ -35,7 +35,6 @@ func (t *Target) proceed() {
 		b.resend = b.resend[1:]
 		t.transmit(f)
 	}
-	t.sendMissing()
 	t.changed.Broadcast()
 }
 
@@ -47,7 +46,11 @@ func (t *Target) transmit(f *outbound) {
 		c.addUnacked(f, 2)
 		return
 	}
-	t.supersedeRetained(c, f)
+	if f.isSpent(c) {
+		t.outbox.remove(f)
+		t.finish(f.done, bridge.ErrNoNews)
+		return
+	}
 	if f.risky {
 		t.outbox.alone = f
 	}
@@ -60,19 +63,36 @@ func (t *Target) transmit(f *outbound) {
 		err = bridge.ErrExpired
 	}
 	if err != nil {
-		if f.conn != nil && f.sentQoS == 2 { // otherwise the next message with its packet identifier might be mistaken for it
-			c.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
-		}
+		t.abandon(f)
+		c.recordResult(f.message, false)
 		t.outbox.remove(f)
 		t.finish(f.done, err)
 		return
 	}
 	c.out = b
 	c.wakeUp()
-	if pk.QoS == 0 {
-		c.qos0Ends = append(c.qos0Ends, qos0End{f, len(b)})
-	} else {
+	t.trackSent(c, f, &pk)
+}
+
+// trackSent records a message that was just added to the write buffer. The caller holds t.mu.
+func (t *Target) trackSent(c *conn, f *outbound, pk *packets.Publish) {
+	t.countAgainstRate()
+	c.published = true
+	t.noteSent(c, f.message)
+	if pk.QoS > 0 {
 		c.addUnacked(f, pk.QoS)
+		return
+	}
+	isFirst := c.qos0Ping == 0
+	if isFirst {
+		c.qos0Ping = c.pingreqs + 1
+	}
+	if pk.Retain {
+		t.awaitConfirmation(c, f)
+		return
+	}
+	if c.qos0Ends = append(c.qos0Ends, qos0End{f, len(c.out)}); isFirst && t.fruitless > 0 {
+		c.sendPingreq() // shows whether it gets through
 	}
 }
 
@@ -127,6 +147,9 @@ func (f *outbound) expired() bool {
 // handleAck processes a PUBACK, PUBREC or PUBCOMP.
 func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Code, reason string) {
 	t.mu.Lock()
+	if by != packets.TypePuback {
+		delete(c.session.abandoned, id)
+	}
 	f := t.outbox.find(c, id)
 	if f == nil || by == packets.TypePubcomp && !f.received { // from an earlier run; see cleanUpSession
 		t.mu.Unlock()
@@ -148,14 +171,14 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		t.link.Down(&client.RejectedError{Code: code, Reason: reason})
 		return
 	}
-	if code.Failed() {
+	if c.recordResult(f.message, !code.Failed()); code.Failed() {
 		t.outbox.remove(f)
 	} else {
-		t.rememberRetained(c, f, true)
 		t.outbox.delivered(f)
 	}
-	recovered := t.clearOverdue() || c.fullReported
-	c.fullReported, c.acked, c.progressed = false, true, true
+	c.acked, c.progressed, c.accepting = true, true, true
+	recovered := t.hasRecovered(c) || c.fullReported
+	c.fullReported = false
 	if t.outbox.alone == nil {
 		t.outbox.isolateNext()
 	}
@@ -187,12 +210,14 @@ func classify(err *client.RejectedError) error {
 	}
 }
 
-// resumeSending resends the messages that the remote broker was too busy to accept.
-func (t *Target) resumeSending(c *conn) {
+// resumeSending resends the messages that the remote broker was too busy to accept. It reports whether that broker
+// has accepted others since the last call.
+func (t *Target) resumeSending(c *conn) (progressed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.full = false
+	progressed, c.accepting, c.full = c.accepting, false, false
 	t.proceed()
+	return progressed
 }
 
 // writeChunk is how many bytes the remote broker must accept within each timeout. A large message may need
@@ -229,7 +254,7 @@ func (t *Target) writeOut(c *conn, b []byte, ends []qos0End, within time.Duratio
 	}
 	t.mu.Lock()
 	for _, m := range ends {
-		t.rememberRetained(c, m.f, false)
+		c.recordResult(m.f.message, false) // it was sent without RETAIN
 		t.outbox.delivered(m.f)
 	}
 	c.progressed = true

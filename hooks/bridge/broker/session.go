@@ -3,9 +3,8 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/client"
@@ -23,17 +22,15 @@ const (
 // session is the known state of the bridge's session at one address. Different addresses may be different
 // brokers.
 type session struct {
-	known      bool // this Target has connected to it before
-	subscribed bool
+	known      bool                // this Target has connected to it before
+	subscribed subscriptionMode    // zero unless all subscriptions were granted
 	inbound    map[uint16]*inbound // by packet identifier, until PUBACK or PUBREL
-
-	lookupFilters []string // temporary subscriptions; see retained_sync.go
-	lacksRetained bool     // this Target saw the session begin, so the remote broker may have lost its data
-	interrupted   replay   // the replay state when the last connection closed
+	replaying  bool                // a refresh of two-way topics has not ended, so the next connection may get old values
+	abandoned  map[uint16]bool     // identifiers of outbound QoS 2 flows that may be incomplete, and would make new messages look like duplicates
 }
 
 func newSession() *session {
-	return &session{inbound: make(map[uint16]*inbound)}
+	return &session{inbound: make(map[uint16]*inbound), abandoned: make(map[uint16]bool)}
 }
 
 // begin resumes the session on a new connection. It reports whether the connection is up; otherwise it will
@@ -41,12 +38,11 @@ func newSession() *session {
 func (t *Target) begin(c *conn) (up bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isFirst := !slices.ContainsFunc(t.sessions, func(s *session) bool { return s.known })
 	if !c.sessionPresent {
 		t.sessions[c.addrIndex] = newSession()
-		t.sessions[c.addrIndex].lacksRetained = true
 	}
 	c.session = t.sessions[c.addrIndex]
+	t.switchSession(c.session)
 	for _, f := range t.outbox.slots {
 		if f != nil && f.received && (!c.sessionPresent || f.conn.addrIndex != c.addrIndex) {
 			f.received = false // this broker has no record of it
@@ -55,7 +51,9 @@ func (t *Target) begin(c *conn) (up bool) {
 	if c.sessionPresent && !c.session.known {
 		t.cleanUpSession(c)
 	}
-	c.unsubscribe(c.session.lookupFilters)
+	for _, id := range slices.Sorted(maps.Keys(c.session.abandoned)) {
+		c.acknowledge(packets.TypePubrel, id, packets.CodeSuccess)
+	}
 	c.session.known = true
 	t.conn = c
 	t.marking.Store(c.version == packets.V5)
@@ -64,12 +62,37 @@ func (t *Target) begin(c *conn) (up bool) {
 		state.Retain = c.retain
 		c.append(state)
 	}
-	t.beginReplay(c, isFirst)
-	up = t.subscribe(c)
+	up = t.subscribeInbound(c)
 	t.outbox.rewind()
 	t.proceed()
 	c.wakeUp()
 	return up
+}
+
+// switchSession gives up the QoS 2 flows at the previous address. Whether or not the addresses share a session, their
+// identifiers must not hide later messages. The caller holds t.mu.
+func (t *Target) switchSession(next *session) {
+	previous := t.session
+	if t.session = next; previous == nil || previous == next {
+		return
+	}
+	clear(previous.inbound)
+	for _, f := range t.outbox.slots {
+		if f != nil && f.sentQoS == 2 {
+			previous.abandoned[f.id] = true
+		}
+	}
+}
+
+// abandon completes the QoS 2 flow of a message that is not sent again. The caller holds t.mu.
+func (t *Target) abandon(f *outbound) {
+	if f.conn == nil || f.sentQoS != 2 {
+		return
+	}
+	for _, s := range t.sessions {
+		s.abandoned[f.id] = true
+	}
+	t.conn.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
 }
 
 // cleanUpSession removes what an earlier run left in the remote session: obsolete subscriptions, and
@@ -83,56 +106,7 @@ func (t *Target) cleanUpSession(c *conn) {
 		return
 	}
 	for id := 1; id < len(t.outbox.slots); id++ {
-		c.acknowledge(packets.TypePubrel, uint16(id), packets.CodeSuccess)
-	}
-}
-
-// subscribe subscribes to the incoming topics, unless the remote session is sure to have the subscriptions.
-// With MQTT 5.0 existing subscriptions do not resend retained messages.
-func (t *Target) subscribe(c *conn) (subscribed bool) {
-	if c.session.subscribed || len(t.in) == 0 {
-		t.refusal = nil
-		return true
-	}
-	if c.sessionPresent {
-		c.redundant = slices.Clone(t.formerFilters) // removed after the SUBACK, which leaves no gap
-	}
-	c.sendSubscribe(subscriptionsFor(t.in), 1)
-	return false
-}
-
-func (t *Target) hasRefused(c *conn) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return c.refused != nil && !c.unsubscribing
-}
-
-// resubscribe repeats the refused subscriptions. Repeating the others would resend their retained messages.
-func (t *Target) resubscribe(c *conn) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.sendSubscribe(c.refused, 1)
-}
-
-// sendSubscribe queues a SUBSCRIBE. The caller holds Target.mu.
-func (c *conn) sendSubscribe(all []subscription, retainHandling byte) {
-	c.replay.temporary = false
-	c.subscribing, c.subscribePings, c.subscribedAt, c.refused = all, c.pingreqs, time.Now(), nil
-	pk := &packets.Subscribe{PacketID: subscribeID}
-	for _, p := range all {
-		pk.Subscriptions = append(pk.Subscriptions, packets.Subscription{
-			Filter: p.share + p.filter, QoS: p.requestedQoS(), RetainAsPublished: true, RetainHandling: retainHandling,
-			NoLocal: p.share == "", // [MQTT-3.8.3-4]
-		})
-	}
-	c.append(pk)
-}
-
-// unsubscribe queues an UNSUBSCRIBE, unless there are no filters. The caller holds Target.mu.
-func (c *conn) unsubscribe(filters []string) {
-	if len(filters) > 0 {
-		c.sync.awaitsAck = true
-		c.append(&packets.Unsubscribe{PacketID: unsubscribeID, Filters: filters})
+		c.session.abandoned[uint16(id)] = true
 	}
 }
 
@@ -140,7 +114,7 @@ func (c *conn) unsubscribe(filters []string) {
 // only, or inbound only through a shared subscription.
 func (t *Target) obsoleteFilters() (filters []string) {
 	for _, p := range t.out {
-		filters = append(filters, p.toPrefix+strings.TrimPrefix(p.filter, p.fromPrefix))
+		filters = append(filters, p.destination())
 	}
 	for _, p := range t.in {
 		filters = append(filters, p.filter)
@@ -148,55 +122,6 @@ func (t *Target) obsoleteFilters() (filters []string) {
 	return slices.DeleteFunc(filters, func(filter string) bool {
 		return slices.ContainsFunc(t.in, func(in mapping) bool { return in.share == "" && in.filter == filter })
 	})
-}
-
-// handleSuback processes SUBACK. Refused subscriptions are repeated with backoff, and other messages flow
-// meanwhile.
-func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
-	if pk.PacketID == unsubscribeID {
-		t.handleLookupAck(c)
-		return
-	}
-	var refused []string
-	var code packets.Code
-	var fallback []subscription
-	t.mu.Lock()
-	if c.subscribing == nil {
-		t.mu.Unlock()
-		return
-	}
-	for i, p := range c.subscribing {
-		failed := i < len(pk.Codes) && pk.Codes[i].Failed()
-		if !failed {
-			t.expectReplay(c, &p)
-		}
-		if failed && !c.replay.temporary {
-			fallback = append(fallback, p.splitUp()...)
-			c.refused, refused, code = append(c.refused, p), append(refused, p.share+p.filter), pk.Codes[i]
-		} else if c.sessionPresent || p.split {
-			for _, nested := range p.nested {
-				c.redundant = append(c.redundant, nested.filter)
-			}
-		}
-	}
-	if len(fallback) > 0 {
-		c.sendSubscribe(slices.Concat(c.refused, fallback), 1)
-		t.mu.Unlock()
-		return
-	}
-	t.unsubscribeNested(c)
-	first := !c.announced
-	c.subscribing, c.announced, c.session.subscribed, t.refusal = nil, true, len(refused) == 0, nil
-	if len(refused) > 0 {
-		t.refusal = fmt.Errorf("the remote broker refused subscriptions to %s: %w; grant the bridge's user read access there, or remove them from the bridge's topics",
-			strings.Join(refused, ", "), code)
-	}
-	c.wakeUp()
-	t.mu.Unlock()
-	if first {
-		t.publishState(true)
-	}
-	t.reportHealth()
 }
 
 func (t *Target) up() {
@@ -209,8 +134,10 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.conn = nil
-	t.interruptReplay(c)
-	t.abandonLookups(c, err)
+	if t.changed.Broadcast(); hungUp(err) {
+		c.suspectUnconfirmed()
+		t.countFruitless(c)
+	}
 	overdue := errors.Is(err, errOverdue)
 	if !hungUp(err) && !overdue || c.unacked == 0 {
 		return
@@ -232,6 +159,9 @@ func (t *Target) handleDisconnect(c *conn, err error) {
 	c.isolating = true
 	if !overdue {
 		err = fmt.Errorf("%w (%w)", errCausesDisconnect, err)
+	}
+	if !t.o.OfflineQueue.discards(min(f.message.QoS, f.qos)) || f.message.Retain {
+		t.fruitless = 0 // the suspect stays queued, so the bridge finds out whether other messages get through
 	}
 	for _, x := range t.outbox.park() {
 		if x == f {

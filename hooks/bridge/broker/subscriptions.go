@@ -3,7 +3,6 @@ package broker
 import (
 	"slices"
 
-	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
@@ -16,6 +15,11 @@ type subscription struct {
 	mapping
 	nested []mapping // the other filters whose messages it delivers
 	split  bool      // it was refused, so those have their own subscriptions until it is granted
+
+	retainHandling byte
+	id             uint32 // the Subscription Identifier, or 0
+	echo           bool   // it lacks No Local
+	temporary      bool   // it only requests a value, so it is not repeated if it is refused
 }
 
 // subscriptionsFor returns the subscriptions that deliver the messages of the inbound mappings.
@@ -25,7 +29,7 @@ func subscriptionsFor(in []mapping) (all []subscription) {
 			all[i].nested = append(all[i].nested, p)
 			continue
 		}
-		wider := subscription{mapping: p}
+		wider := subscription{mapping: p, retainHandling: replayIfNew}
 		for _, s := range all {
 			if p.covers(&s.mapping) {
 				wider.nested = append(append(wider.nested, s.mapping), s.nested...)
@@ -77,7 +81,10 @@ func (s *subscription) splitUp() []subscription {
 		return nil
 	}
 	all := subscriptionsFor(s.nested)
-	s.split, s.nested = true, slices.DeleteFunc(s.nested, func(p mapping) bool { return p.qos > s.qos })
+	for i := range all {
+		all[i].retainHandling, all[i].id, all[i].echo = s.retainHandling, s.id, s.echo
+	}
+	s.split, s.nested = true, slices.DeleteFunc(slices.Clone(s.nested), func(p mapping) bool { return p.qos > s.qos })
 	return all
 }
 
@@ -87,24 +94,4 @@ func (t *Target) localQoS(topic string, qos byte) byte {
 		return 1
 	}
 	return qos
-}
-
-// unsubscribeNested removes the subscriptions that granted ones have made redundant. The caller holds t.mu.
-func (t *Target) unsubscribeNested(c *conn) {
-	if len(c.redundant) > 0 && !t.o.NoUnsubscribe {
-		c.unsubscribing = true
-		c.append(&packets.Unsubscribe{PacketID: subscribeID, Filters: c.redundant})
-	}
-	c.redundant = nil
-}
-
-func (t *Target) handleUnsuback(c *conn, pk *packets.Unsuback) {
-	if pk.PacketID != subscribeID {
-		t.handleLookupAck(c)
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.unsubscribing = false
-	c.wakeUp() // refused subscriptions may be waiting for the packet identifier
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,11 +22,11 @@ import (
 // Target.mu, and done callbacks are called outside of it.
 //
 //   - connect.go chooses an address and negotiates the protocol version; conn.go runs the connection.
-//   - session.go resumes the remote session and subscribes; subscriptions.go combines nested filters.
-//   - send.go and outbox.go handle outbound messages and flow control.
+//   - session.go resumes the remote session; subscribe.go subscribes; subscriptions.go combines nested filters.
+//   - send.go, outbox.go, confirm.go and rate.go handle outbound messages and flow control.
 //   - receive.go and backlog.go handle inbound messages.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
-//   - retained*.go and replay.go keep old retained messages from replacing newer ones.
+//   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
 //   - mapping.go translates topics.
 
 // Target is a bridge.Target that connects to another MQTT broker. Create one with New.
@@ -35,20 +36,24 @@ type Target struct {
 	o        Options
 	servers  []client.Target
 	out, in  []mapping
-	mark     string                 // see bridge.Passed; new at each start, so a message in flight during a restart passes once more
+	mark     string                 // see bridge.Passed; it survives a restart if there is a queue
 	markOnly []packets.UserProperty // the User Properties for a message that has none
 	link     bridge.Link
-	records  *retainedRecords
+	twoWay   bool // some inbound mapping receives what the bridge sends
 
-	offline bridge.OfflineState // nil if OfflineFilter was not called, as for the target of a rule
+	offline bridge.OfflineState   // nil if OfflineFilter was not called, as for the target of a rule
+	queue   hookext.RetainedQueue // the same object; if nil, retained messages are not synchronized
+	notes   *notes
+	topics  atomic.Pointer[topicTable] // that of the last connection
 
-	last      int  // the address tried last; owned by run
-	served    bool // the remote broker has acknowledged a message; owned by run
-	stop      context.CancelFunc
-	running   sync.WaitGroup
-	connected atomic.Bool // for OfflineFilter
-	marking   atomic.Bool // see KeepsMarks
-	looped    atomic.Bool // MQTT 5.0 is tried, see EndLoop
+	last       int         // the address tried last; owned by run
+	served     bool        // the remote broker has acknowledged a message; owned by run
+	handshakes []handshake // by address; owned by the goroutine that connects
+	stop       context.CancelFunc
+	running    sync.WaitGroup
+	connected  atomic.Bool // for OfflineFilter
+	marking    atomic.Bool // see KeepsMarks
+	looped     atomic.Bool // MQTT 5.0 is tried, see EndLoop
 
 	mu       sync.Mutex
 	changed  *sync.Cond // uses mu; wakes Send, Close and waitForDemand
@@ -61,10 +66,12 @@ type Target struct {
 	backlogs map[string]*backlog // by topic
 	results  []outcome           // to be passed to done, outside of mu
 	sessions []*session          // by address
+	session  *session            // that of the last connection
 	refusal  error               // why a subscription is missing; nil if none is
 	overdue  *outbound           // the message whose missing acknowledgment closed a connection
 
-	failedLookups int      // see maxFailedLookups
+	pacer         pacer
+	fruitless     int      // see maxFruitless
 	formerFilters []string // the inbound filters of earlier configurations
 }
 
@@ -82,9 +89,8 @@ func New(o Options) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{o: o, mark: rand.Text()[:10], last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
-	t.records = newRetainedRecords()
-	t.markOnly = bridge.Marked(nil, t.mark)
+	t := &Target{o: o, notes: newNotes(), last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
+	t.setMark(rand.Text())
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {
 		return nil, err
@@ -95,8 +101,14 @@ func New(o Options) (*Target, error) {
 	for range t.servers {
 		t.sessions = append(t.sessions, newSession())
 	}
+	t.handshakes, t.twoWay = make([]handshake, len(t.servers)), slices.ContainsFunc(t.in, t.isTwoWay)
 	t.enablePreview()
 	return t, nil
+}
+
+func (t *Target) setMark(random string) {
+	t.mark = random[:10]
+	t.markOnly = bridge.Marked(nil, t.mark)
 }
 
 // Filters returns the local Topic Filters of the outbound messages.
@@ -113,12 +125,11 @@ func (t *Target) Open(link bridge.Link) error {
 	t.link = link
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
-	if t.offline != nil && (t.o.OfflineQueue != QueueAll || len(t.in) > 0) {
-		if err := t.records.load(t.offline.RetainedNotebook()); err != nil {
-			link.Down(fmt.Errorf("cannot read which retained messages were forwarded, so all are sent again: %w", err))
+	if t.queue != nil {
+		if err := t.loadNotes(); err != nil {
+			link.Down(fmt.Errorf("cannot read which retained messages the remote broker lacks, so all are sent again: %w", err))
 		}
-		t.formerFilters = t.records.replaceFilters(t.inboundFilters())
-		t.running.Go(func() { t.records.saveLoop(ctx) })
+		t.running.Go(func() { t.notes.saveLoop(ctx) })
 	}
 	t.running.Go(func() { t.run(ctx) })
 	return nil
@@ -133,7 +144,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	if t.conn == nil && t.o.Idle > 0 {
 		t.changed.Broadcast() // triggers an on-demand connection
 	}
-	for !t.closed && !t.hasRoom() {
+	for !t.closed && (!t.hasRoom() || t.isHeld(m)) {
 		t.changed.Wait()
 	}
 	t.waiting--
@@ -147,8 +158,10 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 	case p == nil:
 		t.finish(done, errNoMapping)
 	case t.hasCrossed(m):
+		t.conn.recordResult(m, false)
 		t.finish(done, nil)
-	case t.holdRetained(m, topic, p.qos):
+	case t.conn.isConfirmed(m) && t.outbox.retained[topic] == nil:
+		t.conn.recordResult(m, false)
 		t.finish(done, bridge.ErrNoNews)
 	default:
 		f := t.outboundFor(m)
@@ -171,9 +184,7 @@ func (t *Target) outboundFor(m *bridge.Message) *outbound {
 	}
 	if len(b.parked) > 0 && (!m.Alone() || len(b.free) == 0) { // the remaining parked messages will not be redelivered
 		for _, f := range b.parked {
-			if f.sentQoS == 2 { // otherwise the next message with its packet identifier might be mistaken for it
-				t.conn.acknowledge(packets.TypePubrel, f.id, packets.CodeSuccess)
-			}
+			t.abandon(f)
 			b.remove(f)
 		}
 		clear(b.parked)
@@ -199,9 +210,6 @@ func (t *Target) EndLoop() {
 		return
 	}
 	t.looped.Store(true)
-	for _, s := range t.sessions {
-		s.subscribed = false // subscribe again, with MQTT 5.0 subscription options
-	}
 	t.conn.cancel(errLoop)
 }
 
@@ -232,8 +240,8 @@ func (t *Target) Close(ctx context.Context) error {
 	t.mu.Unlock()
 	t.stop()
 	t.running.Wait()
-	if err := t.records.save(ctx); err != nil {
-		return fmt.Errorf("store which retained messages were forwarded: %w", err)
+	if t.queue != nil {
+		return t.notes.close(ctx)
 	}
 	return nil
 }
@@ -242,6 +250,9 @@ func (t *Target) Close(ctx context.Context) error {
 func (t *Target) run(ctx context.Context) {
 	pauses := t.pauses()
 	var next *conn
+	if t.queue != nil {
+		t.queue.Flush(ctx) // a connection needs the local retained messages
+	}
 	t.publishState(false)
 	for ctx.Err() == nil && t.waitForDemand(ctx) {
 		c, err := next, error(nil)
@@ -261,6 +272,7 @@ func (t *Target) run(ctx context.Context) {
 		}
 		t.publishState(false)
 		if searching {
+			t.reportSearch(err)
 			continue // reconnect at once: other messages are waiting, and the bridge applies the backoff
 		}
 		if errors.Is(err, errIdle) {

@@ -3,6 +3,8 @@ package config
 import (
 	"math"
 	"net/netip"
+	"regexp"
+	"slices"
 	"time"
 )
 
@@ -30,6 +32,8 @@ type BridgeMQTT struct {
 	MaximumPacket  uint32 // 0: as the other broker says
 	Topics         []BridgeTopic
 	OfflineQueue   string // all, except_qos0 or none
+	SyncRetained   string // auto, always or never
+	MaximumRate    int    // messages per second; 0: unlimited
 	QueueBurst     int64
 	Retain         bool
 	Unsubscribe    bool
@@ -98,8 +102,17 @@ func (m *BridgeMQTT) keys() Keys {
 			"Maximum size of a packet sent to an MQTT 3.x broker; MQTT 5.0 brokers advertise their own limit. Larger messages are dropped, counted and logged.",
 		},
 		{
+			"maximum_rate", or(Number(&m.MaximumRate, 0, 1, 1_000_000), &m.MaximumRate, "off").defaulting("off"),
+			"Maximum number of messages sent per second on a connection; the rest stay queued. Set it below the quota of the remote broker.",
+		},
+		{
+			"sync_retained", Choice(&m.SyncRetained, "auto", "auto", "always", "never"),
+			"Whether to keep retained messages equal on both brokers after an outage. auto: for inbound topics, only while they have few retained messages. " +
+				"never: avoid the extra traffic, as on a metered link.",
+		},
+		{
 			"offline_queue", Choice(&m.OfflineQueue, "all", "all", "except_qos0", "none"),
-			"Which outbound messages are queued while the bridge is disconnected. Unless it is all, each connection begins with the retained messages that the remote broker lacks.",
+			"Which outbound messages are queued while the bridge is disconnected. If a retained message is discarded, the next connection sends its topic's current value.",
 		},
 		{
 			"queue_burst", or(Size(&m.QueueBurst, 0, 1<<10, 1<<40), &m.QueueBurst, "off").defaulting("off"),
@@ -153,6 +166,22 @@ func (m *BridgeMQTT) validate(v *validation, path string) {
 	if (m.TLS.CertFile == "") != (m.TLS.KeyFile == "") {
 		v.add(path+".tls", "cert_file and key_file must be set together")
 	}
+}
+
+// awsIoTAddress matches the URL of an AWS IoT Core endpoint: https://docs.aws.amazon.com/general/latest/gr/iot-core.html.
+var awsIoTAddress = regexp.MustCompile(`(?i)\.iot(-fips)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?([:/]|$)`)
+
+// bridgeRateWarnings names the bridges that would exceed a known quota with their backlog.
+func (c *Config) bridgeRateWarnings() (all []string) {
+	for i := range c.Bridges {
+		m, path := &c.Bridges[i].MQTT, Element("bridges", i)+".mqtt"
+		if m.MaximumRate == 0 && len(outgoing(m.Topics)) > 0 && slices.ContainsFunc(m.Addresses, awsIoTAddress.MatchString) {
+			const text = "AWS IoT Core discards messages beyond 100 per second, such as a backlog after an outage; set maximum_rate: 90"
+			at := c.positions[path]
+			all = append(all, Problem{At: at.String(), Key: path, Text: text}.Error())
+		}
+	}
+	return all
 }
 
 func (m *BridgeMQTT) forRule(t *RuleTarget, suffix string) (topic string) {

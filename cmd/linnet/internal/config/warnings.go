@@ -20,7 +20,8 @@ const tildeAdvice = "~ is not expanded to the home directory; use an absolute pa
 func hasTilde(path string) bool { return path == "~" || strings.HasPrefix(path, "~/") }
 
 // Warnings lists the values that are valid and used literally, although their author probably expected a
-// shell or an editor to treat them differently. No warning contains a value, which may be a secret.
+// shell or an editor to treat them differently, and bridges that need a rate limit.
+// No warning contains a value, which may be a secret.
 func (c *Config) Warnings() (all []string) {
 	c.keys().walk("", func(path string, k *Key) {
 		var values []string
@@ -58,7 +59,7 @@ func (c *Config) Warnings() (all []string) {
 		}
 		all = append(all, Problem{At: at.String(), Key: path, Text: text}.Error())
 	})
-	return all
+	return append(all, c.bridgeRateWarnings()...)
 }
 
 // isURLTemplate reports whether a path is that of the HTTP URL of a bridge.

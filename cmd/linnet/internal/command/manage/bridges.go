@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -31,9 +32,10 @@ func newBridges(std cli.Streams) *cobra.Command {
 func newListBridges(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand(use, short, "List bridges to other systems. For each bridge, show its connection state, the\n"+
-		"number and age of queued messages, the forwarded, received and dropped counts,\nand the last error. The table also lists webhooks.", f, 0, 0,
+		"number and age of queued messages, the forwarded, received and dropped counts,\n"+
+		"whether retained messages are synchronized, and the last error.\nThe table also lists webhooks.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			t := newTable(std.Out, f.json, "BRIDGE", "TARGET", "STATE", "QUEUED", "OLDEST", "FORWARDED", "RECEIVED", "DROPPED", "LAST ERROR").ifEmpty(std.Err, "no bridges; see linnet bridges add --help")
+			t := newTable(std.Out, f.json, "BRIDGE", "TARGET", "STATE", "QUEUED", "OLDEST", "FORWARDED", "RECEIVED", "DROPPED", "SYNC", "LAST ERROR").ifEmpty(std.Err, "no bridges; see linnet bridges add --help")
 			if f.json { // scripts expect only bridges
 				return printList(ctx, api, "/bridges", t, bridgeCells)
 			}
@@ -86,7 +88,7 @@ func bridgeCells(b *rest.Bridge) []string {
 		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}
 	return []string{
-		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(b.Forwarded), digits(b.Received), drops, lastError,
+		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(b.Forwarded), digits(b.Received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -26,6 +28,29 @@ func (c *apiClient) warnAboutQueues(ctx context.Context, queue string) {
 				plural(n, "message"), s.ClientID))
 		}
 	}
+}
+
+// offerToDiscardQueue reports the queue that a new bridge would inherit, and deletes it if discard is set or the user agrees.
+func (c entryCommands) offerToDiscardQueue(ctx context.Context, api *apiClient, name, text string, discard bool) error {
+	id := mqtt.CollectorPrefix + "bridge:" + name
+	var page struct{ Clients []clientEntry }
+	if err := api.call(ctx, http.MethodGet, "/clients", url.Values{"search": {id}, "limit": {digits(pageSize)}}, nil, &page); err != nil && discard {
+		return err // otherwise the broker warns when it saves the bridge
+	}
+	i := slices.IndexFunc(page.Clients, func(s clientEntry) bool { return s.ClientID == id && !s.Connected })
+	if i < 0 {
+		return nil
+	}
+	var tested restext.ConfigEntryTest // nothing is discarded for a bridge that is invalid or exists
+	if err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "validate_only": true}, &tested); err != nil {
+		return err
+	}
+	cli.Eprintf(c.std.Err, "A deleted bridge named %s has left a queue with %s.\n", printable(name), plural(page.Clients[i].Queued+page.Clients[i].Inflight, "message"))
+	if _, interactive := c.std.Terminal(); discard || interactive && c.std.Confirm("Discard the queue instead of sending it to the new target?") {
+		return api.call(ctx, http.MethodDelete, clientPath(id), nil, nil, nil)
+	}
+	cli.Eprintf(c.std.Err, "The new bridge will send it; --discard-queue prevents that.\n")
+	return nil
 }
 
 // warnAboutRules names the rules that are paused with a bridge.

@@ -73,6 +73,7 @@ func (c entryCommands) set() *cobra.Command { return c.edit("set", "Change a "+c
 
 func (c entryCommands) edit(verb, short string) *cobra.Command {
 	f, list, yes := &apiFlags{}, string(c.list), false
+	addsBridge, discardQueue := verb == "add" && list == "bridges", false
 	cmd := apiCommand(verb+" NAME KEY=VALUE...", short, short+". This takes effect immediately, and is saved.\n\n"+
 		"\"linnet config doc "+list+"\" lists the keys. Separate the items of a list with\n"+
 		"commas. In a list of sections, KEY.1.NAME refers to the second one. An empty value\n"+
@@ -87,6 +88,11 @@ func (c entryCommands) edit(verb, short string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if addsBridge {
+				if err := c.offerToDiscardQueue(ctx, api, args[0], text, discardQueue); err != nil {
+					return err
+				}
+			}
 			saved, err := c.save(ctx, api, replaces, text, yes)
 			if err != nil {
 				return err
@@ -95,6 +101,9 @@ func (c entryCommands) edit(verb, short string) *cobra.Command {
 		})
 	if verb == "set" && c.list == config.HistoryList {
 		cmd.Flags().BoolVarP(&yes, "yes", "y", false, lowerRetentionUsage)
+	}
+	if addsBridge {
+		cmd.Flags().BoolVar(&discardQueue, "discard-queue", false, "discard the messages that a deleted bridge with this name has left")
 	}
 	prefix := "  linnet " + list + " " + verb + " "
 	cmd.Example = prefix + strings.Join(entryExamples[list+" "+verb], "\n"+prefix)

@@ -1568,9 +1568,15 @@ sparkplug: false
   #     # Larger messages are dropped, counted and logged. Allowed: a size from 20B to 268435460B, such as
   #     # 64KiB or 1MiB, or off.
   #     maximum_packet_size: "off"
-  #     # Which outbound messages are queued while the bridge is disconnected. Unless it is all, each
-  #     # connection begins with the retained messages that the remote broker lacks. Allowed: all, except_qos0
-  #     # or none.
+  #     # Maximum number of messages sent per second on a connection; the rest stay queued. Set it below the
+  #     # quota of the remote broker. Allowed: an integer from 1 to 1000000, or off.
+  #     maximum_rate: "off"
+  #     # Whether to keep retained messages equal on both brokers after an outage. auto: for inbound topics,
+  #     # only while they have few retained messages. never: avoid the extra traffic, as on a metered link.
+  #     # Allowed: auto, always or never.
+  #     sync_retained: auto
+  #     # Which outbound messages are queued while the bridge is disconnected. If a retained message is
+  #     # discarded, the next connection sends its topic's current value. Allowed: all, except_qos0 or none.
   #     offline_queue: all
   #     # Additional room in the queue while the bridge is connected: this many bytes, and one message for
   #     # each 128 of them. Allowed: a size from 1KiB to 1024GiB, such as 64KiB or 1MiB, or off.

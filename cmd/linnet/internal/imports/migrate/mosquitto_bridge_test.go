@@ -87,7 +87,7 @@ bridge_tcp_keepalive 1 2 3
 		Version: "5.0", CleanStart: true, SessionExpiry: time.Minute, KeepAlive: 5 * time.Second, Timeout: 30 * time.Second,
 		RetryMinimum: 10 * time.Second, RetryMaximum: time.Minute, Start: "lazy", IdleTimeout: 5 * time.Second, ReceiveMaximum: 7, MaximumPacket: 1000,
 		Topics: []config.BridgeTopic{{Filter: "x", Direction: "in", QoS: 1, Local: "a/", Remote: "b/"}, {Filter: "t", Direction: "out"}},
-		State:  "here", StateTopic: "state", OfflineQueue: "all",
+		State:  "here", StateTopic: "state", SyncRetained: "auto", OfflineQueue: "all",
 		TLS: config.ClientTLS{CAFile: "ca", CertFile: "cert", KeyFile: "key", Verify: "authority", ALPN: "mqtt", MinimumVersion: "1.3"},
 	}
 	if !reflect.DeepEqual(b.MQTT, want) {

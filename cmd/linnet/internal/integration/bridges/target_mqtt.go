@@ -34,6 +34,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 		Version: bridgeVersions[m.Version], Ordinary: !m.Private, CleanStart: m.CleanStart, SessionExpiry: m.SessionExpiry,
 		NoRetain: !m.Retain, NoUnsubscribe: !m.Unsubscribe, Inflight: min(b.Window, remote.MaximumInflight),
 		ReceiveMaximum: m.ReceiveMaximum, MaximumPacketSize: m.MaximumPacket, OfflineQueue: offlineQueues[m.OfflineQueue],
+		MaximumRate: m.MaximumRate, RetainedSync: retainedSyncs[m.SyncRetained],
 		StateTopic: m.StateTopic, StateHere: m.State == "here", NoState: m.State == "off",
 		KeepAlive: m.KeepAlive, Timeout: m.Timeout, RestartBase: m.RetryMinimum, RestartCap: m.RetryMaximum, Once: m.Start == "once",
 	}
@@ -54,5 +55,7 @@ func newMQTT(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 var bridgeVersions = map[string]packets.Version{"3.1": packets.V31, "3.1.1": packets.V311, "5.0": packets.V5} // auto: 0
 
 var offlineQueues = map[string]remote.OfflineQueue{"all": remote.QueueAll, "except_qos0": remote.QueueExceptQoS0, "none": remote.QueueNone}
+
+var retainedSyncs = map[string]remote.RetainedSync{"auto": remote.SyncAuto, "always": remote.SyncAlways, "never": remote.SyncNever}
 
 var bridgeDirections = map[string]remote.Direction{"out": remote.Out, "in": remote.In, "both": remote.Both}

@@ -154,6 +154,8 @@ func TestItems(t *testing.T) {
 		{"rule state", withTenants + "rules: [{name: a, per: topic, to: [{publish: a}]}, {name: b, per: topic, to: [{publish: '${topic[0]}/b'}]}]", "rule b", nil},
 		{"bridge client IDs", mqttBridges, "", nil},
 		{"bridge client IDs", "cluster: {address: 'a:1'}\n" + mqttBridges, "a", nil},
+		{"retained messages of bridges", mqttBridges, "", nil},
+		{"retained messages of bridges", "bridges: [{name: a, mqtt: {topics: [{filter: a, direction: both}]}}]", "a", nil},
 		{"pausing bridges", mqttBridges, "a, b", nil},
 		{"RocketMQ through a proxy", "bridges: [{name: a, rocketmq: {endpoints: ['r:1'], encrypted: true}}]", "r:1 of bridge a", nil},
 		{"RocketMQ through a proxy", "bridges: [{name: a, rocketmq: {endpoints: ['r:1']}}]", unknown, nil},

@@ -5,12 +5,20 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
 func allBridges(c *config.Config) []string {
 	return collect(c.Bridges, func(b *config.Bridge) []string { return []string{b.Name} })
+}
+
+func bridgesWithSyncTraffic(c *config.Config) []string {
+	return collect(c.Bridges, func(b *config.Bridge) []string {
+		receives := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "out" })
+		return when((receives || b.MQTT.CleanStart) && b.MQTT.SyncRetained == "auto", b.Name)
+	})
 }
 
 func bridgesNamedAfterHost(c *config.Config) []string {

@@ -161,6 +161,11 @@ var items = []item{
 		text: "RocketMQ bridges now use HTTPS_PROXY (with TLS) or HTTP_PROXY (without); to keep connecting directly, add their endpoints to NO_PROXY",
 	},
 	{
+		release: "0.6", name: "retained messages of bridges", find: inConfig(bridgesWithSyncTraffic),
+		text: "MQTT bridges now download inbound retained messages after a reconnect, resend local ones in a new session, and have two-way topics echoed; " +
+			"on a metered link, set sync_retained: never after the upgrade",
+	},
+	{
 		release: "0.5", name: "pausing bridges", find: inConfig(allBridges),
 		text: `a restart or failover no longer ends a pause; use "linnet bridges resume"`,
 	},

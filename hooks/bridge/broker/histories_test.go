@@ -1,0 +1,186 @@
+package broker_test
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge/broker"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// history is a random sequence of writes and faults on two sites that share a cloud broker.
+type history struct {
+	*testing.T
+	*rand.Rand
+	options broker.Options
+	cloud   *node
+	sites   []*site
+	topics  []*historyTopic
+	owed    []owedMessage
+	count   int
+	steps   []string
+}
+
+type historyTopic struct {
+	name    string
+	qos     byte
+	writers []*node
+	readers []*node          // includes the writers
+	last    map[*node]string // the last value of each writer since the brokers agreed
+}
+
+type owedMessage struct {
+	to             *node
+	topic, payload string
+}
+
+// These histories check the promise in docs/bridge-mqtt.md.
+func TestBridgeHistories(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]broker.Options{
+		"durable":     {Version: packets.V5},
+		"clean":       {Version: packets.V5, CleanStart: true},
+		"discarding":  {Version: packets.V5, OfflineQueue: broker.QueueExceptQoS0},
+		"slow":        {Version: packets.V5, MaximumRate: 50, Inflight: 3},
+		"failover":    {Version: packets.V5, RoundRobin: true, URLs: []string{"quic://first.invalid:1", "quic://second.invalid:1"}},
+		"MQTT3":       {Version: packets.V311},
+		"MQTT3-clean": {Version: packets.V311, CleanStart: true, OfflineQueue: broker.QueueNone},
+	} {
+		for seed := range need.Size(4, 300) {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					h := newHistory(t, o, uint64(seed))
+					for round := 0; round < 3 && !t.Failed(); round++ {
+						h.disturb()
+						h.check()
+					}
+					if t.Failed() {
+						t.Log(strings.Join(h.steps, "; "))
+					}
+				})
+			})
+		}
+	}
+}
+
+func newHistory(t *testing.T, o broker.Options, seed uint64) *history {
+	h := &history{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), options: o, cloud: newCloud(t)}
+	o.Inflight = cmp.Or(o.Inflight, 20) // a start releases each packet identifier, and faults must also hit what follows
+	for _, o.ClientID = range []string{"a", "b"} {
+		h.sites = append(h.sites, newSite(t, h.cloud.dial, o))
+	}
+	all := []*node{h.cloud, h.sites[0].node, h.sites[1].node}
+	for qos := range byte(3) {
+		add := func(name string, writers, readers []*node) {
+			h.topics = append(h.topics, &historyTopic{fmt.Sprint(name, qos), qos, writers, readers, map[*node]string{}})
+		}
+		add("in/", all[:1], all)
+		add("out/", all[1:2], all[:2])
+		if o.Version == packets.V5 {
+			add("both/cloud", all[:1], all)
+			add("both/site", all[1:2], all)
+			add("both/any", all, all)
+		}
+	}
+	h.check()
+	return h
+}
+
+func (h *history) note(step ...any) {
+	h.steps = append(h.steps, strings.TrimSpace(fmt.Sprintln(step...)))
+}
+
+func (h *history) work(writes int) {
+	for range writes {
+		topic := h.topics[h.IntN(len(h.topics))]
+		from := topic.writers[h.IntN(len(topic.writers))]
+		h.count++
+		value := strconv.Itoa(h.count)
+		// A deletion or a command reaches a site only if the cloud broker queues it.
+		crosses := len(topic.readers) == 2 || topic.qos > 0 && !h.options.CleanStart
+		if crosses && topic.qos > 0 && h.options.OfflineQueue != broker.QueueNone {
+			from.send(topic.name+"/command", value, topic.qos)
+			for _, to := range topic.readers {
+				h.owed = append(h.owed, owedMessage{to, topic.name + "/command", value})
+			}
+		}
+		if crosses && h.IntN(4) == 0 {
+			value = ""
+		}
+		h.note(slices.Index(topic.readers, from), topic.name+"="+value)
+		from.write(topic.name, value, topic.qos)
+		topic.last[from] = value
+		wait(time.Duration(h.IntN(4)) * latency)
+	}
+}
+
+func (h *history) disturb() {
+	for range 1 + h.IntN(4) {
+		s, packet, silently := h.sites[h.IntN(2)], 1+h.IntN(60), h.IntN(3) == 0
+		h.note(s.options.ClientID, "fails at", packet, "silently:", silently)
+		s.failAt(packet, silently)
+		h.work(h.IntN(40))
+		switch fault := h.IntN(8); fault {
+		case 0, 1:
+			h.note("site restarts; crash:", fault == 0)
+			s.restart(fault == 0)
+		case 2, 3:
+			h.note("cloud restarts; crash:", fault == 2)
+			h.sites[0].outage()
+			h.sites[1].outage()
+			h.cloud.stop(fault == 2)
+			h.cloud.start()
+		case 4:
+			h.note("reload")
+			s.reload()
+		}
+	}
+	h.note("repair")
+	h.sites[0].repair()
+	h.sites[1].repair()
+	h.work(h.IntN(40))
+}
+
+func (h *history) check() {
+	h.sites[0].repair()
+	h.sites[1].settle()
+	for _, topic := range h.topics {
+		value, isLast := h.cloud.value(topic.name), len(topic.last) == 0
+		for _, last := range topic.last {
+			isLast = isLast || last == value
+		}
+		for i, n := range topic.readers {
+			if got := n.value(topic.name); got != value || !isLast {
+				h.Errorf("%s: broker %d has %q after %q; the cloud has %q after %q", topic.name, i, got, n.history(topic.name), value, h.cloud.history(topic.name))
+			}
+		}
+		clear(topic.last)
+		if len(topic.writers) == 1 { // nothing may come back to the only writer
+			values := slices.DeleteFunc(topic.writers[0].history(topic.name), func(v string) bool { return v == "" })
+			if len(slices.Compact(slices.Sorted(slices.Values(values)))) != len(values) {
+				h.Errorf("%s: its writer received %q", topic.name, values)
+			}
+		}
+	}
+	for _, m := range h.owed {
+		if !slices.Contains(m.to.history(m.topic), m.payload) {
+			h.Errorf("%s: %s was lost", m.topic, m.payload)
+		}
+	}
+	for _, s := range h.sites {
+		if st := s.bridge.Status(); st.Waiting > 0 || st.Refused > 0 {
+			h.Errorf("site %s: %+v", s.options.ClientID, st)
+		}
+	}
+	h.owed = nil
+	h.note("checked")
+}

@@ -1,0 +1,227 @@
+package broker
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base32"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// The keys of a bridge's notebook.
+const (
+	stateKey     = "state"   // a syncState
+	filtersKey   = "filters" // the current and former inbound filters, separated by null characters
+	missedPrefix = "missed/" // followed by the hash of a topic, which is the value
+	hashesEnd    = "fg"      // release 0.5 stored hashes under hexadecimal keys, which sort before this
+)
+
+const (
+	maxFormerFilters = 64
+	saveInterval     = 100 * time.Millisecond // the least time between two writes
+	saveTimeout      = 2 * time.Second
+)
+
+// syncState is what a bridge stores about the remote broker. Its JSON is a storage format.
+type syncState struct {
+	Seed       string            `json:"seed"`                 // of the route mark
+	Address    string            `json:"address,omitempty"`    // of the last connection
+	Inbound    string            `json:"inbound,omitempty"`    // the inbound mappings
+	Outbound   map[string]string `json:"outbound,omitempty"`   // the remote filter for each local one
+	Refresh    bool              `json:"refresh,omitempty"`    // the remote values have yet to be requested
+	Restore    bool              `json:"restore,omitempty"`    // the local values have yet to be sent
+	Echo       bool              `json:"echo,omitempty"`       // the two-way subscriptions were created without No Local
+	Overflowed int64             `json:"overflowed,omitempty"` // the queue's count at the last restore
+}
+
+// notes holds what a bridge stores, and writes it in the background. Its lock is a leaf lock.
+type notes struct {
+	book *mqtt.Notebook
+	wake chan struct{} // capacity 1
+
+	// Owned by the caller of load or save.
+	filters, saved string
+	hasHashes      bool
+
+	mu      sync.Mutex
+	state   syncState
+	missed  map[string]bool // the local topics whose retained message an outage has discarded
+	unsaved map[string]bool // the topics that were added to or removed from missed
+	closed  bool
+}
+
+func newNotes() *notes {
+	return &notes{wake: make(chan struct{}, 1), missed: make(map[string]bool), unsaved: make(map[string]bool)}
+}
+
+// loadNotes reads the notes, and schedules what a changed configuration requires.
+func (t *Target) loadNotes() error {
+	err := t.notes.load(t.offline.RetainedNotebook())
+	t.formerFilters = t.notes.replaceFilters(t.inboundFilters())
+	var inbound strings.Builder
+	for _, p := range t.in {
+		fmt.Fprintf(&inbound, "%q%q", p.share+p.filter, p.destination())
+	}
+	outbound, overflowed := make(map[string]string), t.queue.Overflowed()
+	for _, p := range slices.Backward(t.out) { // the first one applies
+		outbound[p.filter] = p.destination()
+	}
+	state := t.notes.update(func(s *syncState) {
+		if s.Seed == "" { // a new bridge, or one of a release that did not record what it had discarded
+			*s = syncState{Seed: rand.Text(), Inbound: inbound.String(), Overflowed: overflowed, Restore: t.o.OfflineQueue != QueueAll || err != nil}
+		}
+		s.Refresh = s.Refresh || s.Inbound != inbound.String()
+		s.Restore = s.Restore || isRemapped(s.Outbound, outbound)
+		s.Inbound, s.Outbound = inbound.String(), outbound
+	})
+	sum := sha256.Sum256([]byte(state.Seed + t.o.ClientID)) // a cloned broker needs another client ID, and so gets another mark
+	t.setMark(base32.StdEncoding.EncodeToString(sum[:]))
+	return err
+}
+
+func (n *notes) load(book *mqtt.Notebook) error {
+	var missed []string
+	n.book = book
+	err := book.Range("", "", func(key string, value []byte) bool {
+		switch {
+		case key == stateKey:
+			n.saved = string(value)
+		case key == filtersKey:
+			n.filters = string(value)
+		case key < hashesEnd:
+			n.hasHashes = true
+		case strings.HasPrefix(key, missedPrefix):
+			missed = append(missed, string(value))
+		}
+		return true
+	})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, topic := range missed {
+		n.missed[topic] = true
+	}
+	if n.saved == "" || n.hasHashes { // after a rollback to 0.5, the state is outdated
+		return err
+	}
+	return errors.Join(err, json.Unmarshal([]byte(n.saved), &n.state))
+}
+
+// replaceFilters records the inbound filters, and returns the most recent ones that are no longer configured.
+func (n *notes) replaceFilters(current []string) (former []string) {
+	for filter := range strings.SplitSeq(n.filters, "\x00") {
+		if filter != "" && !slices.Contains(current, filter) && len(former) < maxFormerFilters {
+			former = append(former, filter)
+		}
+	}
+	n.filters = strings.Join(slices.Concat(current, former), "\x00")
+	return former
+}
+
+func (n *notes) get() syncState {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.state
+}
+
+func (n *notes) update(change func(*syncState)) syncState {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change(&n.state)
+	signal(n.wake)
+	return n.state
+}
+
+// addMissed records a topic, and reports false if it cannot. The message must then be queued.
+func (n *notes) addMissed(topic string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.missed[topic] && !n.closed && len(n.missed) < maxTrackedTopics {
+		topic = strings.Clone(topic)
+		n.missed[topic], n.unsaved[topic] = true, true
+		signal(n.wake)
+	}
+	return n.missed[topic]
+}
+
+func (n *notes) removeMissed(topic string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.missed, topic)
+	n.unsaved[topic] = true
+	signal(n.wake)
+}
+
+func (n *notes) missedTopics() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Collect(maps.Keys(n.missed))
+}
+
+// saveLoop stores the changes until ctx is done.
+func (n *notes) saveLoop(ctx context.Context) {
+	for pause := time.Duration(0); retry.Wait(ctx.Done(), pause); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.wake:
+		}
+		if pause = saveInterval; n.save(ctx) != nil { // the server reports a failing store
+			pause = saveTimeout
+			signal(n.wake)
+		}
+	}
+}
+
+// close stores the last changes. saveLoop must have returned.
+func (n *notes) close(ctx context.Context) error {
+	n.mu.Lock()
+	n.closed = true
+	n.mu.Unlock()
+	if err := n.save(context.WithoutCancel(ctx)); err != nil {
+		return fmt.Errorf("store which retained messages the remote broker lacks: %w", err)
+	}
+	return nil
+}
+
+func (n *notes) save(ctx context.Context) error {
+	n.mu.Lock()
+	state, err := json.Marshal(&n.state)
+	topics := n.unsaved
+	n.unsaved = make(map[string]bool)
+	all := []mqtt.Note{{Key: stateKey, Value: state}, {Key: filtersKey, Value: []byte(n.filters)}}
+	for topic := range topics {
+		note := mqtt.Note{Key: fmt.Sprintf("%s%.16x", missedPrefix, sha256.Sum256([]byte(topic)))}
+		if n.missed[topic] {
+			note.Value = []byte(topic)
+		}
+		all = append(all, note)
+	}
+	n.mu.Unlock()
+	if err != nil || len(topics) == 0 && string(state) == n.saved {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
+	defer cancel()
+	if err = n.book.Write(ctx, all...); err == nil && n.hasHashes {
+		err = n.book.DeleteRange(ctx, "0", hashesEnd)
+	}
+	if err == nil {
+		n.saved, n.hasHashes = string(state), false
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.saved = ""
+	maps.Copy(n.unsaved, topics)
+	return err
+}

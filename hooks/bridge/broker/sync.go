@@ -1,0 +1,366 @@
+package broker
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// The remote broker orders the writes to a topic, including this bridge's, and the local broker follows. Each connection
+// sends its queue (the barrier), subscribes again for the remote values (the refresh), and sends the local values that
+// the remote broker may have lost (the restore). See docs/dev/mqtt-bridge.md.
+
+// RetainedSync specifies whether a bridge spends extra traffic on keeping retained messages equal on both brokers.
+type RetainedSync byte
+
+// With any value, a new session receives the remote broker's retained messages, and a new destination gets the local ones.
+const (
+	SyncAuto   RetainedSync = iota // like SyncAlways, but inbound topics only while they have few retained messages
+	SyncAlways                     // after each reconnect; with MQTT 5.0, the remote broker also echoes two-way topics
+	SyncNever
+)
+
+// The limits of SyncAuto. A larger replay can displace messages from Mosquitto's queue, which holds 1,000
+// (max_queued_messages in mosquitto.conf(5)). MQTT 3 has no Receive Maximum to bypass that queue, and gets half.
+const maxAutoValues, maxAutoBytes = 1000, 4 << 20
+
+const (
+	// MQTT marks neither the end of a session's queue nor that of a replay, so a gap has to.
+	shortGap, longGap = 250 * time.Millisecond, time.Second
+	maxGapWait        = 5 * time.Minute // steady traffic has no gap
+	maxHold           = 5 * time.Second // how long a replay may delay outbound messages
+	maxSubscribeDelay = 2 * time.Second // how long the barrier may delay a new MQTT 3 subscription
+	restoreInterval   = time.Minute     // how often an overflow of the queue is repaired
+	missedBatch       = 100             // how many missed values are queued at a time
+	maxSubscriptionID = 1<<28 - 1
+)
+
+// syncRun is one connection's synchronization.
+type syncRun struct {
+	id      uint32 // the Subscription Identifier of the refresh; 0 if the remote broker has none
+	enabled bool   // each connection refreshes
+	echo    bool   // two-way subscriptions lack No Local
+	due     bool   // the session or the inbound topics are new
+	topics  *topicTable
+	flushes uint32 // owned by the reader
+
+	sentTwoWay, echoed atomic.Bool // a message on a two-way topic was sent; one has come back
+
+	// Guarded by Target.mu.
+	deferred    []subscription // those to refresh at the barrier
+	replaying   []string       // the filters whose replay may still be arriving
+	behindQueue bool           // a replay without an identifier was requested before the session's queue had arrived
+	activity    int            // counts the messages that may be queued or replayed ones
+	holding     bool           // retained messages on two-way topics are not sent
+	pastBarrier bool
+	restoring   bool
+}
+
+// prepareSync decides how a new connection synchronizes.
+func (t *Target) prepareSync(ctx context.Context, c *conn) {
+	t.queue.Flush(ctx)
+	r := &syncRun{enabled: t.refreshesAlways(c), topics: &topicTable{byHash: make(map[uint64]topicState)}}
+	if c.identifiers {
+		r.id, r.echo = 1+rand.Uint32N(maxSubscriptionID), r.enabled && t.twoWay //nolint:gosec // it need only differ from the last ones
+	}
+	address := t.servers[c.addrIndex].Address
+	r.due = t.notes.update(func(s *syncState) {
+		moved, lost := s.Address != address, !c.sessionPresent
+		if s.Address != "" { // a new bridge's queue begins with all values
+			s.Restore = s.Restore || moved && lost || (moved || lost) && t.o.RetainedSync != SyncNever
+		}
+		if s.Address = address; lost {
+			s.Refresh, s.Echo = true, r.echo
+		}
+	}).Refresh
+	c.sync = r
+	t.topics.Store(r.topics)
+	t.reportSync(c)
+}
+
+func (t *Target) refreshesAlways(c *conn) bool {
+	if t.o.RetainedSync != SyncAuto {
+		return t.o.RetainedSync == SyncAlways
+	}
+	limit := maxAutoValues
+	switch {
+	case c.version < packets.V5 && !c.asBridge: // new messages lose RETAIN, so a replay would repeat them
+		return false
+	case c.version < packets.V5:
+		limit /= 2
+	case t.o.ReceiveMaximum < maxAutoValues:
+		return false
+	}
+	var filters []string
+	for _, p := range distinct(t.in) {
+		filters = append(filters, p.destination())
+	}
+	return t.queue.RetainedWithin(filters, limit, maxAutoBytes)
+}
+
+func (t *Target) reportSync(c *conn) {
+	switch {
+	case t.o.RetainedSync == SyncNever:
+		t.queue.ReportSync("off")
+	case len(t.in) > 0 && !c.sync.enabled, t.twoWay && !c.sync.echo, len(t.out) > 0 && !c.retain:
+		t.queue.ReportSync("partial")
+	default:
+		t.queue.ReportSync("on")
+	}
+}
+
+// planRefresh returns the subscriptions to send at once, and defers the others. The caller holds t.mu.
+func (t *Target) planRefresh(c *conn, all []subscription) (now []subscription) {
+	r, subscribed := c.sync, c.isSubscribed()
+	required := r.due || !subscribed && c.version < packets.V5 // MQTT 3 cannot subscribe without a replay
+	for _, s := range all {
+		twoWay := t.isTwoWay(s.mapping)
+		s.echo = r.echo && twoWay
+		wanted := required || r.enabled && (r.echo || !twoWay || c.session.replaying)
+		switch {
+		case !wanted || s.share != "":
+			if !subscribed {
+				now = append(now, s)
+			}
+		case !twoWay && (r.id != 0 || !subscribed):
+			now, r.behindQueue = append(now, r.withReplay(s)...), r.id == 0 && c.sessionPresent
+		case c.version == packets.V5:
+			s.retainHandling = replayNever
+			now, r.deferred = append(now, s), append(r.deferred, s)
+		default:
+			r.deferred, c.incomplete = append(r.deferred, s), r.due
+		}
+	}
+	return now
+}
+
+// withReplay returns copies that request the remote values, and expects those. The caller holds Target.mu.
+func (r *syncRun) withReplay(all ...subscription) []subscription {
+	all = slices.Clone(all)
+	for i := range all {
+		if all[i].retainHandling, all[i].id = replayAlways, r.id; !slices.Contains(r.replaying, all[i].filter) {
+			r.replaying = append(r.replaying, all[i].filter)
+		}
+	}
+	return all
+}
+
+// synchronize runs until the connection closes. From then on, each step returns at once and stores nothing.
+func (t *Target) synchronize(ctx context.Context, c *conn) {
+	t.sendBacklog(ctx, c)
+	if len(t.in) > 0 {
+		t.refresh(ctx, c)
+		t.finishRefresh(ctx, c)
+	}
+	for ctx.Err() == nil {
+		t.restore(ctx, c)
+		t.renewSubscriptions(ctx, c)
+		retry.Wait(ctx.Done(), restoreInterval)
+		t.sendBacklog(ctx, c)
+	}
+}
+
+// sendBacklog returns when the remote broker has the queued messages, and the values that an outage has discarded.
+func (t *Target) sendBacklog(ctx context.Context, c *conn) {
+	t.await(ctx, c, t.queue.Barrier())
+	for batch := range slices.Chunk(t.notes.missedTopics(), min(missedBatch, t.o.Inflight)) {
+		for _, topic := range batch {
+			if ctx.Err() != nil {
+				return
+			}
+			t.notes.removeMissed(topic) // first, since another outage may add it again
+			if p, _ := find(t.out, topic); p != nil && t.queue.QueueRetained(topic) != nil {
+				t.notes.addMissed(topic)
+			}
+		}
+		t.await(ctx, c, t.queue.Barrier())
+	}
+}
+
+// refresh requests the remote values while no local write is in flight, so each write either precedes or follows them.
+func (t *Target) refresh(ctx context.Context, c *conn) {
+	r := c.sync
+	if len(r.deferred) == 0 {
+		return
+	}
+	if !r.echo && c.sessionPresent {
+		t.awaitGap(ctx, c, shortGap, maxGapWait)
+	}
+	t.locked(func() { r.holding = true })
+	t.awaitLocked(ctx, c, func() bool { return !t.hasWritesInFlight() && len(c.subscribing) == 0 })
+	t.locked(func() {
+		if c.subscribedEarly {
+			r.topics.forgetSeen()
+		}
+		r.pastBarrier, c.incomplete = true, false
+		c.session.replaying = slices.ContainsFunc(r.deferred, func(s subscription) bool { return t.isTwoWay(s.mapping) })
+		c.subscribe(r.withReplay(r.deferred...))
+	})
+	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
+	if !r.echo { // nothing would correct a replayed value that crosses a write
+		t.awaitGap(ctx, c, shortGap, maxHold)
+	}
+	t.locked(func() {
+		r.holding = false
+		t.changed.Broadcast()
+	})
+}
+
+// isHeld reports whether a message must wait for the refresh. The caller holds t.mu, and there is a connection.
+func (t *Target) isHeld(m *bridge.Message) bool {
+	return m.Retain && t.conn.sync != nil && t.conn.sync.holding && t.isTwoWayTopic(m.Topic)
+}
+
+func (t *Target) hasWritesInFlight() bool {
+	for _, f := range t.outbox.retained {
+		if !f.parked && t.isTwoWayTopic(f.message.Topic) {
+			return true
+		}
+	}
+	return false
+}
+
+// finishRefresh waits for the end of the replay. Later messages are never omitted.
+func (t *Target) finishRefresh(ctx context.Context, c *conn) {
+	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
+	if ctx.Err() == nil {
+		t.notes.update(func(s *syncState) { s.Refresh = false })
+	}
+	if len(c.sync.replaying) == 0 {
+		return
+	}
+	t.awaitGap(ctx, c, longGap, maxGapWait)
+	if (c.sync.due || t.o.RetainedSync == SyncAlways) && t.requestNested(ctx, c) {
+		t.awaitGap(ctx, c, longGap, maxGapWait)
+	}
+	if ctx.Err() == nil {
+		t.locked(func() { c.sync.replaying, c.session.replaying = nil, false })
+	}
+}
+
+// requestNested asks for the nested topics that the replay lacked, because RabbitMQ replays nothing for a wildcard.
+func (t *Target) requestNested(ctx context.Context, c *conn) (requested bool) {
+	var exact []subscription
+	for _, s := range subscriptionsFor(t.in) {
+		for _, p := range s.nested {
+			_, topic := find(t.in, p.filter)
+			if state, _ := c.sync.topics.get(topic); state.seen == 0 && state.remote == 0 && !strings.ContainsAny(p.filter, "+#") {
+				exact = append(exact, subscription{mapping: p, retainHandling: replayAlways, id: c.sync.id, temporary: true})
+			}
+		}
+	}
+	return len(exact) > 0 && t.inBatches(ctx, c, exact, func(batch []subscription) {
+		c.subscribe(batch)
+		c.unsubscribe(filtersOf(batch))
+	})
+}
+
+// renewSubscriptions replaces the two-way subscriptions of a session that ignores their No Local option, since Mosquitto
+// 2.0.11 keeps that of an existing subscription. A message could pass in between, so it waits until none is arriving.
+func (t *Target) renewSubscriptions(ctx context.Context, c *conn) {
+	r := c.sync
+	isIgnored := func() bool { return r.sentTwoWay.Load() && r.echoed.Load() != r.echo }
+	if r.id == 0 || t.notes.get().Echo == r.echo || !isIgnored() || !t.awaitGap(ctx, c, longGap, restoreInterval) || !isIgnored() {
+		return
+	}
+	var all []subscription
+	for _, s := range subscriptionsFor(t.in) {
+		if s.retainHandling, s.id, s.echo = replayNever, r.id, r.echo; t.isTwoWay(s.mapping) {
+			all = append(all, s)
+		}
+	}
+	renewed := t.inBatches(ctx, c, all, func(batch []subscription) {
+		c.session.subscribed = subscriptionMode{}
+		c.unsubscribe(filtersOf(batch))
+		c.subscribe(batch)
+	})
+	if renewed {
+		t.notes.update(func(s *syncState) { s.Echo = r.echo })
+		t.reportSync(c)
+	} else if r.echo {
+		t.queue.ReportSync("partial")
+	}
+}
+
+// inBatches calls send whenever a SUBSCRIBE and an UNSUBSCRIBE can go out in one write, and reports whether all did.
+func (t *Target) inBatches(ctx context.Context, c *conn, all []subscription, send func([]subscription)) (done bool) {
+	t.awaitLocked(ctx, c, func() bool {
+		if t.o.NoUnsubscribe || len(c.refused) > 0 {
+			return true
+		}
+		if len(c.subscribing)+len(c.unsubscribing) > 0 {
+			return false
+		}
+		n := min(len(all), maxFiltersPerPacket)
+		if done = n == 0; !done {
+			send(all[:n])
+		}
+		all = all[n:]
+		return done
+	})
+	return done
+}
+
+// restore queues the local values if the remote broker may lack some.
+func (t *Target) restore(ctx context.Context, c *conn) {
+	state, overflowed := t.notes.get(), t.queue.Overflowed()
+	if ctx.Err() != nil || !state.Restore && state.Overflowed == overflowed {
+		return
+	}
+	if c.retain && len(t.out) > 0 {
+		t.locked(func() { c.sync.restoring = true })
+		t.queue.QueueAllRetained()
+	}
+	t.notes.update(func(s *syncState) { s.Restore, s.Overflowed = false, overflowed })
+}
+
+// awaitGap reports whether, within the limit, no queued or replayed message arrived for the length of gap and a round trip.
+// Without the round trip, a dead link would count.
+func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration) (found bool) {
+	for began := time.Now(); !found && ctx.Err() == nil && time.Since(began) < limit; {
+		var before, ping int
+		var storing bool // the remote broker may be waiting for acknowledgments
+		t.locked(func() { before = c.sync.activity })
+		retry.Wait(ctx.Done(), gap)
+		t.locked(func() { ping, storing = c.sendPingreq(), c.isStoringSince(gap) })
+		t.awaitLocked(ctx, c, func() bool {
+			found = c.pingresps >= ping && c.sync.activity == before && !storing
+			return c.pingresps >= ping
+		})
+	}
+	return found
+}
+
+// await polls until done returns true. Meanwhile, it does not let a long backlog or a pause keep inbound messages out.
+func (t *Target) await(ctx context.Context, c *conn, done func() bool) {
+	pauses := retry.Backoff{First: time.Millisecond, Longest: shortGap}
+	for ctx.Err() == nil && !done() && pauses.Wait(ctx.Done()) {
+		t.locked(func() {
+			if c.incomplete && time.Since(c.since) >= maxSubscribeDelay {
+				c.incomplete, c.subscribedEarly = false, true
+				c.subscribe(c.sync.withReplay(c.sync.deferred...))
+			}
+		})
+	}
+}
+
+func (t *Target) awaitLocked(ctx context.Context, c *conn, done func() bool) {
+	t.await(ctx, c, func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return done()
+	})
+}
+
+func (t *Target) locked(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+}

@@ -1,0 +1,87 @@
+package bridge
+
+import (
+	"context"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+var _ hookext.RetainedQueue = (*queueControl)(nil)
+
+// ObserveRetained implements hookext.RetainedQueue.
+func (q *queueControl) ObserveRetained(f func(topic string, payload []byte, at time.Time)) {
+	q.targetSyncs, q.observe = true, f
+}
+
+// Barrier implements hookext.RetainedQueue. It counts messages instead of adding one, which a full queue could drop.
+// The count may be too high, so the barrier may pass late, but never early.
+func (q *queueControl) Barrier() (passed func() bool) {
+	var counted *session
+	var end uint64
+	c := q.forwarder
+	return func() bool {
+		c.mu.Lock()
+		s := c.session
+		c.mu.Unlock()
+		info, ok := q.bridge.collector.Session()
+		if s == nil || !ok {
+			return false
+		}
+		waiting := info.Queued + info.Inflight
+		first, next := s.oldest.span()
+		if s != counted {
+			counted, end = s, next+uint64(waiting)
+		}
+		return waiting == 0 || first >= end
+	}
+}
+
+// Flush implements hookext.RetainedQueue.
+func (q *queueControl) Flush(ctx context.Context) { q.forwarder.inbound.flush(ctx) }
+
+// QueueRetained implements hookext.RetainedQueue.
+func (q *queueControl) QueueRetained(topic string) error {
+	m, inbound := q.Retained(topic)
+	if m.Message == nil || inbound {
+		return nil
+	}
+	return q.bridge.enqueue(&Message{
+		Event: Published, ClientID: m.Origin, Topic: topic, Payload: m.Payload, QoS: m.QoS, Retain: true, Properties: m.Packet().Properties,
+	}, "")
+}
+
+// QueueAllRetained implements hookext.RetainedQueue.
+func (q *queueControl) QueueAllRetained() {
+	q.bridge.log.Info("sending the current retained messages, which the target may lack")
+	q.bridge.collector.ResendRetained()
+}
+
+// Overflowed implements hookext.RetainedQueue.
+func (q *queueControl) Overflowed() int64 {
+	dropped := q.bridge.currentState().Dropped
+	return dropped["queue_full"] + dropped["slow_connection"]
+}
+
+// RetainedWithin implements hookext.RetainedQueue.
+func (q *queueControl) RetainedWithin(filters []string, messages, bytes int) bool {
+	for _, filter := range filters {
+		for query := (mqtt.RetainedQuery{Filter: filter}); ; {
+			page, err := q.bridge.server.Retained(query)
+			for _, m := range page.Messages {
+				messages, bytes = messages-1, bytes-len(m.Payload)
+			}
+			if err != nil || messages < 0 || bytes < 0 {
+				return false
+			}
+			if query.After = page.Next; page.Next == "" {
+				break
+			}
+		}
+	}
+	return true
+}
+
+// ReportSync implements hookext.RetainedQueue.
+func (q *queueControl) ReportSync(state string) { q.syncState.Store(&state) }

@@ -1,0 +1,27 @@
+package hookext
+
+import (
+	"context"
+	"time"
+)
+
+// RetainedQueue is a bridge.OfflineState that lets its target synchronize retained messages.
+type RetainedQueue interface {
+	// ObserveRetained may be called only from OfflineFilter. Connections then no longer begin with all retained
+	// messages. Unless f is nil, it is called for each retained message that is about to be queued, and must not block.
+	ObserveRetained(f func(topic string, payload []byte, at time.Time))
+	// Barrier returns a function that reports whether the messages that are queued now have left the queue.
+	Barrier() (passed func() bool)
+	// Flush waits until the broker is serving, and has processed what the target has published.
+	Flush(ctx context.Context)
+	// QueueRetained queues a topic's retained message, unless the bridge published it.
+	QueueRetained(topic string) error
+	// QueueAllRetained does that for all topics of the bridge.
+	QueueAllRetained()
+	// Overflowed returns how many messages the queue has ever dropped for lack of room.
+	Overflowed() int64
+	// RetainedWithin reports whether the retained messages that match the filters are within both limits.
+	RetainedWithin(filters []string, messages, bytes int) bool
+	// ReportSync sets bridge.Status.RetainedSync.
+	ReportSync(state string)
+}
