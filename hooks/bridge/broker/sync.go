@@ -68,7 +68,7 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 	t.queue.Flush(ctx)
 	r := &syncRun{enabled: t.refreshesAlways(c), topics: &topicTable{byHash: make(map[uint64]topicState)}}
 	if c.identifiers {
-		r.id, r.echo = 1+rand.Uint32N(maxSubscriptionID), r.enabled && t.twoWay //nolint:gosec // it need only differ from the last ones
+		r.id, r.echo = 1+rand.Uint32N(maxSubscriptionID), r.enabled && t.twoWay
 	}
 	address := t.servers[c.addrIndex].Address
 	r.due = t.notes.update(func(s *syncState) {
