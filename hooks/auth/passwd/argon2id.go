@@ -27,11 +27,16 @@ type argon2id struct {
 func (h *argon2id) kind() Kind { return Argon2id }
 
 func (h *argon2id) matches(password []byte) bool {
-	return equal(argon2.IDKey(password, h.salt, h.time, h.memory, h.threads, uint32(len(h.sum))), h.sum)
+	return equal(h.derive(password, uint32(len(h.sum))), h.sum)
+}
+
+func (h *argon2id) derive(password []byte, length uint32) []byte {
+	defer hashMemory.reserve(int64(h.memory) << 10)()
+	return argon2.IDKey(password, h.salt, h.time, h.memory, h.threads, length)
 }
 
 func makeArgon2id(password, salt []byte) string {
-	sum := argon2.IDKey(password, salt, argonTime, argonMemory, argonThreads, argonLength)
+	sum := (&argon2id{memory: argonMemory, time: argonTime, threads: argonThreads, salt: salt}).derive(password, argonLength)
 	b64 := base64.RawStdEncoding
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$%s$%s", argon2.Version, argonMemory, argonTime, argonThreads,
 		b64.EncodeToString(salt), b64.EncodeToString(sum))
