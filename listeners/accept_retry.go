@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 const (
@@ -64,7 +65,7 @@ func (p *retryAcceptor) closed() bool {
 
 // permanent reports whether the socket itself is gone, so that retrying cannot help.
 func permanent(err error) bool {
-	for _, gone := range []error{net.ErrClosed, io.EOF, syscall.EBADF, syscall.EINVAL, syscall.ENOTSOCK} {
+	for _, gone := range []error{net.ErrClosed, io.EOF, syscall.EBADF, syscall.EINVAL, syserr.ENOTSOCK} {
 		if errors.Is(err, gone) {
 			return true
 		}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"syscall"
+
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // bindError turns a bind error into an error that names the address, keeps the
@@ -33,11 +35,11 @@ func cause(err error) error {
 
 func remedyFor(err error) string {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errors.Is(err, syserr.EADDRINUSE):
 		return "stop the process that is using this address, or choose another address"
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return "ports below 1024 require root or CAP_NET_BIND_SERVICE, and a socket file requires a writable directory"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errors.Is(err, syserr.EADDRNOTAVAIL):
 		return "this host does not have that address; use one of its addresses, or only :port to listen on all of them"
 	}
 	if _, ok := errors.AsType[*net.AddrError](err); ok {

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/linnetmq/linnet/test/need"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // kind is a listener that carries MQTT and the way to reach it.
@@ -298,10 +298,10 @@ func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 		is   error
 		want []string
 	}{
-		{"tcp in use", NewTCP("a", taken, nil), syscall.EADDRINUSE, []string{"listener a", taken, "in use", "choose another"}},
-		{"ws in use", NewWebsocket("a", taken, nil), syscall.EADDRINUSE, []string{taken, "choose another"}},
-		{"http in use", NewHTTPStats("a", taken, nil, nil), syscall.EADDRINUSE, []string{taken, "choose another"}},
-		{"foreign address", NewTCP("a", "192.0.2.1:0", nil), syscall.EADDRNOTAVAIL, []string{"192.0.2.1:0", "does not have that address"}},
+		{"tcp in use", NewTCP("a", taken, nil), syserr.EADDRINUSE, []string{"listener a", taken, "in use", "choose another"}},
+		{"ws in use", NewWebsocket("a", taken, nil), syserr.EADDRINUSE, []string{taken, "choose another"}},
+		{"http in use", NewHTTPStats("a", taken, nil, nil), syserr.EADDRINUSE, []string{taken, "choose another"}},
+		{"foreign address", NewTCP("a", "192.0.2.1:0", nil), syserr.EADDRNOTAVAIL, []string{"192.0.2.1:0", "does not have that address"}},
 		{"no port", NewTCP("a", "127.0.0.1", nil), nil, []string{"missing port", "host:port"}},
 		{"bad port", NewTCP("a", "127.0.0.1:99999", nil), nil, []string{"invalid port", "host:port"}},
 		{"no TLS config", NewTLS("a", "127.0.0.1:0", nil), nil, []string{"TLSConfig is missing"}},
@@ -313,9 +313,6 @@ func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 		{"mode", NewUnixSock("a", "x.sock", &Config{UnixMode: os.ModeDir}), nil, []string{"UnixMode"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if tt.is != nil {
-				need.Unix(t, "socket error codes")
-			}
 			err := tt.l.Listen(nil)
 			if err == nil {
 				tt.l.Close(t.Context())

@@ -7,8 +7,9 @@ import (
 	"io"
 	"net"
 	"slices"
-	"syscall"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // errClosedEarly marks refusals that are routine, such as a health probe that
@@ -69,7 +70,7 @@ func (p *preparation) run(raw net.Conn) (net.Conn, error) {
 		under := &rawTransport{Conn: conn, first: []byte{}}
 		secured := tls.Server(under, p.tls)
 		if err := withDeadline(under, p.timeout, func() error { return p.handshakes.run(secured, under) }); err != nil {
-			gone := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+			gone := errors.Is(err, io.EOF) || errors.Is(err, syserr.ECONNRESET)
 			if gone && secured.ConnectionState().Version == 0 || errors.Is(err, errGaveUp) { // the client left before the ServerHello
 				return nil, errClosedEarly
 			}

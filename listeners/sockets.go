@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Sockets is only for programs that restart or upgrade their broker in place. It keeps listening sockets open
@@ -78,7 +78,7 @@ func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net
 	k := s.findLocked(user.id, user.address)
 	if k == nil {
 		ln, err := listen()
-		if errors.Is(err, syscall.EADDRINUSE) && s.clearPortLocked(user.address) {
+		if errors.Is(err, syserr.EADDRINUSE) && s.clearPortLocked(user.address) {
 			ln, err = listen()
 		}
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // staleProbeTimeout limits the test connection to an existing socket file.
@@ -92,9 +93,9 @@ func removeStale(path string) error {
 	conn, err := dialer.DialContext(context.Background(), "unix", path)
 	if err == nil {
 		conn.Close() // it was only a test
-		return syscall.EADDRINUSE
+		return syserr.EADDRINUSE
 	}
-	if !errors.Is(err, syscall.ECONNREFUSED) {
+	if !errors.Is(err, syserr.ECONNREFUSED) {
 		return fmt.Errorf("cannot determine whether the existing socket is in use (%w); remove it or choose another path", cause(err))
 	}
 	if err := os.Remove(path); err != nil {

@@ -9,12 +9,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestUnixStaleSocketIsRemoved(t *testing.T) {
 	t.Parallel()
-	need.Unix(t, "socket error codes")
 	path := socketPath(t)
 	dead, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {
@@ -38,7 +38,6 @@ func TestUnixStaleSocketIsRemoved(t *testing.T) {
 
 func TestUnixRefusals(t *testing.T) {
 	t.Parallel()
-	need.Unix(t, "socket error codes")
 	for _, tt := range []struct {
 		name string
 		lay  func(t *testing.T, path string) // puts something in the way
@@ -47,12 +46,13 @@ func TestUnixRefusals(t *testing.T) {
 	}{
 		{
 			"live socket", func(t *testing.T, path string) { start(t, NewUnixSock("first", path), nil, echo) },
-			syscall.EADDRINUSE, "stop the process that is using this address",
+			syserr.EADDRINUSE, "stop the process that is using this address",
 		},
 		{"file", func(t *testing.T, path string) { os.WriteFile(path, []byte("precious"), 0o600) }, nil, "not a socket"},
 		{"directory", func(t *testing.T, path string) { os.Mkdir(path, 0o700) }, nil, "not a socket"},
-		{"link", func(t *testing.T, path string) { os.Symlink("/nowhere", path) }, nil, "not a socket"},
+		{"link", func(t *testing.T, path string) { need.Unix(t, "symbolic links"); os.Symlink("/nowhere", path) }, nil, "not a socket"},
 		{"datagram socket", func(t *testing.T, path string) {
+			need.Unix(t, "datagram sockets")
 			c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 			if err != nil {
 				t.Fatal(err)
@@ -79,6 +79,7 @@ func TestUnixRefusals(t *testing.T) {
 		})
 	}
 	t.Run("no directory", func(t *testing.T) {
+		need.Unix(t, "ENOENT from bind")
 		path := socketPath(t) + "/missing/x.sock"
 		if err := NewUnixSock("x", path).Listen(nil); !errors.Is(err, fs.ErrNotExist) || !strings.Contains(err.Error(), path) {
 			t.Error(err)

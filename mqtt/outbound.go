@@ -6,11 +6,11 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -287,7 +287,7 @@ func (c *Client) finishWrite(l output) {
 // writeFailed closes the connection after a write error. The caller is the writer.
 func (c *Client) writeFailed(err error) {
 	o := &c.out
-	closed := errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.ErrClosedPipe)
+	closed := errors.Is(err, syserr.EPIPE) || errors.Is(err, syserr.ECONNRESET) || errors.Is(err, io.ErrClosedPipe)
 	if closed { // before pending is reset, which would look like free room
 		c.setPeerClosed(err)
 	} else {

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hangup"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -94,7 +94,7 @@ func (c *Client) endAttributes(reason error) []any {
 
 // isNormalClose reports whether the peer ended the connection normally.
 func isNormalClose(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syserr.ECONNRESET) || errors.Is(err, syserr.EPIPE)
 }
 
 // logsConnections reports whether a connect or disconnect may be logged now. Beyond linesPerPeriod per

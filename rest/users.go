@@ -10,13 +10,13 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"syscall"
 	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // User is an entry of the password file.
@@ -194,7 +194,7 @@ func (api *userAPI) setPassword(ctx context.Context, name, password string, exis
 
 // problemOfUserChange explains a password file that the broker may only read, as in /etc or in a Kubernetes Secret.
 func problemOfUserChange(err error) error {
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syserr.EROFS) {
 		return huma.Error409Conflict(fmt.Sprintf(`the broker cannot write to its password file (%v); edit the file with "linnet passwd", `+
 			`or switch to the user database with "linnet users convert"`, err))
 	}

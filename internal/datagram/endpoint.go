@@ -8,11 +8,11 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/refusals"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Endpoint is the protocol-independent part of a UDP listener.
@@ -61,8 +61,8 @@ func (e *Endpoint) Listen(log *slog.Logger) error {
 		return fmt.Errorf("already listening on %s", e.address)
 	}
 	s, err := Listen(e.address)
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen on UDP %s: %w; stop the process that is using this address, or choose another address", e.address, syscall.EADDRINUSE)
+	if errors.Is(err, syserr.EADDRINUSE) {
+		return fmt.Errorf("listen on UDP %s: %w; stop the process that is using this address, or choose another address", e.address, syserr.EADDRINUSE)
 	}
 	if err != nil {
 		return err

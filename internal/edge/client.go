@@ -5,12 +5,12 @@ import (
 	"io"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // client is a client's connection at the edge. This file has its reading side and its life cycle, and
@@ -120,7 +120,7 @@ func (c *client) start(abandoned bool) {
 		c.flush()
 	}
 	if abandoned {
-		c.link.wg.Go(func() { c.finish(syscall.ECONNRESET) })
+		c.link.wg.Go(func() { c.finish(syserr.ECONNRESET) })
 		return
 	}
 	c.link.wg.Go(c.resume)
@@ -343,7 +343,7 @@ func (l *Uplink) endBody(err error) []byte {
 		return []byte{byte(endShutdown)}
 	case errors.Is(err, io.EOF):
 		return []byte{byte(endEOF)}
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed):
+	case errors.Is(err, syserr.ECONNRESET), errors.Is(err, net.ErrClosed):
 		return []byte{byte(endReset)}
 	}
 	text := err.Error()

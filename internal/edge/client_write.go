@@ -4,11 +4,11 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // The link's reader appends the leader's data to client.pending, and after each read of the link writes it without
@@ -159,7 +159,7 @@ func (c *client) failLocked(err error) {
 	c.broken, c.pending = true, nil
 	switch {
 	case c.closed:
-	case errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.ErrClosedPipe):
+	case errors.Is(err, syserr.EPIPE), errors.Is(err, syserr.ECONNRESET), errors.Is(err, io.ErrClosedPipe):
 		c.interruptLocked()
 	default:
 		c.link.w.send(&c.out, kindEnd, c.link.endBody(err))

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -183,7 +183,7 @@ func endError(body []byte) error {
 	case endEOF:
 		return io.EOF
 	case endReset:
-		return syscall.ECONNRESET
+		return syserr.ECONNRESET
 	case endShutdown:
 		return errNodeShutdown
 	default:

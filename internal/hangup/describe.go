@@ -3,7 +3,8 @@ package hangup
 import (
 	"errors"
 	"io"
-	"syscall"
+
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Describe returns the text for operators of the error that ended a client's connection.
@@ -11,7 +12,7 @@ func Describe(err error) string {
 	switch {
 	case errors.Is(err, io.EOF):
 		return "the client closed the connection without DISCONNECT"
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, syserr.ECONNRESET), errors.Is(err, syserr.EPIPE):
 		return "the connection was lost"
 	}
 	return err.Error()

@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,10 +20,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/limits"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/datagram"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testcert"
 	"github.com/linnetmq/linnet/test/udptest"
 )
@@ -424,13 +423,12 @@ func TestThroughAnotherMachine(t *testing.T) {
 
 func TestListenErrors(t *testing.T) {
 	t.Parallel()
-	need.Unix(t, "socket error codes")
 	first := New("a", "127.0.0.1:0", Options{TLSConfig: serverTLS()})
 	if err := first.Listen(nil); err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close(t.Context())
-	if err := New("b", first.Address(), first.options).Listen(nil); !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "choose another") {
+	if err := New("b", first.Address(), first.options).Listen(nil); !errors.Is(err, syserr.EADDRINUSE) || !strings.Contains(err.Error(), "choose another") {
 		t.Errorf("an address that is taken: %v", err)
 	}
 	if err := New("b", "127.0.0.1:0", Options{}).Listen(nil); err == nil || !strings.Contains(err.Error(), "TLSConfig") {

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -69,7 +69,7 @@ func fill(name string) error {
 	for block := make([]byte, 1<<20); err == nil; {
 		_, err = f.Write(block)
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if errors.Is(err, syserr.ENOSPC) {
 		return nil
 	}
 	return err

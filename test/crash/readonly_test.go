@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -39,7 +39,7 @@ func (r *readOnly) MaybeError(op errorfs.Op) error {
 		}
 		return nil // the directory is there
 	}
-	return syscall.EROFS
+	return syserr.EROFS
 }
 
 // TestReadOnlyFileSystem: where a file system becomes read-only under a broker, the

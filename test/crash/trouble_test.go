@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -70,7 +71,7 @@ func TestTrouble(t *testing.T) {
 		{"a write fails", 300, rounds, 40, 1, syscall.EIO, anyWrite},
 		{"a sync of the log fails", 301, rounds, 30, 1, syscall.EIO, logSync},
 		{"writes fail for a while", 302, rounds, 100, 20, syscall.EIO, anyWrite},
-		{"the disk is full for a while", 303, rounds, 100, 30, syscall.ENOSPC, anyWrite},
+		{"the disk is full for a while", 303, rounds, 100, 30, syserr.ENOSPC, anyWrite},
 		{"a write fails in long rounds", 2016, long, 60, 1, syscall.EIO, anyWrite},
 	}
 	if os.Getenv("LINNET_LONG") == "1" {

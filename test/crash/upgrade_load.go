@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -157,7 +157,7 @@ func (s *upgradeLoad) connect(pk *packets.Connect, again bool) *link {
 			if again {
 				s.seen.Away = max(s.seen.Away, time.Since(since))
 			}
-		case errors.Is(err, syscall.ECONNREFUSED):
+		case errors.Is(err, syserr.ECONNREFUSED):
 			s.seen.Refused++
 		default:
 			s.seen.Cut++

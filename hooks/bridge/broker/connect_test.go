@@ -9,7 +9,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -91,9 +90,6 @@ func TestRefusalsAreExplained(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if tt.name == "nobody there" {
-				need.Unix(t, "socket error codes")
-			}
 			p := newPeer(t)
 			url := tt.url
 			if url == "" {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"syscall"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -31,7 +31,7 @@ var (
 func hungUp(err error) bool {
 	d, ok := errors.AsType[*client.DisconnectedError](err)
 	if !ok {
-		return errors.Is(err, errHungUp) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		return errors.Is(err, errHungUp) || errors.Is(err, syserr.ECONNRESET) || errors.Is(err, syserr.EPIPE)
 	}
 	switch d.Code {
 	case packets.ErrServerShuttingDown, packets.ErrServerBusy, packets.ErrSessionTakenOver, packets.ErrKeepAliveTimeout,
@@ -78,7 +78,7 @@ func hintFor(server *client.Target, err error) string {
 		return "the host name does not resolve; check the URL"
 	}
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, syserr.ECONNREFUSED):
 		return "nothing is listening on that port; start the remote broker, or check the port"
 	case errors.Is(err, client.ErrNoTLS):
 		return "use mqtt:// or ws://, or connect to the remote broker's TLS port"

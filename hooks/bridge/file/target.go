@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/internal/batch"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Target writes a line for each message. Create one with New.
@@ -135,7 +136,7 @@ func (t *Target) write(ctx context.Context, p *part) bool {
 
 // isDiskError reports whether an error is a problem of the disk or directory rather than of a message.
 func isDiskError(err error) bool {
-	return slices.ContainsFunc([]error{fs.ErrPermission, fs.ErrNotExist, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, syscall.EMFILE},
+	return slices.ContainsFunc([]error{fs.ErrPermission, fs.ErrNotExist, syserr.ENOSPC, syserr.EDQUOT, syserr.EROFS, syscall.EIO, syscall.EMFILE},
 		func(known error) bool { return errors.Is(err, known) })
 }
 

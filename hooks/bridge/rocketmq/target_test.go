@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/rocketmq"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -233,7 +234,7 @@ func TestLogin(t *testing.T) {
 		{"by access key", func(*rocketmq.Options) {}, ""},
 		{"over TLS", func(o *rocketmq.Options) { o.Endpoints, o.TLS = []string{secure.address}, secure.tls() }, ""},
 		{"second endpoint", func(o *rocketmq.Options) { o.Endpoints = []string{"127.0.0.1:1", s.address} }, ""},
-		{"nobody there", func(o *rocketmq.Options) { o.Endpoints = []string{"127.0.0.1:1"} }, "connection refused"},
+		{"nobody there", func(o *rocketmq.Options) { o.Endpoints = []string{"127.0.0.1:1"} }, syserr.ECONNREFUSED.Error()},
 		{"wrong secret", func(o *rocketmq.Options) { o.SecretKey = "x" }, "check signature failed. (code 40100); check access_key and secret_key"},
 		{"no right", func(o *rocketmq.Options) { o.AccessKey = "reader" }, "grant access with mqadmin createAcl -s User:reader -r Topic:fifo -a Pub -d Allow"},
 		{"unknown authority", func(o *rocketmq.Options) {
@@ -245,9 +246,6 @@ func TestLogin(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			if tt.name == "nobody there" {
-				need.Unix(t, "socket error codes")
-			}
 			if tt.name == "unknown authority" {
 				need.Linux(t, "the errors of Go's own certificate verifier")
 			}

@@ -3,12 +3,12 @@ package pebble
 import (
 	"fmt"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // compaction is Pebble's write category for compactions.
@@ -79,4 +79,4 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 // errNoRoom aborts a compaction. It is not a failure of the store.
-var errNoRoom = fmt.Errorf("not enough space to compact tables: %w", syscall.ENOSPC)
+var errNoRoom = fmt.Errorf("not enough space to compact tables: %w", syserr.ENOSPC)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // limitedDisk has room for so many bytes.
@@ -51,7 +51,7 @@ func (f *limitedFile) Write(p []byte) (int, error) {
 	if f.left -= len(p); f.left < 0 {
 		f.left = step
 		if usage, err := f.disk.GetDiskUsage(f.dir); err != nil || usage.AvailBytes < step {
-			return 0, cmp.Or(err, error(syscall.ENOSPC))
+			return 0, cmp.Or(err, error(syserr.ENOSPC))
 		}
 	}
 	return f.File.Write(p)

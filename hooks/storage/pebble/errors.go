@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // prepare creates the directory and takes its lock; errors name it and the fix.
@@ -29,7 +30,7 @@ func prepare(o Options) (*pebble.Lock, error) {
 	if err == nil {
 		return lock, nil
 	}
-	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) && !errors.Is(err, fs.ErrPermission) ||
+	if errors.Is(err, syserr.Locked) || errors.Is(err, syscall.EACCES) && !errors.Is(err, fs.ErrPermission) ||
 		strings.Contains(err.Error(), "lock held by current process") {
 		return nil, fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", o.Dir, kv.ErrLocked)
 	}
@@ -60,11 +61,11 @@ func syncParents(files vfs.FS, dir string) error {
 func hint(err error) string {
 	advice := ""
 	switch {
-	case errors.Is(err, syscall.EROFS):
+	case errors.Is(err, syserr.EROFS):
 		advice = " (mount the file system read-write, or choose another directory)"
 	case errors.Is(err, fs.ErrPermission):
 		advice = " (grant write permission to the user that runs linnet, or choose another directory)"
-	case errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, syserr.ENOSPC):
 		advice = " (free up space on this disk)"
 	}
 	if strings.Contains(err.Error(), advice) {

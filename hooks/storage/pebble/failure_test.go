@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // breaker fails one write operation, the nth after it was armed, and if it stays
@@ -162,7 +163,7 @@ func TestFailedStore(t *testing.T) {
 // and when there is room again the Committer goes on by itself.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
-	b := &breaker{err: syscall.ENOSPC, stays: true}
+	b := &breaker{err: syserr.ENOSPC, stays: true}
 	b.left.Store(1 << 40)
 	disk := vfs.NewCrashableMem()
 	well := make(chan struct{}, 1)
@@ -172,7 +173,7 @@ func TestDiskFull(t *testing.T) {
 		switch {
 		case err == nil:
 			well <- struct{}{}
-		case !errors.Is(err, syscall.ENOSPC):
+		case !errors.Is(err, syserr.ENOSPC):
 			t.Errorf("state %v, want ENOSPC", err)
 		default:
 			b.left.Store(1 << 40) // the operator makes room
@@ -190,7 +191,7 @@ func TestDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.left.Store(1)
-	if err := submit("b"); !errors.Is(err, kv.ErrFailed) || !errors.Is(err, syscall.ENOSPC) {
+	if err := submit("b"); !errors.Is(err, kv.ErrFailed) || !errors.Is(err, syserr.ENOSPC) {
 		t.Errorf("on a full disk: %v, want ErrFailed and ENOSPC", err)
 	}
 	<-well
@@ -274,7 +275,7 @@ func TestOpenWithoutSpace(t *testing.T) {
 	}
 	disk.free.Store(2 << 20)
 	for range 3 {
-		if store, err := pebble.Open(o); !errors.Is(err, syscall.ENOSPC) {
+		if store, err := pebble.Open(o); !errors.Is(err, syserr.ENOSPC) {
 			t.Fatalf("Open with too little space = %v, %v; want ENOSPC", store, err)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // logSize returns the size of all logs in dir.
@@ -40,7 +40,7 @@ func logSize(t *testing.T, files vfs.FS) (size int64) {
 
 func TestLogsGrowInSteps(t *testing.T) {
 	t.Parallel()
-	full := &breaker{err: syscall.ENOSPC, stays: true, only: func(op errorfs.Op) bool { return op.Kind == errorfs.OpFileWriteAt }}
+	full := &breaker{err: syserr.ENOSPC, stays: true, only: func(op errorfs.Op) bool { return op.Kind == errorfs.OpFileWriteAt }}
 	full.left.Store(1)
 	tests := []struct {
 		name       string

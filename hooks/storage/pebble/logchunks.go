@@ -9,9 +9,9 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // A Pebble log consists of chunks, each with a header:
@@ -96,7 +96,7 @@ func roomFor(o Options, needed uint64) error {
 	if err != nil || disk.AvailBytes >= needed {
 		return nil // if the free space is unknown, leave it to the writes to fail
 	}
-	return openError(o, fmt.Errorf("%d bytes of free space are required: %w", needed, syscall.ENOSPC))
+	return openError(o, fmt.Errorf("%d bytes of free space are required: %w", needed, syserr.ENOSPC))
 }
 
 func newestLog(o Options) (name string, number uint64) {

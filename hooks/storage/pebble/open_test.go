@@ -15,7 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
-	"github.com/linnetmq/linnet/test/need"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,6 @@ func hold(dir string) {
 
 func TestLocked(t *testing.T) {
 	t.Parallel()
-	need.Unix(t, "the error code of a locked file")
 	want := func(t *testing.T, dir string) {
 		t.Helper()
 		_, err := pebble.Open(pebble.Options{Dir: dir})
@@ -116,7 +115,7 @@ func TestOpenErrors(t *testing.T) {
 		{"no directory", pebble.Options{}, nil, "Dir is empty"},
 		{"cache size", pebble.Options{Dir: dir, CacheSize: -1}, nil, "CacheSize"},
 		{"memtable size", pebble.Options{Dir: dir, MemTableSize: 1}, nil, "MemTableSize"},
-		{"read-only file system", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syscall.EROFS}}, syscall.EROFS, "mount the file system read-write"},
+		{"read-only file system", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syserr.EROFS}}, syserr.EROFS, "mount the file system read-write"},
 		{"no permission", pebble.Options{Dir: dir, FS: refusing{vfs.NewMem(), syscall.EACCES}}, fs.ErrPermission, "write permission"},
 		{"newer format", pebble.Options{Dir: dir, FS: withFile(t, "marker.format-version.000009.999")}, kv.ErrFormat, "newer linnet in format 999"},
 		{"older format", pebble.Options{Dir: dir, FS: withFile(t, "marker.format-version.000009.003")}, kv.ErrFormat, "older release"},

@@ -7,9 +7,9 @@ import (
 	"net"
 	"regexp"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -52,7 +52,7 @@ func (s *site) reserveHost() string {
 	host := fmt.Sprintf("127.252.%d.%d", sum[0], 1+sum[1]%254)
 	for retry := time.Tick(pollInterval); ; <-retry {
 		lock, err := new(net.ListenConfig).ListenPacket(s.t.Context(), "udp", host+":7500")
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !errors.Is(err, syserr.EADDRINUSE) {
 			must(s.t, err)
 			s.t.Cleanup(func() { must(s.t, lock.Close()) })
 			return host

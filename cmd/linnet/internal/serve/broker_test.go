@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
 
@@ -48,7 +47,6 @@ func TestNewBrokerLeavesNothingOpen(t *testing.T) {
 // machine goes without; a port that was asked for is an error.
 func TestTakenPortOfWebSocket(t *testing.T) {
 	t.Parallel()
-	need.Unix(t, "socket error codes")
 	taken, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -15,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -65,7 +65,7 @@ func (in *instance) openReplicated(ctx context.Context) (mqtt.Store, *restartReq
 	p, log, at := in.process, in.log.Logger, &in.env
 	for {
 		lead, next, err := in.follow(ctx)
-		if errors.Is(err, syscall.ENOSPC) {
+		if errors.Is(err, syserr.ENOSPC) {
 			if !p.awaitDiskSpace(ctx, err, log) {
 				return nil, nil, nil
 			}

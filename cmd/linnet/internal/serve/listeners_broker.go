@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
@@ -48,11 +48,11 @@ func prepareListeners(p *plan) startFunc {
 
 func (p *plan) inspectAddress(key string, l *config.Listener) {
 	err := p.probeListener(l)
-	if errors.Is(err, syscall.EADDRINUSE) && p.config.IsOptional(l) {
+	if errors.Is(err, syserr.EADDRINUSE) && p.config.IsOptional(l) {
 		p.warn(key, "the broker starts without this listener: %v", err)
 		return
 	}
-	if errors.Is(err, syscall.EADDRINUSE) && p.config.Cluster.IsEdge() { // it has no lock file that shows whether it is running
+	if errors.Is(err, syserr.EADDRINUSE) && p.config.Cluster.IsEdge() { // it has no lock file that shows whether it is running
 		p.warn(key, "%s is in use, which is expected only if this edge node is running", l.Address)
 		return
 	}
@@ -69,11 +69,11 @@ func (b *broker) addListener(cfg *config.Config, wanted *config.Listener) error 
 	if cause := errors.Unwrap(err); cause != nil && strings.HasPrefix(cause.Error(), "listener "+wanted.ID+": ") {
 		err = cause // name the listener only once
 	}
-	if errors.Is(err, syscall.EADDRINUSE) && cfg.IsOptional(wanted) {
+	if errors.Is(err, syserr.EADDRINUSE) && cfg.IsOptional(wanted) {
 		b.log.Warn("websocket listener disabled because its address is in use; choose another with --wsport", "address", wanted.Address, "err", err)
 		return nil
 	}
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errors.Is(err, syserr.EADDRINUSE) {
 		return b.addressInUse(wanted, err)
 	}
 	if err != nil {

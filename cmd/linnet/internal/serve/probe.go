@@ -11,9 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // probeFile returns an error if a file could not be opened for writing or created, along with its directories.
@@ -93,7 +93,7 @@ func probed(socket io.Closer, err error) error {
 // inspectPeerPort probes the port for other nodes or members. Its address belongs to one host, and a check often runs on
 // another, so only a port that is in use is an error.
 func (p *plan) inspectPeerPort(key, address string) {
-	if err := probePort(address); errors.Is(err, syscall.EADDRINUSE) {
+	if err := probePort(address); errors.Is(err, syserr.EADDRINUSE) {
 		p.fail(key, err)
 	} else if err != nil {
 		p.warn(key, "the broker would not start on this host: %v", errors.Unwrap(err))

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
-	"github.com/linnetmq/linnet/test/need"
 )
 
 // OpenFiles opens the store in dir as Open does, or returns why it cannot be opened.
@@ -48,7 +47,6 @@ const victimDir = "KVTEST_VICTIM_DIR"
 
 // testLocked checks that a store has one owner, and that the error for a second one names the store.
 func testLocked(t *testing.T, open OpenFiles) {
-	need.Unix(t, "the error code of a locked file")
 	dir := t.TempDir()
 	store := mustOpen(t, open, dir)
 	if _, err := open(dir); !errors.Is(err, kv.ErrLocked) || !strings.Contains(err.Error(), dir) {

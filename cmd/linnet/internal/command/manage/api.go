@@ -15,7 +15,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -26,6 +25,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -135,7 +135,7 @@ func (c *apiClient) noBroker() error {
 func (c *apiClient) unreachable(err error) error {
 	dial, ok := errors.AsType[*net.OpError](err)
 	switch {
-	case !ok || !errors.Is(err, syscall.ECONNREFUSED):
+	case !ok || !errors.Is(err, syserr.ECONNREFUSED):
 		return fmt.Errorf("%w; check that the broker is running and that this is its management API", err)
 	case c.dataDir != "":
 		return fmt.Errorf("no broker is running with the data directory %s (%w); %s", c.dataDir, dial, noBrokerRemedy)

@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners/quic"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,7 +29,7 @@ func dial(ctx context.Context, o client.Options) (*client.Client, error) {
 func remedyFor(err error) string {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, syserr.ECONNREFUSED):
 		return "no broker is listening at that address; start one, or pass its address with --host and --port"
 	case unknown:
 		return "pass the CA certificate with --cafile ca.pem"

@@ -14,12 +14,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/brokerproc"
@@ -125,7 +125,7 @@ func (r *scenarioRun) try(pk packets.Connect) *mqtttest.Client {
 	r.must(err)
 	var conn net.Conn
 	r.must(r.process.Await(r.Context(), func() error {
-		if conn, err = target.Dial(r.Context(), new(net.Dialer), r.tls); errors.Is(err, syscall.ECONNREFUSED) {
+		if conn, err = target.Dial(r.Context(), new(net.Dialer), r.tls); errors.Is(err, syserr.ECONNREFUSED) {
 			return err
 		}
 		return nil

@@ -10,13 +10,13 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
@@ -98,7 +98,7 @@ type conflict struct {
 func (cs *conflicts) record(name string, err error) {
 	d, ok := errors.AsType[*client.DisconnectedError](err)
 	takeover := ok && d.Code == packets.ErrSessionTakenOver // [MQTT-3.1.4-3]
-	if !takeover && !errors.Is(err, client.ErrHungUp) && !errors.Is(err, syscall.ECONNRESET) || errors.Is(err, client.ErrNoAnswer) {
+	if !takeover && !errors.Is(err, client.ErrHungUp) && !errors.Is(err, syserr.ECONNRESET) || errors.Is(err, client.ErrNoAnswer) {
 		return
 	}
 	cs.mu.Lock()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/lease"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -40,7 +40,7 @@ func TestClientIDConflicts(t *testing.T) {
 	for _, tt := range []struct {
 		err           error
 		times, alarms int
-	}{{takeover, 1, 0}, {takeover, 2, 1}, {client.ErrHungUp, 4, 0}, {client.ErrHungUp, 5, 1}, {syscall.ECONNREFUSED, 9, 0}} {
+	}{{takeover, 1, 0}, {takeover, 2, 1}, {client.ErrHungUp, 4, 0}, {client.ErrHungUp, 5, 1}, {syserr.ECONNREFUSED, 9, 0}} {
 		synctest.Test(t, func(t *testing.T) {
 			var cs conflicts
 			for range tt.times {

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -343,7 +343,7 @@ func (*failingDisk) String() string { return "failing disk" }
 
 func (d *failingDisk) MaybeError(op errorfs.Op) error {
 	if filepath.Base(filepath.Dir(op.Path)) == logDir && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && d.takes.Add(-1) < 0 {
-		return syscall.ENOSPC
+		return syserr.ENOSPC
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // smallDisk is one whose free space a test sets.
@@ -165,7 +165,7 @@ func (*noSpace) String() string { return "no space" }
 
 func (s *noSpace) MaybeError(op errorfs.Op) error {
 	if s.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose {
-		return syscall.ENOSPC
+		return syserr.ENOSPC
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func TestNoSpaceAtAll(t *testing.T) {
 	disks[full].Store(true)
 	eventually(t, "the reason", func() bool {
 		_ = g.store("any") // the machine that leads may be this one
-		return errors.Is(g.nodes[full].Status().Err, syscall.ENOSPC)
+		return errors.Is(g.nodes[full].Status().Err, syserr.ENOSPC)
 	})
 	g.write("meanwhile", 10)
 	_ = g.nodes[full].Close() // what fails has been said

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
 	"github.com/linnetmq/linnet/internal/datagram"
 	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -128,7 +128,7 @@ func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, e
 // add binds and serves one listener, unless it is a default one whose address is in use.
 func (b *binding) add(o *Listeners, wanted *config.Listener) error {
 	err := b.listen(o, wanted, b.api, b.linked && terminates(o.Config, wanted))
-	if errors.Is(err, syscall.EADDRINUSE) && o.Config.IsOptional(wanted) {
+	if errors.Is(err, syserr.EADDRINUSE) && o.Config.IsOptional(wanted) {
 		o.Log.Warn("skipping a default listener: its address is in use", "listener", wanted.ID, "address", wanted.Address)
 		return nil
 	}

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -30,7 +30,7 @@ func ReserveAddresses(current, next *config.Config, sockets *listeners.Sockets) 
 		if err == nil {
 			err = errors.Join(l.Listen(slog.New(slog.DiscardHandler)), l.Close(context.Background()))
 		}
-		if err == nil || errors.Is(err, syscall.EADDRINUSE) && next.IsOptional(wanted) {
+		if err == nil || errors.Is(err, syserr.EADDRINUSE) && next.IsOptional(wanted) {
 			continue
 		}
 		if !strings.HasPrefix(err.Error(), "listener ") {

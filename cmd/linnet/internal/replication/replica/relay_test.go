@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/logbuffer"
 )
@@ -276,7 +277,7 @@ func (c brokenConn) Read([]byte) (int, error) { return 0, c.err }
 func TestReadFromAMachineThatLeft(t *testing.T) {
 	t.Parallel()
 	for err, interrupted := range map[error]bool{
-		io.EOF: false, net.ErrClosed: false, os.ErrDeadlineExceeded: false, syscall.ECONNRESET: true, syscall.ETIMEDOUT: true,
+		io.EOF: false, net.ErrClosed: false, os.ErrDeadlineExceeded: false, syserr.ECONNRESET: true, syscall.ETIMEDOUT: true,
 	} {
 		_, got := (&relayedConn{Conn: brokenConn{err: err}}).Read(nil)
 		if !errors.Is(got, err) || errors.Is(got, mqtt.ErrInterrupted) != interrupted {
