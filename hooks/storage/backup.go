@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/wholefile"
 	"github.com/linnetmq/linnet/internal/yield"
 )
 
@@ -220,9 +222,7 @@ func RemovePartial(parent string) (removed []string, err error) {
 
 // finishPartial renames a complete directory to its final name.
 func finishPartial(partial, dir string) error {
-	if err := os.Chmod(partial, 0o750); err != nil { //nolint:gosec // a directory; the engines use the same mode
-		return err
-	}
+	_ = os.Chmod(partial, 0o750) //nolint:gosec // lets the group read it, like a store; a share with a fixed owner refuses that
 	if err := syncPath(partial); err != nil {
 		return err
 	}
@@ -247,4 +247,20 @@ func syncTree(dir string) error {
 		}
 		return syncPath(path)
 	})
+}
+
+// syncPath syncs a file or a directory to disk.
+func syncPath(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return wholefile.SyncDir(path)
+	}
+	access := os.O_RDONLY
+	if runtime.GOOS == "windows" { // it syncs only files that are open for writing
+		access = os.O_RDWR
+	}
+	f, err := os.OpenFile(path, access, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

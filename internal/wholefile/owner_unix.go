@@ -33,7 +33,7 @@ func keepOwner(file *os.File, path string) error {
 			return fmt.Errorf("preserve file owner: %w; run the command as the owner or as root", err)
 		}
 	}
-	return file.Chmod(0o600 | old.Mode().Perm()&0o040)
+	return widen(file, 0o600|old.Mode().Perm()&0o040)
 }
 
 // writable returns an error if this process may not write a file or directory.

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"syscall"
+
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Permissions specifies the owner and permissions of the new file.
@@ -38,10 +40,11 @@ func Replace(path string, content []byte, rights Permissions) error {
 	}
 	switch rights {
 	case Own:
+		err = Restrict(file.Name())
 	case Kept:
 		err = keepOwner(file, path)
 	case Public:
-		err = file.Chmod(0o644)
+		err = widen(file, 0o644)
 	}
 	if err == nil {
 		_, err = file.Write(content)
@@ -60,6 +63,37 @@ func Replace(path string, content []byte, rights Permissions) error {
 		return err
 	}
 	return SyncDir(filepath.Dir(path))
+}
+
+// widen adds permissions to a file that this process has created. A share with a fixed owner refuses that, and decides
+// the permissions itself.
+func widen(file *os.File, mode fs.FileMode) error {
+	err := file.Chmod(mode)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return err
+}
+
+// CreatePrivate creates a file for secrets, which must not exist, and opens it for writing.
+func CreatePrivate(path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := Restrict(path); err != nil {
+		return nil, errors.Join(err, file.Close(), os.Remove(path))
+	}
+	return file, nil
+}
+
+// MkdirPrivate creates a directory for secrets, and its parents. An existing one keeps its permissions.
+func MkdirPrivate(path string) error {
+	_, missing := os.Stat(path)
+	if err := os.MkdirAll(path, 0o700); err != nil || missing == nil {
+		return err
+	}
+	return Restrict(path)
 }
 
 // Target returns the file that path leads to, following all symbolic links. It need not exist:
@@ -82,11 +116,17 @@ func Target(path string) string {
 // SyncDir flushes a directory's entries to disk, so that they survive a power failure. It does nothing where
 // that is not possible: on Windows, on file systems that do not support it, and for directories that this
 // process may not open.
-func SyncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	d, err := os.Open(dir)
+func SyncDir(dir string) error { return SyncDirWith(os.Open, dir) }
+
+// Directory is an open directory.
+type Directory interface {
+	Sync() error
+	Close() error
+}
+
+// SyncDirWith is SyncDir for a virtual or confined file system.
+func SyncDirWith[D Directory](open func(string) (D, error), dir string) error {
+	d, err := open(dir)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
@@ -94,7 +134,8 @@ func SyncDir(dir string) error {
 		return err
 	}
 	err = d.Sync()
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+	unsupported := errors.Is(err, syscall.EINVAL) || errors.Is(err, syserr.EROFS) || errors.Is(err, errors.ErrUnsupported) // see fsync(2)
+	if unsupported || runtime.GOOS == "windows" {
 		err = nil
 	}
 	return errors.Join(err, d.Close())

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // files manages the files in the directory, grouped by name: the part of the file name before the timestamp.
@@ -177,10 +179,7 @@ func (f *files) create(name string) (*os.File, error) {
 			return nil, err
 		}
 		f.named[name] = append(f.named[name], full)
-		if d, err := f.root.Open("."); err == nil {
-			_ = d.Sync() // not supported on every system, and the file itself is synced
-			_ = d.Close()
-		}
+		_ = wholefile.SyncDirWith(f.root.Open, ".") // a failing disk is reported when the file is synced
 		return file, nil
 	}
 }

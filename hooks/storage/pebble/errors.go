@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/syserr"
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // prepare creates the directory and takes its lock; errors name it and the fix.
@@ -39,18 +40,10 @@ func prepare(o Options) (*pebble.Lock, error) {
 
 // syncParents makes the directory itself survive a crash of the machine: an
 // entry is on the disk when the directory that contains it has been synced.
-// Another process may just have created any of the parents. It stops at the
-// first one that it may not open.
+// Another process may just have created any of the parents.
 func syncParents(files vfs.FS, dir string) error {
 	for parent := files.PathDir(dir); parent != dir; dir, parent = parent, files.PathDir(parent) {
-		d, err := files.OpenDir(parent)
-		if errors.Is(err, fs.ErrPermission) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(d.Sync(), d.Close()); err != nil {
+		if err := wholefile.SyncDirWith(files.OpenDir, parent); err != nil {
 			return fmt.Errorf("sync directory %s: %w", parent, err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // ErrLocked is the system's answer when another process holds the lock.
@@ -27,7 +28,7 @@ type Dir struct {
 // Open creates the directory if it is missing, for its owner only, and
 // locks it. The lock ends with the process, however that ends.
 func Open(path string) (*Dir, error) {
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := wholefile.MkdirPrivate(path); err != nil {
 		return nil, fmt.Errorf("data directory %s: %w; create it, or choose another with --data", path, cli.PlainPath(err))
 	}
 	makeVolumePrivate(path)

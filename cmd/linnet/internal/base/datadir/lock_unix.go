@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -53,7 +54,25 @@ func OwnedByUs(path string) error {
 	if !ok || s.Uid == 0 || int(s.Uid) == os.Geteuid() {
 		return nil
 	}
+	if ownsNewFiles(s.Uid, filepath.Dir(path)) {
+		return nil
+	}
 	return fmt.Errorf("%s is owned by another user (%d), who can read it; chown it if that user is you, or remove it to generate a new one", path, s.Uid)
+}
+
+// ownsNewFiles reports whether the files that this process creates in dir belong to a user, as on a share with a fixed
+// owner (CIFS with uid=, or NFS with squashing).
+func ownsNewFiles(uid uint32, dir string) bool {
+	probe, err := os.CreateTemp(dir, ".owner-*")
+	if err != nil {
+		return false
+	}
+	info, err := probe.Stat()
+	if errors.Join(err, probe.Close(), os.Remove(probe.Name())) != nil {
+		return false
+	}
+	s, ok := info.Sys().(*syscall.Stat_t)
+	return ok && s.Uid == uid
 }
 
 func setPrivateUmask() { syscall.Umask(0o077) }

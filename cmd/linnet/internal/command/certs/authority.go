@@ -187,7 +187,7 @@ func (m *certMaker) deliver(path string, template *x509.Certificate, der []byte)
 
 // write creates a file, which must not exist, for its owner and for a service that needs it.
 func (m *certMaker) write(path, kind string, der []byte) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := wholefile.CreatePrivate(path)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("certs: %s already exists; remove it or use another --dir; to renew a server certificate, use linnet certs renew", path)
 	}

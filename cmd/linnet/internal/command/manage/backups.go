@@ -83,7 +83,7 @@ func createFile(std cli.Streams, path, activity string, write func(io.Writer) er
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(write(progress.CountWrites(file)), file.Sync(), file.Close()); err == nil {
+	if err = errors.Join(wholefile.Restrict(file.Name()), write(progress.CountWrites(file)), file.Sync(), file.Close()); err == nil {
 		err = os.Rename(file.Name(), path)
 	}
 	if progress.Stop(); err != nil {

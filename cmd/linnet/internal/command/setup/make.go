@@ -124,7 +124,7 @@ func (s *setup) makeCertificate() error {
 // write creates a file, which must not exist.
 func (s *setup) write(name, text string) error {
 	path := s.path(name)
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := wholefile.CreatePrivate(path)
 	if err != nil {
 		return err
 	}

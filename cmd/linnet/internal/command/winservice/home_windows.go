@@ -6,11 +6,13 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // account is the SID of NT SERVICE\linnet, whose name cannot be resolved before the service exists. Windows
 // derives it from the SHA-1 of the service's name, as "sc showsid linnet" shows.
-const account = "S-1-5-80-3207912094-1632506223-4247457782-4168291828-1693007960"
+const account = wholefile.ServiceAccount
 
 // homeACL makes administrators the owners of home, and grants access only to them, the system and the
 // service. Without it all users could read what is under ProgramData, and add files there.

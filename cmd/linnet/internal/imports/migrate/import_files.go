@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // ImportFiles reads the files of a broker. dir is where the import will be written, "" if nowhere.
@@ -115,7 +116,7 @@ func (d *importDir) relocate(key, path string) (string, error) {
 	}
 	to := filepath.Join(d.dir, filepath.Base(path))
 	for n := 2; ; n++ {
-		file, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		file, err := wholefile.CreatePrivate(to)
 		if errors.Is(err, os.ErrExist) {
 			to = filepath.Join(d.dir, strconv.Itoa(n)+"-"+filepath.Base(path))
 			continue

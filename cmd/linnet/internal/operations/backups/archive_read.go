@@ -13,6 +13,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 func damaged(cause error) error {
@@ -104,7 +106,7 @@ func createSynced(path string, fill func(io.Writer) error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := wholefile.CreatePrivate(path)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // Besides the store, the nodes replicate a few small files, each as a single log entry. They live in the
@@ -128,11 +129,7 @@ func (s *state) writeFile(name string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	d, err := s.fs().OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return wholefile.SyncDirWith(s.fs().OpenDir, dir)
 }
 
 // linkFiles adds the replicated files to a copy of the replica. It is harmless if they are newer than the
