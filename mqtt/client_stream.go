@@ -144,6 +144,9 @@ func (t *streamClient) Consume(r socket.LinkReader, b []byte) bool {
 	if !c.parked.Load() || c.session.Load() == nil || !isRoutine(b) || c.server.memory.mustThrottle() {
 		return false
 	}
+	if c.isPaced() { // only its own goroutine can wait between two packets
+		return false
+	}
 	batch := batchOf(r)
 	if !batch.enter(c.server) || !c.parked.CompareAndSwap(true, false) {
 		return false

@@ -132,6 +132,9 @@ func (set *hookSet) add(hook any) error {
 	if resolver, ok := hook.(TenantResolver); ok {
 		set.tenantResolver = resolver
 	}
+	if p, ok := hook.(pacer); ok {
+		set.pacers = append(set.pacers, p)
+	}
 	if m, ok := hook.(mounter); ok {
 		set.mounter = m
 	}
@@ -155,7 +158,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 	}
 	found := false
 	switch hook.(type) {
-	case TenantResolver, mounter:
+	case TenantResolver, mounter, pacer:
 		found = true
 	}
 	for m := range reflect.TypeOf(hook).Methods() {

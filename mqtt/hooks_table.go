@@ -33,6 +33,7 @@ type hookSet struct {
 	clientIDReplacer     clientIDReplacer // may be nil
 	tenantResolver       TenantResolver   // may be nil
 	mounter              mounter          // may be nil
+	pacers               []pacer
 	deliveryCheckers     []func(*Client, string) func(string) bool
 	onAccessDecided      []func(*Client, string, bool, error)
 	onReadmit            []func(*Client) error

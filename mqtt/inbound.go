@@ -46,6 +46,7 @@ type inbound struct {
 	ticket          *wakeTicket  // position among the connections that the parker woke, or nil
 	epoch           uint64       // Server.accessEpoch when the CONNECT arrived
 	resumeAt        instant      // end of the pause that an OnRead hook requested; 0 if not paused
+	held            bool         // buf starts with a packet that a rate limit has not admitted yet
 	options         *liveOptions // that maximumPacketSize is from
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
@@ -201,6 +202,9 @@ func (in *inbound) read() (err error) {
 func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 	in.buf = buf
 	err := in.processInput(fresh)
+	if in.held {
+		err = in.processHeld(err)
+	}
 	if err == nil {
 		err = in.client.stopReason()
 	}
@@ -227,11 +231,10 @@ func (in *inbound) processInput(fresh int) error {
 		if err := in.refuseOtherProtocol(); err != nil {
 			return err
 		}
-	} else {
+	} else if !in.held {
 		in.recordRead(fresh)
 	}
-	b := in.buf
-	used, err := in.handleBatch(b, silence)
+	used, err := in.handleBatch(in.admit(), silence)
 	publishes := int(in.traffic.in[packets.TypePublish].packets)
 	if in.hasBorrowers {
 		in.flush() // the read buffer is about to be reused
@@ -261,6 +264,9 @@ func (in *inbound) processInput(fresh int) error {
 // connection that takes over waits for the batch to end, see Client.awaitHandled. silence is how long the
 // connection was idle before the batch.
 func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
 	if in.loop.turn != nil {
 		if in.server.arrivals.changing.Load() == 0 {
 			silence = 0 // the loop handles connections in order of arrival, so a PUBLISH need not yield
@@ -345,10 +351,10 @@ func (in *inbound) awaitPause() {
 		buffer.Release(in.buf)
 		in.buf = nil
 	}
-	for !c.Ending() {
+	for !in.pauseIsCanceled() {
 		now := s.clock.Now()
 		c.lastReceived.Store(int64(now))
-		if c.inputWait.Load() != nil && c.hasNoInput() { // a CONNECT waiting for this connection need not wait out the pause
+		if !in.held && c.inputWait.Load() != nil && c.hasNoInput() { // a CONNECT waiting for this connection need not wait out the pause
 			in.releaseInputWait(0)
 		}
 		left := time.Duration(in.resumeAt - now)
@@ -357,4 +363,7 @@ func (in *inbound) awaitPause() {
 		}
 	}
 	in.resumeAt = 0
+	if !in.held && c.stopReason() != nil {
+		in.reportUnread()
+	}
 }

@@ -145,6 +145,9 @@ const (
 	// DropTenantQuota: its tenant had reached a quota. If that was for retained or recorded messages and the
 	// publisher could not receive a Reason Code, the message was still delivered to current subscribers.
 	DropTenantQuota
+	// DropThrottled: it was waiting for its publisher's rate limit when the connection was closed. Messages that were
+	// still in the network are not counted.
+	DropThrottled
 
 	dropReasons = iota
 )
@@ -153,6 +156,6 @@ const (
 func (r DropReason) String() string {
 	return [...]string{
 		"queue_full", "slow_connection", "expired", "too_large", "session_ended",
-		"refused", "no_member", "not_authorized", "hook", "not_retained", "not_stored", "not_connected", "tenant_quota",
+		"refused", "no_member", "not_authorized", "hook", "not_retained", "not_stored", "not_connected", "tenant_quota", "throttled",
 	}[r]
 }

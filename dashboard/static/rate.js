@@ -25,7 +25,7 @@ export async function askRate(id) {
   rate.value = (await rates(id)).own;
   await askAndSave(`Limit the rate of ${visible(id)}`, [
     h('label', {}, 'Messages per second', rate),
-    h('p', {}, 'By default, the broker slows down a faster client, and drops no messages. Leave the field empty to remove the limit. The Settings page lists all limits.'),
+    h('p', {}, 'By default, the broker slows down a faster client. One that stays too fast falls behind, and loses its backlog when it reconnects. Leave the field empty to remove the limit. The Settings page lists all limits.'),
   ], async () => {
     const { value, others } = await rates(id);
     await send('PATCH', 'config/settings', { body: { expected: { [key]: value }, settings: { [key]: JSON.stringify(rate.value ? [...others, `${id}=${rate.value}`] : others) } } });

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -23,18 +24,34 @@ type throttle struct{ h *Hook }
 // ID returns the hook's ID.
 func (*throttle) ID() string { return "limits-throttle" }
 
-// OnRead charges what the client has sent, and returns how long to pause reading.
-func (t *throttle) OnRead(cl *mqtt.Client, publishes, bytes int) time.Duration {
+// Paces implements hookext.Pacer.
+func (t *throttle) Paces(cl *mqtt.Client) bool { return t.h.connection(cl).account.Load() != nil }
+
+// Admit implements hookext.Pacer.
+func (t *throttle) Admit(cl *mqtt.Client, input []byte) (size int, wait time.Duration) {
 	c := t.h.connection(cl).account.Load()
 	if c == nil {
-		return 0
+		return len(input), 0
 	}
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.messages.Add(c.rates.messages, float64(publishes), now)
-	c.bytes.Add(c.rates.bytes, float64(bytes), now)
-	return max(c.messages.Wait(c.rates.messages, 0, now), c.bytes.Wait(c.rates.bytes, 0, now))
+	for {
+		first, header, body, err := packets.ScanHeader(input[size:])
+		if err != nil || header == 0 || size+header+body > len(input) {
+			return len(input), 0
+		}
+		messages, bytes := 0.0, float64(header+body)
+		if packets.Type(first>>4) == packets.TypePublish {
+			messages = 1
+		}
+		if wait = max(c.messages.Wait(c.rates.messages, messages, now), c.bytes.Wait(c.rates.bytes, bytes, now)); wait > 0 {
+			return size, wait
+		}
+		c.messages.Add(c.rates.messages, messages, now)
+		c.bytes.Add(c.rates.bytes, bytes, now)
+		size += header + body
+	}
 }
 
 // rateLimit enforces the rates by refusing messages, or by ending the connection.
@@ -117,8 +134,8 @@ func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.
 }
 
 var (
-	_ mqtt.OnRead     = (*throttle)(nil)
-	_ mqtt.OnPublish  = (*rateLimit)(nil)
-	_ mqtt.OnDelay    = (*rateLimit)(nil)
-	_ mqtt.ACLChecker = (*topicLimit)(nil)
+	_ hookext.Pacer[*mqtt.Client] = (*throttle)(nil)
+	_ mqtt.OnPublish              = (*rateLimit)(nil)
+	_ mqtt.OnDelay                = (*rateLimit)(nil)
+	_ mqtt.ACLChecker             = (*topicLimit)(nil)
 )

@@ -4,6 +4,8 @@
 // for pointers to the types of that package.
 package hookext
 
+import "time"
+
 // Identifier is a hook with a name for logs and errors.
 type Identifier interface{ ID() string }
 
@@ -47,4 +49,13 @@ type BrokerTarget interface {
 	KeepsMarks() bool
 	// EndLoop switches to a connection that preserves marks, if the remote broker supports that.
 	EndLoop()
+}
+
+// Pacer is a hook that delays packets to enforce a rate. Unlike OnRead, it is called before they are handled.
+type Pacer[Client any] interface {
+	// Paces reports whether a client has a rate limit.
+	Paces(c Client) bool
+	// Admit charges the complete packets at the start of input that are within the rate. It returns their size, and
+	// how long the next one must wait. If none has to wait, it returns len(input).
+	Admit(c Client, input []byte) (size int, wait time.Duration)
 }

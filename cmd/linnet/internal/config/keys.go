@@ -356,7 +356,7 @@ func (l *Limits) keys() Keys {
 			"are counted; otherwise only the topics and payloads of published messages are."},
 		{
 			"publish_too_fast", Choice(&l.TooFast, Throttle, Throttle, Reject, Disconnect),
-			"Action when a client exceeds message_rate or byte_rate. throttle: read from the client more slowly, so that no messages are lost. reject: refuse " +
+			"Action when a client exceeds message_rate or byte_rate. throttle: read from the client more slowly; its backlog is lost if it reconnects. reject: refuse " +
 				"its messages with reason code 0x97; QoS 0 messages are dropped, and MQTT 3.x clients are disconnected at QoS 1 or 2. disconnect: " +
 				"disconnect the client with reason code 0x96.",
 		},

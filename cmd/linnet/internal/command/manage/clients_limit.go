@@ -25,7 +25,7 @@ func newLimitClient(std cli.Streams) *cobra.Command {
 		"Limit the messages per second that one client can publish. The RATE off removes\n"+
 			"its limit. This takes effect immediately, and is saved in the setting\n"+
 			clientRatesKey+". By default, the broker slows down a faster client,\n"+
-			"and drops no messages; see limits.publish_too_fast.", &apiFlags{}, 2, 2,
+			"which loses its backlog if it reconnects; see limits.publish_too_fast.", &apiFlags{}, 2, 2,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			client, rate := args[0], args[1]
 			err := setClientRate(ctx, api, client, rate)

@@ -93,6 +93,7 @@ var lossCauses = []struct {
 	{mqtt.DropByHook, "a limit or a hook rejected the publish"},
 	{mqtt.DropNotRetained, "there was no memory for retained messages"},
 	{mqtt.DropTenantQuota, "a tenant had reached a quota"},
+	{mqtt.DropThrottled, "a client was disconnected while it was over its rate limit"},
 	{mqtt.DropNotStored, "a write to the store failed"},
 }
 

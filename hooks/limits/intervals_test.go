@@ -1,0 +1,148 @@
+package limits_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/limits"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// arrivals records when messages are routed.
+type arrivals struct {
+	mu    sync.Mutex
+	times []time.Time
+}
+
+func (a *arrivals) OnPublished(c *mqtt.Client, _ *packets.Publish) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !c.Inline() {
+		a.times = append(a.times, time.Now())
+	}
+}
+
+// check checks every interval against 5 per second and a burst of 5, and returns the total.
+func (a *arrivals) check(t *testing.T) int {
+	t.Helper()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i, from := range a.times {
+		for n, to := range a.times[i:] {
+			if interval := to.Sub(from); n+1 > 5+int(5*(interval+time.Microsecond).Seconds()) { // pauses are rounded to nanoseconds
+				t.Fatalf("%d in %v", n+1, interval)
+			}
+		}
+	}
+	return len(a.times)
+}
+
+func recordArrivals(t *testing.T, s *mqtttest.Server) *arrivals {
+	t.Helper()
+	a := new(arrivals)
+	if err := s.AddHook(a, nil); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// messages returns PUBLISH packets with 100 bytes of topic and payload.
+func messages(n int) []packets.Packet {
+	return slices.Repeat([]packets.Packet{&packets.Publish{Topic: "a", Payload: make([]byte, 99)}}, n)
+}
+
+// flood sends random batches, and waits until they can have been handled.
+func flood(c *mqtttest.Client) (sent int) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 20 {
+		n := 1 + r.IntN(30)
+		c.Send(messages(n)...)
+		sent += n
+		<-time.After(time.Duration(r.IntN(3000)) * time.Millisecond)
+	}
+	<-time.After(2 * time.Minute)
+	return sent
+}
+
+func TestNoIntervalExceedsRatePlusBurst(t *testing.T) {
+	t.Parallel()
+	five, bytes := limits.Rate{PerSecond: 5}, limits.Rate{PerSecond: 500}
+	for name, o := range map[string]limits.Options{
+		"messages":               {Messages: five},
+		"bytes":                  {Bytes: bytes},
+		"messages of a listener": {ListenerRates: map[string]limits.Rates{"memory": {Messages: five}}},
+		"bytes of a listener":    {ListenerRates: map[string]limits.Rates{"memory": {Bytes: bytes}}},
+		"messages of a client":   {ClientMessages: map[string]limits.Rate{"c": five}},
+	} {
+		for _, o.TooFast = range []limits.TooFast{limits.Throttle, limits.Reject} {
+			t.Run(fmt.Sprint(name, "/", o.TooFast), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := memory(t, o)
+					a, sent := recordArrivals(t, s), flood(mqtttest.Dial(t, s, mqtttest.Connect("c")))
+					routed, dropped := a.check(t), int(s.Stats().MessagesDropped)
+					if routed+dropped != sent || (dropped == 0) != (o.TooFast == limits.Throttle) {
+						t.Errorf("sent %d, routed %d, dropped %d", sent, routed, dropped)
+					}
+				})
+			})
+		}
+	}
+}
+
+type oneTenant struct{}
+
+func (oneTenant) ResolveTenant(*mqtt.Client) (string, error) { return "acme", nil }
+
+func TestNoIntervalExceedsATenantsRate(t *testing.T) {
+	t.Parallel()
+	for _, quota := range []mqtt.TenantQuota{{MessagesPerSecond: 5}, {BytesPerSecond: 500}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true, Hooks: []any{oneTenant{}}})
+			if _, err := s.Tenants().Create(t.Context(), "acme", mqtt.TenantSettings{Quota: quota}, false); err != nil {
+				t.Fatal(err)
+			}
+			a, sent := recordArrivals(t, s), flood(mqtttest.Dial(t, s, mqtttest.Connect("c")))
+			if routed, dropped := a.check(t), int(s.Stats().MessagesDropped); routed == 0 || routed+dropped != sent {
+				t.Errorf("sent %d, routed %d, dropped %d", sent, routed, dropped)
+			}
+		})
+	}
+}
+
+// The messages arrive in the same read as the CONNECT.
+func TestBacklogOfAThrottledConnection(t *testing.T) {
+	t.Parallel()
+	for event, loses := range map[string]bool{"hangs up": false, "reconnects": true, "is kicked": true, "shutdown": true} {
+		t.Run(event, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const sent = 60
+				s := memory(t, limits.Options{Messages: limits.Rate{PerSecond: 5}})
+				a, c := recordArrivals(t, s), mqtttest.NewClient(t, s.Conn(t), packets.V5)
+				c.Send(append([]packets.Packet{mqtttest.Connect("c")}, slices.Repeat([]packets.Packet{&packets.Publish{Topic: "a"}}, sent)...)...)
+				mqtttest.Expect[*packets.Connack](c)
+				synctest.Wait()
+				switch event {
+				case "hangs up":
+					c.Close()
+				case "reconnects":
+					mqtttest.NewClient(t, s.Conn(t), packets.V5).Send(mqtttest.Connect("c"))
+				case "is kicked":
+					s.Disconnect("c", packets.ErrAdministrativeAction, "")
+				case "shutdown":
+					s.Close()
+				}
+				<-time.After(time.Minute)
+				if routed, dropped := a.check(t), int(s.Stats().Dropped["throttled"]); routed+dropped != sent || (dropped > 0) != loses {
+					t.Errorf("routed %d, dropped %d", routed, dropped)
+				}
+			})
+		})
+	}
+}
