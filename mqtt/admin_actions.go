@@ -41,6 +41,9 @@ func administrative(code packets.Code, reason string) error {
 // DeleteSession permanently deletes the session of a ClientID with its subscriptions and its queue, and
 // closes its connection if it has one. A delayed Will Message is published, as whenever a session ends.
 func (s *Server) DeleteSession(clientID string) error {
+	if err := s.loadForAccess(); err != nil {
+		return err
+	}
 	sess := s.registry.find(clientID)
 	if sess == nil {
 		return ErrNoSession
@@ -71,6 +74,9 @@ func (s *Server) deleteSession(sess *session, reason error) {
 // filter. ACLs and hooks apply as if the client had sent a SUBSCRIBE. The client is not notified, but
 // receives the messages. id is the Subscription Identifier for all filters, 0 for none.
 func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, id uint32) ([]packets.Code, error) {
+	if err := s.loadForAccess(); err != nil {
+		return nil, err
+	}
 	pk := &packets.Subscribe{PacketID: 1, Subscriptions: subs}
 	if id != 0 {
 		pk.Properties.SubscriptionIDs = []uint32{id}
@@ -100,6 +106,9 @@ func (s *Server) SubscribeClient(clientID string, subs []packets.Subscription, i
 // UnsubscribeClient unsubscribes on behalf of a client and returns the UNSUBACK code for each filter, which
 // shows whether the subscription existed. The client is not notified.
 func (s *Server) UnsubscribeClient(clientID string, filters []string) ([]packets.Code, error) {
+	if err := s.loadForAccess(); err != nil {
+		return nil, err
+	}
 	pk := &packets.Unsubscribe{PacketID: 1, Filters: filters}
 	if _, err := pk.Append(nil, packets.V5); err != nil {
 		return nil, fmt.Errorf("unsubscribe client %q: %w", clientID, err)
@@ -144,6 +153,9 @@ func (s *Server) inboundFor(clientID string) (*inbound, error) {
 // MayPublish reports whether the ACL allows a client that has a session to publish to a topic. Hooks may be
 // called more than once for it.
 func (s *Server) MayPublish(clientID, topic string) (bool, error) {
+	if err := s.loadForAccess(); err != nil {
+		return false, err
+	}
 	if err := topics.ValidName(topic); err != nil {
 		return false, fmt.Errorf("topic %q: %w", topic, err)
 	}

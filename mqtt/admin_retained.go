@@ -60,6 +60,9 @@ const (
 
 // Retained lists retained messages page by page.
 func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
+	if err := s.loadForAccess(); err != nil {
+		return RetainedPage{}, err
+	}
 	cur, err := s.retainedCursor(q.Filter)
 	if err != nil {
 		return RetainedPage{}, err
@@ -99,6 +102,9 @@ func (s *Server) Retained(q RetainedQuery) (RetainedPage, error) {
 // EachRetained calls f for the retained messages that match a filter ("" means "#"), until f returns false.
 // No lock is held while f runs, so it may be slow. Messages retained after EachRetained started are skipped.
 func (s *Server) EachRetained(filter string, f func(RetainedMessage) bool) error {
+	if err := s.loadForAccess(); err != nil {
+		return err
+	}
 	cur, err := s.retainedCursor(filter)
 	if err != nil {
 		return err
@@ -114,6 +120,7 @@ func (s *Server) EachRetained(filter string, f func(RetainedMessage) bool) error
 // RetainedMessage returns the retained message of a topic; ok is false if it
 // has none.
 func (s *Server) RetainedMessage(topic string) (m RetainedMessage, ok bool) {
+	s.loadOrLog()
 	s.retained.mu.RLock()
 	defer s.retained.mu.RUnlock()
 	e := s.retained.tree.get(topic)

@@ -155,6 +155,9 @@ const sessionScanBudget = 100_000
 // Sessions lists sessions page by page. No lock is held for longer than it
 // takes to copy the list of one shard.
 func (s *Server) Sessions(q SessionQuery) (SessionPage, error) {
+	if err := s.loadForAccess(); err != nil {
+		return SessionPage{}, err
+	}
 	after, err := s.parseCursor(q.After, int(q.Order))
 	if err != nil {
 		return SessionPage{}, err
@@ -234,11 +237,17 @@ func (c *Client) Messages() (received, sent int64) {
 
 // SessionCount is the number of sessions, with and without a connection.
 func (s *Server) SessionCount() int {
+	s.loadOrLog()
 	return int(s.stats.connected.Load() + s.stats.offline.Load())
 }
 
 // Session describes the session of a ClientID; ok is false if there is none.
 func (s *Server) Session(clientID string) (info SessionInfo, ok bool) {
+	s.loadOrLog()
+	return s.loadedSession(clientID)
+}
+
+func (s *Server) loadedSession(clientID string) (info SessionInfo, ok bool) {
 	sess := s.registry.find(clientID)
 	if sess == nil {
 		return info, false

@@ -83,6 +83,9 @@ type SubscriptionPage struct {
 
 // Subscriptions lists subscriptions page by page.
 func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
+	if err := s.loadForAccess(); err != nil {
+		return SubscriptionPage{}, err
+	}
 	if err := q.validate(); err != nil {
 		return SubscriptionPage{}, err
 	}

@@ -44,6 +44,9 @@ const orderTopics = 100
 
 // TopicLevels lists the direct children of a prefix.
 func (s *Server) TopicLevels(q TopicQuery) (TopicPage, error) {
+	if err := s.loadForAccess(); err != nil {
+		return TopicPage{}, err
+	}
 	if q.Prefix != "" && !strings.HasSuffix(q.Prefix, "/") {
 		return TopicPage{}, fmt.Errorf("list topics: prefix %q must end with a slash", q.Prefix)
 	}

@@ -357,7 +357,7 @@ func (s *session) retries(code packets.Code) bool {
 func (c *Collector) ClientID() string { return c.clientID }
 
 // Session describes the collector's session; ok is false if there is none, which can happen before Serve.
-func (c *Collector) Session() (info SessionInfo, ok bool) { return c.server.Session(c.clientID) }
+func (c *Collector) Session() (info SessionInfo, ok bool) { return c.server.loadedSession(c.clientID) }
 
 // Dropped returns the number of messages dropped for the collector since the server was created, by reason.
 func (c *Collector) Dropped() map[string]int64 {

@@ -130,12 +130,18 @@ func (s *Server) dueAt(when string) (due instant, date time.Time, err error) {
 }
 
 // DelayedStats returns the statistics of delayed messages.
-func (s *Server) DelayedStats() DelayedStats { return DelayedStats(s.delayed.Stats()) }
+func (s *Server) DelayedStats() DelayedStats {
+	s.loadOrLog()
+	return DelayedStats(s.delayed.Stats())
+}
 
 // DelayedMessages calls f for the pending messages, ordered by due time, until f returns false. It starts
 // after the message with the given Due and ID, or at the first if due is zero. f may keep the message, but
 // must not block.
 func (s *Server) DelayedMessages(due time.Time, id int64, f func(*DelayedMessage) bool) error {
+	if err := s.loadForAccess(); err != nil {
+		return err
+	}
 	return s.delayed.List(due, id, func(m *delayed.Message) bool { return f(exportDelayed(m)) })
 }
 
@@ -159,5 +165,8 @@ func remoteOf(m *delayed.Message) Remote {
 // DeleteDelayed deletes delayed messages by ID, and returns how many of them were still pending. After an
 // error they stay scheduled.
 func (s *Server) DeleteDelayed(ctx context.Context, ids ...int64) (deleted int, err error) {
+	if err := s.loadForAccess(); err != nil {
+		return 0, err
+	}
 	return s.delayed.Delete(ctx, ids)
 }

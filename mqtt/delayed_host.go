@@ -55,7 +55,7 @@ func (s *Server) runDelayed() {
 }
 
 func (h delayedHost) MemoryTight(topic string) bool {
-	return h.server.memory.tightFor(h.server.tenants.OfTopic(topic))
+	return h.server.memory.tightFor(h.server.tenants.ofTopic(topic))
 }
 
 func (h delayedHost) Ready() (storeFull bool, err error) {

@@ -143,6 +143,6 @@ func (s *session) findGroup(filter string) *shareGroup {
 		return server.shares.find(id + filter)
 	}
 	// Release 0.4.0 stored no owner, and had one group for a tenant and the operators.
-	t := server.tenants.OfTopic(server.Prefixes().ParseFilter(filter).Topic)
+	t := server.tenants.ofTopic(server.Prefixes().ParseFilter(filter).Topic)
 	return cmp.Or(server.shares.find(t.ID()+filter), server.shares.find(filter))
 }

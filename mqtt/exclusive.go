@@ -195,7 +195,8 @@ func (s *session) releaseUnused(wanted []packets.Subscription) {
 // "$exclusive/a/b"; ok is false if no session holds it. If both a tenant's client and an operator hold the full filter,
 // it returns the former.
 func (s *Server) ExclusiveHolder(filter string) (clientID string, ok bool) {
-	t := s.tenants.OfTopic(s.Prefixes().ParseFilter(filter).Topic)
+	s.loadOrLog()
+	t := s.tenants.ofTopic(s.Prefixes().ParseFilter(filter).Topic)
 	s.exclusives.mu.Lock()
 	defer s.exclusives.mu.Unlock()
 	if claim := cmp.Or(s.exclusives.claims[t.ID()+filter], s.exclusives.claims[filter]); claim != nil {

@@ -205,6 +205,7 @@ func (rt *route) withReplays(newer *route) *route {
 
 // MessageHistories describes the configured histories, followed by those that exist only in the Store.
 func (s *Server) MessageHistories() []MessageHistoryInfo {
+	s.loadOrLog()
 	var list []MessageHistoryInfo
 	for _, h := range s.histories.Infos() {
 		list = append(list, MessageHistoryInfo{MessageHistory: MessageHistory(h.Config), Messages: h.Messages, Bytes: h.Bytes, Oldest: h.Oldest, Kept: h.Appended})

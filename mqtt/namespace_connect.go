@@ -98,7 +98,7 @@ func (c *Client) assignTenant() error {
 		}
 		return nil
 	}
-	t := c.server.tenants.Get(name)
+	t := c.server.tenants.find(name)
 	if t == nil {
 		return protocolErrorf(packets.ErrNotAuthorized, "tenant %.100q does not exist; create it first", name)
 	}

@@ -25,7 +25,11 @@ func (s *Server) Ready(ctx context.Context) error {
 	case <-s.serving:
 	case <-s.stopping:
 	case <-ctx.Done():
-		return ctx.Err()
+		select {
+		case <-s.serving: // so that a canceled context can be used to poll
+		default:
+			return ctx.Err()
+		}
 	}
 	select {
 	case <-s.stopping:

@@ -149,7 +149,7 @@ func (mb *memoryBudget) mayRetain(m *Message) bool {
 		return true
 	}
 	growth := m.size() - s.retained.sizeOf(m.Topic)
-	return growth <= 0 || mb.mayHold(s.tenants.OfTopic(m.Topic), growth)
+	return growth <= 0 || mb.mayHold(s.tenants.ofTopic(m.Topic), growth)
 }
 
 // mayHold reports whether the long-lived memory of a tenant, or with nil of the operators, may grow.

@@ -179,6 +179,27 @@ func (s *Server) loadStore() error {
 	return nil
 }
 
+// loadForAccess lets an exported accessor see the stored state before Serve. Nothing that loadStore calls may use it.
+func (s *Server) loadForAccess() error {
+	if s.options.Store == nil || s.storeLoaded.Load() {
+		return nil
+	}
+	if s.isClosed() {
+		return ErrServerClosed
+	}
+	if s.invalid != nil {
+		return s.invalid
+	}
+	return s.loadStore()
+}
+
+// loadOrLog is loadForAccess for accessors that cannot return an error. Serve and Publish try again, and return it.
+func (s *Server) loadOrLog() {
+	if err := s.loadForAccess(); err != nil && !errors.Is(err, ErrServerClosed) {
+		s.log.Error("cannot read the stored state", "err", err)
+	}
+}
+
 // finishLoad does the work that loadStore deferred to Serve.
 func (s *Server) finishLoad() {
 	s.pendingWills.startRestartDelay()

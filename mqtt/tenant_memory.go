@@ -117,7 +117,7 @@ func restrictionsFor(users []*Tenant, usage map[*Tenant]int64, held, budget int6
 // memoryByUser divides the memory in use among the users that have any, and the operators.
 func (ts *Tenants) memoryByUser(held int64, connections []*Client) map[*Tenant]int64 {
 	usage := make(map[*Tenant]int64)
-	for _, t := range ts.All() {
+	for _, t := range ts.sorted() {
 		if n := t.heldMemory(); n > 0 {
 			usage[t], held = n, held-n
 		}

@@ -221,7 +221,7 @@ func (ts *Tenants) checkRetained(from *Client, m *Message) error {
 	}
 	t := from.tenant()
 	if name := usage.Level(m.Topic); t == nil && name != "" && m.Topic[len(name)+1] == '$' {
-		t = ts.Get(name)
+		t = ts.find(name)
 	}
 	if t == nil || t.limits().RetainedBytes == 0 {
 		return nil

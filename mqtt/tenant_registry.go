@@ -31,7 +31,7 @@ var (
 )
 
 // Tenants holds the tenants of a server, in its Store if it has one. Stored tenants are loaded by Serve, or by the
-// first change before that.
+// first access before that.
 type Tenants struct {
 	server   *Server
 	notebook *Notebook
@@ -106,6 +106,11 @@ func (ts *Tenants) write(ctx context.Context, name string, record tenantRecord) 
 
 // Get returns a tenant, or nil if it does not exist.
 func (ts *Tenants) Get(name string) *Tenant {
+	ts.server.loadOrLog()
+	return ts.find(name)
+}
+
+func (ts *Tenants) find(name string) *Tenant {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	return ts.byName[name]
@@ -130,19 +135,31 @@ func (ts *Tenants) ofClient(clientID string) *Tenant {
 		return nil
 	}
 	name, _ := SplitClientID(clientID)
-	return ts.Get(name)
+	return ts.find(name)
 }
 
 // OfTopic returns the tenant that a full topic belongs to, or nil; ts may be nil.
 func (ts *Tenants) OfTopic(topic string) *Tenant {
+	if ts != nil {
+		ts.server.loadOrLog()
+	}
+	return ts.ofTopic(topic)
+}
+
+func (ts *Tenants) ofTopic(topic string) *Tenant {
 	if ts == nil {
 		return nil
 	}
-	return ts.Get(usage.Level(topic))
+	return ts.find(usage.Level(topic))
 }
 
 // All returns the tenants, sorted by name.
 func (ts *Tenants) All() []*Tenant {
+	ts.server.loadOrLog()
+	return ts.sorted()
+}
+
+func (ts *Tenants) sorted() []*Tenant {
 	ts.mu.RLock()
 	all := slices.Collect(maps.Values(ts.byName))
 	ts.mu.RUnlock()
@@ -235,7 +252,7 @@ func (ts *Tenants) update(ctx context.Context, name string, change func(*tenantR
 	}
 	ts.changing.Lock()
 	defer ts.changing.Unlock()
-	t := ts.Get(name)
+	t := ts.find(name)
 	if t == nil {
 		return nil, ErrNoTenant
 	}

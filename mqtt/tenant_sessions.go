@@ -108,7 +108,7 @@ func (s *Server) shardReader(tenant string) func(list []*session, i int) []*sess
 		return s.registry.appendShard
 	}
 	byShard := make(map[*registryShard][]*session)
-	if t := s.tenants.Get(tenant); t != nil {
+	if t := s.tenants.find(tenant); t != nil {
 		if t.sessionCount() > maximumPage { // copying them for each page would cost more than the scan
 			return s.registry.appendShard
 		}

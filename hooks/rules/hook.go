@@ -173,7 +173,7 @@ func (h *Hook) Change(o HookOptions) error {
 		return nil
 	}
 	next.rule.quota.moveTo(h.server)
-	next.rule.learnRetained(h.server)
+	h.learnRetained(next.rule)
 	before := h.current.Swap(next)                   // first: the new target may ask for Stats when it opens
 	previous := before.silent.swapTarget(o.TargetID) // its timers run until the new target is open
 	if err := h.Bridge.Change(h.bridge(&o, next)); err != nil {
@@ -326,7 +326,7 @@ func (h *Hook) Attach(s *mqtt.Server) error {
 	w.persister.restore()
 	// On a running server, this discards the state of deleted tenants before the first message arrives.
 	s.Tenants().Register(mqtt.TenantResource{Reconcile: w.tenantResource(h).Reconcile})()
-	w.rule.learnRetained(s)
+	h.learnRetained(w.rule)
 	if err := h.Bridge.Attach(s); err != nil {
 		w.persister = nil // the stored state may belong to a running rule with this name
 		w.rule.quota.moveTo(nil)
@@ -366,7 +366,7 @@ func (h *Hook) Stop() error {
 
 func (w *instance) begin(h *Hook) {
 	w.unregister = h.server.Tenants().Register(w.tenantResource(h))
-	w.rule.learnRetained(h.server) // catches those that arrived before the bridge subscribed
+	h.learnRetained(w.rule) // catches those that arrived before the bridge subscribed
 	if w.rule.window != nil || w.rule.usesHeld() || w.persister != nil {
 		w.ticking.Go(func() { w.tick(h) })
 	}
@@ -385,12 +385,30 @@ func (w *instance) begin(h *Hook) {
 	}
 }
 
+// hasStarted reports whether Serve has run. Before that, the server's accessors would load the store while the program
+// is still setting it up.
+func (h *Hook) hasStarted() bool {
+	poll, cancel := context.WithCancel(context.Background())
+	cancel()
+	return !errors.Is(h.server.Ready(poll), context.Canceled)
+}
+
+// learnRetained does nothing before Serve, which calls OnStarting.
+func (h *Hook) learnRetained(r *Rule) {
+	if h.hasStarted() {
+		r.learnRetained(h.server)
+	}
+}
+
 // isServing reports whether the rule's queue exists, and clients can publish.
 func (h *Hook) isServing() bool {
 	select {
 	case <-h.server.Stopping():
 		return false
 	default:
+		if !h.hasStarted() {
+			return false
+		}
 		_, ok := h.server.Session(bridge.SessionPrefix + NamePrefix + h.name)
 		return ok
 	}
