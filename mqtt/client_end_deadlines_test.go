@@ -34,7 +34,7 @@ func TestSessionExpiryOvertaken(t *testing.T) {
 		defer s.Close()
 		c := s.newClient(nil, "l")
 		c.clientID, c.version, c.sessionExpiry = "c", packets.V5, 10
-		a, err := s.registry.attach(s, c, false, nil)
+		a, err := s.registry.attach(s, c, false, "", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,10 @@
 package mqtt
 
 import (
+	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -53,10 +55,18 @@ var endedInputWait = new(inputWait)
 // attach gives c the session of its client identifier, after waiting for all
 // input on the connection that holds it to be handled.
 func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment, error) {
-	a, err := s.registry.attach(s, c, cleanStart, nil)
+	a, err := s.registry.attach(s, c, cleanStart, "", nil)
 	if err != nil && a.holder != nil { // another user's session, which may be about to end; wait outside the ClientID's queue
 		a.holder.awaitInput(until)
-		a, err = s.registry.attach(s, c, cleanStart, nil)
+		a, err = s.registry.attach(s, c, cleanStart, "", nil)
+	}
+	var formerOwner string
+	if a.owner != "" && c.mayReplaceSession(a.owner) {
+		formerOwner = a.owner
+		a, err = s.registry.attach(s, c, cleanStart, formerOwner, nil)
+		if err == nil && s.limitedWarnings.allows() {
+			s.log.Warn("replacing the session of a user that does not exist", "client_id", c.clientID, "username", c.username, "owner", formerOwner)
+		}
 	}
 	if err != nil || a.session != nil {
 		return a, err
@@ -67,7 +77,7 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 		if reason := c.endingReason(); reason != nil {
 			return a, reason // its own CONNECT timeout expired meanwhile
 		}
-		a, err = s.registry.attach(s, c, cleanStart, turn)
+		a, err = s.registry.attach(s, c, cleanStart, formerOwner, turn)
 		if err != nil || a.session != nil {
 			return a, err
 		}
@@ -76,6 +86,13 @@ func (s *Server) attach(c *Client, cleanStart bool, until time.Time) (attachment
 			turn.timedOut = true
 		}
 	}
+}
+
+func (c *Client) mayReplaceSession(owner string) bool {
+	return slices.ContainsFunc(c.hooks().hooks, func(hook any) bool {
+		checker, ok := hook.(accessext.OwnerChecker[*Client])
+		return ok && checker.MayReplaceSession(c, owner)
+	})
 }
 
 // takeOver ends the connection or session that a CONNECT replaces. The old connection's input is handled, its

@@ -45,6 +45,7 @@ type attachment struct {
 	holder  *Client  // the connection to wait for; nil if it only has to queue behind other CONNECTs
 	present bool     // the session existed and is resumed
 	ended   *session // the session that Clean Start discards, nil if none
+	owner   string   // the other user whose session has caused an error
 	replaced
 }
 
@@ -59,8 +60,9 @@ type replaced struct {
 // set [MQTT-3.1.2-4] or the session ends with the connection that c replaces [MQTT-3.1.2-23]; otherwise it is
 // a new one [MQTT-3.1.2-6]. The caller ends the discarded session and the replaced connection, without
 // holding a lock. The first attempt passes no ticket. If it returns no session, the caller gets a ticket and
-// waits for the holder before retrying.
-func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTicket) (attachment, error) {
+// waits for the holder before retrying. Another user's session is an error, except that an offline one of
+// formerOwner is discarded.
+func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner string, at *connectTicket) (attachment, error) {
 	tenant := c.tenant()
 	if tenant != nil {
 		tenant.attaching.Lock()
@@ -76,8 +78,11 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, at *connectTick
 	}
 	// A session created without a username has no owner. The first user to resume it becomes the owner.
 	if existing != nil && existing.username != "" && existing.username != c.username && !s.current.Load().SessionsOpenToAnyUser {
-		a.holder = existing.current()
-		return a, protocolErrorf(packets.ErrNotAuthorized, "the session with this client ID belongs to another user; delete the session, or allow any user to resume it")
+		if a.holder = existing.current(); a.holder != nil || existing.username != formerOwner {
+			a.owner = existing.username
+			return a, protocolErrorf(packets.ErrNotAuthorized, "the session with this client ID belongs to another user; delete the session, or allow any user to resume it")
+		}
+		cleanStart = true
 	}
 	if leaving := sh.leaving[c.clientID]; leaving != nil && !at.isTimedOut() || at == nil && sh.tickets[c.clientID] != nil {
 		return attachment{holder: leaving}, nil

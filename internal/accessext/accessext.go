@@ -63,3 +63,9 @@ func FullID(ctx context.Context) string {
 	id, _ := ctx.Value(fullIDKey{}).(string) // "" if there is none
 	return id
 }
+
+// OwnerChecker is a hook that knows which users exist.
+type OwnerChecker[Client any] interface {
+	// MayReplaceSession reports whether an authenticated client may discard the offline session of another username.
+	MayReplaceSession(c Client, owner string) bool
+}
