@@ -90,6 +90,9 @@ func (p *Connect) decodeVersion(r *bodyReader) error {
 }
 
 func (p *Connect) checkConnectFlags(bits byte) error {
+	if p.Version == V31 && bits&connectWill == 0 { // MQTT 3.1 ignores these fields, and Dart's mqtt_client sets them
+		bits &^= connectWillQoS | connectWillRetain
+	}
 	willQoS := bits & connectWillQoS >> 3
 	switch {
 	case bits&connectReserved != 0:

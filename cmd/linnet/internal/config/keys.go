@@ -299,7 +299,7 @@ func (c *Compatibilities) keys() Keys {
 		{"restore_sys_info", Boolean(&c.RestoreSysInfo, false), "Preserve the $SYS counters across restarts. If false, they restart from zero."},
 		{"mosquitto_sys", Boolean(&c.MosquittoSys, false), "Use Mosquitto's conventions under $SYS/broker: messages/received and messages/sent " +
 			"count packets of all types, and uptime includes its unit."},
-		{"long_client_ids", Boolean(&c.LongClientIDs, false), "Allow MQTT 3.1 client IDs longer than 23 bytes."},
+		{"long_client_ids", Boolean(&c.LongClientIDs, true), "Allow MQTT 3.1 client IDs longer than 23 bytes."},
 		{"refuse_empty_client_ids", Boolean(&c.RefuseEmptyClientIDs, false), "Refuse clients that connect without a client ID. If false, the broker assigns one."},
 		{
 			"refuse_long_keep_alive", Boolean(&c.RefuseLongKeepAlive, false),

@@ -117,6 +117,8 @@ func TestDefaultsAreTheLibrarys(t *testing.T) {
 	got, want := mqtt.New(options(config.Default(), nil)).Options(), mqtt.New(nil).Options()
 	got.Logger, want.Logger, got.Version = nil, nil, ""
 	got.ArrivingPerAddress = 0 // the program goes by the files that it may open
+
+	want.Capabilities.Compatibilities.LongClientIDs = true // in Go, the default cannot be told from an explicit false
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("have %+v\nwant %+v", got, want)
 	}

@@ -172,6 +172,7 @@ func (im *importer) comqttCapabilities(o *comqttOptions) {
 	c.MinimumProtocolVersion = map[int64]string{4: "3.1.1", 5: "5.0"}[o.minimumVersion]
 	c.MinimumProtocolVersion = cmp.Or(c.MinimumProtocolVersion, "3.1")
 	c.Compatibilities = config.Compatibilities{
+		LongClientIDs:        c.Compatibilities.LongClientIDs,
 		ObscureNotAuthorized: o.obscure, PassiveClientDisconnect: o.passive, AlwaysReturnResponseInfo: o.alwaysReturn, RestoreSysInfo: o.sysInfos,
 	}
 }

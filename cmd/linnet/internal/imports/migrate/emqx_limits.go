@@ -169,7 +169,6 @@ var emqxStrategies = map[string]string{
 
 func (im *emqxImporter) sessions() {
 	c := im.Config
-	c.Capabilities.Compatibilities.LongClientIDs = true
 	c.Capabilities.ResponseInformation = im.mqtt("default", "response_information").Text("")
 	c.Queues.Policy = "drop_oldest"
 	c.Queues.MaximumDurableQueueMessages = max(c.Queues.MaximumDurableQueueMessages, c.Queues.MaximumMessages)

@@ -107,7 +107,7 @@ func (im *importer) mosquitto(text []byte) error {
 	m.reportDifferences()
 	m.importLogging()
 	m.importPersistence()
-	c.Capabilities.Compatibilities.MosquittoSys, c.Capabilities.Compatibilities.LongClientIDs = true, true
+	c.Capabilities.Compatibilities.MosquittoSys = true
 	m.importPartialSubscriptions()
 	return nil
 }
