@@ -34,6 +34,9 @@ func (d dryRunner) Check(c *Client, action, topic string) error {
 	case accessext.Subscribe:
 		return d.subscribe(&set, c, topic)
 	case accessext.Receive:
+		if err := set.custom.explainDelivery(c, topic); err != nil {
+			return err
+		}
 		if check := set.hookDeliveryCheck(c, topic); check == nil || (*check)(topic) {
 			return nil
 		}

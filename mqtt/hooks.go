@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -123,6 +124,16 @@ func newHookSet(hooks []any) (*hookSet, error) {
 // add appends a hook to the set.
 func (set *hookSet) add(hook any) error {
 	set.hooks = append(set.hooks, hook)
+	if marker, ok := hook.(accessext.CustomHooks); ok {
+		set.custom.adding = bool(marker)
+		return nil
+	}
+	if p, ok := hook.(pacer); ok {
+		set.pacers = append(set.pacers, p)
+	}
+	if set.custom.adding {
+		return set.addCustom(hook)
+	}
 	if checker, ok := hook.(filterChecker); ok {
 		set.filterChecker, set.filterCheckerAt = checker, len(set.aclCheckers)
 	}
@@ -131,9 +142,6 @@ func (set *hookSet) add(hook any) error {
 	}
 	if resolver, ok := hook.(TenantResolver); ok {
 		set.tenantResolver = resolver
-	}
-	if p, ok := hook.(pacer); ok {
-		set.pacers = append(set.pacers, p)
 	}
 	if m, ok := hook.(mounter); ok {
 		set.mounter = m
@@ -158,7 +166,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 	}
 	found := false
 	switch hook.(type) {
-	case TenantResolver, mounter, pacer:
+	case TenantResolver, mounter, pacer, accessext.CustomHooks:
 		found = true
 	}
 	for m := range reflect.TypeOf(hook).Methods() {

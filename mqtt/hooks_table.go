@@ -18,6 +18,8 @@ type hookSet struct {
 	onlyFor    []func(*Client) bool
 	subsets    *sync.Map // cache of the subsets for particular clients, keyed by the results of OnlyFor
 
+	custom customHooks
+
 	onAccept             []func(net.Conn) bool
 	onStarting           []func()
 	onStarted            []func()

@@ -130,7 +130,9 @@ func (in *inbound) connect(pk *packets.Connect) error {
 		return in.beginAuth(pk)
 	}
 	start := s.clock.Now()
-	err = set.authenticate(c, pk)
+	if err = set.authenticate(c, pk); err == nil {
+		err = set.custom.checkLogin(c, pk)
+	}
 	s.observeHooks(hookAuthenticate, start)
 	s.stats.decide(decideConnect, err)
 	if err != nil {

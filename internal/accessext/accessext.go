@@ -69,3 +69,7 @@ type OwnerChecker[Client any] interface {
 	// MayReplaceSession reports whether an authenticated client may discard the offline session of another username.
 	MayReplaceSession(c Client, owner string) bool
 }
+
+// CustomHooks is a marker that is added like a hook. The hooks between a true and a false one are those of a custom
+// build: they can refuse what other hooks allow, but allow nothing themselves.
+type CustomHooks bool

@@ -48,7 +48,7 @@ const (
 // A package belongs to the first one that matches it.
 var layers = []layer{
 	{"generators", "~/command/listcommands ~/command/commanddocs ~/command/manpage", "tests command loadgen config"},
-	{"main", "cmd/linnet", "command"},
+	{"main", "cmd/linnet cmd/linnet/custom", "command base"},
 	{"command", "~/command/...", "command loadgen serve" + services},
 	{"serve", "~/serve/...", "serve" + services},
 	{"replication", "~/replication/...", "replication operations identity" + base},

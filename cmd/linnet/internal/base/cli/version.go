@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"regexp"
 	"runtime/debug"
 )
@@ -25,6 +26,11 @@ var (
 
 // describe derives the version from the build information.
 func describe(info *debug.BuildInfo) string {
+	for _, dep := range info.Deps {
+		if dep.Path == "github.com/linnetmq/linnet" { // a custom build, whose own version and commit say nothing about Linnet
+			return describe(&debug.BuildInfo{Main: *cmp.Or(dep.Replace, dep)})
+		}
+	}
 	if tag := released.FindStringSubmatch(info.Main.Version); tag != nil {
 		return tag[1]
 	}

@@ -17,7 +17,7 @@ func newVersion(std cli.Streams) *cobra.Command {
 		Short: "Print the version",
 		Args:  cmdline.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(std.Out, "linnet %s %s %s/%s\n", cli.Release(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintf(std.Out, "linnet %s %s %s/%s%s\n", cli.Release(), runtime.Version(), runtime.GOOS, runtime.GOARCH, cli.BuildSuffix())
 			return err
 		},
 	}

@@ -84,7 +84,7 @@ func (d *diagnosis) add(name string, content []byte, err error) bool {
 }
 
 func (d *diagnosis) collect(ctx context.Context) {
-	d.files["version.txt"] = fmt.Appendf(nil, "linnet %s, %s, %s/%s, %d CPUs\n", cli.Release(), runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	d.files["version.txt"] = fmt.Appendf(nil, "linnet %s, %s, %s/%s, %d CPUs\n", cli.Release()+cli.BuildSuffix(), runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 	content, err := listFiles(d.flags.data)
 	d.add("files.txt", content, err)
 	api, err := d.flags.client()

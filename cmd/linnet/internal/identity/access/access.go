@@ -147,7 +147,10 @@ func (a *Access) addHooks() error {
 	}
 	p.startBackends(none)
 	p.activate()
-	if err := a.setHooks(p.hooks(true)); err != nil || !p.config.Sparkplug {
+	if err := a.setHooks(p.hooks(true)); err != nil {
+		return err
+	}
+	if err := a.addCustomHooks(); err != nil || !p.config.Sparkplug {
 		return err
 	}
 	return a.server.AddHook(new(sparkplug.Hook), nil) // it has a delivery check for $sparkplug topics
