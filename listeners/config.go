@@ -29,6 +29,10 @@ type Config struct {
 	// without it. It is cloned, never changed: see NewTLS for what is added.
 	TLSConfig *tls.Config
 
+	// AddressFamily is "ipv4", "ipv6" or "both", for listeners on TCP ports. If it is set, the address may name a
+	// network interface, and a name stands for all its addresses. Otherwise, the address is used as by net.Listen.
+	AddressFamily string
+
 	// MaximumTLSRecord limits the plaintext in each TLS record of MQTT traffic, from 64 to 16384 bytes; 0 means no limit.
 	// It is for devices with small buffers that cannot ask for a limit. Those that ask get theirs anyway.
 	MaximumTLSRecord int

@@ -10,6 +10,7 @@ import (
 type mergedListener struct {
 	net.Listener // the primary listener, which provides the address
 	other        net.Listener
+	reportsBoth  bool // the other listener's errors are reported too
 
 	start  sync.Once
 	next   chan accepted
@@ -31,7 +32,7 @@ func newMergedListener(l, other net.Listener) *mergedListener {
 func (j *mergedListener) Accept() (net.Conn, error) {
 	j.start.Do(func() {
 		j.wg.Go(func() { j.accept(j.Listener, true) })
-		j.wg.Go(func() { j.accept(j.other, false) })
+		j.wg.Go(func() { j.accept(j.other, j.reportsBoth) })
 	})
 	select {
 	case a := <-j.next:
@@ -41,8 +42,7 @@ func (j *mergedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// accept forwards the connections of l until l is closed. Only the primary listener's errors are reported; it
-// keeps running if the other one fails.
+// accept forwards the connections of l until l is closed. Without reportErrors, it stops silently at the first error.
 func (j *mergedListener) accept(l net.Listener, reportErrors bool) {
 	for {
 		conn, err := l.Accept()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/linnetmq/linnet/internal/bindaddr"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/syserr"
 )
@@ -40,6 +41,8 @@ type savedSocket struct {
 	id, address string
 	listener    net.Listener // never accepts; servers use duplicates of it
 	user        *acceptor    // nil between two servers
+	network     string       // of its last user; "" if it has had none
+	inherited   bool         // another process has chosen its address family
 	managed     bool         // a service manager holds it too, so closing it does not free the port
 }
 
@@ -59,7 +62,7 @@ func NewSockets(inherited ...Socket) (*Sockets, error) {
 			continue
 		}
 		managed := in.ID == "" || isWider(ln.Addr(), in.Address)
-		s.saved = append(s.saved, &savedSocket{id: in.ID, address: in.Address, listener: ln, managed: managed})
+		s.saved = append(s.saved, &savedSocket{id: in.ID, address: in.Address, listener: ln, managed: managed, inherited: true})
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, s.Leave())
@@ -69,16 +72,17 @@ func NewSockets(inherited ...Socket) (*Sockets, error) {
 
 // open returns a listener on the saved socket for user's ID and address. If there is none, it calls listen
 // and saves the new socket.
-func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net.Listener, error) {
+func (s *Sockets) open(user *acceptor, address string, listen func() (net.Listener, error)) (net.Listener, error) {
 	if s == nil || runtime.GOOS == "windows" {
 		return listen()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := s.findLocked(user.id, user.address)
+	network := bindaddr.Network(user.cfg.AddressFamily)
+	k := s.findLocked(user.id, network, address)
 	if k == nil {
 		ln, err := listen()
-		if errors.Is(err, syserr.EADDRINUSE) && s.clearPortLocked(user.address) {
+		if errors.Is(err, syserr.EADDRINUSE) && s.clearPortLocked(address) {
 			ln, err = listen()
 		}
 		if err != nil {
@@ -89,7 +93,7 @@ func (s *Sockets) open(user *acceptor, listen func() (net.Listener, error)) (net
 	}
 	another, err := duplicate(k.listener)
 	if err == nil {
-		k.id, k.address, k.user = user.id, user.address, user
+		k.id, k.network, k.address, k.user = user.id, network, address, user
 	}
 	return another, err
 }
@@ -108,19 +112,25 @@ func (s *Sockets) release(user *acceptor) {
 	}
 }
 
-func (s *Sockets) findLocked(id, address string) *savedSocket {
+// isFreeFor reports whether a listener on a network can use the socket. One whose family has changed needs a new socket.
+func (k *savedSocket) isFreeFor(network string) bool {
+	fits := k.network == "" || k.network == network || k.managed
+	return k.user == nil && fits
+}
+
+func (s *Sockets) findLocked(id, network, address string) *savedSocket {
 	for _, k := range s.saved {
-		if k.user == nil && k.id == id && k.address == address {
+		if k.isFreeFor(network) && k.id == id && k.address == address {
 			return k
 		}
 	}
 	for _, k := range s.saved {
-		if k.user == nil && (k.address == address || k.id == "" && isBoundTo(k.listener.Addr(), address)) {
+		if k.isFreeFor(network) && (k.address == address || (k.id == "" || k.id == id) && isBoundTo(k.listener.Addr(), address)) {
 			return k
 		}
 	}
 	for _, k := range s.saved {
-		if bound := k.listener.Addr(); k.user == nil && k.managed && (isBoundTo(bound, address) || isWider(bound, address)) {
+		if bound := k.listener.Addr(); k.isFreeFor(network) && k.managed && (isBoundTo(bound, address) || isWider(bound, address)) {
 			return k
 		}
 	}
@@ -149,13 +159,29 @@ func restrict(ln net.Listener, address string) (net.Listener, error) {
 	if wanted.IP == nil || wanted.IP.IsUnspecified() {
 		return ln, nil
 	}
-	return &restrictedListener{ln, wanted}, nil
+	return &restrictedListener{ln, wanted, func(local *net.TCPAddr) bool { return local.IP.Equal(wanted.IP) }}, nil
+}
+
+// restrictFamily limits an inherited socket, which may accept both address families, to that of its user.
+func (s *Sockets) restrictFamily(user *acceptor, ln net.Listener) net.Listener {
+	family := user.cfg.AddressFamily
+	bound, ok := ln.Addr().(*net.TCPAddr)
+	if !ok || !bound.IP.Equal(net.IPv6unspecified) || bindaddr.Network(family) == "tcp" {
+		return ln
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.ContainsFunc(s.saved, func(k *savedSocket) bool { return k.user == user && k.inherited }) {
+		return ln
+	}
+	return &restrictedListener{ln, bound, func(local *net.TCPAddr) bool { return bindaddr.Includes(family, local.AddrPort().Addr()) }}
 }
 
 // restrictedListener must not expose its descriptor, or connections would be accepted without it.
 type restrictedListener struct {
 	net.Listener
 	address *net.TCPAddr
+	serves  func(local *net.TCPAddr) bool
 }
 
 // Addr returns the address that clients can use.
@@ -168,7 +194,7 @@ func (l *restrictedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if local, ok := conn.LocalAddr().(*net.TCPAddr); ok && local.IP.Equal(l.address.IP) {
+		if local, ok := conn.LocalAddr().(*net.TCPAddr); ok && l.serves(local) {
 			return conn, nil
 		}
 		_ = conn.Close() // nothing was read or written
@@ -286,4 +312,14 @@ func (s *Sockets) Close() error {
 	}
 	s.mu.Unlock()
 	return s.Trim()
+}
+
+// isManaged reports whether a listener has a socket from a service manager; s may be nil.
+func (s *Sockets) isManaged(user *acceptor) bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.saved, func(k *savedSocket) bool { return k.user == user && k.managed })
 }

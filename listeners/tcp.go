@@ -2,10 +2,13 @@ package listeners
 
 import (
 	"context"
+	"errors"
 	"net"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/bare"
+	"github.com/linnetmq/linnet/internal/bindaddr"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // TCP listens on a TCP port, with or without TLS.
@@ -25,11 +28,10 @@ func NewTCP(id, addr string, cfg *Config) *TCP {
 	}
 	l := &TCP{newAcceptor(id, "tcp", addr, cfg)}
 	l.bind = func() (net.Listener, error) {
-		ln, err := l.bindTCP()
-		if err != nil || l.cfg.ProxyProtocol {
-			return ln, err
+		if l.cfg.ProxyProtocol {
+			return l.bindTCP()
 		}
-		return bare.Listener(ln)
+		return l.bindAll(bare.Listener)
 	}
 	return l
 }
@@ -50,23 +52,62 @@ func NewTLS(id, addr string, cfg *Config) *TCP {
 	return l
 }
 
-// bindTCP opens the port. Accepted connections have TCP_NODELAY and keep-alive
-// probes; the backlog is the system's maximum (somaxconn).
 func (a *acceptor) bindTCP() (net.Listener, error) {
+	return a.bindAll(func(ln net.Listener) (net.Listener, error) { return ln, nil })
+}
+
+// bindAll opens a socket for each of the listener's addresses, and passes it through wrap.
+func (a *acceptor) bindAll(wrap func(net.Listener) (net.Listener, error)) (all net.Listener, err error) {
+	addresses, err := bindaddr.Resolve(a.address, a.cfg.AddressFamily)
+	if err != nil {
+		return nil, err
+	}
+	open := func(address string) (net.Listener, error) {
+		ln, err := a.bindSocket(address)
+		if err != nil {
+			return nil, err
+		}
+		return wrap(ln)
+	}
+	if all, err = open(addresses[0]); err != nil {
+		return nil, err
+	}
+	_, port, _ := net.SplitHostPort(all.Addr().String()) // the system may have chosen it
+	for _, address := range addresses[1:] {
+		host, _, _ := net.SplitHostPort(address)
+		switch ln, err := open(net.JoinHostPort(host, port)); {
+		case errors.Is(err, syserr.EADDRNOTAVAIL), errors.Is(err, syserr.EAFNOSUPPORT): // IPv6 is turned off, for example
+		case err != nil && a.cfg.Sockets.isManaged(a): // the service manager has chosen the addresses
+		case err != nil:
+			a.cfg.Sockets.release(a)
+			return nil, errors.Join(err, all.Close())
+		default:
+			merged := newMergedListener(all, ln)
+			all, merged.reportsBoth = merged, true
+		}
+	}
+	return all, nil
+}
+
+// bindSocket opens the port. Accepted connections have TCP_NODELAY and keep-alive
+// probes; the backlog is the system's maximum (somaxconn).
+func (a *acceptor) bindSocket(address string) (net.Listener, error) {
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false) // connections would not inherit the options
 	configure(&lc, a.cfg.KeepAlive)
-	listen := func() (net.Listener, error) { return lc.Listen(context.Background(), "tcp", a.address) }
+	listen := func() (net.Listener, error) {
+		return lc.Listen(context.Background(), bindaddr.Network(a.cfg.AddressFamily), address)
+	}
 	if a.cfg.Sockets == nil {
 		return listen()
 	}
-	ln, err := a.cfg.Sockets.open(a, listen)
+	ln, err := a.cfg.Sockets.open(a, address, listen)
 	if tcp, ok := ln.(*net.TCPListener); ok {
 		if err := adjust(tcp, a.cfg.KeepAlive); err != nil {
 			_ = tcp.Close() // the earlier error is the one to report
 			return nil, err
 		}
-		return restrict(&savedTCPListener{tcp, a.cfg.KeepAlive}, a.address)
+		return restrict(a.cfg.Sockets.restrictFamily(a, &savedTCPListener{tcp, a.cfg.KeepAlive}), address)
 	}
 	return ln, err
 }

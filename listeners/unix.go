@@ -32,7 +32,7 @@ func NewUnixSock(id, path string, cfg ...*Config) *UnixSock {
 	}
 	l := &UnixSock{newAcceptor(id, "unix", path, first)}
 	l.bind = func() (net.Listener, error) {
-		ln, err := l.cfg.Sockets.open(&l.acceptor, func() (net.Listener, error) { return bindUnix(path, l.cfg.UnixMode) })
+		ln, err := l.cfg.Sockets.open(&l.acceptor, l.address, func() (net.Listener, error) { return bindUnix(path, l.cfg.UnixMode) })
 		if err == nil && l.cfg.Sockets != nil {
 			if err := setMode(path, l.cfg.UnixMode); err != nil { // a saved socket may have had another mode
 				return nil, errors.Join(fmt.Errorf("%w; if systemd owns the socket, set SocketMode= in the socket unit and remove the mode here", err), ln.Close())

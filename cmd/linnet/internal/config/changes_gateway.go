@@ -11,7 +11,7 @@ var (
 	gatewaySettings = []string{
 		"data_dir", "cluster", "store.engine", "log", "profile", "admin.address", "admin.proxy_trusted", "admin.tls", "admin.trusted_headers.enabled",
 	}
-	gatewayListenerSettings = []string{"protocol", "address", "path", "origins", "proxy_protocol", "proxy_trusted", "unix_mode", "handshake_timeout", "tcp_keep_alive", "tls"}
+	gatewayListenerSettings = []string{"protocol", "address", "address_family", "path", "origins", "proxy_protocol", "proxy_trusted", "unix_mode", "handshake_timeout", "tcp_keep_alive", "tls"}
 	// leaderTLSSettings are the exceptions under tls.
 	leaderTLSSettings = []string{"tls.identity", "tls.ignore_username", "tls.tenant_from", "tls.require_user"}
 )

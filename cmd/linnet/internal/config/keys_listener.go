@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/bindaddr"
 	"github.com/linnetmq/linnet/internal/origin"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -108,6 +109,9 @@ func (l *Listener) buildKeys() Keys {
 		{"message_rate", Group(l.Messages.keys("Messages", "default")), "Rate limit for the messages that each client of this listener publishes. " +
 			"Defaults to limits.message_rate."},
 		{"byte_rate", Group(l.Bytes.sizes("default")), "Rate limit for the bytes that each client of this listener sends. Defaults to limits.byte_rate."},
+		{"address_family", Choice(&l.AddressFamily, "", bindaddr.IPv4, bindaddr.IPv6, bindaddr.Both), "IP versions that a listener on a TCP port accepts. If it is set, " +
+			"address can name a network interface (eth0:1883), and a name stands for all the addresses that it has when the listener opens. Default: 0.0.0.0 and " +
+			"[::] both accept IPv4 and IPv6, and a host name stands for one address."},
 		{"unix_mode", Checked(&l.UnixMode, "", "permission bits such as 0660", validMode), "Permissions of the socket file (unix only). Default: " +
 			"determined by the process's umask."},
 		{"tls", Group(l.TLS.keys()), "TLS settings. Required for tls, wss, quic and coaps, and optional for http."},

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/bindaddr"
 )
 
 // The rules for clients that send no username.
@@ -40,6 +42,7 @@ type Listener struct {
 	ProxyProtocol    bool
 	ProxyTrusted     []string
 	HandshakeTimeout time.Duration
+	AddressFamily    string        // see package bindaddr
 	TCPKeepAlive     time.Duration // 0: no probes
 	Durability       string        // "": as Store says
 	PacketSize       uint32        // the largest that a client may send; 0: as Capabilities says
@@ -148,6 +151,9 @@ func (l *Listener) collides(other Listener) bool {
 	host, port, err := net.SplitHostPort(l.Address)
 	there, same, wrong := net.SplitHostPort(other.Address)
 	if err != nil || wrong != nil || port != same || port == "0" || l.OverUDP() != other.OverUDP() {
+		return false
+	}
+	if a, b := bindaddr.Only(host, l.AddressFamily), bindaddr.Only(there, other.AddressFamily); a != b && a != "" && b != "" {
 		return false
 	}
 	every := []string{"", "0.0.0.0", "::"}

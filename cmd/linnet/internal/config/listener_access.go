@@ -15,7 +15,7 @@ import (
 var (
 	// neutralKeys do not affect who may connect, or what they may do.
 	neutralKeys = []string{
-		"id", "address", "path", "handshake_timeout", "tcp_keep_alive", "unix_mode", "durability", "maximum_packet_size", "maximum_qos",
+		"id", "address", "address_family", "path", "handshake_timeout", "tcp_keep_alive", "unix_mode", "durability", "maximum_packet_size", "maximum_qos",
 		"maximum_connections", "connect_rate", "message_rate", "byte_rate", "tls.cert_file", "tls.key_file", "tls.chain_file",
 		"tls.certificates", "tls.acme", "tls.alpn", "tls.ticket_keys_in_memory", "tls.maximum_record_size",
 	}

@@ -23,7 +23,7 @@ var restartSettings = []string{
 var (
 	// reconnectSettings determine who a client is, which topics it sees, or whether it could connect at all.
 	reconnectSettings = []string{
-		"protocol", "address", "origins", "proxy_protocol", "proxy_trusted", "unix_mode",
+		"protocol", "address", "address_family", "origins", "proxy_protocol", "proxy_trusted", "unix_mode",
 		"username_as_client_id", "tenant", "operators", "mount_point", "mount_point_in_acl", "tls.identity", "tls.ignore_username", "tls.tenant_from",
 	}
 	// reopenSettings matter only while a client connects.

@@ -164,6 +164,7 @@ func (v *validation) listener(path string, l *Listener) {
 	v.rejectInapplicable(path+".tls.old_devices", l.TLS.OldDevices && l.OverUDP(), l, "tls and wss")
 	v.rejectInapplicable(path+".tls.maximum_record_size", l.TLS.RecordSize != 0 && l.Protocol != TLS && l.Protocol != WebSockets, l, "tls and wss")
 	v.rejectInapplicable(path+".tls.alpn", len(l.TLS.ALPN) > 0 && l.Protocol != TLS, l, "tls")
+	v.rejectInapplicable(path+".address_family", l.AddressFamily != "" && (l.Protocol == Unix || l.OverUDP()), l, "protocols over TCP")
 	v.rejectInapplicable(path+".unix_mode", l.UnixMode != "" && l.Protocol != Unix, l, "unix")
 	v.rejectInapplicable(path+".anonymous", l.Anonymous != "" && !l.ForClients(), l, "client protocols")
 	v.rejectInapplicable(path+".ignore_users", l.IgnoreUsers && !l.ForClients(), l, "client protocols")

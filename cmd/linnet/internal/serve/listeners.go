@@ -23,7 +23,7 @@ const ssoHeaderBytes = 80 << 10
 func commonListenerConfig(cfg *config.Config, l *config.Listener, sockets *listeners.Sockets) (c *listeners.Config, err error) {
 	c = &listeners.Config{
 		WebsocketPath: l.Path, WebsocketOrigins: l.Origins, ProxyProtocol: l.ProxyProtocol, ProxyCertificates: l.HasProxyIdentity(),
-		Sockets: sockets, MaximumTLSRecord: int(l.TLS.RecordSize),
+		Sockets: sockets, AddressFamily: l.AddressFamily, MaximumTLSRecord: int(l.TLS.RecordSize),
 		HandshakeTimeout: l.HandshakeTimeout, KeepAlive: l.TCPKeepAlive, ArrivingPerAddress: pendingPerAddress(&cfg.Limits),
 	}
 	if a, shared := &cfg.Admin, cfg.AdminAt(); (a.OIDC.Issuer != "" || a.TrustedHeaders.Enabled) && (l.ID == config.AdminID || shared != nil && shared.ID == l.ID) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/bindaddr"
 	"github.com/linnetmq/linnet/internal/syserr"
 )
 
@@ -68,7 +69,11 @@ func (p *plan) probeListener(l *config.Listener) error {
 	case l.OverUDP():
 		return probed(new(net.ListenConfig).ListenPacket(context.Background(), "udp", l.Address))
 	case l.Protocol != config.Unix:
-		return probePort(l.Address)
+		addresses, err := bindaddr.Resolve(l.Address, l.AddressFamily)
+		if err != nil {
+			return err
+		}
+		return probed(new(net.ListenConfig).Listen(context.Background(), bindaddr.Network(l.AddressFamily), addresses[0]))
 	case strings.HasPrefix(l.Address, "@"): // an abstract socket has no file
 		return probed(new(net.ListenConfig).Listen(context.Background(), "unix", l.Address))
 	}

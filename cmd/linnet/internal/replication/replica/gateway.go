@@ -298,7 +298,7 @@ func (g *gateway) rebind(old *binding, o *Listeners, api *followerAPI, linked bo
 
 // rawListener creates a listener that accepts raw connections, whatever the configured protocol.
 func rawListener(wanted *config.Listener, sockets *listeners.Sockets) (l mqtt.Listener, err error) {
-	c := &listeners.Config{Sockets: sockets, KeepAlive: wanted.TCPKeepAlive}
+	c := &listeners.Config{Sockets: sockets, KeepAlive: wanted.TCPKeepAlive, AddressFamily: wanted.AddressFamily}
 	switch {
 	case wanted.OverUDP():
 		return datagram.NewForwarder(wanted.ID, wanted.Address), nil
