@@ -1,7 +1,7 @@
 // The Alarms page: active, muted and past alarms.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { ask, attempt, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { alarmText, moment, visible } from '../format.js';
 import { alarms as pastAlarms, pastList } from '../past.js';
@@ -29,6 +29,11 @@ const unmute = (a) => send('DELETE', mutePath(a), { query: { subject: a.subject 
 /** @param {API.Alarm} a */
 const severity = (a) => (a.muted_until ? `Muted until ${moment(a.muted_until)}` : a.critical ? 'Critical' : 'Warning');
 
+async function sendTest() {
+  const { channels } = await send('POST', 'alarms/test');
+  notice(channels.map((c) => `Test ${c.name}: ${c.error ?? 'sent'}.`).join(' '), channels.some((c) => c.error) ? 'bad' : undefined);
+}
+
 /** @param {import('../main.js').View} view */
 export function alarms({ root, query, signal, may }) {
   const button = (/** @type {API.Alarm} */ a, text = a.muted_until ? 'Unmute' : 'Mute') => h('button', {
@@ -49,6 +54,7 @@ export function alarms({ root, query, signal, may }) {
   const refresh = every(2000, signal, async () => table.update((await get('alarms', {}, signal)).alarms, 'No alarms are active.'));
   const past = pastList(pastAlarms, { signal, rows: 20, search: query.get('search') ?? '' });
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Alarms'), may('admin') && [
+    h('button', { type: 'button', onclick: () => attempt(sendTest) }, 'Send test notification'),
     h('a', { class: 'button', href: to(['settings', 'alarms']) }, 'Thresholds and notifications'), h('a', { class: 'button main', href: to(['rule'], { recipe: 'lost' }) }, 'Create alarm rule')]),
   table.element, h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Past alarms'), past.field), past.parts));
 }

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"encoding/json"
 	"errors"
 	"net/mail"
+	"strings"
 )
 
 // Mail says who gets alarms by email; without a server, nobody does.
@@ -30,7 +32,7 @@ func (m *Mail) keys() Keys {
 
 // AlarmWebhook says where alarms are posted; without a URL, they are not.
 type AlarmWebhook struct {
-	URL            string
+	URL, Body      string
 	Secret, Header Secret
 	TLS            ClientTLS
 }
@@ -38,9 +40,38 @@ type AlarmWebhook struct {
 func (w *AlarmWebhook) keys() Keys {
 	ks := Keys{{"url", Address(&w.URL, "", "an http or https URL", validHTTP), "URL to send notifications to, such as a Slack or Mattermost " +
 		"incoming webhook. Default: no notifications are sent."}}
+	ks = append(ks, Key{
+		"body", Checked(&w.Body, "", "up to 1500 bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings", validAlarmBody),
+		"Template for the request body, for services such as ntfy, Teams and Discord (see docs/operating.md). Default: JSON with the fields text, broker and alarms.",
+	})
 	ks = append(ks, secret("secret", &w.Secret, "Secret used to sign each notification, so that the receiver can verify the sender.")...)
 	ks = append(ks, w.TLS.verifiedKey("TLS settings for an https URL."))
 	return append(ks, header(&w.Header)...)
+}
+
+// HasJSONBody reports whether requests are JSON, and not plain text.
+func (w *AlarmWebhook) HasJSONBody() bool {
+	return w.Body == "" || strings.HasPrefix(strings.TrimSpace(w.Body), "{")
+}
+
+// FillBody replaces the template's placeholders. The caller escapes the values.
+func (w *AlarmWebhook) FillBody(text, title, broker string) string {
+	return strings.NewReplacer("${text}", text, "${title}", title, "${broker}", broker).Replace(w.Body)
+}
+
+func validAlarmBody(template string) error {
+	const maximumBytes = 1500 // leaves room for the text
+	w := AlarmWebhook{Body: template}
+	switch filled := w.FillBody("x", "x", "x"); {
+	case template == "":
+	case len(template) > maximumBytes:
+		return errors.New("the template is too long")
+	case strings.Contains(filled, "${"), filled == template:
+		return errors.New("a placeholder is unknown or missing")
+	case w.HasJSONBody() && !json.Valid([]byte(filled)):
+		return errors.New("invalid JSON")
+	}
+	return nil
 }
 
 var errMail = errors.New("invalid email address")

@@ -3,6 +3,8 @@ package manage
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -41,8 +44,24 @@ func newAlarms(std cli.Streams) *cobra.Command {
 			return t.flush()
 		})
 	cmd.Flags().BoolVar(&past, "past", false, "list resolved alarms instead, newest first")
-	cmd.AddCommand(newMute(std), newUnmute(std))
+	cmd.AddCommand(newMute(std), newUnmute(std), newAlarmTest(std))
 	return cmd
+}
+
+func newAlarmTest(std cli.Streams) *cobra.Command {
+	return apiCommand("test", "Send a test notification", "Send a test notification to alarms.webhook and alarms.mail. The command fails unless\nall their servers accept it.", &apiFlags{}, 0, 0,
+		func(ctx context.Context, api *apiClient, _ []string) error {
+			var result alarms.NotificationTest
+			err := api.call(ctx, http.MethodPost, "/alarms/test", nil, nil, &result)
+			for _, c := range result.Channels {
+				if c.Error == "" {
+					err = errors.Join(err, std.Print("alarms."+c.Name+": sent\n"))
+				} else {
+					err = errors.Join(err, fmt.Errorf("alarms.%s: %s", c.Name, c.Error))
+				}
+			}
+			return err
+		})
 }
 
 func newMute(std cli.Streams) *cobra.Command {

@@ -58,7 +58,10 @@ func (m *mailer) send(ctx context.Context, changes []rest.Alarm) error {
 	to := slices.DeleteFunc(slices.Clone(m.config.To), func(recipient string) bool { return m.deferred[recipient] != nil })
 	refused, err := m.deliver(ctx, to, changes)
 	if err != nil {
-		return errors.Join(err, m.followUp(ctx)) // or a deferred recipient would wait for as long as all others are refused
+		if errors.Is(err, errContentRefused) {
+			return err
+		}
+		return errors.Join(err, withoutCause(m.followUp(ctx))) // or a deferred recipient would wait for as long as all others are refused
 	}
 	for recipient, err := range refused {
 		if m.refusals = append(m.refusals, err); !isPermanent(err) {
@@ -90,6 +93,20 @@ func (m *mailer) followUp(ctx context.Context) error {
 		}
 	}
 	return errors.Join(all...)
+}
+
+// withoutCause keeps the refusal of an earlier mail from being taken for that of the current one.
+func withoutCause(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.New(err.Error())
+}
+
+// test sends a mail to all recipients, without retries. Any goroutine may call it.
+func (m *mailer) test(ctx context.Context, changes []rest.Alarm) error {
+	refused, err := m.deliver(ctx, m.config.To, changes)
+	return errors.Join(append(slices.Collect(maps.Values(refused)), err)...)
 }
 
 // isPermanent reports whether an error is a 5yz reply (RFC 5321, 4.2.1).

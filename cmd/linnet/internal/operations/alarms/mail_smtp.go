@@ -185,7 +185,9 @@ func transact(session *smtp.Client, msg *mail.Msg, to []string) (refused map[str
 		_, err = msg.WriteTo(body)
 	}
 	if err == nil {
-		err = body.Close()
+		if err = body.Close(); isPermanent(err) { // its size, or a spam filter
+			err = fmt.Errorf("%w: %w", errContentRefused, err)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("send email: %w", err)

@@ -137,6 +137,7 @@ func (l *List) Manage(o *rest.Options) {
 	const path = "/alarms/{name}/mute"
 	o.Alarms = l
 	restext.AddRoutes(o, "node", func(h restext.Host) {
+		huma.Register(h.API, h.Describe("testNotifications", http.MethodPost, "/alarms/test", "Send a test notification"), l.testChannels)
 		huma.Register(h.API, h.Describe("muteAlarm", http.MethodPut, path, "Mute an alarm for a time"), func(ctx context.Context, in *muteInput) (*struct{}, error) {
 			h.Audit(ctx, slog.String("subject", in.Subject), slog.String("duration", in.Body.Duration))
 			d, ok := duration.Parse(in.Body.Duration)

@@ -3,6 +3,7 @@ package alarms
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,10 +16,14 @@ import (
 )
 
 const (
-	notificationsPerHour = 10               // per channel
-	reservedForUrgent    = 3                // the last of these are reserved, since any client can cause a minor alarm
-	sendTimeout          = 30 * time.Second // for the server that receives a notification
+	notificationsPerHour    = 10               // per channel
+	reservedForUrgent       = 3                // the last of these are reserved, since any client can cause a minor alarm
+	requestsPerNotification = 10               // if it has to be split
+	sendTimeout             = 30 * time.Second // for the server that receives a notification
 )
+
+// errContentRefused marks the error of a server that works, but will never accept this notification.
+var errContentRefused = errors.New("the content was refused")
 
 // Channel is a destination for alarm notifications, such as email.
 type Channel struct {
@@ -26,6 +31,10 @@ type Channel struct {
 	// Send reports alarms that have begun or ended, in one notification.
 	Send func(ctx context.Context, changes []rest.Alarm) error
 
+	// capacity, if it is not nil, returns how many of the changes one Send can take.
+	capacity func(changes []rest.Alarm) int
+	// test is like Send, but may run concurrently with it.
+	test func(ctx context.Context, changes []rest.Alarm) error
 	// followUp, if it is not nil, is called after each check. It retries the recipients that Send has not
 	// reached although it reached others, and reports them.
 	followUp func(ctx context.Context) error
@@ -38,14 +47,14 @@ func Channels(cfg *config.Config, broker string) (all []Channel, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{Name: "mail", Send: m.send, followUp: m.followUp})
+		all = append(all, Channel{Name: "mail", Send: m.send, test: m.test, followUp: m.followUp})
 	}
 	if cfg.AlarmWebhook.URL != "" {
 		w, err := newWebhook(&cfg.AlarmWebhook, broker)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Channel{Name: "webhook", Send: w.send})
+		all = append(all, Channel{Name: "webhook", Send: w.send, test: w.send, capacity: w.capacity})
 	}
 	return all, nil
 }
@@ -111,6 +120,8 @@ type outbox struct {
 	Sent    []time.Time  `json:"sent,omitempty"` // the times of the notifications in the last hour
 
 	failingSince time.Time // zero unless the last attempt failed
+	batchLimit   int       // after a refusal, how many changes to send at once; 0 for no limit
+	discarded    int       // the changes that were refused since the last success
 }
 
 // urgent reports whether a is the start of a critical alarm.
@@ -174,36 +185,98 @@ func (l *List) followUp(ctx context.Context, c Channel) {
 	}
 }
 
+// send sends one notification, in several requests if necessary. What remains stays queued for the next one.
 func (l *List) send(ctx context.Context, c Channel) error {
 	l.mu.Lock()
 	o := l.Outboxes[c.Name]
 	changes := o.due(time.Now())
 	l.mu.Unlock()
-	if len(changes) == 0 {
-		return nil
-	}
-	sending, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	if err := c.Send(sending, changes); err != nil {
+	counted := false
+	for requests := 0; len(changes) > 0 && requests < requestsPerNotification; requests++ {
+		batch := o.nextBatch(c, changes)
+		sending, cancel := context.WithTimeout(ctx, sendTimeout)
+		err := c.Send(sending, batch)
+		cancel()
 		l.mu.Lock()
-		defer l.mu.Unlock()
-		o.failingSince = cmp.Or(o.failingSince, time.Now())
-		return err
+		done := o.record(batch, err)
+		if err == nil && !counted {
+			o.Sent, counted = append(o.Sent, time.Now()), true
+		}
+		l.unsaved = l.unsaved || done
+		l.mu.Unlock()
+		if err != nil && !errors.Is(err, errContentRefused) {
+			return err
+		}
+		if done && err != nil {
+			l.log.Error("alarm notification refused and discarded", "channel", c.Name, "alarm", batch[0].Name, "err", err)
+		}
+		if done {
+			changes = changes[len(batch):]
+			l.save(ctx)
+		}
 	}
-	l.mu.Lock()
-	o.Waiting = slices.DeleteFunc(o.Waiting, func(a rest.Alarm) bool { return slices.Contains(changes, a) })
-	o.Sent, o.failingSince, l.unsaved = append(o.Sent, time.Now()), time.Time{}, true
-	l.mu.Unlock()
-	l.save(ctx)
 	return nil
 }
 
-// channelAlarms reports the channels that have been failing for a minute. It omits the error, which may contain a secret URL.
+// nextBatch returns the start of changes. If not all fit, it first moves the urgent alarms there. The changes of one
+// alarm stay in order.
+func (o *outbox) nextBatch(c Channel, changes []rest.Alarm) []rest.Alarm {
+	size := func() int {
+		n := min(len(changes), cmp.Or(o.batchLimit, maxAlarms))
+		if c.capacity != nil {
+			return c.capacity(changes[:n])
+		}
+		return n
+	}
+	if size() < len(changes) {
+		rank, key := map[[2]string]int{}, func(a rest.Alarm) [2]string { return [2]string{a.Name, a.Subject} }
+		for _, a := range changes {
+			if urgent(a) {
+				rank[key(a)] = -1
+			}
+		}
+		slices.SortStableFunc(changes, func(a, b rest.Alarm) int { return rank[key(a)] - rank[key(b)] })
+	}
+	return changes[:size()]
+}
+
+// record applies the result of a request, and reports whether its changes have left the queue. Refused content is never
+// repeated: it is split, down to a single change, which is discarded.
+func (o *outbox) record(batch []rest.Alarm, err error) (done bool) {
+	switch {
+	case err == nil:
+		o.discarded = 0
+	case !errors.Is(err, errContentRefused):
+		o.failingSince = cmp.Or(o.failingSince, time.Now())
+		return false
+	case len(batch) > 1:
+		o.batchLimit = len(batch) / 2
+		return false
+	default:
+		o.discarded++
+		o.batchLimit = 0 // the cause is gone
+	}
+	o.Waiting = slices.DeleteFunc(o.Waiting, func(a rest.Alarm) bool { return slices.Contains(batch, a) })
+	if o.failingSince = (time.Time{}); len(o.Waiting) == 0 {
+		o.batchLimit = 0
+	}
+	return true
+}
+
+// channelAlarms reports the channels that have been failing for a minute, or whose last notification was refused.
+// It omits the error, which may contain a secret URL.
 func (l *List) channelAlarms() (all []rest.Alarm) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.channels {
 		o, key := l.Outboxes[c.Name], channelKey(c.Name)
+		if o.discarded > 0 {
+			all = append(all, rest.Alarm{
+				Name: c.Name, Subject: key, Text: fmt.Sprintf("the server of %s has refused the content of notifications (%d discarded)", key, o.discarded),
+				Help: "check " + key + ", and then run linnet alarms test; the log has the error",
+			})
+			continue
+		}
 		if len(o.Waiting) == 0 || o.failingSince.IsZero() || time.Since(o.failingSince) < time.Minute {
 			continue
 		}

@@ -51,7 +51,7 @@ func (l *List) copyState() state {
 	defer l.mu.Unlock()
 	s := state{At: l.At, All: slices.Clone(l.All), Mutes: slices.Clone(l.Mutes), Outboxes: make(map[string]*outbox)}
 	for name, o := range l.Outboxes {
-		s.Outboxes[name] = &outbox{slices.Clone(o.Waiting), slices.Clone(o.Sent), o.failingSince}
+		s.Outboxes[name] = &outbox{Waiting: slices.Clone(o.Waiting), Sent: slices.Clone(o.Sent), failingSince: o.failingSince}
 	}
 	return s
 }

@@ -17,7 +17,14 @@ import (
 type webhook struct {
 	sender *eventpost.Sender
 	broker string
+	config *config.AlarmWebhook
 }
+
+// The smallest limits of common receivers.
+const (
+	maxBodyBytes    = 4096 // of a message in ntfy: https://docs.ntfy.sh/publish/
+	maxMessageBytes = 2000 // Discord allows as many characters in "content"
+)
 
 func newWebhook(cfg *config.AlarmWebhook, broker string) (*webhook, error) {
 	secret, err := cfg.Secret.Reveal()
@@ -36,7 +43,7 @@ func newWebhook(cfg *config.AlarmWebhook, broker string) (*webhook, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alarms.webhook: %w", err)
 	}
-	return &webhook{sender, broker}, nil
+	return &webhook{sender, broker, cfg}, nil
 }
 
 // notification is what is posted. Chat programs show text, and ignore the rest
@@ -51,11 +58,64 @@ type notification struct {
 // breaks up plain mentions such as @channel, which a device could put into the text of a rule's alarm.
 var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u200b")
 
-func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
+// mentions does the same for a template, whose receiver may show HTML entities literally.
+var mentions = strings.NewReplacer("<", "<\u200b", "@", "@\u200b")
+
+// render returns a request's body, and whether it is within the limits.
+func (w *webhook) render(changes []rest.Alarm) (body []byte, fits bool) {
 	text := "Linnet " + w.broker + "\n" + report(WithoutClients(slices.Clone(changes))) // a client could call itself @channel
-	body, err := json.Marshal(notification{chatMarkup.Replace(text), w.broker, changes})
-	if err != nil {
-		return err
+	if w.config.Body == "" {
+		text = chatMarkup.Replace(text)
+		body, _ = json.Marshal(notification{text, w.broker, changes}) // strings and recent times cannot fail
+	} else {
+		const maxTitleBytes = 200
+		text = mentions.Replace(text)
+		title := shorten(mentions.Replace(headline(w.broker, changes)), maxTitleBytes)
+		body = []byte(w.config.FillBody(w.escape(text), w.escape(title), w.escape(w.broker)))
 	}
-	return w.sender.Post(ctx, body)
+	return body, len(body) < maxBodyBytes && len(text) <= maxMessageBytes
+}
+
+func (w *webhook) escape(value string) string {
+	if !w.config.HasJSONBody() {
+		return value
+	}
+	quoted, _ := json.Marshal(value) // a string cannot fail
+	return string(quoted[1 : len(quoted)-1])
+}
+
+func shorten(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
+	}
+	return strings.ToValidUTF8(text[:bytes], "") + "..."
+}
+
+// capacity returns how many of the changes fit into one request, and at least 1.
+func (w *webhook) capacity(changes []rest.Alarm) int {
+	for n := 1; n < len(changes); n++ {
+		if _, fits := w.render(changes[:n+1]); !fits {
+			return n
+		}
+	}
+	return len(changes)
+}
+
+// send shortens an alarm that does not fit even on its own.
+func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
+	changes = slices.Clone(changes)
+	body, fits := w.render(changes)
+	for a, bytes := &changes[0], maxMessageBytes/2; !fits && bytes > 0; bytes /= 2 {
+		a.Text, a.Subject, a.Help = shorten(a.Text, bytes), shorten(a.Subject, bytes), shorten(a.Help, bytes)
+		body, fits = w.render(changes)
+	}
+	contentType := "text/plain; charset=utf-8"
+	if w.config.HasJSONBody() {
+		contentType = "application/json"
+	}
+	refused, err := w.sender.Post(ctx, contentType, body)
+	if refused {
+		return fmt.Errorf("%w: %w", errContentRefused, err)
+	}
+	return err
 }

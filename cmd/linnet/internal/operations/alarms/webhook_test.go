@@ -1,0 +1,133 @@
+package alarms
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// webhookList returns a list whose webhook gets the status that respond returns.
+func webhookList(t *testing.T, template string, respond func(body string) int) *List {
+	t.Helper()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if isJSON := r.Header.Get("Content-Type") == "application/json"; len(body) > 4096 || isJSON != json.Valid(body) {
+			t.Errorf("%d bytes, JSON %t: %s", len(body), isJSON, body)
+		}
+		w.WriteHeader(respond(string(body)))
+	}))
+	t.Cleanup(s.Close)
+	cfg, err := config.Parse("f", fmt.Appendf(nil, "alarms:\n webhook:\n  url: %s\n  body: %s", s.URL, cmp.Or(template, `""`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	channels, err := Channels(cfg, "box")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return New(Options{Log: slog.New(slog.DiscardHandler), Channels: channels})
+}
+
+// Every acceptable alarm arrives once, an urgent one first, and no refused body is repeated.
+func TestAlarmsReachAStrictReceiver(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(10) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var mu sync.Mutex
+		var accepted, refused []string
+		limit := 1200 + r.IntN(4000)
+		l := webhookList(t, "", func(body string) int {
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case slices.Contains(refused, body):
+				t.Errorf("seed %d repeats %s", seed, body)
+			case r.IntN(5) == 0:
+				return http.StatusServiceUnavailable
+			case len(body) > limit, strings.Contains(body, "forbidden"):
+				refused = append(refused, body)
+				return http.StatusBadRequest
+			}
+			accepted = append(accepted, body)
+			return http.StatusOK
+		})
+		o := l.Outboxes["webhook"]
+		for i := range 40 {
+			if o.add(rest.Alarm{Name: fmt.Sprint("a", i), Critical: i == 39, Text: strings.Repeat("x", r.IntN(300))}); r.IntN(20) == 0 {
+				o.add(rest.Alarm{Name: fmt.Sprint("forbidden", i)})
+			}
+		}
+		for range 100 {
+			o.Sent = nil // an hour passes
+			l.send(t.Context(), l.channels[0])
+		}
+		for i := range 40 {
+			if n := strings.Count(strings.Join(accepted, ""), fmt.Sprintf(`"a%d"`, i)); n != 1 {
+				t.Fatalf("seed %d: alarm %d arrived %d times", seed, i, n)
+			}
+		}
+		if len(o.Waiting) > 0 || !strings.Contains(accepted[0], `"a39"`) {
+			t.Errorf("seed %d: %d are queued, and the first request is %s", seed, len(o.Waiting), accepted[0])
+		}
+	}
+}
+
+func TestTemplatesOfTheManual(t *testing.T) {
+	t.Parallel()
+	manual, err := os.ReadFile("../../../../../docs/operating.md")
+	templates := regexp.MustCompile(`'.*\$\{text}.*'`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := slices.DeleteFunc(strings.Split(string(manual), "`"), func(code string) bool { return !templates.MatchString(code) })
+	if len(found) != 4 {
+		t.Fatalf("found %q", found)
+	}
+	for _, template := range found {
+		l := webhookList(t, template, func(body string) int {
+			var discord struct{ Content string }
+			if json.Unmarshal([]byte(body), &discord); len(discord.Content) > 2000 || !strings.Contains(body, "water") || strings.Contains(body, "@all") {
+				return http.StatusBadRequest
+			}
+			return http.StatusNoContent
+		})
+		if err := l.channels[0].Send(t.Context(), []rest.Alarm{{Text: strings.Repeat(`water "@all" \ é<`, 900)}}); err != nil {
+			t.Errorf("%s: %v", template, err)
+		}
+	}
+	for _, invalid := range []string{`{"a": ${text}}`, `${text} ${nothing}`, `fixed`} {
+		if _, err := config.Parse("f", fmt.Appendf(nil, "alarms: {webhook: {body: '%s'}}", invalid)); err == nil {
+			t.Errorf("%s is accepted", invalid)
+		}
+	}
+}
+
+func TestRefusalRaisesAnAlarmUntilATestSucceeds(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int32
+	l := webhookList(t, "", func(string) int { return int(status.Load()) })
+	l.Outboxes["webhook"].add(rest.Alarm{Name: "a"})
+	for _, code := range []int32{http.StatusBadRequest, http.StatusOK} {
+		status.Store(code)
+		l.send(t.Context(), l.channels[0])
+		result, err := l.testChannels(t.Context(), nil)
+		if ok := code == http.StatusOK; err != nil || (result.Body.Channels[0].Error == "") != ok || (l.channelAlarms() == nil) != ok {
+			t.Errorf("status %d: %v, %v, alarms %v", code, result, err, l.channelAlarms())
+		}
+	}
+}
