@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
@@ -41,6 +42,7 @@ func prepareListeners(p *plan) startFunc {
 		b.endpoints.Keep(b.Listeners())
 		return running{
 			reload: b.reloadNewListeners, metrics: []prometheus.Collector{&b.handshakes},
+			alarms: []alarms.Source{func() []rest.Alarm { return closedByImport(b.listening.Load()) }},
 			manage: func(o *rest.Options) { restext.Of(o).OnFailedHandshake = b.handshakes.onFailure },
 		}, b.certs.AddRevocations(b.Server)
 	}

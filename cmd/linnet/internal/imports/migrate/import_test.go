@@ -138,7 +138,7 @@ func TestImportAPI(t *testing.T) {
 	for _, tt := range []struct{ broker, text, address, verify string }{
 		{GMQTT, "api: {http: [{address: 'tcp://:8083', tls: {cert: c, key: k, cacert: a, verify: true}}]}", ":8083", config.Required},
 		{Mosquitto, "listener 1883\nlistener 9883\nprotocol http_api\ncertfile c\nkeyfile k\ncafile a\nrequire_certificate true\n", ":9883", config.Required},
-		{Mosquitto, "listener 1883\nlistener 9883\nprotocol http_api\nbind_interface eth0\n", "127.0.0.1:9883", ""},
+		{Mosquitto, "listener 1883\nlistener 9883\nprotocol http_api\nbind_interface missing0\n", "127.0.0.1:9883", ""},
 	} {
 		cfg, err := Import(tt.broker, "f", []byte(tt.text))
 		if err != nil {

@@ -69,7 +69,7 @@ func (im *importer) disable(l *config.Listener, path, why string) bool {
 		im.note(path+".address", "The password file for this listener is %s.", l.PasswordFile)
 	}
 	l.Anonymous, l.IgnoreUsers, l.PasswordFile, l.ClientIDs, l.TLS.Identity, l.TLS.IgnoreUsername = config.Nobody, true, "", "", "", false
-	l.UsernameAsID, l.Backends = false, nil
+	l.UsernameAsID, l.Backends, l.AddressFamily = false, nil, ""
 	im.note(path+".address", "This listener refuses all clients, because %s. To enable it, configure authentication and authorization (access), remove "+
 		"ignore_users, and set the address that clients connect to.", why)
 	return true

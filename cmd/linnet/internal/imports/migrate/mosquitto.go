@@ -34,13 +34,15 @@ type mosquittoFile struct {
 	current         *mosquittoListener
 	reachable       bool // a line specifies where to listen; otherwise Mosquitto serves localhost only
 
-	perListener        bool              // access settings apply to the current listener
-	accessSeen         bool              // an access setting has been seen
-	defaultAccessLines []string          // with perListener, the lines that have access settings of the default listener
-	security           mosquittoSecurity // applies to all listeners, unless perListener
-	plugins            map[string]string // plugin_load name to file
-	options            map[string]string // plugin options
-	lastPlugin         string            // the file of the plugin that options apply to
+	perListener        bool                   // access settings apply to the current listener
+	accessSeen         bool                   // an access setting has been seen
+	defaultAccessLines []string               // with perListener, the lines that have access settings of the default listener
+	security           mosquittoSecurity      // applies to all listeners, unless perListener
+	plugins            map[string]string      // plugin_load name to file
+	options            map[string]string      // plugin options
+	lastPlugin         string                 // the file of the plugin that options apply to
+	filePlugins        map[string]*filePlugin // by plugin_load name; nil for other plugins
+	lastFilePlugin     *filePlugin            // nil unless lastPlugin is one
 	dynamic            config.DynamicSecurity
 	goAuth             bool             // the mosquitto-go-auth plugin is loaded
 	prefix             string           // clientid_prefixes, which has a single value
@@ -56,8 +58,9 @@ type mosquittoFile struct {
 
 // mosquittoSecurity holds access settings.
 type mosquittoSecurity struct {
-	anonymous             string   // one of our access.anonymous values; "" if not set
-	passwordFile, aclFile string   // paths of password_file and acl_file
+	anonymous             string // one of our access.anonymous values; "" if not set
+	passwordFile, aclFile string // paths of password_file and acl_file
+	filePlugins           []*filePlugin
 	dynamic               bool     // the dynamic security plugin applies
 	restrictions          []string // restrictions on clients that cannot be expressed here
 }
@@ -67,6 +70,7 @@ type mosquittoListener struct {
 	configured         bool         // it has a setting, which makes Mosquitto open the default listener
 	port               int64        // 0: host is the path of a Unix socket
 	host               string
+	device, family     string // bind_interface and socket_domain
 	protocol           string
 	tls                config.Certificates
 	caPath             string // capath
@@ -86,7 +90,7 @@ func newMosquittoListener() *mosquittoListener { return &mosquittoListener{proto
 // mosquitto reads a mosquitto.conf.
 func (im *importer) mosquitto(text []byte) error {
 	m := &mosquittoFile{im: im, settings: mosquittoSettings(), defaultListener: newMosquittoListener(), plugins: map[string]string{}, options: map[string]string{}}
-	m.lines = map[scopedName]mosquittoLine{}
+	m.lines, m.filePlugins = map[scopedName]mosquittoLine{}, map[string]*filePlugin{}
 	c := im.Config
 	c.Capabilities.MaximumInflight = mosquittoInflight
 	c.Capabilities.MaximumPacketSize = 0 // not set yet

@@ -45,7 +45,9 @@ func (s *scenario) text() string {
 	return strings.ReplaceAll(text, "; ", "\n") + "\n"
 }
 
-func allScenarios() []scenario { return slices.Concat(clientScenarios, bridgeScenarios) }
+func allScenarios() []scenario {
+	return slices.Concat(clientScenarios, bridgeScenarios, socketScenarios())
+}
 
 // scenarioRun is one broker in a scenario.
 type scenarioRun struct {

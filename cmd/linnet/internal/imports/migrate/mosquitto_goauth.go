@@ -19,6 +19,9 @@ func isGoAuth(file string) bool { return filepath.Base(file) == "go-auth.so" }
 // option records a plugin option, without the common prefix.
 func (m *mosquittoFile) option(name, value string) {
 	name = strings.TrimPrefix(strings.TrimPrefix(name, "auth_opt_"), "plugin_opt_")
+	if p := m.lastFilePlugin; p != nil && p.setting == name {
+		p.path = value
+	}
 	if m.options[name] = value; isDynamicSecurity(m.lastPlugin) {
 		m.dynamicSecurityOption(name, value)
 	}

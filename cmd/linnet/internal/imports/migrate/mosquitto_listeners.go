@@ -27,12 +27,15 @@ func (m *mosquittoFile) importListeners() {
 		m.warnUnusedFile("acl_file", m.defaultListener.security.aclFile)
 	}
 	m.importDynamicSecurity()
+	if !m.perListener {
+		m.applyFilePlugins(&m.security, m.security.filePlugins)
+	}
 	c.Access.PasswordFile, c.Access.ACLFile = m.security.passwordFile, m.security.aclFile
 	if m.prefix != "" && !strings.ContainsAny(m.prefix, "*%") {
 		c.Access.ClientIDs = m.prefix + "*"
 	}
 	for _, l := range m.listeners {
-		if l.protocol == "http_api" {
+		if m.chooseSockets(l); l.protocol == "http_api" {
 			m.api(l)
 		} else {
 			m.listener(l)
@@ -67,6 +70,7 @@ func (m *mosquittoFile) securityOf(l *mosquittoListener) mosquittoSecurity {
 		s.restrictions = slices.Concat(s.restrictions, m.security.restrictions)
 	}
 	s.restrictions = slices.Concat(l.restrictions, s.restrictions)
+	m.applyFilePlugins(&s, slices.Concat(m.security.filePlugins, l.security.filePlugins))
 	s.anonymous = cmp.Or(l.anonymous, l.security.anonymous, s.anonymous)
 	if m.goAuth { // go-auth rejects clients without a username, regardless of allow_anonymous
 		s.anonymous = config.Nobody
@@ -110,8 +114,11 @@ func (m *mosquittoFile) listener(l *mosquittoListener) {
 	out, path := m.im.addListener(config.NewListener("", protocol, address))
 	m.im.Config.Locate(path, l.at)
 	out.Anonymous, out.Connections, out.ProxyProtocol, out.MaximumQoS = rule, l.connections, l.proxy, l.qos
-	if m.perListener {
+	if m.perListener || len(l.security.filePlugins) > 0 {
 		out.PasswordFile, out.ACLFile = s.passwordFile, s.aclFile
+	}
+	if out.AddressFamily = l.family; l.port == 0 {
+		out.UnixMode = "0770" // Mosquitto creates the socket with the umask 0007
 	}
 	out.MountPoint, out.MountPointInACL = l.mountPoint, l.mountPoint != ""
 	if l.mountPoint != "" && what == "" {

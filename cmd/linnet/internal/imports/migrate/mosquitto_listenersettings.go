@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/bindaddr"
 	"github.com/linnetmq/linnet/internal/origin"
 )
 
@@ -72,21 +73,12 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 		"use_subject_as_username":       listenerFlag(func(l *mosquittoListener, on bool) { l.setIdentity(config.Subject, on) }),
 		"use_username_as_clientid":      listenerFlag(func(l *mosquittoListener, on bool) { l.usernameAsClientID = on }),
 		"proxy_protocol_v2_require_tls": ifOn(unsupportedRestriction("a port on which the proxy accepts only TLS")),
-		"bind_interface": func(m *mosquittoFile, name, value string) {
-			if value == "lo" {
-				if m.current.configured = true; !isLocalHost(m.current.host) {
-					m.current.host = "127.0.0.1"
-				}
-				return
-			}
-			unsupportedRestriction("the address of the interface")(m, name, value)
-		},
-		"socket_domain": enumSetting([]string{"ipv4", "ipv6"}, func(m *mosquittoFile, word string) {
-			if m.current.configured = true; word == "ipv6" {
-				unsupportedRestriction("an IPv6 address")(m, "socket_domain", word)
-			} else if m.current.host == "" {
-				m.current.host = config.DefaultHost
-			}
+		"bind_interface": stringSetting(func(m *mosquittoFile) *string {
+			m.current.configured = true
+			return &m.current.device
+		}),
+		"socket_domain": enumSetting([]string{bindaddr.IPv4, bindaddr.IPv6}, func(m *mosquittoFile, word string) {
+			m.current.configured, m.current.family = true, word
 		}),
 	}
 }

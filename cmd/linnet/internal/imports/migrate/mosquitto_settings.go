@@ -165,10 +165,10 @@ var anonymousValues = map[bool]string{true: config.Everybody, false: config.Nobo
 // per_listener_settings, to the current one.
 func mosquittoAccessSettings() map[string]mosquittoSetting {
 	plugin := func(m *mosquittoFile, name, file string) {
-		m.lastPlugin = file
+		m.loadPlugin(file)
 		if s := m.access(); isGoAuth(file) && !m.perListener { // a database applies to every listener
 			m.goAuth = true
-		} else if !m.importPlugin(s, file) {
+		} else if !m.importPlugin(s, file, m.lastFilePlugin) {
 			s.restrictions = append(s.restrictions, restriction(name+" "+file, useFiles))
 		}
 	}
@@ -188,19 +188,19 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 		},
 		"plugin": plugin, "auth_plugin": plugin,
 		"global_plugin": func(m *mosquittoFile, name, file string) {
-			if m.lastPlugin = file; !m.importPlugin(&m.security, file) {
+			if m.loadPlugin(file); !m.importPlugin(&m.security, file, m.lastFilePlugin) {
 				m.security.restrictions = append(m.security.restrictions, restriction(name+" "+file, useFiles))
 			}
 		},
 		"plugin_load": func(m *mosquittoFile, _, value string) {
 			name, file, _ := strings.Cut(value, " ")
-			m.lastPlugin = strings.TrimSpace(file)
-			m.plugins[name] = m.lastPlugin
+			m.loadPlugin(strings.TrimSpace(file))
+			m.plugins[name], m.filePlugins[name] = m.lastPlugin, m.lastFilePlugin
 		},
 		"plugin_use": func(m *mosquittoFile, name, value string) {
 			if file, loaded := m.plugins[value]; !loaded {
 				m.fail(name, "%s is not defined by an earlier plugin_load", value)
-			} else if !m.importPlugin(&m.current.security, file) {
+			} else if !m.importPlugin(&m.current.security, file, m.filePlugins[value]) {
 				unsupportedRestriction(useFiles)(m, name, value)
 			}
 		},
@@ -224,7 +224,11 @@ func mosquittoAccessSettings() map[string]mosquittoSetting {
 
 // importPlugin enables the replacement for a Mosquitto plugin, and reports whether there is one. s has the
 // access settings that the plugin belongs to.
-func (m *mosquittoFile) importPlugin(s *mosquittoSecurity, file string) (replaced bool) {
+func (m *mosquittoFile) importPlugin(s *mosquittoSecurity, file string, reader *filePlugin) (replaced bool) {
+	if reader != nil {
+		s.filePlugins = append(s.filePlugins, reader)
+		return true
+	}
 	if isDynamicSecurity(file) {
 		s.dynamic = true
 		return true

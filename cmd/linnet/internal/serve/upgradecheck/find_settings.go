@@ -45,3 +45,12 @@ func caDirectories(c *config.Config) []string {
 		collect(c.Listeners, func(l *config.Listener) []string { return when(l.TLS.CADirectory != "", "listener "+l.ID) }),
 		collect(c.Bridges, func(b *config.Bridge) []string { return when(b.MQTT.TLS.CADirectory != "", "bridge "+b.Name) })...)
 }
+
+func importedSockets(c *config.Config) []string {
+	if c.Imported == nil {
+		return nil
+	}
+	return collect(c.Listeners, func(l *config.Listener) []string {
+		return when(l.AddressFamily != "" || l.UnixMode != "", "listener "+l.ID)
+	})
+}

@@ -63,6 +63,12 @@ var items = []item{
 		text: "the CAs in this directory are now trusted in addition to cafile; remove capath if they should not be",
 	},
 
+	{
+		release: "0.6", name: "sockets in a mosquitto.conf", find: inConfig(importedSockets),
+		text: "as in Mosquitto, 0.0.0.0 and socket_domain ipv4 now accept only IPv4, :: only IPv6, a host or interface name all its addresses, and a Unix socket " +
+			"its group; to accept both IP versions, remove the address and socket_domain",
+	},
+
 	// Users and certificates.
 	{
 		release: "0.5", name: "deny rules in ACL files", find: aclFilesWithPlaceholders,

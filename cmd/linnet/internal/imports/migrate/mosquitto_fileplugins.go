@@ -1,0 +1,43 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+)
+
+// filePlugin is an instance of mosquitto_password_file or mosquitto_acl_file. Mosquitto 2.1 has these plugins in place of
+// the settings password_file and acl_file. They read the same files, and have one option with the name of that setting.
+type filePlugin struct{ setting, path string }
+
+// loadPlugin starts a plugin, whose options follow.
+func (m *mosquittoFile) loadPlugin(file string) {
+	m.lastPlugin, m.lastFilePlugin = file, nil
+	for _, setting := range []string{"password_file", "acl_file"} {
+		if strings.HasPrefix(file[strings.LastIndexAny(file, `/\`)+1:], "mosquitto_"+setting+".") { //arch:ok a file's path
+			m.lastFilePlugin = &filePlugin{setting: setting}
+		}
+	}
+}
+
+// applyFilePlugins turns plugins into the equivalent settings.
+func (m *mosquittoFile) applyFilePlugins(s *mosquittoSecurity, plugins []*filePlugin) {
+	for _, p := range plugins {
+		file, problem := &s.passwordFile, ""
+		if p.setting == "acl_file" {
+			file = &s.aclFile
+		}
+		switch name := "the plugin mosquitto_" + p.setting; {
+		case p.path == "":
+			problem = restriction(name+" without a file", "plugin_opt_"+p.setting)
+		case m.goAuth, m.dynamic.Enabled:
+			problem = restriction(name+" combined with another access plugin", "only one of them")
+		case *file != "" && *file != p.path:
+			problem = restriction("more than one "+p.setting+" for a listener", "a single file")
+		default:
+			*file = p.path
+		}
+		if problem != "" && !slices.Contains(s.restrictions, problem) {
+			s.restrictions = append(s.restrictions, problem)
+		}
+	}
+}
