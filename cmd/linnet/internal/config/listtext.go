@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -227,7 +228,7 @@ func (t *ListText) next(lines []string, i, removed, added int) (*ListText, error
 
 // entryOf creates the lines of an entry from its text, which may have its dash.
 func (t *ListText) entryOf(text string) ([]string, error) {
-	plain := textfile.Lines([]byte(text))
+	plain := t.withoutHeader(textfile.Lines([]byte(text)))
 	var root yaml.Node
 	d := &decoder{file: "the " + t.list.Noun()}
 	if err := yaml.Load(plain, &root); err != nil {
@@ -267,6 +268,14 @@ func (t *ListText) entryOf(text string) ([]string, error) {
 		}
 	}
 	return lines, checkNoEnvTag(strings.Join(lines, "\n") + "\n")
+}
+
+// withoutHeader removes the document marker and the list's own key from an entry that was copied from a whole file.
+func (t *ListText) withoutHeader(text []byte) []byte {
+	for _, header := range []string{"---", string(t.list) + ":"} {
+		text = regexp.MustCompile(`^((?:[ \t]*(?:#.*)?\n)*)`+header+`(?:[ \t]+(?:#.*)?)?\n`).ReplaceAll(text, []byte("$1"))
+	}
+	return text
 }
 
 // undashed returns the lines of a mapping as they would be at the top of a file: without the dash

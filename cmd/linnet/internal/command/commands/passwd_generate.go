@@ -45,7 +45,7 @@ func usersOf(std cli.Streams, names []string) ([]string, error) {
 	}
 	lines := bufio.NewScanner(std.In)
 	for lines.Scan() {
-		if name := strings.TrimSuffix(lines.Text(), "\r"); name != "" {
+		if name := strings.TrimSuffix(lines.Text(), "\r"); strings.TrimSpace(name) != "" {
 			names = append(names, name)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,6 +118,9 @@ func readHeader(cells []string) ([]column, error) {
 	return header, nil
 }
 
+// roundedNumber matches what a spreadsheet makes of a long number, such as an IMEI.
+var roundedNumber = regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`)
+
 func (im *importer) readRow(header []column, cells []string) error {
 	if len(cells) < len(header) && slices.ContainsFunc(header[len(cells):], func(c column) bool { return c.field != nil }) {
 		return fmt.Errorf("the header has %d columns, but this row has %d", len(header), len(cells))
@@ -124,6 +128,9 @@ func (im *importer) readRow(header []column, cells []string) error {
 	a := new(account)
 	if err := a.setCells(header, cells); err != nil {
 		return err
+	}
+	if roundedNumber.MatchString(a.Name) {
+		return fmt.Errorf("the username %s looks like a number that a spreadsheet has rounded; format the column as text, or import JSON if the name is correct", a.Name)
 	}
 	if !im.merge {
 		return im.put(&entry{User: a})
