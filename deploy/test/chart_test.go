@@ -285,10 +285,17 @@ func TestChartSkipsCheckOfFilesOnClaims(t *testing.T) {
 		"config: {access: {acl_file: /database/acl}}":                    true,
 		"config: {log: {file: /data/log}}":                               true,
 	} {
-		files, err := renderFiles(t, "linnet", values)
+		files, err := renderFiles(t, "linnet", values+"\nchecks: {configOnSync: true}")
 		checked, warned := strings.Contains(files["linnet/templates/checks.yaml"], "[config, check]"), strings.Contains(files["linnet/templates/NOTES.txt"], "Warning")
 		if err != nil || checked != want || warned == want {
 			t.Errorf("%s: checked %t, warned %t, %v", values, checked, warned, err)
 		}
+	}
+}
+
+func TestChartFirstSyncNeedsNoOtherSecrets(t *testing.T) {
+	files, err := renderFiles(t, "linnet", "auth: {existingSecret: created-later}\ntls: {existingSecret: created-later}")
+	if hooks := files["linnet/templates/checks.yaml"]; err != nil || strings.Contains(hooks, "created-later") {
+		t.Errorf("%v\n%s", err, hooks)
 	}
 }

@@ -85,7 +85,9 @@ data:
   tls.key: {{ b64enc $own.Key }}
   {{- end }}
 {{- range $event, $guards := dict "upgrade" $upgrade "rollback" $rollback }}
-{{- $config := and (eq $event "upgrade") (include "linnet.on" ($.Values.checks).config) (not (include "linnet.filesOnClaims" $)) }}
+{{- /* Argo CD renders every sync as an installation, and runs this Job before the first one too, when the Secrets that it mounts may not exist. */}}
+{{- $installed := or $.Release.IsUpgrade ($.Values.checks).configOnSync }}
+{{- $config := and (eq $event "upgrade") $installed (include "linnet.on" ($.Values.checks).config) (not (include "linnet.filesOnClaims" $)) }}
 {{- if or $guards $config }}
 {{- $pod := include "linnet.checkPod" (dict "root" $ "guards" $guards "config" $config "generatesCA" $generatesCA) }}
 ---
