@@ -139,6 +139,11 @@ listeners:
   #     # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: a size of at
   #     # least 1B, such as 64KiB or 1MiB, or second.
   #     burst: second
+  #   # IP versions that a listener on a TCP port accepts. If it is set, address can name a network interface
+  #   # (eth0:1883), and a name stands for all the addresses that it has when the listener opens. Default:
+  #   # 0.0.0.0 and [::] both accept IPv4 and IPv6, and a host name stands for one address. Allowed: ipv4,
+  #   # ipv6 or both.
+  #   address_family: ""
   #   # Permissions of the socket file (unix only). Default: determined by the process's umask. Allowed:
   #   # permission bits such as 0660.
   #   unix_mode: ""
@@ -940,7 +945,7 @@ capabilities:
     # types, and uptime includes its unit.
     mosquitto_sys: false
     # Allow MQTT 3.1 client IDs longer than 23 bytes.
-    long_client_ids: false
+    long_client_ids: true
     # Refuse clients that connect without a client ID. If false, the broker assigns one.
     refuse_empty_client_ids: false
     # Refuse MQTT 3.x clients that disable Keep Alive or request a longer one than server_keep_alive. MQTT 3.x
@@ -1012,10 +1017,10 @@ limits:
     # Maximum burst after an idle period. The value "second" sets it to per_second. Allowed: a size of at
     # least 1B, such as 64KiB or 1MiB, or second.
     burst: second
-  # Action when a client exceeds message_rate or byte_rate. throttle: read from the client more slowly, so
-  # that no messages are lost. reject: refuse its messages with reason code 0x97; QoS 0 messages are dropped,
-  # and MQTT 3.x clients are disconnected at QoS 1 or 2. disconnect: disconnect the client with reason code
-  # 0x96. Allowed: throttle, reject or disconnect.
+  # Action when a client exceeds message_rate or byte_rate. throttle: read from the client more slowly; its
+  # backlog is lost if it reconnects. reject: refuse its messages with reason code 0x97; QoS 0 messages are
+  # dropped, and MQTT 3.x clients are disconnected at QoS 1 or 2. disconnect: disconnect the client with
+  # reason code 0x96. Allowed: throttle, reject or disconnect.
   publish_too_fast: throttle
   # Maximum number of levels in a topic or topic filter. Violations are refused with reason code 0x90 or 0x8F.
   # Allowed: an integer from 1 to 2147483647, or none.
@@ -2185,6 +2190,10 @@ alarms:
     # URL to send notifications to, such as a Slack or Mattermost incoming webhook. Default: no notifications
     # are sent. Allowed: an http or https URL.
     #url: ""
+    # Template for the request body, for services such as ntfy, Teams and Discord (see docs/operating.md).
+    # Default: JSON with the fields text, broker and alarms. Allowed: up to 1500 bytes of JSON or plain text
+    # with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
+    #body: ""
     # Secret used to sign each notification, so that the receiver can verify the sender. The value is never
     # logged or displayed. Allowed: a string; set either secret or secret_file, not both, and neither with
     # secret_env.
