@@ -298,7 +298,7 @@ func TestListenErrorsNameAddressAndRemedy(t *testing.T) {
 		is   error
 		want []string
 	}{
-		{"tcp in use", NewTCP("a", taken, nil), syserr.EADDRINUSE, []string{"listener a", taken, "in use", "choose another"}},
+		{"tcp in use", NewTCP("a", taken, nil), syserr.EADDRINUSE, []string{"listener a", taken, syserr.EADDRINUSE.Error(), "choose another"}},
 		{"ws in use", NewWebsocket("a", taken, nil), syserr.EADDRINUSE, []string{taken, "choose another"}},
 		{"http in use", NewHTTPStats("a", taken, nil, nil), syserr.EADDRINUSE, []string{taken, "choose another"}},
 		{"foreign address", NewTCP("a", "192.0.2.1:0", nil), syserr.EADDRNOTAVAIL, []string{"192.0.2.1:0", "does not have that address"}},
