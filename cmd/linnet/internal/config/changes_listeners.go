@@ -24,18 +24,18 @@ func (c *Config) ListenersNotIn(other *Config) (all []*Listener) {
 
 func (l *Listener) needsReconnect(other *Listener) bool {
 	// Connections over UDP end with the listener's socket.
-	return l.Secure() != other.Secure() || l.differsIn(other, reconnectSettings) || l.OverUDP() && l.differsIn(other, reopenSettings)
+	return l.Secure() != other.Secure() || l.differsIn(other, reconnect) || l.OverUDP() && l.differsIn(other, reopen)
 }
 
-func (l *Listener) differsIn(other *Listener, settings []string) bool {
-	return valuesUnder(l.keys(), "", settings) != valuesUnder(other.keys(), "", settings)
+func (l *Listener) differsIn(other *Listener, p property) bool {
+	return valuesUnder(l.keys(), "", p.ofListener) != valuesUnder(other.keys(), "", p.ofListener)
 }
 
-// valuesUnder returns a string that differs when the value of one of the settings does. path is that of ks.
-func valuesUnder(ks Keys, path string, settings []string) string {
+// valuesUnder returns a string that differs when the value of a selected setting does. path is that of ks.
+func valuesUnder(ks Keys, path string, selected func(path string) bool) string {
 	var values []string
 	ks.walk(path, func(path string, k *Key) {
-		if isUnder(path, settings) {
+		if selected(path) {
 			values = append(values, comparisonKey(k.Value))
 		}
 	})
@@ -50,7 +50,7 @@ func (c *Config) ListenersToReopen(current *Config) (all []*Listener) {
 		if old == nil || l.OverUDP() || old == current.AdminAt() || l.needsReconnect(old) {
 			continue
 		}
-		if l.differsIn(old, reopenSettings) || c.Limits.ConnectionsPerAddress != current.Limits.ConnectionsPerAddress {
+		if l.differsIn(old, reopen) || c.Limits.ConnectionsPerAddress != current.Limits.ConnectionsPerAddress {
 			all = append(all, l)
 		}
 	}
@@ -85,11 +85,11 @@ func ListenersNeedRestart(from, to *Config) string {
 	result := *from
 	result.Listeners = to.Listeners
 	sameAccess := func(a, b Listener) bool {
-		return a.ID == b.ID && !a.needsReconnect(&b) && !a.differsIn(&b, backendSettings)
+		return a.ID == b.ID && !a.needsReconnect(&b) && !a.differsIn(&b, withAccess)
 	}
 	shared, next := from.AdminAt(), result.AdminAt()
 	switch {
-	case (shared == nil) != (next == nil), shared != nil && (shared.needsReconnect(next) || shared.differsIn(next, reopenSettings)):
+	case (shared == nil) != (next == nil), shared != nil && (shared.needsReconnect(next) || shared.differsIn(next, reopen)):
 		return "the listener shares its port with the management API"
 	case slices.EqualFunc(from.Listeners, to.Listeners, sameAccess):
 	case from.Cluster.IsEdge(): // the leader authenticates its clients

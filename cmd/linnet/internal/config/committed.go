@@ -91,7 +91,7 @@ func (c *Config) OwnPath(path string) string {
 // ConcernsOnlyChangeable reports whether all problems in a validation error are in settings that run-time changes can affect.
 func ConcernsOnlyChangeable(err error) bool {
 	problems, ok := errors.AsType[Problems](err)
-	return ok && !slices.ContainsFunc(problems, func(p Problem) bool { return !isChangeable(p.Key) })
+	return ok && !slices.ContainsFunc(problems, func(p Problem) bool { return !changeable.of(p.Key) })
 }
 
 // Section returns the list as a configuration file of its own, with secrets.

@@ -7,23 +7,9 @@ import (
 	"strings"
 )
 
-// A cluster commits the settings that run-time changes can affect, and those by which its leader grants access.
-var (
-	committedSections = []string{"access", "tenants"}
-	// ownAccessSettings are the exceptions: a node's own key, and files that are read only once.
-	ownAccessSettings = []string{
-		"access.remember_key", "access.remember_key_file", "access.remember_key_env", "access.initial_users_file",
-		"access.dynamic_security.import", "access.dynamic_security.admin_password_file",
-	}
-)
-
-func isCommitted(path string) bool {
-	return isChangeable(path) || isUnder(path, committedSections) && !isUnder(path, ownAccessSettings)
-}
-
-// isCommittedForListener is true of a new setting, unless listener_access.go exempts it.
+// isCommittedForListener is also true of a setting from a later release.
 func isCommittedForListener(key string) bool {
-	return key == "tls.crl_file" || !isUnder(key, neutralKeys) && !isUnder(key, transportKeys)
+	return grants.ofListener(key) || !(neutral | transport).ofListener(key)
 }
 
 // ownFiles are the files that a node's own configuration names. The committed settings may name more, or fewer.
@@ -60,7 +46,7 @@ func (c *Config) CommittedSettings() string {
 	part, w := Default(), &writer{defaults: map[string]string{}, reveal: true}
 	part.keys().walk("", func(path string, k *Key) {
 		w.defaults[path] = text(k.Value)
-		if _, given := c.positions[path]; given && isCommitted(path) {
+		if _, given := c.positions[path]; given && committed.of(path) {
 			w.defaults[path] = "\x00" // write it even if it is the default, since digest tells the two apart
 		}
 	})
@@ -125,14 +111,14 @@ func (c *Config) WithCommitted(text string) (*Config, error) {
 
 // nameSharedFiles gives each committed file this node's name for it, if it has one. Different files get different names,
 // even if this node's configuration uses one file for their settings.
-func (c *Config) nameSharedFiles(committed []SharedFile) {
+func (c *Config) nameSharedFiles(files []SharedFile) {
 	own, names, taken := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, f := range c.own.shared {
 		for _, key := range f.Keys {
 			own[key] = f.Path
 		}
 	}
-	for _, f := range committed {
+	for _, f := range files {
 		name := cmp.Or(own[f.Keys[0]], f.Path)
 		for taken[name] {
 			name += ".other"
@@ -147,15 +133,15 @@ func (c *Config) nameSharedFiles(committed []SharedFile) {
 
 // copyCommitted matches listeners by ID, and neither adds nor removes any.
 func (c *Config) copyCommitted(from *Config) {
-	c.keys().copySelected(from.keys(), isCommitted)
+	c.keys().copySelected(from.keys(), committed.of)
 	for i := range c.Listeners {
 		if l := from.Listener(c.Listeners[i].ID); l != nil {
 			c.Listeners[i].keys().copySelected(l.keys(), isCommittedForListener)
 		}
 	}
-	maps.DeleteFunc(c.positions, func(path string, _ Place) bool { return isCommitted(path) })
+	maps.DeleteFunc(c.positions, func(path string, _ Place) bool { return committed.of(path) })
 	for path, place := range from.positions {
-		if isCommitted(path) {
+		if committed.of(path) {
 			c.positions[path] = place
 		}
 	}
@@ -186,7 +172,7 @@ func (ks Keys) copySelected(from Keys, selected func(path string) bool) {
 // replaceFileNames replaces the file names in the committed sections and lists. Keys have entry names in place of positions.
 func (c *Config) replaceFileNames(f func(key, name string) string) error {
 	return c.Paths(func(key, name string) (string, error) {
-		if !isCommitted(key) || !strings.HasSuffix(key, "_file") {
+		if !committed.of(key) || !strings.HasSuffix(key, "_file") {
 			return name, nil
 		}
 		for _, l := range storedLists {

@@ -15,6 +15,6 @@ func TestCommittedSettingsCanBeReset(t *testing.T) {
 		})
 	}
 	c := Default()
-	check(c.keys(), isCommitted)
+	check(c.keys(), committed.of)
 	check(c.Listeners[0].keys(), isCommittedForListener)
 }

@@ -15,7 +15,7 @@ import (
 // Fields describes the bridges, histories and settings that the management API can change, for building forms.
 func Fields() []apitypes.ConfigField {
 	return fieldsOf(slices.DeleteFunc(Default().keys(), func(k Key) bool {
-		return !slices.Contains(settingSections, k.Name) && k.Name != string(BridgeList) && k.Name != string(HistoryList)
+		return !slices.Contains(editableSections(), k.Name) && k.Name != string(BridgeList) && k.Name != string(HistoryList)
 	}))
 }
 

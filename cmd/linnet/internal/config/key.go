@@ -22,11 +22,15 @@ type Keys []Key
 
 // Value is what a key holds and where it is stored: a *Scalar, or what Words,
 // Group and ListOf return; in files of other brokers also Pairs and Ignored.
-type Value interface{ reset() }
+type Value interface {
+	reset()
+	declaration() *declared
+}
 
 // Scalar is a single value and where it is stored. AnyText, Number and the like
 // make one.
 type Scalar struct {
+	declared
 	typeName string                  // its type in a word: "duration"
 	want     string                  // describes the allowed values: "a duration like 10s"
 	def      string                  // the default as text
@@ -46,6 +50,7 @@ func (s *Scalar) reset() {
 
 // stringList is a list of strings and where it is stored.
 type stringList struct {
+	declared
 	p     *[]string
 	want  string                  // describes the elements
 	check func(text string) error // nil: every text is allowed
@@ -54,16 +59,19 @@ type stringList struct {
 // Words holds a list of strings. want describes them, in the plural; a nil check
 // allows any string.
 func Words(p *[]string, want string, check func(text string) error) Value {
-	return &stringList{p, want, check}
+	return &stringList{p: p, want: want, check: check}
 }
 
 func (w *stringList) reset() { *w.p = nil }
 
 // group is a nested mapping.
-type group struct{ keys Keys }
+type group struct {
+	declared
+	keys Keys
+}
 
 // Group holds a nested mapping.
-func Group(ks Keys) Value { return &group{ks} }
+func Group(ks Keys) Value { return &group{keys: ks} }
 
 func (g *group) reset() { g.keys.reset() }
 
@@ -94,6 +102,7 @@ func (ks Keys) Names() []string {
 
 // mappingList is a list of mappings with the same keys.
 type mappingList struct {
+	declared
 	elemName   string // what an element is called
 	length     func() int
 	resize     func(n int) // new ones hold their defaults
@@ -108,25 +117,26 @@ type mappingList struct {
 func (b *mappingList) reset() { b.def() }
 
 // ignored is a value that a file may hold but that is never read.
-type ignored struct{}
+type ignored struct{ declared }
 
 // Ignored is for a key that another broker's file may have, whatever its value.
-func Ignored() Value { return ignored{} }
+func Ignored() Value { return new(ignored) }
 
-func (ignored) reset() {}
+func (*ignored) reset() {}
 
 // Pair is a name and its value.
 type Pair struct{ Name, Text string }
 
 // pairs maps arbitrary names to strings.
 type pairs struct {
+	declared
 	p    *[]Pair
 	want string // what the strings are
 }
 
 // Pairs holds a mapping of arbitrary names to strings, in file order. want
 // describes the strings, in the plural.
-func Pairs(p *[]Pair, want string) Value { return &pairs{p, want} }
+func Pairs(p *[]Pair, want string) Value { return &pairs{p: p, want: want} }
 
 func (p *pairs) reset() { *p.p = nil }
 

@@ -17,7 +17,7 @@ func (c *Config) keys() Keys { return onNewStack(c.buildKeys) }
 func (c *Config) buildKeys() Keys {
 	return Keys{
 		{
-			"data_dir", File(&c.DataDir, DefaultData),
+			"data_dir", with(restart|gatewayRestart|perNode, File(&c.DataDir, DefaultData)),
 			"Directory for the broker's persistent data. It is created if missing and is readable only by its owner. Only one process can use it at a time. " +
 				"The default is /data in the container image, and /var/lib/linnet under the systemd unit.",
 		},
@@ -41,21 +41,21 @@ func (c *Config) buildKeys() Keys {
 			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
 				"listeners, which it identifies by id. See docs/configuration.md.",
 		},
-		{"access", Group(c.Access.keys()), "Authentication and authorization."},
+		{"access", with(committed, Group(c.Access.keys())), "Authentication and authorization."},
 		{"admin", Group(Keys{
 			{
-				"address", orOff(&c.Admin.Address, AnyText(&c.Admin.Address, DefaultAdmin, "host:port")),
+				"address", with(restart|gatewayRestart|valuePerNode, orOff(&c.Admin.Address, AnyText(&c.Admin.Address, DefaultAdmin, "host:port"))),
 				`Host and port that the management API listens on, or off to disable it. Commands such as "linnet clients" and "linnet stats" use this API. It ` +
 					"can share the address of a ws listener, which then passes all HTTP requests other than WebSocket upgrades to the API. See docs/rest.md.",
 			},
 			{
-				"proxy_trusted", Words(&c.Admin.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork),
+				"proxy_trusted", with(restart|gatewayRestart, Words(&c.Admin.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork)),
 				"Networks of trusted HTTP proxies, which report the client address in X-Forwarded-For or Forwarded. Users with loopback: true can log in only if " +
 					"this list includes the loopback networks 127.0.0.0/8 and ::1/128, because otherwise a remote request forwarded by a local proxy would appear to be local.",
 			},
-			{"tls", Group(c.Admin.TLS.serverKeys()), "TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is unencrypted."},
+			{"tls", with(gatewayRestart, Group(c.Admin.TLS.serverKeys())), "TLS settings. With cert_file and key_file, or with acme, the API uses HTTPS. Without them, it is unencrypted."},
 			{
-				"users", AccountList.in(c),
+				"users", with(changeable|committed, AccountList.in(c)),
 				"Users who log in with a username and password. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
@@ -63,25 +63,25 @@ func (c *Config) buildKeys() Keys {
 			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md."},
 		}), "The management API."},
 		{"capabilities", Group(c.Capabilities.keys()), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
-		{"limits", Group(c.Limits.keys()), "Resource and rate limits that protect the broker."},
-		{"tenants", Group(c.Tenants.keys()), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
+		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},
+		{"tenants", with(committed, Group(c.Tenants.keys())), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
 		{"sessions", Group(c.Sessions.keys()), "Behavior of sessions and shared subscriptions."},
-		{"queues", Group(c.Queues.keys()), "Limits on the messages queued for slow or offline clients."},
+		{"queues", with(changeable|committed|editable, Group(c.Queues.keys())), "Limits on the messages queued for slow or offline clients."},
 		{"store", Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
 		{"backups", Group(c.Backups.keys()), "Backups of the running broker, and their schedule. See docs/backup.md."},
 		{
-			"history", HistoryList.in(c),
+			"history", with(changeable|committed, HistoryList.in(c)),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
 		},
 		{"delayed", Group(c.Delayed.keys()), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
-		{"cluster", Group(c.Cluster.keys()), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
+		{"cluster", with(restart|gatewayRestart|perNode, Group(c.Cluster.keys())), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
 			"of any one node. See docs/cluster.md."},
 		{"members", Group(c.Members.keys()), "Scale-out. Members share the load and appear to clients as a single broker. See docs/members.md."},
 		{"notices", Group(c.Notices.keys()), "Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or " +
 			"disconnects. Clients can read them only if an ACL rule allows it."},
 		{"emqx", Group(c.EMQX.keys()), "Compatibility with clients written for EMQX. See docs/coming-from-emqx.md."},
 		{
-			"sparkplug", Boolean(&c.Sparkplug, false),
+			"sparkplug", with(restart, Boolean(&c.Sparkplug, false)),
 			"Act as a Sparkplug-aware broker: retain birth certificates under $sparkplug/certificates/ and set the timestamp of each NDEATH to its delivery time. See docs/sparkplug.md.",
 		},
 		{
@@ -93,11 +93,11 @@ func (c *Config) buildKeys() Keys {
 			"HTTP endpoints that receive broker events in batches. See docs/webhook.md.",
 		},
 		{
-			"bridges", BridgeList.in(c),
+			"bridges", with(changeable|committed, BridgeList.in(c)),
 			"Bridges forward messages to external systems, each through its own durable queue. An MQTT bridge can also receive messages from the remote broker. See docs/bridges.md.",
 		},
 		{
-			"rules", RuleList.in(c),
+			"rules", with(changeable|committed, RuleList.in(c)),
 			"The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts or convert units. See docs/rules.md.",
 		},
 		{
@@ -108,7 +108,7 @@ func (c *Config) buildKeys() Keys {
 			"sources", ListOf("source", &c.Sources, (*Source).keys, func() []Source { return nil }),
 			"Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See docs/sources.md.",
 		},
-		{"alarms", Group(Keys{
+		{"alarms", with(changeable|committed|editable, Group(Keys{
 			{
 				"subscriber_lag", Duration(&c.SubscriberLag, 30*time.Second, time.Second, day, time.Second),
 				"How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm is raised.",
@@ -116,7 +116,7 @@ func (c *Config) buildKeys() Keys {
 			{"mail", Group(c.Mail.keys()), "Email notifications, sent when an alarm is raised or cleared. At most ten are sent per hour; changes in " +
 				"between are included in the next email."},
 			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour."},
-		}), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
+		})), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
 		{"tracing", Group(c.Tracing.keys()), "OpenTelemetry tracing of messages. See docs/tracing.md."},
 		{"metrics", Group(Keys{
 			{
@@ -130,18 +130,18 @@ func (c *Config) buildKeys() Keys {
 				"Interval at which broker statistics are published under $SYS/broker.",
 			},
 		}), "The $SYS topics."},
-		{"log", Group(c.Log.keys()), "Log level, format and destination."},
-		{"profile", Group(Keys{
+		{"log", with(restart|gatewayRestart|perNode, Group(c.Log.keys())), "Log level, format and destination."},
+		{"profile", with(restart|gatewayRestart|perNode, Group(Keys{
 			{"cpu_file", File(&c.Profile.CPUFile, ""), "File for a CPU profile of the entire run, for use with go tool pprof. The profile is complete when the broker exits."},
 			{"memory_file", File(&c.Profile.MemoryFile, ""), "File for a heap profile, written when the broker exits."},
-		}), "Profiling of the broker process."},
+		})), "Profiling of the broker process."},
 	}
 }
 
 func (u *AdminUser) keys() Keys {
 	name := Key{"name", AnyText(&u.Name, "", "a string without a colon"), "Username."}
-	ks := append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("Password, at least %d characters long.", MinPasswordLength))...)
-	ks = append(ks, secret("password_hash", &u.PasswordHash, `Hash to use in place of password, from "linnet passwd hash". Bcrypt hashes also work.`)...)
+	ks := append(Keys{name}, secret("password", &u.Password, fmt.Sprintf("Password, at least %d characters long.", MinPasswordLength)).with(sameContent)...)
+	ks = append(ks, secret("password_hash", &u.PasswordHash, `Hash to use in place of password, from "linnet passwd hash". Bcrypt hashes also work.`).with(sameContent)...)
 	return append(ks, Key{
 		"scopes", Words(&u.Scopes, "scopes: "+Either(AdminScopes[:]), validAdminScope),
 		"The user's permissions, as for API keys. Default: admin, which is full access.",
@@ -162,16 +162,16 @@ func (a *Access) keys() Keys {
 				"ledger_file, user_database, an external database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
 				"listener can override this setting. After a change, clients that are no longer allowed are disconnected.",
 		},
-		{"password_file", File(&a.PasswordFile, ""), "File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that " +
+		{"password_file", with(sameContent, File(&a.PasswordFile, "")), "File of usernames and password hashes, in Linnet's or Mosquitto's format. A client that " +
 			"sends a username must also send the matching password. " + reloadedDoc},
-		{UserDatabase, Boolean(&a.UserDatabase, false), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
+		{UserDatabase, with(changeable, Boolean(&a.UserDatabase, false)), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
 			"store and is changed at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default allows is " +
 			"then denied, also for users of other backends. See docs/users.md."},
-		{"initial_users_file", File(&a.InitialUsersFile, ""), "JSON Lines file, as written by linnet users export, to import at startup if " +
+		{"initial_users_file", without(committed, File(&a.InitialUsersFile, "")), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"dynamic_security", Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
 			"See docs/dynamic-security.md."},
-		{"acl_file", File(&a.ACLFile, ""), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
+		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
 			"partial_subscriptions", Boolean(&a.PartialSubscriptions, false),
@@ -186,12 +186,12 @@ func (a *Access) keys() Keys {
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
 				"any client ID is allowed. See docs/security.md.",
 		},
-		{"ledger_file", File(&a.LedgerFile, ""), "Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is " +
+		{"ledger_file", with(sameContent, File(&a.LedgerFile, "")), "Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is " +
 			"checked after password_file and acl_file. " + reloadedDoc},
 		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/security.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. If set, successful password checks are cached in the store, so passwords do not have to be hashed again "+
-			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/reconnects.md."), a.databaseKeys()...)...)
+			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/reconnects.md.").without(committed), a.databaseKeys()...)...)
 }
 
 const clientIDsWant = "a pattern such as %u:*, with * only at the end"
@@ -268,11 +268,11 @@ func (c *Capabilities) keys() Keys {
 		{"subscription_identifiers_available", Boolean(&c.SubscriptionIdentifierAvailable, true), "Allow subscription identifiers."},
 		{"shared_subscription_available", Boolean(&c.SharedSubscriptionAvailable, true), "Allow shared subscriptions ($share)."},
 		{
-			"exclusive_subscription_available", Boolean(&c.ExclusiveSubscriptionAvailable, true),
+			"exclusive_subscription_available", with(restart, Boolean(&c.ExclusiveSubscriptionAvailable, true)),
 			"Allow exclusive subscriptions: $exclusive/a/b subscribes to a/b, for one session at a time. If false, $exclusive/a/b is an ordinary topic.",
 		},
 		{
-			"control_topics_reserved", Boolean(&c.ControlTopicsReserved, true),
+			"control_topics_reserved", with(restart, Boolean(&c.ControlTopicsReserved, true)),
 			"Refuse messages published to $CONTROL/... topics, except the commands of access.dynamic_security. Mosquitto's management commands use these topics and contain passwords. If false, they are ordinary topics.",
 		},
 		{
@@ -450,7 +450,7 @@ func (q *Queues) keys() Keys {
 func (s *Store) keys() Keys {
 	ks := Keys{
 		{
-			"engine", Choice(&s.Engine, Pebble, Pebble, Bolt, Badger, Redis, None),
+			"engine", with(restart|gatewayRestart, Choice(&s.Engine, Pebble, Pebble, Bolt, Badger, Redis, None)),
 			"Storage engine. pebble, bolt and badger use the store subdirectory of the data directory. redis uses a Redis server. none holds everything in " +
 				"memory, so it is lost when the broker exits. An engine cannot read data written by another engine.",
 		},
@@ -461,7 +461,7 @@ func (s *Store) keys() Keys {
 		},
 		{"announce_durability", Boolean(&s.Announce, false), "Report the applicable durability level to MQTT 5.0 clients, in the CONNACK user property durability."},
 		{
-			"maximum_bytes", or(Size(&s.Maximum, 0, 64<<20, math.MaxInt64), &s.Maximum, "none").defaulting("none"),
+			"maximum_bytes", with(restart, or(Size(&s.Maximum, 0, 64<<20, math.MaxInt64), &s.Maximum, "none").defaulting("none")),
 			"Maximum size of the store's files (pebble only). Above this size, operations that need space are refused as if the disk were full: MQTT 5.0 " +
 				"clients receive reason code 0x97, and MQTT 3.x clients are disconnected.",
 		},
@@ -471,12 +471,12 @@ func (s *Store) keys() Keys {
 		},
 	}
 	ks = append(ks, secret("redis_url", &s.RedisURL, "URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The "+
-		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/databases.md.")...)
+		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/databases.md.").with(restart)...)
 	return append(ks, Key{
-		"redis_prefix", AnyText(&s.RedisName, "linnet", "a string"),
+		"redis_prefix", with(restart, AnyText(&s.RedisName, "linnet", "a string")),
 		"Prefix of all Redis keys (redis engine only). Two brokers cannot use the same prefix at the same time.",
 	}, Key{
-		"mosquitto_db", File(&s.MosquittoDB, ""),
+		"mosquitto_db", with(restart|valuePerNode, File(&s.MosquittoDB, "")),
 		"Path of a mosquitto.db file to import into a new store: retained messages, sessions and their queued messages. An existing store is not modified.",
 	})
 }
@@ -490,7 +490,7 @@ func (t *TopicDurability) keys() Keys {
 
 func (l *Log) keys() Keys {
 	return Keys{
-		{"level", Choice(&l.Level, "info", "debug", "info", "warn", "error"), "Minimum severity of logged messages."},
+		{"level", without(restart|gatewayRestart, Choice(&l.Level, "info", "debug", "info", "warn", "error")), "Minimum severity of logged messages."},
 		{"format", Choice(&l.Format, "", "text", "json"), "Log format. Default: text on a terminal, otherwise json."},
 		{
 			"output", Choice(&l.Output, "", "stderr", "file", "both", "off"),

@@ -54,7 +54,7 @@ func (a *ACME) keys() Keys {
 		{"directory_url", Checked(&a.DirectoryURL, "", "an https URL", validDirectoryURL), "URL of the CA's ACME directory. Default: Let's Encrypt."},
 		{"ca_file", File(&a.CAFile, ""), "CA certificates that verify the HTTPS server at directory_url. Default: the system's CAs."},
 		{
-			"http_address", Checked(&a.HTTPAddress, "", "host:port, or off", validChallengeAddress),
+			"http_address", with(valuePerNode, Checked(&a.HTTPAddress, "", "host:port, or off", validChallengeAddress)),
 			"Address on which HTTP-01 challenges are answered. The CA connects to port 80. With off, the TLS listeners answer TLS-ALPN-01 challenges " +
 				"instead, for which the CA connects to port 443. Default: :80, unless dns_command is set.",
 		},

@@ -15,7 +15,7 @@ type Backups struct {
 
 func (b *Backups) keys() Keys {
 	return Keys{
-		{"directory", File(&b.Directory, ""), "Directory for backups, preferably on another disk. Default: backups in the data directory."},
+		{"directory", with(restart, File(&b.Directory, "")), "Directory for backups, preferably on another disk. Default: backups in the data directory."},
 		{"interval", or(Duration(&b.Interval, 0, time.Second, 365*day, time.Second), &b.Interval, "off").defaulting("off"), "Interval between scheduled backups."},
 		{"offset", Duration(&b.Offset, 0, 0, 365*day, time.Second), "Time of a scheduled backup within the interval. With an interval of 24h, 3h means 03:00 UTC."},
 		{"keep", Number(&b.Keep, 7, 1, 1000), "Number of scheduled backups to keep. Other backups are never deleted automatically."},

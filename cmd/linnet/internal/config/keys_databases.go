@@ -93,7 +93,7 @@ func (t *Tokens) Given() bool { return t.Secret.Given() || t.PublicKeyFile != ""
 func (t *Tokens) keys() Keys {
 	ks := secret("secret", &t.Secret, "Shared secret for verifying HMAC-signed tokens.")
 	return append(ks, Keys{
-		{"public_key_file", File(&t.PublicKeyFile, ""), "PEM file with a public key or certificate for verifying tokens. Use it instead of secret."},
+		{"public_key_file", with(sameContent, File(&t.PublicKeyFile, "")), "PEM file with a public key or certificate for verifying tokens. Use it instead of secret."},
 		{"jwks_url", Address(&t.JWKS, "", "a URL", nil), "URL of a JSON Web Key Set (JWKS). Use it instead of secret or public_key_file."},
 		t.TLS.verifiedKey("TLS settings for jwks_url."),
 		{"refresh", Duration(&t.Refresh, time.Hour, time.Second, 365*day, 1), "Interval at which the key set is reloaded. It is also reloaded when " +

@@ -18,9 +18,9 @@ func (d *DynamicSecurity) keys() Keys {
 	return Keys{
 		{"enabled", Boolean(&d.Enabled, false), "Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database " +
 			"allows to publish there. Requires user_database."},
-		{"import", File(&d.Import, ""), "Mosquitto's dynamic-security.json, which is imported into the user database once and never written. If it " +
+		{"import", without(committed, File(&d.Import, "")), "Mosquitto's dynamic-security.json, which is imported into the user database once and never written. If it " +
 			"does not exist and the database is empty, Mosquitto's default users and roles are created."},
-		{"admin_password_file", File(&d.AdminPasswordFile, ""), "File whose first line is the password of the user admin, who is created if the " +
+		{"admin_password_file", without(committed, File(&d.AdminPasswordFile, "")), "File whose first line is the password of the user admin, who is created if the " +
 			"database is empty and there is no file to import. Default: the environment variable MOSQUITTO_DYNSEC_PASSWORD."},
 		{"tenant", Checked(&d.Tenant, "", "a tenant name", mqtt.ValidTenantName), "Tenant of the users that createClient adds, unless the command " +
 			"has the field tenant or operator. Requires tenants.enabled."},

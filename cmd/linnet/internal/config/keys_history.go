@@ -46,7 +46,7 @@ type Delayed struct {
 
 func (d *Delayed) keys() Keys {
 	return Keys{
-		{"enabled", Boolean(&d.Enabled, true), "Enable delayed messages: a message sent to $delayed/60/a/b is published to a/b after 60 seconds. " +
+		{"enabled", with(restart, Boolean(&d.Enabled, true)), "Enable delayed messages: a message sent to $delayed/60/a/b is published to a/b after 60 seconds. " +
 			"If false, $delayed/60/a/b is an ordinary topic."},
 		{"maximum_messages", Number(&d.MaximumMessages, 100_000, 1, 100_000_000), "Maximum number of pending delayed messages. Additional messages are refused."},
 		{"maximum_bytes", Size(&d.MaximumBytes, 64<<20, 1<<10, 1<<50), "Maximum total size of pending delayed messages. Additional messages are refused."},

@@ -51,20 +51,20 @@ func validMemberName(text string) error {
 
 func (m *Members) keys() Keys {
 	return Keys{
-		{"name", Checked(&m.Name, "", memberNameWant, validMemberName), "Name of this member. If the member is a cluster, use the same name on all " +
+		{"name", with(restart, Checked(&m.Name, "", memberNameWant, validMemberName)), "Name of this member. If the member is a cluster, use the same name on all " +
 			"of its nodes. Default: this broker is not a member."},
-		{"address", Checked(&m.Address, "", "host:port", validHostPort), "Host and port at which other members reach this node. Default: this " +
+		{"address", with(restart|valuePerNode, Checked(&m.Address, "", "host:port", validHostPort)), "Host and port at which other members reach this node. Default: this " +
 			"member's address in others, if it has exactly one."},
-		{"listen", Checked(&m.Listen, "", "host:port", validHostPort), "Address on which this node listens for other members. Default: the value " +
+		{"listen", with(restart|valuePerNode, Checked(&m.Listen, "", "host:port", validHostPort)), "Address on which this node listens for other members. Default: the value " +
 			"of address, or its port on all interfaces if it contains a host name."},
 		{"others", ListOf("member", &m.Others, (*Member).keys, func() []Member { return nil }), "The other members. The list can include this member, so " +
 			"that all members can use the same list. When a reload removes a member, the messages queued for it are dropped."},
 		{
-			"cert_file", File(&m.CertFile, ""),
+			"cert_file", with(restart, File(&m.CertFile, "")),
 			`Certificate file of this node, created by "linnet certs --machine". It must be valid for the host in address. Without a certificate, only loopback addresses are allowed.`,
 		},
-		{"key_file", File(&m.KeyFile, ""), "Private key file for the certificate."},
-		{"ca_file", File(&m.CAFile, ""), "Certificate file of the CA that signed the certificates of all members. It is reloaded automatically, together with cert_file and key_file."},
+		{"key_file", with(restart, File(&m.KeyFile, "")), "Private key file for the certificate."},
+		{"ca_file", with(restart, File(&m.CAFile, "")), "Certificate file of the CA that signed the certificates of all members. It is reloaded automatically, together with cert_file and key_file."},
 		{
 			"refuse_while_away", Boolean(&m.RefuseWhileAway, false),
 			"Refuse a client that requests a durable session if an unreachable member might hold that session. If false, the client gets a new session that is " +

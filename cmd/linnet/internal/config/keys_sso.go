@@ -80,7 +80,7 @@ func (o *OIDC) keys() Keys {
 
 func (t *TrustedHeaders) keys() Keys {
 	return Keys{
-		{"enabled", Boolean(&t.Enabled, false), "Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in every request."},
+		{"enabled", with(gatewayRestart, Boolean(&t.Enabled, false)), "Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in every request."},
 		{
 			"networks", Words(&t.Networks, "networks such as 10.0.0.5/32", validNetwork),
 			"Networks of the authenticating proxies. Anyone who connects from them can act as any user. This list is independent of admin.proxy_trusted.",

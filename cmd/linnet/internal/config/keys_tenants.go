@@ -47,7 +47,7 @@ func (t *Tenants) keys() Keys {
 		return mqtt.ValidTenantName(name)
 	}
 	return Keys{
-		{"enabled", Boolean(&t.Enabled, false), "Give each tenant its own topics, client IDs and quotas. Every client must then belong to a tenant or be an operator."},
+		{"enabled", with(restart, Boolean(&t.Enabled, false)), "Give each tenant its own topics, client IDs and quotas. Every client must then belong to a tenant or be an operator."},
 		{"from", Words(&t.From, "postgresql, mysql, redis, http or jwt", validBackend), "Authentication backends that return the tenant of " +
 			"each login. The user database always does."},
 		{"operators", Words(&t.Operators, "usernames", nil), "Users who see the topics of all tenants, unless their login has a tenant."},

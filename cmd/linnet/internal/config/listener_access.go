@@ -11,20 +11,8 @@ import (
 )
 
 // The leader applies its own listener settings to the clients of an edge node. So the edge node compares them with its
-// configuration first. Every setting of a listener must match unless it is listed here, so a new one is safe by default.
-var (
-	// neutralKeys do not affect who may connect, or what they may do.
-	neutralKeys = []string{
-		"id", "address", "address_family", "path", "handshake_timeout", "tcp_keep_alive", "unix_mode", "durability", "maximum_packet_size", "maximum_qos",
-		"maximum_connections", "connect_rate", "message_rate", "byte_rate", "tls.cert_file", "tls.key_file", "tls.chain_file",
-		"tls.certificates", "tls.acme", "tls.alpn", "tls.ticket_keys_in_memory", "tls.maximum_record_size",
-	}
-	// transportKeys are enforced by the node that handles the protocol, so they must match only if that is the leader.
-	transportKeys = []string{
-		"protocol", "origins", "proxy_protocol", "proxy_trusted",
-		"tls.client_ca_file", "tls.ca_directory", "tls.verify_client", "tls.crl_file", "tls.intermediate_crls", "tls.minimum_version", "tls.old_devices",
-	}
-)
+// configuration first. Every setting of a listener must match unless it is neutral, or is a transport setting that the edge
+// node enforces.
 
 // ListenerAccess describes what a listener grants. It has no secrets. Its JSON form is sent between releases.
 type ListenerAccess struct {
@@ -100,10 +88,8 @@ func (c *Config) accessAt(l *Listener) *ListenerAccess {
 func (l *Listener) accessSettings() map[string]string {
 	all := map[string]string{}
 	l.keys().walk("", func(key string, k *Key) {
-		for at := key; at != ""; at = parent(at) {
-			if slices.Contains(neutralKeys, at) {
-				return
-			}
+		if neutral.ofListener(key) {
+			return
 		}
 		if all[key] = text(k.Value); strings.HasSuffix(key, "_file") {
 			all[key] = filepath.ToSlash(all[key])
@@ -131,7 +117,7 @@ func (c *Config) CheckEdgeListener(l *Listener, relayed bool, leader map[string]
 	keys := maps.Clone(own.Settings)
 	maps.Copy(keys, theirs.Settings)
 	for key := range keys {
-		compared := key != "anonymous" && (relayed || !slices.Contains(transportKeys, key))
+		compared := key != "anonymous" && (relayed || !transport.ofListener(key))
 		differ(compared && !sameSetting(key, own.Settings[key], theirs.Settings[key], leader), key)
 	}
 	differ(theirs.Settings["tls.verify_client"] == Required && l.TLS.VerifyClient == "", "tls.verify_client")

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -60,16 +59,5 @@ func TestCheckEdgeListener(t *testing.T) {
 	later["l"].Settings["from_a_later_release"] = "true"
 	if edge.CheckEdgeListener(&edge.Listeners[0], false, later) == nil {
 		t.Error("a setting that the edge node does not know was ignored")
-	}
-}
-
-func TestExemptListenerKeysExist(t *testing.T) {
-	t.Parallel()
-	missing := slices.Concat(neutralKeys, transportKeys)
-	new(Listener).keys().walk("", func(key string, _ *Key) {
-		missing = slices.DeleteFunc(missing, func(name string) bool { return name == key })
-	})
-	if len(missing) > 0 {
-		t.Errorf("a listener has no %q", missing)
 	}
 }

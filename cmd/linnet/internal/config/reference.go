@@ -42,7 +42,7 @@ func buildReference() []Entry {
 				Key: join(path, k.Name), Type: typeOf(k.Value), Allowed: allowed(k.Value),
 				Change: "reload", Doc: k.doc, Default: defaultText(k.Value),
 			}
-			if RequiresRestart(e.Key) {
+			if restart.of(e.Key) {
 				e.Change = "restart"
 			}
 			e.Environment = strings.ReplaceAll(environmentName(e.Key), "[N]", "_N")

@@ -4,19 +4,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 )
-
-// The sections and options that may differ between the nodes of a cluster.
-var (
-	localSections = []string{"data_dir", "cluster", "log", "profile"}
-	localKeys     = []string{"admin.address", "store.mosquitto_db", "members.address", "members.listen"}
-)
-
-// accessFiles are the keys of files that say who may connect and what they may do.
-var accessFiles = []string{"password_file", "acl_file", "ledger_file", "public_key_file", "crl_file"}
 
 // SharedSettings returns the settings that must match on all nodes of a cluster: for each top-level key, a string
 // that is equal wherever the settings are equal. It contains secrets. File names may differ; access files are
@@ -26,7 +16,7 @@ func (c *Config) SharedSettings() map[string]string {
 	c.keys().walk("", func(path string, k *Key) {
 		section, _, _ := strings.Cut(path, ".")
 		section, _, _ = strings.Cut(section, "[")
-		if slices.Contains(localSections, section) {
+		if perNode.of(path) {
 			return
 		}
 		var value string
@@ -35,9 +25,9 @@ func (c *Config) SharedSettings() map[string]string {
 			value = comparisonKey(v)
 			switch {
 			case value == "", value == "off":
-			case slices.Contains(accessFiles, k.Name):
+			case v.typeName == "path" && (sameContent.of(path) || k.Name == "password_file"):
 				value = contentOf(value)
-			case v.typeName == "path", slices.Contains(localKeys, path), k.Name == "address" && section == "listeners", k.Name == "http_address":
+			case v.typeName == "path", valuePerNode.of(path):
 				value = "given"
 			}
 		case *stringList:

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -73,10 +72,4 @@ func (all StoredChanges) Export(secrets bool) (string, error) {
 		w.comment(0, "Replace each "+hiddenText+" with the secret, or use: linnet config export --secrets")
 	}
 	return w.b.String() + text, err
-}
-
-// isChangeable reports whether run-time changes can affect a path.
-func isChangeable(path string) bool {
-	return path == "access."+UserDatabase || slices.ContainsFunc(storedLists, func(l List) bool { return l.contains(path) }) ||
-		slices.ContainsFunc(settingSections, func(section string) bool { return inSection(path, section) })
 }

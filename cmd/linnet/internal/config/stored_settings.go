@@ -9,9 +9,6 @@ import (
 	"github.com/linnetmq/linnet/internal/suggest"
 )
 
-// settingSections are the sections whose settings the management API can change.
-var settingSections = []string{"limits", "queues", "alarms"}
-
 // alarmDestinations are the sections that send credentials to an address. Each is stored and reset as a whole, so that
 // an address from the API never gets credentials from the file.
 var alarmDestinations = []struct{ section, address string }{{"alarms.mail", "server"}, {"alarms.webhook", "url"}}
@@ -34,7 +31,7 @@ func (c *Config) Settings() (all []apitypes.Setting) {
 		if !isSetting(k) {
 			return
 		}
-		s := apitypes.Setting{Key: path, Value: values[path], Source: SourceDefault, Editable: isEditable(path, k), Secret: isSecret(k), Restart: RequiresRestart(path)}
+		s := apitypes.Setting{Key: path, Value: values[path], Source: SourceDefault, Editable: isEditable(path, k), Secret: isSecret(k), Restart: restart.of(path)}
 		place, given := c.positions[path]
 		if _, differs := set[path]; given || differs && s.Value != defaultValues[path] {
 			s.Source = c.sourceAt(place)
@@ -86,8 +83,7 @@ func readsHost(k *Key) bool {
 }
 
 func isEditable(path string, k *Key) bool {
-	section, _, _ := strings.Cut(path, ".")
-	return slices.Contains(settingSections, section) && isSetting(k) && !readsHost(k)
+	return editable.of(path) && isSetting(k) && !readsHost(k)
 }
 
 // CheckEditableSettings returns an error if the management API must not change one of the settings. SettingChanges
@@ -101,7 +97,7 @@ func CheckEditableSettings(values map[string]string) error {
 		case readsHost(k):
 			problems.Add(Place{}, path, noFileSettings)
 		default:
-			problems.Add(Place{}, path, "the API accepts only settings under %s; edit the configuration file to change this one", Either(settingSections))
+			problems.Add(Place{}, path, "the API accepts only settings under %s; edit the configuration file to change this one", Either(editableSections()))
 		}
 	}
 	return problems.Err()
@@ -169,4 +165,9 @@ func (c *Config) CheckCredentials(next *Config, edits StoredChanges) error {
 
 func (all StoredChanges) touch(section string) bool {
 	return slices.ContainsFunc(all, func(s StoredChange) bool { return inSection(s.Key, section) })
+}
+
+// editableSections returns the sections whose settings the management API can change.
+func editableSections() []string {
+	return slices.DeleteFunc(new(Config).keys().Names(), func(name string) bool { return !editable.of(name) })
 }
