@@ -52,6 +52,8 @@ type Manifest struct {
 
 	Secrets []string `json:"secrets"`
 	Omitted []string `json:"omitted"`
+	// Invalid means that the broker had rejected one of the files, and was running with an earlier version.
+	Invalid bool `json:"invalid,omitempty"`
 }
 
 // Summary lists the secrets that the archive contains, and what it leaves out.
@@ -62,7 +64,11 @@ func (m *Manifest) Summary() string {
 		}
 		return title + ":\n  " + strings.Join(items, "\n  ") + "\n"
 	}
-	return list("Secrets in the archive, which is not encrypted", m.Secrets) + list("Left out", m.Omitted)
+	summary := list("Secrets in the archive, which is not encrypted", m.Secrets) + list("Left out", m.Omitted)
+	if m.Invalid {
+		summary += "Warning: the archive has an invalid file, with which the broker does not start; linnet config check names it.\n"
+	}
+	return summary
 }
 
 func decodeManifest(r io.Reader) (*Manifest, error) {

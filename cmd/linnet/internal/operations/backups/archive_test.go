@@ -245,3 +245,17 @@ func TestArchiveHasCommittedFiles(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestRestoreKeepsPathsOfUnchangedFiles(t *testing.T) {
+	t.Parallel()
+	other, etc := filepath.ToSlash(t.TempDir()), t.TempDir()
+	writeFiles(t, other, map[string]string{"users": "users", "acl": "archived"})
+	archive := archiveOf(t, noStore+fmt.Sprintf("access: {password_file: '%s/users', acl_file: '%[1]s/acl'}", other), nil)
+	writeFiles(t, other, map[string]string{"acl": "changed"})
+	report, err := Restore(bytes.NewReader(archive), RestoreOptions{DataDir: t.TempDir(), ConfigDir: etc})
+	must(t, err)
+	a := loadConfig(t, etc+"/linnet.yaml").Access
+	if a.PasswordFile != other+"/users" || readFile(a.ACLFile) != "archived" || !strings.Contains(report, "no longer uses "+other+"/acl") {
+		t.Errorf("the files are %s and %s; report:\n%s", a.PasswordFile, a.ACLFile, report)
+	}
+}

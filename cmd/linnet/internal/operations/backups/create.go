@@ -25,6 +25,8 @@ type archiveSource struct {
 	config       *config.Config
 	store        kv.Snapshotter // nil unless hasLocalStore
 	clusterFiles map[string][]byte
+	scratch      string // replaces scratchDir
+	invalid      bool   // see Manifest
 }
 
 // scratchDir returns where the store is copied to. Pebble needs only hard links if that is on the store's file system.
@@ -52,6 +54,7 @@ func (s *archiveSource) write(ctx context.Context, w io.Writer) (*Manifest, erro
 	if err != nil {
 		return nil, err
 	}
+	c.Invalid = s.invalid
 	for name, content := range s.clusterFiles {
 		c.files[dataArea+name] = content
 	}
@@ -61,7 +64,7 @@ func (s *archiveSource) write(ctx context.Context, w io.Writer) (*Manifest, erro
 	case s.store == nil:
 		return nil, errors.New("the store is not available")
 	}
-	return &c.Manifest, withTempDir(scratchDir(s.config), func(dir string) error {
+	return &c.Manifest, withTempDir(cmp.Or(s.scratch, scratchDir(s.config)), func(dir string) error {
 		dir = filepath.Join(dir, storeArea)
 		copied, err := storage.Backup(s.store, dir, c.Engine, stores.Engines[c.Engine].Inspect(ctx))
 		if err != nil {
@@ -167,8 +170,11 @@ func (m *Manager) WriteArchive(ctx context.Context, w io.Writer) error {
 func (m *Manager) writeArchive(ctx context.Context, w io.Writer) (_ *Manifest, err error) {
 	source := &archiveSource{config: m.config()}
 	if err := m.checkSpace(scratchDir(source.config), m.scratchBytes()+minFreeBytes); err != nil {
-		return nil, err
+		if source.scratch = os.TempDir(); m.checkSpace(source.scratch, m.storeBytes()+minFreeBytes) != nil {
+			return nil, err
+		}
 	}
+	source.invalid = m.CheckFiles != nil && m.CheckFiles(source.config) != nil
 	if m.clusterFiles != nil {
 		if source.clusterFiles, err = m.clusterFiles(); err != nil {
 			return nil, err

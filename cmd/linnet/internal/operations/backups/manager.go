@@ -34,6 +34,9 @@ const minFreeBytes = 64 << 20
 
 // Manager manages the backups of one broker.
 type Manager struct {
+	// CheckFiles, if set before Start, validates the files of each archive.
+	CheckFiles func(*config.Config) error
+
 	config       func() *config.Config // the current one
 	dir, dataDir string
 	log          *slog.Logger

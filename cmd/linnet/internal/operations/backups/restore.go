@@ -119,6 +119,9 @@ func (r *restoration) commit() error {
 	if err != nil {
 		return err
 	}
+	if slices.Contains(r.data.obsolete, datadir.ClusterDir) {
+		r.reportf("Warning: this was a cluster node. The backup takes effect only if you stop all other data nodes, and start them with empty data directories.")
+	}
 	root := r.data.root
 	err = cmp.Or(root.WriteFile(datadir.RestoringFile, nil, 0o600), wholefile.SyncDir(r.data.dir))
 	for _, d := range r.destinations {
