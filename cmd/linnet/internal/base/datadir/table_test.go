@@ -48,3 +48,12 @@ func TestValidate(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesWithSecretsArePrivate(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{ChangesFile, KeysFile, SecretFile, TicketsFile, ACMEFile} {
+		if e, _ := Lookup(name); !e.Is(Private) {
+			t.Errorf("%s is not private", name)
+		}
+	}
+}

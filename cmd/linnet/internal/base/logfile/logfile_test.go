@@ -274,3 +274,17 @@ func TestWritersAtOnce(t *testing.T) {
 		t.Errorf("%d lines, want 400", have)
 	}
 }
+
+func TestExistingContentCountsTowardRotation(t *testing.T) {
+	t.Parallel()
+	first, name := open(t, Options{})
+	write(t, first, "1234567\n")
+	f, err := Open(name, Options{MaximumSize: 10})
+	if err := errors.Join(err, first.Close()); err != nil {
+		t.Fatal(err)
+	}
+	write(t, f, "abcdefg\n")
+	if err, got := f.Close(), contents(t, name); err != nil || len(got) != 2 {
+		t.Errorf("the files have %q; %v", got, err)
+	}
+}
