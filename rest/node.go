@@ -113,11 +113,15 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 	})
 }
 
-func (api *nodeAPI) reload(ctx context.Context, _ *struct{}) (*body[Reloaded], error) {
+type reloadInput struct {
+	Override bool `query:"override" doc:"On a data node of a cluster, commit the files that a reload refuses, or else those that it reports as outdated. This reverts the changes that they have missed."`
+}
+
+func (api *nodeAPI) reload(ctx context.Context, in *reloadInput) (*body[Reloaded], error) {
 	if api.options.Reload == nil {
 		return nil, huma.Error501NotImplemented("this server cannot reload its configuration; restart it instead")
 	}
-	done, err := api.options.Reload(ctx)
+	done, err := api.options.Reload(restext.WithOverride(ctx, in.Override))
 	if err != nil {
 		return nil, reloadProblem(err)
 	}

@@ -1,6 +1,7 @@
 package restext
 
 import (
+	"context"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -25,3 +26,13 @@ func DescribeProcess(version string, started time.Time) apitypes.Node {
 	}
 	return v
 }
+
+type overrideKey struct{}
+
+// WithOverride returns the context for a reload. With override, a cluster node commits its whole files, and not only their edits.
+func WithOverride(ctx context.Context, override bool) context.Context {
+	return context.WithValue(ctx, overrideKey{}, override)
+}
+
+// Overrides returns the argument of WithOverride, or false.
+func Overrides(ctx context.Context) bool { return ctx.Value(overrideKey{}) == true }

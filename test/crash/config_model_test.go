@@ -81,7 +81,11 @@ func (m *configModel) save(n *configNode, file string, values settings) {
 }
 
 func (m *configModel) commit(file string, values settings) {
-	maps.DeleteFunc(m.stored, func(key string, _ int) bool { return values[key] != m.committed[file][key] })
+	maps.DeleteFunc(m.stored, func(key string, v int) bool {
+		old := m.committed[file][key]
+		staysDeleted := v == 0 && old != 0 && values[key] != 0
+		return values[key] != old && !staysDeleted
+	})
 	m.committed[file] = values
 	for _, files := range m.disk {
 		files[file].isNew = files[file].isNew && !maps.Equal(files[file].values, values)
@@ -119,9 +123,35 @@ func (m *configModel) reload(n *configNode) {
 	}
 }
 
+// catchUp gives a node the committed files. The order of a merged list may differ, so it overrides.
+func (m *configModel) catchUp(n *configNode) {
+	for file, values := range m.committed {
+		m.save(n, file, values)
+	}
+	m.call(n, http.MethodPost, "reload?override=true", nil)
+}
+
+// editAndReload edits a file that may have missed commits. If that cannot be merged, it starts again from the current files.
 func (m *configModel) editAndReload(n *configNode, file string) {
-	m.save(n, file, m.edited(file, m.disk[n][file].values))
+	before, merged := m.disk[n][file].values, m.committed[file]
+	after := m.edited(file, before)
+	conflicts := file == aclFile && !maps.Equal(before, merged)
+	for _, key := range append([]string{aclFile}, configKeys...) {
+		if before[key] != after[key] {
+			editsEntry := strings.Contains(key, "/") && before[key] != 0 && after[key] != 0
+			conflicts = conflicts || editsEntry && merged[key] == 0
+			merged = merged.changed(key, after[key])
+		}
+	}
+	m.save(n, file, after)
+	if m.disk[n][file].isNew = false; conflicts {
+		m.refused(n, "reload", nil, "--override")
+		m.catchUp(n)
+		m.editAndReload(n, file)
+		return
+	}
 	m.reload(n)
+	m.commit(file, merged)
 }
 
 func (m *configModel) change(key string, v int) {
@@ -196,6 +226,7 @@ func (m *configModel) refused(n *configNode, path string, body any, pattern stri
 
 func (m *configModel) invalidInput() {
 	n := m.anyNode()
+	m.catchUp(n)
 	m.refused(n, "config/rules", map[string]string{"text": "name: bad\nfilterz: [a]"}, `(rule:2|yaml:\d+):.*filterz`)
 	m.write(n, yamlFile, "limitz: {}\n"+m.render(yamlFile, m.edited(yamlFile, settings{})))
 	m.refused(n, "reload", nil, `linnet.yaml:1:.*limitz`)
@@ -203,7 +234,6 @@ func (m *configModel) invalidInput() {
 	m.write(n, aclFile, m.render(aclFile, m.edited(aclFile, nil))+"topik read a\n")
 	m.refused(n, "reload", nil, `[" ]acl:2`)
 	if len(m.nodes) > 1 { // it starts and leads with the committed version
-		*m.disk[n][aclFile] = modelFile{}
 		m.deploy(n, nil)
 		m.elect(n)
 		m.verify()
@@ -218,6 +248,7 @@ func (m *configModel) editOnLeader() {
 		_, text := m.call(n, http.MethodGet, "/metrics", nil)
 		return fmt.Sprint(regexp.MustCompile(`(?m)^linnet_starts_total.*`).FindAllString(text, -1))
 	}
+	m.catchUp(n)
 	before := starts()
 	m.save(n, aclFile, values)
 	m.eventually(func() error {
@@ -230,6 +261,9 @@ func (m *configModel) editOnLeader() {
 }
 
 func (m *configModel) rollOut() {
+	for _, n := range m.nodes {
+		m.catchUp(n)
+	}
 	files := map[string]settings{yamlFile: m.edited(yamlFile, m.committed[yamlFile]), aclFile: m.edited(aclFile, nil)}
 	for _, i := range m.random.Perm(len(m.nodes)) {
 		m.deploy(m.nodes[i], files)
@@ -253,11 +287,12 @@ func (m *configModel) killAll() {
 	}
 }
 
-// redeploy gives one node its original files again, and lets it lead.
+// redeploy gives one node its unchanged files again, and lets it lead.
 func (m *configModel) redeploy() {
 	n := m.anyNode()
-	m.deploy(n, m.original)
+	m.deploy(n, map[string]settings{yamlFile: m.disk[n][yamlFile].values, aclFile: m.disk[n][aclFile].values})
 	m.elect(n)
+	m.reload(n)
 }
 
 // restore loses all data and the files of the leader, whose configuration file may be outdated, and restores an archive there.

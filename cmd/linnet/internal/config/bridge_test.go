@@ -17,7 +17,6 @@ func TestBridges(t *testing.T) {
 		{"the same name", "{name: a, filters: [s/#], kafka: {brokers: ['k:9092']}}, {name: a, filters: [s/#], kafka: {brokers: ['k:9092']}}", "the name a is already used by bridges[0]"},
 		{"no target", "{name: a, filters: [s/#]}", "a target is required; set one of mqtt, kafka"},
 		{"two targets", "{name: a, filters: [s/#], kafka: {brokers: ['k:9092']}, http: {url: 'http://h'}}", "bridges[0].http: the bridge already has the target kafka"},
-		{"nothing to forward", "{name: a, kafka: {brokers: ['k:9092']}}", "bridges[0].filters: nothing to forward"},
 		{"to MQTT", "{name: a, mqtt: {addresses: ['mqtt://h'], version: 5.0, session_expiry: 7d, maximum_packet_size: 1MiB, topics: [{filter: a/#, direction: both, qos: 2, local_prefix: x/}]}}", ""},
 		{"no topics for MQTT", "{name: a, mqtt: {addresses: ['mqtt://h']}}", "bridges[0].mqtt.topics: at least one topic is required"},
 		{"a password in an address", "{name: a, mqtt: {addresses: ['mqtt://h', 'mqtt://u:p@h'], topics: [{filter: a}]}}", "bridges[0].mqtt.addresses[1]: a password in the URL would be visible"},

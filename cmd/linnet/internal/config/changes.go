@@ -41,6 +41,11 @@ func Changes(from, to *Config) []Change {
 	return all
 }
 
+// Affects reports whether one of the keys is in one of the sections.
+func Affects(keys []string, sections ...string) bool {
+	return slices.ContainsFunc(keys, func(key string) bool { return isUnder(key, sections) })
+}
+
 // comparisonKey returns a value as a string that differs when the value does.
 func comparisonKey(v Value) string {
 	switch v := v.(type) {

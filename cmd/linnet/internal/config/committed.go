@@ -10,7 +10,7 @@ import (
 // GeneralPasswordFile is the key of access.password_file in a SharedFile.
 const GeneralPasswordFile = "access.password_file"
 
-// SharedFile is a password, ACL, ledger or CRL file, whose content is part of a cluster's committed configuration.
+// SharedFile is a password, ACL, ledger, CRL or JWT key file, whose content is part of a cluster's committed configuration.
 type SharedFile struct {
 	Path string   // of this node's own file
 	Keys []string // the settings that name it, with listener IDs in place of positions
@@ -25,6 +25,8 @@ func (c *Config) walkSharedFiles(f func(key string, path *string)) {
 	visit(GeneralPasswordFile, &c.Access.PasswordFile)
 	visit("access.acl_file", &c.Access.ACLFile)
 	visit("access.ledger_file", &c.Access.LedgerFile)
+	visit("access.jwt.secret_file", &c.Access.JWT.Secret.file)
+	visit("access.jwt.public_key_file", &c.Access.JWT.PublicKeyFile)
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		visit("listeners["+l.ID+"].password_file", &l.PasswordFile)
@@ -59,11 +61,35 @@ func (c *Config) FilesInUse() (all []SharedFile) {
 	return all
 }
 
-// WithCopies returns a configuration that reads shared files from copies, which are given by the paths of the originals.
+func (c *Config) walkPairs(f func(cert, key *string)) {
+	all := []*Certificates{&c.Admin.TLS}
+	for i := range c.Listeners {
+		all = append(all, &c.Listeners[i].TLS)
+	}
+	for _, t := range all {
+		if t.CertFile != "" {
+			f(&t.CertFile, &t.KeyFile)
+		}
+		for i := range t.Others {
+			f(&t.Others[i].CertFile, &t.Others[i].KeyFile)
+		}
+	}
+}
+
+// CertificatePairs returns the node's own files for the listeners and the management API.
+func (c *Config) CertificatePairs() (all []CertificatePair) {
+	c.walkPairs(func(cert, key *string) { all = append(all, CertificatePair{c.OwnPath(*cert), c.OwnPath(*key)}) })
+	return all
+}
+
+// WithCopies returns a configuration that reads shared files and certificates from copies, which are given by the paths of the originals.
 func (c *Config) WithCopies(copies map[string]string) *Config {
 	next := c.Clone()
 	next.copies = maps.Clone(copies)
 	next.walkSharedFiles(func(_ string, path *string) { *path = next.CommittedPath(c.OwnPath(*path)) })
+	next.walkPairs(func(cert, key *string) {
+		*cert, *key = next.CommittedPath(c.OwnPath(*cert)), next.CommittedPath(c.OwnPath(*key))
+	})
 	return next
 }
 

@@ -37,7 +37,8 @@ func (c *Config) WithoutPendingListeners() *Config {
 	return next
 }
 
-func (c *Config) hasAccessSettings(l *Listener) bool {
+// HasAccessSettings reports whether a cluster commits any setting that a listener has.
+func (c *Config) HasAccessSettings(l *Listener) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(c.accessAt(l).Settings)), isCommittedForListener)
 }
 
@@ -72,8 +73,12 @@ func (c *Config) ComparableSettings() string {
 			names[key] = slices.Min(f.Keys)
 		}
 	}
-	next.walkSharedFiles(func(key string, path *string) { *path = names[key] })
-	next.Listeners = slices.DeleteFunc(next.Listeners, func(l Listener) bool { return !c.hasAccessSettings(&l) })
+	next.walkSharedFiles(func(key string, path *string) {
+		if !inSection(key, "access.jwt") { // the result must equal that of release 0.5, which does not share these
+			*path = names[key]
+		}
+	})
+	next.Listeners = slices.DeleteFunc(next.Listeners, func(l Listener) bool { return !c.HasAccessSettings(&l) })
 	return next.CommittedSettings()
 }
 
@@ -95,7 +100,7 @@ func (c *Config) WithCommitted(text string) (*Config, error) {
 	}
 	next.pending = pendingListeners{}
 	for i := range next.Listeners {
-		if l := &next.Listeners[i]; from.Listener(l.ID) == nil && next.hasAccessSettings(l) {
+		if l := &next.Listeners[i]; from.Listener(l.ID) == nil && next.HasAccessSettings(l) {
 			next.pending.ids = append(next.pending.ids, l.ID)
 		}
 	}

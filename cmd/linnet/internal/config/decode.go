@@ -23,6 +23,7 @@ type decoder struct {
 	variable  string // the environment variable that holds the text, instead of a file
 	positions map[string]Place
 	problems  Problems
+	lines     []string // of the document, if it may have tags
 	expanded  []string // the paths of the values that had envTag
 	expands   bool     // values may have envTag
 	lax       bool     // keys without a value count as left out, and quotes do not matter
@@ -48,6 +49,9 @@ func (d *decoder) document(text []byte, path string, v Value) {
 	if err := yaml.Load(text, &root); err != nil {
 		d.syntaxError(text, path, err)
 		return
+	}
+	if d.lines = nil; bytes.ContainsRune(text, '!') {
+		d.lines = linesOf(string(text))
 	}
 	if len(root.Content) == 1 {
 		d.value(root.Content[0], path, v)

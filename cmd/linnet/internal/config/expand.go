@@ -26,6 +26,10 @@ func (d *decoder) resolve(n *yaml.Node, path string) *yaml.Node {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
+	if !d.lax && d.hasUnknownTag(n) { // the error omits it, since it may be a password
+		d.fail(n, path, "YAML reads a leading ! as a tag, and only !env is supported; put the whole value in quotes")
+		return nil
+	}
 	if n.Tag != envTag || d.lax {
 		return n
 	}
@@ -39,6 +43,20 @@ func (d *decoder) resolve(n *yaml.Node, path string) *yaml.Node {
 	}
 	d.expanded = append(d.expanded, path)
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text, Line: n.Line, Column: n.Column}
+}
+
+var knownTags = []string{envTag, "!!str", "!!int", "!!float", "!!bool", "!!null", "!!seq", "!!map"}
+
+// hasUnknownTag also finds a bare !, which the parser drops.
+func (d *decoder) hasUnknownTag(n *yaml.Node) bool {
+	if n.Style&yaml.TaggedStyle != 0 {
+		return !slices.Contains(knownTags, n.ShortTag())
+	}
+	if n.Kind != yaml.ScalarNode || n.Line < 1 || n.Line > len(d.lines) {
+		return false
+	}
+	_, source := cutAt(d.lines[n.Line-1], n.Column)
+	return strings.HasPrefix(strings.TrimLeft(strings.TrimPrefix(source, "&"+n.Anchor), " "), "!")
 }
 
 // expandValue expands text in one pass, so the value of a variable is never interpreted.
@@ -99,7 +117,9 @@ func (c *Config) ownersOf(paths []string) (ids []string) {
 func (c *Config) CheckEnvTags(edits []StoredChange) error {
 	for _, s := range edits {
 		old := StoredChange{Key: s.Key, Name: cmp.Or(s.Replaces, s.Name)}
-		overridden := slices.ContainsFunc(c.Stored(), func(other StoredChange) bool { return !other.Superseded && other.ID() == old.ID() })
+		overridden := slices.ContainsFunc(c.Stored(), func(other StoredChange) bool {
+			return !other.Superseded && other.Fields == nil && other.ID() == old.ID()
+		})
 		if !s.Deleted && !overridden && slices.Contains(c.tagged, old.ID()) {
 			return fmt.Errorf("%s: %w", old.ID(), errEnvTag)
 		}

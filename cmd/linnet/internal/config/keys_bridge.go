@@ -178,10 +178,7 @@ func (v *validation) bridge(path string, b *Bridge) {
 		return
 	}
 	kind := &given[0]
-	switch {
-	case !kind.topics && len(b.Filters)+len(b.Events) == 0 && !v.c.usedByRule(b.Name):
-		v.add(path+".filters", "nothing to forward; set filters, for example [sensors/#], or events; if only rules will use this bridge, set an unused filter until one does")
-	case kind.topics && len(b.Filters) > 0:
+	if kind.topics && len(b.Filters) > 0 {
 		v.add(path+".filters", "has no effect with the %s target; use %s.topics", kind.name, kind.name)
 	}
 	if kind.topics && len(b.Events) > 0 {

@@ -91,7 +91,7 @@ type Tokens struct {
 func (t *Tokens) Given() bool { return t.Secret.Given() || t.PublicKeyFile != "" || t.JWKS != "" }
 
 func (t *Tokens) keys() Keys {
-	ks := secret("secret", &t.Secret, "Shared secret for verifying HMAC-signed tokens.")
+	ks := secret("secret", &t.Secret, "Shared secret for verifying HMAC-signed tokens.").with(sameContent)
 	return append(ks, Keys{
 		{"public_key_file", with(sameContent, File(&t.PublicKeyFile, "")), "PEM file with a public key or certificate for verifying tokens. Use it instead of secret."},
 		{"jwks_url", Address(&t.JWKS, "", "a URL", nil), "URL of a JSON Web Key Set (JWKS). Use it instead of secret or public_key_file."},
@@ -255,7 +255,7 @@ func (d *Directory) passwordKeys() Keys {
 		"password_hash", Choice(&d.Hash, "auto", "auto", "bcrypt", "pbkdf2", "plain", "md5", "sha1", "sha256", "sha512", "hmac-sha1", "hmac-sha256", "hmac-sha512"),
 		"Hash algorithm of the stored passwords. auto detects bcrypt, argon2id and PBKDF2 hashes that include an algorithm prefix. For other hashes, specify the algorithm.",
 	}}
-	hash = append(hash, secret("password_key", &d.HashKey, "Key for the hmac-* hash algorithms.")...)
+	hash = append(hash, secret("password_key", &d.HashKey, "Key for the hmac-* hash algorithms.").with(sameContent)...)
 	return append(append(hash, Keys{
 		{"salt", Choice(&d.Salted, "before", "before", "behind"), "Position of a salt that is stored in a separate column: before or after (behind) the password."},
 		{"salt_encoding", Choice(&d.SaltEncoding, "base64", "base64", "utf-8"), "Encoding of the salt in mosquitto-go-auth hashes that start with " +

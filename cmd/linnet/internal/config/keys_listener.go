@@ -31,7 +31,7 @@ func (l *Listener) buildKeys() Keys {
 				defaultAddresses() + ".",
 		},
 		{
-			"anonymous", with(grants, Choice(&l.Anonymous, "", Everybody, Loopback, Nobody)),
+			"anonymous", with(grants|withAccess, Choice(&l.Anonymous, "", Everybody, Loopback, Nobody)),
 			"Which clients can connect to this listener without credentials. Default: the value of access.anonymous.",
 		},
 		{
@@ -156,8 +156,8 @@ func (c *Certificates) serverKeys() Keys {
 		{"cert_file", with(neutral, File(&c.CertFile, "")), "PEM file with the server certificate and its intermediate certificates."},
 		{"key_file", with(neutral, File(&c.KeyFile, "")), "PEM file with the private key for the certificate."},
 		{"chain_file", with(neutral, File(&c.ChainFile, "")), "PEM file with intermediate certificates that are missing from cert_file. Unrelated certificates in it are ignored."},
-		{"client_ca_file", with(transport, File(&c.CAFile, "")), "CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with openssl rehash."},
-		{"ca_directory", with(transport, File(&c.CADirectory, "")), "Directory of CA certificates, prepared with openssl rehash, that count as part of both chain_file and client_ca_file."},
+		{"client_ca_file", with(transport|sameContent, File(&c.CAFile, "")), "CA certificates used to verify client certificates (mTLS): a PEM file, or a directory prepared with openssl rehash."},
+		{"ca_directory", with(transport|sameContent, File(&c.CADirectory, "")), "Directory of CA certificates, prepared with openssl rehash, that count as part of both chain_file and client_ca_file."},
 		{"verify_client", with(transport, Choice(&c.VerifyClient, "", Optional, Required)), "Whether a client certificate signed by one of those CAs is required or " +
 			"optional (mTLS). Default: no client certificate is requested."},
 		{"crl_file", with(grants|transport|sameContent, File(&c.CRLFile, "")), "File with the certificate revocation lists (CRLs) of the client CAs, in PEM or DER. Clients are refused " +

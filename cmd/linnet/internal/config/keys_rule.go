@@ -271,16 +271,6 @@ func (c *Config) Bridge(name string) *Bridge {
 	return nil
 }
 
-// usedByRule reports whether a rule forwards to a bridge.
-func (c *Config) usedByRule(bridge string) bool {
-	for i := range c.Rules {
-		if slices.ContainsFunc(c.Rules[i].To, func(t RuleTarget) bool { return t.Bridge == bridge }) {
-			return true
-		}
-	}
-	return false
-}
-
 // BridgeForRule returns the bridge that one of a rule's targets names, with the settings of a
 // connection of the rule's own, and a template for the topic there; "" leaves topics as they
 // are. It returns nil for a target that is a topic of this broker.

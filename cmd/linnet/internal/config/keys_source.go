@@ -81,9 +81,9 @@ func (k *SourceKafka) keys() Keys {
 }
 
 func (h *SourceHTTP) keys() Keys {
-	return slices.Concat(secret("header", &h.Header, "Header that every request must include, such as Authorization: Bearer TOKEN."), Keys{
+	return slices.Concat(secret("header", &h.Header, "Header that every request must include, such as Authorization: Bearer TOKEN.").with(sameContent), Keys{
 		{"username", AnyText(&h.Username, "", "a string"), "Username that every request must send with HTTP basic authentication."},
-	}, secret("password", &h.Password, "Password for username."), Keys{
+	}, secret("password", &h.Password, "Password for username.").with(sameContent), Keys{
 		{"signature", Group(h.Signature.keys()), "HMAC-SHA256 signature that every request must include."},
 		{"id", AnyText(&h.ID, "", "a string such as ${header.X-Request-ID}"), "Template for a request ID used for deduplication. A request whose ID was " +
 			"seen within the last day is not published again."},
@@ -94,7 +94,7 @@ func (h *SourceHTTP) keys() Keys {
 func (s *SourceSignature) keys() Keys {
 	return slices.Concat(Keys{
 		{"header", AnyText(&s.Header, "", "a name such as X-Hub-Signature-256"), "Header that contains the signature, in hex or Base64."},
-	}, secret("secret", &s.Secret, "Secret that the sender signs requests with."), Keys{
+	}, secret("secret", &s.Secret, "Secret that the sender signs requests with.").with(sameContent), Keys{
 		{"signed", AnyText(&s.Signed, "", "a string such as ${header.X-Timestamp}.${payload}"), "Template for the signed content, with placeholders. Default: the request body."},
 		{"timestamp_header", AnyText(&s.TimestampHeader, "", "a name such as X-Timestamp"), "Header that contains the time of the request as a Unix " +
 			"timestamp in seconds. Requests that are more than five minutes off are denied."},

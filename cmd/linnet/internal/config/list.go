@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -96,6 +97,18 @@ func (c *Config) ReadFile() ([]byte, error) {
 	}
 	return os.ReadFile(c.FileName)
 }
+
+// FileIsEmpty reports whether the file that c is from now has nothing but white space, as after a failed deployment.
+func (c *Config) FileIsEmpty() bool {
+	if info, err := os.Stat(c.SourceFile()); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	text, err := os.ReadFile(c.SourceFile())
+	return err == nil && len(bytes.TrimSpace(text)) == 0
+}
+
+// ErrEmptyFile is the error for a configuration file that had content before.
+var ErrEmptyFile = errors.New("the configuration file has become empty; restore it, or write a comment in it to use the defaults")
 
 // Read reads the list from the file that c is from. raw is the whole file.
 func (l List) Read(c *Config) (text *ListText, raw []byte, err error) {

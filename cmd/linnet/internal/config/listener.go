@@ -157,7 +157,9 @@ func (l *Listener) collides(other Listener) bool {
 		return false
 	}
 	every := []string{"", "0.0.0.0", "::"}
-	return host == there || slices.Contains(every, host) || slices.Contains(every, there)
+	loopback := []string{"localhost", "127.0.0.1"}
+	sameHost := host == there || slices.Contains(loopback, host) && slices.Contains(loopback, there)
+	return sameHost || slices.Contains(every, host) || slices.Contains(every, there)
 }
 
 // ValidPort returns an error unless the port is a valid port number; 0 lets the system

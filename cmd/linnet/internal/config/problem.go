@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,7 +38,11 @@ type Problem struct {
 	Text string // what is wrong and what is allowed
 
 	place Place
+	cause error // may be nil
 }
+
+// Unwrap returns the cause, if it is another error.
+func (p Problem) Unwrap() error { return p.cause }
 
 // Error returns the problem as one line.
 func (p Problem) Error() string {
@@ -65,6 +70,29 @@ func (ps Problems) Error() string {
 		b.WriteString("\n  " + p.Error())
 	}
 	return b.String()
+}
+
+type joinedErrors interface{ Unwrap() []error }
+
+// StoredCauses returns the IDs of the stored changes that an error is about.
+func StoredCauses(err error) (ids []string) {
+	for ; err != nil; err = errors.Unwrap(err) {
+		switch e := err.(type) { //nolint:errorlint // it visits the whole tree
+		case Problem:
+			if id, ok := strings.CutPrefix(e.place.File, StoredPlace); ok {
+				ids = append(ids, id)
+			}
+		case Problems:
+			for _, p := range e {
+				ids = append(ids, StoredCauses(p)...)
+			}
+		case joinedErrors:
+			for _, one := range e.Unwrap() {
+				ids = append(ids, StoredCauses(one)...)
+			}
+		}
+	}
+	return ids
 }
 
 // maxProblemText limits the text of a problem, in bytes: a value that is wrong may be a whole file.

@@ -57,8 +57,8 @@ func (c *Config) FileLike(original []byte) ([]byte, bool) {
 func (all StoredChanges) Rebased(rewritten *Config) StoredChanges {
 	all = slices.Clone(all)
 	for i := range all {
-		if !all[i].Superseded {
-			all[i].Base = rewritten.digest(&all[i])
+		if s := &all[i]; !s.Superseded && s.Base != partialBase {
+			s.Base, s.Fields = rewritten.digest(s), rewritten.fieldDigests(s)
 		}
 	}
 	return all

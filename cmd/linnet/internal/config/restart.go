@@ -31,10 +31,10 @@ func needsRestart(from, to *Config) func(path string) bool {
 	}
 	// Backends and ACLs that were written for other listeners, or for tenants, could grant too much without those.
 	if ListenersNeedRestart(from, to) != "" || accessNeedsRestart(from, to) {
-		switched = append(switched, "access", "tenants.from")
+		switched = append(switched, "access", "tenants")
 	}
 	return func(path string) bool {
-		return restart.of(path) || isUnder(path, switched) && path != "access.anonymous"
+		return restart.of(path) || isUnder(path, switched)
 	}
 }
 

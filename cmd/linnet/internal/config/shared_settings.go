@@ -3,7 +3,9 @@ package config
 import (
 	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -53,6 +55,12 @@ func (c *Config) Files() (all []string) {
 
 // contentOf returns a digest of a file's content.
 func contentOf(path string) string {
+	if certificates, _ := fs.Glob(os.DirFS(path), "*.[0-9]"); certificates != nil { // a directory from openssl rehash
+		for i, name := range certificates {
+			certificates[i] = contentOf(filepath.Join(path, name))
+		}
+		return strings.Join(certificates, " ")
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return "not read"

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 )
@@ -18,9 +19,12 @@ type StoredChange struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Base is a digest of what the file and the environment specified at the time; "" if nothing.
 	Base string `json:"base,omitempty"`
+	// Fields has the fields that were changed, if the file has the entry too, each with a digest of the file's value at the
+	// time. The other fields follow the file.
+	Fields map[string]string `json:"fields,omitempty"`
 	// HadFile means that the broker had a configuration file. Starting it without one does not count as an edit.
 	HadFile bool `json:"had_file,omitempty"`
-	// Superseded means that the file's entry was edited later. Reverting that edit does not restore the change.
+	// Superseded means that the same values were edited in the file later. Reverting that edit does not restore the change.
 	Superseded bool      `json:"superseded,omitempty"`
 	Time       time.Time `json:"time,omitzero"`
 }
@@ -33,7 +37,7 @@ func (s *StoredChange) ID() string {
 	return s.Key + "/" + s.Name
 }
 
-// unit identifies the changes that are applied, superseded and reset together.
+// unit identifies the changes that are applied and reset together.
 func (s *StoredChange) unit() string {
 	for _, d := range alarmDestinations {
 		if inSection(s.Key, d.section) {
@@ -92,7 +96,7 @@ func (all StoredChanges) Equal(other StoredChanges) bool {
 	return slices.EqualFunc(all, other, func(a, b StoredChange) bool {
 		sameTime := a.Time.Equal(b.Time)
 		a.Time = b.Time
-		return sameTime && a == b
+		return sameTime && reflect.DeepEqual(a, b)
 	})
 }
 
@@ -132,6 +136,7 @@ func (all StoredChanges) index(key, name string) int {
 func (all StoredChanges) with(s StoredChange, base *Config) StoredChanges {
 	all = slices.Clone(all)
 	s.Base, s.HadFile = base.digest(&s), base.SourceFile() != ""
+	s.Fields = base.changedFields(s)
 	oldName, i := s.Replaces, all.index(s.Key, s.Name)
 	if i >= 0 && (oldName != "" || all[i].Superseded || s.Deleted) {
 		all, i = slices.Delete(all, i, i+1), -1

@@ -67,7 +67,7 @@ func (c *Config) merge(changes StoredChanges, rejected map[string]error) (*Confi
 // mergedEntry is an entry of a merged list.
 type mergedEntry struct {
 	name   string
-	index  int           // in the file's list
+	index  int           // in the file's list, or -1
 	change *StoredChange // nil if the file's entry is in effect
 }
 
@@ -78,15 +78,15 @@ func mergeOrder(names []string, changes []*StoredChange) (all []mergedEntry) {
 	}
 	renamed, hidden := map[string][]mergedEntry{}, map[string]bool{}
 	for _, s := range changes {
-		e := mergedEntry{name: s.Name, change: s}
-		switch i := slices.Index(names, s.Name); {
+		e := mergedEntry{name: s.Name, index: slices.Index(names, s.Name), change: s}
+		switch {
 		case s.Deleted:
 			hidden[s.Name] = true
 		case s.Replaces != "" && slices.Contains(names, s.Replaces):
 			renamed[s.Replaces], hidden[s.Name] = append(renamed[s.Replaces], e), true
-		case i >= 0:
-			all[i] = e
-		default:
+		case e.index >= 0:
+			all[e.index] = e
+		case s.Base != partialBase:
 			all = append(all, e)
 		}
 	}
@@ -101,7 +101,8 @@ func mergeOrder(names []string, changes []*StoredChange) (all []mergedEntry) {
 
 // merge applies changes to the list in c. The file's entries keep their positions for error messages.
 func (l List) merge(c *Config, changes []*StoredChange, d *decoder) {
-	list, order := l.in(c), mergeOrder(l.Names(c), changes)
+	names, file := l.Names(c), l.in(c.WithoutStored())
+	list, order := l.in(c), mergeOrder(names, changes)
 	places := map[string]map[string]Place{} // by entry, then by the rest of the path
 	for path, place := range c.positions {
 		if end := strings.IndexByte(path, ']') + 1; end > 0 && l.contains(path) {
@@ -118,14 +119,18 @@ func (l List) merge(c *Config, changes []*StoredChange, d *decoder) {
 	list.resize(len(order))
 	for i, e := range order {
 		path := Element(string(l), i)
-		if e.change != nil {
+		if e.change == nil {
+			slice.Index(i).Set(old.Index(e.index))
+		} else {
 			d.file = StoredPlace + e.change.ID()
-			d.document([]byte(e.change.Text), path, Group(list.at(i)))
-			continue
+			if d.document([]byte(e.change.Text), path, Group(list.at(i))); e.index >= 0 {
+				list.at(i).copySelected(file.at(e.index), e.change.followsFile)
+			}
 		}
-		slice.Index(i).Set(old.Index(e.index))
 		for rest, place := range places[Element(string(l), e.index)] {
-			c.positions[path+rest] = place
+			if _, stored := c.positions[path+rest]; e.change == nil || !stored && e.change.followsFile(strings.TrimPrefix(rest, ".")) {
+				c.positions[path+rest] = place
+			}
 		}
 	}
 }
@@ -144,7 +149,9 @@ func (c *Config) contains(s *StoredChange) bool {
 
 // digest identifies the values that c has for the unit of a change, and is "" if it has none. Digests are stored, so they
 // depend neither on the layout of the file nor on the settings that a later release adds.
-func (c *Config) digest(s *StoredChange) string {
+func (c *Config) digest(s *StoredChange) string { return digestOf(c.unitValues(s)) }
+
+func (c *Config) unitValues(s *StoredChange) map[string]string {
 	values := map[string]string{}
 	if l := List(s.Key); s.isEntry() {
 		if i := slices.Index(l.Names(c), s.Name); i >= 0 {
@@ -154,6 +161,10 @@ func (c *Config) digest(s *StoredChange) string {
 	} else if k := c.keys().find(s.unit()); k != nil {
 		collectValues(values, parent(s.unit()), Keys{*k}, Keys{*Default().keys().find(s.unit())}, c.positions)
 	}
+	return values
+}
+
+func digestOf(values map[string]string) string {
 	if len(values) == 0 {
 		return ""
 	}

@@ -33,7 +33,7 @@ func (l List) Effective(c *Config) (all []EffectiveEntry) {
 	list, values := l.in(c), l.values(c)
 	for i, name := range l.Names(c) {
 		e := EffectiveEntry{Name: name, Source: l.Source(c, i), Text: written[values[i]]}
-		if j := c.Stored().index(string(l), name); j >= 0 && e.Source == SourceStored {
+		if j := c.Stored().index(string(l), name); j >= 0 && e.Source == SourceStored && c.Stored()[j].Base != partialBase {
 			e.Text = c.Stored()[j].Text
 		} else if e.Text == "" {
 			e.Text = entryYAML(list.at(i), list.fresh())

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -60,6 +62,9 @@ func (all StoredChanges) Export(secrets bool) (string, error) {
 			w.comment(0, "Delete from the file: "+s.ID())
 		case n == nil:
 			w.comment(0, "Omitted because it is not valid: "+s.ID())
+		case s.Base == partialBase:
+			w.comment(0, "Replace only these fields of "+s.ID()+", and keep its others: "+strings.Join(slices.Sorted(maps.Keys(s.Fields)), ", "))
+			fallthrough
 		default:
 			s.putNode(top, strings.Split(s.Key, "."), n)
 		}

@@ -109,8 +109,8 @@ func mergeValid(changes StoredChanges, last error, try func(rejected map[string]
 // it has added any.
 func (all StoredChanges) rejectCauses(err error, rejected map[string]error) bool {
 	candidates := slices.DeleteFunc(slices.Clone(all), func(s StoredChange) bool { return s.Superseded || s.controlsAccess() || rejected[s.unit()] != nil })
-	text := err.Error()
-	isNamed := func(s StoredChange) bool { return strings.Contains(text, StoredPlace+s.ID()+":") }
+	causes := StoredCauses(err)
+	isNamed := func(s StoredChange) bool { return slices.Contains(causes, s.ID()) }
 	anyNamed := slices.ContainsFunc(candidates, isNamed)
 	for _, s := range candidates {
 		if !anyNamed || isNamed(s) {
@@ -133,22 +133,6 @@ func countProblems(err error) int {
 		return 1
 	}
 	return 0
-}
-
-// reconcile marks the changes whose entry in the file has been edited, and drops those that the file now contains.
-func (all StoredChanges) reconcile(base *Config) (next StoredChanges) {
-	for _, s := range all {
-		digest := base.digest(&s)
-		fileOmitted := digest == "" && s.HadFile && base.SourceFile() == ""
-		if !s.Superseded && digest != s.Base && !fileOmitted {
-			if base.contains(&s) {
-				continue
-			}
-			s.Superseded = true
-		}
-		next = append(next, s)
-	}
-	return next
 }
 
 // Edit returns the configuration with more stored changes, which the caller must validate.

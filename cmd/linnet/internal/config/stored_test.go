@@ -59,7 +59,7 @@ func historyEdit(name, filter string) StoredChange {
 	return StoredChange{Key: "history", Name: name, Text: "{name: " + name + ", filters: [" + filter + "]}"}
 }
 
-// Whichever was changed last, the file's entry or the stored one, is in effect.
+// Whichever was changed last, the file's entry or the stored one, is in effect. A deletion lasts until the file drops the entry.
 func TestLastChangeWins(t *testing.T) {
 	t.Parallel()
 	random, names := rand.New(rand.NewPCG(1, 2)), []string{"a", "b", "c"}
@@ -70,7 +70,10 @@ func TestLastChangeWins(t *testing.T) {
 		changes := c.Stored()
 		switch op := random.IntN(5); {
 		case op == 0 && file[name] != value:
-			file[name], want[name] = value, value
+			if deleted := file[name] != "" && want[name] == ""; !deleted {
+				want[name] = value
+			}
+			file[name] = value
 		case op == 1 && changes.index("history", name) >= 0:
 			changes, _, _ = changes.Without("history/" + name)
 			want[name] = file[name]

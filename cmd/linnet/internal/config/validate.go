@@ -113,10 +113,8 @@ func (c *Config) positionOf(path string) Place {
 // KeyError adds to an error the key whose value is the cause, and where it was given. If the cause is a
 // missing file, the position is that of the file's name.
 func (c *Config) KeyError(key string, err error) error {
-	if at := c.positionOf(c.missingFileUnder(key, err)).String(); at != "" {
-		key = at + ": " + key
-	}
-	return fmt.Errorf("%s: %w", key, err)
+	at := c.positionOf(c.missingFileUnder(key, err))
+	return Problem{At: at.String(), Key: key, Text: fmt.Sprint(err), place: at, cause: err}
 }
 
 func (v *validation) store(s *Store) {

@@ -10,6 +10,22 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 )
 
+// prepareProtection is the component that keeps authentication on. It may replace the configuration of those that follow.
+func prepareProtection(p *plan) startFunc {
+	r, b := p.reload, p.broker
+	if r == nil { // a dry run has no stored users
+		return nil
+	}
+	r.protect = func(next *config.Config) (*config.Config, error) {
+		return access.KeepProtected(b.Server, r.current, next, b.log)
+	}
+	cfg, err := access.KeepProtected(b.Server, nil, p.config, b.log)
+	if p.report(err); err == nil {
+		p.config, b.config, r.current = cfg, cfg, cfg
+	}
+	return nil
+}
+
 // prepareAccess is the component of authentication, authorization and limits.
 func prepareAccess(p *plan) startFunc {
 	b := p.broker
@@ -27,17 +43,21 @@ func prepareAccess(p *plan) startFunc {
 			return running{}, err
 		}
 		b.access = a
-		reload := func(next *config.Config) (change, error) { return b.reloadAccess(next, p.reload.explicit) }
+		reload := func(next *config.Config) (change, error) { return b.reloadAccess(next, p.reload.trigger) }
 		return running{reload: reload, stop: neverFails(a.Close), alarms: []alarms.Source{a.Alarms}, metrics: a.Collectors(), manage: a.Manage}, nil
 	}
 }
 
-func (b *broker) reloadAccess(next *config.Config, explicit bool) (change, error) {
-	r, err := b.access.Prepare(b.accessConfig(next))
+func (b *broker) reloadAccess(next *config.Config, why trigger) (change, error) {
+	prepare := b.access.Prepare
+	if why == byChange {
+		prepare = b.access.PrepareChange
+	}
+	r, err := prepare(b.accessConfig(next))
 	if err != nil {
 		return change{}, err
 	}
-	r.Implicit = !explicit
+	r.Implicit = why < byReload
 	return change{try: r.Import, commit: r.Commit, release: r.Release}, nil
 }
 

@@ -224,7 +224,7 @@ func TestEveryBadFileIsNamed(t *testing.T) {
 		t.Fatalf("started: %v, reloaded: %v", started, reloaded)
 	}
 	for what, got := range map[string]string{
-		"config check": strings.Join(check.errs, "\n"), "start": started.Error(), "reload": reloaded.Error(),
+		"config check": check.errs.Error(), "start": started.Error(), "reload": reloaded.Error(),
 	} {
 		for _, want := range []string{"passwd:1", "users:1", "acl:1:", "acl:2:", "own:1:", "ledger"} {
 			if !strings.Contains(got, filepath.Join(dir, want)) {
@@ -232,7 +232,7 @@ func TestEveryBadFileIsNamed(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range check.errs {
+	for line := range strings.SplitSeq(check.errs.Error(), "\n  ") {
 		if !strings.HasPrefix(line, dir) {
 			t.Errorf("config check does not begin with the file: %s", line)
 		}

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -36,6 +37,6 @@ func (p *plan) inspectUpgrade(ctx context.Context, std cli.Streams, get LocalGet
 		cli.Eprintf(std.Err, "not inspected: %s\n", line)
 	}
 	for _, line := range report.Blockers {
-		p.errs = append(p.errs, "upgrade: "+line)
+		p.report(errors.New("upgrade: " + line))
 	}
 }

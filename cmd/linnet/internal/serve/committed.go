@@ -29,7 +29,7 @@ func deferValidation(cfg *config.Config, err error) (*config.Config, error) {
 
 // reloadCluster commits the leader's own files, and applies them. The caller holds mu.
 func (r *reloader) reloadCluster(loaded *config.Config) (rest.Reloaded, error) {
-	p, err := r.process.committed().Reread(loaded)
+	p, err := r.process.committed().Reread(loaded, r.trigger == byOverride)
 	if err != nil {
 		return rest.Reloaded{}, err
 	}
@@ -56,18 +56,17 @@ func withFiles(changed []string, p replica.Proposal) []string {
 }
 
 // applyProposal handles a proposal that does not come from a reload of this node.
-func (r *reloader) applyProposal(p replica.Proposal) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (r *reloader) applyProposal(p replica.Proposal) (waiting []string, err error) {
+	defer r.lock(byProposal)()
 	stored := r.current.Stored()
 	done, err := r.commit(r.current, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.metrics.reloads.Add(1) // makes the file alarms compare again
 	r.logOutcomes(stored)
 	r.logs.Info("cluster configuration applied", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
-	return nil
+	return done.WaitingForRestart, nil
 }
 
 // loadForRestart returns the valid configuration for a restart in place or an upgrade. A leader commits its files first.
@@ -78,7 +77,7 @@ func (p *process) loadForRestart() (*config.Config, error) {
 	}
 	if c := p.committed(); c == nil || next.Cluster.Address == "" {
 		next, err = withOwnChanges(next)
-	} else if proposal, failed := c.Reread(next); failed != nil {
+	} else if proposal, failed := c.Reread(next, false); failed != nil {
 		err = failed
 	} else {
 		next, _, err = c.Commit(next, proposal)

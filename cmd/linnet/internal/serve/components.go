@@ -1,8 +1,11 @@
 package serve
 
 import (
+	"strings"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -11,26 +14,27 @@ import (
 // order, which is also the order of their hooks, and stop in reverse.
 func components() []component {
 	return []component{
-		{stage: hostStage, prepare: prepareLog, onEdge: true},
+		{stage: hostStage, prepare: prepareLog, onEdge: true, reads: "log"},
 		{stage: hostStage, prepare: prepareDataDir},
 		{stage: hostStage, prepare: prepareProfile},
 		{stage: hostStage, prepare: prepareClusterNode, onEdge: true},
 		{stage: hostStage, prepare: prepareStore},
 
 		{stage: mqttStage, prepare: prepareServer},
+		{stage: mqttStage, prepare: prepareProtection},
 		{stage: mqttStage, prepare: prepareMigration},
-		{stage: mqttStage, prepare: preparePayloads},
+		{stage: mqttStage, prepare: preparePayloads, reads: "payloads"},
 		{stage: mqttStage, prepare: prepareListenerRemoval}, // a listener has no clients without its access settings
-		{stage: mqttStage, prepare: prepareAccess},
+		{stage: mqttStage, prepare: prepareAccess, reads: "access listeners tenants limits notices emqx"},
 		{stage: mqttStage, prepare: prepareBirths},
-		{stage: mqttStage, prepare: prepareWebhooks},
-		{stage: mqttStage, prepare: prepareTracing},
-		{stage: mqttStage, prepare: prepareBridges},
-		{stage: mqttStage, prepare: prepareRules},
-		{stage: mqttStage, prepare: prepareSources},
+		{stage: mqttStage, prepare: prepareWebhooks, reads: "webhooks"},
+		{stage: mqttStage, prepare: prepareTracing, reads: "tracing"},
+		{stage: mqttStage, prepare: prepareBridges, reads: "bridges rules"},
+		{stage: mqttStage, prepare: prepareRules, reads: "rules bridges tables"},
+		{stage: mqttStage, prepare: prepareSources, reads: "sources"},
 		{stage: mqttStage, prepare: prepareDeadLetters},
-		{stage: mqttStage, prepare: prepareACME, onEdge: true},
-		{stage: mqttStage, prepare: prepareCertificates, onEdge: true},
+		{stage: mqttStage, prepare: prepareACME, onEdge: true, reads: "listeners admin.tls"},
+		{stage: mqttStage, prepare: prepareCertificates, onEdge: true, reads: "listeners admin.tls"},
 		{stage: mqttStage, prepare: prepareListeners, onEdge: true},
 
 		{stage: managementStage, prepare: prepareStoreStatus},
@@ -41,8 +45,8 @@ func components() []component {
 		{stage: managementStage, prepare: prepareReloads},
 		{stage: managementStage, prepare: prepareStoredChanges},
 		{stage: managementStage, prepare: prepareDatabaseSetup},
-		{stage: managementStage, prepare: prepareAdminAuth},
-		{stage: managementStage, prepare: prepareAlarms}, // collects the alarms of those above
+		{stage: managementStage, prepare: prepareAdminAuth, reads: "admin"},
+		{stage: managementStage, prepare: prepareAlarms, reads: "alarms"}, // collects the alarms of those above
 		{stage: managementStage, prepare: prepareMutes},
 		{stage: managementStage, prepare: prepareAdmin}, // collects their metrics and routes
 		{stage: managementStage, prepare: prepareReleaseRecord},
@@ -53,6 +57,9 @@ func components() []component {
 type component struct {
 	stage  stage
 	onEdge bool // an edge node uses its settings too, and has no broker
+	// reads lists the sections that its reload depends on, separated by spaces, or is "" for all. A run-time change to other
+	// sections skips the component, so an invalid file of one component does not block changes to another.
+	reads string
 
 	// prepare reads and validates everything that the component needs, and reports errors to the plan. It writes no
 	// file and contacts no server. It must work even if an earlier component has reported an error. It returns nil if
@@ -92,7 +99,7 @@ func (in *instance) start(stages ...stage) error {
 		return err
 	}
 	for len(p.pending) > 0 {
-		start := p.pending[0].start
+		start, reads := p.pending[0].start, strings.Fields(p.pending[0].reads)
 		if p.pending = p.pending[1:]; start == nil {
 			continue
 		}
@@ -102,6 +109,14 @@ func (in *instance) start(stages ...stage) error {
 		}
 		if err != nil {
 			return err
+		}
+		if reload := r.reload; reload != nil && len(reads) > 0 {
+			r.reload = func(next *config.Config) (change, error) {
+				if in.reload.trigger == byChange && !config.Affects(in.reload.changed, reads...) {
+					return change{}, nil
+				}
+				return reload(next)
+			}
 		}
 		in.running = append(in.running, r)
 	}

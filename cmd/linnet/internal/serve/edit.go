@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,8 +34,7 @@ func (r *reloader) changeSettings(values map[string]string) (rest.Reloaded, erro
 // edit validates, saves and applies the changes that derive returns for the configuration in effect. They go to the
 // configuration file if possible, and are stored otherwise. After an error nothing has changed.
 func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, error)) (done rest.Reloaded, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(byChange)()
 	if !r.current.RuntimeChanges {
 		return done, errChangesOff
 	}
@@ -49,7 +49,7 @@ func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, erro
 	if done, err = r.editFile(edits); !errors.Is(err, errNotWritten) {
 		return done, err
 	}
-	return r.store(next.Stored(), edits)
+	return r.store(next, edits)
 }
 
 // edited returns the configuration with more stored changes, if it is valid.
@@ -61,8 +61,10 @@ func edited(cfg *config.Config, edits ...config.StoredChange) (*config.Config, e
 	if err == nil {
 		err = cfg.CheckCredentials(next, edits)
 	}
-	if err == nil {
+	if err == nil && slices.ContainsFunc(edits, func(s config.StoredChange) bool { return slices.Contains(config.Lists, config.List(s.Key)) }) {
 		err = checkLists(next)
+	} else if err == nil {
+		err = next.Validate()
 	}
 	return next, config.AsInputError(err, edits)
 }
@@ -123,14 +125,15 @@ func (r *reloader) writeFile(old, text []byte) (done rest.Reloaded, err error) {
 	return done, nil
 }
 
-// store saves and applies a new set of stored changes, of which edits are the latest. It does not apply pending edits of
+// store saves and applies the stored changes of next, of which edits are the latest. It does not apply pending edits of
 // the file. The caller holds mu.
-func (r *reloader) store(changes config.StoredChanges, edits []config.StoredChange) (done rest.Reloaded, err error) {
-	next, err := r.current.WithStored(changes, checkLists)
-	if err != nil {
-		return done, fmt.Errorf("the remaining configuration would not be valid: %w", err)
+func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done rest.Reloaded, err error) {
+	if len(storedIn(next, config.StateRejected)) > 0 { // the edits may have made them valid
+		if retried, err := next.WithStored(next.Stored(), checkLists); err == nil {
+			next = retried
+		}
 	}
-	if err := r.checkSurvivesReload(changes, edits); err != nil {
+	if err := r.checkSurvivesReload(next.Stored(), edits); err != nil {
 		return done, err
 	}
 	if done, err = r.switchTo(next); err != nil {
@@ -151,6 +154,9 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 	if err != nil {
 		return nil // an invalid file has its own alarm, and must not block an urgent change
 	}
+	if len(config.Changes(r.current.WithoutStored(), loaded.WithoutStored())) == 0 && r.current.Conflicts(loaded, edits) == nil {
+		return nil
+	}
 	if loaded, err = loaded.WithStored(changes, checkLists); err != nil {
 		return pendingEdits([]string{err.Error()})
 	}
@@ -160,11 +166,20 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 // resetStored discards the stored changes with the given IDs, or all, and returns their IDs. It works even if run-time
 // changes are turned off, since it only brings the broker closer to its file.
 func (r *reloader) resetStored(ids []string) (removed []string, done rest.Reloaded, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(byChange)()
 	remaining, removed, err := r.current.Stored().Without(ids...)
-	if err == nil {
-		done, err = r.store(remaining, nil)
+	if err != nil {
+		return nil, done, err
 	}
-	return removed, done, err
+	next, err := r.current.WithStored(remaining, checkLists)
+	if err != nil {
+		return nil, done, fmt.Errorf("the remaining configuration would not be valid: %w", err)
+	}
+	if slices.Contains(ids, config.DatabaseSetting) { // naming the setting is a change of its value
+		protect := r.protect
+		r.protect = nil
+		defer func() { r.protect = protect }()
+	}
+	done, err = r.store(next, nil)
+	return slices.DeleteFunc(removed, func(id string) bool { return id == config.DatabaseSetting && r.current.HasStored(id) }), done, err
 }

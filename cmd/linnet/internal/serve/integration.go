@@ -92,7 +92,12 @@ func prepareRules(p *plan) startFunc {
 	})
 	return func() (running, error) {
 		return running{
-			reload: trying(set.Prepare),
+			reload: trying(func(next *config.Config) (func() error, error) {
+				if p.reload.trigger == byChange {
+					return set.PrepareChange(next)
+				}
+				return set.Prepare(next)
+			}),
 			alarms: []alarms.Source{alarms.FailingRules(set.Failures), set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage,
 		}, set.Start(apply)
 	}

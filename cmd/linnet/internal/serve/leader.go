@@ -43,6 +43,7 @@ func prepareLeader(p *plan) startFunc {
 		return nil
 	}
 	return func() (running, error) {
+		node.Committed.Use(p.config)
 		return running{
 			serve: func() func() {
 				node.Committed.OnProposal(p.reload.applyProposal)

@@ -97,15 +97,14 @@ func (f *listFile) Change(c rest.RuleChange) (name string, err error) {
 // ChangeEntry implements restext.ListFile.
 func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, discarded []string, err error) {
 	r, list := f.reloader, config.List(key)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	defer r.lock(byChange)()
 	if err := f.checkWritable(r.current); err != nil {
 		return "", nil, err
 	}
 	d, err := f.changeFile(list, c)
 	if errors.Is(err, errNotWritten) {
 		if d, err = storedDraft(list, c, r.current); err == nil {
-			_, err = r.store(d.next.Stored(), []config.StoredChange{d.stored})
+			_, err = r.store(d.next, []config.StoredChange{d.stored})
 		}
 	}
 	if err != nil {
@@ -246,7 +245,7 @@ func checkLists(cfg *config.Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	return bridges.Check(cfg)
+	return bridges.CheckLists(cfg)
 }
 
 var (

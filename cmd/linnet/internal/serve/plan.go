@@ -13,21 +13,23 @@ type plan struct {
 	pending     []prepared // not started yet
 	inspections []func()
 
-	errs, warnings []string
-	notes          []string // printed if the configuration is valid
-	inUse          bool     // an inspection has found a broker in the data directory
+	errs     planErrors
+	warnings []string
+	notes    []string // printed if the configuration is valid
+	inUse    bool     // an inspection has found a broker in the data directory
 }
 
 // prepared is a component that is either started or discarded. Both functions may be nil.
 type prepared struct {
 	start   startFunc
 	discard func()
+	reads   string // see component
 }
 
 func (p *plan) prepare(stages ...stage) {
 	for _, c := range components() {
 		if slices.Contains(stages, c.stage) && (c.onEdge || !p.config.Cluster.IsEdge()) {
-			p.pending = append(p.pending, prepared{})
+			p.pending = append(p.pending, prepared{reads: c.reads})
 			p.pending[len(p.pending)-1].start = c.prepare(p)
 		}
 	}
@@ -52,7 +54,7 @@ func (p *plan) inspect(f func()) { p.inspections = append(p.inspections, f) }
 // report records an error that names its setting or file. err may be nil.
 func (p *plan) report(err error) {
 	if err != nil {
-		p.errs = append(p.errs, strings.Split(err.Error(), "\n")...)
+		p.errs = append(p.errs, err)
 	}
 }
 
@@ -75,5 +77,13 @@ func (p *plan) err() error {
 	if len(p.errs) == 0 {
 		return nil
 	}
-	return p.config.WithPathHint(errors.New(strings.Join(p.errs, "\n  ")))
+	return p.config.WithPathHint(p.errs)
 }
+
+// planErrors indents all lines but the first.
+type planErrors []error
+
+func (e planErrors) Error() string {
+	return strings.ReplaceAll(errors.Join(e...).Error(), "\n", "\n  ")
+}
+func (e planErrors) Unwrap() []error { return e }

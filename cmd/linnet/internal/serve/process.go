@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -84,7 +85,7 @@ func newStarts() *prometheus.CounterVec {
 func Run(ctx context.Context, load func() (*config.Config, error), std cli.Streams, ready func(*slog.Logger)) (err error) {
 	loadEffective := func() (*config.Config, error) { return deferValidation(effective(load())) }
 	p := &process{
-		load: serialized(loadEffective), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
+		load: serialized(refusingEmptied(loadEffective)), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := p.load()
@@ -110,6 +111,22 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	notifyReload(p.reloads)
 	defer signal.Stop(p.reloads)
 	return withResetHint(cfg.WithPathHint(p.run(ctx, cfg)), cfg)
+}
+
+// refusingEmptied makes load fail if the file has become empty since an earlier call.
+func refusingEmptied(load func() (*config.Config, error)) func() (*config.Config, error) {
+	var last *config.Config // from a file with content
+	return func() (*config.Config, error) {
+		wasEmpty := last != nil && last.FileIsEmpty() // it may be filled while it is loaded
+		cfg, err := load()
+		if wasEmpty || last != nil && last.FileIsEmpty() {
+			return nil, fmt.Errorf("%s: %w", last.SourceFile(), config.ErrEmptyFile)
+		}
+		if cfg != nil && !cfg.FileIsEmpty() {
+			last = cfg
+		}
+		return cfg, err
+	}
 }
 
 // serialized lets reloads, restarts and the alarms about files call load concurrently.

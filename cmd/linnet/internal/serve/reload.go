@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -25,10 +26,29 @@ type reloader struct {
 	changes    changeStore
 	process    *process // nil if restarts are not available
 	metrics    *reloadMetrics
+	protect    func(*config.Config) (*config.Config, error) // see prepareProtection; may be nil
 
-	mu       sync.Mutex     // one reload at a time
-	current  *config.Config // the one in effect
-	explicit bool           // the operator has requested the reload in progress, which is not part of a run-time change
+	mu      sync.Mutex     // one reload at a time
+	current *config.Config // the one in effect
+	trigger trigger        // of the change in progress
+	changed []string       // the settings that it applies
+}
+
+// trigger is why the configuration changes.
+type trigger int
+
+const (
+	byChange   trigger = iota // a run-time change, which prepares only the components concerned
+	byProposal                // the files of a cluster node
+	byReload                  // an operator's request
+	byOverride                // the same, but see restext.WithOverride
+)
+
+// lock begins a change of the configuration.
+func (r *reloader) lock(why trigger) (unlock func()) {
+	r.mu.Lock()
+	r.trigger = why
+	return r.mu.Unlock
 }
 
 // reloadFunc validates what a component needs from the next configuration, without changing anything.
@@ -94,15 +114,12 @@ func prepareReloads(p *plan) startFunc {
 // After an error everything is as before. One log
 // line gives the outcome, which keys changed and which wait for a restart.
 func (r *reloader) Reload() error {
-	_, err := r.reload()
+	_, err := r.reload(byReload)
 	return err
 }
 
-func (r *reloader) reload() (rest.Reloaded, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.explicit = true
-	defer func() { r.explicit = false }()
+func (r *reloader) reload(why trigger) (rest.Reloaded, error) {
+	defer r.lock(why)()
 	return r.reloadAndLog()
 }
 
@@ -121,7 +138,7 @@ func (r *reloader) reloadAndLog() (rest.Reloaded, error) {
 
 func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	next, err := r.loadNext()
-	if err == nil && removesAny(next, r.current) { // perhaps the file is being written
+	if err == nil && r.trigger != byChange && removesAny(next, r.current) { // perhaps the file is being written
 		<-time.After(rereadDelay)
 		next, err = r.loadNext()
 	}
@@ -139,7 +156,13 @@ func (r *reloader) switchTo(next *config.Config) (done rest.Reloaded, err error)
 	if err := r.current.CheckStoredStayActive(next); err != nil {
 		return done, err
 	}
-	if err := CheckFiles(next); err != nil { // includes settings that need a restart, which would otherwise fail
+	if r.protect != nil {
+		next, err = r.protect(next)
+	}
+	if err == nil && r.trigger != byChange {
+		err = CheckFiles(next) // includes settings that need a restart, which would otherwise fail
+	}
+	if err != nil {
 		return done, err
 	}
 	done = rest.Reloaded{Changed: []string{}, WaitingForRestart: []string{}}
@@ -162,6 +185,7 @@ func (r *reloader) switchTo(next *config.Config) (done rest.Reloaded, err error)
 			return rest.Reloaded{}, fmt.Errorf("some changes depend on %s; apply them with linnet reload --restart: %w", strings.Join(done.WaitingForRestart, ", "), err)
 		}
 	}
+	r.changed = done.Changed
 	if err := r.apply(next); err != nil {
 		return rest.Reloaded{}, err
 	}
@@ -276,7 +300,12 @@ func (r *reloader) replica() *replica.Replica {
 func (r *reloader) Manage(o *rest.Options) {
 	o.Config = func() any { return r.config().Values() }
 	o.Cluster = r.clusterAPI()
-	o.Reload = func(context.Context) (rest.Reloaded, error) { return r.reload() }
+	o.Reload = func(ctx context.Context) (rest.Reloaded, error) {
+		if restext.Overrides(ctx) {
+			return r.reload(byOverride)
+		}
+		return r.reload(byReload)
+	}
 	if r.process != nil {
 		o.Restart, o.Upgrade = r.process.restart, r.process.upgrade
 		replica.PassBackRelayed(o)

@@ -3,10 +3,12 @@ package serve
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -21,12 +23,11 @@ type gatewayReloader struct {
 	retryAt     time.Time
 }
 
-// reload reads the node's files. It reports every change as applied, because the node restarts in place by itself.
+// reload reads the node's files. The node restarts in place by itself, so only the leader can postpone a setting.
 func (g *gatewayReloader) reload(ctx context.Context) (done rest.Reloaded, request *restartRequest, err error) {
 	g.service.check(g.service.reloading())
-	next, proposal, err := g.loadAndPropose(ctx)
+	next, done, err := g.loadAndPropose(ctx, true)
 	if err == nil {
-		done = rest.Reloaded{Changed: withFiles(changedKeys(g.config, next), proposal), WaitingForRestart: []string{}, Outdated: proposal.Outdated}
 		request, err = g.switchTo(next)
 	}
 	switch {
@@ -35,7 +36,7 @@ func (g *gatewayReloader) reload(ctx context.Context) (done rest.Reloaded, reque
 		g.log.Error("cannot reload configuration, keeping the previous one", "err", err)
 		g.service.check(g.service.ready(followingStatus + "; configuration reload failed"))
 	case request == nil:
-		g.log.Info("configuration reloaded", "changed", done.Changed)
+		g.log.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
 		g.service.check(g.service.ready(followingStatus))
 	}
 	g.service.check(g.service.reloaded(err))
@@ -51,20 +52,25 @@ func changedKeys(from, to *config.Config) []string {
 }
 
 // loadAndPropose returns the next configuration. On a follower, the cluster has then committed its part.
-func (g *gatewayReloader) loadAndPropose(ctx context.Context) (next *config.Config, p replica.Proposal, err error) {
+func (g *gatewayReloader) loadAndPropose(ctx context.Context, isReload bool) (next *config.Config, done rest.Reloaded, err error) {
+	var p replica.Proposal
+	var waiting []string
 	c := g.committed()
 	if next, err = g.load(); err == nil && c != nil && removesAny(next, g.config.WithoutStored()) { // perhaps the file is being written
 		<-time.After(rereadDelay)
 		next, err = g.load()
 	}
 	if err = errors.Join(err, g.log.reopen()); err != nil {
-		return nil, p, err
+		return nil, done, err
+	}
+	if isReload && !inCluster(next) {
+		return nil, done, replica.ErrNoClusterSection
 	}
 	if next.Cluster.Address == "" {
 		c = nil
 	}
 	if c.Exists() {
-		p, err = c.Reread(next)
+		p, err = c.Reread(next, restext.Overrides(ctx))
 	} else {
 		err = couldLead(next, c != nil)
 	}
@@ -72,12 +78,18 @@ func (g *gatewayReloader) loadAndPropose(ctx context.Context) (next *config.Conf
 		err = replica.ReserveAddresses(g.config, next, g.sockets)
 	}
 	if err == nil && c != nil {
-		err = c.Propose(ctx, p)
+		if waiting, err = c.Propose(ctx, p); isReload && len(p.Parts) == 0 {
+			waiting = c.RefreshLeader(ctx)
+		}
 	}
 	if err == nil {
 		next, err = c.Effective(next)
 	}
-	return next, p, err
+	if err != nil {
+		return nil, done, err
+	}
+	changed := slices.DeleteFunc(withFiles(changedKeys(g.config, next), p), func(key string) bool { return slices.Contains(waiting, key) })
+	return next, rest.Reloaded{Changed: changed, WaitingForRestart: append([]string{}, waiting...), Outdated: p.Outdated}, nil
 }
 
 func (g *gatewayReloader) switchTo(next *config.Config) (*restartRequest, error) {
@@ -101,9 +113,9 @@ func (g *gatewayReloader) listenWith(cfg *config.Config) error {
 }
 
 // answer handles a reload request of the management API.
-func (g *gatewayReloader) answer(ctx context.Context, reply replica.ReloadRequest) *restartRequest {
-	done, next, err := g.reload(ctx)
-	if reply(done, err); next != nil {
+func (g *gatewayReloader) answer(ctx context.Context, r replica.ReloadRequest) *restartRequest {
+	done, next, err := g.reload(restext.WithOverride(ctx, r.Override))
+	if r.Reply(done, err); next != nil {
 		<-time.After(restartDelay)
 	}
 	return next

@@ -54,7 +54,7 @@ func (r *reloading) must(err error) {
 func (r *reloading) set(settings string) {
 	r.t.Helper()
 	r.files.set(r.t, settings)
-	done, err := r.reloader(r.in.log, r.files.load).reload()
+	done, err := r.reloader(r.in.log, r.files.load).reload(byReload)
 	if err != nil || len(done.WaitingForRestart) > 0 {
 		r.t.Fatalf("%s: %+v, %v", settings, done, err)
 	}

@@ -47,7 +47,7 @@ const relayedRestartDelay = 250 * time.Millisecond
 
 // answerRestart returns nil if the configuration is invalid.
 func (g *gatewayReloader) answerRestart(ctx context.Context, r gatewayRestart) *restartRequest {
-	next, _, err := g.loadAndPropose(ctx)
+	next, _, err := g.loadAndPropose(ctx, false)
 	if err != nil {
 		r.result <- errors.Join(err, g.sockets.Trim())
 		return nil

@@ -157,7 +157,7 @@ func prepareBackups(p *plan) startFunc {
 	return func() (running, error) {
 		stores.RemovePartial(p.log.Logger, p.config.DataDir, backups.Dir(p.config))
 		m := backups.New(p.reload.config, p.store, p.log.Logger)
-		if p.replica != nil {
+		if m.CheckFiles = CheckFiles; p.replica != nil {
 			m.UseCluster(p.replica.Committed.ArchivedState)
 		}
 		var stop func()

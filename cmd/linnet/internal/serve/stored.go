@@ -41,7 +41,7 @@ func withStored(cfg *config.Config, changes config.StoredChanges) (*config.Confi
 
 // withResetHint explains how to recover if a stored change is the cause of an error.
 func withResetHint(err error, cfg *config.Config) error {
-	if err == nil || !strings.Contains(err.Error(), config.StoredPlace) || inCluster(cfg) {
+	if config.StoredCauses(err) == nil || inCluster(cfg) {
 		return err
 	}
 	return fmt.Errorf("%w\n  hint: to discard a stored change, even while the broker is stopped, run: linnet config reset --data %s NAME", err, cfg.DataDir)

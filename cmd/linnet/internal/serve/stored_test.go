@@ -141,3 +141,24 @@ func TestStoredBridgeKeepsTheGuards(t *testing.T) {
 		t.Errorf("a path: %v", err)
 	}
 }
+
+func TestInvalidFileBlocksOnlyReloads(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []os.FileMode{0o600, 0o400} {
+		table, acl := filepath.Join(t.TempDir(), "t.csv"), filepath.Join(t.TempDir(), "acl")
+		write := func(rows, rules string) {
+			if err := errors.Join(os.WriteFile(table, []byte(rows), 0o600), os.WriteFile(acl, []byte(rules), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		write("id,a\n1,2\n", "topic a\n")
+		text := "tables: [{name: t, file: " + config.Quote(table) + "}]\naccess: {acl_file: " + config.Quote(acl) + "}\n" + fileWithRule
+		f := (&deployment{"l.yaml", text, mode, nil}).start(t)
+		write("id,a\n1,\"2\n", "topik a\n")
+		_, ofRule := f.Change(rest.RuleChange{Text: coldRule})
+		_, ofLimit := f.reloader.changeSettings(map[string]string{"limits.maximum_clients": "7"})
+		if ofReload := f.reloader.Reload(); ofRule != nil || ofLimit != nil || ofReload == nil {
+			t.Errorf("mode %o: a rule: %v; a limit: %v; a reload: %v", mode, ofRule, ofLimit, ofReload)
+		}
+	}
+}

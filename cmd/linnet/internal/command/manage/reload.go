@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,7 @@ import (
 // newReload creates the command that has a broker read its configuration again.
 func newReload(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	var inPlace bool
+	var inPlace, override bool
 	cmd := apiCommand("reload", "Reload the configuration of a running broker",
 		"Reload the configuration and the files it refers to, as SIGHUP does, and print\n"+
 			"the settings that changed. If the configuration is invalid, nothing changes.\n\n"+
@@ -26,8 +27,12 @@ func newReload(std cli.Streams) *cobra.Command {
 			if inPlace {
 				return restart(ctx, std, f, api)
 			}
+			var query url.Values
+			if override {
+				query = url.Values{"override": {"true"}}
+			}
 			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodPost, "/reload", nil, nil, &raw); err != nil {
+			if err := api.call(ctx, http.MethodPost, "/reload", query, nil, &raw); err != nil {
 				return err
 			}
 			if f.json {
@@ -40,12 +45,14 @@ func newReload(std cli.Streams) *cobra.Command {
 			return showReloaded(std, &done)
 		})
 	cmd.Flags().BoolVar(&inPlace, "restart", false, "restart in place to apply all settings")
+	cmd.Flags().BoolVar(&override, "override", false, "in a cluster, commit the files that a reload refuses, or else those that it reports as outdated")
+	cmd.MarkFlagsMutuallyExclusive("restart", "override")
 	return cmd
 }
 
 func warnOutdated(std cli.Streams, done *rest.Reloaded) {
 	for _, name := range done.Outdated {
-		_, _ = fmt.Fprintf(std.Err, "warning: %q is older than the cluster's version, which stays in effect; deploy the current file, or save this one again and reload\n", name)
+		_, _ = fmt.Fprintf(std.Err, "warning: %q is older than the cluster's version, which stays in effect; deploy the current file, or commit this one with linnet reload --override\n", name)
 	}
 }
 

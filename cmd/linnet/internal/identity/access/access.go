@@ -115,6 +115,7 @@ func (a *Access) Start() (err error) {
 	}
 	p.warnOfExposedFiles()
 	p.recordLedgerRules()
+	p.recordProtection()
 	return nil
 }
 

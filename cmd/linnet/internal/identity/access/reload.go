@@ -23,12 +23,20 @@ type Reload struct {
 }
 
 // Prepare reads the files and opens the backends of a configuration, without changing anything.
-func (a *Access) Prepare(cfg *config.Config) (r *Reload, err error) {
+func (a *Access) Prepare(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, true) }
+
+// PrepareChange is like Prepare, but does not read the ACL files and the ledger again.
+func (a *Access) PrepareChange(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, false) }
+
+func (a *Access) prepare(cfg *config.Config, reread bool) (r *Reload, err error) {
 	r = &Reload{previous: a.current.Load()}
 	if r.next, err = r.previous.successor(cfg); err != nil {
 		return nil, err
 	}
-	if r.useFiles, err = r.next.explainer.Prepare(); err == nil {
+	if reread {
+		r.useFiles, err = r.next.explainer.Prepare()
+	}
+	if err == nil {
 		err = r.next.prepareLimits()
 	}
 	if err != nil {
@@ -61,6 +69,7 @@ func (r *Reload) Commit() error {
 	next.switching.Lock()
 	defer next.switching.Unlock()
 	next.useRememberKey()
+	defer next.recordProtection()
 	if !r.Implicit {
 		for _, d := range next.databases {
 			ldapauth.RetryServiceAccount(d)

@@ -105,6 +105,8 @@ func (a *policy) assignTenant(p *principal) error {
 	case p.Tenant != "":
 	case grant != "":
 		p.OperatorGrant = grant
+	case p.listener.Operators && p.listener.TLS.TenantFrom != "": // a device could omit its certificate
+		return refusal("the login has no certificate with a tenant; present one, or list the user in tenants.operators")
 	case p.listener.Operators:
 		p.OperatorGrant = "listener " + p.listener.ID
 	default:

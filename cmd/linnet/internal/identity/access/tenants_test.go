@@ -261,3 +261,12 @@ func TestMountPointPlaceholders(t *testing.T) {
 		t.Error("the message is not below tenant and mount point")
 	}
 }
+
+func TestOmittedCertificateMakesNoOperator(t *testing.T) {
+	t.Parallel()
+	listener := strings.Replace(certificateListener(t), "required, identity: common_name", "optional, tenant_from: organization", 1)
+	for tenants, want := range map[string]string{"": "refused", "operators: [fay]": "operator"} {
+		b := newTenantBroker(t, "operators: true"+listener, "password_file: DIR/users", tenants)
+		b.wantTenant(b.login("fay", filePassword), want)
+	}
+}

@@ -28,7 +28,7 @@ type DatabaseSetup struct {
 	mu sync.Mutex // one operation at a time
 }
 
-const databaseSetting = "access." + config.UserDatabase
+const databaseSetting = config.DatabaseSetting
 
 // Manage adds the operations to the management API's options.
 func (s *DatabaseSetup) Manage(o *rest.Options) {

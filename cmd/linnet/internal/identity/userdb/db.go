@@ -105,6 +105,12 @@ func (db *DB) Stop() error {
 // SetPrivate sets further topics that the defaults do not allow. The caller rechecks the clients.
 func (db *DB) SetPrivate(topics auth.Private) { db.private.Store(&topics) }
 
+// HasUsers reports whether a server's store has users, without opening the database.
+func HasUsers(server *mqtt.Server) (bool, error) {
+	m, err := (&DB{book: server.Notebook(notebook)}).readMeta()
+	return m.Counts.Users > 0, err
+}
+
 // Durable reports whether the database is in a store, and so survives a restart.
 func (db *DB) Durable() bool { return db.book.Durable() }
 

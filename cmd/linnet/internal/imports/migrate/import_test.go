@@ -98,7 +98,8 @@ func TestImportRefuses(t *testing.T) {
 		{Mosquitto, "password_file b\xfcro\n", "f:1:1: password_file: the value is not valid UTF-8"},
 		{Mosquitto, "plugin_use a\n", "f:1:1: plugin_use: a is not defined by an earlier plugin_load"},
 		{Mosquitto, "listener 0\n", "f:1:1: listener: port 0 selects a Unix socket"},
-		{Mosquitto, "include_dir none\n", "f:1:1: include_dir: stat none: "},
+		{Mosquitto, "include_dir none\n", "f:1:1: include_dir: open none: "},
+		{Mosquitto, "include_dir import_test.go\n", "f:1:1: include_dir: "}, // it exists, but cannot be listed
 		{Mosquitto, "listener 1883\nwebsockets_origin a\n", `f:2:1: websockets_origin: "a" is not valid`},
 	} {
 		t.Run(tt.broker+" "+tt.text, func(t *testing.T) {

@@ -182,8 +182,8 @@ func (m *mosquittoFile) include(dir string) {
 		return
 	}
 	files, err := filepath.Glob(filepath.Join(globEscape(dir), "*.conf"))
-	if _, missing := os.Stat(dir); err != nil || missing != nil {
-		m.fail("include_dir", "%v", errors.Join(err, missing))
+	if _, unreadable := os.ReadDir(dir); err != nil || unreadable != nil { // Glob ignores I/O errors
+		m.fail("include_dir", "%v", errors.Join(err, unreadable))
 		return
 	}
 	slices.SortFunc(files, func(a, b string) int { return slices.CompareFunc([]byte(a), []byte(b), mosquittoOrder) })

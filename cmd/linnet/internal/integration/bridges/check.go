@@ -8,15 +8,13 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/tables"
 )
 
-// Check reads everything that the configured bridges, rules, webhooks and sources need, without connecting to
-// anything. Each line of the error describes one problem and names its option.
-func Check(cfg *config.Config) error {
+// CheckLists validates the bridges and rules, without reading tables or connecting to anything. Each line of the error
+// describes one problem and names its option.
+func CheckLists(cfg *config.Config) error {
 	log := slog.New(slog.DiscardHandler)
 	_, ofBridges := (&Set{log: log}).Prepare(cfg)
-	_, ofRules := newRules(nil, log).Prepare(cfg)
-	_, ofWebhooks := webhookOptions(cfg, log)
-	_, ofSources := (&Sources{log: log}).Prepare(cfg)
-	return errors.Join(ofBridges, ofRules, ofWebhooks, ofSources)
+	_, ofRules := newRules(nil, log).PrepareChange(cfg)
+	return errors.Join(ofBridges, ofRules)
 }
 
 // DescribeTables returns a line about each table that is read from a file, and warnings about their contents.

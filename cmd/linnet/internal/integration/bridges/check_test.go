@@ -1,6 +1,8 @@
 package bridges
 
 import (
+	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -35,4 +37,13 @@ rules:
 			t.Errorf("have %v, want %q", have, want)
 		}
 	}
+}
+
+// Check prepares everything in this package, as a start does.
+func Check(cfg *config.Config) error {
+	log := slog.New(slog.DiscardHandler)
+	_, ofTables := newRules(nil, log).tables.Prepare(cfg)
+	_, ofWebhooks := webhookOptions(cfg, log)
+	_, ofSources := (&Sources{log: log}).Prepare(cfg)
+	return errors.Join(ofTables, CheckLists(cfg), ofWebhooks, ofSources)
 }

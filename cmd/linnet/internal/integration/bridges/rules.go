@@ -89,10 +89,15 @@ func (rs *Rules) Start(apply func() error) error {
 // rules of next; unchanged rules keep running with their state.
 func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 	readTables, ofTables := rs.tables.Prepare(next)
+	applyRules, err := rs.PrepareChange(next)
+	return func() error { readTables(); return applyRules() }, errors.Join(ofTables, err)
+}
+
+// PrepareChange is like Prepare for a configuration with the same tables, which it does not read again.
+func (rs *Rules) PrepareChange(next *config.Config) (apply func() error, err error) {
 	separated := rs.separation.current()
 	applyRules, err := rs.prepareRules(next, separated)
 	return func() error {
-		readTables()
 		rs.separation.mu.Lock()
 		defer rs.separation.mu.Unlock()
 		rs.config.Store(next)
@@ -100,7 +105,7 @@ func (rs *Rules) Prepare(next *config.Config) (apply func() error, err error) {
 			return rs.rebuild(rs.separation.names)
 		}
 		return applyRules()
-	}, errors.Join(ofTables, err)
+	}, err
 }
 
 func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply func() error, err error) {

@@ -39,8 +39,9 @@ type Files struct {
 	reloads int64
 	lastErr string
 
-	mu    sync.Mutex
-	found fileState
+	mu       sync.Mutex
+	found    fileState
+	detached []string // see filewatch.Detached
 }
 
 // fileState is the result of reading the files.
@@ -59,6 +60,7 @@ func (f *Files) Watch() (stop func()) {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for first := true; retry.Wait(done, fileInterval); first = false {
+			f.findDetached()
 			reloads, failed := f.Reloads()
 			last := f.state()
 			reloaded := reloads != f.reloads
@@ -72,6 +74,13 @@ func (f *Files) Watch() (stop func()) {
 		close(done)
 		watcher.Wait()
 	}
+}
+
+func (f *Files) findDetached() {
+	detached := slices.DeleteFunc(slices.Clone(f.paths), func(path string) bool { return !filewatch.Detached(path) })
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.detached = detached
 }
 
 // watch selects the files of a configuration.
@@ -160,13 +169,20 @@ func (f *Files) state() fileState {
 
 // Alarms is a Source.
 func (f *Files) Alarms() (all []rest.Alarm) {
-	s := f.state()
+	f.mu.Lock()
+	s, detached := f.found, f.detached
+	f.mu.Unlock()
 	_, stillFailed := f.Reloads()
 	switch {
 	case s.invalid != "":
 		all = append(all, rest.Alarm{
 			Name: "file_invalid", Text: "an invalid file is not in effect and would prevent the next start: " + s.invalid,
 			Help: "fix the error that the log and linnet config check show; until then, the previous version stays in effect",
+		})
+	case len(detached) > 0:
+		all = append(all, rest.Alarm{
+			Name: "file_invalid", Text: "a mounted file was replaced on the host, but the broker still sees the old one: " + strings.Join(detached, ", "),
+			Help: "restart the container, and mount the file's directory instead of the file",
 		})
 	case s.reloadFailed && stillFailed:
 		all = append(all, rest.Alarm{

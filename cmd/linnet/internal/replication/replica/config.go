@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,8 +42,8 @@ type Configuration struct {
 	version atomic.Uint64 // of entry
 	managed atomic.Bool   // see managesUsers
 
-	applying sync.Mutex           // held while apply runs; taken before mu
-	apply    func(Proposal) error // nil unless this node is serving as the leader
+	applying sync.Mutex                       // held while apply runs; taken before mu
+	apply    func(Proposal) ([]string, error) // nil unless this node is serving as the leader
 
 	mu       sync.Mutex
 	entry    *entry
@@ -54,8 +55,9 @@ type Configuration struct {
 	current  *config.Config     // see Use
 	copies   map[string]string  // by the path of the original
 	sources  map[string]*source // by path; "" for the settings
-	refusal  string             // why the last automatic proposal has failed
-	leaderAt time.Time          // when checkCompleteLocked last saw a leader or no quorum, or the start
+	pairs    certificates.LastGood
+	refusal  string    // why the last automatic proposal has failed
+	leaderAt time.Time // when checkCompleteLocked last saw a leader or no quorum, or the start
 	retryAt  time.Time
 
 	sawLegacyNodes bool   // this process has run beside a node of release 0.4
@@ -69,6 +71,9 @@ func newConfiguration(node *cluster.Node, cfg *config.Config, o ConfigOptions, l
 	c.leaderAt = time.Now()
 	_ = c.refreshLocked()            // CheckEligible reports it
 	_ = os.RemoveAll(c.stagingDir()) // left by a crash
+	pairsDir := filepath.Join(c.dir(), "certificates")
+	_ = os.RemoveAll(pairsDir) // left by the previous process
+	c.pairs.Save = func(original string, content []byte) (string, error) { return writeCopy(pairsDir, original, content) }
 	c.openSourcesLocked()
 	c.reportLocked()
 	return c
@@ -125,7 +130,10 @@ func (c *Configuration) Use(cfg *config.Config) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current = cfg
-	c.recordListenersLocked()
+	files := filesOf(cfg)
+	maps.DeleteFunc(c.sources, func(path string, _ *source) bool {
+		return !slices.ContainsFunc(files, func(f config.SharedFile) bool { return f.Path == path })
+	})
 }
 
 // Effective combines this node's own settings in cfg with the committed configuration. cfg may be an earlier result.
@@ -170,7 +178,14 @@ func (c *Configuration) effectiveLocked(cfg *config.Config) (*config.Config, err
 	if err != nil {
 		return nil, err
 	}
-	return c.withChanges(base.WithCopies(c.copies), c.entry, c.opts.Validate)
+	return c.withChanges(base.WithCopies(c.copiesLocked(base)), c.entry, c.opts.Validate)
+}
+
+// copiesLocked returns the copies of the committed files, and of the last good version of each invalid certificate pair.
+func (c *Configuration) copiesLocked(cfg *config.Config) map[string]string {
+	copies := c.pairs.Substitutes(cfg)
+	maps.Copy(copies, c.copies)
+	return copies
 }
 
 // withChanges adds the run-time changes of an entry to the result of its settingsFor.
@@ -254,7 +269,7 @@ func (c *Configuration) validateLocked(cfg *config.Config, e *entry) (*config.Co
 // stageLocked returns a configuration that reads an entry's files, and pairs of a temporary path and its original. It does
 // not write to the copies that the broker reads, because cfg may use their names for other settings.
 func (c *Configuration) stageLocked(cfg *config.Config, e *entry) (_ *config.Config, originals []string, err error) {
-	copies := maps.Clone(c.copies)
+	copies := c.copiesLocked(cfg)
 	for _, f := range cfg.FilesInUse() {
 		if p, committed := e.partOf(f); committed && !hasContent(copies[f.Path], p.content) {
 			if copies[f.Path], err = writeCopy(filepath.Join(c.stagingDir(), strconv.FormatUint(e.Version, 10)), f.Path, p.content); err != nil {
@@ -279,14 +294,13 @@ func (c *Configuration) CheckEligible(cfg *config.Config) error {
 	if err := c.refreshLocked(); err != nil {
 		return err
 	}
-	c.recordListenersLocked()
 	next, err := c.validateLocked(cfg, c.entry)
 	if err == nil {
 		c.verified = c.entry
 		return c.checkCompleteLocked(next)
 	}
 	c.verified = nil
-	if deployed, changed := c.entry.with(c.deployedLocked()); changed != nil {
+	if deployed, changed, _ := c.entry.with(c.deployedLocked()); changed != nil {
 		_, err = c.validateLocked(cfg, deployed)
 	}
 	return err

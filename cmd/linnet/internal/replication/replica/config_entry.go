@@ -44,7 +44,7 @@ type entry struct {
 // part is the committed content of one file.
 type part struct {
 	Digest string `json:"digest"`
-	// Replaced has the digests of earlier contents, each with the version that replaced it.
+	// Replaced has the digests of earlier contents, each with the version that replaced it, and see proposed.editID.
 	Replaced map[string]uint64 `json:"replaced,omitempty"`
 	// Oldest is the first version that Replaced covers.
 	Oldest uint64 `json:"oldest,omitempty"`
@@ -52,6 +52,9 @@ type part struct {
 	Managed bool `json:"managed,omitempty"`
 	// Deployed is the digest of the last content that came from a file.
 	Deployed string `json:"deployed,omitempty"`
+	// Shadowed has the users that the API has changed, each with a digest of its line in the deployed file. That line is no edit,
+	// even if it reaches a node late.
+	Shadowed map[string]string `json:"shadowed,omitempty"`
 	// Listeners are those of the node that proposed the settings, and show what the IDs in them stand for.
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
@@ -97,22 +100,29 @@ func (e *entry) next() *entry {
 	return next
 }
 
-// with returns the next version with the new parts of a proposal, and their names. It returns e if there are none.
-func (e *entry) with(p Proposal) (next *entry, changed []string) {
+// with returns the next version with the edits of a proposal, and the names of the changed parts. It returns e if there are none,
+// or if one of its files cannot be merged.
+func (e *entry) with(p Proposal) (next *entry, changed []string, err error) {
 	next = e.next()
 	for _, name := range slices.Sorted(maps.Keys(p.Parts)) {
-		if f, old := p.Parts[name], e.Parts[name]; old.isNew(f.Digest, f.Since) {
-			if old.Deployed = f.Digest; name == settingsPart {
-				old.Listeners = p.Listeners
-			}
-			next.Parts[name], changed = old.with(f.Digest, f.Content, next.Version), append(changed, name)
+		decided, v, err := e.Parts[name].decide(name, p.Parts[name], next.Version)
+		if err != nil {
+			return e, nil, fmt.Errorf("%s: cannot commit this node's file, because %w; %s", name, err, overrideAdvice)
+		}
+		if name == settingsPart {
+			decided.Listeners = p.Listeners
+		}
+		if v == fileNew {
+			next.Parts[name], changed = decided, append(changed, name)
 		}
 	}
 	if changed == nil {
-		return e, nil
+		return e, nil, nil
 	}
-	return next, changed
+	return next, changed, nil
 }
+
+const overrideAdvice = `deploy the current file, or run "linnet reload --override" on this node to replace the cluster's version`
 
 // settingsFor returns a node's configuration with the committed settings, and without run-time changes.
 func (e *entry) settingsFor(cfg *config.Config) (*config.Config, error) {

@@ -24,8 +24,9 @@ func (c *Configuration) Begin(term *cluster.Term, cfg *config.Config) (*config.C
 	}
 	c.current = cfg
 	for _, f := range cfg.SharedFiles() {
-		s := c.rereadLocked(f.Path, nil)
-		s.edited = s.edited && term == c.term
+		if s := c.rereadLocked(f, nil); s.arrived == whileLeading && term != c.term {
+			s.arrived = whileFollowing
+		}
 	}
 	c.term = term
 	e, err := c.completedLocked(cfg)
@@ -38,7 +39,6 @@ func (c *Configuration) Begin(term *cluster.Term, cfg *config.Config) (*config.C
 	next, err := c.effectiveLocked(cfg)
 	if err == nil {
 		c.current = next
-		c.recordListenersLocked()
 	}
 	return next, err
 }
@@ -49,7 +49,7 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 	p := Proposal{Listeners: cfg.OwnListeners()}
 	c.addMissingLocked(&p, cfg)
 	if c.entry.Version > 0 {
-		e, _ := c.entry.with(c.withLegacyEditsLocked(cfg, p))
+		e, _, _ := c.entry.with(c.withLegacyEditsLocked(cfg, p))
 		return c.withLegacyListsLocked(cfg, e)
 	}
 	e, err := c.firstEntryLocked(cfg, p)
@@ -73,7 +73,7 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 // beginWithLocked commits an entry if it is new, along with the files that a majority has started with, if those are valid.
 func (c *Configuration) beginWithLocked(cfg *config.Config, e *entry) error {
 	cause, p, valid := "first use", c.deployedLocked(), e == c.verified
-	if deployed, changed := e.with(p); changed != nil {
+	if deployed, changed, _ := e.with(p); changed != nil {
 		if _, err := c.validateLocked(cfg, deployed); err == nil {
 			e, cause, valid = deployed, p.Cause, true
 		}
@@ -122,7 +122,10 @@ func (c *Configuration) Commit(cfg *config.Config, p Proposal) (next *config.Con
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.entry
-	e, changed := old.with(p)
+	e, changed, err := old.with(p)
+	if err != nil {
+		return nil, nil, err
+	}
 	if changed == nil {
 		if next, err = c.effectiveLocked(cfg); err != nil {
 			return nil, nil, errors.Join(err, c.installLocked(c.current))
@@ -199,25 +202,24 @@ func (c *Configuration) editUsers(edit func(path string) error) error {
 	}
 	f, s, e := files[0], &source{err: os.ErrNotExist}, c.entry.next()
 	if own := c.current.SharedFiles(); len(own) > 0 && own[0].Keys[0] == config.GeneralPasswordFile {
-		s = c.rereadLocked(f.Path, nil)
+		s = c.rereadLocked(f, nil)
 		defer c.updateOwnFileLocked(f)
 	}
 	p, committed := e.partOf(f)
 	if !committed {
 		return fmt.Errorf("%s is too large to be replicated; edit it on each node, or move the users to the user database", f.Path)
 	}
-	if err := wholefile.Replaceable(f.Path); s.err == nil && err != nil { // its next deployment would undo the change
+	if err := wholefile.Replaceable(f.Path); s.err == nil && err != nil { // a cluster that is restored from its store would lack the change
 		return fmt.Errorf("the password file is read-only; deploy a new one, or use the user database: %w", err)
 	}
-	if s.edited && s.err == nil && p.isNew(s.Digest, s.Since) { // it would be committed in a moment
-		p = p.with(s.Digest, s.content, e.Version)
+	if s.arrived == whileLeading && s.err == nil { // it would be committed in a moment
+		p, _, _ = p.decide(f.Keys[0], s.edits(p), e.Version)
 	}
 	content, err := c.editCopy(f.Path, p.content, edit)
 	if err != nil {
 		return err
 	}
-	p = p.with(digest(content), content, e.Version)
-	p.Managed = true
+	p = p.withUsers(content, e.Version)
 	for _, key := range f.Keys {
 		e.Parts[key] = p
 	}

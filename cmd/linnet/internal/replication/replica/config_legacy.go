@@ -45,7 +45,7 @@ func (c *Configuration) mayBeLegacyEditLocked(f config.SharedFile) bool {
 		return false
 	case f.Keys[0] == config.GeneralPasswordFile && c.entry.Legacy[legacyUsersFile] != "": // see withLegacyUsers
 		return false
-	case f.Path == "" && !s.started: // settings take effect only by a reload or a restart
+	case f.Path == "" && s.arrived != atStart: // settings take effect only by a reload or a restart
 		return false
 	case s.Since > 0:
 		return s.Since == c.entry.Version
@@ -68,10 +68,10 @@ func (c *Configuration) withLegacyEditsLocked(cfg *config.Config, p Proposal) Pr
 		next.Parts = maps.Clone(p.Parts)
 		for _, f := range files {
 			s := c.sources[f.Path]
-			next.add(f, proposed{s.content, s.Digest, c.entry.Version})
+			next.add(f, s.override(c.entry.Version))
 		}
 		c.addMergedLocked(&next, cfg)
-		e, changed := c.entry.with(next)
+		e, changed, _ := c.entry.with(next)
 		if _, err := c.validateLocked(cfg, e); err != nil || changed == nil { // reportLocked raises the alarm
 			return false
 		}

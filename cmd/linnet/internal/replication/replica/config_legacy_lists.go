@@ -77,8 +77,8 @@ func (c *Configuration) firstEntryLocked(cfg *config.Config, p Proposal) (*entry
 			own = text.With(own)
 		}
 	}
-	p.add(filesOf(cfg)[0], proposed{Content: []byte(own.CommittedSettings()), Digest: digest([]byte(own.ComparableSettings()))})
-	e, _ := empty.with(p)
+	p.add(filesOf(cfg)[0], proposed{revision: settingsOf(own)})
+	e, _, _ := empty.with(p)
 	if lists != nil {
 		e.outdateSettings()
 	}
@@ -95,8 +95,8 @@ func (e *entry) outdateSettings() {
 // withLegacyListsLocked returns e, or a later entry that has the lists of an earlier release as stored changes.
 func (c *Configuration) withLegacyListsLocked(cfg *config.Config, e *entry) (*entry, error) {
 	var own *config.Config
-	if s := c.sources[""]; s.started && s.err == nil {
-		own, _ = config.Parse(cfg.SourceFile(), s.content) // this package has generated it
+	if s := c.sources[""]; s.arrived == atStart && s.err == nil {
+		own, _ = config.Parse(cfg.SourceFile(), s.Content) // this package has generated it
 	}
 	next := e.next()
 	lists, err := c.importLists(own, next.Legacy)
@@ -150,16 +150,16 @@ func (c *Configuration) exportListsLocked(e *entry) error {
 func (c *Configuration) catchUpFileLocked() {
 	c.sawLegacyNodes = c.sawLegacyNodes || !c.entry.Upgraded && c.hasLegacyNodes()
 	s, settings := c.sources[""], c.entry.Parts[settingsPart]
-	if !c.sawLegacyNodes || !s.started || s.Digest == settings.Digest || c.caughtUp == c.entry.Version {
+	if !c.sawLegacyNodes || s.arrived != atStart || s.Digest == settings.Digest || c.caughtUp == c.entry.Version {
 		return
 	}
-	if c.caughtUp = c.entry.Version; !c.current.IsWritable() || !c.rereadLocked("", nil).started {
+	if c.caughtUp = c.entry.Version; !c.current.IsWritable() || c.rereadLocked(settingsFile, nil).arrived != atStart {
 		return
 	}
 	if err := c.writeMissedLists(settings.content); err != nil { // reportLocked raises the alarm
 		c.log().Warn("cannot update the configuration file from the cluster", "file", c.current.FileName, "err", err)
 	}
-	c.rereadLocked("", nil)
+	c.rereadLocked(settingsFile, nil)
 }
 
 func (c *Configuration) writeMissedLists(settings []byte) error {

@@ -71,7 +71,7 @@ func TestRollbackRemovesUserThatTheAPIAdded(t *testing.T) {
 	s.expect("after the second upgrade", s.lead(term).Access.PasswordFile, bob)
 	_, err = sharedUsers{config: s.Configuration, reload: func() {}}.Delete("bob")
 	s.must(err)
-	if exported, err := node.File(legacyUsersFile); err != nil || len(exported) > 0 {
+	if exported, err := node.File(legacyUsersFile); err != nil || withoutStamp(exported) != "" {
 		t.Errorf("a leader of the earlier release gets %q, %v", exported, err)
 	}
 }
@@ -173,7 +173,7 @@ func TestRollbackFindsNothingOutdated(t *testing.T) {
 	s.must(term.PutFile(legacyListsFile, s.byList(histories("a"))))
 	expect := func(when, name, want string) {
 		t.Helper()
-		if got, err := node.File(name); string(got) != want || !s.entry.Upgraded {
+		if got, err := node.File(name); withoutStamp(got) != want || !s.entry.Upgraded {
 			t.Errorf("%s: %s has %q, %v, want %q; upgraded: %t", when, name, got, err, want, s.entry.Upgraded)
 		}
 	}
@@ -184,8 +184,7 @@ func TestRollbackFindsNothingOutdated(t *testing.T) {
 
 	s.write("users", bob+eve)
 	s.write("yaml", access+histories("b"))
-	_, err = s.reload()
-	s.must(err)
+	s.override() // the node has never seen the deployed password file
 	expect("after a reload", legacyUsersFile, bob+eve)
 	expect("after a reload", legacyListsFile, "{}")
 

@@ -19,7 +19,7 @@ func TestListenersStartAndStopSharingFile(t *testing.T) {
 	s.lead(term)
 	for _, names := range [][2]string{{"x", "y"}, {"x", "x"}, {"y", "x"}, {"x", "y"}, {"y", "y"}} {
 		s.write("yaml", twoACLs(names[0], names[1]))
-		p, err := s.Reread(s.load())
+		p, err := s.Reread(s.load(), false)
 		s.must(err)
 		cfg, _, err := s.Commit(s.load(), p)
 		s.must(err)
@@ -65,7 +65,7 @@ func TestDefaultListenerIDsDoNotMove(t *testing.T) {
 		"{address: ':1', id: " + id + "}":                       true,
 	} {
 		s.write("yaml", "listeners: ["+list+"]")
-		if _, err := s.Reread(s.load()); (err == nil) != allowed {
+		if _, err := s.Reread(s.load(), false); (err == nil) != allowed {
 			t.Errorf("%s: %v", list, err)
 		}
 	}
@@ -78,7 +78,7 @@ func TestExplicitListenerIDsCanSwapAddresses(t *testing.T) {
 	s := newSite(t, node, "yaml", fmt.Sprintf(list, 1, 2))
 	s.lead(term)
 	s.write("yaml", fmt.Sprintf(list, 2, 1))
-	_, err := s.Reread(s.load())
+	_, err := s.Reread(s.load(), false)
 	s.must(err)
 }
 
@@ -95,7 +95,7 @@ func TestFileAgesStartAgainInNewCluster(t *testing.T) {
 	leader.write("acl", "topic new")
 	_, err := leader.reload()
 	leader.must(err)
-	if p, err := s.Reread(s.load()); err != nil || len(p.Parts) > 0 {
+	if p, err := s.Reread(s.load(), false); err != nil || len(p.Parts) > 0 {
 		t.Errorf("a reload would revert %v; %v", p.Files(), err)
 	}
 }
@@ -141,7 +141,6 @@ func TestMovedListenerIDOnNodeWithoutRecord(t *testing.T) {
 			}
 		}
 		s.write("yaml", "listeners: ["+open+plain+"]")
-		s.must(CheckListenerIDs(s.load()))
 		s.start(node)
 	}
 }

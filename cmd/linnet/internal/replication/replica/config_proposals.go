@@ -34,22 +34,17 @@ type Proposal struct {
 	// Listeners are the node's own. They are committed along with its settings.
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
-	// Outdated has the names of the files that Reread has omitted.
+	// Outdated has the names of the files that differ from the committed ones, but have no edits.
 	Outdated []string `json:"-"`
 
 	added []string // the parts that have no committed content yet
 }
 
-type proposed struct {
-	Content []byte `json:"content"`
-	Digest  string `json:"digest"`
-	Since   uint64 `json:"since"` // see part.isNew
-}
-
 type proposalResult struct {
-	Version     uint64 `json:"version"`
-	Error       string `json:"error,omitempty"`
-	Unavailable bool   `json:"unavailable,omitempty"` // the error is about the cluster, not the proposal
+	Version     uint64   `json:"version"`
+	Error       string   `json:"error,omitempty"`
+	Unavailable bool     `json:"unavailable,omitempty"` // the error is about the cluster, not the proposal
+	Waiting     []string `json:"waiting,omitempty"`     // the settings that the leader applies at its next restart
 }
 
 // unavailableError is a restext.ErrNotReplicated that another node has returned.
@@ -84,73 +79,120 @@ func (c *Configuration) addMissingLocked(p *Proposal, cfg *config.Config) {
 		f.Keys = slices.DeleteFunc(f.Keys, func(key string) bool { return c.entry.Parts[key].Digest != "" || p.Parts[key].Digest != "" })
 		p.added = append(p.added, f.Keys...)
 		if s := c.sources[f.Path]; committed {
-			p.add(f, proposed{Content: shared.content, Digest: shared.Digest})
-		} else if s.err == nil && len(s.content) <= room {
-			p.add(f, proposed{Content: s.content, Digest: s.Digest})
-			room -= len(s.content)
+			p.add(f, proposed{revision: revision{shared.content, shared.Digest}})
+		} else if s.err == nil && len(s.Content) <= room {
+			p.add(f, s.override(0))
+			room -= len(s.Content)
 		}
 	}
 }
 
-// addMergedLocked adds the files that the proposed settings share, but whose parts still differ. It does so whatever their age,
-// because the former content of one setting would otherwise apply to all of them.
+// addMergedLocked adds the files that the proposed settings share, but whose parts still differ, and those that they
+// use again. It adds them as a whole, because a former content would otherwise apply.
 func (c *Configuration) addMergedLocked(p *Proposal, cfg *config.Config) {
 	if _, changed := p.Parts[settingsPart]; !changed {
 		return
 	}
+	inUse := map[string]bool{}
+	if settings, err := config.Parse(settingsPart, c.entry.Parts[settingsPart].content); err == nil { // otherwise validation fails
+		for _, f := range settings.FilesInUse() {
+			for _, key := range f.Keys {
+				inUse[key] = true
+			}
+		}
+	}
 	for _, f := range cfg.SharedFiles() {
 		first, _ := c.entry.partOf(f)
 		differs := func(key string) bool { return cmp.Or(c.entry.Parts[key].Digest, first.Digest) != first.Digest }
+		usedAgain := first.Digest != "" && !slices.ContainsFunc(f.Keys, func(key string) bool { return inUse[key] })
 		switch s := c.sources[f.Path]; {
-		case !slices.ContainsFunc(f.Keys, differs):
+		case !usedAgain && !slices.ContainsFunc(f.Keys, differs):
 		case s == nil || s.err != nil: // another node may have the file
 			p.Parts = nil
 			return
 		default:
-			p.add(f, proposed{s.content, s.Digest, c.entry.Version})
+			p.add(f, s.override(c.entry.Version))
 		}
 	}
 }
 
-// Reread returns the valid proposal that a reload of this node makes. It omits files that nobody has written since the
-// cluster replaced their content, so that a reload for another purpose reverts nothing.
-func (c *Configuration) Reread(loaded *config.Config) (Proposal, error) {
+// Reread returns the valid proposal that a reload of this node makes: the edits of its files. With override, the files
+// that a plain reload refuses replace the committed ones, or if there are none, those that it reports as outdated.
+func (c *Configuration) Reread(loaded *config.Config, override bool) (Proposal, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := Proposal{Cause: "reload of " + loaded.Cluster.Address, Listeners: loaded.OwnListeners()}
-	if err := c.refreshLocked(); err != nil || c.entry.Version == 0 {
+	if err := cmp.Or(c.refreshLocked(), c.pairs.Check(loaded)); err != nil || c.entry.Version == 0 {
 		return p, err
 	}
-	if err := CheckListenerIDs(loaded); err != nil {
+	if err := c.entry.checkListenerIDs(loaded); err != nil {
 		return p, err
 	}
-	for _, f := range filesOf(loaded) {
-		s := c.rereadLocked(f.Path, loaded)
-		c.trackRenameLocked(f, s)
-		switch old, committed := c.entry.partOf(f); {
-		case s.err != nil && !slices.ContainsFunc(f.Keys, func(key string) bool { return !c.current.HasStored(key) }): // converted, and then deleted
-		case s.err != nil:
-			return p, fmt.Errorf("%s: %w", f.Keys[0], s.err)
-		case !committed, s.Digest == old.Digest:
-		case old.isNew(s.Digest, s.written):
-			p.add(f, proposed{s.content, s.Digest, s.written})
-		default:
-			name := cmp.Or(f.Path, loaded.SourceFile(), "this node's configuration")
-			p.Outdated = append(p.Outdated, name)
-			c.log().Warn("not committing a file that is older than the cluster's version; save it again to commit it", "file", name)
+	files, err := c.rereadAllLocked(loaded)
+	if err != nil {
+		return p, err
+	}
+	for _, f := range slices.Concat(files[fileNew], files[fileInvalid]) {
+		old, _ := c.entry.partOf(f)
+		p.add(f, c.sources[f.Path].edits(old))
+	}
+	outdated, overridden := slices.Concat(files[fileBehind], files[fileIncluded]), []config.SharedFile(nil)
+	if override {
+		if overridden = files[fileInvalid]; overridden == nil {
+			overridden, outdated = outdated, nil
 		}
+	}
+	for _, f := range overridden {
+		p.add(f, c.sources[f.Path].override(c.entry.Version))
+	}
+	for _, f := range outdated {
+		name := cmp.Or(f.Path, loaded.SourceFile(), "this node's configuration")
+		p.Outdated = append(p.Outdated, name)
+		c.log().Warn("a file has no new edits, and the cluster's version stays in effect", "file", name)
 	}
 	c.addMissingLocked(&p, loaded)
 	c.addMergedLocked(&p, loaded)
-	if c.leadsLocked() { // Commit validates it
-		return p, nil
+	e, _, err := c.entry.with(p)
+	if err == nil && !c.leadsLocked() { // otherwise Commit validates it
+		_, err = c.validateLocked(loaded, e)
 	}
-	e, _ := c.entry.with(p)
-	_, err := c.validateLocked(loaded, e)
 	return p, err
 }
 
-// deployedLocked returns the new files that were deployed to this node and a majority.
+// rereadAllLocked reads the files of a configuration, and returns those that have a committed version.
+func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[verdict][]config.SharedFile, error) {
+	files, histories, found := filesOf(loaded), map[string]ownFile{}, map[verdict][]config.SharedFile{}
+	for _, f := range files {
+		histories[f.Path] = historyOf(f, c.sources)
+	}
+	for _, f := range files {
+		s := cmp.Or(c.sources[f.Path], new(source))
+		c.sources[f.Path], s.ownFile = s, histories[f.Path]
+		c.rereadLocked(f, loaded)
+		switch old, committed := c.entry.partOf(f); {
+		case s.err != nil && !slices.ContainsFunc(f.Keys, func(key string) bool { return !c.current.HasStored(key) }): // converted, and then deleted
+		case s.err != nil:
+			return nil, fmt.Errorf("%s: %w", f.Keys[0], s.err)
+		case committed:
+			c.updateOwnFileLocked(f)
+			if _, v, _ := old.decide(f.Keys[0], s.edits(old), 0); v == fileNew || !s.matches {
+				found[v] = append(found[v], f)
+			}
+		}
+	}
+	return found, nil
+}
+
+// addEdits adds a file if it has edits that the cluster lacks, even if they make the proposal fail.
+func (p *Proposal) addEdits(f config.SharedFile, old part, edits proposed) (added bool) {
+	_, v, _ := old.decide(f.Keys[0], edits, 0)
+	if added = v >= fileNew; added {
+		p.add(f, edits)
+	}
+	return added
+}
+
+// deployedLocked returns the edits of the files that were deployed to this node and a majority.
 func (c *Configuration) deployedLocked() Proposal {
 	p := Proposal{Cause: "deployment to a majority of the nodes", Listeners: c.current.OwnListeners()}
 	for _, f := range filesOf(c.current) {
@@ -159,11 +201,11 @@ func (c *Configuration) deployedLocked() Proposal {
 		matches := func(other cluster.StartedWith) bool {
 			return other.Digest == s.Digest && old.isNew(other.Digest, other.Since)
 		}
-		if !s.isDeployed(old) || old.mayBeRedeployed(s.Digest) || !committed && c.entry.size()+len(s.content) > maxEntryBytes {
+		if !s.isDeployed(old) || !committed && c.entry.size()+len(s.Content) > maxEntryBytes {
 			continue
 		}
-		if old.isNew(s.Digest, s.Since) && c.node.MajorityStartedWith(f.Keys[0], matches) {
-			p.add(f, proposed{s.content, s.Digest, s.Since})
+		if unknown := old.mayBeRedeployed(s.Digest) && s.Unstamped == nil; !unknown && c.node.MajorityStartedWith(f.Keys[0], matches) {
+			p.addEdits(f, old, s.deployment(old))
 		}
 	}
 	c.addMergedLocked(&p, c.current)
@@ -186,10 +228,11 @@ func (c *Configuration) poll() (all []Proposal) {
 	}
 	for _, f := range c.current.SharedFiles() {
 		s := c.sources[f.Path]
-		if old, committed := c.entry.partOf(f); committed && c.leadsLocked() && s.edited && s.err == nil && old.isNew(s.Digest, s.Since) {
+		if old, committed := c.entry.partOf(f); committed && c.leadsLocked() && s.arrived == whileLeading && s.err == nil {
 			p := Proposal{Cause: "edit of " + f.Path}
-			p.add(f, proposed{s.content, s.Digest, s.Since})
-			all = append(all, p)
+			if p.addEdits(f, old, s.edits(old)) {
+				all = append(all, p)
+			}
 		}
 	}
 	return append(all, c.deployedLocked())
@@ -204,7 +247,7 @@ func (c *Configuration) watch(ctx context.Context) {
 
 func (c *Configuration) proposeChanges(ctx context.Context) {
 	for _, p := range c.poll() {
-		if err := c.Propose(ctx, p); err != nil && !errors.Is(err, restext.ErrNotReplicated) {
+		if _, err := c.Propose(ctx, p); err != nil && !errors.Is(err, restext.ErrNotReplicated) {
 			c.recordRefusal(p, err)
 		}
 	}
@@ -226,31 +269,46 @@ func (c *Configuration) recordRefusal(p Proposal, err error) {
 	}
 }
 
-// Propose returns once the leader has committed and applied a proposal.
-func (c *Configuration) Propose(ctx context.Context, p Proposal) error {
+// Propose returns once the leader has committed and applied a proposal, apart from the settings that wait for its restart.
+func (c *Configuration) Propose(ctx context.Context, p Proposal) (waiting []string, err error) {
 	if len(p.Parts) == 0 {
-		return nil
+		return nil, nil
 	}
-	if err := c.applyAsLeader(p); !errors.Is(err, errNotServing) {
-		return err
+	if waiting, err := c.applyAsLeader(p); !errors.Is(err, errNotServing) {
+		return waiting, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
 	defer cancel()
 	result, err := c.send(ctx, p)
 	switch {
 	case err != nil:
-		return notReplicated(err)
+		return nil, notReplicated(err)
 	case result.Unavailable:
-		return unavailableError(result.Error)
+		return nil, unavailableError(result.Error)
 	case result.Error != "":
-		return errors.New("the leader has refused the configuration: " + result.Error)
+		return nil, errors.New("the leader has refused the configuration: " + result.Error)
 	}
 	for !c.has(result.Version) {
 		if !retry.Wait(ctx.Done(), 10*time.Millisecond) {
 			break // this node applies it once it has caught up
 		}
 	}
-	return nil
+	return result.Waiting, nil
+}
+
+// RefreshLeader makes the leader read the files that are not committed, after a follower's reload has had nothing to propose. Such a
+// reload must work without a leader, so a failure is only logged.
+func (c *Configuration) RefreshLeader(ctx context.Context) (waiting []string) {
+	if leader, _ := c.node.Leader(); leader == "" || c.hasLegacyNodes() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposalTimeout)
+	defer cancel()
+	result, err := c.send(ctx, Proposal{})
+	if err != nil || result.Error != "" {
+		c.log().Warn("the leader has not read its files again; run linnet reload there", "err", cmp.Or(err, errors.New(result.Error)))
+	}
+	return result.Waiting
 }
 
 func (c *Configuration) has(version uint64) bool {
@@ -298,10 +356,11 @@ func (c *Configuration) answer(conn net.Conn) {
 	_ = conn.SetDeadline(time.Now().Add(proposalTimeout)) // on error the read fails
 	var p Proposal
 	err := json.NewDecoder(io.LimitReader(conn, maxProposalBytes)).Decode(&p)
+	var waiting []string
 	if err == nil {
-		err = c.applyAsLeader(p)
+		waiting, err = c.applyAsLeader(p)
 	}
-	result := proposalResult{Version: c.version.Load(), Unavailable: errors.Is(err, restext.ErrNotReplicated)}
+	result := proposalResult{Version: c.version.Load(), Waiting: waiting, Unavailable: errors.Is(err, restext.ErrNotReplicated)}
 	if err != nil {
 		result.Error = err.Error()
 	}
@@ -310,18 +369,18 @@ func (c *Configuration) answer(conn net.Conn) {
 
 var errNotServing = errors.New("the leader is starting or stopping")
 
-func (c *Configuration) applyAsLeader(p Proposal) error {
+func (c *Configuration) applyAsLeader(p Proposal) (waiting []string, err error) {
 	c.applying.Lock()
 	defer c.applying.Unlock()
 	if c.apply == nil {
-		return notReplicated(errNotServing)
+		return nil, notReplicated(errNotServing)
 	}
 	return c.apply(p)
 }
 
 // OnProposal sets the function with which the leader commits and applies proposals, or removes it if that is nil. It
 // waits for a call in progress.
-func (c *Configuration) OnProposal(apply func(Proposal) error) {
+func (c *Configuration) OnProposal(apply func(Proposal) (waiting []string, err error)) {
 	c.applying.Lock()
 	defer c.applying.Unlock()
 	c.apply = apply

@@ -3,13 +3,17 @@ package replica
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/filewatch"
@@ -25,56 +29,86 @@ const (
 
 // source is one of this node's own files.
 type source struct {
-	Digest string `json:"digest"`
-	Since  uint64 `json:"since"` // the committed version when the node first saw this content
+	ownFile
+	Keys  []string `json:"keys,omitempty"`  // the settings that name it
+	Empty bool     `json:"empty,omitempty"` // the configuration file has always been empty
+	// Listeners are those of the committed settings, for CheckListenerIDs.
+	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
-	watcher *filewatch.Watcher
-	content []byte
-	err     error  // why it cannot be read
-	written uint64 // like Since, but it also advances if the same content is written again
-	whole   string // of the settings: a digest that includes the node's own
-	started bool   // the node was started with this content
-	edited  bool   // the content has changed while this node was the leader
-	base    string // the last committed digest that the file has matched
-	missed  bool   // a valid password, ACL or CRL file still differs after differenceGrace, so the leader may have missed it
+	watcher  *filewatch.Watcher
+	err      error // why it cannot be read
+	arrived  arrival
+	observed *entry // the last one that ownFile was compared with
+	matches  bool   // the result of part.matches then
 
 	differsSince time.Time
 	problem      string // as reported; "" if there is none, or the file has changed since
 }
 
-// isDeployed reports whether the file counts toward the majority that commits it without a reload. If a running node
+// arrival is when a file got its content. It determines when the file's edits are proposed without a reload.
+type arrival int
+
+const (
+	whileFollowing arrival = iota // once a majority has the file, unless it is the configuration file
+	atStart                       // once a majority has the file
+	whileLeading                  // at once, unless it is the configuration file
+)
+
+// isDeployed reports whether the file counts toward such a majority. A running node first leaves it to the leader. If it
 // has never had the committed content, its file may be an older version that has arrived late.
 func (s *source) isDeployed(committed part) bool {
-	return s != nil && s.err == nil && (s.started || s.missed && s.base == committed.Digest)
+	if s == nil || s.err != nil {
+		return false
+	}
+	overdue := s.problem != "" && s.Keys[0] != settingsPart && s.Base != nil
+	return s.arrived == atStart || overdue && committed.matches(*s.Base)
 }
 
-// filesOf returns the shared files of a configuration, preceded by its settings, whose path is "".
+// settingsFile stands for the committed settings of the node's own configuration.
+var settingsFile = config.SharedFile{Keys: []string{settingsPart}}
+
+// filesOf returns the shared files of a configuration, preceded by settingsFile.
 func filesOf(cfg *config.Config) []config.SharedFile {
-	return append([]config.SharedFile{{Keys: []string{settingsPart}}}, cfg.SharedFiles()...)
+	return append([]config.SharedFile{settingsFile}, cfg.SharedFiles()...)
 }
 
 // openSourcesLocked reads the files that the node starts with.
 func (c *Configuration) openSourcesLocked() {
-	var saved map[string]source
-	raw, err := os.ReadFile(filepath.Join(c.dir(), sourcesFile))
+	saved, err := loadSources(c.dataDir)
+	c.sources = map[string]*source{}
+	for _, f := range filesOf(c.current) {
+		s := &source{ownFile: historyOf(f, saved)}
+		if p, _ := c.entry.partOf(f); s.Content == nil && s.Digest == p.Digest { // release 0.5 saves only digests
+			s.Content = p.content
+		}
+		if old := saved[f.Path]; old != nil {
+			s.Empty = old.Empty || old.Keys == nil
+		}
+		c.sources[f.Path] = s
+		if c.readLocked(f, nil); err != nil || c.entry.Version == 0 { // its history is unknown, or refers to the cluster before a restore
+			s.Since, s.Base, s.observed = 0, nil, nil
+		}
+		s.arrived = atStart
+	}
+	c.saveSourcesLocked()
+}
+
+func loadSources(dataDir string) (saved map[string]*source, err error) {
+	raw, err := os.ReadFile(filepath.Join(dataDir, datadir.CommittedDir, sourcesFile))
 	if err == nil {
 		err = json.Unmarshal(raw, &saved)
 	}
-	c.sources = map[string]*source{}
-	for _, f := range filesOf(c.current) {
-		s, known := saved[f.Path]
-		c.sources[f.Path] = &s
-		if c.readLocked(f.Path, nil); err != nil || c.entry.Version == 0 { // its age is unknown, or refers to the cluster before a restore
-			s.Since = 0
+	return saved, err
+}
+
+// historyOf returns what is known about the file of a setting. Naming another file counts as an edit of the previous one.
+func historyOf(f config.SharedFile, sources map[string]*source) ownFile {
+	for _, path := range append([]string{f.Path}, slices.Sorted(maps.Keys(sources))...) {
+		if s := sources[path]; s != nil && slices.Contains(s.Keys, f.Keys[0]) {
+			return s.ownFile
 		}
-		for path := range saved {
-			if !known && saved[path].Digest == s.Digest { // only its name has changed
-				s.Since = min(s.Since, saved[path].Since)
-			}
-		}
-		s.written, s.started = s.Since, true
 	}
-	c.saveSourcesLocked()
+	return cmp.Or(sources[f.Path], new(source)).ownFile
 }
 
 func (c *Configuration) saveSourcesLocked() {
@@ -86,101 +120,108 @@ func (c *Configuration) saveSourcesLocked() {
 		err = wholefile.Replace(filepath.Join(c.dir(), sourcesFile), raw, wholefile.Own)
 	}
 	if err != nil {
-		c.log().Warn("cannot record the age of this node's configuration files", "err", err)
+		c.log().Warn("cannot record the history of this node's configuration files", "err", err)
 	}
 }
 
-// readLocked reads a source, and reports whether its content has changed. The settings come from loaded, unless that is nil.
-func (c *Configuration) readLocked(path string, loaded *config.Config) (changed bool) {
-	s := cmp.Or(c.sources[path], new(source))
-	c.sources[path] = s
-	written, whole := s.written, s.whole
+// readLocked reads a source, and reports whether its state has changed. The settings come from loaded, unless that is nil.
+func (c *Configuration) readLocked(f config.SharedFile, loaded *config.Config) (changed bool) {
+	s := cmp.Or(c.sources[f.Path], new(source))
+	c.sources[f.Path], s.Keys = s, f.Keys
 	if s.watcher == nil || s.watcher.Settled(time.Now().Add(time.Hour)) {
-		s.written, s.problem, c.retryAt = c.entry.Version, "", time.Time{}
+		s.problem, c.retryAt = "", time.Time{}
 	}
-	s.watcher = filewatch.New(0, cmp.Or(path, c.current.SourceFile()))
-	content, sum, err := c.readContentLocked(path, loaded)
-	if err != nil || s.whole != whole { // an edit of the node's own settings must not revert the cluster's
-		s.written = written
-	}
-	if s.err = err; err != nil {
+	s.watcher = filewatch.New(0, cmp.Or(f.Path, c.current.SourceFile()))
+	var read revision
+	if read, s.err = c.readContentLocked(f.Path, loaded); s.err != nil {
 		return false
 	}
-	if s.content = content; sum == s.Digest {
-		return false
+	if read.Digest != s.Digest {
+		if s.arrived, s.problem = whileFollowing, ""; c.leadsLocked() {
+			s.arrived = whileLeading
+		}
 	}
-	s.Digest, s.Since, s.written = sum, c.entry.Version, c.entry.Version
-	s.started, s.missed, s.edited, s.problem = false, false, path != "" && c.leadsLocked(), ""
-	return true
+	return c.observeLocked(f, s, read)
 }
 
-func (c *Configuration) readContentLocked(path string, loaded *config.Config) (content []byte, sum string, err error) {
+func (c *Configuration) observeLocked(f config.SharedFile, s *source, read revision) (changed bool) {
+	p, _ := c.entry.partOf(f)
+	before := *s
+	s.Listeners = p.Listeners
+	s.ownFile, s.observed = s.observe(f.Keys[0], p, read, c.entry.Version), c.entry
+	s.matches = p.matches(read)
+	return s.Digest != before.Digest || s.Base != before.Base || !reflect.DeepEqual(s.Listeners, before.Listeners)
+}
+
+func (c *Configuration) readContentLocked(path string, loaded *config.Config) (_ revision, err error) {
 	if path != "" {
-		content, err = os.ReadFile(path)
-		return content, digest(content), err
+		content, err := os.ReadFile(path)
+		return revisionOf(content), err
 	}
 	if info, err := os.Stat(c.current.SourceFile()); loaded == nil && err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
 		loaded = c.current
 	}
 	if loaded == nil {
 		if loaded, err = c.opts.Load(); err != nil {
-			return nil, "", err
+			return revision{}, err
 		}
 	}
-	loaded = loaded.WithoutStored()
-	c.sources[path].whole = digest([]byte(loaded.File()))
-	return []byte(loaded.CommittedSettings()), digest([]byte(loaded.ComparableSettings())), nil
+	read := settingsOf(loaded.WithoutStored())
+	switch before := c.sources[path]; {
+	case loaded.Cluster.Address == "" && c.current.Cluster.Address != "":
+		return read, ErrNoClusterSection
+	case loaded.FileIsEmpty() && before.Digest != "" && !before.Empty:
+		return read, config.ErrEmptyFile
+	}
+	c.sources[path].Empty = loaded.FileIsEmpty()
+	return read, nil
 }
+
+// ErrNoClusterSection is the error for the reload of a node whose file is probably incomplete, or another broker's.
+var ErrNoClusterSection = errors.New("the configuration lacks this node's cluster section; restore it, or restart the node if it is meant to leave the cluster")
 
 // rereadLocked is readLocked for a running node.
-func (c *Configuration) rereadLocked(path string, loaded *config.Config) *source {
-	if c.readLocked(path, loaded) {
+func (c *Configuration) rereadLocked(f config.SharedFile, loaded *config.Config) *source {
+	if c.readLocked(f, loaded) {
 		c.saveSourcesLocked()
 	}
-	return c.sources[path]
-}
-
-// trackRenameLocked sets the age of a file if its setting has named another one so far. It is new unless it has the same content.
-func (c *Configuration) trackRenameLocked(f config.SharedFile, s *source) {
-	for _, before := range c.current.SharedFiles() {
-		old := c.sources[before.Path]
-		if old == nil || before.Path == f.Path || !slices.Contains(before.Keys, f.Keys[0]) {
-			continue
-		}
-		if s.Since, s.written = c.entry.Version, c.entry.Version; s.Digest == old.Digest {
-			s.Since, s.written = old.Since, old.written
-		}
-		c.saveSourcesLocked()
-	}
+	return c.sources[f.Path]
 }
 
 // scanLocked reads the files that have changed and are no longer being written.
 func (c *Configuration) scanLocked() {
 	for _, f := range filesOf(c.current) {
 		if s := c.sources[f.Path]; s == nil || s.watcher.Settled(time.Time{}) || s.err != nil && f.Path != "" {
-			c.rereadLocked(f.Path, nil)
+			c.rereadLocked(f, nil)
 		}
 		c.updateOwnFileLocked(f)
 	}
 	c.catchUpFileLocked()
 }
 
-// updateOwnFileLocked writes the API's changes to this node's password file, so that a later edit does not undo them. It
-// never overwrites an edit. A file that cannot be written is reported as different.
+// updateOwnFileLocked compares a file with the current entry. It writes the API's changes to this node's password file, for "linnet passwd" and for backups that have only
+// the store. It never overwrites an edit. A file that cannot be written is reported as different.
 func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 	p, _ := c.entry.partOf(f)
 	isBehind := func(s *source) bool {
-		return os.IsNotExist(s.err) || s.err == nil && s.Digest != p.Digest && (!p.isNew(s.Digest, s.Since) || s.started && s.Digest == p.Deployed)
+		redeployed := s.arrived == atStart && s.Digest == p.Deployed && s.Unstamped == nil
+		return os.IsNotExist(s.err) || s.err == nil && !s.matches && (redeployed || s.lacksOnlyChanges(f.Keys[0], p))
 	}
 	s := c.sources[f.Path]
-	if !p.Managed || !isBehind(s) || s.err == nil && wholefile.Replaceable(f.Path) != nil || !isBehind(c.rereadLocked(f.Path, nil)) {
+	if s.observed != c.entry && c.observeLocked(f, s, s.revision) {
+		c.saveSourcesLocked()
+	}
+	if !p.Managed || !isBehind(s) || s.err == nil && wholefile.Replaceable(f.Path) != nil || !isBehind(c.rereadLocked(f, nil)) {
 		return
 	}
 	if c.mayBeLegacyEditLocked(f) && (!c.node.ReachesMajority() || c.hasLegacyNodes()) { // an edit may have restored the deployed content
 		return
 	}
-	if wholefile.Replace(f.Path, p.content, wholefile.Kept) == nil || wholefile.Replace(f.Path, p.content, wholefile.Own) == nil {
-		c.rereadLocked(f.Path, nil)
+	next := s.overwritten(f.Keys[0], p, c.entry.Version)
+	if wholefile.Replace(f.Path, next.Content, wholefile.Kept) == nil || wholefile.Replace(f.Path, next.Content, wholefile.Own) == nil {
+		s.ownFile = next
+		c.readLocked(f, nil)
+		c.saveSourcesLocked()
 		c.log().Debug("password file updated from the cluster", "file", f.Path)
 	}
 }
@@ -191,8 +232,8 @@ func (c *Configuration) reportLocked() {
 	for _, f := range filesOf(c.current) {
 		s := c.sources[f.Path]
 		p, _ := c.entry.partOf(f)
-		if s.err == nil && s.Digest == p.Digest {
-			s.differsSince, s.problem, s.base = time.Time{}, "", p.Digest
+		if s.err == nil && s.matches {
+			s.differsSince, s.problem = time.Time{}, ""
 			continue
 		}
 		for _, key := range f.Keys {
@@ -214,6 +255,10 @@ func (c *Configuration) reportLocked() {
 			problems = append(problems, s.problem)
 		}
 	}
+	if err := c.pairs.Check(c.current); err != nil {
+		problems = append(problems, "the previous certificate stays in effect until this node restarts: "+err.Error())
+	}
+	problems = append(problems, c.restoreProblemsLocked()...)
 	c.node.SetStartedWith(started)
 	c.node.SetConfigProblem(strings.Join(problems, "; "))
 }
@@ -231,15 +276,19 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 		c.log().Error("a file is invalid; the cluster's committed version stays in effect", "file", name, "err", err)
 		return name + " is invalid, so the committed version stays in effect; fix the error in the node's log"
 	}
-	s.missed = f.Path != ""
+	advice := overrideAdvice
+	p, _ := c.entry.partOf(f)
+	if _, v, _ := p.decide(f.Keys[0], s.edits(p), 0); v == fileNew {
+		advice = `deploy the current file, or run "linnet reload" on this node to commit its edits`
+	}
 	c.log().Warn("a file differs from the cluster's committed version, which stays in effect", "file", name, "version", c.entry.Version)
-	return name + ` differs from the committed version, which stays in effect; deploy the current file, or save this one and run "linnet reload" on this node to commit it`
+	return name + " differs from the committed version, which stays in effect; " + advice
 }
 
 // entryWithLocked returns the entry that would result from committing a file, whatever its age.
 func (c *Configuration) entryWithLocked(f config.SharedFile, s *source) *entry {
 	var p Proposal
-	p.add(f, proposed{s.content, s.Digest, c.entry.Version + 1})
-	e, _ := c.entry.with(p)
+	p.add(f, s.override(c.entry.Version+1))
+	e, _, _ := c.entry.with(p)
 	return e
 }

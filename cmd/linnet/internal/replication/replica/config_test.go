@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/hooks/auth"
@@ -85,16 +86,28 @@ func (s *site) lead(term *cluster.Term) *config.Config {
 }
 
 func (s *site) reload() (undo func() error, err error) {
-	p, err := s.Reread(s.load())
+	p, err := s.Reread(s.load(), false)
 	if err == nil {
 		_, undo, err = s.Commit(s.load(), p)
 	}
 	return undo, err
 }
 
+func (s *site) override() {
+	s.t.Helper()
+	p, err := s.Reread(s.load(), true)
+	s.must(err)
+	_, _, err = s.Commit(s.load(), p)
+	s.must(err)
+}
+
+func withoutStamp(content []byte) string {
+	return strings.Replace(string(content), stampPrefix+stampOf(content)+"\n", "", 1)
+}
+
 func (s *site) expect(what, path, want string) {
 	s.t.Helper()
-	if got, err := os.ReadFile(path); string(got) != want {
+	if got, err := os.ReadFile(path); withoutStamp(got) != want {
 		s.t.Errorf("%s: %s has %q, %v, want %q", what, path, got, err, want)
 	}
 }
@@ -125,7 +138,7 @@ func TestOnlyNewFilesAreCommitted(t *testing.T) {
 		t.Error("a restart with an outdated file counts as a deployment")
 	}
 	inEffect = b.lead(term).Access.ACLFile
-	if p, err := b.Reread(b.load()); len(p.Outdated) != 1 {
+	if p, err := b.Reread(b.load(), false); len(p.Outdated) != 1 {
 		t.Errorf("a reload reports %q as outdated, %v", p.Outdated, err)
 	}
 	_, err = b.reload()
@@ -139,7 +152,13 @@ func TestOnlyNewFilesAreCommitted(t *testing.T) {
 	b.write("acl", first)
 	_, err = b.reload()
 	b.must(err)
-	b.expect("after saving the old file again", inEffect, first)
+	b.expect("after saving the old file again", inEffect, second)
+	b.write("acl", first+"topic c\n")
+	if _, err := b.reload(); !errors.Is(err, errMissedCommit) {
+		t.Errorf("an edit of the old file: %v", err)
+	}
+	b.override()
+	b.expect("after an override", inEffect, first+"topic c\n")
 }
 
 func TestElectionKeepsAccessSettings(t *testing.T) {
@@ -171,10 +190,9 @@ func TestElectionKeepsAccessSettings(t *testing.T) {
 	s.poll()
 	s.expect("after a change through the API", s.current.Access.PasswordFile, bob)
 	s.expect("a file that the leader does not name", first.path("users"), ann+bob)
-	_, err = s.reload()
-	s.must(err)
+	s.override()
 	if first.start(node); len(first.lead(term).FilesInUse()) > 0 {
-		t.Error("a reload has removed the files, but the next leader uses them")
+		t.Error("an override has removed the files, but the next leader uses them")
 	}
 }
 
@@ -207,10 +225,10 @@ func TestEditOfOwnSettingRevertsNothing(t *testing.T) {
 	a.write("yaml", "history: [{name: h, filters: [a]}]")
 	_, err := a.reload()
 	a.must(err)
-	for _, want := range []int{0, 1} { // saving the same file again is deliberate
+	for range 2 {
 		b.write("yaml", "log: {level: debug}")
-		if p, err := b.Reread(b.load()); err != nil || len(p.Parts) != want {
-			t.Errorf("%d parts are proposed, want %d; %v", len(p.Parts), want, err)
+		if p, err := b.Reread(b.load(), false); err != nil || len(p.Parts) > 0 {
+			t.Errorf("%d parts are proposed; %v", len(p.Parts), err)
 		}
 	}
 }
@@ -233,9 +251,9 @@ func TestEditBeforeShutdownIsCommitted(t *testing.T) {
 	node, term := alone(t)
 	s := newSite(t, node, "yaml", "access: {acl_file: DIR/acl}", "acl", "topic a\n")
 	cfg := s.lead(term)
-	s.OnProposal(func(p Proposal) error {
+	s.OnProposal(func(p Proposal) ([]string, error) {
 		_, _, err := s.Commit(cfg, p)
-		return err
+		return nil, err
 	})
 	s.write("acl", "topic b\n")
 	s.StopLeading()
@@ -250,10 +268,10 @@ func TestFileThatLeaderMissedIsCommitted(t *testing.T) {
 	for _, tt := range []struct {
 		before, after string
 		want          int
-	}{{"topic a\n", "topic b\n", 1}, {"topic a\n", "topik b\n", 0}, {"topic older\n", "topic old\n", 0}} {
+	}{{"topic a\n", "topic b\n", 1}, {"topic older\n", "topic old\n", 0}} {
 		follower := newSite(t, node, "yaml", yaml, "acl", tt.before)
 		follower.write("acl", tt.after)
-		follower.rereadLocked(follower.path("acl"), nil).differsSince = time.Now().Add(-differenceGrace)
+		follower.rereadLocked(follower.current.SharedFiles()[0], nil).differsSince = time.Now().Add(-differenceGrace)
 		follower.poll()
 		if got := follower.poll()[0].Files(); len(got) != tt.want {
 			t.Errorf("from %q to %q, the follower proposes %v", tt.before, tt.after, got)
@@ -292,7 +310,7 @@ func TestMajorityReplacesUnusableSettings(t *testing.T) {
 	node, term := alone(t)
 	s := newSite(t, node, "yaml", "rules: [{name: r, filters: [a], to: [{publish: b}]}]")
 	s.lead(term)
-	s.write("yaml", "")
+	s.write("yaml", "{}")
 	s.start(node)
 	s.opts.CheckFiles = func(cfg *config.Config) error {
 		if len(cfg.Rules) > 0 {
@@ -408,5 +426,61 @@ func TestImportFromEarlierRelease(t *testing.T) {
 	}
 	if version := s.entry.Version; s.lead(term).History[0].Name != "new" || s.entry.Version != version {
 		t.Error("the lists were imported a second time")
+	}
+}
+
+func TestElectionKeepsTokenSecret(t *testing.T) {
+	t.Parallel()
+	node, term := alone(t)
+	files := []string{"yaml", "access: {jwt: {secret_file: DIR/secret}}", "secret", "old"}
+	a, b := newSite(t, node, files...), newSite(t, node, files...)
+	a.lead(term)
+	a.write("secret", "new")
+	_, err := a.reload()
+	a.must(err)
+	if got, err := b.lead(term).Access.JWT.Secret.Reveal(); got != "new" {
+		t.Errorf("the next leader has %q, %v", got, err)
+	}
+}
+
+func TestNextLeaderKeepsLastGoodCertificate(t *testing.T) {
+	t.Parallel()
+	ca := testcert.Authority("ca")
+	old, renewed := ca.Issue(testcert.ForHosts("localhost")), ca.Issue(testcert.ForHosts("localhost"))
+	node, term := alone(t)
+	s := newSite(t, node, "yaml", "listeners: [{protocol: tls, tls: {cert_file: DIR/cert, key_file: DIR/key}}]", "cert", old.PEM(), "key", old.KeyPEM())
+	s.write("cert", renewed.PEM())
+	inEffect := s.lead(term).Listeners[0].TLS.CertFile
+	s.expect("with half a pair", inEffect, old.PEM())
+	if _, err := s.reload(); err == nil {
+		t.Error("a reload succeeds with half a pair")
+	}
+	s.write("key", renewed.KeyPEM())
+	s.poll()
+	s.expect("after the repair", inEffect, renewed.PEM())
+}
+
+func TestEmptiedSettingsAreNotDeployed(t *testing.T) {
+	t.Parallel()
+	node, term := alone(t)
+	s := newSite(t, node, "yaml", "access: {anonymous: nobody}")
+	s.lead(term)
+	s.write("yaml", "\n")
+	s.start(node)
+	if _, err := s.reload(); !errors.Is(err, config.ErrEmptyFile) || len(s.deployedLocked().Parts) > 0 {
+		t.Errorf("the defaults would be committed: %v", err)
+	}
+}
+
+func TestIgnoredRestoreIsReported(t *testing.T) {
+	t.Parallel()
+	node, term := alone(t)
+	newSite(t, node, "yaml", "").lead(term)
+	s := newSite(t, node, "yaml", "", datadir.StoreDir, "", datadir.RestoredFile, "")
+	s.must(markPendingRestore(s.dir))
+	before := fmt.Sprint(s.restoreProblemsLocked())
+	s.must(os.Remove(s.path(datadir.StoreDir)))
+	if after := s.restoreProblemsLocked(); !strings.Contains(before, "not in effect") || after != nil {
+		t.Errorf("with the backup: %s; without it: %s", before, after)
 	}
 }

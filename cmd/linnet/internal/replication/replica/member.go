@@ -69,8 +69,9 @@ func Join(ctx context.Context, cfg *config.Config, configOptions ConfigOptions, 
 		if err := stores.CopyForCluster(cfg, cluster.Replica(o.Dir), log); err != nil {
 			return nil, err
 		}
-	} else if err := CheckListenerIDs(cfg); err != nil {
-		return nil, err
+		if err := markPendingRestore(cfg.DataDir); err != nil {
+			return nil, err
+		}
 	}
 	opened := make(chan struct{})
 	o.Seed = func(term *cluster.Term) error {

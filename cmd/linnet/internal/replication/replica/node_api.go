@@ -22,8 +22,11 @@ import (
 // a connection that it relays, which may be encrypted. So the leader authenticates and audits them like any request,
 // and passes them back, as HTTP over cluster.CallBack. Without a leader, followerAPI answers them.
 
-// ReloadRequest asks a follower or an edge node to reload. The receiver must call it once, with the result.
-type ReloadRequest func(rest.Reloaded, error)
+// ReloadRequest asks a follower or an edge node to reload. The receiver must call Reply once.
+type ReloadRequest struct {
+	Override bool // see restext.WithOverride
+	Reply    func(rest.Reloaded, error)
+}
 
 // Reloads delivers the reload requests of the management API.
 func (g *gateway) Reloads() <-chan ReloadRequest { return g.reloads }
@@ -37,7 +40,7 @@ func (g *gateway) reload(ctx context.Context) (done rest.Reloaded, err error) {
 	defer cancel()
 	finished := make(chan struct{})
 	select {
-	case g.reloads <- func(r rest.Reloaded, e error) { done, err = r, e; close(finished) }:
+	case g.reloads <- ReloadRequest{restext.Overrides(ctx), func(r rest.Reloaded, e error) { done, err = r, e; close(finished) }}:
 		<-finished
 		return done, err
 	case <-ctx.Done():
@@ -85,6 +88,9 @@ func callBack(ctx context.Context, method, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if restext.Overrides(ctx) {
+		request.URL.RawQuery = "override"
+	}
 	conn, err := cluster.CallBack(from.via)
 	if err != nil {
 		return nil, err
@@ -126,7 +132,7 @@ func passBack[T any](method, path string, local func(context.Context) (T, error)
 // callbackHandler answers the requests of passBack.
 func callbackHandler[T any](operation func(context.Context) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		switch result, err := operation(r.Context()); {
+		switch result, err := operation(restext.WithOverride(r.Context(), r.URL.Query().Has("override"))); {
 		case errors.Is(err, restext.ErrNotReplicated):
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		case err != nil:

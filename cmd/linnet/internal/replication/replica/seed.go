@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,12 +13,14 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // managedUsers is the format of datadir.ManagedUsersFile.
 type managedUsers struct {
-	Deployed string `json:"deployed"` // see part
-	Content  []byte `json:"content"`
+	Deployed string            `json:"deployed"` // see part
+	Content  []byte            `json:"content"`
+	Shadowed map[string]string `json:"shadowed,omitempty"`
 }
 
 // ArchivedState returns the cluster's state that is neither in the store nor in a node's files. A restore puts it in the
@@ -31,7 +34,7 @@ func (c *Configuration) ArchivedState() (map[string][]byte, error) {
 		files[datadir.RevokedEdgesFile], err = json.Marshal(revoked)
 	}
 	if p := c.entry.Parts[config.GeneralPasswordFile]; err == nil && p.Managed {
-		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.content})
+		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.content, p.Shadowed})
 	}
 	return files, err
 }
@@ -47,9 +50,33 @@ func (c *Configuration) seed(term *cluster.Term) error {
 		return err
 	}
 	return errors.Join(
+		datadir.Remove(filepath.Join(c.dir(), pendingRestoreFile)),
 		datadir.Remove(filepath.Join(c.dataDir, datadir.RevokedEdgesFile)),
 		datadir.Remove(filepath.Join(c.dataDir, datadir.ManagedUsersFile)),
 	)
+}
+
+// pendingRestoreFile exists from the first start of a restored node until it has founded a cluster with that data.
+const pendingRestoreFile = "restore-pending"
+
+func markPendingRestore(dataDir string) error {
+	if !datadir.Exists(dataDir, datadir.RestoredFile) || !datadir.Exists(dataDir, datadir.StoreDir) {
+		return nil
+	}
+	dir := filepath.Join(dataDir, datadir.CommittedDir)
+	return cmp.Or(os.MkdirAll(dir, 0o700), wholefile.Replace(filepath.Join(dir, pendingRestoreFile), nil, wholefile.Own))
+}
+
+// restoreProblemsLocked explains why a restored backup is not in effect.
+func (c *Configuration) restoreProblemsLocked() []string {
+	switch {
+	case !datadir.Exists(c.dir(), pendingRestoreFile), !datadir.Exists(c.dataDir, datadir.StoreDir):
+		return nil
+	case c.entry.Version == 0:
+		return []string{"it has a restored backup, from which the cluster starts only if all other data nodes have empty data directories"}
+	}
+	return []string{"the backup that was restored on it is not in effect, because it has joined a cluster that has data; to use the backup, stop all nodes, " +
+		"restore it on one and empty the others; to keep the cluster's data, delete " + filepath.Join(c.dataDir, datadir.StoreDir)}
 }
 
 // seedFilesLocked skips invalid files. If the broker needs one of those, seedEntryLocked fails.
@@ -77,7 +104,7 @@ func (c *Configuration) seedEntryLocked(term *cluster.Term) error {
 	c.term = term
 	defer func() { c.term = nil }() // the node acts as a follower until Begin
 	for _, f := range c.current.SharedFiles() {
-		c.rereadLocked(f.Path, nil)
+		c.rereadLocked(f, nil)
 	}
 	e, err := c.completedLocked(c.current)
 	if err == nil {
@@ -106,6 +133,7 @@ func (c *Configuration) restoreUsersLocked(e *entry) error {
 	p.Managed, p.Deployed = true, archived.Deployed
 	if sum := digest(archived.Content); p.Digest == sum || p.mayBeRedeployed(p.Digest) {
 		p = p.with(sum, archived.Content, e.Version)
+		p.Shadowed = archived.Shadowed
 	} else {
 		p.Deployed = "" // unknown: the file may be a new deployment, or have later changes of the API
 		c.log().Warn("this node's password file differs from the backup; using the node's file")

@@ -60,7 +60,7 @@ func newTestNode(t *testing.T) *testNode {
 	n.wg.Go(func() {
 		select {
 		case reply := <-n.reloads:
-			reply(rest.Reloaded{Changed: []string{"reloaded"}}, nil)
+			reply.Reply(rest.Reloaded{Changed: []string{"reloaded"}}, nil)
 		case <-t.Context().Done():
 		}
 	})

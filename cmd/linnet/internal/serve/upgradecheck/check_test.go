@@ -140,6 +140,7 @@ func TestItems(t *testing.T) {
 		{"operator certificates", operators("intermediate"), sharedCA, nil},
 		{"operator certificates", operators("other"), "", nil},
 		{"operator certificates", operators("missing"), unknown, nil},
+		{"operators without a certificate", "listeners: [{id: a, operators: true, tls: {tenant_from: organization, verify_client: optional}}]", "listener a", nil},
 		{"usernames in tenants", "listeners: [{tenant: a, password_file: users}]", "users", nil},
 		{"credentials of deleted tenants", "tenants: {from: [jwt]}", "tenants.from", nil},
 		{"credentials of deleted tenants", withTenants + withUsers, "", nil},

@@ -45,8 +45,8 @@ func clusterPasswordFile(c *config.Config) []string {
 }
 
 func defaultListenerIDs(c *config.Config) []string {
-	return collect(c.ListenerBindings(), func(b *config.ListenerBinding) []string {
-		return when(isDataNode(c) && b.OwnAccess && !b.Explicit, "listener "+b.ID)
+	return collect(c.Listeners, func(b *config.Listener) []string {
+		return when(isDataNode(c) && c.HasAccessSettings(b) && !c.OwnListeners()[b.ID].ExplicitID, "listener "+b.ID)
 	})
 }
 

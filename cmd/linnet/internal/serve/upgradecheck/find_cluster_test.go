@@ -14,9 +14,10 @@ func TestClusterItems(t *testing.T) {
 		return fmt.Sprintf(`{"machine": "a:1", "machines": [{"address": "a:1", "release": %q}, {"address": "b:1", "release": %q, "problems": [%q]}]}`, leader, follower, problem)
 	}
 	const (
-		differ  = "settings differ from c:1; make these sections identical: " // as release 0.4 words it
-		always  = "rolling upgrade, committed configuration"
-		unknown = "access settings of the nodes, other settings of the nodes, "
+		differ   = "settings differ from c:1; make these sections identical: " // as release 0.4 words it
+		outdated = "outdated files of a node"
+		always   = "rolling upgrade, committed configuration"
+		unknown  = "access settings of the nodes, other settings of the nodes, "
 	)
 	same := status("0.4.0", "0.4.0", "")
 	for _, tt := range []struct{ name, settings, status, blockers, changes, uninspected string }{
@@ -36,10 +37,10 @@ func TestClusterItems(t *testing.T) {
 				return shortList(collect(lines, func(line *string) []string { return strings.Split(*line, " (")[:1] }))
 			}
 			r := run(t.Context(), in, datadir.Release04, items)
-			if names(r.Blockers) != tt.blockers || names(r.Changes) != tt.changes || names(r.Uninspected) != tt.uninspected+"HAProxy, scripts" {
+			if names(r.Blockers) != tt.blockers || names(r.Changes) != tt.changes+", "+outdated || names(r.Uninspected) != tt.uninspected+"HAProxy, scripts" {
 				t.Errorf("got %q", r)
 			}
-			if r := run(t.Context(), in, datadir.Release05, items); len(r.Blockers)+len(r.Changes)+len(r.Uninspected) > 0 {
+			if r := run(t.Context(), in, datadir.Release05, items); len(r.Blockers)+len(r.Uninspected) > 0 || names(r.Changes) != outdated {
 				t.Errorf("from 0.5: got %q", r)
 			}
 		})

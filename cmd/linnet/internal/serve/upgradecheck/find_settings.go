@@ -54,3 +54,9 @@ func importedSockets(c *config.Config) []string {
 		return when(l.AddressFamily != "" || l.UnixMode != "", "listener "+l.ID)
 	})
 }
+
+func optionalTenantCertificates(c *config.Config) []string {
+	return collect(c.Listeners, func(l *config.Listener) []string {
+		return when(l.Operators && l.TLS.TenantFrom != "" && l.TLS.VerifyClient == config.Optional, "listener "+l.ID)
+	})
+}

@@ -33,8 +33,16 @@ var items = []item{
 		text: `if "linnet config changes" lists any, compare them with "Action required" in the changelog`,
 	},
 	{release: "0.5", name: "HAProxy", find: loadBalancer, text: `add "timeout check 5s" to a backend that uses shutdown-sessions`},
+	{
+		release: "0.6", name: "outdated files of a node", find: inConfig(dataNode),
+		text: `a node now commits only the edits of its files; to commit an outdated file, run "linnet reload --override" instead of saving it again`,
+	},
 
 	// Configuration, commands and limits.
+	{
+		release: "0.6", name: "operators without a certificate", find: inConfig(optionalTenantCertificates),
+		text: "a client without a certificate is no longer an operator on a listener with tenant_from; list such users in tenants.operators",
+	},
 	{
 		release: "0.5", name: "read-only configuration", find: readOnlyConfiguration,
 		text: "administrators can now change rules, bridges and histories through the API even if the broker cannot edit its file; to forbid that, " +

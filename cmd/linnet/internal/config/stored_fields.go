@@ -1,0 +1,123 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// partialBase is the Base of a change whose Text has only its Fields, because the file's entry has been edited since.
+const partialBase = "partial"
+
+// fieldOf returns the field that a setting belongs to. A nested list is one field, and so are all forms of a secret.
+func fieldOf(path string) string {
+	path, _, _ = strings.Cut(path, "[")
+	for _, form := range []string{"_file", "_env", "_hash"} {
+		path = strings.TrimSuffix(path, form)
+	}
+	return path
+}
+
+// reconcile applies the edits of the file to the stored changes, and drops those that the file now contains.
+func (all StoredChanges) reconcile(base *Config) (next StoredChanges) {
+	for _, s := range all {
+		digest := base.digest(&s)
+		fileOmitted := digest == "" && s.HadFile && (base.SourceFile() == "" || base.FileIsEmpty())
+		switch {
+		case s.Superseded, fileOmitted:
+		case digest == s.Base:
+			if s.Fields == nil { // release 0.5 does not record them
+				s.Fields = base.changedFields(s)
+			}
+		case base.contains(&s):
+			continue
+		case s.Deleted: // it lasts until the file drops the entry
+			s.Base = digest
+		default:
+			s = base.withoutEditedFields(s, digest)
+		}
+		next = append(next, s)
+	}
+	return next
+}
+
+// withoutEditedFields returns what remains of a change, now that its unit in c has another digest.
+func (c *Config) withoutEditedFields(s StoredChange, digest string) StoredChange {
+	remaining := c.fieldDigests(&s)
+	maps.DeleteFunc(remaining, func(field, now string) bool { return now != s.Fields[field] })
+	if s.Superseded = len(remaining) == 0 || digest == ""; s.Superseded {
+		return s
+	}
+	if s.Fields, s.Base = remaining, digest; s.isEntry() {
+		list := List(s.Key).in(c)
+		entry := list.fresh()
+		(&decoder{positions: map[string]Place{}}).document([]byte(s.Text), "", Group(entry))
+		entry.copySelected(list.fresh(), s.followsFile)
+		s.Text, s.Base = entryYAML(entry, list.fresh()), partialBase
+	}
+	return s
+}
+
+// followsFile reports whether a setting of the changed entry has its value from the file.
+func (s *StoredChange) followsFile(path string) bool {
+	return len(s.Fields) > 0 && path != "name" && s.Fields[fieldOf(path)] == ""
+}
+
+// changedFields returns the Fields for a change to c, or nil if it counts as a whole.
+func (c *Config) changedFields(s StoredChange) map[string]string {
+	s.Fields = map[string]string{}
+	if s.unit() != s.ID() {
+		s.Fields[fieldOf(s.Key)] = ""
+	} else if s.isEntry() && !s.Deleted && s.Base != "" {
+		if next, err := c.merge(StoredChanges{s}, nil); err == nil {
+			for field := range differingFields(c.unitValues(&s), next.unitValues(&s)) {
+				s.Fields[field] = ""
+			}
+		}
+	}
+	return c.fieldDigests(&s)
+}
+
+func differingFields(a, b map[string]string) map[string]bool {
+	fields := map[string]bool{}
+	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)) {
+		x, inA := a[path]
+		if y, inB := b[path]; x != y || inA != inB {
+			fields[fieldOf(path)] = true
+		}
+	}
+	return fields
+}
+
+// fieldDigests identifies the values that c has for the fields of a change. Credentials must not reach an address that they
+// were not entered for. So their digests cover the address, and if the change has its own address, all other credentials.
+func (c *Config) fieldDigests(s *StoredChange) map[string]string {
+	if len(s.Fields) == 0 {
+		return nil
+	}
+	keys, redirected := c.keys(), !s.isEntry()
+	if s.isEntry() {
+		keys = List(s.Key).in(c).fresh()
+	}
+	address, credential := map[string]bool{}, map[string]bool{}
+	keys.walk("", func(path string, k *Key) {
+		if field := fieldOf(path); slices.Contains(destinationKeys, k.Name) {
+			_, changed := s.Fields[field]
+			address[field], redirected = true, redirected || changed
+		} else if isSecret(k) || readsHost(k) || k.Name == "headers" {
+			credential[field] = true
+		}
+	})
+	digests, values := map[string]string{}, c.unitValues(s)
+	for field := range s.Fields {
+		covered, sensitive := map[string]string{"": field}, address[field] || credential[field]
+		for path, value := range values {
+			other := fieldOf(path)
+			if tied := address[other] || redirected && credential[other]; other == field || sensitive && tied {
+				covered[path] = value
+			}
+		}
+		digests[field] = digestOf(covered)
+	}
+	return digests
+}

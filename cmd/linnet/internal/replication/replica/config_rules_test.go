@@ -1,0 +1,338 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+const aclPart = "access.acl_file"
+
+// values are the users of a password file, or the limits of a configuration. 0 means absent, and no other number is used twice.
+type values [3]int
+
+// world is a cluster in the model. It has one file that merges, and an ACL. Copies share nothing that is modified.
+type world struct {
+	*ruleSearch
+	entry    *entry
+	nodes    [3]modelNode
+	leader   int
+	last     int // the latest value
+	hadThird bool
+	applied  uint64 // the set of values that have been in effect
+	history  string
+}
+
+type modelNode struct {
+	file, acl ownFile
+	started   bool // with the file's content
+
+	// What the operator has done, which the rules refer to.
+	deployed             values // the last content that did not come from the node
+	edits, deployedEdits values // not committed yet; -1 deletes
+	aclEdited, aclMissed bool
+}
+
+type ruleSearch struct {
+	name   string // of the part that merges
+	size   int
+	mutant string
+	broken map[int]string // the shortest history that breaks each rule
+	texts  map[values]revision
+}
+
+var (
+	modelKeys  = []string{"maximum_clients", "topic_levels", "topic_bytes"}
+	modelValue = regexp.MustCompile(`(maximum_clients|topic_levels|topic_bytes): (\d+)`)
+)
+
+func (s *ruleSearch) render(v values, stamp string) revision {
+	var text []byte
+	for i, key := range modelKeys {
+		if v[i] > 0 {
+			text = fmt.Appendf(text, " %s: %d\n", key, v[i])
+		}
+	}
+	if s.name == settingsPart {
+		if s.texts[v].Digest == "" {
+			cfg, _ := config.Parse("", append([]byte("limits:\n"), text...))
+			s.texts[v] = settingsOf(cfg)
+		}
+		return s.texts[v]
+	}
+	if text = append(text, "other: x\n"...); stamp != "" {
+		text = append(text, stampPrefix+stamp+"\n"...)
+	}
+	return revisionOf(text)
+}
+
+func valuesIn(content []byte) (v values) {
+	for _, m := range modelValue.FindAllStringSubmatch(string(content), -1) {
+		v[slices.Index(modelKeys, m[1])], _ = strconv.Atoi(m[2])
+	}
+	return v
+}
+
+func (w *world) part() part { return w.entry.Parts[w.name] }
+
+func (w *world) require(rule int, holds bool) {
+	if !holds && w.broken[rule] == "" {
+		w.broken[rule] = w.history
+	}
+}
+
+// propose commits files of a node, and checks the result against the rules.
+func (w *world) propose(n *modelNode, parts map[string]proposed) {
+	old := w.entry
+	for name, f := range parts {
+		if empty := len(f.Content) == 0; w.mutant == "release 0.5" && !empty || w.mutant == "accept empty files" && empty {
+			f.Base = nil
+			parts[name] = f
+		}
+	}
+	next, _, err := old.with(Proposal{Parts: parts})
+	if _, hasACL := parts[aclPart]; err != nil && hasACL && w.mutant == "commit files separately" {
+		next, _, _ = old.with(Proposal{Parts: map[string]proposed{w.name: parts[w.name]}})
+	}
+	w.entry = next
+	before, after := valuesIn(old.Parts[w.name].content), valuesIn(w.part().content)
+	_, hasACL := parts[aclPart]
+	aclChanged, aclEdited := next.Parts[aclPart].Digest != old.Parts[aclPart].Digest, hasACL && n.aclEdited
+	if len(n.file.Content) == 0 {
+		w.require(4, err != nil && next == old)
+		return
+	}
+	if w.require(2, (err != nil) == (aclEdited && n.aclMissed)); err != nil {
+		w.require(3, next == old)
+		return
+	}
+	w.require(3, aclChanged == aclEdited)
+	w.require(1, n.edits != values{} || before == after)
+	for i, edit := range n.edits {
+		isEdited := edit != 0 && after[i] == max(edit, 0)
+		w.require(2, after[i] == before[i] || isEdited)
+		w.require(3, edit == 0 || isEdited || edit > 0 && w.applied&(1<<edit) != 0)
+		w.applied |= 1 << after[i]
+	}
+	if n.edits, n.deployedEdits = (values{}), (values{}); aclChanged {
+		for i := range w.nodes {
+			w.nodes[i].aclMissed = true
+		}
+		n.aclEdited, n.aclMissed = false, false
+	}
+}
+
+func (w *world) write(i int, r revision) {
+	n := &w.nodes[i]
+	changed := r.Digest != n.file.Digest
+	n.file, n.started = n.file.observe(w.name, w.part(), r, w.entry.Version), n.started && !changed
+	if changed && i == w.leader { // for the settings, this stands for a reload
+		w.propose(n, map[string]proposed{w.name: n.file.edits(w.part())})
+	}
+}
+
+// edit changes one value in the node's file, or in a new deployment.
+func (w *world) edit(i, key, value int, inPlace bool) {
+	n := &w.nodes[i]
+	v, stamp := valuesIn(n.file.Content), stampOf(n.file.Content)
+	if !inPlace || stamp == "" {
+		v, stamp, n.edits = n.deployed, "", n.deployedEdits
+	}
+	if value != 0 && v[key] != max(value, 0) {
+		v[key], n.edits[key] = max(value, 0), value
+	}
+	if stamp == "" {
+		n.deployed, n.deployedEdits = v, n.edits
+	}
+	w.write(i, w.render(v, stamp))
+}
+
+func (w *world) callAPI(key, value int) {
+	v := valuesIn(w.part().content)
+	v[key], w.entry = value, w.entry.next()
+	w.entry.Parts[w.name] = w.part().withUsers(w.render(v, "").Content, w.entry.Version)
+	w.require(3, valuesIn(w.part().content) == v)
+}
+
+func (w *world) restart(i int) {
+	n := &w.nodes[i]
+	raw, _ := json.Marshal(n.file)
+	n.file, n.started = ownFile{}, true
+	w.require(1, json.Unmarshal(raw, &n.file) == nil)
+}
+
+// restore founds a new cluster from an archive on the leader. The other nodes keep only their files.
+func (w *world) restore() {
+	archived := w.entry
+	w.entry = new(entry).next()
+	for name, p := range archived.Parts {
+		p.Replaced, p.Oldest = nil, 1
+		w.entry.Parts[name] = p
+	}
+	for i := range w.nodes {
+		n, acl := &w.nodes[i], w.entry.Parts[aclPart]
+		if i == w.leader || len(n.file.Content) == 0 || w.part().Managed {
+			n.file.revision = revision{w.part().content, w.part().Digest}
+		}
+		*n = modelNode{
+			file: ownFile{revision: n.file.revision}, acl: ownFile{revision: n.acl.revision}, started: true,
+			deployed: valuesIn(n.file.Content), aclMissed: n.acl.Digest != acl.Digest,
+		}
+	}
+}
+
+// poll does what the nodes do in the background.
+func (w *world) poll() {
+	for round := range 2 * w.size {
+		n, votes := &w.nodes[round%w.size], 0
+		if n.file = n.file.observe(w.name, w.part(), n.file.revision, w.entry.Version); n.file.lacksOnlyChanges(w.name, w.part()) {
+			for key, edit := range n.edits {
+				lost := edit > 0 && w.applied&(1<<edit) == 0 || edit < 0 && valuesIn(w.part().content)[key] != 0
+				w.require(3, !lost)
+			}
+			n.file, n.edits, n.deployedEdits = n.file.overwritten(w.name, w.part(), w.entry.Version), values{}, values{}
+		}
+		for j := range w.size {
+			if o := &w.nodes[j]; o.started && o.file.Digest == n.file.Digest && w.part().isNew(o.file.Digest, o.file.Since) {
+				votes++
+			}
+		}
+		if n.started && votes > w.size/2 {
+			w.propose(n, map[string]proposed{w.name: n.file.deployment(w.part())})
+		}
+	}
+}
+
+func (s *ruleSearch) events() map[string]func(*world) {
+	// After a restore, a node does not know the deployed password file, and refuses a new one without an override.
+	canDeploy := func(w *world, i int) bool { return !w.part().Managed || w.nodes[i].file.Unstamped != nil }
+	all := map[string]func(*world){"restore": (*world).restore, "roll out": func(w *world) {
+		w.last++
+		for i := w.size - 1; i >= 0 && canDeploy(w, i); i-- {
+			w.edit(i, 0, w.last, false)
+			w.restart(i)
+			w.poll()
+		}
+	}}
+	for i := range min(s.size, 2) { // the third node differs from the second only in a majority
+		on := func(name string, f func(w *world, n *modelNode)) {
+			all[fmt.Sprint(name, " ", i)] = func(w *world) { f(w, &w.nodes[i]) }
+		}
+		on("edit", func(w *world, _ *modelNode) { w.last++; w.edit(i, 0, w.last, true) })
+		on("delete", func(w *world, _ *modelNode) { w.edit(i, 1, -1, true) })
+		on("restart", func(w *world, _ *modelNode) { w.restart(i) })
+		on("redeploy", func(w *world, _ *modelNode) {
+			if canDeploy(w, i) {
+				w.edit(i, 0, 0, false)
+			}
+		})
+		on("reload", func(w *world, n *modelNode) {
+			w.propose(n, map[string]proposed{w.name: n.file.edits(w.part()), aclPart: n.acl.edits(w.entry.Parts[aclPart])})
+		})
+		if s.name == settingsPart { // package config has the model of stored changes
+			continue
+		}
+		on("elect", func(w *world, _ *modelNode) { w.leader = i })
+		on("delete the API's user", func(w *world, _ *modelNode) { w.edit(i, 2, -1, true) })
+		on("empty", func(w *world, _ *modelNode) {
+			if canDeploy(w, i) {
+				w.write(i, revisionOf([]byte{}))
+			}
+		})
+		on("edit the ACL", func(w *world, n *modelNode) {
+			w.last++
+			n.acl, n.aclEdited = n.acl.observe(aclPart, w.entry.Parts[aclPart], revisionOf(fmt.Append(nil, w.last)), w.entry.Version), true
+			if i == w.leader {
+				all[fmt.Sprint("reload ", i)](w)
+			}
+		})
+		all["API changes"] = func(w *world) { w.last++; w.callAPI(0, w.last) }
+		all["API deletes"] = func(w *world) { w.callAPI(1, 0) }
+		all["API adds"] = func(w *world) {
+			if !w.hadThird {
+				w.last, w.hadThird = w.last+1, true
+				w.callAPI(2, w.last)
+			}
+		}
+	}
+	if s.mutant != "" { // these suffice
+		maps.DeleteFunc(all, func(name string, _ func(*world)) bool {
+			return !slices.Contains([]string{"API deletes", "redeploy 0", "edit 1", "edit the ACL 0", "edit the ACL 1", "empty 0", "reload 0", "reload 1"}, name)
+		})
+	}
+	return all
+}
+
+// run tries all sequences up to a length, or until the rule stopAt is broken. It returns the number of distinct states.
+func (s *ruleSearch) run(length, stopAt int) int {
+	s.broken, s.texts = map[int]string{}, map[values]revision{}
+	n := modelNode{deployed: values{1, 2}, acl: ownFile{revision: revisionOf([]byte("acl"))}, started: true}
+	n.file.revision = s.render(n.deployed, "")
+	first := world{ruleSearch: s, nodes: [3]modelNode{n, n, n}, last: 2}
+	first.entry, _, _ = new(entry).with(Proposal{Parts: map[string]proposed{s.name: n.file.override(0), aclPart: n.acl.override(0)}})
+	first.poll()
+	events, seen, level := s.events(), map[string]bool{}, []*world{&first}
+	for step := 1; step <= length && s.broken[stopAt] == ""; step++ {
+		var next []*world
+		for _, name := range slices.Sorted(maps.Keys(events)) {
+			for _, from := range level {
+				w := *from
+				w.history += name + "; "
+				events[name](&w)
+				w.poll()
+				key := w.key()
+				if !seen[key] && step < length {
+					next = append(next, &w)
+				}
+				seen[key] = true
+			}
+		}
+		level = next
+	}
+	return len(seen)
+}
+
+func (w *world) key() string {
+	text, _ := json.Marshal(w.entry)
+	for i := range w.nodes {
+		n := &w.nodes[i]
+		for _, f := range []*ownFile{&n.file, &n.acl} {
+			text = fmt.Appendln(text, f.Digest, f.Since, cmp.Or(f.Base, new(revision)).Digest, cmp.Or(f.Unstamped, new(revision)).Digest)
+		}
+		text = fmt.Append(text, n.started, n.deployed, n.edits, n.deployedEdits, n.aclEdited, n.aclMissed)
+	}
+	return digest(fmt.Append(text, w.leader, w.hadThird, w.applied))
+}
+
+// TestRulesInCluster checks rules 1 to 4 of docs/configuration-rules.md after every short sequence of events.
+func TestRulesInCluster(t *testing.T) {
+	t.Parallel()
+	for _, s := range []ruleSearch{{name: config.GeneralPasswordFile, size: 1}, {name: config.GeneralPasswordFile, size: 3}, {name: settingsPart, size: 3}} {
+		length := need.Size(3, 4)
+		if s.size == 1 {
+			length++
+		}
+		if t.Logf("%s, %d nodes: %d states", s.name, s.size, s.run(length, 0)); len(s.broken) > 0 {
+			t.Errorf("broken rules: %v", s.broken)
+		}
+	}
+}
+
+func TestRulesInClusterCanFail(t *testing.T) {
+	t.Parallel()
+	for rule, mutant := range map[int]string{1: "release 0.5", 2: "release 0.5", 3: "commit files separately", 4: "accept empty files"} {
+		s := ruleSearch{name: config.GeneralPasswordFile, size: 3, mutant: mutant}
+		if s.run(4, rule); s.broken[rule] == "" {
+			t.Errorf("%s: rule %d holds", mutant, rule)
+		}
+		t.Logf("%s breaks rule %d: %s", mutant, rule, s.broken[rule])
+	}
+}

@@ -1,0 +1,111 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/linnetmq/linnet/internal/textfile"
+)
+
+// Once the API has changed a password file, the nodes write the cluster's users to their own files. A comment, the stamp, then shows
+// whether the next content is an edit of that file, or of the one that was deployed before.
+const stampPrefix = "# linnet: keep this line; written from cluster configuration "
+
+func isPasswordFile(name string) bool { return strings.HasSuffix(name, ".password_file") }
+
+// stampOf returns the version in a file's stamp, or "".
+func stampOf(content []byte) string {
+	_, after, _ := bytes.Cut(content, []byte(stampPrefix))
+	version, _, _ := bytes.Cut(after, []byte("\n"))
+	return string(bytes.TrimSpace(version))
+}
+
+// userLines is a password file that may be invalid. Merging keeps bad and repeated lines, for validation to report.
+type userLines struct {
+	order []string          // usernames and comments, without the stamp
+	lines map[string]string // by username
+}
+
+func parseUsers(content []byte) userLines {
+	u := userLines{lines: map[string]string{}}
+	for line := range strings.Lines(string(textfile.Lines(content))) {
+		line = strings.TrimSuffix(line, "\n") + "\n"
+		switch name, _, _ := strings.Cut(line, ":"); {
+		case strings.HasPrefix(line, stampPrefix):
+		case isComment(line):
+			u.order = append(u.order, line)
+		default:
+			u.order, u.lines[name] = append(u.order, name), u.lines[name]+line
+		}
+	}
+	return u
+}
+
+func isComment(line string) bool {
+	return strings.HasPrefix(line, "#") || strings.TrimSpace(line) == ""
+}
+
+// mergeUsers returns the part's content with the users that differ between two files.
+func (p *part) mergeUsers(before, after []byte, version uint64) revision {
+	from, to, merged := parseUsers(before), parseUsers(after), parseUsers(p.content)
+	deployed, changed, shadowed := stampOf(after) == "", false, map[string]string{}
+	maps.Copy(shadowed, p.Shadowed)
+	sum := func(line string) string { return digest([]byte(line))[:16] }
+	for _, name := range slices.Concat(to.order, from.order) {
+		line := to.lines[name]
+		if line == from.lines[name] || deployed && shadowed[name] == sum(line) {
+			continue
+		}
+		if shadowed[name] = cmp.Or(shadowed[name], sum(merged.lines[name])); deployed || shadowed[name] == sum(line) {
+			delete(shadowed, name)
+		}
+		changed = changed || line != merged.lines[name]
+		merged.order, merged.lines[name] = append(merged.order, name), line
+	}
+	maps.DeleteFunc(merged.lines, func(_, line string) bool { return line == "" })
+	switch p.Shadowed = shadowed; {
+	case !maps.Equal(merged.lines, to.lines):
+		if !changed {
+			return revision{p.content, p.Digest}
+		}
+	case !p.Managed:
+		return revisionOf(after)
+	case !changed && slices.Equal(to.order, parseUsers(p.content).order):
+		return revision{p.content, p.Digest}
+	default:
+		merged.order = to.order
+	}
+	content := merged.text()
+	if p.Managed {
+		content = fmt.Appendf(content, "%s%d\n", stampPrefix, version)
+	}
+	return revisionOf(content)
+}
+
+// text empties u.
+func (u userLines) text() (content []byte) {
+	for _, name := range u.order {
+		if isComment(name) {
+			content = append(content, name...)
+		}
+		content = append(content, u.lines[name]...)
+		delete(u.lines, name)
+	}
+	return content
+}
+
+// withUsers returns the part after the API has edited its content.
+func (p part) withUsers(content []byte, version uint64) part {
+	p.Managed = true
+	merged := p.mergeUsers(p.content, slices.Concat([]byte(stampPrefix+"0\n"), textfile.Lines(content)), version)
+	return p.with(merged.Digest, merged.Content, version)
+}
+
+// matches reports whether a file has the part's content. One that the API manages may differ in its order and comments.
+func (p part) matches(file revision) bool {
+	return file.Digest == p.Digest || p.Managed && maps.Equal(parseUsers(p.content).lines, parseUsers(file.Content).lines)
+}

@@ -1,0 +1,6 @@
+//go:build !unix
+
+package filewatch
+
+// Detached reports false, because this system does not mount single files.
+func Detached(string) bool { return false }
