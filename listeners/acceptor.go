@@ -92,7 +92,7 @@ func (a *acceptor) KnowPorts(port func(protocol string) string) { a.ports = port
 // address and what to do about it. A nil log disables logging.
 func (a *acceptor) Listen(log *slog.Logger) error {
 	if err := a.listen(log); err != nil {
-		return fmt.Errorf("listener %s: %w", a.id, err)
+		return &hookext.ListenerError{ID: a.id, Err: err}
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (a *acceptor) Serve(establish func(net.Conn) error) error {
 		return nil
 	}
 	if ln == nil {
-		return fmt.Errorf("listener %s: %w", a.id, errNotListening)
+		return &hookext.ListenerError{ID: a.id, Err: errNotListening}
 	}
 	var yieldPoint *yield.Point
 	if _, overTCP := ln.Addr().(*net.TCPAddr); overTCP {

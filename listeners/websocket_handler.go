@@ -2,12 +2,14 @@ package listeners
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // WebsocketHandler accepts MQTT over WebSocket on the caller's own HTTP server. It is an http.Handler, and a
@@ -52,16 +54,16 @@ func (h *WebsocketHandler) Refused() uint64 { return h.ws.Refused() }
 func (h *WebsocketHandler) Listen(log *slog.Logger) error {
 	d := &h.ws
 	if d.cfg.TLSConfig != nil || d.cfg.ProxyProtocol {
-		return fmt.Errorf("listener %s: TLSConfig and ProxyProtocol would have no effect because the HTTP server owns the connections", d.id)
+		return &hookext.ListenerError{ID: d.id, Err: errors.New("TLSConfig and ProxyProtocol would have no effect because the HTTP server owns the connections")}
 	}
 	if err := d.cfg.validate(); err != nil {
-		return fmt.Errorf("listener %s: %w", d.id, err)
+		return &hookext.ListenerError{ID: d.id, Err: err}
 	}
 	select {
 	case <-d.done:
-		return fmt.Errorf("listener %s: %w", d.id, errClosedBefore)
+		return &hookext.ListenerError{ID: d.id, Err: errClosedBefore}
 	case <-h.serving:
-		return fmt.Errorf("listener %s: already serving", d.id)
+		return &hookext.ListenerError{ID: d.id, Err: errors.New("already serving")}
 	default:
 	}
 	if log != nil {

@@ -8,10 +8,8 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/linnetmq/linnet/internal/hookext"
-	"github.com/linnetmq/linnet/packets"
 )
 
 // Listener accepts connections for a Server. Implementations need not import this package, and those in
@@ -52,7 +50,7 @@ func (s *Server) AddListener(l Listener) error {
 		asker.KnowPorts(func(protocol string) string { return s.siblingPort(l, protocol) })
 	}
 	err := l.Listen(s.log)
-	if err != nil && !strings.HasPrefix(err.Error(), "listener "+l.ID()+": ") { // the errors of package listeners name it already
+	if _, named := errors.AsType[*hookext.ListenerError](err); err != nil && !named {
 		err = fmt.Errorf("listener %q: %w", l.ID(), err)
 	}
 	if closed := s.finishBind(l, err); closed != nil {
@@ -107,7 +105,7 @@ func (s *Server) finishBind(l Listener, failed error) error {
 	return nil
 }
 
-var errListenerRemoved = protocolErrorf(packets.ErrAdministrativeAction, "the listener was removed")
+var errListenerRemoved = hookext.ErrListenerRemoved
 
 // RemoveListener closes the listener with an ID, if there is one, and disconnects its clients with Reason Code 0x98. Their
 // Will Messages are published, and their durable sessions remain. It waits until the listener has stopped or ctx ends;

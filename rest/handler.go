@@ -335,6 +335,7 @@ func (h *Handler) noRoute(w http.ResponseWriter, r *http.Request) *httpError {
 		w.Header().Set("Allow", allow)
 		return &httpError{http.StatusMethodNotAllowed, "method not allowed; this path supports " + allow}
 	}
+	w.Header().Set(restext.CodeHeader, restext.CodeUnknownPath)
 	return &httpError{http.StatusNotFound, "unknown path; see /api/v1/openapi.json for the available paths"}
 }
 

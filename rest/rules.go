@@ -99,13 +99,14 @@ type RuleOutput struct {
 
 // RuleOutcome is the result of evaluating a rule on a message.
 type RuleOutcome struct {
-	Rule    string       `json:"rule"`
-	Message RuleMessage  `json:"message"`
-	Result  string       `json:"result" enum:"passes,stays,fails,other_topic" doc:"stays: the message does not pass the rule. other_topic: none of the rule's filters matches the topic."`
-	Why     string       `json:"why,omitempty" doc:"The error, or the values that the expressions read."`
-	Makes   []RuleOutput `json:"makes" nullable:"false" doc:"The resulting messages."`
-	Later   bool         `json:"later,omitempty" doc:"Whether a timer caused this outcome: a window closed or the duration of held() elapsed. message is then the last message, with the timer's time."`
-	Steps   []RuleStep   `json:"steps,omitempty" doc:"The subexpressions, in evaluation order."`
+	Rule        string       `json:"rule"`
+	Message     RuleMessage  `json:"message"`
+	Result      string       `json:"result" enum:"passes,stays,fails,other_topic" doc:"stays: the message does not pass the rule. other_topic: none of the rule's filters matches the topic."`
+	Why         string       `json:"why,omitempty" doc:"The error, or the values that the expressions read."`
+	Makes       []RuleOutput `json:"makes" nullable:"false" doc:"The resulting messages."`
+	Later       bool         `json:"later,omitempty" doc:"Whether a timer caused this outcome: a window closed or the duration of held() elapsed. message is then the last message, with the timer's time."`
+	Steps       []RuleStep   `json:"steps,omitempty" doc:"The subexpressions, in evaluation order."`
+	ResetsTimer bool         `json:"resets_timer,omitempty" doc:"Whether the rule has silence, and so sends the resulting messages only if no other message follows."`
 }
 
 // RuleStep is a part of an expression, and its result.

@@ -338,8 +338,12 @@ func (w *eventWriter) flush() error {
 
 // cut sends the final event, with the reason why the stream closes.
 func (w *eventWriter) cut(reason string) {
-	_ = w.event("cut", map[string]string{"reason": reason}) // a map of strings always encodes
-	_ = w.flush()                                           // the stream closes either way
+	data := map[string]string{"reason": reason}
+	if reason == traceIsOver {
+		data["code"] = "finished"
+	}
+	_ = w.event("cut", data) // a map of strings always encodes
+	_ = w.flush()            // the stream closes either way
 }
 
 // decodeTime returns receivedView.DecodeAt for a message that is published now.

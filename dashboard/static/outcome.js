@@ -11,7 +11,7 @@ const results = {
 };
 
 /** Whether a silence rule would send its output only if no other message follows. @param {API.RuleOutcome} o */
-export const resetsTimer = (o) => o.result === 'passes' && Boolean(o.why?.includes('after no further message for'));
+export const resetsTimer = (o) => Boolean(o.resets_timer);
 
 /** @param {API.RuleOutcome} o */
 export function verdict(o) {

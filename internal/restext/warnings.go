@@ -39,3 +39,9 @@ func WarningsIn(header http.Header) (messages []string) {
 	}
 	return messages
 }
+
+// CodeHeader identifies an error whose status is ambiguous.
+const CodeHeader = "Linnet-Error-Code"
+
+// CodeUnknownPath means that the route does not exist or is turned off, as opposed to the object that it names.
+const CodeUnknownPath = "unknown_path"

@@ -102,7 +102,7 @@ func (r *Rule) outcome(e *rules.Example) rest.RuleOutcome {
 	case failure != nil:
 		o.Result, why = "fails", append(why, failure.Error())
 	case o.Result == "passes" && r.Silence > 0:
-		why = append(why, "after no further message for "+r.Silence.String())
+		o.ResetsTimer, why = true, append(why, "after no further message for "+r.Silence.String())
 	case len(e.Payloads) > mostShown:
 		why = append(why, fmt.Sprintf("the first %d of %d elements are shown", mostShown, len(e.Payloads)))
 	}

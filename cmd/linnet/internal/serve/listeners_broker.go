@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
@@ -68,7 +68,7 @@ func (b *broker) addListener(cfg *config.Config, wanted *config.Listener) error 
 		b.handshakes.observe(wanted, l)
 		err = b.AddListener(l)
 	}
-	if cause := errors.Unwrap(err); cause != nil && strings.HasPrefix(cause.Error(), "listener "+wanted.ID+": ") {
+	if cause, ok := errors.AsType[*hookext.ListenerError](err); ok {
 		err = cause // name the listener only once
 	}
 	if errors.Is(err, syserr.EADDRINUSE) && cfg.IsOptional(wanted) {

@@ -212,6 +212,7 @@ type apiClient struct {
 type apiError struct {
 	status int
 	text   string
+	code   string // see restext.CodeHeader
 }
 
 // Error returns the API's message.
@@ -333,9 +334,9 @@ func errorFrom(resp *http.Response) error {
 			p.Detail = "the management API rejected the credentials; check --api-key and --data"
 		}
 	case http.StatusUnprocessableEntity:
-		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail})
+		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, resp.Header.Get(restext.CodeHeader)})
 	}
-	return &apiError{resp.StatusCode, p.Detail}
+	return &apiError{resp.StatusCode, p.Detail, resp.Header.Get(restext.CodeHeader)}
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }

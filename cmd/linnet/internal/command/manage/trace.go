@@ -74,11 +74,11 @@ func showTrace(stream io.Reader, std cli.Streams, asJSON bool) error {
 			event = value
 		case key != "data" || event == "ready":
 		case event == "cut":
-			var end struct{ Reason string }
+			var end struct{ Reason, Code string }
 			if err := json.Unmarshal([]byte(value), &end); err != nil {
 				return err
 			}
-			if strings.HasPrefix(end.Reason, "the time") {
+			if end.Code == "finished" || end.Reason == "the time of the trace is over" { // releases up to 0.5 send no code
 				return nil
 			}
 			return fmt.Errorf("trace: %s", end.Reason)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/internal/restext"
 )
 
 const userDatabasePath = "/user-database/"
@@ -73,7 +74,7 @@ func needsDatabase(run apiRun) apiRun {
 
 func isUnknownPath(err error) bool {
 	e, ok := errors.AsType[*apiError](err)
-	return ok && strings.HasPrefix(e.text, "unknown path")
+	return ok && (e.code == restext.CodeUnknownPath || strings.HasPrefix(e.text, "unknown path")) // releases up to 0.5 send no code
 }
 
 func (c objectCommands) listPath() string { return userDatabasePath + c.text("KINDs") }

@@ -11,7 +11,7 @@ import (
 // ErrNoUsers is the response of the routes under /users while they have nothing to work on.
 var ErrNoUsers error = huma.Error501NotImplemented("this server has no password file; set access.password_file or access.user_database")
 
-// notEnabled begins as the error for a route that does not exist, which is what the commands look for.
+// notEnabled begins as the error for a route that does not exist, which is what the commands of release 0.5 look for.
 const notEnabled = "unknown path, because access.user_database is not enabled"
 
 // whileEnabled returns a host whose routes respond with 404 while the database is turned off.
@@ -23,6 +23,7 @@ func whileEnabled(host restext.Host, enabled func() bool) restext.Host {
 			if enabled() {
 				next(ctx)
 			} else {
+				ctx.SetHeader(restext.CodeHeader, restext.CodeUnknownPath)
 				_ = huma.WriteErr(host.API, ctx, http.StatusNotFound, notEnabled) // fails only if the client is gone
 			}
 		})
@@ -33,6 +34,7 @@ func whileEnabled(host restext.Host, enabled func() bool) restext.Host {
 			if enabled() {
 				handler(w, r)
 			} else {
+				w.Header().Set(restext.CodeHeader, restext.CodeUnknownPath)
 				http.Error(w, notEnabled, http.StatusNotFound)
 			}
 		})

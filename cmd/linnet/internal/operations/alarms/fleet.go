@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -180,9 +181,9 @@ func (f *Fleet) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 }
 
 // isListenerRemoved reports whether a client has lost its listener, as when a reload changes the port. Such a client is
-// expected to return. Its Reason Code is the same as for a kick, so only the reason's text identifies it.
+// expected to return. Its Reason Code is the same as for a kick.
 func isListenerRemoved(err error) bool {
-	return strings.Contains(err.Error(), "the listener was removed")
+	return errors.Is(err, hookext.ErrListenerRemoved)
 }
 
 // Sources returns the sources of the hook's alarms.

@@ -8,10 +8,10 @@ import (
 	"math"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
@@ -33,7 +33,7 @@ func ReserveAddresses(current, next *config.Config, sockets *listeners.Sockets) 
 		if err == nil || errors.Is(err, syserr.EADDRINUSE) && next.IsOptional(wanted) {
 			continue
 		}
-		if !strings.HasPrefix(err.Error(), "listener ") {
+		if _, named := errors.AsType[*hookext.ListenerError](err); !named {
 			err = fmt.Errorf("listener %s: %w", wanted.ID, err)
 		}
 		errs = append(errs, err)

@@ -1,0 +1,18 @@
+package hookext
+
+import "github.com/linnetmq/linnet/packets"
+
+// ErrListenerRemoved is why the clients of a removed listener are disconnected.
+var ErrListenerRemoved error = &packets.Error{Code: packets.ErrAdministrativeAction, Detail: "the listener was removed"}
+
+// ListenerError is an error that names its listener, so that callers need not.
+type ListenerError struct {
+	ID  string
+	Err error
+}
+
+// Error returns the listener's ID and the cause.
+func (e *ListenerError) Error() string { return "listener " + e.ID + ": " + e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *ListenerError) Unwrap() error { return e.Err }
