@@ -54,7 +54,7 @@ func (c *testCase) transport() string {
 }
 
 // times holds the durations of measurements.
-type times struct{ duration, idle time.Duration }
+type times struct{ duration, idle, fleet time.Duration }
 
 // cases returns all cases in the order in which they run.
 func cases(t times) []testCase {
@@ -71,6 +71,8 @@ func (t times) fill(all []testCase) []testCase {
 		c.IdleTimeout = cmp.Or(c.IdleTimeout, 5*time.Second)
 		switch c.Pattern {
 		case "connect", "sub", "retained", "offline", "stress", "wave":
+		case "fleet":
+			c.Duration, c.Warmup = cmp.Or(t.fleet, fleetDuration), fleetWarmup
 		default:
 			if c.Duration == 0 {
 				c.Duration = t.duration

@@ -35,7 +35,7 @@ func sampled() *report {
 		{Name: "five"},
 		{Name: "own", Build: "./x", Variant: true},
 	}
-	r.cases = times{time.Second, time.Second}.fill(cases(times{time.Second, time.Second}))
+	r.cases = times{duration: time.Second, idle: time.Second}.fill(cases(times{duration: time.Second, idle: time.Second}))
 	for i := range 3 {
 		for _, c := range r.cases {
 			if len(c.Brokers) > 0 {
@@ -170,7 +170,7 @@ func TestUsualRuns(t *testing.T) {
 // case of brokers that do.
 func TestCasesAreWhole(t *testing.T) {
 	t.Parallel()
-	all := cases(times{time.Second, time.Second})
+	all := cases(times{duration: time.Second, idle: time.Second})
 	brokers, err := readBrokers("")
 	if err != nil {
 		t.Fatal(err)
@@ -202,7 +202,7 @@ func TestCasesAreWhole(t *testing.T) {
 
 func TestSelectCases(t *testing.T) {
 	t.Parallel()
-	chosen, err := selectCases(cases(times{time.Second, time.Second}), "200k retained of 64 B;p2p QoS 2, 256 B, 10 pairs;retained")
+	chosen, err := selectCases(cases(times{duration: time.Second, idle: time.Second}), "200k retained of 64 B;p2p QoS 2, 256 B, 10 pairs;retained")
 	var names []string
 	for _, c := range chosen {
 		names = append(names, c.Name)

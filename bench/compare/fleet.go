@@ -10,21 +10,37 @@ import (
 const (
 	durableFleet = "fleet of 15,000, durable backend"
 	cleanFleet   = "fleet of 15,000, backend with clean sessions"
+	syncedFleet  = "fleet of 3,000, every message synced"
+	smallFleet   = "fleet of 1,000, durable backend"
+
+	// fleetDuration is long enough to include garbage collections, and for memory to level off.
+	fleetDuration = 2 * time.Minute
+	// fleetWarmup lets every device send once.
+	fleetWarmup = 3 * time.Second
 )
 
 var fleetBrokers = []string{"linnet-wave", "mosquitto-wave", "flashmq-wave"}
 
-// fleetCases are the steady traffic of TLS devices with passwords and durable sessions. Linnet stores the messages only
-// in the first case, and the other brokers in neither.
-func fleetCases() (all []testCase) {
-	for _, name := range []string{durableFleet, cleanFleet} {
-		all = append(all, testCase{Name: name, Transport: "tls", Brokers: fleetBrokers, Config: loadgen.Config{
-			Pattern: "fleet", Version: packets.V5, Publishers: 15_000, Rate: 5000, Size: 64, Duration: 8 * time.Second,
-			Durable: name == durableFleet, Keep: true, Username: "sensor%i", Password: "secret%i",
-			Sources: []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"},
-		}})
+// fleetCases are the steady traffic of TLS devices with passwords and durable sessions. The other brokers acknowledge
+// all of it from memory.
+func fleetCases() []testCase {
+	ofMosquitto := func(column string, factor float64) target {
+		return target{Column: column, Factor: factor, Broker: "mosquitto-wave"}
 	}
-	return all
+	return []testCase{
+		fleetCase(durableFleet, 15_000, 5000, ofMosquitto(cpu, 0.75), ofMosquitto(p99, 1.5), ofMosquitto(memory, 1)),
+		fleetCase(syncedFleet, 3000, 5000, ofMosquitto(cpu, 1)),
+		fleetCase(cleanFleet, 15_000, 5000, ofMosquitto(cpu, 0.75)),
+		fleetCase(smallFleet, 1000, 1000, ofMosquitto(cpu, 1.3)),
+	}
+}
+
+func fleetCase(name string, devices int, rate float64, targets ...target) testCase {
+	return testCase{Name: name, Transport: "tls", Brokers: fleetBrokers, Targets: targets, Config: loadgen.Config{
+		Pattern: "fleet", Version: packets.V5, Publishers: devices, Rate: rate, Random: true, Size: 64,
+		Durable: name != cleanFleet, Offline: name == syncedFleet, Keep: true, Username: "sensor%i", Password: "secret%i",
+		Sources: []string{"127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"},
+	}}
 }
 
 var fleetSection = section{
@@ -38,5 +54,9 @@ var fleetSection = section{
 		{"p99 time to PUBACK in µs", durableFleet, queuedP99},
 		{"Memory in MB", durableFleet, memory},
 		{"With clean backend sessions, so that no message is stored: CPU µs per message", cleanFleet, cpu},
+		{"3,000 devices and an offline subscriber, so that Linnet syncs every message: CPU µs per message", syncedFleet, cpu},
+		{"The same: median delivery latency in µs", syncedFleet, p50},
+		{"The same: p99 delivery latency in µs", syncedFleet, p99},
+		{"1,000 devices and 1,000 messages per second: CPU µs per message", smallFleet, cpu},
 	},
 }

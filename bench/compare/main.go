@@ -70,11 +70,12 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.BoolVar(&o.resume, "resume", false, "keep the existing results in results.json, and measure only the missing ones")
 	fs.BoolVar(&o.page, "page", false, "regenerate the page from results.json without measuring")
 	fs.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement")
+	fs.DurationVar(&o.fleet, "fleet-duration", fleetDuration, "duration of each measurement of a fleet")
 	fs.DurationVar(&o.idle, "idle", 30*time.Second, "how long connections stay idle before memory is measured")
 	if err := fs.Parse(args); err != nil {
 		return o, err
 	}
-	if fs.NArg() > 0 || o.runs < 1 || o.duration <= 0 || o.idle < 0 {
+	if fs.NArg() > 0 || o.runs < 1 || min(o.duration, o.fleet) <= 0 || o.idle < 0 {
 		return o, errors.New("expected no arguments, at least one run and a positive duration")
 	}
 	return o, nil
@@ -205,13 +206,13 @@ func printf(stderr io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintf(stderr, format, args...)
 }
 
-// runTimeout limits a run, not counting its idle period. A run that loses messages would otherwise wait for
+// runTimeout limits a run, not counting its planned durations. A run that loses messages would otherwise wait for
 // them repeatedly.
 const runTimeout = 90 * time.Second
 
 // measureOne performs one run with a fresh process. A failure is recorded in the result.
 func measureOne(ctx context.Context, b *contender, c *testCase) *loadgen.Result {
-	ctx, cancel := context.WithTimeout(ctx, runTimeout+c.Config.Idle+2*c.Config.IdleTimeout)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout+c.Config.Warmup+c.Config.Duration+c.Config.Idle+2*c.Config.IdleTimeout)
 	defer cancel()
 	i, err := b.start(ctx, c.transport())
 	if err != nil {

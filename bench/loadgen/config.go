@@ -88,6 +88,10 @@ type Config struct {
 	Restart func(ctx context.Context) (pid int, err error)
 	// Keep leaves the sessions and retained messages of a wave or fleet in the broker.
 	Keep bool
+	// Random makes the messages of a fleet arrive at random times, as a Poisson process, instead of evenly.
+	Random bool
+	// Offline gives a fleet a durable subscriber that is offline, so that every message must be stored.
+	Offline bool
 	// PID identifies the broker's process, whose CPU time and memory are reported. 0 disables that.
 	PID int
 	// Progress, if not nil, receives one line per second.

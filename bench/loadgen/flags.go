@@ -66,6 +66,10 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	if s.name == "wildcard" {
 		fs.IntVar(&c.Topics, "topics", 0, "number of random topics per publisher (default 1000)")
 	}
+	if s.name == "fleet" {
+		fs.BoolVar(&c.Random, "random", false, "send at random times instead of evenly")
+		fs.BoolVar(&c.Offline, "offline", false, "add a durable subscriber that is offline, so that every message must be stored")
+	}
 	if s.name == "wave" {
 		fs.BoolVar(&c.Resume, "resume", false, "resume TLS sessions when devices reconnect")
 		fs.StringVar(&o.restart, "restart", "", `command that restarts the broker before the wave, such as "systemctl restart linnet"; runs without a shell`)

@@ -3,6 +3,7 @@ package loadgen
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,6 +58,10 @@ func runFleet(b *bench) error {
 		all = append(all, c)
 	}
 	err := f.each(len(all), func(i int) error { return f.join(all[i]) })
+	if err == nil && b.cfg.Offline {
+		offline := &fleetClient{id: identity{clientID: b.clientID("o", 0), durable: true}}
+		all, err = append(all, offline), f.subscribeAndLeave(offline.id)
+	}
 	if err == nil {
 		f.measure()
 	}
@@ -88,9 +93,45 @@ func (f *fleet) join(c *fleetClient) (err error) {
 	return err
 }
 
+// subscribeAndLeave creates a session that queues all messages.
+func (f *fleet) subscribeAndLeave(id identity) error {
+	c, err := f.connect(f.ctx, id)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return c.subscribe(1, 1, f.cfg.topic("+"))
+}
+
+// arrivals is an open-loop schedule whose intervals may be random. They are the same in every run.
+type arrivals struct {
+	pace
+	random  *rand.Rand // nil for equal intervals
+	elapsed float64    // from the start to the next message, in mean intervals
+}
+
+func newArrivals(rate float64, random bool, start int64) *arrivals {
+	a := &arrivals{pace: newPace(rate, 0, 1, start)}
+	if random {
+		a.random = rand.New(rand.NewPCG(1, 1))
+	}
+	return a
+}
+
+// next returns when the next message is due.
+func (a *arrivals) next() int64 { return a.start + int64(a.elapsed*a.interval) }
+
+func (a *arrivals) advance() {
+	if a.random == nil {
+		a.elapsed++
+	} else {
+		a.elapsed += a.random.ExpFloat64()
+	}
+}
+
 func (f *fleet) measure() {
 	defer f.startCount("delivered", f.delivered.Load, int64(len(f.arrived)))()
-	schedule, warmup := newPace(f.cfg.Rate, 0, 1, f.now()), int64(f.cfg.Rate*f.cfg.Warmup.Seconds())
+	schedule, warmup := newArrivals(f.cfg.Rate, f.cfg.Random, f.now()), int64(f.cfg.Rate*f.cfg.Warmup.Seconds())
 	f.sendUntil(schedule, warmup)
 	from := f.sample()
 	f.measuring.Store(true)
@@ -110,12 +151,12 @@ func (f *fleet) measure() {
 }
 
 // sendUntil sends messages on schedule, until end of them have been sent in total.
-func (f *fleet) sendUntil(schedule pace, end int64) {
+func (f *fleet) sendUntil(schedule *arrivals, end int64) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	payload := append(make([]byte, stampSize), f.filler...)
 	for n := f.sent.Load(); n < end && !f.hasFailed(); n = f.sent.Load() {
-		due, d := schedule.at(n), &f.devices[n%int64(len(f.devices))]
+		due, d := schedule.next(), &f.devices[n%int64(len(f.devices))]
 		if wait := due - f.now(); wait > 0 {
 			schedule.sleep(timer, wait, f.failed)
 			continue
@@ -123,6 +164,7 @@ func (f *fleet) sendUntil(schedule pace, end int64) {
 		if !f.claim(d) {
 			return
 		}
+		schedule.advance()
 		d.due.Store(due)
 		stamp{number: uint32(n), due: due}.put(payload, f.tag)
 		if err := d.conn.send(&packets.Publish{Topic: f.cfg.topic(d.id.user), QoS: 1, PacketID: 1, Payload: payload}); err != nil {

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,5 +28,37 @@ func TestFleetReportsLostMessages(t *testing.T) {
 	res, _ := Run(t.Context(), Config{Pattern: "fleet", URL: startTCP(t, drop), Publishers: 2, Count: 1, IdleTimeout: 50 * time.Millisecond})
 	if res.OK() || res.Lost != 1 {
 		t.Errorf("%+v", res)
+	}
+}
+
+type queuedOffline struct{ atomic.Int64 }
+
+func (q *queuedOffline) OnRouted(_ *mqtt.Client, _ *packets.Publish, receivers int) {
+	q.Add(int64(receivers - 1))
+}
+
+func TestFleetWithAnOfflineSubscriber(t *testing.T) {
+	t.Parallel()
+	queued := new(queuedOffline)
+	res, err := Run(t.Context(), Config{
+		Pattern: "fleet", URL: startTCP(t, queued), Publishers: 5, Offline: true, Random: true, Rate: 50_000, Count: 20, IdleTimeout: time.Minute,
+	})
+	if err != nil || !res.OK() || res.Received != 20 || queued.Load() != 20 {
+		t.Errorf("%v, %d queued, %+v", err, queued.Load(), res)
+	}
+}
+
+// In a Poisson process, 1/e of the intervals are longer than the mean.
+func TestRandomArrivals(t *testing.T) {
+	t.Parallel()
+	a, long := newArrivals(1000, true, 0), 0
+	for range 10_000 {
+		before := a.next()
+		if a.advance(); a.next()-before > int64(time.Millisecond) {
+			long++
+		}
+	}
+	if took := time.Duration(a.next()); took.Round(time.Second) != 10*time.Second || long < 3500 || long > 3900 {
+		t.Errorf("10,000 messages take %v, with %d long intervals", took, long)
 	}
 }
