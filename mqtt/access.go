@@ -142,10 +142,13 @@ func (sub *subscription) delivers(topic string) bool {
 // disconnected, and the OnDeliveryCheck hooks are called again for all subscriptions of the others. It blocks
 // until that is done, which takes a while with very many clients. CONNECTs and SUBSCRIBEs in progress are
 // rechecked as well. Offline sessions are checked when their client reconnects.
-func (s *Server) RecheckAccess() {
+func (s *Server) RecheckAccess() { s.recheckClients(func(*Client) bool { return true }) }
+
+// recheckClients is RecheckAccess for a change that affects only some clients.
+func (s *Server) recheckClients(affected func(*Client) bool) {
 	s.accessEpoch.Add(1)
 	for _, c := range s.connections() {
-		if c.session.Load() != nil {
+		if c.session.Load() != nil && affected(c) {
 			s.guard(func() { s.recheck(c) })
 		}
 	}

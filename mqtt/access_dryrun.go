@@ -10,9 +10,12 @@ import (
 // dryRunner passes a request through the functions that check a real one, so that explanations match decisions.
 type dryRunner struct{ server *Server }
 
-func (s *Server) attachDryRunner(hook any) {
+func (s *Server) attachAccessChecks(hook any) {
 	if h, ok := hook.(accessext.DryRunHook[*Client]); ok {
 		h.AttachDryRunner(dryRunner{s})
+	}
+	if h, ok := hook.(accessext.RecheckHook[*Client]); ok {
+		h.AttachRecheck(s.recheckClients)
 	}
 }
 

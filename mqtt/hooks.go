@@ -60,7 +60,7 @@ func (s *Server) AddHook(hook, config any) error {
 func (s *Server) attachHook(hook any) error {
 	s.attachBirthRecorder(hook)
 	s.attachCommandRunner(hook)
-	s.attachDryRunner(hook)
+	s.attachAccessChecks(hook)
 	s.attachTenantSharing(hook)
 	s.attachGroup(hook)
 	switch h := hook.(type) {

@@ -40,6 +40,8 @@ func (r reloader) Retire() {
 	r.h.retired.Store(true)
 }
 
+func (r reloader) DropDecisions() { r.h.generation.Add(1) }
+
 // inEffect returns the hook that decides for a delivery check that h has created.
 func (h *Hook) inEffect() *Hook {
 	if h.retired.Load() {

@@ -45,6 +45,11 @@ type DryRunHook[Client any] interface {
 	AttachDryRunner(DryRunner[Client])
 }
 
+// RecheckHook is a hook that receives, when it is added, a Server.RecheckAccess that skips unaffected clients.
+type RecheckHook[Client any] interface {
+	AttachRecheck(recheck func(affected func(Client) bool))
+}
+
 // TenantSharing is a hook that decides, when it is added, how tenants share the server's limits.
 type TenantSharing interface {
 	// IgnoresIdleTenants reports whether nothing is reserved for tenants without a session.

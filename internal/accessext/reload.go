@@ -30,6 +30,8 @@ type AuthReloader[Options, Hook, Server any] interface {
 	Activate(s Server)
 	// Retire leaves the remaining delivery checks, which belong to offline sessions, to the active hook.
 	Retire()
+	// DropDecisions is Changed for a caller that rechecks the clients itself.
+	DropDecisions()
 }
 
 // GuardReloader replaces a guard.Guard.

@@ -51,8 +51,9 @@ type Access struct {
 	restoredAt atomic.Pointer[time.Time] // nil unless this is the first run after a restore
 	deletions  sync.Map                  // caches the last deletion of its name for each *mqtt.Tenant
 	dryRunner  accessext.DryRunner[*mqtt.Client]
-	api        atomic.Pointer[restext.Host] // nil without a management API
-	started    atomic.Bool                  // the server has loaded its tenants
+	recheck    atomic.Pointer[func(affected func(*mqtt.Client) bool)] // nil until the hooks are added
+	api        atomic.Pointer[restext.Host]                           // nil without a management API
+	started    atomic.Bool                                            // the server has loaded its tenants
 
 	switching sync.Mutex // held while the current policy is replaced or stopped
 	setHooks  func([]any) error
@@ -178,6 +179,14 @@ func (a *Access) Warnings() (warnings []string) {
 // Recheck checks the access of all clients again.
 func (a *Access) Recheck() { a.current.Load().explainer.Changed() }
 
+// recheckAffected is Recheck for a change that affects only some clients.
+func (a *Access) recheckAffected(affected func(*mqtt.Client) bool) {
+	accessext.Of(a.current.Load().explainer).DropDecisions()
+	if recheck := a.recheck.Load(); recheck != nil {
+		(*recheck)(affected)
+	}
+}
+
 // RecheckSoon runs Recheck in a new goroutine, which ends when all clients are
 // checked: the caller's goroutine may be a client's.
 func (a *Access) RecheckSoon() { a.rechecks.Go(a.Recheck) }
@@ -196,6 +205,11 @@ func (lifecycle) ID() string { return "access" }
 
 // AttachGroup receives the function that replaces the policy's hooks.
 func (h lifecycle) AttachGroup(replace func([]any) error) { h.a.setHooks = replace }
+
+var _ accessext.RecheckHook[*mqtt.Client] = lifecycle{}
+
+// AttachRecheck receives the function that rechecks some of the server's clients.
+func (h lifecycle) AttachRecheck(recheck func(func(*mqtt.Client) bool)) { h.a.recheck.Store(&recheck) }
 
 // AttachDryRunner receives the server's access checks.
 func (h lifecycle) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dryRunner = d }

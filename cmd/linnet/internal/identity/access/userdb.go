@@ -41,6 +41,7 @@ func (a *Access) openDatabase() (*userdb.DB, error) {
 		a.log.Warn("no store configured; the user database will be empty after a restart", "cure", "set store.engine to a value other than none")
 	}
 	db.Notify(a.Recheck)
+	db.NotifyUsers(a.recheckAffected)
 	a.database.Store(db)
 	return db, nil
 }

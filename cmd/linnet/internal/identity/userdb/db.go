@@ -274,8 +274,8 @@ func (db *DB) publish(m meta, changed map[string][]byte, all bool) {
 	db.view.Lock()
 	defer db.view.Unlock()
 	db.meta, db.hidden = m, nil
-	if db.reloadLocked(db.cache.inUse(changed, all)) {
-		db.rechecks.request()
+	if nodes := db.cache.inUse(changed, all); db.reloadLocked(nodes) {
+		db.rechecks.request(nodes)
 	}
 }
 

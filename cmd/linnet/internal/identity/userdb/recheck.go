@@ -2,6 +2,7 @@ package userdb
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,9 @@ type rechecker struct {
 	pending bool          // a pass has been requested and has not begun
 	done    chan struct{} // closed when the pass that was requested last has ended
 	expiry  time.Time     // when the next user in the cache expires; zero if none does
+
+	recheckUsers func(usernames map[string]bool) // makes a pass for some users; nil until NotifyUsers
+	usernames    map[string]bool                 // the users that the pending pass is for; nil if it is for all clients
 }
 
 func (r *rechecker) init() {
@@ -33,6 +37,21 @@ func (db *DB) Notify(changed func()) {
 	db.rechecks.mu.Lock()
 	defer db.rechecks.mu.Unlock()
 	db.rechecks.recheck = changed
+}
+
+// NotifyUsers receives the function that is called instead of Notify's if only users have changed.
+func (db *DB) NotifyUsers(changed func(affected func(*mqtt.Client) bool)) {
+	db.rechecks.mu.Lock()
+	defer db.rechecks.mu.Unlock()
+	db.rechecks.recheckUsers = func(usernames map[string]bool) {
+		changed(func(cl *mqtt.Client) bool { return usernames[cl.Username()] || !db.isBoundToOwnUser(cl) })
+	}
+}
+
+// isBoundToOwnUser reports whether the database knows a client under the client's own username.
+func (db *DB) isBoundToOwnUser(cl *mqtt.Client) bool {
+	b, ok := cl.Value(db).(*binding)
+	return ok && b.user.key[len(userPrefix):] == cl.Username()
 }
 
 // Applied waits until all committed changes apply to the connected clients. It returns at once if they affect
@@ -51,12 +70,24 @@ func (db *DB) Applied(ctx context.Context) error {
 	}
 }
 
-func (r *rechecker) request() {
+// request schedules a pass for the changed nodes. It is for all clients if changed is nil, or has anything but users.
+func (r *rechecker) request(changed []*node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.pending {
-		r.pending, r.done = true, make(chan struct{})
+		r.pending, r.done, r.usernames = true, make(chan struct{}), map[string]bool{}
 		signal(r.wake)
+	}
+	if changed == nil {
+		r.usernames = nil
+	}
+	for _, n := range changed {
+		username, isUser := strings.CutPrefix(n.key, userPrefix)
+		if !isUser || r.usernames == nil {
+			r.usernames = nil
+			return
+		}
+		r.usernames[username] = true
 	}
 }
 
@@ -82,7 +113,7 @@ func (db *DB) runRechecks() {
 			for _, n := range db.cache.inUse(nil, true) {
 				r.expireAt(db.cache.stateOf(n).expires())
 			}
-			r.request()
+			r.request(nil)
 		}
 		r.pass()
 		var timeout <-chan time.Time
@@ -112,7 +143,10 @@ func (r *rechecker) takeExpiry() (next time.Time, due bool) {
 func (r *rechecker) pass() {
 	r.mu.Lock()
 	pending, done, recheck := r.pending, r.done, r.recheck
-	r.pending = false
+	if usernames, recheckUsers := r.usernames, r.recheckUsers; usernames != nil && recheckUsers != nil {
+		recheck = func() { recheckUsers(usernames) }
+	}
+	r.pending, r.usernames = false, nil
 	r.mu.Unlock()
 	if !pending {
 		return
