@@ -67,7 +67,8 @@ type Client struct {
 	parkedAt   atomic.Int64   // instant of the last attempt to park, 0 if never
 	inbound    inboundAliases // the reader's Topic Aliases, saved while parked
 
-	reader atomic.Pointer[inbound] // the reader of an active connection while it is parked, see inbound_loop.go
+	reader atomic.Pointer[inbound]  // the reader of an active connection while it is parked, see inbound_loop.go
+	acks   atomic.Pointer[ackQueue] // its pending acknowledgments while it is parked without a reader
 
 	values         atomic.Pointer[[]clientValue]
 	handling       sync.Mutex  // held while a batch is handled or the Will is published, see awaitHandled

@@ -145,6 +145,7 @@ func (c *Client) closeOutbound() {
 // calls the hooks and closes the connection.
 func (in *inbound) teardown(err error) {
 	c, s := in.client, in.server
+	in.releaseHeldCommit()
 	reason := err
 	if ending := c.stopReason(); ending != nil {
 		reason = ending

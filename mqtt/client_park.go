@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // Idle connections are parked to save memory. The reader goroutine exits, and a single poller that watches
@@ -61,6 +62,8 @@ type parker struct {
 	subscribesOutside atomic.Int32 // how many more SUBSCRIBE packets must leave the loop, see slowSubscribe
 
 	clockOffset time.Duration // socket.Now minus the server's clock, which saves readers a second look at the clock
+
+	publishes int64 // the number that the server had received at the previous scan; owned by scanLoop
 
 	mu             sync.Mutex
 	slots          socket.Table[*Client]
@@ -151,7 +154,7 @@ func (p *parker) scanLoop() {
 		begin := p.server.clock.Now()
 		asked := 0
 		awake, asked = p.requestParkAll(awake, begin)
-		if p.releaseMemory(asked, p.server.SessionCount()) {
+		if !p.hasTraffic() && p.releaseMemory(asked, p.server.SessionCount()) {
 			awake = nil
 		}
 		timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.Now()-begin)))
@@ -187,6 +190,20 @@ func (p *parker) markAwake(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awake[c] = struct{}{}
+}
+
+// minimumTraffic is the number of messages between two scans that postpones releaseMemory, whose collections would
+// delay them.
+const minimumTraffic = 5
+
+// hasTraffic reports whether that many messages have arrived since the last call.
+func (p *parker) hasTraffic() bool {
+	before := p.publishes
+	p.publishes = 0
+	for i := range p.server.stats.shards {
+		p.publishes += p.server.stats.shards[i].received[packets.TypePublish].Load()
+	}
+	return p.publishes-before >= minimumTraffic
 }
 
 // releaseMemory returns the memory of exited goroutines to the operating system once a wave of parking is
@@ -263,7 +280,7 @@ func (in *inbound) park() bool {
 	c.recordPark(in.server.clock.Now())
 	p := in.server.parker.Load()
 	t, ok := c.transport.(socket.Parkable)
-	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acks != nil && !in.acks.isIdle() {
+	if !c.parkable || p.failed.Load() || !ok || len(in.buf) > 0 || in.auth != nil || in.acksNeedReader() {
 		return false
 	}
 	buffer.Release(in.buf)
@@ -272,8 +289,10 @@ func (in *inbound) park() bool {
 		sess.trim()
 	}
 	c.inbound = in.aliases
+	in.parkAcks()
 	tried, armed := p.arm(c, t)
 	if !tried {
+		in.resumeAcks()
 		return false
 	}
 	if armed && !c.needsReader() {
@@ -287,6 +306,7 @@ func (in *inbound) park() bool {
 		c.continueAlone(0)
 		return true
 	}
+	in.resumeAcks()
 	return false
 }
 
@@ -374,6 +394,7 @@ func (s *Server) resumeReading(c *Client, ticket *wakeTicket) *inbound {
 	in := s.newInbound(c)
 	in.ticket = ticket
 	in.aliases, c.inbound = c.inbound, inboundAliases{}
+	in.resumeAcks()
 	if stream, ok := c.transport.(*streamClient); ok {
 		stream.restore(in)
 	}

@@ -288,19 +288,20 @@ func breakPoller(t *testing.T, parked *Client) {
 		t.Fatal(err)
 	}
 	defer func() { _ = null.Close() }() // it was only read
-	epoll := epollOf(t, parked)
-	kept, err := syscall.Dup(epoll)
-	if err == nil {
-		err = syscall.Dup3(int(null.Fd()), epoll, syscall.O_CLOEXEC)
+	for _, epoll := range epollOf(t, parked) {
+		kept, err := syscall.Dup(epoll)
+		if err == nil {
+			err = syscall.Dup3(int(null.Fd()), epoll, syscall.O_CLOEXEC)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = syscall.Close(kept) }) // nothing was written to it
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = syscall.Close(kept) }) // nothing was written to it
 }
 
-// epollOf finds the epoll instance that waits for a parked client: no other one does.
-func epollOf(t *testing.T, parked *Client) int {
+// epollOf finds the descriptors of the epoll instance that waits for a parked client: no other one does.
+func epollOf(t *testing.T, parked *Client) (found []int) {
 	t.Helper()
 	all, err := os.ReadDir("/proc/self/fdinfo")
 	if err != nil {
@@ -314,11 +315,13 @@ func epollOf(t *testing.T, parked *Client) int {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return fd
+			found = append(found, fd)
 		}
 	}
-	t.Fatal("nobody waits for the client")
-	return 0
+	if found == nil {
+		t.Fatal("nobody waits for the client")
+	}
+	return found
 }
 
 // When parked connections cannot be waited for any more, all of them get their

@@ -194,8 +194,7 @@ func (t *streamClient) handle(in *inbound, b []byte) (clean bool) {
 	}()
 	in.client, in.self, in.aliases, in.maximumPacketSize = c, c.session.Load(), c.inbound, int(s.current.Load().packetSize(c.listener))
 	t.restore(in)
-	in.now = s.clock.Now()
-	c.lastReceived.Store(int64(in.now))
+	in.recordArrival(b)
 	in.traffic.bytesIn += int64(len(b))
 	_, err := in.handleBatch(b, 0)
 	if err == nil {

@@ -73,7 +73,7 @@ package mqtt
 // Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
 // starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, retained, watches, ackQueue, completer,
-// storeRepair, Client, the timers and topics.Index.
+// heldCommits, storeRepair, Client, the timers and topics.Index.
 //
 // State that changes under a lock is committed under the same lock, so that the store sees changes in the
 // order the server made them. This is cheap because StoreTx.Commit does not block. No hook call, store read,

@@ -82,6 +82,7 @@ func (s *session) erase(changes *storeChanges) {
 }
 
 func (s *session) eraseLocked(changes *storeChanges) {
+	s.server.held.release() // a crash could otherwise leave deliveries without their session
 	b, tx := s.backlog, s.server.options.Store.Begin()
 	s.server.members.putConnectTime(tx, b.sessionID, 0)
 	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {

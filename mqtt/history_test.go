@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -103,7 +104,11 @@ func (h *history) step() {
 func (h *history) settle() {
 	for busy := true; busy; {
 		synctest.Wait()
-		busy = false
+		for mqtt.HoldsCommits(h.server.Server) && h.random.IntN(2) == 0 { // otherwise the clients act first
+			advance(time.Millisecond)
+			synctest.Wait()
+		}
+		busy = mqtt.HoldsCommits(h.server.Server)
 		for _, c := range h.clients {
 			for _, pk := range c.line.take() {
 				c.handle(pk)

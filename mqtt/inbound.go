@@ -50,6 +50,8 @@ type inbound struct {
 	options         *liveOptions // that maximumPacketSize is from
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
+	quiet           bool // the input follows a silence, and batching is enabled; see socket.Batching
+	mayHold         bool // it is also a single packet, so its commit may be held
 }
 
 func (in *inbound) session() *session { return in.client.session.Load() }
@@ -61,7 +63,7 @@ var inboundPool = sync.Pool{New: func() any { return new(inbound) }}
 // newInbound returns a reader for a connection.
 func (s *Server) newInbound(c *Client) *inbound {
 	in, _ := inboundPool.Get().(*inbound) // the pool holds nothing else
-	in.router = router{server: s, self: c.session.Load(), shard: c.shard}
+	in.server, in.self, in.shard = s, c.session.Load(), c.shard
 	in.client = c
 	in.handle, in.maximumPacketSize = (*inbound).handleConnected, int(s.current.Load().packetSize(c.listener))
 	if in.self == nil {
@@ -78,7 +80,10 @@ func (s *Server) newInjector(c *Client, sess *session) *inbound {
 // recycle returns the reader to the pool. Nothing else may refer to it.
 func (in *inbound) recycle() {
 	in.releaseMemory()
-	*in = inbound{feed: in.feed}
+	if _, isStream := in.client.transport.(*streamClient); isStream {
+		in.last = nil // the stream keeps it
+	}
+	*in = inbound{publisher: publisher{router: in.scratch()}, feed: in.feed, ackBuf: reusable(in.ackBuf)}
 	inboundPool.Put(in)
 }
 
@@ -220,8 +225,7 @@ func (in *inbound) onData(buf []byte, fresh int) ([]byte, error) {
 // that they touched, and the client itself.
 func (in *inbound) processInput(fresh int) error {
 	c := in.client
-	in.now = in.server.clock.Now()
-	silence := time.Duration(in.now) - time.Duration(c.lastReceived.Swap(int64(in.now)))
+	silence := in.recordArrival(in.buf)
 	in.traffic.bytesIn += int64(fresh)
 	if in.session() == nil {
 		in.buf = buffer.Shrink(in.buf) // authentication may block for a long time
@@ -258,6 +262,22 @@ func (in *inbound) processInput(fresh int) error {
 		in.runReadHooks(set, publishes, fresh)
 	}
 	return err
+}
+
+// recordArrival is called before the input b is handled, and returns how long the connection had been idle.
+func (in *inbound) recordArrival(b []byte) (silence time.Duration) {
+	s := in.server
+	in.releaseHeldCommit()
+	in.now = s.clock.Now()
+	silence = time.Duration(in.now) - time.Duration(in.client.lastReceived.Swap(int64(in.now)))
+	in.quiet = s.held.batching.IsQuiet(silence) && !s.current.Load().DisableBatching
+	in.mayHold = in.quiet && isOnePacket(b)
+	return silence
+}
+
+func isOnePacket(b []byte) bool {
+	_, n, size, err := packets.ScanHeader(b)
+	return err == nil && n+size == len(b)
 }
 
 // handleBatch handles the complete packets in b, unless another connection has taken over the session. A

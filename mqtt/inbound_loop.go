@@ -134,11 +134,8 @@ func (in *inbound) recordRead(fresh int) {
 	if !c.parkable {
 		return
 	}
-	if t := packets.Type(in.buf[0] >> 4); t >= packets.TypePuback && t <= packets.TypePubcomp {
-		fresh = min(fresh, buffer.Small) * ackWeight
-	}
-	switch p := in.server.parker.Load(); {
-	case !in.loop.activity.Record(&p.loop.Load, time.Duration(in.now)+p.clockOffset, fresh, inline):
+	switch {
+	case !in.belongsInLoop(fresh, inline):
 		in.leaveLoop()
 	case inline:
 	case socket.CanBeBare(c.transport):
@@ -146,6 +143,35 @@ func (in *inbound) recordRead(fresh int) {
 	default:
 		in.loop.activity.Reset()
 	}
+}
+
+// belongsInLoop counts a read. The input of a quiet client can wait for the loop's next round, and so can
+// acknowledgments for which no message is queued.
+func (in *inbound) belongsInLoop(fresh int, inline bool) bool {
+	p := in.server.parker.Load()
+	load, now := &p.loop.Load, time.Duration(in.now)+p.clockOffset
+	if in.quiet {
+		load.Batching.Count(now)
+	}
+	if load.Batching.Active(now) && (in.quiet || onlyPubacks(in.buf) && in.session().queueLevel.Load() == levelEmpty) {
+		return in.loop.activity.RecordDeferrable(load, now, fresh, inline)
+	}
+	if t := packets.Type(in.buf[0] >> 4); t >= packets.TypePuback && t <= packets.TypePubcomp {
+		fresh = min(fresh, buffer.Small) * ackWeight
+	}
+	return in.loop.activity.Record(load, now, fresh, inline)
+}
+
+// onlyPubacks reports whether b consists of complete PUBACK packets.
+func onlyPubacks(b []byte) bool {
+	for len(b) > 0 {
+		first, n, size, err := packets.ScanHeader(b)
+		if err != nil || n == 0 || n+size > len(b) || packets.Type(first>>4) != packets.TypePuback {
+			return false
+		}
+		b = b[n+size:]
+	}
+	return true
 }
 
 // deferFlush leaves it to the loop to flush the client and its receivers, and reports whether it could.
@@ -187,19 +213,20 @@ func (in *inbound) parkInLoop() bool {
 	now := in.server.clock.Now()
 	t, ok := c.transport.(socket.Parkable)
 	idle := now-instant(c.lastReceived.Load()) >= instant(parkFirstAfter)
-	if !ok || p.failed.Load() || len(in.buf) > 0 || in.auth != nil || state.turn == nil && (idle || !p.loop.Busy(socket.Now())) {
+	if !ok || p.failed.Load() || len(in.buf) > 0 || in.auth != nil || state.turn == nil && (idle || !p.loop.Inline(socket.Now())) {
 		in.loop.activity.Reset()
 		return false
 	}
 	c.recordPark(now)
 	buffer.Release(in.buf)
 	in.buf, in.loop.turn = nil, nil
-	keep := state.turn == nil || state.awake || c.parksTooOften(now) || in.acks != nil && !in.acks.isIdle()
+	keep := state.turn == nil || state.awake || c.parksTooOften(now) || in.acksNeedReader()
 	if keep {
 		c.reader.Store(in)
 	} else {
 		in.session().trim()
 		c.inbound = in.aliases
+		in.parkAcks()
 	}
 	tried, armed := true, true
 	if state.turn == nil || !socket.IsBare(c.transport) || !p.reclaimSlot(state.event, c, keep && !state.awake) {
@@ -207,6 +234,7 @@ func (in *inbound) parkInLoop() bool {
 	}
 	if !tried {
 		c.reader.Store(nil)
+		in.resumeAcks()
 		in.loop.turn = state.turn
 		in.loop.activity.Reset()
 		return false

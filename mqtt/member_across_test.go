@@ -178,7 +178,7 @@ func TestSpecificationAcrossMembers(t *testing.T) {
 
 // runTestsOf runs the tests in some files again, in a process with another environment variable. There must be at
 // least the given number of them.
-func runTestsOf(t *testing.T, files []string, least int, variable string) {
+func runTestsOf(t *testing.T, files []string, least int, variables ...string) {
 	t.Helper()
 	var names []string
 	for _, file := range files {
@@ -198,7 +198,7 @@ func runTestsOf(t *testing.T, files []string, least int, variable string) {
 	}
 	t.Log(len(names), "tests")
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=10m", fmt.Sprint("-test.short=", testing.Short()), "-test.run=^("+strings.Join(names, "|")+")$")
-	cmd.Env = append(os.Environ(), variable)
+	cmd.Env = append(os.Environ(), variables...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

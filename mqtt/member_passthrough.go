@@ -338,3 +338,7 @@ func (l *link) checkAcks(now instant) {
 		l.needsResync.Store(true)
 	}
 }
+
+// usesAckGroups reports whether acknowledgments may wait for peers. Ack groups and the readers of links then refer to a
+// client's ackQueue too.
+func (s *Server) usesAckGroups() bool { return s.members != nil }

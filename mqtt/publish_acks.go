@@ -31,7 +31,7 @@ func (in *inbound) accept(pub *publication, receivers int) {
 		if pub.durability != DurabilityNone {
 			in.deferAck(a)
 			in.awaitAckGroup(a.ackGroup)
-			in.commit(pub.durability.level(), in.acks, 1)
+			in.commitOrHold(pub)
 			in.awaitRoom()
 			return
 		}
@@ -179,7 +179,7 @@ func (in *inbound) checkLeaseOrStop() bool {
 func (in *inbound) deferAck(a pendingAck) {
 	in.queueAcks() // earlier acknowledgements go first
 	if in.acks == nil {
-		in.acks = &ackQueue{client: in.client, room: make(chan struct{}, 1)}
+		in.acks = newAckQueue(in.client)
 	}
 	in.acks.push(a)
 }
@@ -218,6 +218,7 @@ type ackQueue struct {
 	client    *Client
 	room      chan struct{} // capacity 1; signals that there may be room again
 	scheduled atomic.Bool   // the completer has been asked to resolve it, see poke
+	held      atomic.Bool   // its only entry waits for a commit in heldCommits, under whose lock this changes
 
 	mu      sync.Mutex
 	list    []pendingAck
@@ -274,8 +275,10 @@ func (q *ackQueue) len() int {
 func (q *ackQueue) isIdle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.head == len(q.list) && !q.sending && !q.closed
+	return q.isIdleLocked()
 }
+
+func (q *ackQueue) isIdleLocked() bool { return q.head == len(q.list) && !q.sending && !q.closed }
 
 // resolve marks the next n waiting acknowledgements as ready, with the commit's result, and sends all that
 // can be sent. Commits complete in the order of their acknowledgements, on one goroutine. No lock is held

@@ -33,6 +33,7 @@ type router struct {
 	lastTimestamp time.Time // timestamp of the last publication, as reported to collectors
 
 	last       *route // last and routes cache the routes of recent topics, see lookup
+	spare      *route // empty; memory for the next route
 	routes     map[string]*route
 	routeBytes int // approximate memory of routes
 	overflows  int // routes that did not fit since the cache was last cleared

@@ -73,7 +73,7 @@ func (r *router) find(topic string, reuse bool) *route {
 		r.last = nil // a delivery check may panic while the route is incomplete
 		clear(rt.receivers)
 		*rt = route{receivers: rt.receivers[:0]}
-	} else {
+	} else if rt, r.spare = r.spare, nil; rt == nil {
 		rt = new(route)
 	}
 	rt.topic, rt.tracker = topic, index.Track(topic)

@@ -56,6 +56,8 @@ type Server struct {
 	stats          counters
 	timings        timings
 	completer      completer
+	held           heldCommits
+	ackQueues      sync.Pool     // unused ones; not global, because a channel must stay within its synctest bubble
 	lastSessionID  atomic.Uint64 // the highest session number used in the store
 	pendingWills   pendingWills
 	willExtension  willExtension
@@ -166,6 +168,7 @@ func New(opts *Options) *Server {
 	s.delayedRecords = s.internalNotebook(delayedNotebook)
 	s.delayed = newDelayedScheduler(s)
 	s.deadlines = clock.NewTimers(s.clock)
+	s.held.init(s)
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
 	s.inline = s.NewClient(nil, "local", "inline", true)

@@ -42,6 +42,11 @@ type Options struct {
 	// a batch; default 256 KiB.
 	ClientNetWriteBufferSize int
 
+	// DisableBatching makes the server handle every packet at once. By default, while clients that rarely send
+	// together send more than about 800 packets per second, it reads them once per millisecond and stores their
+	// messages together. That saves CPU time, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.
+	DisableBatching bool
+
 	// InlineClient is accepted for source compatibility. Publishing and
 	// subscribing from Go is always possible.
 	//

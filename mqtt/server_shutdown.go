@@ -289,7 +289,7 @@ func (s *Server) LeaveIdle() (clients int, disconnect func(over time.Duration)) 
 // isIdle reports whether LeaveIdle may detach the client.
 func (c *Client) isIdle() bool {
 	sess := c.session.Load()
-	if sess == nil || !c.parked.Load() || c.reader.Load() != nil || c.hasUndelivered() {
+	if sess == nil || !c.parked.Load() || c.reader.Load() != nil || c.acks.Load() != nil || c.hasUndelivered() {
 		return false
 	}
 	sess.mu.Lock()

@@ -3,8 +3,6 @@ package mqtt
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 )
 
@@ -14,7 +12,8 @@ import (
 //     receiver adds a reference (router.addReference), and the body is added once for all of them. A durable
 //     QoS 2 publisher adds its packet identifier (inbound.storeReceived).
 //  2. router.commit submits the transaction to the store and returns immediately, so the reader can handle
-//     the next packet. The PUBACK or PUBREC waits in the client's ackQueue.
+//     the next packet. The PUBACK or PUBREC waits in the client's ackQueue. Under load, a quiet client's
+//     transaction is first held for a few milliseconds (store_held.go).
 //  3. The store writes the transaction, batched with others, and calls commit.done, in commit order.
 //  4. The completer goroutine takes over (completer.complete). It tells each session that its delivery is
 //     stored, sends the acknowledgements, and resumes the sessions that were waiting for the store.
@@ -32,6 +31,7 @@ import (
 type txBuilder struct {
 	tx   StoreTx
 	refs []StoredReference // references to the current message, until enqueue adds them to tx
+	body StoredBody        // for enqueue, where a local variable would move to the heap
 	commitEffects
 }
 
@@ -73,8 +73,9 @@ func (r *router) hasChanges() bool { return r.txn != nil && r.txn.tx != nil }
 
 // enqueue adds the message body and the collected references to the transaction.
 func (st *txBuilder) enqueue(s *Server, m *Message) {
-	body := s.storedBody(m)
-	st.tx.Enqueue(&body, st.refs)
+	st.body = s.storedBody(m)
+	st.tx.Enqueue(&st.body, st.refs)
+	st.body = StoredBody{}
 	clear(st.refs)
 	st.refs = st.refs[:0]
 }
@@ -96,13 +97,28 @@ func (s *Server) storedBody(m *Message) StoredBody {
 // commit submits the open transaction. When it finishes, the next ackCount acknowledgements in acks, which
 // may be nil, are resolved.
 func (r *router) commit(level StoreLevel, acks *ackQueue, ackCount int) {
+	if level != StoreLazy {
+		r.server.held.release()
+	}
+	tx, c := r.takeTx(acks, ackCount)
+	tx.Commit(level, c.onDone)
+}
+
+// takeTx returns the open transaction, which the caller must submit with c.onDone.
+func (r *router) takeTx(acks *ackQueue, ackCount int) (tx StoreTx, c *commit) {
 	st := r.txn
-	c := &commit{server: r.server, acks: acks, ackCount: ackCount, commitEffects: st.commitEffects}
-	c.deliveries = slices.Clone(st.deliveries)
+	c, ok := commitPool.Get().(*commit)
+	if !ok {
+		c = new(commit)
+		c.onDone = c.done
+	}
+	deliveries := append(c.deliveries, st.deliveries...)
+	c.server, c.acks, c.ackCount, c.commitEffects = r.server, acks, ackCount, st.commitEffects
+	c.deliveries = deliveries
 	clear(st.deliveries)
-	tx := st.tx
+	tx = st.tx
 	st.tx, st.commitEffects = nil, commitEffects{deliveries: st.deliveries[:0]}
-	tx.Commit(level, c.done)
+	return tx, c
 }
 
 // commitAwaited submits the open transaction, and returns a channel that receives the result.
@@ -156,6 +172,7 @@ func (r *router) commitMove(m *move) {
 // commit is a submitted transaction, with the work to do when it finishes.
 type commit struct {
 	server *Server
+	onDone func(error) // done, bound once; nil unless the commit is from commitPool
 	commitEffects
 	acks        *ackQueue
 	ackCount    int  // number of entries in acks that wait for it
@@ -167,6 +184,17 @@ type commit struct {
 
 	uncertain  []durableDelivery // the deliveries whose outcome is unknown
 	rolledBack []*rollback       // the rollbacks that it performs, if it is a rollback commit
+}
+
+// commitPool recycles the commits of routers.
+var commitPool sync.Pool
+
+// recycle is called when the completer has finished with the commit.
+func (c *commit) recycle() {
+	if c.onDone != nil {
+		*c = commit{onDone: c.onDone, commitEffects: commitEffects{deliveries: reusable(c.deliveries)}}
+		commitPool.Put(c)
+	}
 }
 
 // isAwaited reports whether an acknowledgement or a caller waits for the result.
@@ -221,6 +249,9 @@ func (cp *completer) run() {
 		select {
 		case <-cp.server.done:
 			return
+		case <-cp.server.held.timer.C:
+			cp.server.held.releaseDue()
+			continue
 		case <-cp.wake:
 		}
 		list := cp.take(spare)
@@ -235,7 +266,7 @@ func (cp *completer) run() {
 func (cp *completer) complete(list []*commit) {
 	s := cp.server
 	pump := make(map[*session]struct{})
-	flush := make(map[*Client]struct{})
+	flush := make([]*Client, 0, min(len(list), 64))
 	for _, done := range list {
 		for i := range done.deliveries {
 			if k := &done.deliveries[i]; k.session.completeDelivery(k.seq, done) {
@@ -263,16 +294,26 @@ func (cp *completer) complete(list []*commit) {
 		}
 		if done.ackCount > 0 || done.resolveOnly {
 			done.acks.resolve(done.ackCount, done.err)
-			flush[done.acks.client] = struct{}{}
+			flush = appendUnlessLast(flush, done.acks.client)
+			done.acks.recycleIfParked()
 		}
+		done.recycle()
 	}
 	for sess := range pump {
 		if c := sess.online.Load(); c != nil {
 			sess.pump(c)
-			flush[c] = struct{}{}
+			flush = appendUnlessLast(flush, c)
 		}
 	}
-	s.flushAll(slices.Collect(maps.Keys(flush)))
+	s.flushAll(flush)
+}
+
+// appendUnlessLast avoids most duplicates in a list of clients to flush. The others find nothing left to write.
+func appendUnlessLast(list []*Client, c *Client) []*Client {
+	if n := len(list); n > 0 && list[n-1] == c {
+		return list
+	}
+	return append(list, c)
 }
 
 // storeChanges collects the results of changes that are committed separately, each under its owner's lock, so
@@ -317,6 +358,7 @@ func (s *Server) await(changes *storeChanges, d Durability) error {
 	if d == DurabilityNone {
 		return nil
 	}
+	s.held.release()
 	result := make(chan error, 1)
 	s.options.Store.Begin().Commit(d.level(), func(err error) {
 		result <- worstError(changes.err, err)

@@ -29,6 +29,7 @@ type client struct {
 	shortParks uint8         // consecutive parks that were too short to be worth it
 	active     bool          // there has been input since the last idle check
 	parkedAt   time.Duration // since Uplink.began
+	readAt     time.Duration // of the last input; see socket.Now
 
 	mu     sync.Mutex
 	answer chan<- error // to Carry; nil once it has its result
@@ -112,6 +113,7 @@ func (c *client) start(abandoned bool) {
 	if mobile, ok := conn.(conninfo.Migrator); ok {
 		mobile.OnMove(func() { c.link.w.send(&c.out, kindMoved, []byte(conn.RemoteAddr().String())) })
 	}
+	c.readAt = socket.Now()
 	c.mu.Lock()
 	c.transport, c.conn = transport, conn
 	flush := c.claimWriterLocked()

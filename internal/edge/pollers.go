@@ -2,7 +2,9 @@ package edge
 
 import (
 	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/socket"
@@ -13,6 +15,8 @@ import (
 type Pollers struct {
 	loop socket.Loop
 	wg   sync.WaitGroup
+
+	unbatched atomic.Bool // see SetBatching
 
 	mu      sync.Mutex
 	clients socket.Table[*client]
@@ -26,7 +30,7 @@ func NewPollers() (*Pollers, error) {
 	}
 	p := new(Pollers)
 	p.loop.Poller, p.loop.Stopped = epoll, p.stopped
-	p.loop.NewHandler = func() socket.Handler { return loopHandler{p} }
+	p.loop.NewHandler = func() socket.Handler { return &loopHandler{Pollers: p} }
 	p.loop.Go = func(f func()) bool { p.wg.Go(f); return true }
 	p.wg.Add(1) // until stopped
 	p.loop.Start()
@@ -38,6 +42,13 @@ func (p *Pollers) Close() {
 	if p != nil {
 		p.loop.Poller.Close()
 		p.wg.Wait()
+	}
+}
+
+// SetBatching sets whether quiet clients may be read in rounds, which is the default. p may be nil.
+func (p *Pollers) SetBatching(enabled bool) {
+	if p != nil {
+		p.unbatched.Store(!enabled)
 	}
 }
 
@@ -95,13 +106,20 @@ func (p *Pollers) stopped(error) {
 }
 
 // loopHandler implements socket.Handler.
-type loopHandler struct{ *Pollers }
+type loopHandler struct {
+	*Pollers
+	corked []*writer // the links that have input of this round
+}
 
 // Ready reads the client's input, inline or on a new goroutine.
-func (h loopHandler) Ready(t *socket.Turn, e socket.Event) {
+func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	switch c := h.clientOf(e); {
 	case c == nil || !c.claimReader():
 	case t.MayRun(e, c.transport):
+		if w := c.link.w; t.InRound() && !slices.Contains(h.corked, w) {
+			w.cork()
+			h.corked = append(h.corked, w)
+		}
 		c.turn = t
 		c.activity.BeginEvent()
 		t.Run(func() { c.read(nil) })
@@ -111,8 +129,14 @@ func (h loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	}
 }
 
-// Flush has nothing to do, since each link has a goroutine that writes.
-func (loopHandler) Flush() {}
+// Flush lets each link send the input of a round in one write.
+func (h *loopHandler) Flush() {
+	for _, w := range h.corked {
+		w.uncork()
+	}
+	clear(h.corked)
+	h.corked = h.corked[:0]
+}
 
 // leaveLoop allows the reader to block. It does nothing unless the reader runs inline.
 func (c *client) leaveLoop() {
@@ -124,9 +148,21 @@ func (c *client) leaveLoop() {
 func (c *client) recordRead(n int) {
 	switch p := c.link.pollers; {
 	case p == nil || !socket.CanBeBare(c.transport):
-	case !c.activity.Record(&p.loop.Load, socket.Now(), n, c.turn != nil):
+	case !p.belongsInLoop(c, n):
 		c.leaveLoop()
 	case c.turn == nil:
 		_ = c.conn.SetReadDeadline(time.Now()) // leads to idle; an error surfaces on the next read
 	}
+}
+
+// belongsInLoop counts a read. Unlike the broker, an edge does not delay an active subscriber's acknowledgments, since
+// it cannot tell whether queued messages wait for them.
+func (p *Pollers) belongsInLoop(c *client, n int) bool {
+	load, now := &p.loop.Load, socket.Now()
+	silence := now - c.readAt
+	if c.readAt = now; p.unbatched.Load() || !load.Batching.IsQuiet(silence) {
+		return c.activity.Record(load, now, n, c.turn != nil)
+	}
+	load.Batching.Count(now)
+	return c.activity.RecordDeferrable(load, now, n, c.turn != nil)
 }

@@ -46,6 +46,7 @@ type writer struct {
 	buffered int           // bytes in chunks, in backlogs, and in the write in progress
 	room     chan struct{} // closed when buffered is below the limit again; nil if nobody waits
 	closed   bool
+	corked   bool   // new frames do not wake the goroutine
 	interval uint16 // counts busy intervals
 	senders  int    // streams that have sent data in this one
 
@@ -76,7 +77,7 @@ func newWriter(conn net.Conn, t Timing) *writer {
 // appendLocked buffers a frame. w.mu is held.
 func (w *writer) appendLocked(id uint32, k kind, body []byte, more ...byte) {
 	size, last := headerSize+len(body)+len(more), len(w.chunks)-1
-	if last < 0 {
+	if last < 0 && !w.corked {
 		signal(w.wake)
 	}
 	if last < 0 || cap(w.chunks[last])-len(w.chunks[last]) < size {
@@ -85,6 +86,21 @@ func (w *writer) appendLocked(id uint32, k kind, body []byte, more ...byte) {
 	w.chunks[last] = appendFrame(w.chunks[last], id, k, body, more...)
 	w.ready += size
 	w.buffered += size
+}
+
+// cork collects the following frames for one write, until uncork is called.
+func (w *writer) cork() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.corked = true
+}
+
+func (w *writer) uncork() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.corked = false; len(w.chunks) > 0 {
+		signal(w.wake)
+	}
 }
 
 // send buffers a control frame, unless the stream or the link is closed. Nothing follows kindClose.

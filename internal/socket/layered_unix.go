@@ -84,30 +84,52 @@ const maxEmptyReads = 16
 
 var errNoPayload = errors.New("no application data received")
 
-func (t *layeredTransport) Serve(buf []byte, feed Feeder) ([]byte, error) {
-	emptyReads := 0
-	pass := func(rawBytes []byte, _ int) (_ []byte, err error) {
-		t.rawIn, t.used = rawBytes, 0
-		t.drained.Store(false)
-		fed := false
-		if buf, fed, err = t.drain(buf, feed); fed || err != nil {
-			emptyReads = 0
-			return nil, err
-		}
-		if emptyReads++; emptyReads%maxEmptyReads == 0 {
-			return nil, errNoPayload
-		}
-		return nil, nil
+// layeredCall is one call of Serve with its prebound callback, so that a call allocates nothing.
+type layeredCall struct {
+	onRaw Feeder
+
+	transport  *layeredTransport
+	buf        []byte
+	feed       Feeder
+	emptyReads int
+}
+
+var layeredCalls = sync.Pool{New: func() any {
+	call := new(layeredCall)
+	call.onRaw = call.pass
+	return call
+}}
+
+// pass passes bytes from the socket through the layers.
+func (c *layeredCall) pass(rawBytes []byte, _ int) (_ []byte, err error) {
+	t := c.transport
+	t.rawIn, t.used = rawBytes, 0
+	t.drained.Store(false)
+	fed := false
+	if c.buf, fed, err = t.drain(c.buf, c.feed); fed || err != nil {
+		c.emptyReads = 0
+		return nil, err
 	}
-	buf, _, err := t.drain(buf, feed)
+	if c.emptyReads++; c.emptyReads%maxEmptyReads == 0 {
+		return nil, errNoPayload
+	}
+	return nil, nil
+}
+
+func (t *layeredTransport) Serve(buf []byte, feed Feeder) (_ []byte, err error) {
+	call, _ := layeredCalls.Get().(*layeredCall) // the pool holds nothing else
+	call.transport, call.feed = t, feed
+	call.buf, _, err = t.drain(buf, feed)
 	for err == nil {
 		var empty []byte
-		empty, err = t.parkableTransport.Serve(nil, pass)
+		empty, err = t.parkableTransport.Serve(nil, call.onRaw)
 		buffer.Release(empty)
 		if errors.Is(err, errNoPayload) {
 			err = t.Unpark() // a bare socket has no deadline
 		}
 	}
+	buf, *call = call.buf, layeredCall{onRaw: call.onRaw}
+	layeredCalls.Put(call)
 	return buf, err
 }
 

@@ -9,6 +9,10 @@ import (
 // Load decides when a Loop runs readers inline: while many connections send small packets, and handling them is
 // quick. With few connections, large reads or slow hooks, a goroutine for each connection is faster.
 type Load struct {
+	// Batching counts the reads of quiet clients. While it is active they run inline too, and unless other clients
+	// make the loop busy, it polls in rounds.
+	Batching Batching
+
 	interval  atomic.Int64 // the number of the current busyInterval
 	senders   atomic.Int32 // connections with a small read in that interval
 	busyUntil atomic.Int64
@@ -47,7 +51,17 @@ var processStart = time.Now()
 // Now returns the monotonic time that Load uses. It costs half as much as time.Now.
 func Now() time.Duration { return time.Since(processStart) }
 
-// Busy reports whether readers run inline.
+// Inline reports whether readers run inline.
+func (l *Load) Inline(now time.Duration) bool { return l.Busy(now) || l.isBatching(now) }
+
+func (l *Load) isBatching(now time.Duration) bool {
+	return l.Batching.Active(now) && int64(now) >= l.resumeAt.Load()
+}
+
+// inRounds reports whether the loop serves only clients that can wait for the next round.
+func (l *Load) inRounds(now time.Duration) bool { return l.isBatching(now) && !l.Busy(now) }
+
+// Busy reports whether readers run inline even if their clients are not quiet.
 func (l *Load) Busy(now time.Duration) bool {
 	return int64(now) < l.busyUntil.Load() && int64(now) >= l.resumeAt.Load()
 }
@@ -129,14 +143,23 @@ type Activity struct {
 // Record counts a read of n bytes. inline says whether the reader runs inline. If Record returns false, the
 // connection is better served by its own goroutine.
 func (a *Activity) Record(l *Load, now time.Duration, n int, inline bool) bool {
+	return a.record(l, now, n, inline, false)
+}
+
+// RecordDeferrable is Record for input that can wait for the next round.
+func (a *Activity) RecordDeferrable(l *Load, now time.Duration, n int, inline bool) bool {
+	return a.record(l, now, n, inline, l.isBatching(now))
+}
+
+func (a *Activity) record(l *Load, now time.Duration, n int, inline, batched bool) bool {
 	if inline {
 		n += int(a.inline)
 		a.inline = uint16(min(n, smallRead))
 	}
-	if n <= smallRead {
+	if n <= smallRead && !batched {
 		l.countSender(now, a)
 	}
-	if n > smallRead || !l.Busy(now) {
+	if n > smallRead || !batched && !l.Busy(now) {
 		a.Reset()
 		return false
 	}

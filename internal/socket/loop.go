@@ -16,6 +16,9 @@ import (
 // keeps the goroutine, and the loop continues on a new one.
 //
 // One worker waits for events. While it cannot keep up, more workers poll too, up to one per CPU.
+//
+// For a fleet of quiet clients (see Batching), even waking that worker for each packet costs more than the packet. It
+// then works in rounds: it sleeps on a timer, and polls once per roundTime.
 type Loop struct {
 	Load
 
@@ -52,6 +55,8 @@ const (
 	maxEvents = 128
 	// longPass is how long the events of one poll must take for another worker to start, or to keep running.
 	longPass = 500 * time.Microsecond
+	// roundTime is the time between two polls while the loop works in rounds.
+	roundTime = time.Millisecond
 )
 
 // worker polls and handles events. One goroutine at a time owns it.
@@ -64,12 +69,14 @@ type worker struct {
 	buffer     eventBuffer
 	events     []Event       // not handled yet
 	polledAt   time.Duration // see Now
-	inline     bool          // the loop was busy at that time
+	inline     bool          // readers ran inline at that time
+	inRound    bool          // that poll was a round
+	full       bool          // it may have left events
 }
 
 // Start starts the loop, which runs until the poller is closed or fails.
 func (l *Loop) Start() {
-	l.running = 1
+	l.running, l.Batching.Mode = 1, ForcedBatching()
 	l.newWorker(false).start()
 }
 
@@ -145,17 +152,20 @@ func (w *worker) run() {
 // poll gets the next events. It returns false if the worker must stop.
 func (w *worker) poll() (more bool, err error) {
 	l, now := w.loop, Now()
-	switch {
+	w.inRound = !w.additional && l.inRounds(now)
+	switch pause := w.polledAt + roundTime - now; {
 	case w.polledAt == 0: // it has just started
+	case w.inRound && !w.full && pause > 0:
+		l.Poller.sleep(pause)
 	case w.inline && now-w.polledAt >= longPass:
 		l.addWorker()
 		runtime.Gosched() // other goroutines would otherwise wait until the runtime preempts this one
 	case w.additional:
 		return false, nil
 	}
-	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional)
+	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional && !w.inRound)
 	w.polledAt = Now()
-	w.inline = l.Busy(w.polledAt)
+	w.inline, w.full = l.Inline(w.polledAt), len(w.events) == maxEvents
 	return more, err
 }
 
@@ -170,6 +180,9 @@ type Turn struct {
 func (t *Turn) MayRun(e Event, transport Transport) bool {
 	return t.worker.inline && !e.Hangup && IsBare(transport)
 }
+
+// InRound reports whether the events are those of a round. It must be called before Run.
+func (t *Turn) InRound() bool { return t.worker.inRound }
 
 // Run calls a connection's reader inline. From then on the worker may pass to another goroutine, so the caller must
 // not use its Handler's state again, except through Locked.

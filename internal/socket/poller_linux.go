@@ -15,6 +15,7 @@ type Poller struct {
 	file   *os.File
 	raw    syscall.RawConn
 	closed atomic.Bool
+	waiter waiter
 }
 
 // A socket is armed for one event, or for each arrival of input.
@@ -29,17 +30,19 @@ func NewPoller() (*Poller, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("epoll_create1", err)
 	}
-	if err := syscall.SetNonblock(fd, true); err != nil { // os.NewFile registers only non-blocking descriptors with Go's poller
-		_ = syscall.Close(fd) // the earlier error is the one that matters
-		return nil, os.NewSyscallError("fcntl", err)
+	// os.NewFile registers only non-blocking descriptors with Go's poller, which must get only the waiter's duplicate.
+	p := &Poller{file: os.NewFile(uintptr(fd), "parked connections")}
+	if p.raw, err = p.file.SyscallConn(); err == nil {
+		err = os.NewSyscallError("fcntl", syscall.SetNonblock(fd, true))
 	}
-	file := os.NewFile(uintptr(fd), "parked connections")
-	raw, err := file.SyscallConn()
+	if err == nil {
+		_, err = p.waitOn(forEvents)
+	}
 	if err != nil {
-		_ = file.Close() // the earlier error is the one that matters
+		p.Close()
 		return nil, err
 	}
-	return &Poller{file: file, raw: raw}, nil
+	return p, nil
 }
 
 // arm registers a descriptor for oneEvent or eachEvent; again says whether it was armed before.
@@ -100,7 +103,7 @@ func (p *Poller) poll(b *eventBuffer, wait bool) (events []Event, more bool, err
 		b.onReady = func(epoll uintptr) bool { b.fill(epoll); return b.n > 0 || b.err != nil }
 	}
 	if wait {
-		err = p.raw.Read(b.onReady)
+		err = p.awaitEvents(b)
 	} else {
 		err = p.raw.Control(b.onControl)
 	}
@@ -129,5 +132,6 @@ func readyNow(epoll uintptr, events []syscall.EpollEvent) (int, error) {
 // Close closes the poller, which makes Wait return.
 func (p *Poller) Close() {
 	p.closed.Store(true)
+	p.waiter.close()
 	_ = p.file.Close() // the error cannot be handled
 }

@@ -2,6 +2,8 @@
 
 package socket
 
+import "time"
+
 // Poller is a stub on this system: idle connections keep their goroutines.
 type Poller struct{}
 
@@ -15,6 +17,8 @@ type eventBuffer struct{}
 func (*Poller) arm(int32, uint32, uint32, bool) error { return nil }
 
 func (*Poller) poll(*eventBuffer, bool) ([]Event, bool, error) { return nil, false, nil }
+
+func (*Poller) sleep(time.Duration) {}
 
 // Wait returns at once.
 func (*Poller) Wait(func(fd int32, generation uint32)) error { return nil }

@@ -215,6 +215,7 @@ type Limits struct {
 	MaximumClientWritesPending int32
 	ReadBufferSize             int
 	WriteBufferSize            int
+	Batching                   bool
 }
 
 // What happens to clients that publish faster than their rate.

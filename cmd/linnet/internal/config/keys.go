@@ -371,6 +371,11 @@ func (l *Limits) keys() Keys {
 			"combination of client ID, username and IP address."},
 		{"read_buffer_size", Size(&l.ReadBufferSize, 256<<10, 512, 1<<30), "Maximum number of bytes read from a connection at a time."},
 		{"write_buffer_size", Size(&l.WriteBufferSize, 256<<10, 512, 1<<30), "Number of bytes buffered for a client during a batch before they are written."},
+		{
+			"batching", Boolean(&l.Batching, true),
+			"Under load, serve clients that rarely send in batches. This saves CPU time, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK. " +
+				"It applies only while such clients together send more than about 800 packets per second.",
+		},
 	}
 }
 

@@ -34,6 +34,7 @@ func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 		SysTopicResendInterval:   sysSeconds(cfg.Sys.Interval),
 		ClientNetReadBufferSize:  l.ReadBufferSize,
 		ClientNetWriteBufferSize: l.WriteBufferSize,
+		DisableBatching:          !l.Batching,
 		ConnectTimeout:           l.ConnectTimeout,
 		ArrivingPerAddress:       pendingPerAddress(l),
 		MaximumConnectPacketSize: l.MaximumConnectPacketSize,

@@ -45,6 +45,7 @@ limits:
   maximum_client_writes_pending: 11KiB
   read_buffer_size: 12KiB
   write_buffer_size: 13KiB
+  batching: false
 sessions: {open_to_any_user: true, shared_strategy: hash_topic, retry_interval: 14s, will_restart_delay: 22s}
 queues:
   maximum_messages: 15
@@ -69,7 +70,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 		t.Fatal(err)
 	}
 	want := mqtt.Options{
-		SysTopicResendInterval: -1, ClientNetReadBufferSize: 12 << 10, ClientNetWriteBufferSize: 13 << 10, ConnectTimeout: 9 * time.Second, ArrivingPerAddress: 100,
+		SysTopicResendInterval: -1, ClientNetReadBufferSize: 12 << 10, ClientNetWriteBufferSize: 13 << 10, DisableBatching: true, ConnectTimeout: 9 * time.Second, ArrivingPerAddress: 100,
 		MaximumConnectPacketSize: 10 << 10, RetryInterval: 14 * time.Second, ServerKeepAlive: 6, SharedStrategy: mqtt.HashTopic,
 		SessionsOpenToAnyUser: true, WillRestartDelay: 22 * time.Second, Durability: mqtt.DurabilityOS, AnnounceDurability: true,
 		TopicDurability:    []mqtt.TopicDurability{{Filter: "a/#", Durability: mqtt.DurabilityNone}},

@@ -108,6 +108,7 @@ type binding struct {
 func (g *gateway) bind(o *Listeners, api *followerAPI, linked bool) (*binding, error) {
 	b, cfg := &binding{gateway: g, api: api, config: o.Config, linked: linked}, o.Config
 	b.ctx, b.cancel = context.WithCancel(g.relay.ctx)
+	g.links.pollers.SetBatching(cfg.Limits.Batching)
 	var all []*config.Listener
 	for i := range cfg.Listeners {
 		all = append(all, &cfg.Listeners[i])

@@ -73,6 +73,7 @@ func (b *binding) update(o *Listeners) (err error) {
 		}
 	}
 	b.open, b.config, b.failed = open, o.Config, nil
+	b.gateway.links.pollers.SetBatching(o.Config.Limits.Batching)
 	for i := range o.Config.Listeners {
 		if wanted := &o.Config.Listeners[i]; !slices.ContainsFunc(b.open, func(l mqtt.Listener) bool { return l.ID() == wanted.ID }) {
 			err = errors.Join(err, b.add(o, wanted))

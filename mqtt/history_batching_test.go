@@ -1,0 +1,173 @@
+package mqtt_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+var batchingModes = []socket.BatchingMode{socket.BatchingAlways, socket.BatchingAlternating}
+
+func TestRandomHistoriesWithBatching(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	files := []string{"history_test.go", "history_takeovers_test.go", "will_order_test.go"}
+	for i, mode := range batchingModes {
+		variables := []string{"LINNET_TEST_STORE=1", socket.BatchingVariable + "=" + string(mode), []string{"GOMAXPROCS=16", "GOMAXPROCS=1"}[i]}
+		runTestsOf(t, files, 4, variables...)
+	}
+}
+
+// Devices publish to a durable backend, and some messages also to an offline session, until the server crashes. The disk
+// stalls or fails meanwhile. The promises are:
+//
+//   - Each device gets its PUBACKs in order.
+//   - A message with a PUBACK reaches each session after the crash, unless that session has acknowledged it.
+//   - Unless a write has failed, the messages that the backend gets again are its latest ones. So a duplicate never
+//     replaces a newer value that has a PUBACK.
+func TestBatchedHistoriesSurviveACrash(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Size(300, 10_000)) {
+		synctest.Test(t, func(t *testing.T) {
+			h := newBatchedHistory(t, seed)
+			for range 5 + h.random.IntN(80) {
+				h.step()
+				h.collect()
+			}
+			h.crashAndCheck()
+		})
+	}
+}
+
+// batchedHistory numbers its messages. The number is also the packet identifier and the payload.
+type batchedHistory struct {
+	*scenario
+	seed    uint64
+	random  *rand.Rand
+	backend *line
+	devices [6]*line
+	resume  func() // nil unless the disk is stalled
+	failed  bool
+
+	messages []batchedMessage
+	pending  [6][]uint16        // by device, the messages without a PUBACK
+	inflight []*packets.Publish // at the backend
+}
+
+type batchedMessage struct{ archived, accepted, consumed bool }
+
+func newBatchedHistory(t *testing.T, seed uint64) *batchedHistory {
+	t.Helper()
+	h := &batchedHistory{scenario: newScenario(t, packets.V5), seed: seed, random: rand.New(rand.NewPCG(seed, 2)), messages: make([]batchedMessage, 1)}
+	mqtt.ForceHolding(h.Server.Server, batchingModes[seed%2])
+	h.offline("backend", []string{"t/#", "$share/g/t/#"}[seed/2%2], 1)
+	h.offline("archive", "t/true", 1)
+	h.backend = h.dialLine(durableConnect(packets.V5, "backend"))
+	for i := range h.devices {
+		h.devices[i] = h.dialLine(cleanConnect(packets.V5, fmt.Sprint(i)))
+	}
+	return h
+}
+
+func (h *batchedHistory) dialLine(pk *packets.Connect) *line {
+	l := &line{conn: h.Conn(h.t)}
+	go l.read(packets.V5)
+	pk.Properties.ReceiveMaximum = 1000
+	h.send(l, pk)
+	return l
+}
+
+func (h *batchedHistory) send(l *line, pk packets.Packet) {
+	b, _ := pk.Append(nil, packets.V5)
+	if _, err := l.conn.Write(b); err != nil {
+		h.t.Errorf("seed %d: %v", h.seed, err)
+	}
+	synctest.Wait()
+}
+
+func (h *batchedHistory) step() {
+	switch n, i := h.random.IntN(100), h.random.IntN(len(h.devices)); {
+	case n < 30:
+		id, m := uint16(len(h.messages)), batchedMessage{archived: n < 4}
+		h.messages, h.pending[i] = append(h.messages, m), append(h.pending[i], id)
+		h.send(h.devices[i], &packets.Publish{Topic: fmt.Sprint("t/", m.archived), Payload: []byte{byte(id)}, QoS: 1, PacketID: id})
+	case n < 65 && len(h.inflight) > 0:
+		pk := h.inflight[0]
+		h.inflight, h.messages[pk.Payload[0]].consumed = h.inflight[1:], true
+		h.send(h.backend, &packets.Puback{PacketID: pk.PacketID})
+	case n < 85:
+		advance(time.Duration(1+h.random.IntN(3)) * time.Millisecond)
+	case n < 87 && !h.failed:
+		h.devices[i], h.pending[i] = h.dialLine(cleanConnect(packets.V5, fmt.Sprint(i))), nil
+	case n < 88 && h.seed%3 == 0:
+		h.failed = true
+		h.fail(errors.New("the disk has failed"))
+	case h.resume == nil:
+		h.resume = h.stop()
+	case n < 94:
+		h.disk.step()
+	default:
+		h.resume()
+		h.resume = nil
+	}
+}
+
+func (h *batchedHistory) collect() {
+	synctest.Wait()
+	h.inflight = append(h.inflight, packetsOf[*packets.Publish](h.backend)...)
+	for i, d := range h.devices {
+		for _, ack := range packetsOf[*packets.Puback](d) {
+			if slices.Index(h.pending[i], ack.PacketID) != 0 {
+				h.t.Errorf("seed %d: PUBACK %d, want the first of %v", h.seed, ack.PacketID, h.pending[i])
+				return
+			}
+			h.pending[i], h.messages[ack.PacketID].accepted = h.pending[i][1:], !ack.Code.Failed()
+		}
+	}
+}
+
+func packetsOf[P packets.Packet](l *line) (all []P) {
+	for _, pk := range l.take() {
+		if pk, ok := pk.(P); ok {
+			all = append(all, pk)
+		}
+	}
+	return all
+}
+
+// queued returns the messages that a session gets when it connects.
+func (h *batchedHistory) queued(clientID string) (numbers []int) {
+	for _, pk := range packetsOf[*packets.Publish](h.dialLine(durableConnect(packets.V5, clientID))) {
+		numbers = append(numbers, int(pk.Payload[0]))
+	}
+	return numbers
+}
+
+func (h *batchedHistory) crashAndCheck() {
+	h.mu.Lock()
+	h.servers++ // the stalled write is lost too
+	h.mu.Unlock()
+	if h.fail(nil); h.resume != nil {
+		h.resume()
+	}
+	h.crash()
+	backend, archive := h.queued("backend"), h.queued("archive")
+	for n, m := range h.messages {
+		followsDuplicate := !h.failed && len(backend) > 0 && backend[0] < n
+		if m.accepted && (!m.consumed || followsDuplicate) && !slices.Contains(backend, n) {
+			h.t.Errorf("seed %d: the backend gets %v, without message %d: %+v", h.seed, backend, n, m)
+		}
+		if m.accepted && m.archived && !slices.Contains(archive, n) {
+			h.t.Errorf("seed %d: the offline session gets %v, without message %d", h.seed, archive, n)
+		}
+	}
+}

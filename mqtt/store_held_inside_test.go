@@ -1,0 +1,25 @@
+package mqtt
+
+import (
+	"testing"
+
+	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// ForceHolding sets when commits are held. No client has connected yet.
+func ForceHolding(s *Server, mode socket.BatchingMode) { s.held.batching.Mode = mode }
+
+// HoldsCommits reports whether any commit is held.
+func HoldsCommits(s *Server) bool { return s.held.any.Load() }
+
+func TestTrafficPostponesForcedCollections(t *testing.T) {
+	t.Parallel()
+	p := &parker{server: New(nil)}
+	for _, messages := range []int64{0, 250, minimumTraffic, 1} {
+		p.server.stats.shards[messages%counterShards].received[packets.TypePublish].Add(messages)
+		if got := p.hasTraffic(); got != (messages >= minimumTraffic) {
+			t.Errorf("%d messages: traffic is %t", messages, got)
+		}
+	}
+}

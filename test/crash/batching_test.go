@@ -1,0 +1,47 @@
+package crash
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/linnetmq/linnet/internal/socket"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// TestBatching forces batching, for which the workload has too few clients. With LINNET_LONG=1, each mode runs with
+// both numbers of threads.
+func TestBatching(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	settings := []struct {
+		mode    socket.BatchingMode
+		threads int
+	}{{socket.BatchingAlways, 16}, {socket.BatchingAlternating, 1}, {socket.BatchingAlways, 1}, {socket.BatchingAlternating, 16}}
+	for i, tt := range settings[:need.Size(2, 4)] {
+		name, seed := fmt.Sprint(tt.mode, "/", tt.threads, "/"), uint64(400+i)
+		env := []string{socket.BatchingVariable + "=" + string(tt.mode), fmt.Sprint("GOMAXPROCS=", tt.threads)}
+		t.Run(name+"power cut", func(t *testing.T) {
+			t.Parallel()
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=20m", "-test.run=^(TestPowerCut|TestPowerCutFindsLoss)$")
+			cmd.Env = append(os.Environ(), env...)
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
+		t.Run(name+"kill", func(t *testing.T) {
+			t.Parallel()
+			p := linnet(t)
+			p.Env = env
+			mustHold(t, p, Config{Seed: seed, Kills: need.Size(3, 20)})
+		})
+		t.Run(name+"failover", func(t *testing.T) {
+			t.Parallel()
+			need.Unix(t, "signals")
+			c := cluster(t)
+			c.Env, c.Seed, c.Edges, c.Only = env, seed, true, []string{"the leader"}
+			clusterHolds(t, c, Config{Seed: seed, Kills: need.Size(2, 8), Events: 300})
+		})
+	}
+}
