@@ -274,6 +274,8 @@ type removalState byte
 const (
 	// untilCommitDone: the commit that stores it is still pending, and the deletion will follow.
 	untilCommitDone removalState = iota
+	// acknowledgedEarly: like untilCommitDone, but after a PUBACK, so that a held commit may be skipped.
+	acknowledgedEarly
 	// untilRefilled: it is being deleted, and a later refill will start before it.
 	untilRefilled
 	// untilRead: it has been deleted, but a read in progress may have seen it.
@@ -310,7 +312,7 @@ func (s *seqStates) finishCommit(seq uint64) (removed bool) {
 	if len(s.removed) == 0 {
 		return false
 	}
-	if until, left := s.removed[seq]; !left || until != untilCommitDone {
+	if until, left := s.removed[seq]; !left || until != untilCommitDone && until != acknowledgedEarly {
 		return false
 	}
 	delete(s.removed, seq)

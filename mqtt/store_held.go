@@ -25,6 +25,8 @@ type heldCommits struct {
 	timer    *time.Timer // runs while list is not empty; the completer waits for it
 	any      atomic.Bool // list is not empty, or is being submitted
 
+	candidates []durableDelivery // scratch space of skipAcknowledged
+
 	mu   sync.Mutex // held while commits are submitted, so that no later one overtakes them
 	list []heldCommit
 }
@@ -33,8 +35,9 @@ type heldCommits struct {
 const holdTime = 3 * time.Millisecond
 
 type heldCommit struct {
-	tx     StoreTx
-	commit *commit // not valid after tx is submitted
+	tx     StoreTx         // nil if the write is skipped; see store_held_skip.go
+	only   durableDelivery // see commit.onlyDelivery
+	commit *commit         // not valid after tx is submitted
 	acks   *ackQueue
 	level  StoreLevel
 	due    instant
@@ -52,7 +55,7 @@ func (in *inbound) commitOrHold(pub *publication) {
 		return
 	}
 	tx, c := in.takeTx(in.acks, 1)
-	in.server.held.add(heldCommit{tx: tx, commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
+	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
 }
 
 // shouldHold counts a commit that can be held, and reports whether there are enough of them.
@@ -94,6 +97,7 @@ func (h *heldCommits) release() {
 }
 
 func (h *heldCommits) releaseLocked() {
+	h.releaseSkippedLocked()
 	for _, e := range h.list {
 		e.tx.Commit(e.level, e.commit.onDone)
 		e.acks.held.Store(false)
@@ -106,8 +110,10 @@ func (h *heldCommits) releaseLocked() {
 
 // releaseDue is called when the timer has expired. That may have been for commits that are already submitted.
 func (h *heldCommits) releaseDue() {
+	h.skipAcknowledged()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.releaseSkippedLocked()
 	if now := h.server.clock.Now(); len(h.list) > 0 && h.list[0].due > now {
 		h.timer.Reset(time.Duration(h.list[0].due - now))
 		return
