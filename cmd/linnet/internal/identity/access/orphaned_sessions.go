@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
@@ -97,7 +98,7 @@ func (h lifecycle) MayReplaceSession(cl *mqtt.Client, owner string) bool {
 		return false
 	}
 	if !a.config.DefinesUsers() {
-		return true
+		return cli.Custom.Hooks == nil // a custom hook may be what verifies the names
 	}
 	by := a.requestOf(cl).AuthenticatedBy()
 	return by != nil && keyOf(by) != anonymousBackend && !a.userMayExist(owner)

@@ -4,7 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -55,4 +57,22 @@ func TestDeviceChangesItsUsername(t *testing.T) {
 			})
 		})
 	}
+}
+
+// It is not parallel, because a custom build is a property of the process.
+func TestUsersOfACustomHookOwnTheirSessions(t *testing.T) {
+	verify := func(_ *mqtt.Client, username string, password []byte) bool { return string(password) == username }
+	cli.Custom.Hooks = func() []any { return []any{mqtt.HookFuncs{OnLogin: verify}} }
+	defer func() { cli.Custom.Hooks = nil }()
+	synctest.Test(t, func(t *testing.T) {
+		b := newConfiguredBroker(t, withListener("access: {anonymous: everybody}"), "")
+		b.login("ann", "ann", withID("device"), func(pk *packets.Connect) { pk.Properties.SessionExpiryInterval = 3600 }).Close()
+		synctest.Wait()
+		if b.login("fay", "wrong") != nil || b.login("fay", "fay") == nil {
+			t.Fatal("the hook does not verify passwords")
+		}
+		if b.login("fay", "fay", withID("device")) != nil {
+			t.Error("another user has replaced the session")
+		}
+	})
 }
