@@ -115,7 +115,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 	b.write("password", password)
 	b.writeACL(true)
 	path := *otherProgram
-	if path == "" {
+	if ctl.customHook {
+		path = program.Custom(t)
+	} else if path == "" {
 		path = program.Linnet(t)
 	}
 	b.process = &crash.Process{Program: path, Dir: filepath.Join(b.dir, "data"), Args: []string{"--config", filepath.Join(b.dir, "linnet.yaml")}, Patience: timeout}

@@ -46,6 +46,8 @@ type control struct {
 	dynamicSecurity bool
 	// ldap puts the users into an LDAP group, which is mapped to a role.
 	ldap bool
+	// customHook runs the build in testdata/custom.
+	customHook bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool
 	// tenant is that of the cells' users and API keys. It needs userDatabase.
@@ -67,6 +69,7 @@ var controls = []control{
 	{name: "allow"},
 	{name: "edge node", edge: true},
 	{name: "deny", write: refuses, read: refuses, early: revokePermissions},
+	{name: "custom hook", write: refuses, read: refuses, customHook: true},
 	{name: "permission revoked", write: refuses, read: refuses, apply: revokePermissions},
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
 	{name: "ACL file replaced by a reload", write: refuses, read: refuses, apply: replaceFile("acl", commonRules)},

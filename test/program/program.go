@@ -74,6 +74,12 @@ func TestBroker(t testing.TB) string {
 	return must(t, testBroker)
 }
 
+// Custom returns the path of the custom build in test/matrix/testdata/custom. It is never built in advance.
+func Custom(t testing.TB) string {
+	t.Helper()
+	return must(t, custom)
+}
+
 // Commit returns the path of linnet as it was at a commit.
 func Commit(t testing.TB, commit string) string {
 	t.Helper()
@@ -103,6 +109,7 @@ func Path(dir, name string) string {
 var (
 	linnet     = sync.OnceValues(func() (string, error) { return build("linnet", "./cmd/linnet") })
 	raced      = sync.OnceValues(func() (string, error) { return build(RacedName, "./cmd/linnet", RaceFlags...) })
+	custom     = sync.OnceValues(func() (string, error) { return compile("linnet-custom", "./test/matrix/testdata/custom") })
 	testBroker = sync.OnceValues(func() (string, error) { return build("testbroker", "./bench/testbroker") })
 )
 
@@ -115,8 +122,7 @@ func must(t testing.TB, built func() (string, error)) string {
 	return path
 }
 
-// build returns the path of a main package's executable. The tests of several packages may build it at the same
-// time, while others run it, so it is replaced atomically.
+// build returns the path of a main package's executable.
 func build(name, pkg string, flags ...string) (string, error) {
 	if err := DependOnSource(); err != nil {
 		return "", err
@@ -126,6 +132,12 @@ func build(name, pkg string, flags ...string) (string, error) {
 		_ = os.Getenv(DigestVariable)
 		return Path(prebuilt, name), nil
 	}
+	return compile(name, pkg, flags...)
+}
+
+// compile builds a main package in bin/test. The tests of several packages may do that at the same time, while others
+// run the executable, so it is replaced atomically.
+func compile(name, pkg string, flags ...string) (string, error) {
 	dir := filepath.Join(repository.root, "bin", "test")
 	shared, private := Path(dir, name), Path(dir, fmt.Sprint(name, "-", os.Getpid()))
 	_ = os.Link(shared, private) // if it exists and is up to date, the go command does not link it again

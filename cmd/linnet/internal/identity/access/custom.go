@@ -2,10 +2,12 @@ package access
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // addCustomHooks adds the hooks of a custom build. They follow those of the policy, and a reload leaves them in place.
@@ -14,9 +16,20 @@ func (a *Access) addCustomHooks() error {
 		return nil
 	}
 	for _, hook := range slices.Concat([]any{accessext.CustomHooks(true)}, cli.Custom.Hooks(), []any{accessext.CustomHooks(false)}) {
+		if checksOnlyFilters(hook) {
+			return fmt.Errorf("custom build %s: hook %T has OnACLCheck but no OnDeliveryCheck, so a subscriber to # would receive the topics that it denies; "+
+				"add OnDeliveryCheck, and return nil from it if the hook restricts only publishing", cli.Custom.Name, hook)
+		}
 		if err := a.server.AddHook(hook, nil); err != nil {
 			return fmt.Errorf("custom build %s: %w", cli.Custom.Name, err)
 		}
 	}
 	return nil
+}
+
+// checksOnlyFilters reports whether a hook leaves open what wider subscriptions receive. Its OnACLCheck cannot decide
+// that, because it may block or call the server, and deliveries are checked with locks held.
+func checksOnlyFilters(hook any) bool {
+	_, checksDeliveries := hook.(mqtt.DeliveryChecker)
+	return hook != nil && !checksDeliveries && reflect.ValueOf(hook).MethodByName("OnACLCheck").IsValid() // with either signature
 }
