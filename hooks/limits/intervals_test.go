@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/ratetest"
 )
 
 // arrivals records when messages are routed.
@@ -34,13 +35,7 @@ func (a *arrivals) check(t *testing.T) int {
 	t.Helper()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for i, from := range a.times {
-		for n, to := range a.times[i:] {
-			if interval := to.Sub(from); n+1 > 5+int(5*(interval+time.Microsecond).Seconds()) { // pauses are rounded to nanoseconds
-				t.Fatalf("%d in %v", n+1, interval)
-			}
-		}
-	}
+	ratetest.Check(t, a.times, 5, 5)
 	return len(a.times)
 }
 
@@ -93,6 +88,22 @@ func TestNoIntervalExceedsRatePlusBurst(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestNoIntervalExceedsAConnectRate(t *testing.T) {
+	t.Parallel()
+	rate := limits.Rate{PerSecond: 5, Burst: 8}
+	for _, o := range []limits.Options{{Connects: rate}, {ListenerRates: map[string]limits.Rates{"memory": {Connects: rate}}}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := memory(t, o)
+			ratetest.Flood(t, 5, 8, func(attempt int) bool {
+				c := mqtttest.NewClient(t, ratetest.ConnFrom(s.Server, "192.0.2.1"), packets.V5)
+				defer c.Close()
+				c.Send(mqtttest.Connect(fmt.Sprint("c", attempt)))
+				return !mqtttest.Expect[*packets.Connack](c).Code.Failed()
+			})
+		})
 	}
 }
 
