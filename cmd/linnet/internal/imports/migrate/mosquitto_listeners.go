@@ -17,7 +17,7 @@ func (m *mosquittoFile) importListeners() {
 	c.Listeners = nil
 	switch {
 	case !m.reachable:
-		m.defaultListener.host, m.defaultListener.port = "127.0.0.1", 1883
+		m.defaultListener.host, m.defaultListener.port = "localhost", 1883 // 127.0.0.1 and ::1
 		m.listeners = []*mosquittoListener{m.defaultListener}
 	case m.defaultListener.configured:
 		m.defaultListener.port = cmp.Or(m.defaultListener.port, 1883)

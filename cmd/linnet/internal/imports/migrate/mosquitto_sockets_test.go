@@ -4,7 +4,9 @@ import (
 	"net"
 	"os"
 	"strings"
+	"testing"
 
+	"github.com/linnetmq/linnet/internal/bindaddr"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -48,4 +50,23 @@ func observeSockets(r *scenarioRun) {
 	info, err := os.Stat(socket)
 	r.must(err)
 	r.saw(info.Mode().Perm())
+}
+
+func TestMosquittoListenersOnLocalhost(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"": "127.0.0.1:1883 [::1]:1883",
+		// A listener that the import closes must not prevent the start.
+		"listener 1 ::\npsk_hint x":                               "127.0.0.1:1",
+		"listener 1\nsocket_domain ipv6\npsk_hint x":              "127.0.0.1:1",
+		"listener 1\nsocket_domain ipv6\nbind_interface missing0": "127.0.0.1:1",
+	} {
+		c, err := Import(Mosquitto, "f", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := bindaddr.Resolve(c.Listeners[0].Address, c.Listeners[0].AddressFamily); strings.Join(got, " ") != want {
+			t.Errorf("%q: got %q, %v, want %s", text, got, err, want)
+		}
+	}
 }

@@ -42,19 +42,19 @@ func TestMosquittoListeners(t *testing.T) {
 		want       []string
 		missing    string // "" if nothing is
 	}{
-		{"nothing", "", []string{"tcp 127.0.0.1:1883 loopback"}, ""},
+		{"nothing", "", []string{"tcp localhost:1883 loopback"}, ""},
 		{"comments", "listener 1884 # here\nallow_anonymous true # for a test\n  # more\n", []string{"tcp :1884 everybody"}, ""},
 		{"blanks", "listener\t1884   10.0.0.1  \r\nallow_anonymous  1\r\n", []string{"tcp 10.0.0.1:1884 everybody"}, ""},
 		{"no rule", "listener 1883\n", []string{"tcp :1883 nobody"}, ""},
 		{"old words", "port 1884\nbind_address 10.0.0.1\nallow_anonymous true\n", []string{"tcp 10.0.0.1:1884 everybody"}, ""},
-		{"users of this machine", "password_file p\n", []string{"tcp 127.0.0.1:1883 loopback"}, ""},
+		{"users of this machine", "password_file p\n", []string{"tcp localhost:1883 loopback"}, ""},
 		{"a limit opens the default listener", "max_connections 100\nlistener 9001\nprotocol websockets\nallow_anonymous true\n", []string{"ws :9001 everybody", "tcp :1883 everybody"}, ""},
 		{"an address, too", "bind_address 127.0.0.1\nlistener 9001\nallow_anonymous true\n", []string{"tcp :9001 everybody", "tcp 127.0.0.1:1883 everybody"}, ""},
 		{"and its users", "per_listener_settings true\npassword_file p\nlistener 9001\nallow_anonymous true\n", []string{"tcp :9001 everybody without names", "tcp :1883 nobody p"}, ""},
 		{"a rule does not", "per_listener_settings true\nacl_file a\nallow_anonymous true\nlistener 9001\n", []string{"tcp :9001 nobody"}, ""},
-		{"nor without a listener", "max_connections 100\n", []string{"tcp 127.0.0.1:1883 loopback"}, ""},
-		{"certificates without a listener", pair + "cafile a\nrequire_certificate true\n", []string{"tls 127.0.0.1:1883 loopback"}, ""},
-		{"keys without a listener", "psk_hint home\n", []string{"tcp 127.0.0.1:1883 shut"}, "psk_hint home"},
+		{"nor without a listener", "max_connections 100\n", []string{"tcp localhost:1883 loopback"}, ""},
+		{"certificates without a listener", pair + "cafile a\nrequire_certificate true\n", []string{"tls localhost:1883 loopback"}, ""},
+		{"keys without a listener", "psk_hint home\n", []string{"tcp localhost:1883 shut"}, "psk_hint home"},
 		{"a rule of a listener", "listener 1883\nlistener_allow_anonymous false\nlistener 1884\nallow_anonymous true\n", []string{"tcp :1883 nobody", "tcp :1884 everybody"}, ""},
 		{"a certificate is the user", "listener 8883\n" + pair + "cafile a\nrequire_certificate true\nuse_identity_as_username true\n", []string{"tls :8883 nobody"}, ""},
 		{
@@ -87,8 +87,8 @@ func TestMosquittoListeners(t *testing.T) {
 		{"certificates without TLS", "listener 1883\nrequire_certificate true\nallow_anonymous true\n", []string{"tcp 127.0.0.1:1883 shut"}, "require_certificate"},
 		{"certificates on a Unix socket", "listener 0 /s\n" + pair + "allow_anonymous true\n", []string{"unix /s shut"}, "certfile c"},
 		{"two that are shut at one port", "listener 1883 10.0.0.1\nlistener 1883 10.0.0.2\nallow_anonymous true\nclientid_prefixes *\n", []string{"tcp 127.0.0.1:1883 shut"}, "listener 1883 10.0.0.2: not imported"},
-		{"a bridge", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_cafile x\n", []string{"tcp 127.0.0.1:1883 loopback"}, ""},
-		{"a bridge with a key", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_identity x\nbridge_psk 1\n", []string{"tcp 127.0.0.1:1883 loopback"}, "connection cloud: the bridge is not imported, because Linnet has no equivalent of bridge_identity, bridge_psk"},
+		{"a bridge", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_cafile x\n", []string{"tcp localhost:1883 loopback"}, ""},
+		{"a bridge with a key", "connection cloud\naddress 127.0.0.1\ntopic # out 1\nbridge_identity x\nbridge_psk 1\n", []string{"tcp localhost:1883 loopback"}, "connection cloud: the bridge is not imported, because Linnet has no equivalent of bridge_identity, bridge_psk"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -182,7 +182,7 @@ func TestMosquittoAboveTheListener(t *testing.T) {
 		{"nothing", "listener 1884\n", "listener 1884: all clients are refused, as in Mosquitto, because it has neither password_file nor allow_anonymous true: add one of these settings", ""},
 		{"users below", each + "listener 1884\npassword_file p\n", "", ""},
 		{"users of the default listener", each + "port 1884\npassword_file p\n", "listener 1884: clients without a username are refused, although Mosquitto 2.0 allows them", ""},
-		{"users of this machine", "allow_anonymous false\npassword_file p\n", "listener 1883 127.0.0.1: clients without a username are refused, although", ""},
+		{"users of this machine", "allow_anonymous false\npassword_file p\n", "listener 1883 localhost: clients without a username are refused, although", ""},
 		{"users of all", "password_file p\nlistener 1884\n", "", ""},
 		{"at the default port", each + "password_file p\nlistener 1883\n", "", "f:3:1: listener: the default listener already uses this port"},
 		{"a limit at the default port", "max_connections 5\nlistener 1883\nallow_anonymous true\n", "", "f:2:1: listener: the default listener already uses this port"},
