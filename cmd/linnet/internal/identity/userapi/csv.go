@@ -59,10 +59,13 @@ func (im *importer) readCSV(body *bufio.Reader) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	limited := &io.LimitedReader{R: &quotedCRLF{from: body}}
+	start = bytes.TrimLeft(start, "\r\n")
+	limited := &io.LimitedReader{R: &lineEndings{from: body, onlyCR: firstLineEndsWithCR.Match(start)}}
 	rows := csv.NewReader(limited)
 	rows.FieldsPerRecord, rows.ReuseRecord = -1, true
-	start, _, _ = bytes.Cut(bytes.TrimLeft(start, "\r\n"), []byte("\n"))
+	if end := bytes.IndexAny(start, "\r\n"); end >= 0 {
+		start = start[:end]
+	}
 	if i := bytes.IndexAny(start, ",;\t"); i >= 0 {
 		rows.Comma = rune(start[i])
 		rows.TrimLeadingSpace = rows.Comma != '\t' && bytes.HasPrefix(start[i+1:], []byte(" ")) // as in the header

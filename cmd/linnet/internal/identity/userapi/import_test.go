@@ -44,7 +44,7 @@ func TestInvalidImport(t *testing.T) {
 			"ann,secret":                                 "line 1: unknown column",
 			"password\nx":                                "username is missing",
 			"username,Username":                          "appears twice",
-			"username\rann\r":                            "carriage return",
+			"username\rann\rann\r":                       `line 3: user \"ann\" appears more than once`,
 			"username\nann\nb,c":                         "line 3: column 2 has a value",
 			"username,disabled\nann":                     "line 2: the header has 2 columns",
 			"username\nann\nj\xfcrgen":                   "line 3: username: this line is not UTF-8",
@@ -74,10 +74,19 @@ func TestCSVAsSaved(t *testing.T) {
 	a := newTestAPI(t)
 	wide, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String("username\tread_only\r\nzoë\ttrue\r\n")
 	must(t, err)
-	for _, file := range []string{wide, "read_only, username\n1, zoë", "\ufeffUsername;Read only;\r\n;;\r\nzoë;TRUE;\r\n", "sep=;\nread-only;username\nyes;\"zoë\""} {
+	for _, file := range []string{wide, "username;read_only\rzoë;1\r", "read_only, username\n1, zoë", "\ufeffUsername;Read only;\r\n;;\r\nzoë;TRUE;\r\n", "sep=;\nread-only;username\nyes;\"zoë\""} {
 		a.expect("POST import", csvType, file, 200, `"created":{"users":1`)
 		a.get("users", `[{"username":"zoë","read_only":true}]`)
 		a.expect("DELETE users/zo%C3%AB", "", "", 204, "")
+	}
+}
+
+func TestJSONTimeWithASpace(t *testing.T) {
+	a := newTestAPI(t)
+	for i, text := range []string{"2030-01-31 12:00:00", "2030-01-31 12:00:00+00:00"} {
+		a.expect("POST import", jsonLinesType, fmt.Sprintf(`{"user": {"username": "u%d", "expires": %q, "description": %[2]q}}`, i, text), 200, `"created":{"users":1`)
+		a.get(fmt.Sprint("users/u", i), `"expires":"2030-01-31T12:00:00Z"`)
+		a.get(fmt.Sprint("users/u", i), text)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -83,6 +84,23 @@ func (im *importer) readJSONLines(body *bufio.Reader) error {
 	}
 }
 
+// timeWithSpace matches a time as Python and SQL print it. It cannot match inside a string, where quotes are escaped.
+var timeWithSpace = regexp.MustCompile(`([{,]\s*"(?:expires|certificates_from)"\s*:\s*")(\d{4}-\d\d-\d\d [^"]*)`)
+
+// withStandardTimes converts such times to RFC 3339, by the rules for CSV.
+func withStandardTimes(line []byte) []byte {
+	if !bytes.ContainsRune(line, ' ') {
+		return line
+	}
+	return timeWithSpace.ReplaceAllFunc(line, func(field []byte) []byte {
+		parts := timeWithSpace.FindSubmatch(field)
+		if t, err := parseTime(string(parts[2])); err == nil {
+			return t.AppendFormat(bytes.Clone(parts[1]), time.RFC3339Nano)
+		}
+		return field // the decoder reports it
+	})
+}
+
 func (im *importer) readLine(line []byte) error {
 	if len(line) == 0 {
 		return nil
@@ -90,6 +108,7 @@ func (im *importer) readLine(line []byte) error {
 	if err := textfile.Check(line); err != nil {
 		return err
 	}
+	line = withStandardTimes(line)
 	e, err := decodeEntry(line)
 	if err == nil && im.merge {
 		e, err = im.merged(e, line)

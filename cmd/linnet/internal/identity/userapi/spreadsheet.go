@@ -87,14 +87,18 @@ func unescapeCell(cell string) string {
 	return escapedInnerFormula.ReplaceAllString(cell, "$1$2")
 }
 
-// quotedCRLF doubles the CR of a CRLF between quotes, because package csv removes one.
-type quotedCRLF struct {
+// firstLineEndsWithCR matches a file whose lines end with a carriage return alone.
+var firstLineEndsWithCR = regexp.MustCompile(`^[^\r\n]*\r+[^\r\n]`)
+
+// lineEndings doubles the CR of a CRLF between quotes, because package csv removes one.
+type lineEndings struct {
 	from            *bufio.Reader
+	onlyCR          bool // a CR outside quotes ends a line
 	quoted, afterCR bool
 }
 
 // Read returns at most one line, so it does not wait for more input than a row needs.
-func (q *quotedCRLF) Read(b []byte) (n int, _ error) {
+func (q *lineEndings) Read(b []byte) (n int, _ error) {
 	for n < len(b) && (n == 0 || b[n-1] != '\n') {
 		c, err := q.from.ReadByte()
 		if err != nil {
@@ -104,6 +108,8 @@ func (q *quotedCRLF) Read(b []byte) (n int, _ error) {
 		q.quoted, q.afterCR = q.quoted != (c == '"'), c == '\r'
 		if double {
 			c, _ = '\r', q.from.UnreadByte() // it cannot fail after ReadByte
+		} else if c == '\r' && q.onlyCR && !q.quoted {
+			c = '\n'
 		}
 		b[n] = c
 		n++
