@@ -5,8 +5,10 @@
 package deploytest
 
 import (
+	"encoding/json"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,7 +16,9 @@ import (
 	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/engine"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 )
 
 // renderFiles does what "helm template" does.
@@ -285,17 +289,47 @@ func TestChartSkipsCheckOfFilesOnClaims(t *testing.T) {
 		"config: {access: {acl_file: /database/acl}}":                    true,
 		"config: {log: {file: /data/log}}":                               true,
 	} {
-		files, err := renderFiles(t, "linnet", values+"\nchecks: {configOnSync: true}")
-		checked, warned := strings.Contains(files["linnet/templates/checks.yaml"], "[config, check]"), strings.Contains(files["linnet/templates/NOTES.txt"], "Warning")
+		files, err := renderFiles(t, "linnet", values)
+		checked, warned := strings.Contains(files["linnet/templates/checks.yaml"], "[config, check"), strings.Contains(files["linnet/templates/NOTES.txt"], "Warning")
 		if err != nil || checked != want || warned == want {
 			t.Errorf("%s: checked %t, warned %t, %v", values, checked, warned, err)
 		}
 	}
 }
 
-func TestChartFirstSyncNeedsNoOtherSecrets(t *testing.T) {
-	files, err := renderFiles(t, "linnet", "auth: {existingSecret: created-later}\ntls: {existingSecret: created-later}")
-	if hooks := files["linnet/templates/checks.yaml"]; err != nil || strings.Contains(hooks, "created-later") {
-		t.Errorf("%v\n%s", err, hooks)
+func TestChartChecksEverySyncButTheFirst(t *testing.T) {
+	files, err := renderFiles(t, "linnet", `
+auth: {existingSecret: later}
+tls: {existingSecret: later}
+extraEnv: [{name: A, valueFrom: {secretKeyRef: {name: later, key: a}}}]
+extraEnvFrom: [{secretRef: {name: later}}]
+extraVolumes: [{name: a, configMap: {name: later}}, {name: b, projected: {sources: [{secret: {name: later}}]}}]`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	docs := strings.Split(files["linnet/templates/checks.yaml"], "\n---\n")
+	var defaults corev1.Secret
+	var installed corev1.ConfigMap
+	var job batchv1.Job
+	for text, object := range map[string]any{docs[0]: &defaults, docs[len(docs)-1]: &job, files["linnet/templates/state.yaml"]: &installed} {
+		if err := yaml.UnmarshalStrict([]byte(text), object); err != nil {
+			t.Fatalf("%v\n%s", err, text)
+		}
+	}
+	pod := job.Spec.Template.Spec
+	text, err := json.Marshal(pod)
+	if optional := regexp.MustCompile(`"later"(,"items":\[.*?\])?[^{}]*"optional":true`).FindAll(text, -1); err != nil || len(optional) != 6 {
+		t.Errorf("%d of 6 references are optional: %v\n%s", len(optional), err, text)
+	}
+	c := pod.Containers[len(pod.Containers)-1]
+	from, skip := c.EnvFrom[0], c.Env[len(c.Env)-1]
+	if !slices.Equal(c.Args, []string{"config", "check", "--help=$(" + skip.Name + ")"}) {
+		t.Errorf("arguments: %q", c.Args)
+	}
+	if from.SecretRef.Name != defaults.Name || string(defaults.Data[strings.TrimPrefix(skip.Name, from.Prefix)]) != "true" {
+		t.Error("the first sync is checked")
+	}
+	if ref := skip.ValueFrom.ConfigMapKeyRef; ref.Name != installed.Name || !*ref.Optional || installed.Data[ref.Key] != "false" {
+		t.Error("later syncs are not checked")
 	}
 }

@@ -104,8 +104,6 @@ networkPolicy:
 checks:
   # The new image accepts the new configuration.
   config: true
-  # Also check it with tools that only render the chart, such as Argo CD. The Secrets that the pods use must already exist.
-  configOnSync: false
   # No data node is down while another one would restart.
   quorum: true
   # A tool that only renders the chart does not replace generated passwords and certificates.

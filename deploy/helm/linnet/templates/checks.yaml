@@ -27,6 +27,13 @@ unknown command. If the release has no such key, the argument keeps a default th
 {{-   end }}
 {{- end }}
 
+{{- /* Marks the Secrets and ConfigMaps that a volume or a variable refers to as optional, in place. */}}
+{{- define "linnet.makeOptional" -}}
+{{- range pick . "secret" "configMap" "secretRef" "configMapRef" "secretKeyRef" "configMapKeyRef" }}{{ $_ := set . "optional" true }}{{ end }}
+{{- range (.projected).sources }}{{ include "linnet.makeOptional" . }}{{ end }}
+{{- with .valueFrom }}{{ include "linnet.makeOptional" . }}{{ end }}
+{{- end }}
+
 {{- define "linnet.checkPod" -}}
 {{- $root := .root -}}
 {{- $name := include "linnet.name" $root -}}
@@ -50,16 +57,29 @@ spec:
             {{ first $source }}: {name: {{ index $source 1 }}, key: {{ last $source }}, optional: true}
     {{- end }}
   {{- if .config }}
+    {{- $container := include "linnet.commandContainer" (list $root 0) | fromYaml }}
+    {{- /*
+    Argo CD renders every sync as an installation, and runs this Job before the first one too, when the Secrets may not
+    exist. So the pod starts without them, and only prints the help unless it finds an installed release.
+    */}}
+    {{- $mayBeFirst := not $root.Release.IsUpgrade }}
+    {{- if $mayBeFirst }}
+    {{-   $skip := dict "name" "CHECK_SKIP" "valueFrom" (dict "configMapKeyRef" (dict "name" (printf "%s-state" $name) "key" "skip-check")) }}
+    {{-   $_ := set $container "env" (append $container.env $skip) }}
+    {{-   range concat $container.env $container.envFrom }}{{ include "linnet.makeOptional" . }}{{ end }}
+    {{-   $_ := set $container "envFrom" (prepend $container.envFrom (dict "prefix" "CHECK_" "secretRef" (dict "name" (printf "%s-check" $name)))) }}
+    {{- end }}
     - name: config
-      {{- include "linnet.commandContainer" (list $root 0) | nindent 6 }}
+      {{- toYaml $container | nindent 6 }}
       {{- include "linnet.jobResources" $root | nindent 6 }}
-      args: [config, check]
+      args: [config, check{{ if $mayBeFirst }}, --help=$(CHECK_SKIP){{ end }}]
   volumes:
     - {name: data, emptyDir: {}}
     {{- /* Generated Secrets may not exist yet, and claims are in use by the broker. */}}
     {{- $generated := dict "users" (not $root.Values.auth.existingSecret) "machines" .generatesCA "edge" (include "linnet.hasEdgeCA" $root) }}
     {{- range include "linnet.dataVolumes" $root | fromYamlArray }}
     {{- if get $generated .name }}{{ $_ := set .secret "secretName" (printf "%s-check" $name) }}{{ end }}
+    {{- if $mayBeFirst }}{{ include "linnet.makeOptional" . }}{{ end }}
     - {{ ternary (dict "name" .name "emptyDir" dict) . (hasKey . "persistentVolumeClaim") | toJson }}
     {{- end }}
   {{- end }}
@@ -76,6 +96,7 @@ metadata:
 data:
   REFUSAL: {{ b64enc "version" }}
   URL: {{ b64enc "--help" }}
+  SKIP: {{ b64enc "true" }}
   users: ""
   {{- if $generatesCA }}
   {{- /* No node trusts this certificate. */}}
@@ -85,9 +106,7 @@ data:
   tls.key: {{ b64enc $own.Key }}
   {{- end }}
 {{- range $event, $guards := dict "upgrade" $upgrade "rollback" $rollback }}
-{{- /* Argo CD renders every sync as an installation, and runs this Job before the first one too, when the Secrets that it mounts may not exist. */}}
-{{- $installed := or $.Release.IsUpgrade ($.Values.checks).configOnSync }}
-{{- $config := and (eq $event "upgrade") $installed (include "linnet.on" ($.Values.checks).config) (not (include "linnet.filesOnClaims" $)) }}
+{{- $config := and (eq $event "upgrade") (include "linnet.on" ($.Values.checks).config) (not (include "linnet.filesOnClaims" $)) }}
 {{- if or $guards $config }}
 {{- $pod := include "linnet.checkPod" (dict "root" $ "guards" $guards "config" $config "generatesCA" $generatesCA) }}
 ---

@@ -6,6 +6,7 @@ metadata:
   labels: {{- include "linnet.labels" . | nindent 4 }}
 data:
   replicas: {{ quote .Values.replicas }}
+  skip-check: "false"
   volume-size: {{ quote .Values.persistence.size }}
   {{- range until (int (include "linnet.clusterSize" .)) }}
   guard-size-{{ . }}: cannot reduce the number of data nodes; keep replicas={{ $.Values.replicas }}{{ if eq (int $.Values.replicas) 1 }} and edge.enabled=true{{ end }}
