@@ -98,7 +98,7 @@ func TestNoIntervalExceedsAConnectRate(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := memory(t, o)
 			ratetest.Flood(t, 5, 8, func(attempt int) bool {
-				c := mqtttest.NewClient(t, ratetest.ConnFrom(s.Server, "192.0.2.1"), packets.V5)
+				c := mqtttest.NewClient(t, ratetest.ConnFrom(t, s.Server, "192.0.2.1"), packets.V5)
 				defer c.Close()
 				c.Send(mqtttest.Connect(fmt.Sprint("c", attempt)))
 				return !mqtttest.Expect[*packets.Connack](c).Code.Failed()

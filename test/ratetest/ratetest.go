@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,10 +46,16 @@ func Flood(t testing.TB, perSecond float64, burst int, passes func(attempt int) 
 }
 
 // ConnFrom returns a connection in memory that the server sees at an IP address, on the listener "memory".
-func ConnFrom(s *mqtt.Server, address string) net.Conn {
+func ConnFrom(t testing.TB, s *mqtt.Server, address string) net.Conn {
+	t.Helper()
 	client, server := net.Pipe()
 	remote := net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(address), 1))
-	go func() { _ = s.EstablishConnection("memory", remoteConn{server, remote}) }() // the client sees a refusal
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = s.EstablishConnection("memory", remoteConn{server, remote}) }) // the client sees a refusal
+	t.Cleanup(func() {
+		_ = client.Close() // closed already by most tests
+		serving.Wait()
+	})
 	return client
 }
 

@@ -31,7 +31,7 @@ func TestNoIntervalExceedsALoginRate(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, _ := serve(t, guard.Options{Source: new(source), Delay: -1})
 				try := func(address, user, password string) packets.Code {
-					c := mqtttest.NewClient(t, ratetest.ConnFrom(s.Server, address), packets.V5)
+					c := mqtttest.NewClient(t, ratetest.ConnFrom(t, s.Server, address), packets.V5)
 					defer c.Close()
 					c.Send(mqtttest.Login(fmt.Sprint("c-", ids.Add(1)), user, password))
 					return mqtttest.ExpectWithin[*packets.Connack](c, time.Minute).Code
