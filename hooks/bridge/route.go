@@ -20,7 +20,15 @@ const routeProperty = routemark.Property
 // already passed through that bridge or rule.
 func Passed(user []packets.UserProperty, mark string) bool {
 	return slices.ContainsFunc(user, func(u packets.UserProperty) bool {
-		return u.Key == routeProperty && slices.Contains(strings.Fields(u.Value), mark)
+		if u.Key != routeProperty {
+			return false
+		}
+		for passed := range strings.FieldsSeq(u.Value) {
+			if passed == mark {
+				return true
+			}
+		}
+		return false
 	})
 }
 

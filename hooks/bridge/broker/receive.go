@@ -58,7 +58,9 @@ func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *pac
 	local := &packets.Publish{Topic: topic, Payload: pk.Payload, QoS: t.localQoS(pk.Topic, pk.QoS), Retain: pk.Retain && v == apply, Properties: pk.Properties}
 	local.Properties.Unset(packets.PropSubscriptionID)
 	if c.version == packets.V5 && !own {
-		local.Properties.User = bridge.Marked(pk.Properties.User, t.mark)
+		if local.Properties.User = t.markOnly; len(pk.Properties.User) > 0 {
+			local.Properties.User = bridge.Marked(pk.Properties.User, t.mark)
+		}
 	}
 	return local
 }
@@ -77,6 +79,13 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 		return nil
 	}
 	if t.closed {
+		return nil
+	}
+	if local == nil && pk.QoS == 1 { // such as an echo; it needs no state
+		delete(c.session.inbound, pk.PacketID)
+		if c == t.conn {
+			c.acknowledge(packets.TypePuback, pk.PacketID, packets.CodeSuccess)
+		}
 		return nil
 	}
 	t.arrived++
@@ -112,6 +121,11 @@ func (a *inbound) is(local *packets.Publish) bool {
 
 // publish passes a message to the bridge, with the remainder of its Message Expiry Interval [MQTT-3.3.2-6].
 func (t *Target) publish(a *inbound) {
+	done := func(err error) { t.stored(a, err) }
+	if !a.retried.Load() && a.packet.Properties.MessageExpiryInterval == 0 { // saves the allocation of a copy
+		t.link.Publish(a.packet, done)
+		return
+	}
 	pk := *a.packet
 	pk.Dup = a.retried.Load()
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
@@ -122,7 +136,7 @@ func (t *Target) publish(a *inbound) {
 		}
 		*expiry -= uint32(waited)
 	}
-	t.link.Publish(&pk, func(err error) { t.stored(a, err) })
+	t.link.Publish(&pk, done)
 }
 
 // stored handles the result of publishing a message locally.
