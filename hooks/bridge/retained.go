@@ -64,15 +64,22 @@ func (q *queueControl) Overflowed() int64 {
 	return dropped["queue_full"] + dropped["slow_connection"]
 }
 
-// RetainedWithin implements hookext.RetainedQueue.
-func (q *queueControl) RetainedWithin(filters []string, messages, bytes int) bool {
+// Warn implements hookext.RetainedQueue.
+func (q *queueControl) Warn(problem error) {
+	q.bridge.log.Warn("retained messages are not synchronized as configured", "err", problem)
+}
+
+// RangeRetained implements hookext.RetainedQueue.
+func (q *queueControl) RangeRetained(filters []string, f func(topic string, payload []byte) bool) bool {
 	for _, filter := range filters {
 		for query := (mqtt.RetainedQuery{Filter: filter}); ; {
 			page, err := q.bridge.server.Retained(query)
 			for _, m := range page.Messages {
-				messages, bytes = messages-1, bytes-len(m.Payload)
+				if !f(m.Topic, m.Payload) {
+					return false
+				}
 			}
-			if err != nil || messages < 0 || bytes < 0 {
+			if err != nil {
 				return false
 			}
 			if query.After = page.Next; page.Next == "" {

@@ -20,8 +20,10 @@ type RetainedQueue interface {
 	QueueAllRetained()
 	// Overflowed returns how many messages the queue has ever dropped for lack of room.
 	Overflowed() int64
-	// RetainedWithin reports whether the retained messages that match the filters are within both limits.
-	RetainedWithin(filters []string, messages, bytes int) bool
+	// RangeRetained calls f for each filter's retained messages until it returns false, and reports whether it saw all.
+	RangeRetained(filters []string, f func(topic string, payload []byte) bool) (complete bool)
+	// Warn logs why the synchronization is partial.
+	Warn(problem error)
 	// ReportSync sets bridge.Status.RetainedSync.
 	ReportSync(state string)
 }

@@ -24,6 +24,7 @@ type history struct {
 	cloud   *node
 	sites   []*site
 	topics  []*historyTopic
+	turns   *historyTopic // the cloud writes it while the link is quiet, and then a site once during a fault
 	owed    []owedMessage
 	count   int
 	steps   []string
@@ -49,6 +50,7 @@ func TestBridgeHistories(t *testing.T) {
 		"durable":     {Version: packets.V5},
 		"clean":       {Version: packets.V5, CleanStart: true},
 		"discarding":  {Version: packets.V5, OfflineQueue: broker.QueueExceptQoS0},
+		"no-queue":    {Version: packets.V5, OfflineQueue: broker.QueueNone},
 		"slow":        {Version: packets.V5, MaximumRate: 50, Inflight: 3},
 		"failover":    {Version: packets.V5, RoundRobin: true, URLs: []string{"quic://first.invalid:1", "quic://second.invalid:1"}},
 		"MQTT3":       {Version: packets.V311},
@@ -91,6 +93,7 @@ func newHistory(t *testing.T, o broker.Options, seed uint64) *history {
 			add("both/any", all, all)
 		}
 	}
+	h.turns = &historyTopic{"both/turns", 1, all[:2], all[:2], map[*node]string{}}
 	h.check()
 	return h
 }
@@ -123,7 +126,16 @@ func (h *history) work(writes int) {
 	}
 }
 
+func (h *history) takeTurn(from *node) {
+	h.count++
+	h.turns.last = map[*node]string{from: strconv.Itoa(h.count)}
+	h.note(h.turns.name, h.count)
+	from.write(h.turns.name, h.turns.last[from], h.turns.qos)
+}
+
 func (h *history) disturb() {
+	h.takeTurn(h.cloud)
+	wait(time.Second)
 	for range 1 + h.IntN(4) {
 		s, packet, silently := h.sites[h.IntN(2)], 1+h.IntN(60), h.IntN(3) == 0
 		h.note(s.options.ClientID, "fails at", packet, "silently:", silently)
@@ -144,6 +156,7 @@ func (h *history) disturb() {
 			s.reload()
 		}
 	}
+	h.takeTurn(h.sites[0].node)
 	h.note("repair")
 	h.sites[0].repair()
 	h.sites[1].repair()
@@ -153,7 +166,7 @@ func (h *history) disturb() {
 func (h *history) check() {
 	h.sites[0].repair()
 	h.sites[1].settle()
-	for _, topic := range h.topics {
+	for _, topic := range append(slices.Clip(h.topics), h.turns) {
 		value, isLast := h.cloud.value(topic.name), len(topic.last) == 0
 		for _, last := range topic.last {
 			isLast = isLast || last == value

@@ -51,13 +51,16 @@ type notes struct {
 
 	// Owned by the caller of load or save.
 	filters, saved string
-	hasHashes      bool
+
+	oldHashes map[string]string // see upgrade.go; owned by load, and then by Target.run
 
 	mu      sync.Mutex
 	state   syncState
 	missed  map[string]bool // the local topics whose retained message an outage has discarded
 	unsaved map[string]bool // the topics that were added to or removed from missed
 	closed  bool
+
+	converted bool // the old hashes may be deleted
 }
 
 func newNotes() *notes {
@@ -91,7 +94,7 @@ func (t *Target) loadNotes() error {
 
 func (n *notes) load(book *mqtt.Notebook) error {
 	var missed []string
-	n.book = book
+	n.book, n.oldHashes = book, make(map[string]string)
 	err := book.Range("", "", func(key string, value []byte) bool {
 		switch {
 		case key == stateKey:
@@ -99,7 +102,7 @@ func (n *notes) load(book *mqtt.Notebook) error {
 		case key == filtersKey:
 			n.filters = string(value)
 		case key < hashesEnd:
-			n.hasHashes = true
+			n.oldHashes[key] = string(value)
 		case strings.HasPrefix(key, missedPrefix):
 			missed = append(missed, string(value))
 		}
@@ -110,7 +113,7 @@ func (n *notes) load(book *mqtt.Notebook) error {
 	for _, topic := range missed {
 		n.missed[topic] = true
 	}
-	if n.saved == "" || n.hasHashes { // after a rollback to 0.5, the state is outdated
+	if n.saved == "" || len(n.oldHashes) > 0 { // after a rollback to 0.5, the state is outdated
 		return err
 	}
 	return errors.Join(err, json.Unmarshal([]byte(n.saved), &n.state))
@@ -161,6 +164,12 @@ func (n *notes) removeMissed(topic string) {
 	signal(n.wake)
 }
 
+func (n *notes) isMissed(topic string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.missed[topic]
+}
+
 func (n *notes) missedTopics() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -196,8 +205,8 @@ func (n *notes) close(ctx context.Context) error {
 func (n *notes) save(ctx context.Context) error {
 	n.mu.Lock()
 	state, err := json.Marshal(&n.state)
-	topics := n.unsaved
-	n.unsaved = make(map[string]bool)
+	topics, converted := n.unsaved, n.converted
+	n.unsaved, n.converted = make(map[string]bool), false
 	all := []mqtt.Note{{Key: stateKey, Value: state}, {Key: filtersKey, Value: []byte(n.filters)}}
 	for topic := range topics {
 		note := mqtt.Note{Key: fmt.Sprintf("%s%.16x", missedPrefix, sha256.Sum256([]byte(topic)))}
@@ -207,21 +216,21 @@ func (n *notes) save(ctx context.Context) error {
 		all = append(all, note)
 	}
 	n.mu.Unlock()
-	if err != nil || len(topics) == 0 && string(state) == n.saved {
+	if err != nil || len(topics) == 0 && string(state) == n.saved && !converted {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
-	if err = n.book.Write(ctx, all...); err == nil && n.hasHashes {
+	if err = n.book.Write(ctx, all...); err == nil && converted {
 		err = n.book.DeleteRange(ctx, "0", hashesEnd)
 	}
 	if err == nil {
-		n.saved, n.hasHashes = string(state), false
+		n.saved = string(state)
 		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.saved = ""
+	n.saved, n.converted = "", n.converted || converted
 	maps.Copy(n.unsaved, topics)
 	return err
 }

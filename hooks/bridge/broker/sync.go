@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -52,6 +53,7 @@ type syncRun struct {
 	flushes uint32 // owned by the reader
 
 	sentTwoWay, echoed atomic.Bool // a message on a two-way topic was sent; one has come back
+	echoIgnored        bool        // owned by synchronize
 
 	// Guarded by Target.mu.
 	deferred    []subscription // those to refresh at the barrier
@@ -59,6 +61,7 @@ type syncRun struct {
 	behindQueue bool           // a replay without an identifier was requested before the session's queue had arrived
 	activity    int            // counts the messages that may be queued or replayed ones
 	holding     bool           // retained messages on two-way topics are not sent
+	caughtUp    bool           // the remote broker has the queue and the missed values
 	pastBarrier bool
 	restoring   bool
 }
@@ -102,11 +105,17 @@ func (t *Target) refreshesAlways(c *conn) bool {
 	for _, p := range distinct(t.in) {
 		filters = append(filters, p.destination())
 	}
-	return t.queue.RetainedWithin(filters, limit, maxAutoBytes)
+	room := maxAutoBytes
+	return t.queue.RangeRetained(filters, func(_ string, payload []byte) bool {
+		limit, room = limit-1, room-len(payload)
+		return limit >= 0 && room >= 0
+	})
 }
 
 func (t *Target) reportSync(c *conn) {
 	switch {
+	case c.sync.echoIgnored:
+		t.queue.ReportSync("partial")
 	case t.o.RetainedSync == SyncNever:
 		t.queue.ReportSync("off")
 	case len(t.in) > 0 && !c.sync.enabled, t.twoWay && !c.sync.echo, len(t.out) > 0 && !c.retain:
@@ -123,7 +132,7 @@ func (t *Target) planRefresh(c *conn, all []subscription) (now []subscription) {
 	for _, s := range all {
 		twoWay := t.isTwoWay(s.mapping)
 		s.echo = r.echo && twoWay
-		wanted := required || r.enabled && (r.echo || !twoWay || c.session.replaying)
+		wanted := required || twoWay && c.session.replaying || r.enabled && (r.echo || !twoWay)
 		switch {
 		case !wanted || s.share != "":
 			if !subscribed {
@@ -138,7 +147,14 @@ func (t *Target) planRefresh(c *conn, all []subscription) (now []subscription) {
 			r.deferred, c.incomplete = append(r.deferred, s), r.due
 		}
 	}
+	if t.defersTwoWay(r) {
+		r.topics.markMissed(slices.DeleteFunc(t.notes.missedTopics(), func(topic string) bool { return !t.isTwoWayTopic(topic) }))
+	}
 	return now
+}
+
+func (t *Target) defersTwoWay(r *syncRun) bool {
+	return slices.ContainsFunc(r.deferred, func(s subscription) bool { return t.isTwoWay(s.mapping) })
 }
 
 // withReplay returns copies that request the remote values, and expects those. The caller holds Target.mu.
@@ -155,13 +171,14 @@ func (r *syncRun) withReplay(all ...subscription) []subscription {
 // synchronize runs until the connection closes. From then on, each step returns at once and stores nothing.
 func (t *Target) synchronize(ctx context.Context, c *conn) {
 	t.sendBacklog(ctx, c)
+	t.locked(func() { c.sync.caughtUp = ctx.Err() == nil })
 	if len(t.in) > 0 {
 		t.refresh(ctx, c)
 		t.finishRefresh(ctx, c)
 	}
 	for ctx.Err() == nil {
 		t.restore(ctx, c)
-		t.renewSubscriptions(ctx, c)
+		t.checkEcho(ctx, c)
 		retry.Wait(ctx.Done(), restoreInterval)
 		t.sendBacklog(ctx, c)
 	}
@@ -200,7 +217,7 @@ func (t *Target) refresh(ctx context.Context, c *conn) {
 			r.topics.forgetSeen()
 		}
 		r.pastBarrier, c.incomplete = true, false
-		c.session.replaying = slices.ContainsFunc(r.deferred, func(s subscription) bool { return t.isTwoWay(s.mapping) })
+		c.session.replaying = t.defersTwoWay(r)
 		c.subscribe(r.withReplay(r.deferred...))
 	})
 	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
@@ -262,30 +279,22 @@ func (t *Target) requestNested(ctx context.Context, c *conn) (requested bool) {
 	})
 }
 
-// renewSubscriptions replaces the two-way subscriptions of a session that ignores their No Local option, since Mosquitto
-// 2.0.11 keeps that of an existing subscription. A message could pass in between, so it waits until none is arriving.
-func (t *Target) renewSubscriptions(ctx context.Context, c *conn) {
+var errEchoIgnored = errors.New("the remote broker ignores a change of the echo on two-way topics in an existing session; " +
+	"connect once with clean_start while no inbound messages are expected")
+
+// checkEcho reports a session that ignores the No Local option: Mosquitto 2.0.11 keeps that of an existing subscription.
+// Replacing the subscription would lose the messages that are published between UNSUBSCRIBE and SUBSCRIBE.
+func (t *Target) checkEcho(ctx context.Context, c *conn) {
 	r := c.sync
-	isIgnored := func() bool { return r.sentTwoWay.Load() && r.echoed.Load() != r.echo }
-	if r.id == 0 || t.notes.get().Echo == r.echo || !isIgnored() || !t.awaitGap(ctx, c, longGap, restoreInterval) || !isIgnored() {
+	if r.id == 0 || t.notes.get().Echo == r.echo || !r.sentTwoWay.Load() {
 		return
 	}
-	var all []subscription
-	for _, s := range subscriptionsFor(t.in) {
-		if s.retainHandling, s.id, s.echo = replayNever, r.id, r.echo; t.isTwoWay(s.mapping) {
-			all = append(all, s)
+	t.awaitGap(ctx, c, longGap, longGap) // allows for the echo to arrive
+	if ignored := r.echoed.Load() != r.echo; ignored != r.echoIgnored && ctx.Err() == nil {
+		if r.echoIgnored = ignored; ignored {
+			t.queue.Warn(errEchoIgnored)
 		}
-	}
-	renewed := t.inBatches(ctx, c, all, func(batch []subscription) {
-		c.session.subscribed = subscriptionMode{}
-		c.unsubscribe(filtersOf(batch))
-		c.subscribe(batch)
-	})
-	if renewed {
-		t.notes.update(func(s *syncState) { s.Echo = r.echo })
 		t.reportSync(c)
-	} else if r.echo {
-		t.queue.ReportSync("partial")
 	}
 }
 
@@ -321,9 +330,10 @@ func (t *Target) restore(ctx context.Context, c *conn) {
 	t.notes.update(func(s *syncState) { s.Restore, s.Overflowed = false, overflowed })
 }
 
-// awaitGap reports whether, within the limit, no queued or replayed message arrived for the length of gap and a round trip.
+// awaitGap waits, up to the limit, until no queued or replayed message has arrived for the length of gap and a round trip.
 // Without the round trip, a dead link would count.
-func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration) (found bool) {
+func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration) {
+	found := false
 	for began := time.Now(); !found && ctx.Err() == nil && time.Since(began) < limit; {
 		var before, ping int
 		var storing bool // the remote broker may be waiting for acknowledgments
@@ -335,7 +345,6 @@ func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration
 			return c.pingresps >= ping
 		})
 	}
-	return found
 }
 
 // await polls until done returns true. Meanwhile, it does not let a long backlog or a pause keep inbound messages out.

@@ -1,8 +1,10 @@
 package broker_test
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -100,21 +102,37 @@ func TestReplayDoesNotRevertLocalChanges(t *testing.T) {
 	}
 }
 
+// The session repeats an unacknowledged replay on the next connection, where it looks like a queued message.
 func TestInterruptedReplayEndsWithTheLocalChange(t *testing.T) {
 	t.Parallel()
-	withSite(t, broker.Options{Topics: []broker.Topic{{Pattern: "a", Direction: broker.Both, QoS: 1}}}, func(t *testing.T, s *site, cloud *node) {
-		for packet := 1; packet < 12; packet++ {
-			cloud.write("a", "old", 1)
-			s.settle()
-			s.restart(false)
-			s.failAt(packet, false)
-			wait(3 * time.Second)
-			s.write("a", "new", 1)
-			if s.settle(); s.value("a") != "new" || cloud.value("a") != "new" {
-				t.Errorf("after a cut at packet %d, the site has %q and the cloud %q", packet, s.value("a"), cloud.value("a"))
+	for name, o := range map[string]broker.Options{
+		"default":    {},
+		"never":      {RetainedSync: broker.SyncNever},
+		"discarding": {OfflineQueue: broker.QueueNone},
+		"both":       {OfflineQueue: broker.QueueNone, RetainedSync: broker.SyncNever},
+	} {
+		o.Topics = []broker.Topic{{Pattern: "#", Direction: broker.Both, QoS: 1}}
+		withSite(t, o, func(t *testing.T, s *site, cloud *node) {
+			for i := range 24 {
+				packet, crashes := 1+i/2, i%2 == 1
+				cloud.write("a", "old", 1)
+				s.settle()
+				s.restart(false)
+				s.failAt(packet, false)
+				wait(3 * time.Second)
+				s.write("backlog", "", 1) // a deletion is always queued
+				if s.write("a", "new", 1); crashes {
+					s.restart(true)
+				}
+				if s.settle(); s.value("a") != "new" || cloud.value("a") != "new" {
+					t.Errorf("%s: after a cut at packet %d (crash: %t), the site has %q and the cloud %q", name, packet, crashes, s.value("a"), cloud.value("a"))
+				}
+				if got := s.history("a"); got[len(got)-1] != "new" {
+					t.Errorf("%s: after a cut at packet %d (crash: %t), subscribers are left with the old value", name, packet, crashes)
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestLostValuesAreRestored(t *testing.T) {
@@ -377,32 +395,74 @@ func TestLostConnackCausesNoDowngrade(t *testing.T) {
 }
 
 // Mosquitto 2.0.11 keeps the No Local of an existing subscription, such as one of release 0.5.
-func TestSubscriptionIsRenewedOnlyIfItsOptionIsIgnored(t *testing.T) {
+func TestIgnoredEchoIsReportedAndLeavesNoGap(t *testing.T) {
 	t.Parallel()
-	for want, ignores := range []bool{false, true} {
-		withSite(t, broker.Options{Version: packets.V5, RetainedSync: broker.SyncNever}, func(t *testing.T, s *site, _ *node) {
-			renewals := 0
+	for _, tt := range []struct {
+		from, to broker.RetainedSync
+		ignores  bool
+		want     string
+	}{
+		{broker.SyncNever, broker.SyncAuto, false, "on"},
+		{broker.SyncNever, broker.SyncAuto, true, "partial"},
+		{broker.SyncAuto, broker.SyncNever, false, "off"},
+		{broker.SyncAuto, broker.SyncNever, true, "partial"},
+	} {
+		withSite(t, broker.Options{Version: packets.V5, RetainedSync: tt.from}, func(t *testing.T, s *site, cloud *node) {
 			s.watch(func(pk packets.Packet, _ bool) bool {
 				switch pk := pk.(type) {
 				case *packets.Subscribe:
-					pk.Subscriptions[0].NoLocal = pk.Subscriptions[0].NoLocal || ignores && renewals == 0
+					for i := 0; tt.ignores && i < len(pk.Subscriptions); i++ {
+						pk.Subscriptions[i].NoLocal = tt.from == broker.SyncNever
+					}
 				case *packets.Unsubscribe:
-					renewals += strings.Count(pk.Filters[0], "both")
+					if slices.Contains(pk.Filters, "both/#") {
+						t.Error("the bridge unsubscribed from a filter that it needs")
+					}
 				}
 				return true
 			})
-			s.options.RetainedSync = broker.SyncAuto
-			for range 2 {
-				s.reload()
-				s.settle()
-				s.write("both/a", "x", 1)
-				wait(3 * time.Minute)
-			}
-			if s.cut(); renewals != want {
-				t.Errorf("%d renewals, want %d", renewals, want)
+			s.options.RetainedSync = tt.to
+			s.reload()
+			s.settle()
+			s.write("both/a", "x", 1)
+			wait(3 * time.Minute)
+			s.expectSync(tt.want)
+			s.outage()
+			s.write("both/a", "ours", 1)
+			cloud.write("both/a", "theirs", 1)
+			if s.settle(); tt.to == broker.SyncAuto && s.value("both/a") != cloud.value("both/a") {
+				t.Errorf("%+v: the brokers differ after an outage", tt)
 			}
 		})
 	}
+}
+
+func TestUpgradeSendsWhatRelease05Discarded(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{OfflineQueue: broker.QueueNone}, func(t *testing.T, s *site, cloud *node) {
+		var hashes []mqtt.Note
+		for _, topic := range []string{"both/ours", "both/theirs", "both/idle"} {
+			s.write(topic, "old", 1)
+			payload := sha256.Sum256([]byte("old"))
+			hashes = append(hashes, mqtt.Note{Key: fmt.Sprintf("%.16x", sha256.Sum256([]byte("first.invalid:1\x00"+topic))), Value: payload[:16]})
+		}
+		s.settle()
+		s.outage()
+		s.write("both/ours", "new", 1)
+		cloud.write("both/theirs", "new", 0)
+		wait(time.Second)
+		book := s.server.Load().Notebook("retained:b")
+		must(t, book.DeleteRange(t.Context(), "m", "t"))
+		must(t, book.Write(t.Context(), hashes...))
+		s.restart(false)
+		s.restart(true)
+		s.settle()
+		for _, n := range []*node{s.node, cloud} {
+			n.expect("both/ours", "old", "new")
+			n.expect("both/theirs", "old", "new")
+			n.expect("both/idle", "old")
+		}
+	})
 }
 
 func TestNotesOfRelease05(t *testing.T) {

@@ -27,7 +27,7 @@ import (
 //   - receive.go and backlog.go handle inbound messages.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
-//   - mapping.go translates topics.
+//   - mapping.go translates topics; upgrade.go converts the notes of release 0.5.
 
 // Target is a bridge.Target that connects to another MQTT broker. Create one with New.
 type Target struct {
@@ -252,6 +252,9 @@ func (t *Target) run(ctx context.Context) {
 	var next *conn
 	if t.queue != nil {
 		t.queue.Flush(ctx) // a connection needs the local retained messages
+		if ctx.Err() == nil {
+			t.convertHashes()
+		}
 	}
 	t.publishState(false)
 	for ctx.Err() == nil && t.waitForDemand(ctx) {

@@ -32,6 +32,8 @@ type topicState struct {
 	seen    uint8  // how many messages have arrived since the refresh
 	deleted bool   // write is a deletion
 	cleared bool   // an inbound message has deleted the value
+	missed  bool   // an outage has discarded the local value, so there is no copy in the queue, and a refresh follows
+	misled  bool   // subscribers have since received another value
 }
 
 // topicTable has the topicState of each local topic. Its lock is a leaf lock, because publishers take it.
@@ -53,6 +55,15 @@ func (tt *topicTable) update(topic string, change func(topicState) topicState) {
 	defer tt.mu.Unlock()
 	if s, ok := tt.byHash[key]; ok || len(tt.byHash) < maxTrackedTopics {
 		tt.byHash[key] = change(s)
+	}
+}
+
+func (tt *topicTable) markMissed(all []string) {
+	for _, topic := range all {
+		tt.update(topic, func(s topicState) topicState {
+			s.missed = true
+			return s
+		})
 	}
 }
 
@@ -125,19 +136,22 @@ type arrival struct {
 	ambiguous   bool // it may as well be a queued message
 	premature   bool // that SUBSCRIBE preceded the barrier, and another follows
 	outranked   bool // a local write is being held back, and will replace it on the remote broker
+	unsent      bool // the local value may be the only copy of a write
 
-	equal, absent, fromBridge bool // of the local value; known only if own or replayed
+	equal, absent, fromBridge bool // of the local value; known only if own, replayed or unsent
 }
 
 func (a *arrival) verdict() verdict {
 	switch {
+	case a.misled && a.replayed && !a.premature && a.write == 0:
+		return apply
 	case a.own && a.twoWay && !a.overtaken && !a.equal && a.undoesRemoteWrite():
 		return apply
 	case a.own:
 		return drop
 	case a.replayed && (a.write != 0 || a.premature || a.equal && !a.absent && !a.ambiguous):
 		return drop
-	case a.overtaken, a.outranked:
+	case a.overtaken, a.outranked, a.unsent && !a.absent && !a.fromBridge:
 		return deliverOnly
 	default:
 		return apply
@@ -159,8 +173,10 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 		r.classify(&a, pk)
 	}
 	a.fromBridge = t.backlogs[topic] != nil // an earlier message is waiting to become the local value
+	// No refresh would repeat a deletion, so it yields only to a value that is sure to be sent after it.
+	a.unsent = a.missed && !r.caughtUp && (len(pk.Payload) > 0 || t.notes.isMissed(topic))
 	t.mu.Unlock()
-	if (own || a.replayed) && !a.fromBridge {
+	if (own || a.replayed || a.unsent) && !a.fromBridge {
 		if a.flush > r.flushes {
 			t.queue.Flush(ctx)
 			r.flushes++
@@ -170,8 +186,10 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	}
 	r.topics.update(topic, func(s topicState) topicState {
 		a.topicState = s // a client may have written meanwhile
-		if a.verdict() == apply {
-			s.flush, s.cleared = r.flushes+1, len(pk.Payload) == 0
+		if v := a.verdict(); v == apply {
+			s.flush, s.cleared, s.misled = r.flushes+1, len(pk.Payload) == 0, false
+		} else if v == deliverOnly && a.unsent {
+			s.misled = true
 		}
 		if s.remote = 0; a.current {
 			s.seen, s.remote = max(s.seen, s.seen+1), payloadHash(pk.Payload)
