@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"maps"
 	"strings"
 
@@ -46,6 +45,7 @@ const (
 
 var (
 	errMissedCommit = errors.New("it was edited from a version that is not the cluster's")
+	errUntracked    = errors.New("it may lack the changes that the API made to users under release 0.5")
 	errEmptied      = errors.New("it has become empty")
 )
 
@@ -83,6 +83,8 @@ func (p *part) merge(name string, f proposed, version uint64) (revision, error) 
 	isUsers := isPasswordFile(name)
 	deletesLastUser := isUsers && len(parseUsers(f.Base.Content).lines) <= 1
 	switch {
+	case p.mayRevertAPI(f.revision):
+		return revision{}, errUntracked
 	case f.Base.Digest == "":
 		return revision{}, errMissedCommit
 	case len(bytes.TrimSpace(f.Content)) == 0 && !deletesLastUser:
@@ -178,7 +180,7 @@ func (f ownFile) override(version uint64) proposed {
 // lacksOnlyChanges reports whether the node can write the cluster's users to the file without losing an edit.
 func (f ownFile) lacksOnlyChanges(name string, p part) bool {
 	if !p.Managed || p.matches(f.revision) {
-		return false
+		return p.mayRevertAPI(f.revision) // it lacks only the stamp
 	}
 	_, v, _ := p.decide(name, f.edits(p), 0)
 	return v < fileNew && (f.Base != nil || !p.isNew(f.Digest, f.Since) || f.Digest == p.Deployed)
@@ -188,7 +190,7 @@ func (f ownFile) lacksOnlyChanges(name string, p part) bool {
 func (f ownFile) overwritten(name string, p part, version uint64) ownFile {
 	written := revision{p.content, p.Digest}
 	if stampOf(p.content) == "" { // after an override, or a change by an earlier release
-		written = revisionOf(fmt.Appendf(parseUsers(p.content).text(), "%s%d\n", stampPrefix, version))
+		written = withStamp(p.content, version)
 	}
 	f = f.observe(name, p, written, version)
 	f.Base = &written

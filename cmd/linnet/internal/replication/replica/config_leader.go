@@ -50,6 +50,9 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 	c.addMissingLocked(&p, cfg)
 	if c.entry.Version > 0 {
 		e, _, _ := c.entry.with(c.withLegacyEditsLocked(cfg, p))
+		if !c.hasLegacyNodes() {
+			e = e.withStamps(c.entry.Version + 1)
+		}
 		return c.withLegacyListsLocked(cfg, e)
 	}
 	e, err := c.firstEntryLocked(cfg, p)

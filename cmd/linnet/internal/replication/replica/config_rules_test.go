@@ -44,6 +44,7 @@ type modelNode struct {
 type ruleSearch struct {
 	name   string // of the part that merges
 	size   int
+	from05 bool // see upgrade
 	mutant string
 	broken map[int]string // the shortest history that breaks each rule
 	texts  map[values]revision
@@ -108,6 +109,10 @@ func (w *world) propose(n *modelNode, parts map[string]proposed) {
 	aclChanged, aclEdited := next.Parts[aclPart].Digest != old.Parts[aclPart].Digest, hasACL && n.aclEdited
 	if len(n.file.Content) == 0 {
 		w.require(4, err != nil && next == old)
+		return
+	}
+	if w.from05 && stampOf(n.file.Content) == "" { // its edits are unknown
+		w.require(1, before == after)
 		return
 	}
 	if w.require(2, (err != nil) == (aclEdited && n.aclMissed)); err != nil {
@@ -189,6 +194,19 @@ func (w *world) restore() {
 	}
 }
 
+// upgrade starts from a cluster of release 0.5, which wrote the API's changes to all files without a stamp.
+func (w *world) upgrade() {
+	p, written := w.part(), w.render(values{1}, "")
+	w.entry, p.Managed = w.entry.next(), true
+	w.entry.Parts[w.name] = p.with(written.Digest, written.Content, w.entry.Version)
+	for i := range w.nodes {
+		w.nodes[i].file = ownFile{revision: written, Since: w.entry.Version}
+	}
+	if w.poll(); w.mutant != "upgrade without stamps" {
+		w.entry = w.entry.withStamps(w.entry.Version + 1)
+	}
+}
+
 // poll does what the nodes do in the background.
 func (w *world) poll() {
 	for round := range 2 * w.size {
@@ -213,7 +231,7 @@ func (w *world) poll() {
 
 func (s *ruleSearch) events() map[string]func(*world) {
 	// After a restore, a node does not know the deployed password file, and refuses a new one without an override.
-	canDeploy := func(w *world, i int) bool { return !w.part().Managed || w.nodes[i].file.Unstamped != nil }
+	canDeploy := func(w *world, i int) bool { return s.from05 || !w.part().Managed || w.nodes[i].file.Unstamped != nil }
 	all := map[string]func(*world){"restore": (*world).restore, "roll out": func(w *world) {
 		w.last++
 		for i := w.size - 1; i >= 0 && canDeploy(w, i); i-- {
@@ -263,7 +281,7 @@ func (s *ruleSearch) events() map[string]func(*world) {
 			}
 		}
 	}
-	if s.mutant != "" { // these suffice
+	if s.mutant != "" && !s.from05 { // these suffice
 		maps.DeleteFunc(all, func(name string, _ func(*world)) bool {
 			return !slices.Contains([]string{"API deletes", "redeploy 0", "edit 1", "edit the ACL 0", "edit the ACL 1", "empty 0", "reload 0", "reload 1"}, name)
 		})
@@ -278,6 +296,9 @@ func (s *ruleSearch) run(length, stopAt int) int {
 	n.file.revision = s.render(n.deployed, "")
 	first := world{ruleSearch: s, nodes: [3]modelNode{n, n, n}, last: 2}
 	first.entry, _, _ = new(entry).with(Proposal{Parts: map[string]proposed{s.name: n.file.override(0), aclPart: n.acl.override(0)}})
+	if s.from05 {
+		first.upgrade()
+	}
 	first.poll()
 	events, seen, level := s.events(), map[string]bool{}, []*world{&first}
 	for step := 1; step <= length && s.broken[stopAt] == ""; step++ {
@@ -322,6 +343,16 @@ func TestRulesInCluster(t *testing.T) {
 		}
 		if t.Logf("%s, %d nodes: %d states", s.name, s.size, s.run(length, 0)); len(s.broken) > 0 {
 			t.Errorf("broken rules: %v", s.broken)
+		}
+	}
+}
+
+func TestRulesInClusterAfterUpgrade(t *testing.T) {
+	t.Parallel()
+	for _, mutant := range []string{"", "upgrade without stamps"} {
+		s := ruleSearch{name: config.GeneralPasswordFile, size: 3, from05: true, mutant: mutant}
+		if s.run(need.Size(3, 4), 1); (len(s.broken) > 0) != (mutant != "") {
+			t.Errorf("mutant %q: broken rules: %v", mutant, s.broken)
 		}
 	}
 }

@@ -205,7 +205,8 @@ func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 	p, _ := c.entry.partOf(f)
 	isBehind := func(s *source) bool {
 		redeployed := s.arrived == atStart && s.Digest == p.Deployed && s.Unstamped == nil
-		return os.IsNotExist(s.err) || s.err == nil && !s.matches && (redeployed || s.lacksOnlyChanges(f.Keys[0], p))
+		differs := !s.matches || p.mayRevertAPI(s.revision)
+		return os.IsNotExist(s.err) || s.err == nil && differs && (redeployed || s.lacksOnlyChanges(f.Keys[0], p))
 	}
 	s := c.sources[f.Path]
 	if s.observed != c.entry && c.observeLocked(f, s, s.revision) {

@@ -105,6 +105,33 @@ func (p part) withUsers(content []byte, version uint64) part {
 	return p.with(merged.Digest, merged.Content, version)
 }
 
+// untrackedKey is in part.Shadowed, where it cannot be a username, if that lacks the changes that the API made under release 0.5.
+// A deployed file cannot be merged with those, so the next one needs an override.
+const untrackedKey = "#untracked"
+
+// mayRevertAPI reports whether a password file may lack such changes.
+func (p part) mayRevertAPI(file revision) bool {
+	return p.Shadowed[untrackedKey] != "" && stampOf(file.Content) == ""
+}
+
+// withStamps returns e, or the given version of it, in which the password files that release 0.5 has changed have a stamp.
+func (e *entry) withStamps(version uint64) *entry {
+	next := e
+	for name, p := range e.Parts {
+		if changedByAPI := p.Managed && p.Deployed != "" && p.Deployed != p.Digest; !changedByAPI || stampOf(p.content) != "" {
+			continue
+		}
+		stamped := withStamp(p.content, version)
+		p.Shadowed, next = map[string]string{untrackedKey: "0.5"}, next.next()
+		next.Version, next.Parts[name] = version, p.with(stamped.Digest, stamped.Content, version)
+	}
+	return next
+}
+
+func withStamp(content []byte, version uint64) revision {
+	return revisionOf(fmt.Appendf(parseUsers(content).text(), "%s%d\n", stampPrefix, version))
+}
+
 // matches reports whether a file has the part's content. One that the API manages may differ in its order and comments.
 func (p part) matches(file revision) bool {
 	return file.Digest == p.Digest || p.Managed && maps.Equal(parseUsers(p.content).lines, parseUsers(file.Content).lines)
