@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Where the config.Protection is stored.
-const protectionNotebook, protectionKey = "access", "protection"
+const protectionNotebook, protectionKey = migration.ProtectionNotebook, migration.ProtectionKey
 
 // protectionTimeout bounds how long a hung disk delays a start or a reload.
 const protectionTimeout = 10 * time.Second

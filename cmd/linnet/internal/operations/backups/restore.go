@@ -37,6 +37,7 @@ type restoration struct {
 	RestoreOptions
 	data         *destination
 	destinations []*destination // including data
+	storeOnly    bool           // the backup has no configuration
 	report       strings.Builder
 }
 
@@ -170,7 +171,7 @@ func (r *restoration) stageStore(dir string, temporary bool) error {
 	if m.Inventory.Damaged > 0 {
 		r.reportf(`Warning: %d records were already damaged when the backup was made; "linnet store check" lists them.`, m.Inventory.Damaged)
 	}
-	return engine.At(target).DeleteLogins()
+	return engine.At(target).FinishRestore(r.storeOnly)
 }
 
 func moveStore(from string, to stores.Offline, want *storage.Inventory) error {
@@ -191,6 +192,7 @@ func moveStore(from string, to stores.Offline, want *storage.Inventory) error {
 // stageStoreBackup stages a backup that has only the store, and perhaps keys and bans. It never replaces those: older
 // files would bring back revoked keys.
 func (r *restoration) stageStoreBackup(dir string, temporary bool) error {
+	r.storeOnly = true
 	if err := r.stageStore(dir, temporary); err != nil {
 		return err
 	}

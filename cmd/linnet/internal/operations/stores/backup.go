@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -79,18 +80,21 @@ func (c cancelableKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) 
 // LoginsNotebook is the name of the bucket that holds the dashboard's login sessions.
 const LoginsNotebook = "logins"
 
-// DeleteLogins deletes the dashboard's login sessions, since those in a backup may have been revoked after it
-// was made.
-func (s Offline) DeleteLogins() error {
+// FinishRestore deletes the dashboard's login sessions, since those in a backup may have been revoked after it
+// was made. storeOnly means that the backup has no configuration.
+func (s Offline) FinishRestore(storeOnly bool) error {
 	opened, err := storage.New(func() (kv.KV, error) { return s.Open(s.Dir) }, storage.Options{Name: s.Dir})
 	if err != nil {
 		return err
 	}
 	tx, _ := opened.Begin().(mqtt.NoteTx) // true of every transaction of a storage.Store
 	tx.DeleteNotes(LoginsNotebook, "", "")
+	if storeOnly {
+		err = migration.ProtectRestored(opened, tx)
+	}
 	result := make(chan error, 1)
 	tx.Commit(mqtt.StoreSynced, func(err error) { result <- err })
-	return errors.Join(<-result, opened.Close())
+	return errors.Join(err, <-result, opened.Close())
 }
 
 // RemovePartial removes the leftovers of killed backups and restores from directories that belong to
