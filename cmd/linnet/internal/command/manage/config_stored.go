@@ -188,5 +188,5 @@ func showReset(std cli.Streams, asJSON bool, done apitypes.ResetResult) error {
 	for _, key := range done.WaitingForRestart {
 		b.WriteString(printable(key) + " requires a restart\n")
 	}
-	return std.Print(cmp.Or(b.String(), "no stored changes\n"))
+	return std.Print(cmp.Or(b.String(), "no stored changes were reset\n"))
 }
