@@ -34,10 +34,13 @@ import (
 // The file may also be a Mosquitto acl_file, recognized by its first non-comment line, or an EMQX acl.conf.
 // The rules then have the same meaning as in that broker.
 type ACLFile struct {
+	emptyCheck
 	path  string
 	rules atomic.Pointer[aclRules]
 	state *fileState // nil if not read from a file
 }
+
+type emptyCheck = accessext.Holder[*accessext.EmptyCheck]
 
 // aclRules holds the rules of one file.
 type aclRules struct {
@@ -53,6 +56,7 @@ func newACLRules(all []*aclRule) *aclRules {
 // OpenACLFile reads an ACL file. An error names the line.
 func OpenACLFile(path string) (*ACLFile, error) {
 	f := &ACLFile{path: path, state: newFileState(path)}
+	f.emptyCheck = accessext.Hold(&accessext.EmptyCheck{Path: path, HasEntries: func() bool { return len(f.rules.Load().all) > 0 }})
 	return f, readFirst(f)
 }
 
@@ -76,8 +80,8 @@ func (f *ACLFile) Prepare() (apply func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("read ACL file: %w", err)
 	}
-	if !fresh {
-		return nil, nil
+	if err := accessext.Of(f).Check(text); err != nil || !fresh {
+		return nil, err
 	}
 	rules, err := parseACL(f.path, text)
 	if err != nil {

@@ -50,7 +50,7 @@ func SetAll(path string, hashes map[string]string) (replaced int, err error) {
 			delete(added, username)
 		}
 		replaced = len(lines)
-		text = replaceLines(text, lines)
+		text = bytes.TrimPrefix(replaceLines(text, lines), []byte(noUsers))
 		if len(added) > 0 && len(text) > 0 && !bytes.HasSuffix(text, []byte("\n")) {
 			text = append(text, '\n')
 		}
@@ -62,14 +62,20 @@ func SetAll(path string, hashes map[string]string) (replaced int, err error) {
 	return replaced, err
 }
 
-// Delete removes a user, or returns ErrNoUser.
+// noUsers distinguishes a file whose users were deleted from one that was emptied by accident.
+const noUsers = "# linnet: all users were deleted\n"
+
+// Delete removes a user, or returns ErrNoUser. If the file would be empty, it gets a comment until a user is added.
 func Delete(path, username string) error {
 	return edit(path, false, func(text []byte, records []record) ([]byte, error) {
 		at := slices.IndexFunc(records, func(r record) bool { return r.Username == username })
 		if at < 0 {
 			return nil, fmt.Errorf("%s: user %q: %w", path, username, ErrNoUser)
 		}
-		return replaceLines(text, map[int]string{records[at].Line: ""}), nil
+		if text = replaceLines(text, map[int]string{records[at].Line: ""}); len(bytes.TrimSpace(text)) == 0 {
+			text = []byte(noUsers)
+		}
+		return text, nil
 	})
 }
 

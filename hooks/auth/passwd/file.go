@@ -29,6 +29,7 @@ type Options struct {
 // File is a password file in use: it verifies passwords and watches the file
 // for changes. It is safe for concurrent use.
 type File struct {
+	emptyCheck
 	path     string
 	log      *slog.Logger
 	onReload func(lost []string)
@@ -38,6 +39,8 @@ type File struct {
 
 	mu sync.Mutex // one reload at a time
 }
+
+type emptyCheck = accessext.Holder[*accessext.EmptyCheck]
 
 // checkInterval is how often the file is checked: a little less than a second, so that a caller polling every
 // second triggers a check each time.
@@ -60,7 +63,9 @@ func Open(path string, opts *Options) (*File, error) {
 			f.log = opts.Logger
 		}
 	}
-	t, err := load(path, 1)
+	// Other tools leave an empty file when they delete the only user.
+	f.emptyCheck = accessext.Hold(&accessext.EmptyCheck{Path: path, HasEntries: func() bool { return f.Len() > 1 }})
+	t, err := f.load(1)
 	if err != nil {
 		return nil, err
 	}
@@ -68,12 +73,15 @@ func Open(path string, opts *Options) (*File, error) {
 	return f, nil
 }
 
-func load(path string, generation uint64) (*table, error) {
-	text, err := readFile(path)
+func (f *File) load(generation uint64) (*table, error) {
+	text, err := readFile(f.path)
+	if err == nil {
+		err = accessext.Of(f).Check(text)
+	}
 	if err != nil {
 		return nil, err
 	}
-	records, err := parse(path, text)
+	records, err := parse(f.path, text)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +182,7 @@ func (f *File) read() (isNews bool, err error) {
 func (f *File) reload() error {
 	f.mu.Lock()
 	old := f.current.Load()
-	next, err := load(f.path, old.generation+1)
+	next, err := f.load(old.generation + 1)
 	changed := err == nil && !same(old, next)
 	if changed {
 		for username := range old.readers {

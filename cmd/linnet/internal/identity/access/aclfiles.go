@@ -22,7 +22,11 @@ func openACLFiles(cfg *config.Config, previous *aclFiles) (*aclFiles, error) {
 			if previous != nil && previous.byPath[path] != nil {
 				return previous.byPath[path], nil
 			}
-			return auth.OpenACLFile(path)
+			file, err := auth.OpenACLFile(path)
+			if err == nil {
+				refuseEmptied(cfg, file)
+			}
+			return file, err
 		})
 	if len(f.all) == 0 {
 		return nil, nil

@@ -129,7 +129,8 @@ func directoryOptions(name string, d *config.Directory, log *slog.Logger) (direc
 // Alarms reports databases that are unreachable, and roles that are missing.
 func (a *Access) Alarms() []rest.Alarm { return a.current.Load().alarms() }
 
-func (a *policy) alarms() (all []rest.Alarm) {
+func (a *policy) alarms() []rest.Alarm {
+	all := a.emptiedAlarms()
 	for _, d := range a.databases {
 		if s := d.Stats(); s.Err != nil {
 			state, help := "been unreachable", "the broker retries automatically; see the log for the error"

@@ -34,7 +34,9 @@ func (a *Access) prepare(cfg *config.Config, reread bool) (r *Reload, err error)
 		return nil, err
 	}
 	if reread {
-		r.useFiles, err = r.next.explainer.Prepare()
+		if err = r.next.checkEmptied(); err == nil {
+			r.useFiles, err = r.next.explainer.Prepare()
+		}
 	}
 	if err == nil {
 		err = r.next.prepareLimits()

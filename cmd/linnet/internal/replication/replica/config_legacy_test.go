@@ -71,7 +71,7 @@ func TestRollbackRemovesUserThatTheAPIAdded(t *testing.T) {
 	s.expect("after the second upgrade", s.lead(term).Access.PasswordFile, bob)
 	_, err = sharedUsers{config: s.Configuration, reload: func() {}}.Delete("bob")
 	s.must(err)
-	if exported, err := node.File(legacyUsersFile); err != nil || withoutStamp(exported) != "" {
+	if exported, err := node.File(legacyUsersFile); err != nil || withoutStamp(exported) != "# linnet: all users were deleted\n" {
 		t.Errorf("a leader of the earlier release gets %q, %v", exported, err)
 	}
 }
