@@ -26,6 +26,7 @@ type heldCommits struct {
 	any      atomic.Bool // list is not empty, or is being submitted
 
 	candidates []durableDelivery // scratch space of skipAcknowledged
+	nextLog    atomic.Int64      // the instant from which logActive logs again
 
 	mu   sync.Mutex // held while commits are submitted, so that no later one overtakes them
 	list []heldCommit
@@ -56,6 +57,14 @@ func (in *inbound) commitOrHold(pub *publication) {
 	}
 	tx, c := in.takeTx(in.acks, 1)
 	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
+	in.server.held.logActive(in.now)
+}
+
+// logActive tells the operator that commits are held, at most once per hour.
+func (h *heldCommits) logActive(now instant) {
+	if next := h.nextLog.Load(); int64(now) >= next && h.nextLog.CompareAndSwap(next, int64(now)+int64(time.Hour)) {
+		h.server.log.Info("batching the writes of quiet clients", "delay", holdTime)
+	}
 }
 
 // shouldHold counts a commit that can be held, and reports whether there are enough of them.

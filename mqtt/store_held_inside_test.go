@@ -1,7 +1,10 @@
 package mqtt
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/packets"
@@ -12,6 +15,18 @@ func ForceHolding(s *Server, mode socket.BatchingMode) { s.held.batching.Mode = 
 
 // HoldsCommits reports whether any commit is held.
 func HoldsCommits(s *Server) bool { return s.held.any.Load() }
+
+func TestHeldCommitsAreLoggedOncePerHour(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	s := New(&Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	for minute := range time.Duration(90) {
+		s.held.logActive(instant(minute * time.Minute))
+	}
+	if n := strings.Count(log.String(), "batching the writes"); n != 2 {
+		t.Errorf("%d lines in 90 minutes, want 2", n)
+	}
+}
 
 func TestTrafficPostponesForcedCollections(t *testing.T) {
 	t.Parallel()
