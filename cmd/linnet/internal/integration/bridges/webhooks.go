@@ -37,7 +37,7 @@ type webhookSender interface {
 }
 
 // memoryWebhook is the webhook of a broker without a store.
-type memoryWebhook struct{ *webhook.Hook } //nolint:staticcheck // the configuration still offers in-memory queues
+type memoryWebhook struct{ *webhook.Hook }
 
 // Change is never called, because other settings give such a webhook another entry.
 func (memoryWebhook) Change(webhookSettings) error { return errors.ErrUnsupported }
@@ -50,7 +50,7 @@ func NewWebhooks(srv *mqtt.Server, log *slog.Logger) *Webhooks {
 		if srv.Options().Store != nil {
 			return newDurableWebhook(srv, s.name, &s.Options)
 		}
-		hook, err := webhook.New(s.Options) //nolint:staticcheck // see memoryWebhook
+		hook, err := webhook.New(s.Options) //nolint:staticcheck // the configuration still offers in-memory queues
 		return &memoryWebhook{hook}, err
 	}
 	return ws
