@@ -9,12 +9,14 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/ratetest"
 )
 
 // strictService closes the connection at whatever exceeds the quotas of AWS IoT Core
 // (https://docs.aws.amazon.com/general/latest/gr/iot-core.html), and at a topic that its policy forbids.
 type strictService struct {
 	recent     []time.Time // the messages of the last second
+	all        []time.Time
 	violations int
 }
 
@@ -45,6 +47,7 @@ func (s *strictService) allows(pk packets.Packet) bool {
 	case *packets.Unsubscribe:
 		return len(pk.Filters) <= 8
 	case *packets.Publish:
+		s.all = append(s.all, time.Now())
 		s.recent = append(slices.DeleteFunc(s.recent, func(at time.Time) bool { return time.Since(at) >= time.Second }), time.Now())
 		return len(s.recent) <= 100 && len(pk.Payload) <= 128<<10 && pk.QoS < 2 && !strings.Contains(pk.Topic, "forbidden")
 	}
@@ -79,6 +82,7 @@ func TestBridgeStaysWithinQuotas(t *testing.T) {
 		if s.cut(); service.violations > 0 {
 			t.Errorf("%d packets exceeded a quota", service.violations)
 		}
+		ratetest.Check(t, service.all, 90, 3) // one message, and 20 ms for late timers
 	})
 }
 
