@@ -138,8 +138,6 @@ func illFormed(v packets.Version) []rawConnect {
 		{name: "reserved flag", flags: 3, payload: text("c")},                                                       // [MQTT-3.1.2-3] [MQTT311-3.1.2-3]
 		{name: "will flag without will", flags: 6, payload: text("c")},                                              // [MQTT-3.1.2-9]
 		{name: "will payload is missing", flags: 6, payload: slices.Concat(text("c"), text("w"))},                   // [MQTT-3.1.2-9]
-		{name: "will qos without will", flags: 0x0a, payload: text("c")},                                            // [MQTT-3.1.2-11]
-		{name: "will retain without will", flags: 0x22, payload: text("c")},                                         // [MQTT-3.1.2-13]
 		{name: "will qos 3", flags: 0x1e, payload: slices.Concat(text("c"), willText(v, "w", "x"))},                 // [MQTT-3.1.2-12]
 		{name: "username without its flag", flags: 2, payload: slices.Concat(text("c"), text("u"))},                 // [MQTT-3.1.2-16]
 		{name: "password without its flag", flags: 0x82, payload: slices.Concat(text("c"), text("u"), text("p"))},   // [MQTT-3.1.2-18]
@@ -152,8 +150,10 @@ func illFormed(v packets.Version) []rawConnect {
 		{name: "username is no UTF-8", flags: 0x82, payload: slices.Concat(text("c"), text("\xff"))},                // [MQTT-3.1.3-12]
 		{name: "bytes after the end", flags: 2, payload: append(text("c"), 0)},                                      // [MQTT-3.1.4-1]
 	}
-	if v != packets.V31 { // which lets the length overrule the flags
+	if v != packets.V31 { // which lets the length overrule the flags, and ignores those of an absent Will
 		list = append(list,
+			rawConnect{name: "will qos without will", flags: 0x0a, payload: text("c")},                         // [MQTT-3.1.2-11]
+			rawConnect{name: "will retain without will", flags: 0x22, payload: text("c")},                      // [MQTT-3.1.2-13]
 			rawConnect{name: "username is missing", flags: 0x82, payload: text("c")},                           // [MQTT-3.1.2-17]
 			rawConnect{name: "password is missing", flags: 0xc2, payload: slices.Concat(text("c"), text("u"))}) // [MQTT-3.1.2-19]
 	}
