@@ -94,21 +94,18 @@ func TestBehaviorByMosquittoManual(t *testing.T) {
 	}
 }
 
-// Here Linnet differs on purpose: Mosquitto would send the old value again.
-func TestRestartedBridgeKeepsNewerRemoteValue(t *testing.T) {
+// As in Mosquitto, a clean session gets the outbound values again, without a subscription to look them up.
+func TestRestartedCleanBridgeResendsItsValue(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	s := scenario{conf: quiet + "; cleansession true; persistence true; bridge_attempt_unsubscribe true", want: "t=old t UNSUBSCRIBE", observe: func(r *scenarioRun) {
+	s := scenario{conf: quiet + "; cleansession true; persistence true; bridge_attempt_unsubscribe true", want: "t=old t=old", observe: func(r *scenarioRun) {
 		r.publish("t", 1, true, "old") // first, or it could be sent both live and with the initial retained messages
 		c := r.bridge()
 		r.receive(c, 1)
 		c.Publish("there/in", "the acknowledgment has been read", 1, false)
 		r.must(r.process.Stop(syscall.SIGTERM, time.Minute))
 		r.start()
-		c = r.bridge()
-		lookup := mqtttest.Expect[*packets.Subscribe](c)
-		c.Send(&packets.Suback{PacketID: lookup.PacketID, Codes: []packets.Code{0}}, &packets.Publish{Topic: "t", Payload: []byte("newer"), Retain: true})
-		r.saw(lookup.Subscriptions[0].Filter, c.Receive().Type())
+		r.receive(r.bridge(), 1)
 	}}
 	s.run(t, []string{program.Linnet(t), "-c", "mosquitto.conf", "--admin", "off"})
 }
