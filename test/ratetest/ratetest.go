@@ -27,7 +27,7 @@ func Check(t testing.TB, times []time.Time, perSecond float64, burst int) {
 // Flood makes attempts in seeded batches, and checks those that pass the limit. It needs fake time.
 func Flood(t testing.TB, perSecond float64, burst int, passes func(attempt int) bool) {
 	t.Helper()
-	r := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // a repeatable history
+	r := rand.New(rand.NewPCG(1, 2))
 	refill := float64(burst) / perSecond * float64(time.Second)
 	var times []time.Time
 	attempts := 0

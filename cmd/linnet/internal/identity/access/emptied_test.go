@@ -28,7 +28,7 @@ func TestEmptiedFileKeepsItsEntries(t *testing.T) {
 						t.Fatal(err)
 					}
 					if !reload {
-						time.Sleep(5 * time.Second)
+						<-time.After(5 * time.Second)
 					} else if err := b.tryReload(text); errors.Is(err, accessext.ErrEmptied) != refused {
 						t.Errorf("%s, step %d: reload: %v", name, i, err)
 					}
