@@ -59,7 +59,7 @@ type handshake struct {
 	unanswered int           // how often they got no answer since
 }
 
-// fallbackInterval is how many attempts without an answer it takes to doubt parameters that have worked.
+// fallbackInterval is how many attempts without an answer it takes to stop relying on parameters that have worked.
 const fallbackInterval = 5
 
 // blamesNetwork records a failed attempt, and reports whether it is no reason for a fallback.

@@ -6,10 +6,10 @@ import "time"
 const bridgesNotebook = "bridges"
 
 // backlogUntil returns the time up to which queued messages may be from release 0.4, which kept all of them during an
-// outage. It is zero if the store shows that 0.5 has run the bridges. In doubt, messages are delivered.
+// outage. It is zero if the store shows that 0.5 has run the bridges. If that is unknown, messages are delivered.
 func (m *migration) backlogUntil() time.Time {
 	until := time.Now().UTC()
-	_ = m.server.Notebook(bridgesNotebook).Range("", "", func(string, []byte) bool { // an error leaves the doubt
+	_ = m.server.Notebook(bridgesNotebook).Range("", "", func(string, []byte) bool { // after an error, it is unknown
 		until = time.Time{}
 		return false
 	})

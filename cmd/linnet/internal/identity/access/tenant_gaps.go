@@ -19,7 +19,7 @@ import (
 const gapsKey = "$gaps"
 
 // recordGap is a time before which tenants may have been removed without a record, so that any later tenant may have a
-// former customer's name. One that no restore has caused was stored by release 0.5, or stands in for a failed migration.
+// former customer's name. One that no restore has caused was stored by release 0.5, or results from a failed migration.
 type recordGap struct {
 	Until    time.Time `json:"until"`
 	Restored bool      `json:"restored,omitempty"`

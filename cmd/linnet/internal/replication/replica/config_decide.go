@@ -29,7 +29,7 @@ type proposed struct {
 	Base *revision `json:"base,omitempty"`
 }
 
-// editID stands in part.Replaced for edits that were merged, so that they apply only once.
+// editID is listed in part.Replaced for edits that were merged, so that they apply only once.
 func (f proposed) editID() string { return digest([]byte(f.Base.Digest + f.Digest)) }
 
 // verdict is how a file relates to the committed part.
