@@ -55,6 +55,7 @@ func TestBridgeHistories(t *testing.T) {
 		"failover":    {Version: packets.V5, RoundRobin: true, URLs: []string{"quic://first.invalid:1", "quic://second.invalid:1"}},
 		"MQTT3":       {Version: packets.V311},
 		"MQTT3-clean": {Version: packets.V311, CleanStart: true, OfflineQueue: broker.QueueNone},
+		"upgraded":    {Version: packets.V5, RetainedSync: broker.SyncNever}, // see ignoreEcho
 	} {
 		for seed := range need.Size(4, 300) {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
@@ -80,6 +81,10 @@ func newHistory(t *testing.T, o broker.Options, seed uint64) *history {
 	for _, o.ClientID = range []string{"a", "b"} {
 		h.sites = append(h.sites, newSite(t, h.cloud.dial, o))
 	}
+	if o.RetainedSync == broker.SyncNever {
+		h.sites[0].ignoreEcho()
+		h.sites[1].ignoreEcho()
+	}
 	all := []*node{h.cloud, h.sites[0].node, h.sites[1].node}
 	for qos := range byte(3) {
 		add := func(name string, writers, readers []*node) {
@@ -90,6 +95,8 @@ func newHistory(t *testing.T, o broker.Options, seed uint64) *history {
 		if o.Version == packets.V5 {
 			add("both/cloud", all[:1], all)
 			add("both/site", all[1:2], all)
+		}
+		if o.Version == packets.V5 && o.RetainedSync != broker.SyncNever {
 			add("both/any", all, all)
 		}
 	}

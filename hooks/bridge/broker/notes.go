@@ -40,7 +40,7 @@ type syncState struct {
 	Outbound   map[string]string `json:"outbound,omitempty"`   // the remote filter for each local one
 	Refresh    bool              `json:"refresh,omitempty"`    // the remote values have yet to be requested
 	Restore    bool              `json:"restore,omitempty"`    // the local values have yet to be sent
-	Echo       bool              `json:"echo,omitempty"`       // the two-way subscriptions were created without No Local
+	Echo       bool              `json:"echo,omitempty"`       // the session echoes on request: it began that way, or has been seen to
 	Overflowed int64             `json:"overflowed,omitempty"` // the queue's count at the last restore
 }
 

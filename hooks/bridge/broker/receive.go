@@ -50,7 +50,9 @@ func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *pac
 		v = t.judge(ctx, c, pk, topic, own)
 	} else if own {
 		v = drop
-		c.sync.noteEcho()
+	}
+	if own && c.sync != nil {
+		c.sync.probe.noteEcho()
 	}
 	if v == drop {
 		return nil

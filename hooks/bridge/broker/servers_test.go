@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -39,6 +40,40 @@ func TestOutageWithMosquitto(t *testing.T) {
 			testOutage(t, bridgetest.StartMosquitto(t, "").URL(), broker.Options{Version: v})
 		})
 	}
+}
+
+// Releases up to 0.5 subscribed with No Local. Whether that can be undone depends on Mosquitto's version.
+func TestUpgradedSessionOnMosquitto(t *testing.T) {
+	t.Parallel()
+	url := bridgetest.StartMosquitto(t, "").URL()
+	cloud := bridgetest.Connect(t, url, client.Options{})
+	s := newSite(t, func(string) (net.Conn, error) { return net.Dial("tcp", strings.TrimPrefix(url, "mqtt://")) },
+		broker.Options{Version: packets.V5, RetainedSync: broker.SyncNever})
+	must(t, cloud.Publish(t.Context(), &packets.Publish{Topic: "both/value", Payload: []byte("old"), Retain: true, QoS: 1}))
+	s.repair()
+	eventually(t, "the first value", func() bool { return s.value("both/value") == "old" })
+	s.outage()
+	var echoes atomic.Int32
+	s.watch(func(pk packets.Packet, outbound bool) bool {
+		if pk, ok := pk.(*packets.Publish); ok && !outbound && pk.Topic == "both/ours" {
+			echoes.Add(1)
+		}
+		return true
+	})
+	s.options.RetainedSync = broker.SyncAuto
+	s.reload()
+	must(t, cloud.Publish(t.Context(), &packets.Publish{Topic: "both/value", Payload: []byte("new"), Retain: true}))
+	must(t, cloud.Publish(t.Context(), &packets.Publish{Topic: "both/command", Payload: []byte("queued"), QoS: 1}))
+	s.repair()
+	eventually(t, "the new value", func() bool { return s.value("both/value") == "new" })
+	sent := 0
+	eventually(t, "a state that matches the echo", func() bool {
+		s.send("both/ours", "x", 1)
+		sent++
+		return sent > 50 && (s.bridge.Status().RetainedSync == "on") == (echoes.Load() > 0)
+	})
+	s.expect("both/command", "queued")
+	t.Log(s.bridge.Status().RetainedSync)
 }
 
 func TestOutageWithRabbitMQ(t *testing.T) {

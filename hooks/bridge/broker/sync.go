@@ -2,11 +2,9 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -47,13 +45,13 @@ const (
 type syncRun struct {
 	id      uint32 // the Subscription Identifier of the refresh; 0 if the remote broker has none
 	enabled bool   // each connection refreshes
-	echo    bool   // two-way subscriptions lack No Local
+	echo    bool   // two-way subscriptions are requested without No Local
+	echoes  bool   // the session is known to honor that
 	due     bool   // the session or the inbound topics are new
 	topics  *topicTable
 	flushes uint32 // owned by the reader
 
-	sentTwoWay, echoed atomic.Bool // a message on a two-way topic was sent; one has come back
-	echoIgnored        bool        // owned by synchronize
+	probe echoProbe
 
 	// Guarded by Target.mu.
 	deferred    []subscription // those to refresh at the barrier
@@ -70,11 +68,12 @@ type syncRun struct {
 func (t *Target) prepareSync(ctx context.Context, c *conn) {
 	t.queue.Flush(ctx)
 	r := &syncRun{enabled: t.refreshesAlways(c), topics: &topicTable{byHash: make(map[uint64]topicState)}}
+	r.probe.wake = make(chan struct{}, 1)
 	if c.identifiers {
 		r.id, r.echo = 1+rand.Uint32N(maxSubscriptionID), r.enabled && t.twoWay
 	}
 	address := t.servers[c.addrIndex].Address
-	r.due = t.notes.update(func(s *syncState) {
+	state := t.notes.update(func(s *syncState) {
 		moved, lost := s.Address != address, !c.sessionPresent
 		if s.Address != "" { // a new bridge's queue begins with all values
 			s.Restore = s.Restore || moved && lost || (moved || lost) && t.o.RetainedSync != SyncNever
@@ -82,7 +81,8 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 		if s.Address = address; lost {
 			s.Refresh, s.Echo = true, r.echo
 		}
-	}).Refresh
+	})
+	r.due, r.echoes = state.Refresh, r.echo && state.Echo
 	c.sync = r
 	t.topics.Store(r.topics)
 	t.reportSync(c)
@@ -114,11 +114,11 @@ func (t *Target) refreshesAlways(c *conn) bool {
 
 func (t *Target) reportSync(c *conn) {
 	switch {
-	case c.sync.echoIgnored:
+	case !c.sync.echo && c.sync.probe.returned.Load():
 		t.queue.ReportSync("partial")
 	case t.o.RetainedSync == SyncNever:
 		t.queue.ReportSync("off")
-	case len(t.in) > 0 && !c.sync.enabled, t.twoWay && !c.sync.echo, len(t.out) > 0 && !c.retain:
+	case len(t.in) > 0 && !c.sync.enabled, t.twoWay && (!c.sync.echo || !t.notes.get().Echo), len(t.out) > 0 && !c.retain:
 		t.queue.ReportSync("partial")
 	default:
 		t.queue.ReportSync("on")
@@ -176,10 +176,15 @@ func (t *Target) synchronize(ctx context.Context, c *conn) {
 		t.refresh(ctx, c)
 		t.finishRefresh(ctx, c)
 	}
+	t.locked(func() { c.sync.probe.due = t.twoWay && c.sync.id != 0 && t.notes.get().Echo != c.sync.echo })
 	for ctx.Err() == nil {
 		t.restore(ctx, c)
 		t.checkEcho(ctx, c)
-		retry.Wait(ctx.Done(), restoreInterval)
+		select {
+		case <-ctx.Done():
+		case <-c.sync.probe.wake:
+		case <-time.After(restoreInterval):
+		}
 		t.sendBacklog(ctx, c)
 	}
 }
@@ -207,7 +212,7 @@ func (t *Target) refresh(ctx context.Context, c *conn) {
 	if len(r.deferred) == 0 {
 		return
 	}
-	if !r.echo && c.sessionPresent {
+	if !r.echoes && c.sessionPresent {
 		t.awaitGap(ctx, c, shortGap, maxGapWait)
 	}
 	t.locked(func() { r.holding = true })
@@ -221,7 +226,7 @@ func (t *Target) refresh(ctx context.Context, c *conn) {
 		c.subscribe(r.withReplay(r.deferred...))
 	})
 	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
-	if !r.echo { // nothing would correct a replayed value that crosses a write
+	if !r.echoes { // nothing would correct a replayed value that crosses a write
 		t.awaitGap(ctx, c, shortGap, maxHold)
 	}
 	t.locked(func() {
@@ -277,25 +282,6 @@ func (t *Target) requestNested(ctx context.Context, c *conn) (requested bool) {
 		c.subscribe(batch)
 		c.unsubscribe(filtersOf(batch))
 	})
-}
-
-var errEchoIgnored = errors.New("the remote broker ignores a change of the echo on two-way topics in an existing session; " +
-	"connect once with clean_start while no inbound messages are expected")
-
-// checkEcho reports a session that ignores the No Local option: Mosquitto 2.0.11 keeps that of an existing subscription.
-// Replacing the subscription would lose the messages that are published between UNSUBSCRIBE and SUBSCRIBE.
-func (t *Target) checkEcho(ctx context.Context, c *conn) {
-	r := c.sync
-	if r.id == 0 || t.notes.get().Echo == r.echo || !r.sentTwoWay.Load() {
-		return
-	}
-	t.awaitGap(ctx, c, longGap, longGap) // allows for the echo to arrive
-	if ignored := r.echoed.Load() != r.echo; ignored != r.echoIgnored && ctx.Err() == nil {
-		if r.echoIgnored = ignored; ignored {
-			t.queue.Warn(errEchoIgnored)
-		}
-		t.reportSync(c)
-	}
 }
 
 // inBatches calls send whenever a SUBSCRIBE and an UNSUBSCRIBE can go out in one write, and reports whether all did.

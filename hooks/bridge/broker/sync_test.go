@@ -39,6 +39,21 @@ func (s *site) watch(f func(pk packets.Packet, outbound bool) bool) {
 	s.change(func() { s.inspect = f })
 }
 
+// ignoreEcho turns the synchronization on in a session that keeps its No Local, as after an upgrade on Mosquitto 2.0.11.
+func (s *site) ignoreEcho() {
+	s.settle()
+	s.watch(func(pk packets.Packet, _ bool) bool {
+		if pk, ok := pk.(*packets.Subscribe); ok {
+			for i := range pk.Subscriptions {
+				pk.Subscriptions[i].NoLocal = true
+			}
+		}
+		return true
+	})
+	s.options.RetainedSync = broker.SyncAuto
+	s.reload()
+}
+
 func (s *site) expectSync(want string) {
 	s.t.Helper()
 	if got := s.bridge.Status().RetainedSync; got != want {
@@ -423,10 +438,16 @@ func TestIgnoredEchoIsReportedAndLeavesNoGap(t *testing.T) {
 			})
 			s.options.RetainedSync = tt.to
 			s.reload()
-			s.settle()
+			if s.settle(); tt.to == broker.SyncAuto {
+				s.expectSync("partial") // nothing has shown the echo yet
+			}
 			s.write("both/a", "x", 1)
-			wait(3 * time.Minute)
+			wait(time.Second)
 			s.expectSync(tt.want)
+			s.restart(true)
+			if s.settle(); tt.to == broker.SyncAuto {
+				s.expectSync(tt.want)
+			}
 			s.outage()
 			s.write("both/a", "ours", 1)
 			cloud.write("both/a", "theirs", 1)
@@ -435,6 +456,29 @@ func TestIgnoredEchoIsReportedAndLeavesNoGap(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Without an echo, nothing separates the replay from a remote write that follows a local one.
+func TestIgnoredEchoLosesNoRemoteWriteAfterAReconnect(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{Version: packets.V5, RetainedSync: broker.SyncNever}, func(t *testing.T, s *site, cloud *node) {
+		s.ignoreEcho()
+		s.settle()
+		for i := range 20 {
+			topic := fmt.Sprint("both/", i)
+			s.outage()
+			s.repair()
+			wait(time.Duration(i) * 100 * time.Millisecond)
+			for s.write(topic, "ours", 1); cloud.value(topic) == ""; {
+				wait(10 * latency)
+			}
+			wait(2 * latency)
+			cloud.write(topic, "theirs", 1)
+			s.settle()
+			s.expect(topic, "ours", "theirs")
+		}
+		s.expectSync("partial")
+	})
 }
 
 func TestUpgradeSendsWhatRelease05Discarded(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 //   - receive.go and backlog.go handle inbound messages.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
+//   - echo.go finds out whether the remote session echoes as requested.
 //   - mapping.go translates topics; upgrade.go converts the notes of release 0.5.
 
 // Target is a bridge.Target that connects to another MQTT broker. Create one with New.

@@ -96,7 +96,7 @@ func (c *conn) recordResult(m *bridge.Message, delivered bool) {
 	if !m.Retain || c.sync == nil {
 		return
 	}
-	payload, returns := payloadHash(m.Payload), delivered && c.sync.echo && c.sync.pastBarrier
+	payload, returns := payloadHash(m.Payload), delivered && c.sync.echoes && c.sync.pastBarrier
 	c.sync.topics.update(m.Topic, func(s topicState) topicState {
 		if delivered {
 			s.remote = payload
@@ -196,9 +196,6 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 		}
 		return s
 	})
-	if own && (!a.replayed || a.equal && a.write != 0) {
-		r.noteEcho()
-	}
 	return a.verdict()
 }
 
@@ -217,7 +214,7 @@ func (r *syncRun) classify(a *arrival, pk *packets.Publish) {
 	}
 	a.ambiguous = r.behindQueue && pk.QoS > 0 && !a.twoWay
 	a.premature = a.twoWay && !r.pastBarrier && len(pk.Payload) > 0
-	a.outranked = r.holding && r.pastBarrier && !r.echo && a.write != 0
+	a.outranked = r.holding && r.pastBarrier && !r.echoes && a.write != 0
 }
 
 // noteQueued counts a message of QoS 1 or 2 for awaitGap, unless it is known to follow the session's queue. After the
@@ -225,20 +222,6 @@ func (r *syncRun) classify(a *arrival, pk *packets.Publish) {
 func (c *conn) noteQueued(pk *packets.Publish) {
 	if r := c.sync; r != nil && c.sessionPresent && (!r.hasID(pk) && !r.holding || r.replaying == nil) {
 		r.activity++
-	}
-}
-
-// noteSent records the first message whose echo shows whether No Local is in effect. The caller holds t.mu.
-func (t *Target) noteSent(c *conn, m *bridge.Message) {
-	if r := c.sync; r != nil && !r.sentTwoWay.Load() && len(c.subscribing) == 0 && t.isTwoWayTopic(m.Topic) {
-		r.sentTwoWay.Store(true)
-	}
-}
-
-// noteEcho records that a message of this bridge has come back. r may be nil.
-func (r *syncRun) noteEcho() {
-	if r != nil && !r.echoed.Load() && r.sentTwoWay.Load() {
-		r.echoed.Store(true)
 	}
 }
 
