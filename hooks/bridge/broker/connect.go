@@ -22,6 +22,14 @@ type connectParams struct {
 	retain   bool // whether the state message is retained
 }
 
+// protocol names the version and the bridge flag. It is stored.
+func (g connectParams) protocol() string {
+	if g.bridge {
+		return g.version.String() + " bridge"
+	}
+	return g.version.String()
+}
+
 func (t *Target) initialParams() connectParams {
 	g := connectParams{version: t.o.Version, stateQoS: 1, retain: true}
 	if g.version == 0 || t.looped.Load() {
@@ -57,6 +65,15 @@ func (t *Target) fallback(g connectParams, err error) (next connectParams, ok bo
 type handshake struct {
 	accepted   connectParams // those of the last connection
 	unanswered int           // how often they got no answer since
+}
+
+// recallHandshake keeps a bad link from causing a fallback after a restart or reload.
+func (t *Target) recallHandshake(last *syncState) {
+	for i := range t.servers {
+		if g := t.initialParams(); t.servers[i].Address == last.Address && g.protocol() == last.Protocol {
+			t.handshakes[i].accepted = g
+		}
+	}
 }
 
 // fallbackInterval is how many attempts without an answer it takes to stop relying on parameters that have worked.

@@ -184,6 +184,9 @@ func (h *history) check() {
 			}
 		}
 		clear(topic.last)
+		if !strings.HasPrefix(topic.name, "both/") {
+			h.checkOrder(topic)
+		}
 		if len(topic.writers) == 1 { // nothing may come back to the only writer
 			values := slices.DeleteFunc(topic.writers[0].history(topic.name), func(v string) bool { return v == "" })
 			if len(slices.Compact(slices.Sorted(slices.Values(values)))) != len(values) {
@@ -203,4 +206,19 @@ func (h *history) check() {
 	}
 	h.owed = nil
 	h.note("checked")
+}
+
+// checkOrder requires that values first arrive in the order of their writes. They may be repeated or omitted.
+func (h *history) checkOrder(topic *historyTopic) {
+	for i, n := range topic.readers {
+		var first []int
+		for _, value := range n.history(topic.name) {
+			if number, err := strconv.Atoi(value); err == nil && !slices.Contains(first, number) {
+				first = append(first, number)
+			}
+		}
+		if !slices.IsSorted(first) {
+			h.Errorf("%s: broker %d received %q", topic.name, i, n.history(topic.name))
+		}
+	}
 }

@@ -36,6 +36,7 @@ const (
 type syncState struct {
 	Seed       string            `json:"seed"`                 // of the route mark
 	Address    string            `json:"address,omitempty"`    // of the last connection
+	Protocol   string            `json:"protocol,omitempty"`   // of the last connection; see connectParams.protocol
 	Inbound    string            `json:"inbound,omitempty"`    // the inbound mappings
 	Outbound   map[string]string `json:"outbound,omitempty"`   // the remote filter for each local one
 	Refresh    bool              `json:"refresh,omitempty"`    // the remote values have yet to be requested
@@ -87,6 +88,7 @@ func (t *Target) loadNotes() error {
 		s.Restore = s.Restore || isRemapped(s.Outbound, outbound)
 		s.Inbound, s.Outbound = inbound.String(), outbound
 	})
+	t.recallHandshake(&state)
 	sum := sha256.Sum256([]byte(state.Seed + t.o.ClientID)) // a cloned broker needs another client ID, and so gets another mark
 	t.setMark(base32.StdEncoding.EncodeToString(sum[:]))
 	return err

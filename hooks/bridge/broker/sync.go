@@ -78,6 +78,7 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 		if s.Address != "" { // a new bridge's queue begins with all values
 			s.Restore = s.Restore || moved && lost || (moved || lost) && t.o.RetainedSync != SyncNever
 		}
+		s.Protocol = connectParams{version: c.version, bridge: c.asBridge}.protocol()
 		if s.Address = address; lost {
 			s.Refresh, s.Echo = true, r.echo
 		}
