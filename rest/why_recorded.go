@@ -3,6 +3,7 @@ package rest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/apitypes"
@@ -83,8 +84,16 @@ func (d *diagnosis) checkDrops() {
 		r := c.Refused[slices.IndexFunc(c.Refused, d.isRefusedPublish)]
 		d.uncertain = d.uncertain || d.in.Publisher == "" // it depends on who publishes
 		d.addWarning("refused_publish", "a publish from %q to this topic was refused at %s (%d so far): %s", c.ClientID, r.Last.Format(findingTime), r.Count, r.Reason)
+		if d.in.Publisher != "" && !d.blocked && !strings.HasSuffix(r.Reason, aclDenial) {
+			d.uncertain = true
+			d.addWarning("publisher", "that refusal may happen again: the checks of a message itself, such as a hook's, cannot be predicted")
+		}
 	}
 }
+
+// aclDenial ends the recorded reason of the only refusal that checkPublisher can rule out. The record has no code for it,
+// because a hook can return the same one.
+const aclDenial = "no ACL rule allows this action"
 
 // checkAlarms reports the alarms that may affect the delivery: those about its clients or bridge, critical ones, and
 // an invalid file, which may be the ACL. alarms may be nil.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
 )
 
 func TestWhyOfABacklogInFlight(t *testing.T) {
@@ -52,6 +54,42 @@ func TestWithheldIsNotLost(t *testing.T) {
 		all := want[apitypes.Why](a, 200, "GET", "/api/v1/why?client_id=c&topic="+topic, "").Findings
 		if !strings.Contains(fmt.Sprint(all[len(all)-1]), last) {
 			t.Errorf("%s: %v, want %q last", topic, all, last)
+		}
+	}
+}
+
+// refusesPublishes denies the topic acl until that is allowed, and refuses the messages on three others.
+type refusesPublishes struct{ allowed atomic.Bool }
+
+func (h *refusesPublishes) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
+	if write && topic == "acl" && !h.allowed.Load() {
+		return mqtt.Deny, nil
+	}
+	return mqtt.Allow, nil
+}
+
+func (*refusesPublishes) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+	return pk, map[string]error{"invalid": packets.ErrPayloadFormatInvalid, "forbidden": packets.ErrNotAuthorized, "ignored": mqtt.ErrIgnorePacket}[pk.Topic]
+}
+
+func TestWhyAfterARefusedPublish(t *testing.T) {
+	t.Parallel()
+	hook := new(refusesPublishes)
+	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, hook))
+	a.lasting("c").Subscribe("#", 1)
+	publisher := a.lasting("p")
+	a.lasting("other")
+	verdicts := map[string]string{"accepted": "delivered", "acl": "delivered", "invalid": "perhaps", "forbidden": "perhaps", "ignored": "perhaps"}
+	for topic := range verdicts {
+		publisher.Send(&packets.Publish{Topic: topic, QoS: 1, PacketID: 1})
+		mqtttest.Expect[*packets.Puback](publisher)
+	}
+	hook.allowed.Store(true)
+	for topic, verdict := range verdicts {
+		for query, verdict := range map[string]string{"client_id=c&publisher=p": verdict, "publisher=p": verdict, "client_id=c&publisher=other": "delivered"} {
+			if got := want[apitypes.Why](a, 200, "GET", "/api/v1/why?topic="+topic+"&"+query, ""); got.Verdict != verdict {
+				t.Errorf("%s, %s: %+v, want %s", topic, query, got, verdict)
+			}
 		}
 	}
 }

@@ -69,6 +69,7 @@ func TestCustomBuild(t *testing.T) {
 		}
 		check(t, in.Await(t.Context(), func() error { return exec.CommandContext(t.Context(), path, "stats", "--data", in.dir+"/data").Run() }))
 		expectOutput("why --client u0 --publisher u0 --topic firmware/b --data data", "refused by hook acme-policy")
+		expectOutput("why --client u0 --publisher u0 --topic telemetry/a --data data", "=>  perhaps")
 	}
 	useHooks()
 	expectOutput("config set limits.message_rate.per_second=1000 --data data", "message_rate") // replaces the built-in access hooks
