@@ -77,6 +77,14 @@ func (s *LedgerSource) OnLost(lost func(usernames []string)) { s.lost.Store(&los
 // Knows reports whether the ledger has a user of that name.
 func (s *LedgerSource) Knows(username string) bool { return s.rules.Load().users[username] }
 
+// MayAccept reports whether the ledger has a user of that name, or an auth rule that allows the name for some client.
+func (s *LedgerSource) MayAccept(username string) bool {
+	rules := s.rules.Load()
+	return rules.users[username] || slices.ContainsFunc(rules.auth.all, func(rule *authRule) bool {
+		return rule.decision == mqtt.Allow && !rule.exactUser && rule.username.Matches(username)
+	})
+}
+
 // HasRules reports whether the ledger has an ACL, or has had one since it was opened. If so, anything that no
 // rule allows is denied, even if no rule remains.
 func (s *LedgerSource) HasRules() bool { return s.rules.Load().hasACL }

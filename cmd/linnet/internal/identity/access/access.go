@@ -61,6 +61,7 @@ type Access struct {
 
 	rechecks sync.WaitGroup // the goroutines of RecheckSoon
 	deleted  deletedUsers
+	lockouts lockoutLog
 }
 
 // Mosquitto never delivers messages to these topics, which carry commands for its plugins.

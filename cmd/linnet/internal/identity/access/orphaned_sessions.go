@@ -1,13 +1,9 @@
 package access
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
-	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -86,33 +82,4 @@ func (a *policy) logOrphanedSessions(usernames []string) {
 		a.log.Warn("sessions of deleted users still queue messages, which a new user with the same name would receive",
 			"users", owners, "sessions", sessions, "cure", "linnet sessions delete --username NAME")
 	}
-}
-
-var _ accessext.OwnerChecker[*mqtt.Client] = lifecycle{}
-
-// MayReplaceSession lets a device change its username if the old one protects nobody: no name is verified, or that
-// user does not exist.
-func (h lifecycle) MayReplaceSession(cl *mqtt.Client, owner string) bool {
-	a := h.a.current.Load()
-	if isDashboardClient(cl) {
-		return false
-	}
-	if !a.config.DefinesUsers() {
-		return cli.Custom.Hooks == nil // a custom hook may be what verifies the names
-	}
-	by := a.requestOf(cl).AuthenticatedBy()
-	return by != nil && keyOf(by) != anonymousBackend && !a.userMayExist(owner)
-}
-
-// userMayExist returns false only if every backend can list its users, and none has this one.
-func (a *policy) userMayExist(username string) bool {
-	if len(a.external) > 0 || a.ledger != nil || a.config.HasCertificateUsers() {
-		return true
-	}
-	if a.userDB != nil {
-		if _, err := a.userDB.User(username); !errors.Is(err, userdb.ErrNotFound) {
-			return true
-		}
-	}
-	return a.passwords != nil && a.passwords.has(username)
 }
