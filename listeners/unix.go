@@ -93,10 +93,17 @@ func removeStale(path string) error {
 	conn, err := dialer.DialContext(context.Background(), "unix", path)
 	if err == nil {
 		conn.Close() // it was only a test
+	}
+	return removeIfRefused(path, err)
+}
+
+// removeIfRefused removes a socket's file if the result of connecting to it shows that nobody listens.
+func removeIfRefused(path string, dialErr error) error {
+	if dialErr == nil {
 		return syserr.EADDRINUSE
 	}
-	if !errors.Is(err, syserr.ECONNREFUSED) {
-		return fmt.Errorf("cannot determine whether the existing socket is in use (%w); remove it or choose another path", cause(err))
+	if !errors.Is(dialErr, syserr.ECONNREFUSED) {
+		return fmt.Errorf("cannot determine whether the existing socket is in use (%w); remove it or choose another path", cause(dialErr))
 	}
 	if err := os.Remove(path); err != nil {
 		return fmt.Errorf("remove stale socket: %w", err)

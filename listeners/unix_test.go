@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,6 +35,29 @@ func TestUnixStaleSocketIsRemoved(t *testing.T) {
 	limited(t, conn)
 	mustWrite(t, conn, []byte("alive"))
 	mustRead(t, conn, "alive")
+}
+
+// A refused TCP connection has the same error number as a Unix one, so this test also runs under Wine.
+func TestOnlyARefusalShowsAStaleSocket(t *testing.T) {
+	t.Parallel()
+	l := NewTCP("x", "127.0.0.1:0", nil)
+	start(t, l, nil, echo)
+	client, err := net.Dial("tcp", l.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, refused := net.Dial("tcp", limited(t, client).LocalAddr().String()) // nobody can listen there
+	for dialErr, want := range map[error]string{refused: "", nil: "stop the process", os.ErrDeadlineExceeded: "cannot determine"} {
+		path := filepath.Join(t.TempDir(), "mqtt.sock")
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := removeIfRefused(path, dialErr)
+		_, missing := os.Lstat(path)
+		if stale := want == ""; (err == nil) != stale || (missing != nil) != stale || !stale && !strings.Contains(bindError(path, err).Error(), want) {
+			t.Errorf("after %v: %v; the file: %v", dialErr, err, missing)
+		}
+	}
 }
 
 func TestUnixRefusals(t *testing.T) {
