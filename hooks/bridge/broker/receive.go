@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,18 +42,22 @@ func (t *Target) receive(ctx context.Context, c *conn, pk *packets.Publish) {
 // toLocal converts an incoming message to the packet to publish locally. It returns nil if the message
 // matches no mapping, as after a configuration change, has already passed through this bridge, or is dropped by judge.
 func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *packets.Publish {
+	user := pk.Properties.User
+	own := slices.Equal(user, t.markOnly) || bridge.Passed(user, t.mark) // the first is the usual echo, and much cheaper
+	if own && c.sync != nil {
+		c.sync.probe.noteEcho()
+	}
+	isValue := pk.Retain && c.sync != nil
+	if own && !isValue {
+		return nil
+	}
 	p, topic := find(t.in, pk.Topic)
 	if p == nil {
 		return nil
 	}
-	own, v := bridge.Passed(pk.Properties.User, t.mark), apply
-	if pk.Retain && c.sync != nil {
+	v := apply
+	if isValue {
 		v = t.judge(ctx, c, pk, topic, own)
-	} else if own {
-		v = drop
-	}
-	if own && c.sync != nil {
-		c.sync.probe.noteEcho()
 	}
 	if v == drop {
 		return nil
