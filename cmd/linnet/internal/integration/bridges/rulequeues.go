@@ -18,7 +18,8 @@ import (
 // With separate_queues, a rule's targets at each bridge run as a bridge of their own, without filters. The rule is still
 // evaluated once, and moves its output from its own queue to theirs.
 
-// targetQueues are those bridges. The configuration of each is the name of the bridge whose target it sends to.
+// targetQueues are those bridges. The configuration of each is the name of the bridge whose target it sends to,
+// or "" after that bridge was replaced.
 type targetQueues = namedHooks[string, bridge.Options, *bridge.Bridge]
 
 type queueEntry = entry[string, bridge.Options]
@@ -29,7 +30,11 @@ func queueName(r *config.Rule, number int) string {
 	if !r.SeparateQueues || r.To[number].Bridge == "" {
 		return ""
 	}
-	return rules.NamePrefix + r.Name + ":" + r.To[number].Bridge
+	return bridgeQueueName(r.Name, r.To[number].Bridge)
+}
+
+func bridgeQueueName(rule, bridgeName string) string {
+	return rules.NamePrefix + rule + ":" + bridgeName
 }
 
 // namedTarget is a target with its targetName.
@@ -73,6 +78,9 @@ func (rs *Rules) hasQueues(r *config.Rule) bool {
 func (rs *Rules) checkDrained(r *config.Rule) error {
 	if r.SeparateQueues {
 		return nil
+	}
+	if rs.named(r.Name) != nil && rs.isMovingBacklog(r.Name) {
+		return &rules.Mistake{Option: "separate_queues", Err: errors.New("the backlog of a replaced bridge is still being moved; try again later")}
 	}
 	before := *r
 	before.SeparateQueues = true
@@ -118,7 +126,7 @@ func (rs *Rules) applyWithQueues(entries []entry[config.Rule, rules.HookOptions]
 	}
 	var kept []queueEntry
 	for _, e := range queues {
-		if rs.queues.named(e.name) != nil {
+		if q := rs.queues.named(e.name); q != nil && q.config == e.config { // a replaced bridge must not get its backlog
 			kept = append(kept, queueEntry{name: e.name})
 		}
 	}
@@ -180,6 +188,7 @@ type queueWriter struct {
 	queues *targetQueues
 	moving *sync.RWMutex
 	name   string
+	waits  func() bool // reports whether older messages are still to come from another queue; may be nil
 
 	pending chan pendingMessage
 	closed  <-chan struct{}
@@ -226,7 +235,7 @@ func (w *queueWriter) store(ctx context.Context, batch []pendingMessage) bool {
 	}
 	defer w.moving.RUnlock()
 	q := w.queues.named(w.name)
-	if q == nil { // it is being added
+	if q == nil || w.waits != nil && w.waits() { // nil: it is being added
 		return false
 	}
 	messages := make([]*bridge.Message, len(batch))

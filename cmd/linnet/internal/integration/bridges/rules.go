@@ -25,18 +25,19 @@ import (
 // Rules holds the rules of a configuration, and its tables. They end with their server.
 type Rules struct {
 	namedHooks[config.Rule, rules.HookOptions, *rules.Hook]
-	log          *slog.Logger
-	tables       *tables.Set
-	decoder      *payload.Decoder
-	sources      *rules.Sources // shared by all rules, so that a message is parsed only once
-	trialSources *rules.Sources // for trials and examples
-	config       atomic.Pointer[config.Config]
-	queues       targetQueues
-	moving       sync.RWMutex // read-locked during a write to one of the queues
-	queueOffsets sync.Map     // by queue name: the int64 count of messages that its rule had forwarded before it existed
-	separation   separation
-	findings     findings
-	stalls       map[string]stall // by name; used only by Alarms
+	log           *slog.Logger
+	tables        *tables.Set
+	decoder       *payload.Decoder
+	sources       *rules.Sources // shared by all rules, so that a message is parsed only once
+	trialSources  *rules.Sources // for trials and examples
+	config        atomic.Pointer[config.Config]
+	queues        targetQueues
+	moving        sync.RWMutex // read-locked during a write to one of the queues
+	queueOffsets  sync.Map     // by queue name: the int64 count of messages that its rule had forwarded before it existed
+	separation    separation
+	bridgeRecords ruleBridgeRecords
+	findings      findings
+	stalls        map[string]stall // by name; used only by Alarms
 }
 
 // ruleDeps is what a rule depends on besides its own entry.
@@ -112,6 +113,7 @@ func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply f
 	var entries []entry[config.Rule, rules.HookOptions]
 	var queues []queueEntry
 	changedQueues := map[string]*bridge.Options{}
+	records := map[string]ruleBridges{}
 	var errs []error
 	for i, r := range next.Rules {
 		r.SeparateQueues = r.SeparateQueues || separated[r.Name]
@@ -125,9 +127,6 @@ func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply f
 			if err == nil {
 				err = rs.checkDrained(&r)
 			}
-			if err == nil && separated[r.Name] {
-				err = rs.checkReplacedBridges(&next.Rules[i])
-			}
 			if err != nil {
 				errs = append(errs, annotateRuleError(next, i, err))
 			}
@@ -136,8 +135,15 @@ func (rs *Rules) prepareRules(next *config.Config, separated ruleNames) (apply f
 		if r.Enabled {
 			entries, queues = append(entries, e), append(queues, queueEntries(&r, changedQueues)...)
 		}
+		if r.Enabled && separated[r.Name] {
+			records[r.Name] = rs.recordedBridges()[r.Name].after(&r)
+			queues = append(queues, rs.replacedEntries(&r, records[r.Name], e.options != nil)...)
+		}
 	}
-	return func() error { return rs.applyWithQueues(entries, queues) }, errors.Join(errs...)
+	return func() error {
+		rs.recordBridges(records, separated)
+		return rs.applyWithQueues(entries, queues)
+	}, errors.Join(errs...)
 }
 
 // annotateRuleError adds the option's path to a rule's validation error.
@@ -195,11 +201,11 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		queue := queueName(r, i)
 		byQueue[queue] = append(byQueue[queue], namedTarget{targetName(r, i), t})
 	}
-	to := byQueue[""]
+	to, waits := byQueue[""], func() bool { return rs.isMovingBacklog(r.Name) }
 	for _, e := range queueEntries(r, nil) {
 		group := combine(byQueue[e.name])
 		queues[e.name] = &bridge.Options{Name: e.name, Target: group.target, Queue: o.Queue, Refused: o.Refused, Logger: log}
-		to = append(to, namedTarget{group.name, &queueWriter{queues: &rs.queues, moving: &rs.moving, name: e.name}})
+		to = append(to, namedTarget{group.name, &queueWriter{queues: &rs.queues, moving: &rs.moving, name: e.name, waits: waits}})
 	}
 	o.Target, o.TargetID = combine(to).target, destinationsID(r)
 	return o, nil

@@ -2,9 +2,7 @@ package bridges
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -146,27 +144,6 @@ func (rs *Rules) needsQueues(r *namedHook[config.Rule, *rules.Hook]) bool {
 		}
 	}
 	return rs.sendsToPaused(&r.config) || rs.checkDrained(&config.Rule{Name: r.name, To: r.config.To}) != nil
-}
-
-// checkReplacedBridges refuses to replace a bridge that has a backlog in a separated rule. The shared queue that the
-// operator has configured would deliver it to the new bridge, but a separate one cannot.
-func (rs *Rules) checkReplacedBridges(next *config.Rule) error {
-	old := rs.named(next.Name)
-	isNew := func(t config.RuleTarget) bool { return t.Bridge != "" && !sendsTo(&old.config, t.Bridge) }
-	if old == nil || next.SeparateQueues || !slices.ContainsFunc(next.To, isNew) {
-		return nil
-	}
-	for _, e := range queueEntries(&old.config, nil) {
-		if q := rs.queues.named(e.name); q != nil && !sendsTo(next, e.config) && q.hook.Status().Waiting > 0 {
-			return &rules.Mistake{Option: "to", Err: fmt.Errorf("the messages that are queued for bridge %s since a pause would not reach the new bridge; "+
-				"change the destination of %[1]s and resume it, or first remove it from the rule to leave them undelivered", e.config)}
-		}
-	}
-	return nil
-}
-
-func sendsTo(r *config.Rule, bridgeName string) bool {
-	return slices.ContainsFunc(r.To, func(t config.RuleTarget) bool { return t.Bridge == bridgeName })
 }
 
 // rebuild applies the current configuration with another set of separated rules. The caller holds separation.mu.

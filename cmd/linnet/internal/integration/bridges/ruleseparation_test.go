@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,13 +73,6 @@ func TestPauseHoldsOnlyItsOwnTarget(t *testing.T) {
 					f.restart()
 					f.load(bridges, rule)
 					forwarded = 0
-				case 4:
-					check()
-					replaced := strings.Replace(rule, "bridge: "+name, "bridge: c", 1)
-					_, err := f.rules.Prepare(configOf(t, "bridges: ["+bridges+", "+f.bridge("c", "c")+"]\nrules: ["+replaced+"]"))
-					if hasBacklog := len(f.written(name)) < len(sent); hasBacklog != (err != nil) {
-						t.Fatalf("seed %d: replacing %s, which has a backlog (%t): %v", seed, name, hasBacklog, err)
-					}
 				default:
 					check()
 				}
