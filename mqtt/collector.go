@@ -120,6 +120,8 @@ type collectorState struct {
 	dropped  losses
 	latest   atomic.Pointer[Client] // the connection from the last call to Connect
 
+	groupQueue atomic.Pointer[groupQueue] // nil unless the session is the queue of a consumer group
+
 	subscribing sync.Mutex // held while subscriptions change; taken before all other locks
 
 	timestampMu   sync.Mutex // a leaf lock
@@ -492,10 +494,15 @@ func (c *Collector) retire() {
 	}
 	sess.mu.Lock()
 	err := sess.openQueueLocked()
-	pending, bytes := sess.queued()+int(sess.window.used), sess.queuedBytes()
+	pending, bytes := sess.queued()+int(sess.window.used)+sess.groupQueue().heldCount(), sess.queuedBytes()
 	sess.unlock()
 	if pending == 0 && err == nil {
 		_ = s.DeleteSession(c.clientID) // fails only if it was deleted concurrently
+		return
+	}
+	if strings.HasPrefix(c.clientID, ConsumerGroupPrefix) {
+		s.log.Warn("messages queued for a consumer group that is no longer declared; declare it again with the same filter, or delete its session to discard them",
+			"client_id", c.clientID, "messages", pending, "bytes", bytes)
 		return
 	}
 	s.log.Warn("messages queued for a bridge or rule that is no longer configured; restore it, or delete its session to discard them",

@@ -167,7 +167,7 @@ func (p *publisher) admitDue(to *route, pub *publication) error {
 
 // needsStore reports whether publishing a message may write to the store.
 func (s *Server) needsStore(to *route, pub *publication) bool {
-	if pub.retain || to.collectors != nil || s.histories.Match(pub.topic) != nil {
+	if pub.retain || to.collectors != nil || s.histories.Match(pub.topic) != nil || to.hasConsumerGroup(func(*groupQueue) bool { return true }) {
 		return true
 	}
 	return pub.qos > 0 && (s.members != nil || slices.ContainsFunc(to.receivers, func(rc receiver) bool {

@@ -63,6 +63,7 @@ package mqtt
 //	durable.go          the stored queue of a durable session
 //	share.go            shared subscriptions
 //	collector.go        internal durable consumers, for bridges and rules
+//	consumers.go        consumer groups: shared subscriptions with their own queue
 //	messagehistory.go   message history
 //	internal/delayed    delayed messages
 //	namespace.go        the topics of tenants and mount points
@@ -72,7 +73,7 @@ package mqtt
 // Lock order: Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
 // Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
 // starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
-// leaf locks are those of outbound, flushCoalescer, shares, retained, watches, ackQueue, completer,
+// leaf locks are those of outbound, flushCoalescer, shares, groupQueue, retained, watches, ackQueue, completer,
 // heldCommits, storeRepair, Client, the timers and topics.Index.
 //
 // State that changes under a lock is committed under the same lock, so that the store sees changes in the

@@ -108,7 +108,7 @@ func (s *session) mustWait(d *delivery) bool {
 func (s *session) pushDurable(d delivery) {
 	s.resetFullWarning()
 	s.notify(d, s.hooks().onPublishQueued)
-	if s.backlog.push(d, s.client != nil && s.server.stats.queuedBytes.Load() < maximumQueueMemory) {
+	if s.backlog.push(d, (s.client != nil || s.groupQueue() != nil) && s.server.stats.queuedBytes.Load() < maximumQueueMemory) {
 		s.countQueued(1, d)
 	} else {
 		s.server.stats.spilled.Add(1) // push has already updated backlog.spilled
@@ -219,7 +219,7 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 		s.storeDeferredRelease(d)
 	}
 	next := b.loaded.peek()
-	return s.online.Load() != nil && (next != nil && (next.storeFirst || next.seq < b.holdUntilStored) || b.needsRefill())
+	return (s.online.Load() != nil || s.groupQueue() != nil) && (next != nil && (next.storeFirst || next.seq < b.holdUntilStored) || b.needsRefill())
 }
 
 // dropUnstored handles a delivery whose commit failed. If it is still queued it is dropped, or returned to

@@ -29,7 +29,7 @@ func (s *session) dropSpilled() {
 	s.mu.Lock()
 	b := s.backlog
 	err := s.openQueueLocked()
-	if err == nil && b.shared == 0 && s.hooks().onPublishDropped == nil && s.server.watches.index.Len() == 0 {
+	if err == nil && (b.shared == 0 || s.collector != nil) && s.hooks().onPublishDropped == nil && s.server.watches.index.Len() == 0 {
 		s.dropUnread(b.spilled)
 		b.unread = false
 		s.eraseIfDrained()
@@ -67,6 +67,9 @@ func (s *session) dropSpilled() {
 // held.
 func (s *session) dropUnread(n int) {
 	s.countSpilled(-n)
+	if s.groupQueue() != nil {
+		s.collector.dropped[DropSessionEnded].Add(int64(n))
+	}
 	s.server.stats.undelivered(DropSessionEnded, int64(n), s)
 }
 

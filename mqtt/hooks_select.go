@@ -15,7 +15,7 @@ type Subscribers struct {
 	// Deleting an entry withholds the message from that subscription.
 	Shared map[string][]string
 	// SharedSelected specifies, by full filter, the ClientID that receives the message for a shared
-	// subscription. For filters that are not listed, the server's strategy chooses.
+	// subscription. For filters that are not listed, the server's strategy chooses. It does not apply to consumer groups.
 	SharedSelected map[string]string
 }
 
@@ -40,6 +40,9 @@ func (p *publisher) selectSubscribers(set *hookSet, rt *route, pk *packets.Publi
 		case rc.session != nil:
 			subs.Subscriptions[rc.session.clientID] = packets.Subscription{QoS: rc.qos, RetainAsPublished: rc.retainAsPublished}
 		case rc.group != nil:
+			if _, listed := subs.Shared[rc.group.entry.filter]; !listed && rc.group.queue.Load() != nil {
+				subs.Shared[rc.group.entry.filter] = nil // it may have no subscribers
+			}
 			for _, m := range rc.group.subscribers.all() {
 				subs.Shared[rc.group.entry.filter] = append(subs.Shared[rc.group.entry.filter], m.session.clientID)
 			}
@@ -71,7 +74,7 @@ func (p *publisher) selectSubscribers(set *hookSet, rt *route, pk *packets.Publi
 // selectSubscriber resolves a shared subscription to the subscriber that a hook chose, if any.
 func (rc receiver) selectSubscriber(subs *Subscribers, topic string) receiver {
 	chosen, ok := subs.SharedSelected[rc.group.entry.filter]
-	if !ok {
+	if !ok || rc.group.queue.Load() != nil {
 		return rc
 	}
 	members := rc.group.subscribers.all()

@@ -104,6 +104,10 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			c.reportRefusedSubscription(wanted.Filter, err)
 			continue
 		}
+		_, _, shared := topics.SplitShare(wanted.Filter)
+		if shared {
+			qos = min(qos, in.session().maximumQoS(wanted.Filter))
+		}
 		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
 		sub := newSubscription(c.asBridge(wanted), qos, pk.Properties.SubscriptionIDs)
 		sub.prefix, sub.replay = request.prefix, request.replay
@@ -112,7 +116,6 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			sub.check.Store(set.deliveryCheck(c, filter))
 		}
 		granted = append(granted, sub)
-		_, _, shared := topics.SplitShare(wanted.Filter)
 		in.joinedShare = in.joinedShare || shared
 	}
 	switch err := in.addSubscriptions(granted); {

@@ -254,6 +254,9 @@ func (ts *Tenants) trueMatches(subs []*subscription, topic string) []*subscripti
 		if sub.group == nil {
 			return sub.isFalseMatch(topic)
 		}
+		if q := sub.group.queue.Load(); q != nil {
+			return (&subscription{session: q.session, filter: sub.filter}).isFalseMatch(topic)
+		}
 		for _, subscriber := range sub.group.subscribers.all() {
 			if subscriber.isFalseMatch(topic) {
 				return true

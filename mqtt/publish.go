@@ -280,6 +280,9 @@ func (p *publisher) admitByPolicy(to *route, pub *publication) error {
 	if p.server.current.Load().Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || p.server.members.anyFull(to, pub.size())) {
 		return errReceiverFull()
 	}
+	if p.server.consumers.any.Load() && to.groupRefuses(pub) {
+		return errReceiverFull()
+	}
 	if to.collectors != nil {
 		if err := to.admitCollectors(p.server, pub); err != nil {
 			return err
@@ -319,7 +322,7 @@ func (rt *route) anyFull(size int64) bool {
 		switch {
 		case rc.session != nil && rc.qos > 0 && rc.session.refuses(size):
 			return true
-		case rc.session == nil && rc.group != nil && rc.group.full(rt.topic, size):
+		case rc.session == nil && rc.group != nil && rc.group.queue.Load() == nil && rc.group.full(rt.topic, size):
 			return true
 		}
 	}

@@ -31,7 +31,7 @@ func TestPumpScansForALimitedTime(t *testing.T) {
 	for more := true; more; rounds++ {
 		sess.mu.Lock()
 		more = sess.pumpLocked(c) || sess.streamPaused
-		sess.pace, sess.streamPaused = retainedPace{}, false
+		sess.pace, sess.streamPaused = new(retainedPace), false
 		sess.unlock()
 	}
 	if c.out.pending == 0 || len(sess.cursors) > 0 {
@@ -128,7 +128,7 @@ func TestStreamingPausesAfterABurst(t *testing.T) {
 		sess.attach(c, 0)
 		sess.online.Store(c)
 		s.subscribe(sess, newSubscription(packets.Subscription{Filter: "r/#"}, 0, nil), nil)
-		sess.pace.spent = burstTime // time stands still in here
+		sess.pace = &retainedPace{spent: burstTime} // time stands still in here
 		sess.pump(c)
 		sent := func() int64 { return s.Stats().SentByQoS[0] }
 		if got := sent(); got != pumpBudget || !sess.streamPaused || s.pausing.Load() != 1 {

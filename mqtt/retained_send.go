@@ -73,6 +73,14 @@ type retainedPace struct {
 	activeAt instant       // when that total last grew, or another session streamed
 }
 
+// currentPace returns the session's pace, which most sessions never need. s.mu is held.
+func (s *session) currentPace() *retainedPace {
+	if s.pace == nil {
+		s.pace = new(retainedPace)
+	}
+	return s.pace
+}
+
 // burstTime is how long a session sends before it pauses. The runtime rounds
 // short pauses up to a millisecond.
 const burstTime = 100 * time.Microsecond
@@ -90,7 +98,7 @@ func (s *session) isStreaming() bool {
 // s.mu is held.
 func (s *session) recordStreaming(since instant) {
 	now := s.server.clock.Now()
-	s.pace.spent += time.Duration(now - since)
+	s.currentPace().spent += time.Duration(now - since)
 	if s.pace.spent < burstTime || len(s.cursors) == 0 {
 		return
 	}
@@ -110,14 +118,14 @@ func (s *session) recordStreaming(since instant) {
 // isAlone reports whether all other clients have been silent for a while and no
 // other session streams. s.mu is held.
 func (s *session) isAlone(now instant) bool {
-	others := s.server.stats.allReceived()
+	pace, others := s.currentPace(), s.server.stats.allReceived()
 	if s.client != nil {
 		others -= s.client.received.bytes.Load() // this may be ahead of the total, which briefly undercounts the others
 	}
-	if s.server.streamer.Swap(s.key) != s.key || others > s.pace.others {
-		s.pace.others, s.pace.activeAt = max(others, s.pace.others), now
+	if s.server.streamer.Swap(s.key) != s.key || others > pace.others {
+		pace.others, pace.activeAt = max(others, pace.others), now
 	}
-	return now-s.pace.activeAt > instant(aloneAfter)
+	return now-pace.activeAt > instant(aloneAfter)
 }
 
 // pause runs on its own goroutine. It sleeps for d, or until the server stops, and then resumes sending.

@@ -98,6 +98,7 @@ type publication struct {
 	needsNoStore    bool        // it is a delayed message that writes nothing to the store
 	storeFull       bool        // it is a delayed message, and the store is full
 	isMove          bool        // it is being moved from another session's queue
+	unlimited       bool        // it is being moved to or from a consumer group, so no limit applies
 	inReadBuffer    bool        // the payload is in the read buffer, and stays valid until the next flush
 	borrowThreshold int         // minimum size for borrowing the payload; 0 disables borrowing
 	tally           *watchTally // nil if its topic is not watched
@@ -352,6 +353,10 @@ func (c *Client) wouldDrop(out *outgoing) (DropReason, bool) {
 
 // deliverShared delivers the publication to one subscriber of a shared subscription.
 func (pub *publication) deliverShared(g *shareGroup) bool {
+	if q := g.queue.Load(); q != nil {
+		pub.deliverToGroup(q)
+		return true
+	}
 	m := g.pick(pub, pub.originID, pub.topic, pub.qos, candidates{size: pub.size()})
 	if m == nil {
 		pub.countDropped(DropNoMember, nil)
@@ -376,6 +381,9 @@ func (pub *publication) recordGroupDelivery(g *shareGroup, subscriber *session, 
 // [MQTT-4.8.2-6]. A durable session sends it only after it is stored there.
 func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) (taken bool) {
 	r, s := pub.router, pub.router.server
+	if q := g.queue.Load(); q != nil {
+		return pub.moveToGroup(q, &d, notDead)
+	}
 	among.size = d.msg.size()
 	m := g.pick(pub, d.msg.Origin, d.msg.Topic, d.msg.QoS, among)
 	if m == nil || d.msg.expired(s.clock.Now()) {

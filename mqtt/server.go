@@ -39,6 +39,7 @@ type Server struct {
 	hooks          atomic.Pointer[hookSet]
 	registry       *registry
 	collectors     collectors
+	consumers      consumerGroups
 	members        *Members // nil unless the server is a member
 	tenants        *Tenants // nil without Options.Tenants
 	index          filterIndex[uint64, *subscription]
@@ -249,6 +250,7 @@ func (s *Server) restoreOnce() error {
 	}
 	err := s.loadStore()
 	if err == nil {
+		s.startConsumerGroups()
 		s.finishLoad()
 		err = s.restore()
 	}
@@ -331,6 +333,7 @@ func (s *Server) prepare() error {
 	if err := s.loadStore(); err != nil {
 		return err
 	}
+	s.startConsumerGroups()
 	for _, c := range s.collectors.all() {
 		if c.options.Load() != nil {
 			c.start()

@@ -135,7 +135,7 @@ func (mb *memoryBudget) atMaximumQueued() bool {
 // allQueued returns the number of queued messages, excluding those for peers, which have their own limits.
 func (mb *memoryBudget) allQueued() int64 {
 	s := mb.server
-	return s.stats.queued.Load() + s.stats.spilled.Load() - s.members.queued()
+	return s.stats.queued.Load() + s.stats.spilled.Load() - s.members.queued() - s.consumers.queued.Load()
 }
 
 // errNoRoomRetained rejects a retained message that would exceed the memory budget.

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -46,6 +47,8 @@ type session struct {
 	sendsRetained atomic.Bool
 	// queueLevel approximates the queue length for lock-free readers. unlock updates it.
 	queueLevel atomic.Uint32
+	// watchedForRebalance reports whether the redistributor will visit the session while it is online.
+	watchedForRebalance atomic.Bool
 
 	mu               sync.Mutex
 	version          packets.Version // of the last connection
@@ -67,15 +70,17 @@ type session struct {
 	outstanding      int      // deliveries in the window that count against this connection's Receive Maximum
 	resend           []uint16 // packet identifiers to resend on this connection, in order
 	qos2             incomingQoS2
-	cursors          cursorQueue // retained messages still to be sent
-	pace             retainedPace
-	replays          *replayQueue // nil until the session requests history
-	will             *delayedWill // waits for its Will Delay Interval
-	callbacks        []func()     // deferred hook calls, run by unlock
+	cursors          cursorQueue   // retained messages still to be sent
+	pace             *retainedPace // nil until retained messages are streamed
+	replays          *replayQueue  // nil until the session requests history
+	will             *delayedWill  // waits for its Will Delay Interval
+	callbacks        []func()      // deferred hook calls, run by unlock
 	tally            tally
 
 	hookCache atomic.Pointer[hookSet] // like Client.hookCache, for when the session is offline
 	backlog   *backlog                // nil unless the session is in the store; never changes
+
+	workers atomic.Pointer[[]*worker] // the connection's parts in consumer groups, or nil; replaced under mu
 
 	tenancy *tenancy  // nil unless it belongs to a tenant; the pointer never changes
 	dedup   *dedupSet // nil unless its client may have a second session on a peer
@@ -95,7 +100,7 @@ func (s *Server) newSession(clientID, username string) *session {
 	if sess.peer == nil {
 		sess.collector = s.collectors.get(clientID)
 	}
-	if t := s.tenants.ofClient(clientID); t != nil {
+	if t := s.tenants.ofClient(strings.TrimPrefix(clientID, ConsumerGroupPrefix)); t != nil {
 		sess.tenancy = &tenancy{tenant: t}
 	}
 	sess.deadline.Owner = sess
@@ -183,6 +188,9 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 			m := &move{delivery: d, from: s, connected: !s.ended && !s.ending}
 			s.later(func() { s.server.move(m) })
 		}
+		return
+	}
+	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {
 		return
 	}
 	if reason == DropQueueFull {

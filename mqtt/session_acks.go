@@ -37,6 +37,7 @@ func (s *session) acknowledged(c *Client, r *router, t packets.Type, id uint16, 
 	if more {
 		s.pump(c)
 	}
+	s.serveGroups(r)
 	return known
 }
 
@@ -88,7 +89,10 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 func (s *session) completeLocked(d *delivery, code packets.Code) {
 	gone := *d
 	s.window.remove(d)
-	s.deleteStored(&gone)
+	ofGroup := s.workers.Load() != nil && s.completeForGroup(&gone, code)
+	if !ofGroup {
+		s.deleteStored(&gone)
+	}
 	s.countInflight(-1, gone)
 	if gone.state != unsent {
 		s.outstanding--
@@ -97,7 +101,9 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 	if code.Failed() {
 		gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]
 		s.server.stats.refuse(code)
-		s.discardUncounted(gone, DropRefused)
+		if !ofGroup {
+			s.discardUncounted(gone, DropRefused)
+		}
 		return
 	}
 	s.tally.completed++
@@ -142,7 +148,7 @@ func (in *inbound) handleAckBatch() {
 	if len(in.ackBatch) == 0 {
 		return
 	}
-	current, waiting := in.session().advanceAll(in.client, in.ackBatch), 0
+	current, waiting := in.session().advanceAll(in.client, &in.router, in.ackBatch), 0
 	for _, ack := range in.ackBatch {
 		if ack.packet == packets.TypePubrel && current { // otherwise the client resends it on the new connection
 			in.deleteReceived(ack.id)
@@ -155,7 +161,7 @@ func (in *inbound) handleAckBatch() {
 
 // advanceAll applies a batch of acknowledgements, and sends what they make room for. It returns false, and
 // does nothing, if c has been replaced.
-func (s *session) advanceAll(c *Client, acks []shortAck) (current bool) {
+func (s *session) advanceAll(c *Client, r *router, acks []shortAck) (current bool) {
 	s.mu.Lock()
 	if s.client != c { // a replaced connection is ignored
 		s.unlock()
@@ -178,5 +184,6 @@ func (s *session) advanceAll(c *Client, acks []shortAck) (current bool) {
 	if more {
 		s.pump(c)
 	}
+	s.serveGroups(r)
 	return true
 }

@@ -91,6 +91,7 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	for s.dropSome() {
 	}
 	s.erase(changes)
+	s.groupQueue().sessionEnded()
 	return c, will
 }
 
@@ -152,14 +153,17 @@ func (s *session) dropSome() (more bool) {
 		s.forPeer().splitBatches()
 	}
 	for _, d := range s.window.ordered() {
-		if d.qos == 2 {
-			d.group = nil // already sent to this subscriber, so it must go to no other [MQTT-4.8.2-5]
-		}
 		gone := *d
 		s.window.remove(d)
 		s.countInflight(-1, gone)
 		s.server.stats.inflightDropped.Add(1)
 		s.notify(gone, s.hooks().onQosDropped)
+		if gone.qos == 2 { // already sent to this subscriber, so it must go to no other [MQTT-4.8.2-5]
+			if (gone.state == awaitAck || gone.state == unsent) && s.returnDeadLetter(gone, causeSessionEnded) {
+				continue
+			}
+			gone.group = nil
+		}
 		s.dropEnded(gone)
 	}
 	return false

@@ -7,6 +7,9 @@ import (
 // limits returns the limits for adding a message, except for a tenant's quota. If moves is set, the message comes
 // from another session's queue, so the server-wide limits do not apply.
 func (s *session) limits(moves bool) queueLimits {
+	if q := s.groupQueue(); q != nil {
+		return q.limits(moves)
+	}
 	return s.adjustLimits(s.addWithheld(s.ownLimits()), moves)
 }
 
@@ -37,6 +40,9 @@ func (s *session) withTenantQuota(limits queueLimits, moves bool) queueLimits {
 
 // limitsFor returns the limits for d, a delivery of pub.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
+	if pub.unlimited {
+		return noLimits
+	}
 	limits := s.limits(pub.isMove)
 	if !pub.withinQuota || d.qos == 0 { // an accepted message reaches all queues, even if the first ones use up the quota
 		limits = s.withTenantQuota(limits, pub.isMove)
@@ -216,6 +222,11 @@ func (s *session) warnFull() {
 		return
 	}
 	key, limit := s.limitReached()
+	if s.groupQueue() != nil {
+		s.server.log.Warn("consumer group queue full; dropping or refusing messages according to queue.policy",
+			"client_id", s.clientID, "key", key, "limit", limit)
+		return
+	}
 	if s.collector != nil {
 		s.server.log.Warn("bridge queue full; dropping or refusing messages according to queue.policy",
 			"client_id", s.clientID, "key", key, "limit", limit)
@@ -282,6 +293,9 @@ func (s *session) updateQueueLevel() {
 	}
 	if s.peer != nil && (level != levelEmpty || s.queueLevel.Load() != level) {
 		s.peer.queueLen.Store(int64(s.queued()))
+	}
+	if q := s.groupQueue(); q != nil {
+		q.countStored()
 	}
 	if s.queueLevel.Load() != level {
 		s.queueLevel.Store(level)

@@ -17,6 +17,7 @@ func (s *session) pump(c *Client) {
 		more = s.online.Load() == c && s.pumpLocked(c)
 		s.unlock()
 	}
+	s.serveGroups(nil)
 }
 
 // pumpLocked sends pending messages to c. It first resends what an earlier connection left unacknowledged, in
@@ -244,6 +245,9 @@ func (d *delivery) packet(now instant) *packets.Publish {
 }
 
 func (s *session) dropUnsent(d *delivery, reason DropReason) {
+	if s.withdrawLoan(d) {
+		return
+	}
 	gone := *d
 	switch {
 	case d.qos == 2 && d.resends > 0, s.backlog.sentEarlier(d):
@@ -353,4 +357,5 @@ func (s *session) sendWaiting() {
 		s.pump(c)
 		c.flush()
 	}
+	s.groupQueue().resume()
 }

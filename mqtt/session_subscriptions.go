@@ -100,7 +100,7 @@ func (sub *subscription) stored() *StoredSubscription {
 // sess.mu is held.
 func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *retainedCursor {
 	sub.session, sub.at = sess, cmp.Or(sub.at, s.clock.Now())
-	share, filter, shared := topics.SplitShare(sub.plain())
+	_, filter, shared := topics.SplitShare(sub.plain())
 	old := sess.subscriptions.put(sub)
 	if old != nil && old.prefix != sub.prefix { // $history/ was an ordinary topic level before the first history
 		s.index.Delete(old.plain(), old.indexKey())
@@ -121,7 +121,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		if old == nil {
 			s.stats.shared.Add(1)
 		}
-		s.joinShare(share, filter, sub, old)
+		s.joinShare(sub, old)
 	}
 	if old == nil {
 		s.members.count(sub, 1)
@@ -141,15 +141,21 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 	return cur
 }
 
-func (s *Server) joinShare(share, filter string, sub, old *subscription) {
-	g, first := s.shares.join(sub.session.scoped(sub.filter), sub, old, func() *shareGroup {
-		g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: linkproto.Hash(sub.filter) >> 16}
-		g.entry = &subscription{group: g, filter: sub.filter}
-		return g
-	})
+func (s *Server) joinShare(sub, old *subscription) {
+	g, first := s.shares.join(sub.session.scoped(sub.filter), sub, old, func() *shareGroup { return s.newShareGroup(sub.filter) })
 	if first {
-		s.index.Put(filter, g.key, g.entry)
+		s.index.Put(g.filter, g.key, g.entry)
+	} else if old == nil && sub.session.online.Load() != nil { // requestShared follows
+		g.beginDrain(s, sub.at)
 	}
+}
+
+// newShareGroup returns a shared subscription for a full filter with $share.
+func (s *Server) newShareGroup(full string) *shareGroup {
+	share, filter, _ := topics.SplitShare(full)
+	g := &shareGroup{key: s.nextKey(), share: share, filter: filter, id: linkproto.Hash(full) >> 16}
+	g.entry = &subscription{group: g, filter: full}
+	return g
 }
 
 // unsubscribe removes a session's subscription and reports whether it existed. The change is committed to the
@@ -185,6 +191,7 @@ func (s *Server) removeSubscription(sub *subscription) {
 	if g := sub.group; s.shares.leave(sub.session.scoped(sub.filter), sub) {
 		s.index.Delete(filter, g.key)
 	}
+	sub.group.queue.Load().findWorkers()
 }
 
 // subscriptionSet holds a session's subscriptions by their full filter. Most

@@ -17,10 +17,13 @@ import (
 // another one connects, the message moves to a connected subscriber. The exception is a QoS 2 message that
 // may have been sent [MQTT-4.8.2-4].
 //
+// A declared group has its own queue instead, and picks a subscriber only when one has room (consumers.go).
+//
 //	share.go               groups, and picking a subscriber
 //	share_subscribers.go   the lock-free table of a group's subscribers
 //	share_connected.go     a cache of the connected ones
 //	share_redistribute.go  deciding which queued messages move
+//	share_rebalance.go     the same for connected subscribers, and for the hash strategies
 //	share_move.go          moving one message, atomically in the store
 //	member_share.go        groups with subscribers on several members
 
@@ -49,6 +52,9 @@ type shareGroup struct {
 	filter string
 	entry  *subscription // its entry in the topic index
 	id     uint64        // 48 bits, identical on all members
+
+	queue         atomic.Pointer[groupQueue] // nil unless it is declared as a consumer group
+	drainingSince atomic.Int64               // an instant, or 0; see beginDrain
 
 	peers     atomic.Int64 // how many of its subscribers represent peers
 	placement atomic.Pointer[placement]
@@ -89,7 +95,7 @@ func (sh *shares) join(key string, sub, old *subscription, make func() *shareGro
 	return g, first
 }
 
-// leave removes a subscriber; empty reports whether it was the last.
+// leave removes a subscriber; empty reports whether the group has ended with it.
 func (sh *shares) leave(key string, sub *subscription) (empty bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -97,7 +103,7 @@ func (sh *shares) leave(key string, sub *subscription) (empty bool) {
 	if sub.session.peer != nil {
 		sub.group.peers.Add(-1)
 	}
-	if sub.group.subscribers.remove(sub) > 0 {
+	if sub.group.subscribers.remove(sub) > 0 || sub.group.queue.Load() != nil {
 		return false
 	}
 	delete(sh.groups, key)
@@ -124,6 +130,9 @@ const (
 // only those with a backlog count. It starts at a random subscriber, to avoid scanning the same busy ones
 // every time.
 func (g *shareGroup) ready(except *session, durable bool, topic string) (best readiness) {
+	if g.queue.Load() != nil {
+		return readyNow
+	}
 	slots := g.connected(&except.server.shares)
 	if len(slots) == 0 {
 		return noneReady
@@ -170,6 +179,7 @@ func (sub *subscription) hasBacklog() bool { return sub.session.backlog != nil &
 // candidates restricts which subscribers of a shared subscription may receive a message.
 type candidates struct {
 	except    *session // exclude this session
+	only      *session // if not nil, exclude all others
 	durable   bool     // only subscribers with a backlog
 	connected bool     // only those that are connected and not busy; otherwise the message stays where it is
 	fitting   bool     // only those that are connected and accept a packet of this size
@@ -204,19 +214,25 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 		if m.session == among.except || again && m.session.isEnding() { // two ending sessions would pass it back and forth forever
 			return false
 		}
-		if among.fitting && (!m.isConnected() || !m.fitsPacketSize(among.size)) {
+		if among.only != nil && m.session != among.only || among.fitting && (!m.isConnected() || !m.fitsPacketSize(among.size)) {
 			return false
 		}
 		return (!among.durable || m.hasBacklog()) && m.delivers(topic) &&
 			(qos == 0 || m.session.openQueue() == nil)
 	}
+	draining := g.drainingSince.Load() != 0 // a message that skipped a busy subscriber would be out of order
 	online := func(m *subscription) bool {
-		return m.isConnected() && (!among.connected || !m.busy()) && able(m)
+		return m.isConnected() && (!among.connected || draining || !m.busy()) && able(m)
 	}
 	keeps := func(m *subscription) bool { return m.qos > 0 && able(m) }
 	s := pub.router.server
 	hasRoom := func(m *subscription) bool { return m.hasRoom(among.size, moves) }
 	c := choice{server: s, start: g.start(s.current.Load().SharedStrategy, pub.arrived), origin: origin, topic: topic, arrived: pub.arrived}
+	if qos > 0 && !again && !among.fitting && draining {
+		if m := g.formerSubscriber(&c, keeps); m != nil && hasRoom(m) {
+			return m
+		}
+	}
 	for {
 		before := g.subscribers.changes.Load()
 		c.connected = true
@@ -270,6 +286,9 @@ func (sub *subscription) hasRoom(size int64, moves bool) bool {
 
 // openQueue succeeds if the queue of at least one subscriber can be opened.
 func (g *shareGroup) openQueue() (err error) {
+	if q := g.queue.Load(); q != nil {
+		return q.session.openQueue()
+	}
 	slots := g.subscribers.slots()
 	for i := range slots {
 		m := slots[i].Load()
@@ -285,6 +304,9 @@ func (g *shareGroup) openQueue() (err error) {
 
 // full reports whether no eligible subscriber has room for a QoS 1 or 2 message.
 func (g *shareGroup) full(topic string, size int64) bool {
+	if q := g.queue.Load(); q != nil {
+		return q.session.full(size, false)
+	}
 	return g.fullAmong(topic, size, func(*subscription) bool { return true })
 }
 

@@ -42,6 +42,7 @@ func (s *session) setOnline(c *Client) {
 	old := s.online.Swap(c)
 	if old != c {
 		s.resetWindowLimit()
+		s.recallLoans()
 		s.server.shares.connectionEpoch.Add(1)
 	}
 	switch m := s.server.members; {

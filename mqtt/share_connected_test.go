@@ -18,7 +18,7 @@ func TestConnectedMembers(t *testing.T) {
 	for i := range subs {
 		subs[i] = newShared(s, i)
 	}
-	s.joinShare("g", "t", newShared(s, 99), nil) // the group is always there
+	s.joinShare(newShared(s, 99), nil) // the group is always there
 	g := s.shares.find("$share/g/t")
 	joined := map[*subscription]bool{}
 	for round := range 5000 {
@@ -30,14 +30,14 @@ func TestConnectedMembers(t *testing.T) {
 		case action < 3:
 			sub.session.setOnline(nil)
 		case !joined[sub]:
-			s.joinShare("g", "t", sub, nil)
+			s.joinShare(sub, nil)
 			joined[sub] = true
 		case action == 3:
 			s.shares.leave(sub.filter, sub)
 			delete(joined, sub)
 		default: // it subscribes again
 			subs[i] = &subscription{session: sub.session, filter: sub.filter}
-			s.joinShare("g", "t", subs[i], sub)
+			s.joinShare(subs[i], sub)
 			delete(joined, sub)
 			joined[subs[i]] = true
 		}
@@ -73,9 +73,9 @@ func BenchmarkSharePickMostlyOffline(b *testing.B) {
 			s := New(nil)
 			sub := newShared(s, away)
 			sub.session.setOnline(s.newClient(nil, "l"))
-			s.joinShare("g", "t", sub, nil)
+			s.joinShare(sub, nil)
 			for i := range away {
-				s.joinShare("g", "t", newShared(s, i), nil)
+				s.joinShare(newShared(s, i), nil)
 			}
 			pub := &publication{router: &router{server: s}}
 			for b.Loop() {

@@ -5,11 +5,13 @@ package mqtt
 // move is a message being moved. If it is stored at all, it is at one of its sources. The transaction that
 // stores it at the destination deletes it from all of them, so that exactly one copy survives a crash.
 type move struct {
-	delivery  delivery
-	from      *session
-	sources   []durableDelivery
-	connected bool // move it only to a connected subscriber
-	lost      bool // no session has it: its commit failed, or it waits until it is deleted from the store
+	delivery   delivery
+	from       *session
+	to         *session // the intended subscriber, or nil for any
+	sources    []durableDelivery
+	deadLetter deadLetterCause // it goes to its consumer group as a dead letter
+	connected  bool            // move it only to a connected subscriber
+	lost       bool            // no session has it: its commit failed, or it waits until it is deleted from the store
 }
 
 // maximumMoves limits the failed moves that are kept in memory while the store is down.
@@ -41,6 +43,9 @@ func (s *session) reassignCommitted(seq uint64) {
 	if !s.ended {
 		ready = d.group.ready(s, s.backlog.needsDurable(&d), d.msg.Topic)
 	}
+	if ready == readyNow && !s.ended && d.group.drainingSince.Load() != 0 { // it must not overtake the backlog
+		ready = readyLater
+	}
 	switch ready {
 	case readyNow:
 		s.unspill(&d)
@@ -70,7 +75,11 @@ func (s *Server) move(m *move) {
 	d.storeFirst = len(m.sources) > 0
 	bound := d.storeFirst && m.from.backlog.needsDurable(&d)
 	switch {
-	case pub.redispatch(g, d, candidates{except: m.from, durable: bound, connected: m.connected}):
+	case m.deadLetter != notDead:
+		if q := g.queue.Load(); q == nil || !pub.moveToGroup(q, &d, m.deadLetter) {
+			s.stats.undelivered(DropRefused, 1, m.from)
+		}
+	case pub.redispatch(g, d, candidates{except: m.from, only: m.to, durable: bound, connected: m.connected}):
 	case s.returnToSource(m):
 		if m.connected { // the intended subscriber has become busy, so retry later
 			s.redistributor.add(m.from, true)
@@ -146,7 +155,7 @@ func (r *storeRepair) retryMoves() {
 func (m *move) isOnlyAtSource() bool { return len(m.sources) == 1 && m.sources[0].session == m.from }
 
 // returnToSource cancels a move, leaving the message with its offline source session. It returns false if the
-// message may be stored elsewhere, or if that session has reconnected or ended.
+// message may be stored elsewhere, or if that session has reconnected, has ended or cannot queue it again.
 func (s *Server) returnToSource(m *move) bool {
 	if !m.isOnlyAtSource() {
 		return false
@@ -154,7 +163,7 @@ func (s *Server) returnToSource(m *move) bool {
 	sess := m.from
 	sess.mu.Lock()
 	defer sess.unlock()
-	if sess.client != nil || sess.ended {
+	if sess.client != nil || sess.ended || sess.collector != nil || m.deadLetter != notDead {
 		return false
 	}
 	sess.spill() // the backlog may have been loaded to make room

@@ -9,7 +9,8 @@ import (
 
 // redistributor moves the queued messages of offline subscribers of shared subscriptions to connected ones.
 // It runs when a subscriber goes offline, when another connects or subscribes, and when busy subscribers have
-// caught up. One goroutine visits the offline sessions in turn, and exits when none is left.
+// caught up. It also visits connected subscribers that have fallen behind (share_rebalance.go). For a consumer
+// group, the messages move to its queue. One goroutine visits the sessions in turn, and exits when none is left.
 type redistributor struct {
 	server *Server
 	wake   chan struct{} // capacity 1; signals new work
@@ -71,15 +72,23 @@ func (r *redistributor) run() {
 	pause := redistributePause
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	for due := true; ; {
+	var draining map[*shareGroup]struct{}
+	var stalled map[*session]struct{} // those that had messages left at their last visit
+	for due := false; ; {
 		start, moved := r.server.clock.Now(), false
-		for _, sess := range r.take(due) {
+		sessions, groups := r.take(due)
+		for _, sess := range sessions {
 			some, more := sess.redistribute()
 			moved = moved || some
-			if more {
+			if delete(stalled, sess); more {
+				stalled = with(stalled, sess)
 				r.add(sess, true)
 			}
 		}
+		for g := range groups {
+			draining = with(draining, g)
+		}
+		maps.DeleteFunc(draining, func(g *shareGroup, _ struct{}) bool { return g.endDrain(r, stalled) })
 		if r.finished() {
 			return
 		}
@@ -102,8 +111,8 @@ func (r *redistributor) run() {
 	}
 }
 
-// take returns the sessions to visit, including the postponed ones if due is set.
-func (r *redistributor) take(due bool) []*session {
+// take returns the sessions to visit, including the postponed ones if due is set, and the groups that were added.
+func (r *redistributor) take(due bool) ([]*session, map[*shareGroup]struct{}) {
 	r.mu.Lock()
 	groups, sessions := r.groups, r.now
 	r.groups, r.now = nil, nil
@@ -116,12 +125,12 @@ func (r *redistributor) take(due bool) []*session {
 	r.mu.Unlock()
 	for g := range groups {
 		for _, m := range g.subscribers.all() {
-			if m.session.mayHaveShared() {
+			if m.session.mayHaveShared() || m.session.queueLevel.Load() != levelEmpty && g.rebalances(r.server) {
 				sessions = with(sessions, m.session)
 			}
 		}
 	}
-	return slices.Collect(maps.Keys(sessions))
+	return slices.Collect(maps.Keys(sessions)), groups
 }
 
 func (r *redistributor) finished() bool {
@@ -143,7 +152,9 @@ func (s *session) requestShared() {
 	var groups []*shareGroup
 	if s.online.Load() != nil {
 		s.subscriptions.all(func(sub *subscription) {
+			sub.group.declaredQueue().findWorkers()
 			if sub.group != nil && len(sub.group.subscribers.slots()) > 1 {
+				sub.group.beginDrain(s.server, s.server.clock.Now())
 				groups = append(groups, sub.group)
 			}
 		})
@@ -159,7 +170,11 @@ func (s *session) requestShared() {
 // reassignCommitted handles stored messages.
 func (sub *subscription) scheduleRedistribution(qos byte, topic string) {
 	sess := sub.session
-	if qos == 0 || sess.backlog != nil || sess.online.Load() != nil {
+	online := sess.online.Load() != nil
+	if qos > 0 && online {
+		sub.scheduleRebalance()
+	}
+	if qos == 0 || sess.backlog != nil || online {
 		return
 	}
 	if ready := sub.group.ready(sess, false, topic); ready != noneReady {
@@ -173,8 +188,9 @@ func (s *session) redistribute() (moved, more bool) {
 	s.mu.Lock()
 	if s.client != nil || s.ended {
 		s.unlock()
-		return false, false
+		return s.rebalance()
 	}
+	s.watchedForRebalance.Store(false)
 	if s.backlog != nil && (s.server.options.Store.Err() != nil || s.openQueueLocked() != nil) {
 		s.unlock()
 		return false, s.server.options.Store.Err() != nil

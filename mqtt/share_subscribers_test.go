@@ -127,7 +127,7 @@ func BenchmarkShareJoinAndLeave(b *testing.B) {
 			}
 			for b.Loop() {
 				for _, sub := range subs {
-					s.joinShare("g", "t", sub, nil)
+					s.joinShare(sub, nil)
 				}
 				for _, sub := range subs {
 					s.shares.leave(sub.filter, sub)
@@ -147,7 +147,7 @@ func BenchmarkSharePick(b *testing.B) {
 			for i := range 100 {
 				sub = newShared(s, i)
 				sub.session.online.Store(c)
-				s.joinShare("g", "t", sub, nil)
+				s.joinShare(sub, nil)
 			}
 			pub := &publication{router: &router{server: s}}
 			for b.Loop() {

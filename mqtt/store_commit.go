@@ -71,6 +71,9 @@ func (r *router) begin() *txBuilder {
 // hasChanges reports whether a transaction is open.
 func (r *router) hasChanges() bool { return r.txn != nil && r.txn.tx != nil }
 
+// hasReferences reports whether receivers have added references to a message that is not in the transaction yet.
+func (r *router) hasReferences() bool { return r.txn != nil && len(r.txn.refs) > 0 }
+
 // enqueue adds the message body and the collected references to the transaction.
 func (st *txBuilder) enqueue(s *Server, m *Message) {
 	st.body = s.storedBody(m)
@@ -304,6 +307,7 @@ func (cp *completer) complete(list []*commit) {
 			sess.pump(c)
 			flush = appendUnlessLast(flush, c)
 		}
+		sess.groupQueue().resume()
 	}
 	s.flushAll(flush)
 }

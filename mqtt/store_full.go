@@ -25,6 +25,9 @@ func (p *publisher) certainlyStores(to *route, pub *publication) bool {
 		p.server.histories.Match(pub.topic) != nil && !pub.unrecorded ||
 		slices.ContainsFunc(to.receivers, func(rc receiver) bool {
 			if rc.session == nil {
+				if q := rc.group.declaredQueue(); q != nil {
+					return q.session.wouldStore(pub)
+				}
 				return rc.group != nil && rc.group.allDurable()
 			}
 			return rc.qos > 0 && rc.session.wouldStore(pub)

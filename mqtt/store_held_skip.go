@@ -11,7 +11,7 @@ import "slices"
 
 // onlyDelivery returns the delivery that a PUBLISH's commit stores if it stores nothing else, or else the zero value.
 func (c *commit) onlyDelivery() durableDelivery {
-	if len(c.deliveries) != 1 || c.deliveries[0].session.collector != nil || c.changes != nil || c.records != nil || c.err != nil {
+	if len(c.deliveries) != 1 || c.deliveries[0].session.collector != nil && c.deliveries[0].session.groupQueue() == nil || c.changes != nil || c.records != nil || c.err != nil {
 		return durableDelivery{}
 	}
 	return c.deliveries[0]

@@ -270,14 +270,15 @@ func (s *session) rewrite() {
 		}
 	}
 	if b.opened.Load() {
-		b.rewrite(tx, &s.window)
+		b.rewrite(tx, &s.window, s.groupQueue())
 	}
 }
 
 // rewrite deletes the stored deliveries that the session no longer has, and records which in-flight
-// messages got their PUBREC.
-func (b *backlog) rewrite(tx StoreTx, w *window) {
+// messages got their PUBREC. q is the session's consumer group, or nil.
+func (b *backlog) rewrite(tx StoreTx, w *window, q *groupQueue) {
 	has := make(map[uint64]struct{}, int(w.used)+b.loaded.len)
+	q.eachHeld(func(seq uint64) { has[seq] = struct{}{} })
 	for _, d := range w.ordered() {
 		has[d.seq] = struct{}{}
 		if !b.commitDone(d.seq) {
@@ -312,6 +313,9 @@ func (b *backlog) rewrite(tx StoreTx, w *window) {
 		oldest = min(oldest, seq)
 	}
 	tx.DequeueBefore(b.sessionID, oldest)
+	if q != nil { // it may hold one message for very long; at worst, a restart repeats what has been skipped here
+		oldest = max(oldest, end-min(end, packetIDCount))
+	}
 	for seq := oldest; seq < end; seq++ { // bounded by the number of packet identifiers
 		if _, is := has[seq]; !is {
 			tx.Dequeue(b.sessionID, seq)

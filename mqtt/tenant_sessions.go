@@ -30,7 +30,7 @@ func (s *session) scoped(filter string) string { return s.tenant().ID() + filter
 
 // isOfTenant reports whether a query for a tenant, or for all if name is "", selects the session; s may be nil.
 func (s *session) isOfTenant(name string) bool {
-	return name == "" || s != nil && s.tenancy != nil && s.tenancy.tenant.name == name
+	return name == "" || s != nil && s.tenancy != nil && s.tenancy.tenant.name == name && s.collector == nil
 }
 
 // updateTenancy applies the session's changes to its tenant's usage. s.mu is held.

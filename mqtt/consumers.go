@@ -1,0 +1,369 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/topics"
+)
+
+// A consumer group is a shared subscription that has been declared, and so has its own queue. Its promise:
+//
+//   - It keeps every matching message until a worker has acknowledged it or it is a stored dead letter. Only its limits,
+//     the message's expiry and an operator remove one earlier, and that is counted.
+//   - With an order, the unacknowledged messages of a key are with at most one worker, and no message is sent before the
+//     earlier ones of its key are acknowledged or with the same worker.
+//
+// The queue is the session of a collector that never connects, so storage, limits, repair and replication are those of
+// any durable session. A message stays in that queue while it is in flight: the worker's session only borrows it, and
+// stores nothing. After a crash the queue is therefore complete and in order, and no assignment must be recovered.
+//
+// The exception is QoS 2, which binds a message to one session [MQTT-4.8.2-4]. Such a message is moved to the worker's
+// queue (share_move.go), and moves back if it was not sent, or as a dead letter.
+//
+//	consumers.go              options and life cycle
+//	consumers_queue.go        adding messages to the queue, and taking them from it
+//	consumers_dispatch.go     deciding which worker gets which message
+//	consumers_worker.go       a worker's session: sending, acknowledgments, timeouts
+//	consumers_dead_letter.go  messages that no worker can process
+//	consumers_info.go         statistics
+
+// ConsumerGroupPrefix is the prefix of the ClientIDs of the sessions that hold the queues of consumer groups.
+const ConsumerGroupPrefix = CollectorPrefix + "consumers:"
+
+// Errors of AddConsumerGroup.
+var (
+	ErrConsumerGroupExists      = errors.New("a consumer group with this name and filter already exists")
+	ErrConsumerGroupWithMembers = errors.New("consumer groups are not available with members, because a group's queue is on one broker; use a single broker or a cluster")
+)
+
+// ConsumerOrder specifies which messages of a consumer group are delivered in order.
+type ConsumerOrder byte
+
+const (
+	// Unordered gives each message to any worker that has room.
+	Unordered ConsumerOrder = iota
+	// OrderByTopic keeps the messages of each topic in order, and with one worker at a time.
+	OrderByTopic
+	// OrderByClient does the same for the messages of each publisher.
+	OrderByClient
+)
+
+// String returns "none", "topic" or "client".
+func (o ConsumerOrder) String() string {
+	return [...]string{"none", "topic", "client", "invalid"}[min(o, OrderByClient+1)]
+}
+
+// ConsumerGroupOptions configure a ConsumerGroup. For every field except Filter, the zero value selects the default.
+type ConsumerGroupOptions struct {
+	// Filter selects the messages. Workers subscribe to $share/NAME/Filter.
+	Filter string
+	// Tenant, if not empty, is the tenant whose clients are the workers. Filter is then relative to its topics, the
+	// queue counts against its quotas, and deleting it removes the group.
+	Tenant string
+	// Order specifies which messages stay in order. An ordered group delivers at QoS 1 at most.
+	Order ConsumerOrder
+	// MaximumBytes limits the queue; the default is 1 GiB. Without a Store the queue is in memory.
+	MaximumBytes int64
+	// QueuePolicy specifies what happens at that limit: DropNewest, DropOldest or RejectPublish.
+	QueuePolicy QueuePolicy
+	// MaximumAge is how long a message may stay queued; by default there is no limit.
+	MaximumAge time.Duration
+	// AckTimeout is how long one message may be a worker's oldest unacknowledged one. The worker is then disconnected.
+	// The default is 30 seconds, and a negative value disables the timeout.
+	AckTimeout time.Duration
+	// MaximumAttempts is how many workers may disconnect without acknowledging a message before it is dead-lettered;
+	// default 5, at least 3. From the third attempt on, it is the only message that its worker has. While no worker
+	// acknowledges anything, the limit doubles with each such dead letter.
+	MaximumAttempts int
+	// DeadLetter stores messages that a worker has rejected, that are too large for all workers, or that have reached
+	// MaximumAttempts. They leave the queue once it returns nil; after an error it is called again. It may block until
+	// ctx ends. bridge.DeadLetters provides one. If it is nil, rejected and oversized messages are dropped
+	// and counted, and attempts are not limited.
+	DeadLetter func(ctx context.Context, letters []DeadLetter) error
+}
+
+// Check validates a group's name and options as AddConsumerGroup does.
+func (o *ConsumerGroupOptions) Check(name string) error {
+	if name == "" || strings.ContainsAny(name, "/+#") || strings.HasPrefix(name, tenantIDPrefix) {
+		return errors.New("the name must not be empty, contain /, + or #, or start with @")
+	}
+	if err := topics.ValidFilter(o.Filter); err != nil {
+		return fmt.Errorf("filter %q: %w", o.Filter, err)
+	}
+	if _, plain, shared := topics.SplitShare(o.Filter); shared {
+		return fmt.Errorf("filter %q: leave out the prefix, and use %q", o.Filter, plain)
+	}
+	switch {
+	case o.Order > OrderByClient:
+		return fmt.Errorf("invalid Order %d", o.Order)
+	case o.MaximumBytes < 0 || o.MaximumAge < 0:
+		return errors.New("MaximumBytes and MaximumAge must not be negative")
+	case o.MaximumAttempts != 0 && o.MaximumAttempts <= attemptsWithOthers:
+		return fmt.Errorf("MaximumAttempts is %d; must be at least %d", o.MaximumAttempts, attemptsWithOthers+1)
+	}
+	return (&CollectorOptions{QueuePolicy: o.QueuePolicy}).Check()
+}
+
+func (o ConsumerGroupOptions) withDefaults() *ConsumerGroupOptions {
+	setDefault(&o.MaximumBytes, 1<<30)
+	setDefault(&o.AckTimeout, 30*time.Second)
+	setDefault(&o.MaximumAttempts, 5)
+	return &o
+}
+
+func (o *ConsumerGroupOptions) forCollector() CollectorOptions {
+	return CollectorOptions{MaximumMessages: math.MaxInt32, MaximumBytes: o.MaximumBytes, QueuePolicy: o.QueuePolicy}
+}
+
+// ConsumerGroup is a shared subscription with its own queue, which keeps messages until a worker has acknowledged
+// them, whether or not any worker exists. A message is assigned when a worker has room for it. Workers are ordinary
+// clients, and their ACLs apply. Its methods may be called from any goroutine.
+type ConsumerGroup struct {
+	server    *Server
+	name      string
+	tenant    *Tenant
+	filter    string // the full filter, with $share
+	collector *Collector
+	options   atomic.Pointer[ConsumerGroupOptions]
+	queue     atomic.Pointer[groupQueue] // nil until it is started
+
+	received, completed, redelivered, deadLettered, timeouts atomic.Int64
+
+	mu      sync.Mutex // held during changes of the life cycle; taken before all other locks
+	removed bool
+}
+
+// consumerGroups holds the declared groups.
+type consumerGroups struct {
+	any    atomic.Bool  // a group was added at some time
+	queued atomic.Int64 // the messages in their stored queues
+
+	mu      sync.Mutex // a leaf lock
+	byID    map[string]*ConsumerGroup
+	started bool
+}
+
+// AddConsumerGroup declares the shared subscription $share/name/filter as a consumer group. Messages that are queued for
+// its offline subscribers move to the group's queue. The declaration is not stored: add the group before Serve, and it
+// resumes its queue from the Store and misses no message. The queue belongs to the tenant, name and filter together.
+//
+// The error may match ErrConsumerGroupExists, ErrConsumerGroupWithMembers or ErrNoTenant.
+func (s *Server) AddConsumerGroup(name string, o ConsumerGroupOptions) (*ConsumerGroup, error) {
+	g, err := s.newConsumerGroup(name, o)
+	if err != nil {
+		return nil, fmt.Errorf("consumer group %q: %w", name, err)
+	}
+	cs := &s.consumers
+	cs.any.Store(true)
+	cs.mu.Lock()
+	if cs.byID == nil {
+		cs.byID = make(map[string]*ConsumerGroup)
+	}
+	cs.byID[g.collector.clientID] = g
+	started := cs.started
+	cs.mu.Unlock()
+	if started {
+		g.start()
+	}
+	return g, nil
+}
+
+func (s *Server) newConsumerGroup(name string, o ConsumerGroupOptions) (g *ConsumerGroup, err error) {
+	if err := o.Check(name); err != nil {
+		return nil, err
+	}
+	if s.members != nil {
+		return nil, ErrConsumerGroupWithMembers
+	}
+	g = &ConsumerGroup{server: s, name: name}
+	var ns *Namespace
+	if o.Tenant != "" {
+		if s.tenants != nil {
+			g.tenant = s.tenants.Get(o.Tenant)
+		}
+		if g.tenant == nil || g.tenant.Deleted() {
+			return nil, fmt.Errorf("%w: %.100s", ErrNoTenant, o.Tenant)
+		}
+		ns = &g.tenant.ns
+	}
+	g.filter = ns.FullFilter("$share/" + name + "/" + o.Filter)
+	if err := topics.ValidFilter(g.filter); err != nil {
+		return nil, err
+	}
+	g.options.Store(o.withDefaults())
+	g.collector, err = s.AddCollector(ConsumerGroupPrefix+ns.FullID(name+"/"+o.Filter), g.options.Load().forCollector())
+	if errors.Is(err, ErrCollectorExists) {
+		err = ErrConsumerGroupExists
+	}
+	return g, err
+}
+
+// ConsumerGroups returns the declared groups, sorted by the ClientIDs of their queues.
+func (s *Server) ConsumerGroups() []*ConsumerGroup {
+	cs := &s.consumers
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return slices.SortedFunc(maps.Values(cs.byID), func(a, b *ConsumerGroup) int {
+		return strings.Compare(a.collector.clientID, b.collector.clientID)
+	})
+}
+
+// startConsumerGroups starts the groups once the store is loaded, and before any session ends and reassigns its messages.
+func (s *Server) startConsumerGroups() {
+	s.consumers.mu.Lock()
+	started := s.consumers.started
+	s.consumers.started = true
+	s.consumers.mu.Unlock()
+	if started {
+		return
+	}
+	for _, g := range s.ConsumerGroups() {
+		g.start()
+	}
+}
+
+// Name returns the name that the group was added with.
+func (g *ConsumerGroup) Name() string { return g.name }
+
+// key returns the key of the group's shared subscription; see session.scoped.
+func (g *ConsumerGroup) key() string { return g.tenant.ID() + g.filter }
+
+// start attaches the group to its session, which it creates if necessary, and to its shared subscription.
+func (g *ConsumerGroup) start() {
+	g.mu.Lock()
+	s, c := g.server, g.collector
+	var sess *session
+	for !g.removed && sess == nil { // an operator may delete the session at any time
+		c.start()
+		sess = s.registry.find(c.clientID)
+	}
+	if sess != nil {
+		g.attach(sess)
+	}
+	g.mu.Unlock()
+	switch {
+	case sess == nil:
+	case g.tenant.Deleted():
+		g.Remove()
+	case sess.hasEnded():
+		g.queue.Load().sessionEnded()
+	}
+}
+
+// attach makes a session the group's queue. g.mu is held.
+func (g *ConsumerGroup) attach(sess *session) {
+	s, q := g.server, sess.groupQueue()
+	if q == nil {
+		q = newGroupQueue(sess)
+	}
+	q.options.Store(g.options.Load())
+	q.group.Store(g)
+	g.queue.Store(q)
+	share, first := s.shares.declare(g.key(), q, func() *shareGroup { return s.newShareGroup(g.filter) })
+	if first {
+		s.index.Put(share.filter, share.key, share.entry)
+	}
+	q.findWorkers()
+	s.redistributor.addGroups([]*shareGroup{share})
+}
+
+// SetOptions replaces the options, except for Filter and Tenant, which must stay the same. The limits also apply to the
+// messages that are already queued, and a new Order to those that no worker has been considered for.
+func (g *ConsumerGroup) SetOptions(o ConsumerGroupOptions) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	err := o.Check(g.name)
+	if old := g.options.Load(); err == nil && (o.Filter != old.Filter || o.Tenant != old.Tenant) {
+		err = errors.New("its filter and tenant cannot change; add another group")
+	}
+	next := o.withDefaults()
+	if err == nil {
+		err = g.collector.SetOptions(next.forCollector())
+	}
+	if err != nil {
+		return fmt.Errorf("consumer group %q: %w", g.name, err)
+	}
+	g.options.Store(next)
+	if q := g.queue.Load(); q != nil {
+		q.options.Store(next)
+		q.findWorkers()
+	}
+	return nil
+}
+
+// Remove makes the group an ordinary shared subscription again. Queued messages stay in its session, undelivered,
+// until AddConsumerGroup resumes it or DeleteSession deletes it. A session with an empty queue is deleted immediately.
+func (g *ConsumerGroup) Remove() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.removed {
+		return
+	}
+	g.removed = true
+	s := g.server
+	s.consumers.mu.Lock()
+	delete(s.consumers.byID, g.collector.clientID)
+	s.consumers.mu.Unlock()
+	if q := g.queue.Load(); q != nil {
+		if share, empty := s.shares.undeclare(g.key()); empty {
+			s.index.Delete(share.filter, share.key)
+		}
+		q.group.Store(nil)
+		q.findWorkers()
+	}
+	g.collector.Remove()
+}
+
+// declare gives a shared subscription its queue. first reports whether the subscription is new.
+func (sh *shares) declare(key string, q *groupQueue, make func() *shareGroup) (g *shareGroup, first bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if g = sh.groups[key]; g == nil {
+		g, first = make(), true
+		sh.groups[key] = g
+	}
+	q.share.Store(g)
+	g.queue.Store(q)
+	return g, first
+}
+
+// undeclare is the inverse of declare; empty reports whether the subscription has no subscribers, and so has ended.
+func (sh *shares) undeclare(key string) (g *shareGroup, empty bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	g = sh.groups[key]
+	g.queue.Store(nil)
+	if empty = g.subscribers.len.Load() == 0; empty {
+		delete(sh.groups, key)
+	}
+	return g, empty
+}
+
+// declaredQueue returns the queue of a declared group, or else nil; g may be nil.
+func (g *shareGroup) declaredQueue() *groupQueue {
+	if g == nil {
+		return nil
+	}
+	return g.queue.Load()
+}
+
+// maximumQoS returns the highest QoS that the session can be granted for a full filter with $share. QoS 2 binds a message
+// to one session, so a consumer group grants it only if that session is stored, and no order depends on it.
+func (s *session) maximumQoS(filter string) byte {
+	if !s.server.consumers.any.Load() {
+		return 2
+	}
+	if q := s.server.shares.find(s.scoped(filter)).declaredQueue(); q != nil && (s.backlog == nil || q.options.Load().Order != Unordered) {
+		return 1
+	}
+	return 2
+}

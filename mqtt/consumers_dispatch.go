@@ -1,0 +1,507 @@
+package mqtt
+
+import (
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"sync/atomic"
+)
+
+// dispatcher is the state with which a group assigns messages to workers. Whoever has news for it runs a pass: a
+// publisher, a worker's reader, or else groupQueue.run. Only one pass runs at a time, and it owns the fields that are not
+// atomic. It holds no lock of its own, so it can lock the sessions in turn, and they can call hooks.
+type dispatcher struct {
+	running atomic.Bool
+	again   atomic.Bool // there was news during the pass
+	rescan  atomic.Bool // the workers or their permissions may have changed
+
+	listed atomic.Pointer[[]*worker] // a copy of workers
+	denied atomic.Int64              // the messages in deniedLanes
+
+	workers []*worker
+	turn    int // where the search for a worker starts
+
+	lanes        map[string]*lane // by key, in an ordered group
+	waitingLanes []*lane          // those with messages to send
+	deniedLanes  []*lane          // the same, if no worker may receive the first one
+	waiting      int              // held messages that no worker has
+	waitingBytes int64
+
+	poisonStreak int // messages that have reached the limit of attempts since the last acknowledgment
+
+	budget   int // how many more messages this pass may send
+	finished []result
+	spare    []result
+	batch    []*heldMessage
+}
+
+// lane holds the unfinished messages of one key. Without an order, each message has its own.
+type lane struct {
+	key         string
+	first, last *heldMessage // those that wait, oldest first
+	holder      *worker      // who has the others; nil if there are none
+	inflight    int32
+	keyed       bool // it is in dispatcher.lanes
+	listed      bool // it is in waitingLanes or deniedLanes
+}
+
+// result is what has become of a held message.
+type result struct {
+	message *heldMessage
+	worker  *worker // nil if it was waiting
+	outcome outcome
+	cause   deadLetterCause // for outcomeDead
+	reason  DropReason      // for outcomeDropped
+}
+
+type outcome byte
+
+const (
+	outcomeAcknowledged outcome = iota
+	outcomeSentOnce             // at QoS 0
+	outcomeReturned             // its worker has disconnected
+	outcomeDead                 // it must be stored as a dead letter
+	outcomeDropped
+)
+
+const (
+	// maximumWaiting and maximumWaitingBytes limit how far a group reads past messages that cannot be sent yet.
+	maximumWaiting      = 10_000
+	maximumWaitingBytes = 16 << 20
+	// takeBatch is how many messages are taken from the queue at once.
+	takeBatch = 32
+	// attemptsWithOthers is how often a message is sent among others. After that it is sent alone, so that only the message
+	// that makes workers fail reaches the limit of attempts.
+	attemptsWithOthers = 2
+)
+
+// dispatch runs a pass, or has one follow the pass that is running. r, which may be nil, flushes the workers' connections
+// later. The caller must hold no lock.
+func (q *groupQueue) dispatch(r *router) {
+	if !q.running.CompareAndSwap(false, true) {
+		if q.again.Store(true); !q.running.Load() {
+			q.resume()
+		}
+		return
+	}
+	defer func() {
+		if q.running.Store(false); q.again.Swap(false) {
+			q.resume()
+		}
+	}()
+	q.pass(r)
+}
+
+func (q *groupQueue) pass(r *router) {
+	q.budget = 4 * pumpBudget
+	q.applyResults()
+	if q.rescan.Load() && q.rescan.Swap(false) {
+		q.updateWorkers()
+		q.reviewWaiting()
+	}
+	q.serveLanes(r, 0)
+	for more := true; more; {
+		from := len(q.waitingLanes)
+		more = q.exchange()
+		q.serveLanes(r, from)
+	}
+	if len(q.finished) > 0 {
+		q.finish()
+	}
+	if q.budget <= 0 {
+		q.again.Store(true)
+	}
+	for _, w := range q.workers {
+		w.flush(r)
+	}
+}
+
+// report passes results to the next pass, which sees all of them or none. It may be called under a session's lock.
+func (q *groupQueue) report(results ...result) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.results = append(q.results, results...)
+}
+
+func (q *groupQueue) applyResults() {
+	q.mu.Lock()
+	results := q.results
+	q.results = q.spare
+	q.mu.Unlock()
+	var returned []*heldMessage
+	acknowledged := 0
+	for _, r := range results {
+		m, w := r.message, r.worker
+		if w == nil { // a dead letter has been stored
+			q.countWaiting(-1, m)
+			q.finished = append(q.finished, r)
+			continue
+		}
+		if r.outcome == outcomeReturned && q.isPoison(m, w) {
+			r.outcome, r.cause = outcomeDead, causeAttempts
+			q.poisonStreak++
+		}
+		q.endLoan(m.lane, w)
+		switch r.outcome {
+		case outcomeReturned:
+			returned = append(returned, m)
+			continue
+		case outcomeDead:
+			q.countWaiting(1, m)
+			q.deadLetter(m, r.cause)
+		default:
+			acknowledged++
+			q.finished = append(q.finished, r)
+		}
+		q.dropIfEmpty(m.lane)
+	}
+	clear(results)
+	q.spare = results[:0]
+	q.putBack(returned)
+	if g := q.group.Load(); g != nil && len(results) > 0 {
+		g.completed.Add(int64(acknowledged))
+		g.redelivered.Add(int64(len(returned)))
+	}
+	if acknowledged > 0 {
+		q.poisonStreak = 0
+	}
+}
+
+// isPoison counts a failed attempt, and reports whether it was the last. If workers fail whatever they get, the limit
+// grows, so that an outage of the back end dead-letters only a few messages.
+func (q *groupQueue) isPoison(m *heldMessage, w *worker) bool {
+	o := q.options.Load()
+	m.attempts++
+	return w.alone && o.DeadLetter != nil && m.attempts>>q.poisonStreak >= o.MaximumAttempts
+}
+
+func (q *groupQueue) beginLoan(m *heldMessage, w *worker) {
+	l := m.lane
+	if l.inflight++; l.holder == nil {
+		l.holder = w
+		w.lanes++
+	}
+	w.alone = m.isSuspect()
+}
+
+func (q *groupQueue) endLoan(l *lane, w *worker) {
+	if l.inflight--; l.inflight == 0 {
+		l.holder = nil
+		w.lanes--
+	}
+	w.alone = false
+	w.markReady()
+}
+
+func (m *heldMessage) isSuspect() bool { return m.attempts >= attemptsWithOthers }
+
+// putBack returns messages to the front of their lanes, and those to their places among the waiting ones.
+func (q *groupQueue) putBack(returned []*heldMessage) {
+	if len(returned) == 0 {
+		return
+	}
+	slices.SortFunc(returned, func(a, b *heldMessage) int { return cmp.Compare(b.number, a.number) })
+	for _, m := range returned {
+		l := m.lane
+		if m.next, l.first = l.first, m; m.next == nil {
+			l.last = m
+		}
+		q.countWaiting(1, m)
+		q.list(l)
+	}
+	q.rescan.Store(true)
+}
+
+func (q *groupQueue) countWaiting(n int, m *heldMessage) {
+	q.waiting += n
+	q.waitingBytes += int64(n) * m.msg.size()
+}
+
+func (q *groupQueue) list(l *lane) {
+	if !l.listed {
+		l.listed = true
+		q.waitingLanes = append(q.waitingLanes, l)
+	}
+}
+
+func (q *groupQueue) dropIfEmpty(l *lane) {
+	if l.keyed && l.first == nil && l.holder == nil {
+		delete(q.lanes, l.key)
+	}
+}
+
+// pop removes the first waiting message of a lane.
+func (q *groupQueue) pop(l *lane) *heldMessage {
+	m := l.first
+	if l.first, m.next = m.next, nil; l.first == nil {
+		l.last = nil
+	}
+	q.countWaiting(-1, m)
+	return m
+}
+
+func (q *groupQueue) dropFirst(l *lane, reason DropReason) {
+	q.finished = append(q.finished, result{message: q.pop(l), outcome: outcomeDropped, reason: reason})
+}
+
+// reviewWaiting gives denied messages another chance, drops those that have expired, and sorts the lanes by age.
+func (q *groupQueue) reviewWaiting() {
+	q.waitingLanes = append(q.waitingLanes, q.deniedLanes...)
+	q.deniedLanes = nil
+	q.denied.Store(0)
+	ended, declared := q.session.hasEnded(), q.group.Load() != nil
+	for _, l := range q.waitingLanes {
+		for l.first != nil && ended {
+			q.dropFirst(l, DropSessionEnded)
+		}
+		for l.first != nil && declared && q.isExpired(&l.first.delivery) {
+			q.dropFirst(l, DropExpired)
+		}
+	}
+	q.waitingLanes = slices.DeleteFunc(q.waitingLanes, q.unlistIfServed)
+	slices.SortFunc(q.waitingLanes, func(a, b *lane) int { return cmp.Compare(a.first.number, b.first.number) })
+}
+
+func (q *groupQueue) unlistIfServed(l *lane) bool {
+	if l.listed = l.first != nil; !l.listed {
+		q.dropIfEmpty(l)
+	}
+	return !l.listed
+}
+
+// finish removes the finished messages from the queue.
+func (q *groupQueue) finish() {
+	q.session.mu.Lock()
+	defer q.session.unlock()
+	q.finishAllLocked()
+}
+
+func (q *groupQueue) finishAllLocked() {
+	for _, r := range q.finished {
+		q.finishLocked(r)
+	}
+	clear(q.finished)
+	q.finished = q.finished[:0]
+}
+
+// exchange removes the finished messages from the queue, and takes new ones if a worker may have room. It reports whether
+// the queue may have more.
+func (q *groupQueue) exchange() (more bool) {
+	n := 0
+	if q.canSend() && q.waiting < maximumWaiting && q.waitingBytes <= min(maximumWaitingBytes, q.options.Load().MaximumBytes/2) {
+		n = takeBatch
+	}
+	s := q.session
+	s.mu.Lock()
+	q.finishAllLocked()
+	batch, expiring := q.takeLocked(q.batch[:0], n)
+	s.unlock()
+	if expiring {
+		q.again.Store(true)
+	}
+	for _, m := range batch {
+		q.admit(m)
+	}
+	clear(batch)
+	q.batch = batch
+	return len(batch) == takeBatch
+}
+
+// admit adds a message from the queue to its lane.
+func (q *groupQueue) admit(m *heldMessage) {
+	q.countWaiting(1, m)
+	if len(m.subscriptionIDs) > 1 {
+		q.deadLetter(m, deadLetterCause(m.subscriptionIDs[1]))
+		return
+	}
+	l := &m.ownLane
+	if order := q.options.Load().Order; order != Unordered {
+		key := m.msg.Topic
+		if order == OrderByClient {
+			key = m.msg.Origin
+		}
+		if existing := q.lanes[key]; existing != nil {
+			l = existing
+		} else {
+			l.key, l.keyed, q.lanes[key] = key, true, l
+		}
+	}
+	if m.lane = l; l.last == nil {
+		l.first = m
+	} else {
+		l.last.next = m
+	}
+	l.last = m
+	q.list(l)
+}
+
+// canSend reports whether some worker may have room.
+func (q *groupQueue) canSend() bool {
+	return q.budget > 0 && slices.ContainsFunc(q.workers, (*worker).isAvailable)
+}
+
+// serveLanes sends the messages of waitingLanes[from:] while workers have room.
+func (q *groupQueue) serveLanes(r *router, from int) {
+	lanes := q.waitingLanes[from:]
+	visited := 0
+	defer func() { // also if a delivery check panics
+		kept := slices.DeleteFunc(lanes[:visited], func(l *lane) bool { return l == nil || q.unlistIfServed(l) })
+		q.waitingLanes = slices.Delete(q.waitingLanes, from+len(kept), from+visited)
+	}()
+	for ; visited < len(lanes) && q.canSend(); visited++ {
+		if l := lanes[visited]; !q.serve(r, l) {
+			lanes[visited], q.deniedLanes = nil, append(q.deniedLanes, l)
+			for m := l.first; m != nil; m = m.next {
+				q.denied.Add(1)
+			}
+		}
+	}
+}
+
+// serve sends a lane's messages while a worker has room. It returns false if no worker may receive the next one.
+func (q *groupQueue) serve(r *router, l *lane) (allowed bool) {
+	for l.first != nil && q.budget > 0 {
+		m := l.first
+		if q.isExpired(&m.delivery) {
+			q.dropFirst(l, DropExpired)
+			continue
+		}
+		if w := q.choose(l); w != nil {
+			q.offer(r, l, w)
+			continue
+		}
+		if l.holder != nil {
+			return true
+		}
+		switch allowed, fits := q.anyAccepts(m); {
+		case fits:
+			return true
+		case !allowed:
+			return false
+		}
+		q.countWaiting(1, q.pop(l))
+		q.deadLetter(m, causeTooLarge)
+	}
+	return true
+}
+
+// anyAccepts reports whether some worker is allowed to receive a message, and whether it also fits one of those.
+func (q *groupQueue) anyAccepts(m *heldMessage) (allowed, fits bool) {
+	for _, w := range q.workers {
+		if w.sub != nil && w.sub.delivers(m.msg.Topic) {
+			if allowed = true; w.fits(m) {
+				return true, true
+			}
+		}
+	}
+	return allowed, false
+}
+
+// choose returns the worker for a lane's next message, or nil if it must wait. That is the available worker with the
+// fewest lanes. A lane that has a holder stays there, but gets nothing more while another worker has far fewer lanes, so
+// that it becomes free to move.
+func (q *groupQueue) choose(l *lane) *worker {
+	m, holder := l.first, l.holder
+	if holder != nil && (!holder.isAvailable() || !holder.accepts(m)) {
+		return nil
+	}
+	var best *worker
+	q.turn++
+	for i := range q.workers {
+		w := q.workers[uint(q.turn+i)%uint(len(q.workers))]
+		if w.isAvailable() && (best == nil || w.lanes < best.lanes) && w.accepts(m) {
+			if best = w; w.lanes == 0 {
+				break
+			}
+		}
+	}
+	switch {
+	case best == nil:
+	case holder != nil && best.lanes+1 < holder.lanes:
+		return nil
+	case holder != nil:
+		return holder
+	case l.keyed && best.qosFor(m) == 0:
+		return q.chooseByHash(l)
+	}
+	return best
+}
+
+// chooseByHash keeps a key with one worker although no acknowledgment shows what that worker has processed.
+func (q *groupQueue) chooseByHash(l *lane) (best *worker) {
+	var top uint64
+	for _, w := range q.workers {
+		h := maphash.Comparable(q.server.shares.seed, [2]string{l.key, w.session.clientID})
+		if w.sub != nil && (best == nil || h > top) && w.accepts(l.first) {
+			best, top = w, h
+		}
+	}
+	if best == nil || !best.isAvailable() {
+		return nil
+	}
+	return best
+}
+
+// offer gives a lane's next message to a worker, or else marks that worker as having no room.
+func (q *groupQueue) offer(r *router, l *lane, w *worker) {
+	m := l.first
+	if m.isSuspect() && w.lanes > 0 {
+		w.ready.Store(false) // it gets nothing else, so that it soon has room for this one
+		return
+	}
+	qos := w.qosFor(m)
+	if !w.take(r, m, qos) {
+		return
+	}
+	q.budget--
+	q.pop(l)
+	switch qos {
+	case 0:
+		q.finished = append(q.finished, result{message: m, outcome: outcomeSentOnce})
+		q.countCompleted()
+	case 1:
+		q.beginLoan(m, w)
+	default:
+		q.moveToWorker(m, w.sub)
+	}
+}
+
+func (q *groupQueue) countCompleted() {
+	if g := q.group.Load(); g != nil {
+		g.completed.Add(1)
+	}
+}
+
+// updateWorkers makes each connected subscriber a worker. One that has left stays listed while it has messages.
+func (q *groupQueue) updateWorkers() {
+	known := make(map[*Client]*worker, len(q.workers))
+	for _, w := range q.workers {
+		known[w.client], w.sub = w, nil
+	}
+	if share := q.share.Load(); share != nil && q.group.Load() != nil {
+		for _, sub := range share.subscribers.all() {
+			c := sub.session.online.Load()
+			if c == nil {
+				continue
+			}
+			w := known[c]
+			if w == nil || w.gone.Load() {
+				w = q.addWorker(sub.session, c)
+				known[c], q.workers = w, append(q.workers, w)
+			}
+			w.sub, w.ids = sub, sub.ids()
+			w.markReady()
+		}
+	}
+	q.workers = slices.DeleteFunc(q.workers, func(w *worker) bool { return w.sub == nil && w.lanes == 0 && w.retire() })
+	listed := slices.Clone(q.workers)
+	q.listed.Store(&listed)
+}
+
+// listedWorkers returns the workers for callers outside a pass.
+func (q *groupQueue) listedWorkers() []*worker {
+	if list := q.listed.Load(); list != nil {
+		return *list
+	}
+	return nil
+}

@@ -1,0 +1,578 @@
+package mqtt_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// Devices publish to a consumer group. Workers of all kinds come and go, and acknowledge late, out of order, negatively or
+// never. The disk stalls, fills up and fails, ACLs change, the group is declared again, and the server crashes. The
+// promises are:
+//
+//   - Every acknowledged message ends up acknowledged by a worker, or as a dead letter.
+//   - With an order, a key's unacknowledged messages are with one worker, and none is sent before an earlier one.
+//   - A message is with one worker at a time. Only a crash or a failed write repeats one that is finished.
+//   - A message that was sent at QoS 2 never goes to another session.
+//   - A worker gets only what its ACL allows, and is not idle while there is a message that it could get.
+func TestConsumerGroupHistories(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Size(100, 10_000)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newGroupHistory(t, seed)
+				defer h.resumeDisk()
+				for i := 0; i < 200 && !t.Failed(); i++ {
+					h.step()
+					h.settle()
+				}
+				if !t.Failed() {
+					h.drainAndCheck()
+				}
+			})
+		})
+	}
+}
+
+type groupHistory struct {
+	*scenario
+	random   *rand.Rand
+	stored   bool
+	order    mqtt.ConsumerOrder
+	declared *declaration
+	acl      *workerACL
+	devices  [3]*line
+	workers  []*groupWorker
+	messages []*groupMessage // by number, which is also the payload and the publisher's packet identifier
+
+	resume   func() // nil unless the disk is stalled
+	failing  bool
+	repeats  bool // there was a crash or a failed write
+	sessions int
+	events   []string
+
+	lettersMu sync.Mutex
+	letters   []int
+}
+
+type groupMessage struct {
+	topic, key         string
+	qos                byte
+	accepted, finished bool
+	returns            int
+	boundTo            int    // the session that has got it at QoS 2
+	overtaken          string // describes a later message of its key that was sent first
+}
+
+type groupWorker struct {
+	id       string
+	version  packets.Version
+	qos      byte
+	line     *line
+	session  int // 0 if it has none
+	durable  bool
+	joined   bool
+	inflight []*packets.Publish
+}
+
+// workerACL denies t/0 to the worker w0 while it is on.
+type workerACL struct{ on atomic.Bool }
+
+func (a *workerACL) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool {
+	if !a.on.Load() || c.ID() != "w0" {
+		return nil
+	}
+	return func(topic string) bool { return topic != "t/0" }
+}
+
+func newGroupHistory(t *testing.T, seed uint64) *groupHistory {
+	t.Helper()
+	h := &groupHistory{
+		scenario: &scenario{disk: newDisk(), t: t, version: packets.V5, options: quiet()}, random: rand.New(rand.NewPCG(seed, 3)),
+		order: mqtt.ConsumerOrder(seed % 3), stored: seed%7 != 0, acl: new(workerACL), messages: []*groupMessage{{finished: true}},
+	}
+	for i := range 4 {
+		h.workers = append(h.workers, &groupWorker{id: fmt.Sprint("w", i), version: []packets.Version{packets.V5, packets.V5, packets.V311, packets.V31}[i]})
+	}
+	h.startServer()
+	return h
+}
+
+func (h *groupHistory) logf(format string, args ...any) {
+	h.events = append(h.events, fmt.Sprintf(format, args...))
+}
+
+func (h *groupHistory) fault(format string, args ...any) {
+	h.t.Helper()
+	if !h.t.Failed() {
+		h.t.Errorf("%s\norder %v, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.order, h.stored, strings.Join(h.events, "; "))
+	}
+}
+
+func (h *groupHistory) startServer() {
+	d := &declaration{name: "g"}
+	d.options = mqtt.ConsumerGroupOptions{Filter: "t/#", Order: h.order, MaximumAttempts: 3, DeadLetter: func(_ context.Context, all []mqtt.DeadLetter) error {
+		h.lettersMu.Lock()
+		defer h.lettersMu.Unlock()
+		if h.declared != d {
+			return errCrashed
+		}
+		for _, l := range all {
+			h.letters = append(h.letters, numberOfPayload(l.Packet))
+		}
+		return nil
+	}}
+	h.setDeclared(d)
+	h.Server = h.serveIf(h.t, h.stored, h.options, d, h.acl)
+	if h.stored && h.random.IntN(2) == 0 {
+		mqtt.ForceHolding(h.Server.Server, batchingModes[h.random.IntN(2)])
+	}
+	for i := range h.devices {
+		h.devices[i] = h.dial(cleanConnect(packets.V5, fmt.Sprint("d", i)))
+	}
+}
+
+func (h *groupHistory) setDeclared(d *declaration) {
+	h.lettersMu.Lock()
+	defer h.lettersMu.Unlock()
+	h.declared = d
+}
+
+func numberOfPayload(pk *packets.Publish) int {
+	n, _ := strconv.Atoi(string(pk.Payload))
+	return n
+}
+
+func (h *groupHistory) dial(pk *packets.Connect) *line {
+	l := &line{conn: h.Conn(h.t)}
+	go l.read(pk.Version)
+	h.send(l, pk.Version, pk)
+	return l
+}
+
+func (h *groupHistory) send(l *line, v packets.Version, pk packets.Packet) {
+	b, err := pk.Append(nil, v)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	_, _ = l.conn.Write(b) // settle finds out if the server has closed it
+	synctest.Wait()
+}
+
+func (h *groupHistory) step() {
+	w, healthy := h.workers[h.random.IntN(len(h.workers))], h.resume == nil && !h.failing
+	switch n := h.random.IntN(100); {
+	case n < 32:
+		h.publishOne()
+	case n < 62:
+		h.answer(w, n == 32)
+	case n < 74 && healthy && (w.line == nil || n == 62):
+		h.connectWorker(w)
+	case n < 74:
+		advance(2 * time.Millisecond)
+	case n < 80 && w.line != nil:
+		h.logf("%s closes", w.id)
+		h.lose(w)
+	case n < 82 && healthy && w.line != nil:
+		h.setJoined(w, !w.joined)
+	case n < 84 && healthy && w.line == nil && w.session != 0:
+		h.logf("the session of %s is deleted", w.id)
+		_ = h.DeleteSession(w.id) // it may have ended with its connection
+		w.session = 0
+	case n < 85:
+		h.logf("the ACL is on: %t", !h.acl.on.Load())
+		h.acl.on.Store(!h.acl.on.Load())
+		h.RecheckAccess()
+	case n < 86 && healthy:
+		h.redeclare()
+	case n < 88 && h.resume == nil:
+		h.logf("time passes")
+		for range []int{2, 33}[n%2] {
+			advance(time.Second)
+			h.settle()
+		}
+	case n < 97 && h.stored:
+		h.disturbDisk(n)
+	case n < 99 && h.stored:
+		h.crashServer()
+	}
+}
+
+// redeclare removes the group and adds it again, with nothing published in between.
+func (h *groupHistory) redeclare() {
+	if slices.ContainsFunc(h.workers, func(w *groupWorker) bool { return w.qos == 2 }) {
+		return // what a session has at QoS 2 is not the group's while that is removed
+	}
+	h.logf("the group is declared again")
+	h.declared.group.Remove()
+	synctest.Wait()
+	if err := h.declared.Attach(h.Server.Server); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *groupHistory) disturbDisk(n int) {
+	switch {
+	case h.resume != nil || h.failing:
+		h.heal()
+	case n < 92:
+		h.logf("the disk stalls")
+		h.resume = h.stop()
+	case n < 95:
+		h.logf("the disk fails (%d)", n)
+		h.failing, h.repeats = true, true
+		[]func(){func() { h.fail(errDisk) }, func() { h.failUnsure(errDisk) }, func() { h.fail(kv.ErrNoSpace) }}[n-92]()
+	}
+}
+
+func (h *groupHistory) resumeDisk() {
+	if h.resume != nil {
+		h.resume()
+		h.resume = nil
+	}
+}
+
+func (h *groupHistory) heal() {
+	h.logf("the disk works")
+	if h.resumeDisk(); h.failing {
+		h.fail(nil)
+		for range 70 { // the store is reopened and repaired
+			advance(time.Second)
+			h.settle()
+		}
+		h.failing = false
+	}
+}
+
+func (h *groupHistory) crashServer() {
+	h.logf("crash")
+	h.mu.Lock()
+	h.servers++ // a stalled write is lost too
+	h.mu.Unlock()
+	h.setDeclared(nil)
+	h.settle()
+	for _, w := range h.workers {
+		if w.line != nil {
+			h.lose(w)
+		}
+	}
+	h.fail(nil)
+	h.resumeDisk()
+	h.failing, h.repeats = false, true
+	h.Close()
+	h.startServer()
+}
+
+func (h *groupHistory) publishOne() {
+	n, device := len(h.messages), h.random.IntN(len(h.devices))
+	m := &groupMessage{topic: fmt.Sprint("t/", h.random.IntN(4)), qos: []byte{0, 1, 1, 1, 2, 2}[h.random.IntN(6)]}
+	m.key = []string{fmt.Sprint("message ", n), m.topic, fmt.Sprint("d", device)}[h.order]
+	h.messages = append(h.messages, m)
+	if _, connected := h.Client(fmt.Sprint("d", device)); !connected {
+		h.devices[device] = h.dial(cleanConnect(packets.V5, fmt.Sprint("d", device)))
+	}
+	h.logf("publish %d (%s, QoS %d)", n, m.key, m.qos)
+	pk := &packets.Publish{Topic: m.topic, Payload: []byte(strconv.Itoa(n)), QoS: m.qos}
+	if m.qos > 0 {
+		pk.PacketID = uint16(n)
+	}
+	h.send(h.devices[device], packets.V5, pk)
+}
+
+func (h *groupHistory) connectWorker(w *groupWorker) {
+	if w.line != nil && h.random.IntN(2) == 0 {
+		h.lose(w)
+	}
+	pk, wasDurable := cleanConnect(w.version, w.id), w.durable
+	if w.durable = h.random.IntN(3) > 0; w.durable {
+		pk = durableConnect(w.version, w.id)
+	}
+	if w.version == packets.V5 {
+		pk.Properties.ReceiveMaximum = uint16(1 + h.random.IntN(4))
+	}
+	h.logf("%s connects (durable %t, window %d)", w.id, w.durable, pk.Properties.ReceiveMaximum)
+	h.forget(w)
+	w.line = h.dial(pk)
+	advance(5 * time.Millisecond) // for held commits
+	synctest.Wait()
+	w.line.mu.Lock()
+	connack := w.line.in[0].(*packets.Connack)
+	w.line.mu.Unlock()
+	if w.session == 0 || !w.durable || !wasDurable || !connack.SessionPresent && w.version != packets.V31 {
+		h.sessions++
+		w.session, w.joined = h.sessions, false
+	}
+	h.settle()
+	if !w.joined || h.repeats {
+		h.setJoined(w, true)
+	}
+}
+
+func (h *groupHistory) setJoined(w *groupWorker, joined bool) {
+	if w.joined = joined; !joined {
+		h.logf("%s unsubscribes", w.id)
+		h.send(w.line, w.version, &packets.Unsubscribe{PacketID: 1, Filters: []string{groupFilter}})
+		return
+	}
+	w.qos = []byte{0, 1, 1, 1, 1, 2, 2, 2}[h.random.IntN(8)]
+	h.logf("%s subscribes at QoS %d", w.id, w.qos)
+	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: w.qos}}})
+}
+
+func (h *groupHistory) lose(w *groupWorker) {
+	_ = w.line.conn.Close() // the server may have closed it first
+	h.forget(w)
+	synctest.Wait()
+}
+
+// forget records that the worker's connection has ended.
+func (h *groupHistory) forget(w *groupWorker) {
+	for _, pk := range w.inflight {
+		h.messages[numberOfPayload(pk)].returns++
+	}
+	w.line, w.inflight = nil, nil
+}
+
+// answer acknowledges one of the worker's messages, usually the oldest.
+func (h *groupHistory) answer(w *groupWorker, rejects bool) {
+	if len(w.inflight) == 0 {
+		return
+	}
+	i, code := 0, packets.CodeSuccess
+	if h.random.IntN(5) == 0 {
+		i = h.random.IntN(len(w.inflight))
+	}
+	pk := w.inflight[i]
+	w.inflight = slices.Delete(w.inflight, i, i+1)
+	if m := h.messages[numberOfPayload(pk)]; (rejects || h.random.IntN(15) == 0) && w.version == packets.V5 {
+		code, m.returns, m.overtaken = packets.ErrUnspecified, rejected, ""
+	} else {
+		m.finished = true
+	}
+	h.logf("%s answers %s with 0x%02X", w.id, pk.Payload, byte(code))
+	if pk.QoS == 1 {
+		h.send(w.line, w.version, &packets.Puback{PacketID: pk.PacketID, Code: code})
+	} else {
+		h.send(w.line, w.version, &packets.Pubrec{PacketID: pk.PacketID, Code: code})
+	}
+}
+
+// rejected is the value of groupMessage.returns from a negative acknowledgment on.
+const rejected = 1000
+
+func (h *groupHistory) settle() {
+	for busy := true; busy; {
+		synctest.Wait()
+		busy = false
+		h.lettersMu.Lock()
+		for _, n := range h.letters {
+			h.logf("dead letter %d", n)
+			h.messages[n].finished = true
+		}
+		h.letters = nil
+		h.lettersMu.Unlock()
+		for _, d := range h.devices {
+			for _, pk := range d.take() {
+				h.handleAtDevice(d, pk)
+				busy = true
+			}
+		}
+		busy = h.settleWorkers() || busy
+	}
+	if h.declared == nil {
+		return
+	}
+	if h.resume == nil && !h.failing && !mqtt.HoldsCommits(h.Server.Server) {
+		h.checkIdleWorkers()
+		if n := h.Stats().Deliveries.Unaccounted(); n != 0 && !h.repeats {
+			h.fault("%d deliveries are unaccounted for: %+v", n, h.Stats().Deliveries)
+		}
+	}
+}
+
+func (h *groupHistory) handleAtDevice(d *line, pk packets.Packet) {
+	switch pk := pk.(type) {
+	case *packets.Puback:
+		h.messages[pk.PacketID].accepted = !pk.Code.Failed()
+	case *packets.Pubrec:
+		if h.messages[pk.PacketID].accepted = !pk.Code.Failed(); !pk.Code.Failed() {
+			h.send(d, packets.V5, &packets.Pubrel{PacketID: pk.PacketID})
+		}
+	}
+}
+
+// settleWorkers handles what the workers have received, in the order of publication.
+func (h *groupHistory) settleWorkers() (busy bool) {
+	received := map[*groupWorker][]*packets.Publish{}
+	var releases []func()
+	for _, w := range h.workers {
+		_, connected := h.Client(w.id)
+		for _, pk := range w.line.take() {
+			switch busy = true; pk := pk.(type) {
+			case *packets.Publish:
+				if connected || pk.QoS != 1 {
+					received[w] = append(received[w], pk)
+				}
+			case *packets.Pubrel:
+				l := w.line
+				releases = append(releases, func() { h.send(l, w.version, &packets.Pubcomp{PacketID: pk.PacketID}) })
+			}
+		}
+		if w.line != nil && !connected {
+			h.logf("%s was disconnected", w.id)
+			h.forget(w)
+		}
+	}
+	for len(received) > 0 {
+		w := h.nextReceiver(received)
+		h.receive(w, received[w][0])
+		if received[w] = received[w][1:]; len(received[w]) == 0 {
+			delete(received, w)
+		}
+	}
+	for _, release := range releases {
+		release()
+	}
+	return busy
+}
+
+// nextReceiver picks a worker whose next message follows none that another worker has received in the same instant.
+func (h *groupHistory) nextReceiver(received map[*groupWorker][]*packets.Publish) (next *groupWorker) {
+	for _, w := range h.workers {
+		if len(received[w]) == 0 {
+			continue
+		}
+		next = w
+		n := numberOfPayload(received[w][0])
+		precedes := func(pk *packets.Publish) bool {
+			return numberOfPayload(pk) < n && h.messages[numberOfPayload(pk)].key == h.messages[n].key
+		}
+		if !slices.ContainsFunc(h.workers, func(other *groupWorker) bool { return other != w && slices.ContainsFunc(received[other], precedes) }) {
+			break
+		}
+	}
+	return next
+}
+
+// holder returns the worker that has a message for which f is true, or nil.
+func (h *groupHistory) holder(f func(n int) bool) *groupWorker {
+	for _, w := range h.workers {
+		if slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return f(numberOfPayload(pk)) }) {
+			return w
+		}
+	}
+	return nil
+}
+
+func (h *groupHistory) isDenied(w *groupWorker, m *groupMessage) bool {
+	return h.acl.on.Load() && w.id == "w0" && m.topic == "t/0"
+}
+
+func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
+	n := numberOfPayload(pk)
+	m := h.messages[n]
+	h.logf("%s gets %d at QoS %d", w.id, n, pk.QoS)
+	switch other := h.holder(func(i int) bool { return h.messages[i].key == m.key }); {
+	case other != nil && (other != w || h.holder(func(i int) bool { return i == n }) != nil):
+		h.fault("%s got %d while %s has its key", w.id, n, other.id)
+	case (m.finished || m.returns >= rejected) && !h.repeats:
+		h.fault("%s got %d, which is finished", w.id, n)
+	case m.boundTo != 0 && m.boundTo != w.session:
+		h.fault("%s got %d, which another session had at QoS 2", w.id, n)
+	case h.isDenied(w, m) && !pk.Dup:
+		h.fault("%s got %d against its ACL", w.id, n)
+	case pk.QoS > m.qos || pk.QoS == 2 && h.order != mqtt.Unordered:
+		h.fault("%s got %d at QoS %d", w.id, n, pk.QoS)
+	}
+	for i, earlier := range h.messages[:n] {
+		if earlier.key == m.key && !earlier.finished && earlier.returns < rejected && h.holder(func(j int) bool { return i == j }) == nil {
+			earlier.overtaken = fmt.Sprintf("%s got %d before %d", w.id, n, i)
+		}
+	}
+	if pk.QoS == 2 {
+		m.boundTo = w.session
+	}
+	if pk.QoS == 0 {
+		m.finished = true
+	} else if w.line != nil {
+		w.inflight = append(w.inflight, pk)
+	}
+}
+
+func (h *groupHistory) checkIdleWorkers() {
+	var keys []string // those whose next message has been checked
+	for n, m := range h.messages {
+		if m.finished && !h.repeats || m.returns >= rejected || slices.Contains(keys, m.key) {
+			continue
+		}
+		if !m.finished {
+			keys = append(keys, m.key)
+		}
+		mayBeBound := m.boundTo != 0 || m.qos == 2 && h.order == mqtt.Unordered && (h.repeats || slices.ContainsFunc(h.workers, func(w *groupWorker) bool { return w.qos == 2 }))
+		if m.finished || !m.accepted || mayBeBound || h.holder(func(i int) bool { return h.messages[i].key == m.key }) != nil {
+			continue
+		}
+		for _, w := range h.workers {
+			byHash := w.qos == 0 && h.order != mqtt.Unordered
+			if w.line != nil && w.joined && len(w.inflight) == 0 && !h.isDenied(w, m) && !byHash && !(h.repeats && h.acl.on.Load()) && !h.waitsForHash(m) {
+				h.fault("%s is idle, although %d waits", w.id, n)
+			}
+		}
+	}
+}
+
+// waitsForHash reports whether a message may be for one particular worker, because it would be sent at QoS 0.
+func (h *groupHistory) waitsForHash(m *groupMessage) bool {
+	return h.order != mqtt.Unordered && (m.qos == 0 || h.repeats || slices.ContainsFunc(h.workers, func(w *groupWorker) bool { return w.qos == 0 && w.line != nil }))
+}
+
+// drainAndCheck replaces all workers by a new one, as a deployment does.
+func (h *groupHistory) drainAndCheck() {
+	h.heal()
+	for _, w := range h.workers {
+		if w.line != nil {
+			h.lose(w)
+		}
+		_ = h.DeleteSession(w.id) // it may have none
+		h.settle()
+	}
+	w := &groupWorker{id: "last", version: packets.V5, qos: 1, session: -1, joined: true}
+	h.workers = []*groupWorker{w}
+	w.line = h.dial(cleanConnect(w.version, w.id))
+	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
+	for range 3 {
+		advance(time.Second)
+		for h.settle(); len(w.inflight) > 0; h.settle() {
+			h.answer(w, false)
+		}
+	}
+	var errs []error
+	for n, m := range h.messages {
+		if m.accepted && !m.finished {
+			errs = append(errs, fmt.Errorf("message %d is lost", n))
+		}
+		if m.accepted && m.overtaken != "" {
+			errs = append(errs, errors.New(m.overtaken))
+		}
+	}
+	if info := h.declared.group.Info(); info.Messages != 0 || info.Bytes != 0 {
+		errs = append(errs, fmt.Errorf("the queue is not empty: %+v", info))
+	}
+	if err := errors.Join(errs...); err != nil {
+		h.fault("%v", err)
+	}
+}

@@ -1,0 +1,195 @@
+package mqtt
+
+import (
+	"slices"
+	"time"
+)
+
+// An undeclared group has no queue of its own, so a message is assigned when it is published. This file lets the
+// redistributor correct that assignment, as far as the strategy allows:
+//
+//   - With RoundRobin and Random, an idle subscriber takes over what is queued for one that has fallen behind.
+//   - With HashClient and HashTopic, new messages queue up behind the backlog of an offline subscriber until it has been moved.
+
+// rebalanceAfter is how long a message may wait for a connected subscriber that is not busy, while another one is idle.
+const rebalanceAfter = time.Second
+
+// rebalances reports whether messages that are queued for a connected subscriber may move.
+func (g *shareGroup) rebalances(s *Server) bool {
+	if q := g.queue.Load(); q != nil { // they are from before the declaration
+		return q.options.Load().Order == Unordered
+	}
+	strategy := s.current.Load().SharedStrategy
+	return (strategy == RoundRobin || strategy == Random) && g.subscribers.len.Load() > 1 && g.peers.Load() == 0 &&
+		s.hooks.Load().onSelectSubscribers == nil
+}
+
+// scheduleRebalance has the redistributor watch a connected subscriber that has a queue.
+func (sub *subscription) scheduleRebalance() {
+	s := sub.session
+	if s.queueLevel.Load() != levelEmpty && !s.watchedForRebalance.Load() && sub.group.rebalances(s.server) && !s.watchedForRebalance.Swap(true) {
+		s.server.redistributor.add(s, true)
+	}
+}
+
+// rebalance moves part of a connected session's queue to idle subscribers. more reports whether it must be called again.
+func (s *session) rebalance() (moved, more bool) {
+	s.watchedForRebalance.Store(false)
+	var groups []*shareGroup
+	s.mu.Lock()
+	s.subscriptions.all(func(sub *subscription) {
+		if sub.group != nil && s.peer == nil && sub.group.rebalances(s.server) {
+			groups = append(groups, sub.group)
+		}
+	})
+	s.mu.Unlock()
+	for _, g := range groups {
+		declared := g.queue.Load() != nil
+		if !declared && !g.hasOnlineSubscriber(s) {
+			continue
+		}
+		waits, behind := s.backlogOf(g)
+		if more = more || waits; !behind {
+			continue
+		}
+		if to := g.idleSubscriber(s); to != nil {
+			moved = s.moveQueued(g, to) || moved
+		}
+	}
+	if moved {
+		s.sendWaiting() // loads more from the store
+	}
+	if more {
+		s.watchedForRebalance.Store(true)
+	}
+	return moved, more
+}
+
+// queueInMemory returns the oldest part of the session's queue of QoS 1 and 2 messages. s.mu is held.
+func (s *session) queueInMemory() *queue {
+	if s.backlog != nil {
+		return &s.backlog.loaded
+	}
+	return &s.queue
+}
+
+// backlogOf reports whether messages of a group may be queued for the session, and whether they have waited too long.
+func (s *session) backlogOf(g *shareGroup) (waits, behind bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	busy, q := s.queueLevel.Load() == levelBusy, s.queueInMemory()
+	if g.queue.Load() != nil && !busy { // the group has assigned those itself, or they will soon be sent
+		return false, false
+	}
+	for p := q.first; p < q.next; p++ {
+		if d := q.at(p); d.msg != nil && d.group == g {
+			at := d.arrivalTime() // unknown for one that was read from the store
+			return true, busy || at == 0 || time.Duration(s.server.clock.Now()-at) >= rebalanceAfter
+		}
+	}
+	return s.backlog != nil && s.backlog.spilled > 0 && s.backlog.shared > 0, false
+}
+
+// idleSubscriber returns a connected subscriber that could be sent a message at once, or nil.
+func (g *shareGroup) idleSubscriber(except *session) *subscription {
+	slots := g.connected(&except.server.shares)
+	return roundRobin(slots, g.nextHere.Add(1), len(slots), func(m *subscription) bool {
+		s := m.session
+		if s == except || m.qos == 0 || s.queueLevel.Load() != levelEmpty {
+			return false
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		c := s.online.Load()
+		return c != nil && len(s.resend) == 0 && s.hasRoom(c)
+	})
+}
+
+// moveQueued moves up to half of the session's queue to another subscriber, and reports whether it moved anything. Failed
+// moves cannot return to a connected session, so there is one batch at a time, and none while the store has problems.
+func (s *session) moveQueued(g *shareGroup, to *subscription) (moved bool) {
+	server := s.server
+	s.mu.Lock()
+	defer s.unlock()
+	b := s.backlog
+	if s.online.Load() == nil || b != nil && len(b.moving) > 0 || !server.repair.isClean() || server.repair.wasFull.Load() {
+		return false
+	}
+	busy, now := server.current.Load().busyThreshold, server.clock.Now()
+	messages, bytes := min(s.queued()+1, busy.messages+1)/2, busy.bytes/2
+	movable := func(d *delivery) bool {
+		if messages == 0 || bytes < 0 || d.group != g || d.msg.expired(now) || b.sentEarlier(d) || b.commitPending(d) {
+			return false
+		}
+		return (!b.needsDurable(d) || to.hasBacklog()) && to.fitsPacketSize(d.msg.size()) && to.delivers(d.msg.Topic)
+	}
+	s.queueInMemory().dropWhere(movable, func(d delivery) {
+		messages, bytes, moved = messages-1, bytes-d.msg.size(), true
+		s.countQueued(-1, d)
+		m := &move{delivery: d, from: s, to: to.session, connected: true}
+		if b != nil {
+			m.sources = []durableDelivery{{s, d.seq}}
+			b.moving.add(d.seq)
+		}
+		s.later(func() { server.move(m) })
+	})
+	return moved
+}
+
+// beginDrain makes new messages follow the backlog of offline subscribers, if the strategy keeps keys together. The
+// redistributor must visit the group afterward.
+func (g *shareGroup) beginDrain(s *Server, at instant) (drains bool) {
+	strategy := s.current.Load().SharedStrategy
+	if drains = (strategy == HashClient || strategy == HashTopic) && s.members == nil && g.queue.Load() == nil; drains {
+		g.drainingSince.CompareAndSwap(0, int64(max(1, at)))
+	}
+	return drains
+}
+
+// drainShared begins the drains for a session that goes offline. s.mu is held.
+func (s *session) drainShared(now instant) {
+	if s.queued() == 0 && s.window.used == 0 {
+		return
+	}
+	var groups []*shareGroup
+	s.subscriptions.all(func(sub *subscription) {
+		if sub.group != nil && sub.group.subscribers.len.Load() > 1 && sub.group.beginDrain(s.server, now) {
+			groups = append(groups, sub.group)
+		}
+	})
+	if len(groups) > 0 {
+		s.later(func() { s.server.redistributor.addGroups(groups) })
+	}
+}
+
+// formerSubscriber returns the subscriber that got a key's messages before the drain began, if it is offline and may still
+// have some; otherwise nil.
+func (g *shareGroup) formerSubscriber(c *choice, able func(*subscription) bool) *subscription {
+	since, key := instant(g.drainingSince.Load()), c.origin
+	if c.server.current.Load().SharedStrategy == HashTopic {
+		key = c.topic
+	}
+	m := rendezvous(c.server.shares.seed, g.subscribers.slots(), key, func(m *subscription) bool {
+		return (m.session.mayHaveShared() || m.isConnected() && m.since < since) && able(m)
+	})
+	if m == nil || m.isConnected() {
+		return nil
+	}
+	return m
+}
+
+// endDrain ends the drain unless an offline subscriber's messages still wait for room, and reports whether it is over.
+func (g *shareGroup) endDrain(r *redistributor, stalled map[*session]struct{}) bool {
+	if g.drainingSince.Load() == 0 {
+		return true
+	}
+	offline := slices.DeleteFunc(g.subscribers.all(), func(m *subscription) bool { return !m.session.mayHaveShared() })
+	if slices.ContainsFunc(offline, func(m *subscription) bool { _, waits := stalled[m.session]; return waits }) {
+		return false
+	}
+	g.drainingSince.Store(0)
+	for _, m := range offline { // for the messages that have followed the backlog since the last visit
+		r.add(m.session, false)
+	}
+	return true
+}
