@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
@@ -104,7 +105,7 @@ func (c *Configuration) refreshLocked() error {
 	if err := errors.Join(err, usersErr); err != nil {
 		return fmt.Errorf("read the cluster's configuration: %w", err)
 	}
-	if sum := digest(raw) + digest(users); sum != c.readSum {
+	if sum := revisions.Digest(raw) + revisions.Digest(users); sum != c.readSum {
 		e, err := decodeEntry(raw)
 		if err != nil {
 			return fmt.Errorf("read the cluster's configuration: %w", err)
@@ -191,7 +192,7 @@ func (c *Configuration) copiesLocked(cfg *config.Config) map[string]string {
 // withChanges adds the run-time changes of an entry to the result of its settingsFor.
 func (c *Configuration) withChanges(base *config.Config, e *entry, validate func(*config.Config) error) (*config.Config, error) {
 	changes, err := config.DecodeStored(e.Changes)
-	if _, committed := e.Parts[settingsPart]; !committed {
+	if _, committed := e.Parts[revisions.Settings]; !committed {
 		changes, err = datadir.ChangesIn(c.dataDir).Load() // of a single broker that has become a node, or from a backup
 	}
 	if err != nil {
@@ -211,7 +212,7 @@ func (c *Configuration) withChanges(base *config.Config, e *entry, validate func
 func (c *Configuration) installLocked(cfg *config.Config) error {
 	for _, f := range cfg.FilesInUse() {
 		if p, committed := c.entry.partOf(f); committed {
-			path, err := writeCopy(c.dir(), f.Path, p.content)
+			path, err := writeCopy(c.dir(), f.Path, p.Content)
 			if err != nil {
 				return err
 			}
@@ -223,7 +224,7 @@ func (c *Configuration) installLocked(cfg *config.Config) error {
 
 // writeCopy keeps the base name of the original, which logs and explanations show.
 func writeCopy(dir, original string, content []byte) (path string, err error) {
-	path = filepath.Join(dir, digest([]byte(original))[:12], filepath.Base(original))
+	path = filepath.Join(dir, revisions.Digest([]byte(original))[:12], filepath.Base(original))
 	if hasContent(path, content) {
 		return path, nil
 	}
@@ -271,8 +272,8 @@ func (c *Configuration) validateLocked(cfg *config.Config, e *entry) (*config.Co
 func (c *Configuration) stageLocked(cfg *config.Config, e *entry) (_ *config.Config, originals []string, err error) {
 	copies := c.copiesLocked(cfg)
 	for _, f := range cfg.FilesInUse() {
-		if p, committed := e.partOf(f); committed && !hasContent(copies[f.Path], p.content) {
-			if copies[f.Path], err = writeCopy(filepath.Join(c.stagingDir(), strconv.FormatUint(e.Version, 10)), f.Path, p.content); err != nil {
+		if p, committed := e.partOf(f); committed && !hasContent(copies[f.Path], p.Content) {
+			if copies[f.Path], err = writeCopy(filepath.Join(c.stagingDir(), strconv.FormatUint(e.Version, 10)), f.Path, p.Content); err != nil {
 				return nil, nil, err
 			}
 			originals = append(originals, copies[f.Path], f.Path)

@@ -216,13 +216,13 @@ func (c *Configuration) editUsers(edit func(path string) error) error {
 		return fmt.Errorf("the password file is read-only; deploy a new one, or use the user database: %w", err)
 	}
 	if s.arrived == whileLeading && s.err == nil { // it would be committed in a moment
-		p, _, _ = p.decide(f.Keys[0], s.edits(p), e.Version)
+		p, _, _ = p.Decide(f.Keys[0], s.Edits(p), e.Version)
 	}
-	content, err := c.editCopy(f.Path, p.content, edit)
+	content, err := c.editCopy(f.Path, p.Content, edit)
 	if err != nil {
 		return err
 	}
-	p = p.withUsers(content, e.Version)
+	p = p.WithUsers(content, e.Version)
 	for _, key := range f.Keys {
 		e.Parts[key] = p
 	}

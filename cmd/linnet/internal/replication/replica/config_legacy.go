@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -51,7 +52,7 @@ func (c *Configuration) mayBeLegacyEditLocked(f config.SharedFile) bool {
 		return s.Since == c.entry.Version
 	case f.Path == "": // its age is unknown, so it must not supersede run-time changes
 		changes, err := config.DecodeStored(c.entry.Changes)
-		return err == nil && len(changes) == 0 && old.isNew(s.Digest, 0)
+		return err == nil && len(changes) == 0 && old.IsNew(s.Digest, 0)
 	}
 	return !old.Managed && old.Replaced[s.Digest] == 0
 }
@@ -68,7 +69,7 @@ func (c *Configuration) withLegacyEditsLocked(cfg *config.Config, p Proposal) Pr
 		next.Parts = maps.Clone(p.Parts)
 		for _, f := range files {
 			s := c.sources[f.Path]
-			next.add(f, s.override(c.entry.Version))
+			next.add(f, s.Override(c.entry.Version))
 		}
 		c.addMergedLocked(&next, cfg)
 		e, changed, _ := c.entry.with(next)
@@ -88,12 +89,12 @@ func (c *Configuration) withLegacyEditsLocked(cfg *config.Config, p Proposal) Pr
 
 // withLegacyUsers returns e, or a copy with the users of an earlier release.
 func (e *entry) withLegacyUsers(content []byte) *entry {
-	sum := digest(content)
+	sum := revisions.Digest(content)
 	if content == nil || sum == e.Legacy[legacyUsersFile] {
 		return e
 	}
 	next := e.next()
-	p := e.Parts[config.GeneralPasswordFile].with(sum, content, next.Version)
+	p := e.Parts[config.GeneralPasswordFile].With(sum, content, next.Version)
 	p.Managed, p.Oldest = true, next.Version
 	next.Parts[config.GeneralPasswordFile], next.Legacy[legacyUsersFile] = p, sum
 	next.Version, next.imported = e.Version, true
@@ -122,7 +123,7 @@ func (c *Configuration) encodeForAllReleasesLocked(e *entry) ([]byte, error) {
 		return e.encode()
 	}
 	if users := e.Parts[config.GeneralPasswordFile]; e.hasOutdatedLegacyUsers() {
-		if err := c.term.PutFile(legacyUsersFile, users.content); err != nil {
+		if err := c.term.PutFile(legacyUsersFile, users.Content); err != nil {
 			return nil, err
 		}
 		e.Legacy[legacyUsersFile] = users.Digest

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
@@ -48,7 +49,7 @@ func (c *Configuration) importLists(own *config.Config, imported map[string]stri
 	}
 	written := c.writtenLists()
 	for _, list := range config.Lists {
-		section, sum := sections[list], digest([]byte(sections[list]))
+		section, sum := sections[list], revisions.Digest([]byte(sections[list]))
 		if section == "" || sum == imported[string(list)] {
 			continue
 		}
@@ -77,7 +78,7 @@ func (c *Configuration) firstEntryLocked(cfg *config.Config, p Proposal) (*entry
 			own = text.With(own)
 		}
 	}
-	p.add(filesOf(cfg)[0], proposed{revision: settingsOf(own)})
+	p.add(filesOf(cfg)[0], revisions.Proposed{Revision: revisions.SettingsOf(own)})
 	e, _, _ := empty.with(p)
 	if lists != nil {
 		e.outdateSettings()
@@ -87,9 +88,9 @@ func (c *Configuration) firstEntryLocked(cfg *config.Config, p Proposal) (*entry
 
 // outdateSettings keeps the current configuration files from being committed, since they may lack an imported list.
 func (e *entry) outdateSettings() {
-	settings := e.Parts[settingsPart]
+	settings := e.Parts[revisions.Settings]
 	settings.Oldest = e.Version
-	e.Parts[settingsPart] = settings
+	e.Parts[revisions.Settings] = settings
 }
 
 // withLegacyListsLocked returns e, or a later entry that has the lists of an earlier release as stored changes.
@@ -132,10 +133,10 @@ func (c *Configuration) exportListsLocked(e *entry) error {
 		switch section := list.Section(after); {
 		case section == list.Section(before):
 		case !e.Upgraded:
-			sections[list], e.Legacy[string(list)], changed = section, digest([]byte(section)), true
+			sections[list], e.Legacy[string(list)], changed = section, revisions.Digest([]byte(section)), true
 		case sections[list] != "":
 			delete(sections, list)
-			e.Legacy[string(list)], changed = digest(nil), true
+			e.Legacy[string(list)], changed = revisions.Digest(nil), true
 		}
 	}
 	raw, err := json.Marshal(sections)
@@ -149,14 +150,14 @@ func (c *Configuration) exportListsLocked(e *entry) error {
 // upgraded and other nodes were not. Otherwise the next edit of the file would undo them.
 func (c *Configuration) catchUpFileLocked() {
 	c.sawLegacyNodes = c.sawLegacyNodes || !c.entry.Upgraded && c.hasLegacyNodes()
-	s, settings := c.sources[""], c.entry.Parts[settingsPart]
+	s, settings := c.sources[""], c.entry.Parts[revisions.Settings]
 	if !c.sawLegacyNodes || s.arrived != atStart || s.Digest == settings.Digest || c.caughtUp == c.entry.Version {
 		return
 	}
 	if c.caughtUp = c.entry.Version; !c.current.IsWritable() || c.rereadLocked(settingsFile, nil).arrived != atStart {
 		return
 	}
-	if err := c.writeMissedLists(settings.content); err != nil { // reportLocked raises the alarm
+	if err := c.writeMissedLists(settings.Content); err != nil { // reportLocked raises the alarm
 		c.log().Warn("cannot update the configuration file from the cluster", "file", c.current.FileName, "err", err)
 	}
 	c.rereadLocked(settingsFile, nil)
@@ -174,14 +175,14 @@ func (c *Configuration) writeMissedLists(settings []byte) error {
 		if err != nil {
 			return err
 		}
-		if written[list] == digest([]byte(section)) || !text.Matches(committed) {
+		if written[list] == revisions.Digest([]byte(section)) || !text.Matches(committed) {
 			continue
 		}
 		if err := replaceList(c.current, list, text); err != nil {
 			return err
 		}
 		c.log().Info("configuration file updated from the cluster", "file", c.current.FileName, "changed", list)
-		written[list] = digest([]byte(section))
+		written[list] = revisions.Digest([]byte(section))
 		raw, _ := json.Marshal(written) // cannot fail for this type
 		if err := wholefile.Replace(filepath.Join(c.dataDir, datadir.ListsFile), raw, wholefile.Own); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
@@ -54,7 +55,7 @@ func TestRollbackRemovesUserThatTheAPIAdded(t *testing.T) {
 	s := newSite(t, node, "yaml", "access: {password_file: DIR/users, acl_file: DIR/acl}", "users", bob, "acl", "topic a\n")
 	s.lead(term)
 	e := s.entry.next() // as the API leaves it in a fully upgraded cluster
-	users := e.Parts[config.GeneralPasswordFile].with(digest([]byte(bob+ann)), []byte(bob+ann), e.Version)
+	users := e.Parts[config.GeneralPasswordFile].With(revisions.Digest([]byte(bob+ann)), []byte(bob+ann), e.Version)
 	users.Managed = true
 	e.Parts[config.GeneralPasswordFile], e.Upgraded = users, true
 	raw, err := e.encode()
@@ -124,7 +125,7 @@ func TestUpgradeChoosesNewerList(t *testing.T) {
 					newSite(t, node, "yaml", histories("a")).lead(term)
 				}
 				s := newSite(t, node, "yaml", histories(c.file))
-				s.write(datadir.ListsFile, string(s.byList(digest([]byte(histories(c.written))))))
+				s.write(datadir.ListsFile, string(s.byList(revisions.Digest([]byte(histories(c.written))))))
 				s.must(term.PutFile(legacyListsFile, s.byList(histories("ab"))))
 				for range 2 {
 					if got, problem := historyNames(s.lead(term)), s.problem(); got != c.want || problem != "" {
@@ -189,7 +190,7 @@ func TestRollbackFindsNothingOutdated(t *testing.T) {
 	expect("after a reload", legacyListsFile, "{}")
 
 	e := s.entry.next()
-	e.Parts[config.GeneralPasswordFile] = e.Parts[config.GeneralPasswordFile].with(digest([]byte(eve)), []byte(eve), e.Version)
+	e.Parts[config.GeneralPasswordFile] = e.Parts[config.GeneralPasswordFile].With(revisions.Digest([]byte(eve)), []byte(eve), e.Version)
 	raw, err := e.encode()
 	s.must(err)
 	s.must(term.PutFile(entryFile, raw))

@@ -6,19 +6,20 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
 // CheckListenerIDs is checkListenerIDs for the last entry that the node has seen. It does not need the node's log.
 func CheckListenerIDs(cfg *config.Config) error {
 	saved, _ := loadSources(cfg.DataDir) // a new node has none
-	last := entry{Parts: map[string]part{settingsPart: {Listeners: cmp.Or(saved[""], new(source)).Listeners}}}
+	last := entry{Parts: map[string]revisions.Part{revisions.Settings: {Listeners: cmp.Or(saved[""], new(source)).Listeners}}}
 	return last.checkListenerIDs(cfg)
 }
 
 // checkListenerIDs returns an error if an entry would give one of a node's listeners the access settings of another.
 func (e *entry) checkListenerIDs(cfg *config.Config) error {
-	moved := cfg.MovedListeners(e.Parts[settingsPart].Listeners)
+	moved := cfg.MovedListeners(e.Parts[revisions.Settings].Listeners)
 	if len(moved) == 0 {
 		return nil
 	}

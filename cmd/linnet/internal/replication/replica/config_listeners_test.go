@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
@@ -26,7 +27,7 @@ func TestListenersStartAndStopSharingFile(t *testing.T) {
 		s.Use(cfg)
 		for i, name := range names {
 			s.expect(fmt.Sprint(names), cfg.Listeners[i].ACLFile, "topic "+name)
-			if s.entry.Parts["listeners["+cfg.Listeners[i].ID+"].acl_file"].Digest != digest([]byte("topic "+name)) {
+			if s.entry.Parts["listeners["+cfg.Listeners[i].ID+"].acl_file"].Digest != revisions.Digest([]byte("topic "+name)) {
 				t.Errorf("%v: the entry has other content for listener %d", names, i)
 			}
 		}

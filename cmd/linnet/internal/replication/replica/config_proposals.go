@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/restext"
@@ -28,8 +29,8 @@ const (
 
 // Proposal asks the leader to commit a node's files. It is sent as JSON, and answered with a proposalResult.
 type Proposal struct {
-	Cause string              `json:"cause"` // for the log
-	Parts map[string]proposed `json:"parts"`
+	Cause string                        `json:"cause"` // for the log
+	Parts map[string]revisions.Proposed `json:"parts"`
 
 	// Listeners are the node's own. They are committed along with its settings.
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
@@ -57,9 +58,9 @@ func notReplicated(err error) error {
 	return fmt.Errorf("%w: %w; when the cluster is healthy, check whether it has the change, and repeat it if not", restext.ErrNotReplicated, err)
 }
 
-func (p *Proposal) add(f config.SharedFile, content proposed) {
+func (p *Proposal) add(f config.SharedFile, content revisions.Proposed) {
 	if p.Parts == nil {
-		p.Parts = map[string]proposed{}
+		p.Parts = map[string]revisions.Proposed{}
 	}
 	for _, key := range f.Keys {
 		p.Parts[key] = content
@@ -68,7 +69,7 @@ func (p *Proposal) add(f config.SharedFile, content proposed) {
 
 // Files returns the settings whose files the proposal changes.
 func (p *Proposal) Files() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.Parts)), func(name string) bool { return name == settingsPart || slices.Contains(p.added, name) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.Parts)), func(name string) bool { return name == revisions.Settings || slices.Contains(p.added, name) })
 }
 
 // addMissingLocked adds the files of settings that have no committed content yet, as far as there is room.
@@ -79,9 +80,9 @@ func (c *Configuration) addMissingLocked(p *Proposal, cfg *config.Config) {
 		f.Keys = slices.DeleteFunc(f.Keys, func(key string) bool { return c.entry.Parts[key].Digest != "" || p.Parts[key].Digest != "" })
 		p.added = append(p.added, f.Keys...)
 		if s := c.sources[f.Path]; committed {
-			p.add(f, proposed{revision: revision{shared.content, shared.Digest}})
+			p.add(f, revisions.Proposed{Revision: revisions.Revision{Content: shared.Content, Digest: shared.Digest}})
 		} else if s.err == nil && len(s.Content) <= room {
-			p.add(f, s.override(0))
+			p.add(f, s.Override(0))
 			room -= len(s.Content)
 		}
 	}
@@ -90,11 +91,11 @@ func (c *Configuration) addMissingLocked(p *Proposal, cfg *config.Config) {
 // addMergedLocked adds the files that the proposed settings share, but whose parts still differ, and those that they
 // use again. It adds them as a whole, because a former content would otherwise apply.
 func (c *Configuration) addMergedLocked(p *Proposal, cfg *config.Config) {
-	if _, changed := p.Parts[settingsPart]; !changed {
+	if _, changed := p.Parts[revisions.Settings]; !changed {
 		return
 	}
 	inUse := map[string]bool{}
-	if settings, err := config.Parse(settingsPart, c.entry.Parts[settingsPart].content); err == nil { // otherwise validation fails
+	if settings, err := config.Parse(revisions.Settings, c.entry.Parts[revisions.Settings].Content); err == nil { // otherwise validation fails
 		for _, f := range settings.FilesInUse() {
 			for _, key := range f.Keys {
 				inUse[key] = true
@@ -111,7 +112,7 @@ func (c *Configuration) addMergedLocked(p *Proposal, cfg *config.Config) {
 			p.Parts = nil
 			return
 		default:
-			p.add(f, s.override(c.entry.Version))
+			p.add(f, s.Override(c.entry.Version))
 		}
 	}
 }
@@ -132,18 +133,18 @@ func (c *Configuration) Reread(loaded *config.Config, override bool) (Proposal, 
 	if err != nil {
 		return p, err
 	}
-	for _, f := range slices.Concat(files[fileNew], files[fileInvalid]) {
+	for _, f := range slices.Concat(files[revisions.New], files[revisions.Invalid]) {
 		old, _ := c.entry.partOf(f)
-		p.add(f, c.sources[f.Path].edits(old))
+		p.add(f, c.sources[f.Path].Edits(old))
 	}
-	outdated, overridden := slices.Concat(files[fileBehind], files[fileIncluded]), []config.SharedFile(nil)
+	outdated, overridden := slices.Concat(files[revisions.Behind], files[revisions.Included]), []config.SharedFile(nil)
 	if override {
-		if overridden = files[fileInvalid]; overridden == nil {
+		if overridden = files[revisions.Invalid]; overridden == nil {
 			overridden, outdated = outdated, nil
 		}
 	}
 	for _, f := range overridden {
-		p.add(f, c.sources[f.Path].override(c.entry.Version))
+		p.add(f, c.sources[f.Path].Override(c.entry.Version))
 	}
 	for _, f := range outdated {
 		name := cmp.Or(f.Path, loaded.SourceFile(), "this node's configuration")
@@ -160,14 +161,14 @@ func (c *Configuration) Reread(loaded *config.Config, override bool) (Proposal, 
 }
 
 // rereadAllLocked reads the files of a configuration, and returns those that have a committed version.
-func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[verdict][]config.SharedFile, error) {
-	files, histories, found := filesOf(loaded), map[string]ownFile{}, map[verdict][]config.SharedFile{}
+func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[revisions.Verdict][]config.SharedFile, error) {
+	files, histories, found := filesOf(loaded), map[string]revisions.OwnFile{}, map[revisions.Verdict][]config.SharedFile{}
 	for _, f := range files {
 		histories[f.Path] = historyOf(f, c.sources)
 	}
 	for _, f := range files {
 		s := cmp.Or(c.sources[f.Path], new(source))
-		c.sources[f.Path], s.ownFile = s, histories[f.Path]
+		c.sources[f.Path], s.OwnFile = s, histories[f.Path]
 		c.rereadLocked(f, loaded)
 		switch old, committed := c.entry.partOf(f); {
 		case s.err != nil && !slices.ContainsFunc(f.Keys, func(key string) bool { return !c.current.HasStored(key) }): // converted, and then deleted
@@ -175,7 +176,7 @@ func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[verdict][]co
 			return nil, fmt.Errorf("%s: %w", f.Keys[0], s.err)
 		case committed:
 			c.updateOwnFileLocked(f)
-			if _, v, _ := old.decide(f.Keys[0], s.edits(old), 0); v == fileNew || !s.matches {
+			if _, v, _ := old.Decide(f.Keys[0], s.Edits(old), 0); v == revisions.New || !s.matches {
 				found[v] = append(found[v], f)
 			}
 		}
@@ -184,9 +185,9 @@ func (c *Configuration) rereadAllLocked(loaded *config.Config) (map[verdict][]co
 }
 
 // addEdits adds a file if it has edits that the cluster lacks, even if they make the proposal fail.
-func (p *Proposal) addEdits(f config.SharedFile, old part, edits proposed) (added bool) {
-	_, v, _ := old.decide(f.Keys[0], edits, 0)
-	if added = v >= fileNew; added {
+func (p *Proposal) addEdits(f config.SharedFile, old revisions.Part, edits revisions.Proposed) (added bool) {
+	_, v, _ := old.Decide(f.Keys[0], edits, 0)
+	if added = v >= revisions.New; added {
 		p.add(f, edits)
 	}
 	return added
@@ -199,13 +200,13 @@ func (c *Configuration) deployedLocked() Proposal {
 		s := c.sources[f.Path]
 		old, committed := c.entry.partOf(f)
 		matches := func(other cluster.StartedWith) bool {
-			return other.Digest == s.Digest && old.isNew(other.Digest, other.Since)
+			return other.Digest == s.Digest && old.IsNew(other.Digest, other.Since)
 		}
 		if !s.isDeployed(old) || !committed && c.entry.size()+len(s.Content) > maxEntryBytes {
 			continue
 		}
-		if unknown := old.mayBeRedeployed(s.Digest) && s.Unstamped == nil; !unknown && c.node.MajorityStartedWith(f.Keys[0], matches) {
-			p.addEdits(f, old, s.deployment(old))
+		if unknown := old.MayBeRedeployed(s.Digest) && s.Unstamped == nil; !unknown && c.node.MajorityStartedWith(f.Keys[0], matches) {
+			p.addEdits(f, old, s.Deployment(old))
 		}
 	}
 	c.addMergedLocked(&p, c.current)
@@ -230,7 +231,7 @@ func (c *Configuration) poll() (all []Proposal) {
 		s := c.sources[f.Path]
 		if old, committed := c.entry.partOf(f); committed && c.leadsLocked() && s.arrived == whileLeading && s.err == nil {
 			p := Proposal{Cause: "edit of " + f.Path}
-			if p.addEdits(f, old, s.edits(old)) {
+			if p.addEdits(f, old, s.Edits(old)) {
 				all = append(all, p)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -34,7 +35,7 @@ type world struct {
 }
 
 type modelNode struct {
-	file, acl ownFile
+	file, acl revisions.OwnFile
 	started   bool // with the file's content
 
 	// What the operator has done, which the rules refer to.
@@ -49,7 +50,7 @@ type ruleSearch struct {
 	from05 bool // see upgrade
 	mutant string
 	broken map[int]string // the shortest history that breaks each rule
-	texts  map[values]revision
+	texts  map[values]revisions.Revision
 }
 
 var (
@@ -57,24 +58,24 @@ var (
 	modelValue = regexp.MustCompile(`(maximum_clients|topic_levels|topic_bytes): (\d+)`)
 )
 
-func (s *ruleSearch) render(v values, stamp string) revision {
+func (s *ruleSearch) render(v values, stamp string) revisions.Revision {
 	var text []byte
 	for i, key := range modelKeys {
 		if v[i] > 0 {
 			text = fmt.Appendf(text, " %s: %d\n", key, v[i])
 		}
 	}
-	if s.name == settingsPart {
+	if s.name == revisions.Settings {
 		if s.texts[v].Digest == "" {
 			cfg, _ := config.Parse("", append([]byte("limits:\n"), text...))
-			s.texts[v] = settingsOf(cfg)
+			s.texts[v] = revisions.SettingsOf(cfg)
 		}
 		return s.texts[v]
 	}
 	if text = append(text, "other: x\n"...); stamp != "" {
-		text = append(text, stampPrefix+stamp+"\n"...)
+		text = append(text, revisions.StampPrefix+stamp+"\n"...)
 	}
-	return revisionOf(text)
+	return revisions.Of(text)
 }
 
 func valuesIn(content []byte) (v values) {
@@ -84,7 +85,7 @@ func valuesIn(content []byte) (v values) {
 	return v
 }
 
-func (w *world) part() part { return w.entry.Parts[w.name] }
+func (w *world) part() revisions.Part { return w.entry.Parts[w.name] }
 
 func (w *world) require(rule int, holds bool) {
 	if !holds && w.broken[rule] == "" {
@@ -93,7 +94,7 @@ func (w *world) require(rule int, holds bool) {
 }
 
 // propose commits files of a node, and checks the result against the rules.
-func (w *world) propose(n *modelNode, parts map[string]proposed) {
+func (w *world) propose(n *modelNode, parts map[string]revisions.Proposed) {
 	old := w.entry
 	for name, f := range parts {
 		if empty := len(f.Content) == 0; w.mutant == "release 0.5" && !empty || w.mutant == "accept empty files" && empty {
@@ -103,17 +104,17 @@ func (w *world) propose(n *modelNode, parts map[string]proposed) {
 	}
 	next, _, err := old.with(Proposal{Parts: parts})
 	if _, hasACL := parts[aclPart]; err != nil && hasACL && w.mutant == "commit files separately" {
-		next, _, _ = old.with(Proposal{Parts: map[string]proposed{w.name: parts[w.name]}})
+		next, _, _ = old.with(Proposal{Parts: map[string]revisions.Proposed{w.name: parts[w.name]}})
 	}
 	w.entry = next
-	before, after := valuesIn(old.Parts[w.name].content), valuesIn(w.part().content)
+	before, after := valuesIn(old.Parts[w.name].Content), valuesIn(w.part().Content)
 	_, hasACL := parts[aclPart]
 	aclChanged, aclEdited := next.Parts[aclPart].Digest != old.Parts[aclPart].Digest, hasACL && n.aclEdited
 	if len(n.file.Content) == 0 {
 		w.require(4, err != nil && next == old)
 		return
 	}
-	if w.from05 && stampOf(n.file.Content) == "" { // its edits are unknown
+	if w.from05 && revisions.StampOf(n.file.Content) == "" { // its edits are unknown
 		w.require(1, before == after)
 		return
 	}
@@ -137,19 +138,19 @@ func (w *world) propose(n *modelNode, parts map[string]proposed) {
 	}
 }
 
-func (w *world) write(i int, r revision) {
+func (w *world) write(i int, r revisions.Revision) {
 	n := &w.nodes[i]
 	changed := r.Digest != n.file.Digest
-	n.file, n.started = n.file.observe(w.name, w.part(), r, w.entry.Version), n.started && !changed
+	n.file, n.started = n.file.Observe(w.name, w.part(), r, w.entry.Version), n.started && !changed
 	if changed && i == w.leader { // for the settings, this stands for a reload
-		w.propose(n, map[string]proposed{w.name: n.file.edits(w.part())})
+		w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits(w.part())})
 	}
 }
 
 // edit changes one value in the node's file, or in a new deployment.
 func (w *world) edit(i, key, value int, inPlace bool) {
 	n := &w.nodes[i]
-	v, stamp := valuesIn(n.file.Content), stampOf(n.file.Content)
+	v, stamp := valuesIn(n.file.Content), revisions.StampOf(n.file.Content)
 	if !inPlace || stamp == "" {
 		v, stamp, n.edits = n.deployed, "", n.deployedEdits
 	}
@@ -163,16 +164,16 @@ func (w *world) edit(i, key, value int, inPlace bool) {
 }
 
 func (w *world) callAPI(key, value int) {
-	v := valuesIn(w.part().content)
+	v := valuesIn(w.part().Content)
 	v[key], w.entry = value, w.entry.next()
-	w.entry.Parts[w.name] = w.part().withUsers(w.render(v, "").Content, w.entry.Version)
-	w.require(3, valuesIn(w.part().content) == v)
+	w.entry.Parts[w.name] = w.part().WithUsers(w.render(v, "").Content, w.entry.Version)
+	w.require(3, valuesIn(w.part().Content) == v)
 }
 
 func (w *world) restart(i int) {
 	n := &w.nodes[i]
 	raw, _ := json.Marshal(n.file)
-	n.file, n.started = ownFile{}, true
+	n.file, n.started = revisions.OwnFile{}, true
 	w.require(1, json.Unmarshal(raw, &n.file) == nil)
 }
 
@@ -187,10 +188,10 @@ func (w *world) restore() {
 	for i := range w.nodes {
 		n, acl := &w.nodes[i], w.entry.Parts[aclPart]
 		if i == w.leader || len(n.file.Content) == 0 || w.part().Managed {
-			n.file.revision = revision{w.part().content, w.part().Digest}
+			n.file.Revision = revisions.Revision{Content: w.part().Content, Digest: w.part().Digest}
 		}
 		*n = modelNode{
-			file: ownFile{revision: n.file.revision}, acl: ownFile{revision: n.acl.revision}, started: true,
+			file: revisions.OwnFile{Revision: n.file.Revision}, acl: revisions.OwnFile{Revision: n.acl.Revision}, started: true,
 			deployed: valuesIn(n.file.Content), aclMissed: n.acl.Digest != acl.Digest,
 		}
 	}
@@ -200,9 +201,9 @@ func (w *world) restore() {
 func (w *world) upgrade() {
 	p, written := w.part(), w.render(values{1}, "")
 	w.entry, p.Managed = w.entry.next(), true
-	w.entry.Parts[w.name] = p.with(written.Digest, written.Content, w.entry.Version)
+	w.entry.Parts[w.name] = p.With(written.Digest, written.Content, w.entry.Version)
 	for i := range w.nodes {
-		w.nodes[i].file = ownFile{revision: written, Since: w.entry.Version}
+		w.nodes[i].file = revisions.OwnFile{Revision: written, Since: w.entry.Version}
 	}
 	if w.poll(); w.mutant != "upgrade without stamps" {
 		w.entry = w.entry.withStamps(w.entry.Version + 1)
@@ -213,20 +214,20 @@ func (w *world) upgrade() {
 func (w *world) poll() {
 	for round := range 2 * w.size {
 		n, votes := &w.nodes[round%w.size], 0
-		if n.file = n.file.observe(w.name, w.part(), n.file.revision, w.entry.Version); n.file.lacksOnlyChanges(w.name, w.part()) {
+		if n.file = n.file.Observe(w.name, w.part(), n.file.Revision, w.entry.Version); n.file.LacksOnlyChanges(w.name, w.part()) {
 			for key, edit := range n.edits {
-				lost := edit > 0 && w.applied&(1<<edit) == 0 || edit < 0 && valuesIn(w.part().content)[key] != 0
+				lost := edit > 0 && w.applied&(1<<edit) == 0 || edit < 0 && valuesIn(w.part().Content)[key] != 0
 				w.require(3, !lost)
 			}
-			n.file, n.edits, n.deployedEdits = n.file.overwritten(w.name, w.part(), w.entry.Version), values{}, values{}
+			n.file, n.edits, n.deployedEdits = n.file.Overwritten(w.name, w.part(), w.entry.Version), values{}, values{}
 		}
 		for j := range w.size {
-			if o := &w.nodes[j]; o.started && o.file.Digest == n.file.Digest && w.part().isNew(o.file.Digest, o.file.Since) {
+			if o := &w.nodes[j]; o.started && o.file.Digest == n.file.Digest && w.part().IsNew(o.file.Digest, o.file.Since) {
 				votes++
 			}
 		}
 		if n.started && votes > w.size/2 {
-			w.propose(n, map[string]proposed{w.name: n.file.deployment(w.part())})
+			w.propose(n, map[string]revisions.Proposed{w.name: n.file.Deployment(w.part())})
 		}
 	}
 }
@@ -255,21 +256,21 @@ func (s *ruleSearch) events() map[string]func(*world) {
 			}
 		})
 		on("reload", func(w *world, n *modelNode) {
-			w.propose(n, map[string]proposed{w.name: n.file.edits(w.part()), aclPart: n.acl.edits(w.entry.Parts[aclPart])})
+			w.propose(n, map[string]revisions.Proposed{w.name: n.file.Edits(w.part()), aclPart: n.acl.Edits(w.entry.Parts[aclPart])})
 		})
-		if s.name == settingsPart { // package config has the model of stored changes
+		if s.name == revisions.Settings { // package config has the model of stored changes
 			continue
 		}
 		on("elect", func(w *world, _ *modelNode) { w.leader = i })
 		on("delete the API's user", func(w *world, _ *modelNode) { w.edit(i, 2, -1, true) })
 		on("empty", func(w *world, _ *modelNode) {
 			if canDeploy(w, i) {
-				w.write(i, revisionOf([]byte{}))
+				w.write(i, revisions.Of([]byte{}))
 			}
 		})
 		on("edit the ACL", func(w *world, n *modelNode) {
 			w.last++
-			n.acl, n.aclEdited = n.acl.observe(aclPart, w.entry.Parts[aclPart], revisionOf(fmt.Append(nil, w.last)), w.entry.Version), true
+			n.acl, n.aclEdited = n.acl.Observe(aclPart, w.entry.Parts[aclPart], revisions.Of(fmt.Append(nil, w.last)), w.entry.Version), true
 			if i == w.leader {
 				all[fmt.Sprint("reload ", i)](w)
 			}
@@ -293,11 +294,11 @@ func (s *ruleSearch) events() map[string]func(*world) {
 
 // run tries all sequences up to a length, or until the rule stopAt is broken. It returns the number of distinct states.
 func (s *ruleSearch) run(length, stopAt int) int {
-	s.broken, s.texts = map[int]string{}, map[values]revision{}
-	n := modelNode{deployed: values{1, 2}, acl: ownFile{revision: revisionOf([]byte("acl"))}, started: true}
-	n.file.revision = s.render(n.deployed, "")
+	s.broken, s.texts = map[int]string{}, map[values]revisions.Revision{}
+	n := modelNode{deployed: values{1, 2}, acl: revisions.OwnFile{Revision: revisions.Of([]byte("acl"))}, started: true}
+	n.file.Revision = s.render(n.deployed, "")
 	first := world{ruleSearch: s, nodes: [3]modelNode{n, n, n}, last: 2}
-	first.entry, _, _ = new(entry).with(Proposal{Parts: map[string]proposed{s.name: n.file.override(0), aclPart: n.acl.override(0)}})
+	first.entry, _, _ = new(entry).with(Proposal{Parts: map[string]revisions.Proposed{s.name: n.file.Override(0), aclPart: n.acl.Override(0)}})
 	if s.from05 {
 		first.upgrade()
 	}
@@ -327,18 +328,18 @@ func (w *world) key() string {
 	text, _ := json.Marshal(w.entry)
 	for i := range w.nodes {
 		n := &w.nodes[i]
-		for _, f := range []*ownFile{&n.file, &n.acl} {
-			text = fmt.Appendln(text, f.Digest, f.Since, cmp.Or(f.Base, new(revision)).Digest, cmp.Or(f.Unstamped, new(revision)).Digest)
+		for _, f := range []*revisions.OwnFile{&n.file, &n.acl} {
+			text = fmt.Appendln(text, f.Digest, f.Since, cmp.Or(f.Base, new(revisions.Revision)).Digest, cmp.Or(f.Unstamped, new(revisions.Revision)).Digest)
 		}
 		text = fmt.Append(text, n.started, n.deployed, n.edits, n.deployedEdits, n.aclEdited, n.aclMissed)
 	}
-	return digest(fmt.Append(text, w.leader, w.hadThird, w.applied))
+	return revisions.Digest(fmt.Append(text, w.leader, w.hadThird, w.applied))
 }
 
 // TestRulesInCluster checks rules 1 to 4 of docs/configuration-rules.md after every short sequence of events.
 func TestRulesInCluster(t *testing.T) {
 	t.Parallel()
-	for _, s := range []ruleSearch{{name: config.GeneralPasswordFile, size: 1}, {name: config.GeneralPasswordFile, size: 3}, {name: settingsPart, size: 3}} {
+	for _, s := range []ruleSearch{{name: config.GeneralPasswordFile, size: 1}, {name: config.GeneralPasswordFile, size: 3}, {name: revisions.Settings, size: 3}} {
 		length := need.Size(3, 4)
 		if s.size == 1 {
 			length++

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/filewatch"
@@ -29,7 +30,7 @@ const (
 
 // source is one of this node's own files.
 type source struct {
-	ownFile
+	revisions.OwnFile
 	Keys  []string `json:"keys,omitempty"`  // the settings that name it
 	Empty bool     `json:"empty,omitempty"` // the configuration file has always been empty
 	// Listeners are those of the committed settings, for CheckListenerIDs.
@@ -38,8 +39,8 @@ type source struct {
 	watcher  *filewatch.Watcher
 	err      error // why it cannot be read
 	arrived  arrival
-	observed *entry // the last one that ownFile was compared with
-	matches  bool   // the result of part.matches then
+	observed *entry // the last one that OwnFile was compared with
+	matches  bool   // the result of Part.Matches then
 
 	differsSince time.Time
 	problem      string // as reported; "" if there is none, or the file has changed since
@@ -56,16 +57,16 @@ const (
 
 // isDeployed reports whether the file counts toward such a majority. A running node first leaves it to the leader. If it
 // has never had the committed content, its file may be an older version that has arrived late.
-func (s *source) isDeployed(committed part) bool {
+func (s *source) isDeployed(committed revisions.Part) bool {
 	if s == nil || s.err != nil {
 		return false
 	}
-	overdue := s.problem != "" && s.Keys[0] != settingsPart && s.Base != nil
-	return s.arrived == atStart || overdue && committed.matches(*s.Base)
+	overdue := s.problem != "" && s.Keys[0] != revisions.Settings && s.Base != nil
+	return s.arrived == atStart || overdue && committed.Matches(*s.Base)
 }
 
 // settingsFile stands for the committed settings of the node's own configuration.
-var settingsFile = config.SharedFile{Keys: []string{settingsPart}}
+var settingsFile = config.SharedFile{Keys: []string{revisions.Settings}}
 
 // filesOf returns the shared files of a configuration, preceded by settingsFile.
 func filesOf(cfg *config.Config) []config.SharedFile {
@@ -77,9 +78,9 @@ func (c *Configuration) openSourcesLocked() {
 	saved, err := loadSources(c.dataDir)
 	c.sources = map[string]*source{}
 	for _, f := range filesOf(c.current) {
-		s := &source{ownFile: historyOf(f, saved)}
+		s := &source{OwnFile: historyOf(f, saved)}
 		if p, _ := c.entry.partOf(f); s.Content == nil && s.Digest == p.Digest { // release 0.5 saves only digests
-			s.Content = p.content
+			s.Content = p.Content
 		}
 		if old := saved[f.Path]; old != nil {
 			s.Empty = old.Empty || old.Keys == nil
@@ -102,13 +103,13 @@ func loadSources(dataDir string) (saved map[string]*source, err error) {
 }
 
 // historyOf returns what is known about the file of a setting. Naming another file counts as an edit of the previous one.
-func historyOf(f config.SharedFile, sources map[string]*source) ownFile {
+func historyOf(f config.SharedFile, sources map[string]*source) revisions.OwnFile {
 	for _, path := range append([]string{f.Path}, slices.Sorted(maps.Keys(sources))...) {
 		if s := sources[path]; s != nil && slices.Contains(s.Keys, f.Keys[0]) {
-			return s.ownFile
+			return s.OwnFile
 		}
 	}
-	return cmp.Or(sources[f.Path], new(source)).ownFile
+	return cmp.Or(sources[f.Path], new(source)).OwnFile
 }
 
 func (c *Configuration) saveSourcesLocked() {
@@ -132,7 +133,7 @@ func (c *Configuration) readLocked(f config.SharedFile, loaded *config.Config) (
 		s.problem, c.retryAt = "", time.Time{}
 	}
 	s.watcher = filewatch.New(0, cmp.Or(f.Path, c.current.SourceFile()))
-	var read revision
+	var read revisions.Revision
 	if read, s.err = c.readContentLocked(f.Path, loaded); s.err != nil {
 		return false
 	}
@@ -144,29 +145,29 @@ func (c *Configuration) readLocked(f config.SharedFile, loaded *config.Config) (
 	return c.observeLocked(f, s, read)
 }
 
-func (c *Configuration) observeLocked(f config.SharedFile, s *source, read revision) (changed bool) {
+func (c *Configuration) observeLocked(f config.SharedFile, s *source, read revisions.Revision) (changed bool) {
 	p, _ := c.entry.partOf(f)
 	before := *s
 	s.Listeners = p.Listeners
-	s.ownFile, s.observed = s.observe(f.Keys[0], p, read, c.entry.Version), c.entry
-	s.matches = p.matches(read)
+	s.OwnFile, s.observed = s.Observe(f.Keys[0], p, read, c.entry.Version), c.entry
+	s.matches = p.Matches(read)
 	return s.Digest != before.Digest || s.Base != before.Base || !reflect.DeepEqual(s.Listeners, before.Listeners)
 }
 
-func (c *Configuration) readContentLocked(path string, loaded *config.Config) (_ revision, err error) {
+func (c *Configuration) readContentLocked(path string, loaded *config.Config) (_ revisions.Revision, err error) {
 	if path != "" {
 		content, err := os.ReadFile(path)
-		return revisionOf(content), err
+		return revisions.Of(content), err
 	}
 	if info, err := os.Stat(c.current.SourceFile()); loaded == nil && err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
 		loaded = c.current
 	}
 	if loaded == nil {
 		if loaded, err = c.opts.Load(); err != nil {
-			return revision{}, err
+			return revisions.Revision{}, err
 		}
 	}
-	read := settingsOf(loaded.WithoutStored())
+	read := revisions.SettingsOf(loaded.WithoutStored())
 	switch before := c.sources[path]; {
 	case loaded.Cluster.Address == "" && c.current.Cluster.Address != "":
 		return read, ErrNoClusterSection
@@ -205,11 +206,11 @@ func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 	p, _ := c.entry.partOf(f)
 	isBehind := func(s *source) bool {
 		redeployed := s.arrived == atStart && s.Digest == p.Deployed && s.Unstamped == nil
-		differs := !s.matches || p.mayRevertAPI(s.revision)
-		return os.IsNotExist(s.err) || s.err == nil && differs && (redeployed || s.lacksOnlyChanges(f.Keys[0], p))
+		differs := !s.matches || p.MayRevertAPI(s.Revision)
+		return os.IsNotExist(s.err) || s.err == nil && differs && (redeployed || s.LacksOnlyChanges(f.Keys[0], p))
 	}
 	s := c.sources[f.Path]
-	if s.observed != c.entry && c.observeLocked(f, s, s.revision) {
+	if s.observed != c.entry && c.observeLocked(f, s, s.Revision) {
 		c.saveSourcesLocked()
 	}
 	if !p.Managed || !isBehind(s) || s.err == nil && wholefile.Replaceable(f.Path) != nil || !isBehind(c.rereadLocked(f, nil)) {
@@ -218,9 +219,9 @@ func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 	if c.mayBeLegacyEditLocked(f) && (!c.node.ReachesMajority() || c.hasLegacyNodes()) { // an edit may have restored the deployed content
 		return
 	}
-	next := s.overwritten(f.Keys[0], p, c.entry.Version)
+	next := s.Overwritten(f.Keys[0], p, c.entry.Version)
 	if wholefile.Replace(f.Path, next.Content, wholefile.Kept) == nil || wholefile.Replace(f.Path, next.Content, wholefile.Own) == nil {
-		s.ownFile = next
+		s.OwnFile = next
 		c.readLocked(f, nil)
 		c.saveSourcesLocked()
 		c.log().Debug("password file updated from the cluster", "file", f.Path)
@@ -279,7 +280,7 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 	}
 	advice := overrideAdvice
 	p, _ := c.entry.partOf(f)
-	if _, v, _ := p.decide(f.Keys[0], s.edits(p), 0); v == fileNew {
+	if _, v, _ := p.Decide(f.Keys[0], s.Edits(p), 0); v == revisions.New {
 		advice = `deploy the current file, or run "linnet reload" on this node to commit its edits`
 	}
 	c.log().Warn("a file differs from the cluster's committed version, which stays in effect", "file", name, "version", c.entry.Version)
@@ -289,7 +290,7 @@ func (c *Configuration) diagnoseLocked(f config.SharedFile, s *source) string {
 // entryWithLocked returns the entry that would result from committing a file, whatever its age.
 func (c *Configuration) entryWithLocked(f config.SharedFile, s *source) *entry {
 	var p Proposal
-	p.add(f, s.override(c.entry.Version+1))
+	p.add(f, s.Override(c.entry.Version+1))
 	e, _, _ := c.entry.with(p)
 	return e
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/hooks/auth"
@@ -102,7 +103,7 @@ func (s *site) override() {
 }
 
 func withoutStamp(content []byte) string {
-	return strings.Replace(string(content), stampPrefix+stampOf(content)+"\n", "", 1)
+	return strings.Replace(string(content), revisions.StampPrefix+revisions.StampOf(content)+"\n", "", 1)
 }
 
 func (s *site) expect(what, path, want string) {
@@ -154,7 +155,7 @@ func TestOnlyNewFilesAreCommitted(t *testing.T) {
 	b.must(err)
 	b.expect("after saving the old file again", inEffect, second)
 	b.write("acl", first+"topic c\n")
-	if _, err := b.reload(); !errors.Is(err, errMissedCommit) {
+	if _, err := b.reload(); !errors.Is(err, revisions.ErrMissedCommit) {
 		t.Errorf("an edit of the old file: %v", err)
 	}
 	b.override()
@@ -292,13 +293,13 @@ func TestNodeThatWouldSkipChangeIsNotEligible(t *testing.T) {
 
 func TestHistoryOfPartIsBounded(t *testing.T) {
 	t.Parallel()
-	var p part
-	const last = 3 * maxReplaced
+	var p revisions.Part
+	const last = 3 * revisions.MaxReplaced
 	for v := uint64(1); v <= last; v++ {
-		p = p.with(fmt.Sprint(v), nil, v)
+		p = p.With(fmt.Sprint(v), nil, v)
 	}
 	for v := uint64(1); v < last; v++ {
-		if p.isNew(fmt.Sprint(v), v) || !p.isNew(fmt.Sprint(v), last) || len(p.Replaced) > maxReplaced {
+		if p.IsNew(fmt.Sprint(v), v) || !p.IsNew(fmt.Sprint(v), last) || len(p.Replaced) > revisions.MaxReplaced {
 			t.Fatalf("wrong result for version %d, with %d digests", v, len(p.Replaced))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/restext"
@@ -34,7 +35,7 @@ func (c *Configuration) ArchivedState() (map[string][]byte, error) {
 		files[datadir.RevokedEdgesFile], err = json.Marshal(revoked)
 	}
 	if p := c.entry.Parts[config.GeneralPasswordFile]; err == nil && p.Managed {
-		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.content, p.Shadowed})
+		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.Content, p.Shadowed})
 	}
 	return files, err
 }
@@ -131,8 +132,8 @@ func (c *Configuration) restoreUsersLocked(e *entry) error {
 		return nil
 	}
 	p.Managed, p.Deployed = true, archived.Deployed
-	if sum := digest(archived.Content); p.Digest == sum || p.mayBeRedeployed(p.Digest) {
-		p = p.with(sum, archived.Content, e.Version)
+	if sum := revisions.Digest(archived.Content); p.Digest == sum || p.MayBeRedeployed(p.Digest) {
+		p = p.With(sum, archived.Content, e.Version)
 		p.Shadowed = archived.Shadowed
 	} else {
 		p.Deployed = "" // unknown: the file may be a new deployment, or have later changes of the API

@@ -1,4 +1,4 @@
-package replica
+package revisions
 
 import (
 	"bytes"
@@ -13,13 +13,13 @@ import (
 
 // Once the API has changed a password file, the nodes write the cluster's users to their own files. A comment, the stamp, then shows
 // whether the next content is an edit of that file, or of the one that was deployed before.
-const stampPrefix = "# linnet: keep this line; written from cluster configuration "
+const StampPrefix = "# linnet: keep this line; written from cluster configuration "
 
 func isPasswordFile(name string) bool { return strings.HasSuffix(name, ".password_file") }
 
-// stampOf returns the version in a file's stamp, or "".
-func stampOf(content []byte) string {
-	_, after, _ := bytes.Cut(content, []byte(stampPrefix))
+// StampOf returns the version in a file's stamp, or "".
+func StampOf(content []byte) string {
+	_, after, _ := bytes.Cut(content, []byte(StampPrefix))
 	version, _, _ := bytes.Cut(after, []byte("\n"))
 	return string(bytes.TrimSpace(version))
 }
@@ -35,7 +35,7 @@ func parseUsers(content []byte) userLines {
 	for line := range strings.Lines(string(textfile.Lines(content))) {
 		line = strings.TrimSuffix(line, "\n") + "\n"
 		switch name, _, _ := strings.Cut(line, ":"); {
-		case strings.HasPrefix(line, stampPrefix):
+		case strings.HasPrefix(line, StampPrefix):
 		case isComment(line):
 			u.order = append(u.order, line)
 		default:
@@ -50,11 +50,11 @@ func isComment(line string) bool {
 }
 
 // mergeUsers returns the part's content with the users that differ between two files.
-func (p *part) mergeUsers(before, after []byte, version uint64) revision {
-	from, to, merged := parseUsers(before), parseUsers(after), parseUsers(p.content)
-	deployed, changed, shadowed := stampOf(after) == "", false, map[string]string{}
+func (p *Part) mergeUsers(before, after []byte, version uint64) Revision {
+	from, to, merged := parseUsers(before), parseUsers(after), parseUsers(p.Content)
+	deployed, changed, shadowed := StampOf(after) == "", false, map[string]string{}
 	maps.Copy(shadowed, p.Shadowed)
-	sum := func(line string) string { return digest([]byte(line))[:16] }
+	sum := func(line string) string { return Digest([]byte(line))[:16] }
 	for _, name := range slices.Concat(to.order, from.order) {
 		line := to.lines[name]
 		if line == from.lines[name] || deployed && shadowed[name] == sum(line) {
@@ -70,20 +70,20 @@ func (p *part) mergeUsers(before, after []byte, version uint64) revision {
 	switch p.Shadowed = shadowed; {
 	case !maps.Equal(merged.lines, to.lines):
 		if !changed {
-			return revision{p.content, p.Digest}
+			return Revision{p.Content, p.Digest}
 		}
 	case !p.Managed:
-		return revisionOf(after)
-	case !changed && slices.Equal(to.order, parseUsers(p.content).order):
-		return revision{p.content, p.Digest}
+		return Of(after)
+	case !changed && slices.Equal(to.order, parseUsers(p.Content).order):
+		return Revision{p.Content, p.Digest}
 	default:
 		merged.order = to.order
 	}
 	content := merged.text()
 	if p.Managed {
-		content = fmt.Appendf(content, "%s%d\n", stampPrefix, version)
+		content = fmt.Appendf(content, "%s%d\n", StampPrefix, version)
 	}
-	return revisionOf(content)
+	return Of(content)
 }
 
 // text empties u.
@@ -98,41 +98,37 @@ func (u userLines) text() (content []byte) {
 	return content
 }
 
-// withUsers returns the part after the API has edited its content.
-func (p part) withUsers(content []byte, version uint64) part {
+// WithUsers returns the part after the API has edited its content.
+func (p Part) WithUsers(content []byte, version uint64) Part {
 	p.Managed = true
-	merged := p.mergeUsers(p.content, slices.Concat([]byte(stampPrefix+"0\n"), textfile.Lines(content)), version)
-	return p.with(merged.Digest, merged.Content, version)
+	merged := p.mergeUsers(p.Content, slices.Concat([]byte(StampPrefix+"0\n"), textfile.Lines(content)), version)
+	return p.With(merged.Digest, merged.Content, version)
 }
 
-// untrackedKey is in part.Shadowed, where it cannot be a username, if that lacks the changes that the API made under release 0.5.
+// untrackedKey is in Part.Shadowed, where it cannot be a username, if that lacks the changes that the API made under release 0.5.
 // A deployed file cannot be merged with those, so the next one needs an override.
 const untrackedKey = "#untracked"
 
-// mayRevertAPI reports whether a password file may lack such changes.
-func (p part) mayRevertAPI(file revision) bool {
-	return p.Shadowed[untrackedKey] != "" && stampOf(file.Content) == ""
+// MayRevertAPI reports whether a password file may lack such changes.
+func (p Part) MayRevertAPI(file Revision) bool {
+	return p.Shadowed[untrackedKey] != "" && StampOf(file.Content) == ""
 }
 
-// withStamps returns e, or the given version of it, in which the password files that release 0.5 has changed have a stamp.
-func (e *entry) withStamps(version uint64) *entry {
-	next := e
-	for name, p := range e.Parts {
-		if changedByAPI := p.Managed && p.Deployed != "" && p.Deployed != p.Digest; !changedByAPI || stampOf(p.content) != "" {
-			continue
-		}
-		stamped := withStamp(p.content, version)
-		p.Shadowed, next = map[string]string{untrackedKey: "0.5"}, next.next()
-		next.Version, next.Parts[name] = version, p.with(stamped.Digest, stamped.Content, version)
+// Stamped returns the part with a stamp, if it is a password file that the API has changed under release 0.5.
+func (p Part) Stamped(version uint64) (_ Part, changed bool) {
+	if changedByAPI := p.Managed && p.Deployed != "" && p.Deployed != p.Digest; !changedByAPI || StampOf(p.Content) != "" {
+		return p, false
 	}
-	return next
+	stamped := withStamp(p.Content, version)
+	p.Shadowed = map[string]string{untrackedKey: "0.5"}
+	return p.With(stamped.Digest, stamped.Content, version), true
 }
 
-func withStamp(content []byte, version uint64) revision {
-	return revisionOf(fmt.Appendf(parseUsers(content).text(), "%s%d\n", stampPrefix, version))
+func withStamp(content []byte, version uint64) Revision {
+	return Of(fmt.Appendf(parseUsers(content).text(), "%s%d\n", StampPrefix, version))
 }
 
-// matches reports whether a file has the part's content. One that the API manages may differ in its order and comments.
-func (p part) matches(file revision) bool {
-	return file.Digest == p.Digest || p.Managed && maps.Equal(parseUsers(p.content).lines, parseUsers(file.Content).lines)
+// Matches reports whether a file has the part's content. One that the API manages may differ in its order and comments.
+func (p Part) Matches(file Revision) bool {
+	return file.Digest == p.Digest || p.Managed && maps.Equal(parseUsers(p.Content).lines, parseUsers(file.Content).lines)
 }
