@@ -259,3 +259,19 @@ func TestRestoreKeepsPathsOfUnchangedFiles(t *testing.T) {
 		t.Errorf("the files are %s and %s; report:\n%s", a.PasswordFile, a.ACLFile, report)
 	}
 }
+
+func TestRestoreKeepsACertificateWithItsKey(t *testing.T) {
+	t.Parallel()
+	for _, renewed := range []string{"cert", "key", "other"} {
+		other, etc := filepath.ToSlash(t.TempDir()), t.TempDir()
+		writeFiles(t, other, map[string]string{"cert": "cert", "key": "key"})
+		archive := archiveOf(t, noStore+fmt.Sprintf("admin: {tls: {cert_file: '%s/cert', key_file: '%[1]s/key'}}", other), nil)
+		writeFiles(t, other, map[string]string{renewed: "renewed"})
+		_, err := Restore(bytes.NewReader(archive), RestoreOptions{DataDir: t.TempDir(), ConfigDir: etc})
+		must(t, err)
+		pair, stays := loadConfig(t, etc+"/linnet.yaml").Admin.TLS, renewed == "other"
+		if (pair.CertFile == other+"/cert") != stays || (pair.KeyFile == other+"/key") != stays || readFile(pair.CertFile)+readFile(pair.KeyFile) != "certkey" {
+			t.Errorf("after renewing %s, the files are %s and %s", renewed, pair.CertFile, pair.KeyFile)
+		}
+	}
+}

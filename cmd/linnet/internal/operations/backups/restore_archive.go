@@ -25,6 +25,7 @@ type archiveRestoration struct {
 
 	config       *destination // may be data; nil if DataOnly
 	configSubdir string
+	movedPairs   map[string]bool // see findMovedPairs
 }
 
 // stageArchive stages an archive that has been unpacked in dir.
@@ -121,6 +122,7 @@ func (a *archiveRestoration) stageConfig() error {
 	if err := a.openConfigDir(); err != nil {
 		return err
 	}
+	a.movedPairs = a.findMovedPairs(cfg)
 	if err := cfg.Paths(a.relocate); err != nil {
 		return err
 	}
@@ -169,6 +171,24 @@ func (a *archiveRestoration) hasOriginal(key, path string) bool {
 	return err == nil && bytes.Equal(content, a.files[a.Paths[key]]) && !strings.HasSuffix(key, ".schema_file") // its imports may differ
 }
 
+// findMovedPairs returns the settings of the certificates and private keys that cannot both stay in place. If only one stayed,
+// its next renewal would no longer match the other.
+func (a *archiveRestoration) findMovedPairs(cfg *config.Config) map[string]bool {
+	paths, moved := map[string]string{}, map[string]bool{}
+	_ = cfg.Paths(func(key, path string) (string, error) { paths[key] = path; return path, nil }) // they are unchanged
+	stays := func(key string) bool {
+		d, name, err := a.locate(a.Paths[key])
+		return err == nil && a.hasOriginal(key, paths[key]) && (strings.HasPrefix(a.Paths[key], externalArea) || filepath.Join(d.dir, name) == paths[key])
+	}
+	for key := range paths {
+		section, isCertificate := strings.CutSuffix(key, "cert_file")
+		if private := section + "key_file"; isCertificate && paths[private] != "" && (!stays(key) || !stays(private)) {
+			moved[key], moved[private] = true, true
+		}
+	}
+	return moved
+}
+
 // relocate returns the new path for a setting.
 func (a *archiveRestoration) relocate(key, path string) (string, error) {
 	if entry, ok := a.Paths[key]; ok {
@@ -176,7 +196,7 @@ func (a *archiveRestoration) relocate(key, path string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if strings.HasPrefix(entry, externalArea) && a.hasOriginal(key, path) {
+		if strings.HasPrefix(entry, externalArea) && a.hasOriginal(key, path) && !a.movedPairs[key] {
 			return path, nil
 		}
 		restored := filepath.Join(d.dir, name)
