@@ -45,7 +45,7 @@ func (set *Set) Collect(c chan<- prometheus.Metric) {
 		gauge(bridgeWaiting, float64(s.Waiting))
 		gauge(bridgeBytes, float64(s.WaitingBytes))
 		gauge(bridgeOldest, oldest)
-		count(bridgeForwarded, s.Forwarded)
+		count(bridgeForwarded, s.Forwarded+set.forwardedByRules(b.name))
 		count(bridgeReceived, s.Received)
 		if t, is := b.hook.Options().Target.(fileTarget); is {
 			count(bridgeRemoved, t.files.Removed())

@@ -34,6 +34,7 @@ type Rules struct {
 	queues        targetQueues
 	moving        sync.RWMutex // read-locked during a write to one of the queues
 	queueOffsets  sync.Map     // by queue name: the int64 count of messages that its rule had forwarded before it existed
+	forwarded     ruleCounts
 	separation    separation
 	bridgeRecords ruleBridgeRecords
 	findings      findings
@@ -102,6 +103,7 @@ func (rs *Rules) PrepareChange(next *config.Config) (apply func() error, err err
 		rs.separation.mu.Lock()
 		defer rs.separation.mu.Unlock()
 		rs.config.Store(next)
+		rs.forwarded.retain(next)
 		if rs.recordSeparated(next); !maps.Equal(separated, rs.separation.names) {
 			return rs.rebuild(rs.separation.names)
 		}
@@ -194,6 +196,9 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 		}
 		if err != nil {
 			return o, err
+		}
+		if r.To[i].Bridge != "" && sources == rs.sources { // not in a trial
+			t = &countingTarget{t, rs.forwarded.of(r.To[i].Bridge)}
 		}
 		if r.To[i].Bridge != "" && !originOf(r, sources).Made { // for the bridge's own templates
 			t = bridge.Decoding(t, &formats{rs.decoder})

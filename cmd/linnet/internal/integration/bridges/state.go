@@ -17,6 +17,7 @@ func (set *Set) List() []rest.Bridge {
 		one, q := adapt.Bridges(b.hook).List()[0], &b.config.Queue
 		one.Target, one.WaitingMaximum, one.WaitingBytesMaximum = b.config.Target(), q.MaximumMessages, q.MaximumBytes
 		one.Addresses, one.Filters = addressesOf(&b.config), filtersOf(&b.config)
+		one.Forwarded += set.forwardedByRules(b.name)
 		list = append(list, one)
 	}
 	return list
