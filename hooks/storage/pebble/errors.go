@@ -25,7 +25,7 @@ func prepare(o Options) (*pebble.Lock, error) {
 		err = syncParents(o.FS, o.Dir)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open store %s: %w%s", o.Dir, err, hint(err))
+		return nil, fmt.Errorf("open store %s: %w", o.Dir, withHint(err))
 	}
 	lock, err := pebble.LockDirectory(o.Dir, o.FS)
 	if err == nil {
@@ -35,7 +35,7 @@ func prepare(o Options) (*pebble.Lock, error) {
 		strings.Contains(err.Error(), "lock held by current process") {
 		return nil, fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", o.Dir, kv.ErrLocked)
 	}
-	return nil, fmt.Errorf("open store %s: %w%s", o.Dir, err, hint(err))
+	return nil, fmt.Errorf("open store %s: %w", o.Dir, withHint(err))
 }
 
 // syncParents makes the directory itself survive a crash of the machine: an
@@ -50,8 +50,17 @@ func syncParents(files vfs.FS, dir string) error {
 	return nil
 }
 
-// hint returns a suggested fix for err, or "" if there is none or err already contains it.
-func hint(err error) string {
+// hintError is an error with a suggested fix.
+type hintError struct {
+	err    error
+	advice string
+}
+
+func (e hintError) Error() string { return e.err.Error() + e.advice }
+func (e hintError) Unwrap() error { return e.err }
+
+// withHint adds a suggested fix to err, unless there is none or err already has it.
+func withHint(err error) error {
 	advice := ""
 	switch {
 	case errors.Is(err, syserr.EROFS):
@@ -61,10 +70,10 @@ func hint(err error) string {
 	case errors.Is(err, syserr.ENOSPC):
 		advice = " (free up space on this disk)"
 	}
-	if strings.Contains(err.Error(), advice) {
-		return ""
+	if _, hasHint := errors.AsType[hintError](err); hasHint || advice == "" {
+		return err
 	}
-	return advice
+	return hintError{err, advice}
 }
 
 const versionMarker = "marker.format-version."
@@ -74,7 +83,7 @@ const versionMarker = "marker.format-version."
 func storeFormat(o Options) (version int, err error) {
 	names, err := o.FS.List(o.Dir)
 	if err != nil {
-		return 0, fmt.Errorf("open store %s: %w%s", o.Dir, err, hint(err))
+		return 0, fmt.Errorf("open store %s: %w", o.Dir, withHint(err))
 	}
 	for _, name := range names {
 		if name == "CURRENT" {
@@ -106,7 +115,7 @@ func openError(o Options, err error) error {
 	case pebble.IsCorruptionError(err), wrongSize.MatchString(text):
 		err = &kv.CorruptError{File: damagedFile(o.FS, o.Dir, err), Err: err}
 	}
-	return fmt.Errorf("open store %s: %w%s", o.Dir, err, hint(err))
+	return fmt.Errorf("open store %s: %w", o.Dir, withHint(err))
 }
 
 var (

@@ -101,7 +101,7 @@ func (f *fence) write(op, path string, do func() error) error {
 	if _, named := errors.AsType[*fs.PathError](err); !named {
 		err = fmt.Errorf("%s %s: %w", op, path, err)
 	}
-	f.fail(fmt.Errorf("%w%s", err, hint(err)))
+	f.fail(withHint(err))
 	select {} // blocks forever
 }
 

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -33,9 +34,12 @@ func (f inputFile) isMissing() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// causes reports whether the file is missing and an error mentions it.
+// causes reports whether the file is missing and an error is about it.
 func (f inputFile) causes(err error) bool {
-	return strings.Contains(err.Error(), filepath.Base(f.name)) && f.isMissing()
+	return f.isMissing() && slices.ContainsFunc(errorsIn(err), func(e error) bool {
+		failed, ok := e.(*fs.PathError) //nolint:errorlint // errorsIn has unwrapped it
+		return ok && filepath.Base(failed.Path) == filepath.Base(f.name)
+	})
 }
 
 // MissingFiles takes the same arguments as Parse, and reports the files that are named but do not exist. It
@@ -73,16 +77,24 @@ func (c *Config) missingFileUnder(key string, err error) string {
 // WithPathHint adds a hint to an error about a missing file that would have been found if its path were
 // relative to the configuration file. It returns other errors, and nil, unchanged.
 func (c *Config) WithPathHint(err error) error {
-	if err == nil || strings.Contains(err.Error(), relativePaths) {
+	if _, hasHint := errors.AsType[pathHintError](err); err == nil || hasHint {
 		return err
 	}
 	for _, f := range c.inputFiles() {
 		if hint := c.pathHint(f); hint != "" && f.causes(err) {
-			return fmt.Errorf("%w\n  hint: %s", err, hint)
+			return pathHintError{err, hint}
 		}
 	}
 	return err
 }
+
+type pathHintError struct {
+	err  error
+	hint string
+}
+
+func (e pathHintError) Error() string { return e.err.Error() + "\n  hint: " + e.hint }
+func (e pathHintError) Unwrap() error { return e.err }
 
 const relativePaths = "relative paths are resolved against the working directory, not the directory of the configuration file"
 

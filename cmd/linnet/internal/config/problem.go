@@ -74,22 +74,30 @@ func (ps Problems) Error() string {
 
 type joinedErrors interface{ Unwrap() []error }
 
-// StoredCauses returns the IDs of the stored changes that an error is about.
-func StoredCauses(err error) (ids []string) {
+// errorsIn returns an error and all that it wraps.
+func errorsIn(err error) (all []error) {
 	for ; err != nil; err = errors.Unwrap(err) {
 		switch e := err.(type) { //nolint:errorlint // it visits the whole tree
-		case Problem:
-			if id, ok := strings.CutPrefix(e.place.File, StoredPlace); ok {
-				ids = append(ids, id)
-			}
 		case Problems:
 			for _, p := range e {
-				ids = append(ids, StoredCauses(p)...)
+				all = append(all, errorsIn(p)...)
 			}
 		case joinedErrors:
 			for _, one := range e.Unwrap() {
-				ids = append(ids, StoredCauses(one)...)
+				all = append(all, errorsIn(one)...)
 			}
+		}
+		all = append(all, err)
+	}
+	return all
+}
+
+// StoredCauses returns the IDs of the stored changes that an error is about.
+func StoredCauses(err error) (ids []string) {
+	for _, e := range errorsIn(err) {
+		p, _ := e.(Problem) //nolint:errorlint // errorsIn has unwrapped it
+		if id, ok := strings.CutPrefix(p.place.File, StoredPlace); ok {
+			ids = append(ids, id)
 		}
 	}
 	return ids

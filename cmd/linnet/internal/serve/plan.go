@@ -64,9 +64,18 @@ func (p *plan) fail(key string, err error) {
 		return
 	}
 	for line := range strings.SplitSeq(err.Error(), "\n") {
-		p.report(p.config.KeyError(key, errors.New(line)))
+		p.report(p.config.KeyError(key, errorLine{line, err}))
 	}
 }
+
+// errorLine is one line of an error.
+type errorLine struct {
+	text string
+	of   error
+}
+
+func (e errorLine) Error() string { return e.text }
+func (e errorLine) Unwrap() error { return e.of }
 
 func (p *plan) warn(key, format string, args ...any) {
 	p.warnings = append(p.warnings, key+": "+fmt.Sprintf(format, args...))

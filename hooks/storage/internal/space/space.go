@@ -89,7 +89,8 @@ func (g *Guard) Applied(b *kv.Batch) {
 
 func (g *Guard) checkSpace(grows bool, size int) error {
 	if g.disk.Maximum > 0 && g.used+uint64(g.since) > g.disk.Maximum && grows {
-		return fmt.Errorf("store %s uses %d bytes, which exceeds the maximum of %d; let clients drain their queues, delete unused sessions, or raise the maximum: %w",
+		// %.0w omits the text of kv.ErrNoSpace, which is about the disk's reserve.
+		return fmt.Errorf("store %s uses %d bytes, which exceeds the maximum of %d; let clients drain their queues, delete unused sessions, or raise the maximum%.0w",
 			g.disk.Store, g.used, g.disk.Maximum, kv.ErrNoSpace)
 	}
 	reserve := g.store

@@ -178,12 +178,7 @@ func newCreateTenant(std cli.Streams) *cobra.Command {
 		func(ctx context.Context, api *apiClient, name string) error {
 			err := printTenant(ctx, api, std, f.json, http.MethodPost, "/tenants", map[string]any{"name": name, "adopt": adopt, "quota": quota})
 			if e, ok := errors.AsType[*apiError](err); ok && e.status == http.StatusPreconditionRequired {
-				message := fmt.Sprintf("topics under %s/ are in use; choose another name, or pass --adopt to give them to the tenant", name)
-				if _, users, ok := strings.Cut(e.Error(), name+"/ has "); ok {
-					users, _, _ = strings.Cut(users, ";")
-					message += " (found: " + printable(users) + ")"
-				}
-				return errors.New(message)
+				return errors.New(printable(e.Error()) + " (to set it, pass --adopt)")
 			}
 			return err
 		})

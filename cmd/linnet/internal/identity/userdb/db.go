@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -255,17 +254,7 @@ func (db *DB) write(next meta, notes []mqtt.Note, previous map[string][]byte) er
 	if !errors.Is(err, mqtt.ErrStoreFull) && !errors.Is(err, mqtt.ErrStoreDown) { // it may have been stored
 		db.markUnsure()
 	}
-	return describeFull(err)
-}
-
-// describeFull reduces the error of a full store to its cause and remedy. It omits the text of kv.ErrNoSpace, which
-// mentions the disk reserve even if a size limit was reached.
-func describeFull(err error) error {
-	if !errors.Is(err, mqtt.ErrStoreFull) {
-		return err
-	}
-	_, cause, _ := strings.Cut(err.Error(), mqtt.ErrStoreFull.Error())
-	return fmt.Errorf("%w%s", mqtt.ErrStoreFull, strings.TrimSuffix(cause, ": free space is below the reserve"))
+	return err
 }
 
 // publish makes a write visible, and applies it to connected clients. It reloads the cached objects whose keys

@@ -25,7 +25,7 @@ type disk struct {
 
 func (d *disk) Apply(b *kv.Batch, durable bool) error {
 	if d.refused = d.full.Load() && b.Grows() && !d.refused; d.refused {
-		return fmt.Errorf("raise the maximum: %w", kv.ErrNoSpace)
+		return fmt.Errorf("raise the maximum%.0w", kv.ErrNoSpace)
 	}
 	return d.Store.Apply(b, durable)
 }

@@ -121,7 +121,7 @@ func TestFullStoreAcceptsDisablingAndDeleting(t *testing.T) {
 	db := open(t, server)
 	put(t, db, &Role{Name: "r"}, &User{Name: "ann", Roles: links("r")}, &User{Name: "bob"})
 	disk.full.Store(true)
-	if err := db.Update(t.Context(), putAll(&User{Name: "new"})); !errors.Is(err, mqtt.ErrStoreFull) || err.Error() != "the store has no space left: raise the maximum" {
+	if err := db.Update(t.Context(), putAll(&User{Name: "new"})); !errors.Is(err, mqtt.ErrStoreFull) || !strings.HasSuffix(err.Error(), "the store has no space left: raise the maximum") {
 		t.Errorf("adding a user: %v", err)
 	}
 	put(t, db, &User{Name: "ann", Roles: links("r"), Disabled: true})
