@@ -114,7 +114,7 @@ func (api *nodeAPI) levelOperations(a huma.API) {
 }
 
 type reloadInput struct {
-	Override bool `query:"override" doc:"On a data node of a cluster, commit the files that a reload refuses, or else those that it reports as outdated. This reverts the changes that they have missed."`
+	Override bool `query:"override" doc:"Use the files that a reload refuses as they are, or else those that it reports as outdated. This reverts the changes that they have missed."`
 }
 
 func (api *nodeAPI) reload(ctx context.Context, in *reloadInput) (*body[Reloaded], error) {

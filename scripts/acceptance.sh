@@ -30,7 +30,7 @@ run() {
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
 	cluster) long 'TestCluster|TestFailoverWithHistory|TestBatching' ./test/crash ;;
-	configuration) long 'CheckAndStartAgree|TestConfigurationModel|TestRules(In|On)' ./cmd/linnet/internal/{serve,config,replication/replica} ./test/crash ;;
+	configuration) long 'CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)' ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
 	soak) long TestSoak -tags acceptance ./test/crash ;;

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
@@ -34,13 +36,13 @@ import (
 // The file may also be a Mosquitto acl_file, recognized by its first non-comment line, or an EMQX acl.conf.
 // The rules then have the same meaning as in that broker.
 type ACLFile struct {
-	emptyCheck
+	filter
 	path  string
 	rules atomic.Pointer[aclRules]
 	state *fileState // nil if not read from a file
 }
 
-type emptyCheck = accessext.Holder[*accessext.EmptyCheck]
+type filter = accessext.Holder[*filewatch.Filter]
 
 // aclRules holds the rules of one file.
 type aclRules struct {
@@ -56,7 +58,7 @@ func newACLRules(all []*aclRule) *aclRules {
 // OpenACLFile reads an ACL file. An error names the line.
 func OpenACLFile(path string) (*ACLFile, error) {
 	f := &ACLFile{path: path, state: newFileState(path)}
-	f.emptyCheck = accessext.Hold(&accessext.EmptyCheck{Path: path, HasEntries: func() bool { return len(f.rules.Load().all) > 0 }})
+	f.filter = accessext.Hold(new(filewatch.Filter))
 	return f, readFirst(f)
 }
 
@@ -76,11 +78,13 @@ func (f *ACLFile) Prepare() (apply func(), err error) {
 	if f.state == nil {
 		return nil, nil
 	}
-	text, sum, fresh, err := f.state.read()
+	text, _, _, err := f.state.read()
 	if err != nil {
 		return nil, fmt.Errorf("read ACL file: %w", err)
 	}
-	if err := accessext.Of(f).Check(text); err != nil || !fresh {
+	text, err = accessext.Of(f).Apply(text, func(text []byte) error { _, err := parseACL(f.path, text); return err })
+	sum := sha256.Sum256(text)
+	if err != nil || f.state.isApplied(sum) {
 		return nil, err
 	}
 	rules, err := parseACL(f.path, text)

@@ -40,6 +40,13 @@ func (f *fileState) read() (content []byte, sum [sha256.Size]byte, fresh bool, e
 	return content, sum, sum != f.sum, nil
 }
 
+// isApplied reports whether the content with a checksum is in effect.
+func (f *fileState) isApplied(sum [sha256.Size]byte) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.sum == sum
+}
+
 // applied records that this content is in effect.
 func (f *fileState) applied(sum [sha256.Size]byte) {
 	f.mu.Lock()

@@ -29,7 +29,7 @@ type Options struct {
 // File is a password file in use: it verifies passwords and watches the file
 // for changes. It is safe for concurrent use.
 type File struct {
-	emptyCheck
+	filter
 	path     string
 	log      *slog.Logger
 	onReload func(lost []string)
@@ -40,7 +40,7 @@ type File struct {
 	mu sync.Mutex // one reload at a time
 }
 
-type emptyCheck = accessext.Holder[*accessext.EmptyCheck]
+type filter = accessext.Holder[*filewatch.Filter]
 
 // checkInterval is how often the file is checked: a little less than a second, so that a caller polling every
 // second triggers a check each time.
@@ -63,8 +63,7 @@ func Open(path string, opts *Options) (*File, error) {
 			f.log = opts.Logger
 		}
 	}
-	// Other tools leave an empty file when they delete the only user.
-	f.emptyCheck = accessext.Hold(&accessext.EmptyCheck{Path: path, HasEntries: func() bool { return f.Len() > 1 }})
+	f.filter = accessext.Hold(new(filewatch.Filter))
 	t, err := f.load(1)
 	if err != nil {
 		return nil, err
@@ -76,7 +75,7 @@ func Open(path string, opts *Options) (*File, error) {
 func (f *File) load(generation uint64) (*table, error) {
 	text, err := readFile(f.path)
 	if err == nil {
-		err = accessext.Of(f).Check(text)
+		text, err = accessext.Of(f).Apply(text, func(text []byte) error { _, err := parse(f.path, text); return err })
 	}
 	if err != nil {
 		return nil, err

@@ -40,10 +40,10 @@ func SetInFile(name string, raw []byte, changes []StoredChange) ([]byte, error) 
 	return t.Bytes(), nil
 }
 
-// FileDetermines reports whether the settings and entries that changes affect have their values from raw, the file's content,
+// FileDetermines reports whether the settings and entries that changes affect have their values from the file,
 // and not from a variable, a flag or a stored change.
-func (c *Config) FileDetermines(raw []byte, changes []StoredChange) bool {
-	file, err := Parse(c.FileName, raw)
+func (c *Config) FileDetermines(changes []StoredChange) bool {
+	file, err := Parse(c.FileName, c.Text())
 	return err == nil && !slices.ContainsFunc(changes, func(s StoredChange) bool {
 		return c.HasStored(s.Key) || c.HasVariables(s.Key) || file.digest(&s) != c.digest(&s)
 	})

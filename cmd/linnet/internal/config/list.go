@@ -107,8 +107,8 @@ func (c *Config) FileIsEmpty() bool {
 	return err == nil && len(bytes.TrimSpace(text)) == 0
 }
 
-// ErrEmptyFile is the error for a configuration file that had content before.
-var ErrEmptyFile = errors.New("the configuration file has become empty; restore it, or write a comment in it to use the defaults")
+// ErrEmptyFile is the error for a configuration file that had content before, or may have had.
+var ErrEmptyFile = errors.New("the configuration file is empty; restore it, or write a comment in it to use the defaults")
 
 // Read reads the list from the file that c is from. raw is the whole file.
 func (l List) Read(c *Config) (text *ListText, raw []byte, err error) {
@@ -121,7 +121,8 @@ func (l List) Read(c *Config) (text *ListText, raw []byte, err error) {
 
 // IsWritable reports whether c is from a file in Linnet's format that this process can replace.
 func (c *Config) IsWritable() bool {
-	return c.FileName != "" && wholefile.Replaceable(c.FileName) == nil
+	info, err := os.Stat(c.FileName)
+	return err == nil && info.Mode().IsRegular() && wholefile.Replaceable(c.FileName) == nil
 }
 
 // ReplaceFile replaces the file that c is from by one with the same owner and mode.

@@ -15,13 +15,13 @@ func Parse(name string, text []byte, environ ...string) (*Config, error) {
 }
 
 // parsePartly is like Parse, but returns the valid settings along with any Problems.
-func parsePartly(name string, text []byte, environ []string) (*Config, error) {
-	text, err := textfile.Decode(name, text)
+func parsePartly(name string, raw []byte, environ []string) (*Config, error) {
+	text, err := textfile.Decode(name, raw)
 	if err != nil {
 		return nil, err
 	}
 	c := Default()
-	c.FileName = name
+	c.FileName, c.text = name, &raw
 	d := &decoder{file: name, positions: c.positions, expands: true}
 	d.document(text, "", Group(c.keys()))
 	c.tagged = c.ownersOf(d.expanded)

@@ -52,6 +52,8 @@ func (b *broker) reloadAccess(next *config.Config, why trigger) (change, error) 
 	prepare := b.access.Prepare
 	if why == byChange {
 		prepare = b.access.PrepareChange
+	} else if why == byOverride {
+		prepare = b.access.PrepareOverride
 	}
 	r, err := prepare(b.accessConfig(next))
 	if err != nil {

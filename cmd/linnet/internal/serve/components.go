@@ -24,7 +24,7 @@ func components() []component {
 		{stage: mqttStage, prepare: prepareProtection},
 		{stage: mqttStage, prepare: prepareMigration},
 		{stage: mqttStage, prepare: preparePayloads, reads: "payloads"},
-		{stage: mqttStage, prepare: prepareListenerRemoval}, // a listener has no clients without its access settings
+		{stage: mqttStage, prepare: prepareListenerRemoval, reads: "listeners"}, // a listener has no clients without its access settings
 		{stage: mqttStage, prepare: prepareAccess, reads: "access listeners tenants limits notices emqx"},
 		{stage: mqttStage, prepare: prepareBirths},
 		{stage: mqttStage, prepare: prepareWebhooks, reads: "webhooks"},
@@ -32,7 +32,7 @@ func components() []component {
 		{stage: mqttStage, prepare: prepareBridges, reads: "bridges rules"},
 		{stage: mqttStage, prepare: prepareRules, reads: "rules bridges tables"},
 		{stage: mqttStage, prepare: prepareSources, reads: "sources"},
-		{stage: mqttStage, prepare: prepareDeadLetters},
+		{stage: mqttStage, prepare: prepareDeadLetters, reads: "bridges rules webhooks"},
 		{stage: mqttStage, prepare: prepareACME, onEdge: true, reads: "listeners admin.tls"},
 		{stage: mqttStage, prepare: prepareCertificates, onEdge: true, reads: "listeners admin.tls"},
 		{stage: mqttStage, prepare: prepareListeners, onEdge: true},
@@ -40,8 +40,8 @@ func components() []component {
 		{stage: managementStage, prepare: prepareStoreStatus},
 		{stage: managementStage, prepare: prepareBackups},
 		{stage: managementStage, prepare: prepareLeader},
-		{stage: managementStage, prepare: prepareMembers},
-		{stage: managementStage, prepare: prepareHistory}, // a reload can delete messages, so no change that can fail follows
+		{stage: managementStage, prepare: prepareMembers, reads: "members"},
+		{stage: managementStage, prepare: prepareHistory, reads: "history"}, // a reload can delete messages, so no change that can fail follows
 		{stage: managementStage, prepare: prepareReloads},
 		{stage: managementStage, prepare: prepareStoredChanges},
 		{stage: managementStage, prepare: prepareDatabaseSetup},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
@@ -31,25 +32,47 @@ func (r *reloader) changeSettings(values map[string]string) (rest.Reloaded, erro
 	})
 }
 
-// edit validates, saves and applies the changes that derive returns for the configuration in effect. They go to the
-// configuration file if possible, and are stored otherwise. After an error nothing has changed.
+// edit is change for the settings or accounts that derive returns for the configuration in effect.
 func (r *reloader) edit(derive func(*config.Config) ([]config.StoredChange, error)) (done rest.Reloaded, err error) {
+	return r.change(func(inFile bool) (*draft, error) {
+		edits, err := derive(r.current)
+		if err != nil {
+			return nil, err
+		}
+		d := &draft{edits: edits}
+		if d.next, err = edited(r.current, edits...); err != nil {
+			return nil, fmt.Errorf("%w: %w", restext.ErrBadEntry, err)
+		}
+		if inFile {
+			d.rewrite = func(loaded *config.Config) ([]byte, error) {
+				if !loaded.FileDetermines(edits) {
+					return nil, errNotWritten
+				}
+				return config.SetInFile(loaded.FileName, loaded.Text(), edits)
+			}
+		}
+		return d, nil
+	})
+}
+
+// change is the path of every run-time change: derive a valid draft, prepare the components concerned, save it, and commit
+// them. It is saved in the configuration file if possible, and stored otherwise. After an error nothing has changed.
+func (r *reloader) change(derive func(inFile bool) (*draft, error)) (done rest.Reloaded, err error) {
 	defer r.lock(byChange)()
 	if !r.current.RuntimeChanges {
 		return done, errChangesOff
 	}
-	edits, err := derive(r.current)
+	d, err := derive(r.ownsFile(r.current))
+	if err == nil && d.rewrite != nil {
+		if done, err = r.saveInFile(d); !errors.Is(err, errNotWritten) {
+			return done, err
+		}
+		d, err = derive(false)
+	}
 	if err != nil {
 		return done, err
 	}
-	next, err := edited(r.current, edits...)
-	if err != nil {
-		return done, fmt.Errorf("%w: %w", restext.ErrBadEntry, err)
-	}
-	if done, err = r.editFile(edits); !errors.Is(err, errNotWritten) {
-		return done, err
-	}
-	return r.store(next, edits)
+	return r.store(d.next, d.edits)
 }
 
 // edited returns the configuration with more stored changes, if it is valid.
@@ -74,21 +97,57 @@ func (r *reloader) ownsFile(cfg *config.Config) bool {
 	return !inCluster(cfg) && cfg.IsWritable()
 }
 
-// editFile saves settings or accounts in the configuration file. The caller holds mu.
-func (r *reloader) editFile(edits []config.StoredChange) (done rest.Reloaded, err error) {
-	old, err := r.current.ReadFile()
-	if err != nil || !r.ownsFile(r.current) {
-		return done, errNotWritten
-	}
+// saveInFile applies a draft, and saves it in the configuration file. The caller holds mu.
+func (r *reloader) saveInFile(d *draft) (done rest.Reloaded, err error) {
 	loaded, err := r.loadUnchanged()
 	if err != nil {
 		return done, err
 	}
-	text, err := config.SetInFile(loaded.FileName, old, edits)
-	if err != nil || !loaded.FileDetermines(old, edits) {
+	text, err := d.rewrite(loaded)
+	if err != nil {
 		return done, errNotWritten
 	}
-	return r.writeFile(old, text)
+	history, err := revisions.LoadConfigHistory(r.current.DataDir)
+	if err != nil {
+		return done, err
+	}
+	next, err := loaded.WithText(history.Restamped(text), d.edits)
+	if err == nil {
+		next, err = withStored(next, loaded.Stored())
+	}
+	if err != nil {
+		return done, fmt.Errorf("the configuration file would not be valid with this change: %w", err)
+	}
+	if done, err = r.switchTo(next, r.fileWriter(loaded, next)); err != nil {
+		return done, err
+	}
+	if err := history.Edited(loaded, next, d.edits).Save(r.current.DataDir); err != nil {
+		r.logs.Warn("cannot record a change, so a redeployment of the configuration file would revert it", "err", err)
+	}
+	r.metrics.count(nil)
+	r.logs.Info("configuration reloaded", "changed", done.Changed, "waiting_for_restart", done.WaitingForRestart)
+	return done, nil
+}
+
+// fileWriter returns the step that replaces the configuration file, and restores it in a rollback.
+func (r *reloader) fileWriter(from, to *config.Config) reloadFunc {
+	written := false
+	return trying(func(cfg *config.Config) (func() error, error) {
+		return func() error {
+			if written {
+				return from.ReplaceFile(from.Text())
+			}
+			if cfg == r.current {
+				return nil
+			}
+			if err := to.ReplaceFile(to.Text()); err != nil { // for example, a file that is mounted on its own
+				r.logs.Warn("cannot write the configuration file, storing the change instead", "err", err)
+				return errNotWritten
+			}
+			written = true
+			return nil
+		}, nil
+	})
 }
 
 // loadUnchanged loads the file, and fails if a reload would pick up somebody else's unfinished edits. The caller holds mu.
@@ -111,18 +170,6 @@ func pendingEdits(keys []string) error {
 		return nil
 	}
 	return fmt.Errorf("the configuration file has changes that are not applied yet (%s); reload it first, or revert them", strings.Join(keys, ", "))
-}
-
-// writeFile replaces the configuration file and reloads it, or restores the old text. The caller holds mu.
-func (r *reloader) writeFile(old, text []byte) (done rest.Reloaded, err error) {
-	if err := r.current.ReplaceFile(text); err != nil { // for example, a file that is mounted on its own
-		r.logs.Warn("cannot write the configuration file, storing the change instead", "err", err)
-		return done, errNotWritten
-	}
-	if done, err = r.reloadAndLog(); err != nil {
-		return done, errors.Join(err, r.current.ReplaceFile(old))
-	}
-	return done, nil
 }
 
 // store saves and applies the stored changes of next, of which edits are the latest. It does not apply pending edits of
@@ -167,7 +214,11 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 // changes are turned off, since it only brings the broker closer to its file.
 func (r *reloader) resetStored(ids []string) (removed []string, done rest.Reloaded, err error) {
 	defer r.lock(byChange)()
+	lost, failed := revisions.DiscardLost(r.current.DataDir, ids)
 	remaining, removed, err := r.current.Stored().Without(ids...)
+	if err != nil && len(lost) > 0 {
+		return lost, done, failed
+	}
 	if err != nil {
 		return nil, done, err
 	}

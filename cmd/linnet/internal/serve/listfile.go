@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,8 +14,7 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// listFile changes rules, bridges and histories for the management API. It edits the configuration file and reloads it
-// if possible, and stores the change otherwise.
+// listFile changes rules, bridges and histories for the management API.
 type listFile struct {
 	reloader *reloader
 	bridges  *bridges.Set
@@ -96,40 +96,38 @@ func (f *listFile) Change(c rest.RuleChange) (name string, err error) {
 
 // ChangeEntry implements restext.ListFile.
 func (f *listFile) ChangeEntry(key string, c restext.EntryChange) (name string, discarded []string, err error) {
-	r, list := f.reloader, config.List(key)
-	defer r.lock(byChange)()
-	if err := f.checkWritable(r.current); err != nil {
-		return "", nil, err
-	}
-	d, err := f.changeFile(list, c)
-	if errors.Is(err, errNotWritten) {
-		if d, err = storedDraft(list, c, r.current); err == nil {
-			_, err = r.store(d.next, []config.StoredChange{d.stored})
-		}
-	}
+	var d *draft
+	_, err = f.reloader.change(func(inFile bool) (_ *draft, err error) {
+		d, err = f.draft(config.List(key), c, f.reloader.current, inFile)
+		return d, err
+	})
 	if err != nil {
 		return "", nil, err
 	}
 	return d.name, d.discarded, nil
 }
 
-// changeFile saves a change in the configuration file. The caller holds the reloader's mu.
-func (f *listFile) changeFile(list config.List, c restext.EntryChange) (*draft, error) {
-	r := f.reloader
-	old, raw, err := f.fileText(list, r.current)
-	if old == nil {
-		return nil, cmp.Or(err, errNotWritten)
+// draft validates a change of the list in the configuration file if that is allowed and possible, or else of the entry in effect.
+func (f *listFile) draft(list config.List, c restext.EntryChange, cfg *config.Config, inFile bool) (*draft, error) {
+	if !inFile {
+		return storedDraft(list, c, cfg)
 	}
-	loaded, err := r.loadUnchanged()
+	text, raw, err := f.fileText(list, cfg)
 	if err != nil {
 		return nil, err
 	}
-	d, err := fileDraft(list, old, c, r.current, loaded) // the broker must be able to start with the file, too
+	if text == nil {
+		return storedDraft(list, c, cfg)
+	}
+	d, err := fileDraft(list, text, c, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := r.writeFile(raw, d.text.Bytes()); err != nil {
-		return nil, err
+	d.rewrite = func(loaded *config.Config) ([]byte, error) {
+		if !bytes.Equal(raw, loaded.Text()) || loaded.HasStored(string(list)) { // a deployment has just replaced the file
+			return nil, errNotWritten
+		}
+		return d.text.Bytes(), nil
 	}
 	return d, nil
 }
@@ -145,15 +143,18 @@ func (f *listFile) checkWritable(cfg *config.Config) error {
 // draft is a change that has not been saved.
 type draft struct {
 	text      *config.ListText
-	index     int                 // of the changed entry in text
-	name      string              // its new name; "" if it was deleted
-	discarded []string            // see config.ListText.Put
-	next      *config.Config      // the resulting configuration
-	stored    config.StoredChange // set by storedDraft
+	index     int      // of the changed entry in text
+	name      string   // its new name; "" if it was deleted
+	discarded []string // see config.ListText.Put
+
+	next  *config.Config        // the resulting configuration
+	edits []config.StoredChange // without their values if rewrite is set
+	// rewrite returns the next text of the configuration file. It is nil if the change is to be stored.
+	rewrite func(loaded *config.Config) ([]byte, error)
 }
 
-// fileDraft changes the text of the file, and checks that the resulting list is valid in each of the configurations.
-func fileDraft(list config.List, text *config.ListText, c restext.EntryChange, configs ...*config.Config) (*draft, error) {
+// fileDraft changes the text of the file, and checks that the resulting list is valid.
+func fileDraft(list config.List, text *config.ListText, c restext.EntryChange, cfg *config.Config) (*draft, error) {
 	d := &draft{text: text, index: len(text.Entries())}
 	if c.Name != "" {
 		if d.index = text.Index(c.Name); d.index < 0 {
@@ -161,8 +162,8 @@ func fileDraft(list config.List, text *config.ListText, c restext.EntryChange, c
 		}
 	}
 	err := d.edit(c)
-	for i := 0; i < len(configs) && err == nil; i++ {
-		d.next = d.text.With(configs[i])
+	if err == nil {
+		d.next, d.edits = d.text.With(cfg), []config.StoredChange{d.change(list, c)}
 		err = checkLists(d.next)
 	}
 	return d, d.explain(list, c, err)
@@ -182,17 +183,24 @@ func storedDraft(list config.List, c restext.EntryChange, cfg *config.Config) (d
 	if err := d.edit(c); err != nil {
 		return nil, d.explain(list, c, list.RelativeToEntry(err))
 	}
-	d.stored = config.StoredChange{Key: string(list), Name: c.Name, Deleted: c.Delete}
+	s := d.change(list, c)
 	if !c.Delete {
-		d.stored.Name, d.stored.Text = d.name, d.text.Entries()[0].Text
+		s.Text = d.text.Entries()[0].Text
 	}
-	if d.stored.Name != c.Name {
-		if d.stored.Replaces = c.Name; slices.Contains(names, d.name) {
-			return nil, d.explain(list, c, fmt.Errorf("name: the name %s is already used by another %s", d.name, list.Noun()))
-		}
+	if s.Name != c.Name && slices.Contains(names, d.name) {
+		return nil, d.explain(list, c, fmt.Errorf("name: the name %s is already used by another %s", d.name, list.Noun()))
 	}
-	d.next, err = edited(cfg, d.stored)
+	d.edits = []config.StoredChange{s}
+	d.next, err = edited(cfg, s)
 	return d, d.explain(list, c, err)
+}
+
+// change returns the change of an edited draft, without its text.
+func (d *draft) change(list config.List, c restext.EntryChange) config.StoredChange {
+	if c.Delete || d.name == c.Name {
+		return config.StoredChange{Key: string(list), Name: c.Name, Deleted: c.Delete}
+	}
+	return config.StoredChange{Key: string(list), Name: d.name, Replaces: c.Name}
 }
 
 func missingEntry(list config.List) error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/imports/migrate"
 	"github.com/linnetmq/linnet/rest"
@@ -65,7 +66,7 @@ func TestRulesAreSavedAndInForce(t *testing.T) {
 		}
 	}
 	after, _ := os.Stat(name)
-	if text, _ := os.ReadFile(name); string(text) != fileWithRule || after.Mode() != before.Mode() {
+	if text, _ := os.ReadFile(name); !strings.HasPrefix(string(text), fileWithRule+revisions.StampPrefix) || after.Mode() != before.Mode() {
 		t.Errorf("the file has the mode %v, and\n%s", after.Mode(), text)
 	}
 }

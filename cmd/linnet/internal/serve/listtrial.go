@@ -46,10 +46,8 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryCha
 
 // unsaved validates a change without saving it.
 func (f *listFile) unsaved(list config.List, c restext.EntryChange, current *config.Config) (*draft, error) {
-	if text, _, _ := f.fileText(list, current); text != nil && (c.Name != "" || text.Matches(current)) {
-		return fileDraft(list, text, c, current)
-	}
-	return storedDraft(list, c, current)
+	text, _, _ := f.fileText(list, current)
+	return f.draft(list, c, current, text != nil && (c.Name != "" || text.Matches(current)))
 }
 
 // bridgeTester returns the routes for previews and test messages. A test message can run any SQL statement with a saved

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
@@ -89,6 +90,9 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := p.load()
+	if err == nil {
+		err = revisions.CheckFirstStart(cfg)
+	}
 	if err != nil {
 		return err
 	}

@@ -120,11 +120,6 @@ func (r *reloader) Reload() error {
 
 func (r *reloader) reload(why trigger) (rest.Reloaded, error) {
 	defer r.lock(why)()
-	return r.reloadAndLog()
-}
-
-// reloadAndLog is reload for a caller that holds mu.
-func (r *reloader) reloadAndLog() (rest.Reloaded, error) {
 	stored := r.current.Stored()
 	done, err := r.reloadLocked()
 	if r.metrics.count(err); err != nil {
@@ -138,7 +133,7 @@ func (r *reloader) reloadAndLog() (rest.Reloaded, error) {
 
 func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	next, err := r.loadNext()
-	if err == nil && r.trigger != byChange && removesAny(next, r.current) { // perhaps the file is being written
+	if err == nil && removesAny(next, r.current) { // perhaps the file is being written
 		<-time.After(rereadDelay)
 		next, err = r.loadNext()
 	}
@@ -148,11 +143,15 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	if r.replica() != nil {
 		return r.reloadCluster(next)
 	}
-	return r.switchTo(next)
+	if done, err = r.switchTo(next); err == nil {
+		recordFile(r.current, r.logs)
+	}
+	return done, err
 }
 
-// switchTo applies the settings of next that need no restart. The caller holds mu.
-func (r *reloader) switchTo(next *config.Config) (done rest.Reloaded, err error) {
+// switchTo applies the settings of next that need no restart. save runs first, once all components are prepared. The
+// caller holds mu.
+func (r *reloader) switchTo(next *config.Config, save ...reloadFunc) (done rest.Reloaded, err error) {
 	if err := r.current.CheckStoredStayActive(next); err != nil {
 		return done, err
 	}
@@ -186,7 +185,7 @@ func (r *reloader) switchTo(next *config.Config) (done rest.Reloaded, err error)
 		}
 	}
 	r.changed = done.Changed
-	if err := r.apply(next); err != nil {
+	if err := r.apply(next, save); err != nil {
 		return rest.Reloaded{}, err
 	}
 	r.current = next
@@ -194,8 +193,8 @@ func (r *reloader) switchTo(next *config.Config) (done rest.Reloaded, err error)
 }
 
 // apply changes all components or none. The caller holds mu.
-func (r *reloader) apply(next *config.Config) error {
-	all := append([]reloadFunc{r.saveStored}, r.components...)
+func (r *reloader) apply(next *config.Config, save []reloadFunc) error {
+	all := slices.Concat([]reloadFunc{r.saveStored}, save, r.components)
 	changes, errs := make([]change, len(all)), make([]error, len(all))
 	defer release(changes)
 	for i, prepare := range all {

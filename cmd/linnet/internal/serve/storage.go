@@ -51,6 +51,8 @@ func prepareDataDir(p *plan) startFunc {
 		}
 		if p.dataDir = data; p.config.Cluster.Address != "" { // a follower may never serve
 			p.recordRelease()
+			recordFile(p.config, p.log)
+			_ = datadir.Remove(filepath.Join(dir, datadir.AccessHistoryFile)) // the cluster has its own; the next start tries again
 		}
 		return running{
 			stop:    func() error { markStopped(); return data.Close() },

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/configapi"
@@ -64,6 +65,9 @@ func effective(cfg *config.Config, loadErr error) (*config.Config, error) {
 		return cfg, loadErr
 	}
 	changes, err := datadir.ChangesIn(cfg.DataDir).Load()
+	if err == nil {
+		changes, err = withLostChanges(cfg, cfg.DataDir, changes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -71,6 +75,22 @@ func effective(cfg *config.Config, loadErr error) (*config.Config, error) {
 		return cfg, loadErr
 	}
 	return withStored(cfg, changes)
+}
+
+// withLostChanges adds the changes that the API has saved in the file of cfg, if a deployment has replaced that file.
+func withLostChanges(cfg *config.Config, dataDir string, stored config.StoredChanges) (config.StoredChanges, error) {
+	h, err := revisions.LoadConfigHistory(dataDir)
+	if err != nil {
+		return nil, err
+	}
+	return h.Changes(cfg, stored)
+}
+
+// recordFile updates the history of the configuration file, once the stored changes of cfg are saved.
+func recordFile(cfg *config.Config, log *logs) {
+	if err := revisions.RecordApplied(cfg); err != nil {
+		log.Warn("cannot record the history of the configuration file", "err", err)
+	}
 }
 
 // refreshStored picks up the changes that the previous instance has saved since cfg was loaded.
@@ -86,7 +106,11 @@ func refreshStored(cfg *config.Config) *config.Config {
 func (r *reloader) loadNext() (*config.Config, error) {
 	next, err := r.load()
 	if next != nil && !inCluster(r.current) && (next.DataDir != r.current.DataDir || inCluster(next)) {
-		return withStored(next, r.current.Stored())
+		changes, err := withLostChanges(next, r.current.DataDir, r.current.Stored())
+		if err != nil {
+			return nil, err
+		}
+		return withStored(next, changes)
 	}
 	return next, err
 }
@@ -114,6 +138,8 @@ func (r *reloader) adoptStored() {
 	}
 	if err != nil { // the next reload or start comes to the same result
 		r.logs.Warn("cannot update the stored changes", "err", err)
+	} else {
+		recordFile(r.current, r.logs)
 	}
 	r.logOutcomes(saved)
 	if ids := storedIn(r.current, config.StateActive); len(ids) > 0 {

@@ -131,10 +131,10 @@ func TestStoredBridgeKeepsTheGuards(t *testing.T) {
 	draft := func(old, text string) (*draft, error) {
 		return storedDraft(config.BridgeList, restext.EntryChange{Name: "b", Text: strings.Replace(entry.Text, old, text, 1)}, f.reloader.config())
 	}
-	if d, err := draft("[a]", "[b]"); err != nil || !strings.Contains(d.stored.Text, "s3cret") {
+	if d, err := draft("[a]", "[b]"); err != nil || !strings.Contains(d.edits[0].Text, "s3cret") {
 		t.Errorf("the same target has lost its secret: %v", err)
 	}
-	if d, err := draft("a.test", "b.test"); err != nil || strings.Contains(d.stored.Text, "s3cret") {
+	if d, err := draft("a.test", "b.test"); err != nil || strings.Contains(d.edits[0].Text, "s3cret") {
 		t.Errorf("another target gets the secret: %v", err)
 	}
 	if _, err := draft(`header: "***"`, "header_file: f"); err == nil || !strings.Contains(err.Error(), "name a file") {

@@ -31,6 +31,10 @@ const (
 	LedgerMarkerFile = "ledger-with-rules" // names the ledger that has, or had, ACL rules
 	ListsFile        = "config-lists.json" // left by a cluster node of release 0.4
 
+	// A single broker's records of what was deployed in its files, and of what the API has changed there.
+	ConfigHistoryFile = "config-history.json"
+	AccessHistoryFile = "access-history.json"
+
 	LockFile        = "lock"
 	URLFile         = "admin-url"         // where the management API of the running broker is
 	CertificateFile = "admin-certificate" // holds the path of the API's certificate, so that commands can trust it
@@ -85,6 +89,8 @@ var table = []Entry{
 	{Name: LedgerMarkerFile, Flags: Replicated | Archived},
 	{Name: ChangesFile, Flags: Private | Archived, validate: opens(readChanges)},
 	{Name: damagedChangesFile},
+	{Name: ConfigHistoryFile, Flags: Private | Archived},
+	{Name: AccessHistoryFile, Flags: Private | Archived},
 
 	// Stores have their own replication, backups and checks.
 	{Name: StoreDir},

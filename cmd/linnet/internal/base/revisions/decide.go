@@ -44,9 +44,9 @@ const (
 
 // The reasons for Invalid.
 var (
-	ErrMissedCommit = errors.New("it was edited from a version that is not the cluster's")
+	ErrMissedCommit = errors.New("it was edited from a version that is not the current one")
 	errUntracked    = errors.New("it may lack the changes that the API made to users under release 0.5")
-	errEmptied      = errors.New("it has become empty")
+	ErrEmptied      = errors.New("it has become empty")
 )
 
 // Decide returns the part that results from a file in the given version. The error is the reason for Invalid.
@@ -80,16 +80,14 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 
 // merge returns the part's content with the edits of a file.
 func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) {
-	isUsers := isPasswordFile(name)
-	deletesLastUser := isUsers && len(parseUsers(f.Base.Content).lines) <= 1
 	switch {
+	case len(bytes.TrimSpace(f.Content)) == 0 && p.hasEntries(name):
+		return Revision{}, ErrEmptied
 	case p.MayRevertAPI(f.Revision):
 		return Revision{}, errUntracked
 	case f.Base.Digest == "":
 		return Revision{}, ErrMissedCommit
-	case len(bytes.TrimSpace(f.Content)) == 0 && !deletesLastUser:
-		return Revision{}, errEmptied
-	case isUsers:
+	case isPasswordFile(name):
 		return p.mergeUsers(f.Base.Content, f.Content, version), nil
 	case f.Base.Digest == p.Digest:
 		return f.Revision, nil
@@ -103,6 +101,17 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 		return f.Revision, nil
 	}
 	return Revision{}, ErrMissedCommit // the order of ACL rules matters
+}
+
+// hasEntries reports whether an empty file would lose anything. Other tools leave one when they delete the only user.
+func (p *Part) hasEntries(name string) bool {
+	switch {
+	case isPasswordFile(name):
+		return len(parseUsers(p.Content).lines) > 1
+	case strings.HasSuffix(name, ".acl_file"):
+		return len(parseUsers(p.Content).lines) > 0
+	}
+	return true
 }
 
 // SettingsOf returns the settings that a cluster commits.

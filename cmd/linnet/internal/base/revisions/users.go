@@ -11,15 +11,18 @@ import (
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
-// Once the API has changed a password file, the nodes write the cluster's users to their own files. A comment, the stamp, then shows
+// Once the API has changed a password file, each broker or node writes the users in effect to its own file. A comment, the stamp, then shows
 // whether the next content is an edit of that file, or of the one that was deployed before.
-const StampPrefix = "# linnet: keep this line; written from cluster configuration "
+const StampPrefix = "# linnet: keep this line; it marks run-time change "
 
 func isPasswordFile(name string) bool { return strings.HasSuffix(name, ".password_file") }
 
 // StampOf returns the version in a file's stamp, or "".
 func StampOf(content []byte) string {
-	_, after, _ := bytes.Cut(content, []byte(StampPrefix))
+	after, isFirstLine := bytes.CutPrefix(content, []byte(StampPrefix))
+	if !isFirstLine {
+		_, after, _ = bytes.Cut(content, []byte("\n"+StampPrefix))
+	}
 	version, _, _ := bytes.Cut(after, []byte("\n"))
 	return string(bytes.TrimSpace(version))
 }

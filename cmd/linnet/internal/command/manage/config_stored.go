@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -168,13 +169,17 @@ func resetStopped(dir string, ids []string) (removed []string, err error) {
 	if errors.Is(err, datadir.ErrDamagedChanges) && len(ids) == 0 {
 		return []string{datadir.ChangesFile}, datadir.ChangesIn(dir).Save(nil)
 	}
-	if err == nil {
-		changes, removed, err = changes.Without(ids...)
-	}
-	if len(removed) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	return removed, datadir.ChangesIn(dir).Save(changes)
+	lost, failed := revisions.DiscardLost(dir, ids)
+	if changes, removed, err = changes.Without(ids...); len(removed) == 0 {
+		if len(lost) > 0 || failed != nil {
+			return lost, failed
+		}
+		return nil, err
+	}
+	return append(removed, lost...), datadir.ChangesIn(dir).Save(changes)
 }
 
 func showReset(std cli.Streams, asJSON bool, done apitypes.ResetResult) error {

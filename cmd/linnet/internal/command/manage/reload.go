@@ -45,7 +45,7 @@ func newReload(std cli.Streams) *cobra.Command {
 			return showReloaded(std, &done)
 		})
 	cmd.Flags().BoolVar(&inPlace, "restart", false, "restart in place to apply all settings")
-	cmd.Flags().BoolVar(&override, "override", false, "in a cluster, commit the files that a reload refuses, or else those that it reports as outdated")
+	cmd.Flags().BoolVar(&override, "override", false, "use the files that a reload refuses as they are, or else those that it reports as outdated")
 	cmd.MarkFlagsMutuallyExclusive("restart", "override")
 	return cmd
 }

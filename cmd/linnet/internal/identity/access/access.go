@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/migration"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/ldapauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
@@ -44,6 +45,7 @@ type Access struct {
 	baseGuard  *guard.Guard // has the counters and caches that the guards of all policies share
 	verified   *verified.Passwords
 	fileLogins *passwordLogins
+	histories  *revisions.AccessFiles    // nil in a cluster
 	database   atomic.Pointer[userdb.DB] // opened when it is first enabled, and then open until the server stops
 	identities map[identitySettings]*tlsid.Hook
 	tenantCAs  tenantCAs
@@ -82,7 +84,7 @@ func Open(srv *mqtt.Server, cfg *config.Config, log *slog.Logger) (*Access, erro
 	var ofGuard, ofHook error
 	a.baseGuard, ofGuard = guard.New(guard.Options{Logger: log})
 	empty.explainer, ofHook = auth.New(auth.Options{Sources: []auth.Source{&anonymousSource{NewAnonymous(cfg)}}})
-	if err := errors.Join(ofGuard, ofHook, a.openIdentities(), a.openVerified()); err != nil {
+	if err := errors.Join(ofGuard, ofHook, a.openIdentities(), a.openVerified(), a.openHistories(cfg)); err != nil {
 		return nil, err
 	}
 	a.current.Store(empty)
@@ -112,6 +114,7 @@ func (a *Access) Start() (err error) {
 		a.Discard()
 		return err
 	}
+	p.trackFiles(false)
 	if err := a.addHooks(); err != nil {
 		return err
 	}
@@ -167,6 +170,9 @@ func (a *Access) Warnings() (warnings []string) {
 		if rules, ok := source.(accessext.Warner); ok {
 			warnings = append(warnings, rules.Warnings()...)
 		}
+	}
+	if err := p.checkRefusals(); err != nil {
+		warnings = append(warnings, "the previous version of a file stays in effect: "+err.Error())
 	}
 	if deniesFileUsers(cfg) {
 		warnings = append(warnings, "access.user_database: "+fileUsersWarning)

@@ -22,11 +22,7 @@ func openACLFiles(cfg *config.Config, previous *aclFiles) (*aclFiles, error) {
 			if previous != nil && previous.byPath[path] != nil {
 				return previous.byPath[path], nil
 			}
-			file, err := auth.OpenACLFile(path)
-			if err == nil {
-				refuseEmptied(cfg, file)
-			}
-			return file, err
+			return auth.OpenACLFile(path)
 		})
 	if len(f.all) == 0 {
 		return nil, nil

@@ -130,7 +130,7 @@ func directoryOptions(name string, d *config.Directory, log *slog.Logger) (direc
 func (a *Access) Alarms() []rest.Alarm { return a.current.Load().alarms() }
 
 func (a *policy) alarms() []rest.Alarm {
-	all := a.emptiedAlarms()
+	all := a.refusalAlarms()
 	for _, d := range a.databases {
 		if s := d.Stats(); s.Err != nil {
 			state, help := "been unreachable", "the broker retries automatically; see the log for the error"

@@ -60,9 +60,6 @@ func (p *passwordLogins) open(cfg *config.Config, previous *passwords) (*passwor
 				u.prefix, p.hadGeneral = "", true
 			}
 			file, err := passwd.Open(path, &passwd.Options{Logger: p.log, OnReload: func(lost []string) { p.invalidate(u, lost) }})
-			if err == nil {
-				refuseEmptied(cfg, file)
-			}
 			u.file, u.managed = file, adapt.UserFile(path, file)
 			return u, err
 		})

@@ -18,25 +18,34 @@ type Reload struct {
 	// just because a listener still names it, nor retries a rejected LDAP password, which counts toward a lockout.
 	Implicit bool
 
+	override       bool // see PrepareOverride
 	previous, next *policy
 	useFiles       func() // puts the new contents of ACL files and the ledger into effect; may be nil
 }
 
 // Prepare reads the files and opens the backends of a configuration, without changing anything.
-func (a *Access) Prepare(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, true) }
+func (a *Access) Prepare(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, true, false) }
+
+// PrepareOverride is like Prepare, but accepts the password and ACL files that it would refuse as emptied or outdated.
+func (a *Access) PrepareOverride(cfg *config.Config) (*Reload, error) {
+	return a.prepare(cfg, true, true)
+}
 
 // PrepareChange is like Prepare, but does not read the ACL files and the ledger again.
-func (a *Access) PrepareChange(cfg *config.Config) (*Reload, error) { return a.prepare(cfg, false) }
+func (a *Access) PrepareChange(cfg *config.Config) (*Reload, error) {
+	return a.prepare(cfg, false, false)
+}
 
-func (a *Access) prepare(cfg *config.Config, reread bool) (r *Reload, err error) {
-	r = &Reload{previous: a.current.Load()}
+func (a *Access) prepare(cfg *config.Config, reread, override bool) (r *Reload, err error) {
+	r = &Reload{previous: a.current.Load(), override: override}
 	if r.next, err = r.previous.successor(cfg); err != nil {
 		return nil, err
 	}
-	if reread {
-		if err = r.next.checkEmptied(); err == nil {
-			r.useFiles, err = r.next.explainer.Prepare()
-		}
+	if reread && !override {
+		err = r.next.checkRefusals()
+	}
+	if reread && err == nil {
+		r.useFiles, err = r.next.explainer.Prepare()
 	}
 	if err == nil {
 		err = r.next.prepareLimits()
@@ -80,6 +89,7 @@ func (r *Reload) Commit() error {
 	if r.useFiles != nil {
 		r.useFiles()
 	}
+	next.trackFiles(r.override)
 	if next.passwords != nil {
 		next.passwords.reload()
 	}
@@ -91,7 +101,7 @@ func (r *Reload) Commit() error {
 	if !maps.Equal(previous.external, next.external) || next.differsIn(previous, "access", "listeners", "tenants", "limits", "notices", "emqx") {
 		return next.replace(previous)
 	}
-	if r.useFiles != nil || next.passwords != nil {
+	if r.useFiles != nil || r.override || next.passwords != nil {
 		next.Recheck()
 	}
 	return nil

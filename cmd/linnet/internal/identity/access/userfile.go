@@ -49,6 +49,8 @@ type currentUsers struct{ a *Access }
 
 func withUsers[T any](c currentUsers, f func(rest.UserFile) (T, error)) (none T, _ error) {
 	switch p := c.a.current.Load(); {
+	case p.generalFile() != nil && p.histories != nil:
+		return f(trackedUsers{p.generalFile().managed, p.generalFile(), p.histories})
 	case p.generalFile() != nil:
 		return f(p.generalFile().managed)
 	case p.userDB != nil:

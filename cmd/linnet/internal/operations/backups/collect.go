@@ -205,7 +205,8 @@ func (c *collection) addData() error {
 	entries, err := os.ReadDir(c.dataDir)
 	for _, file := range entries {
 		e, _ := datadir.Lookup(file.Name())
-		if !e.Is(datadir.Archived) || e.Name == datadir.ChangesFile {
+		hasRememberKey := e.Name == datadir.ConfigHistoryFile && c.config.Access.RememberKey.Inline() != ""
+		if !e.Is(datadir.Archived) || e.Name == datadir.ChangesFile || hasRememberKey {
 			continue
 		}
 		path := filepath.Join(c.dataDir, file.Name())

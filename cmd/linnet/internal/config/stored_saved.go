@@ -1,0 +1,84 @@
+package config
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Text returns the content of the file that c was parsed from, or nil. The caller must not modify it.
+func (c *Config) Text() []byte { return *cmp.Or(c.text, new([]byte)) }
+
+// valueFor returns the change that gives a setting or entry the value that it has in c.
+func (c *Config) valueFor(s StoredChange) StoredChange {
+	if l := List(s.Key); s.isEntry() {
+		i := slices.Index(l.Names(c), s.Name)
+		if s.Text, s.Deleted = "", i < 0; i >= 0 {
+			s.Text = entryYAML(l.in(c).at(i), l.in(c).fresh())
+		}
+		if s.Deleted || slices.Contains(l.Names(c), s.Replaces) {
+			s.Replaces = ""
+		}
+	} else if k := c.keys().find(s.Key); isSetting(k) {
+		s.Text = comparisonKey(k.Value)
+		if v, ok := k.Value.(*Scalar); ok {
+			s.Text = quoted(v, s.Text)
+		}
+	}
+	return s
+}
+
+// WithText returns WithoutStored as it will be once the file has a new text, which differs by edits.
+func (c *Config) WithText(text []byte, edits []StoredChange) (*Config, error) {
+	file, err := Parse(c.FileName, text)
+	if err != nil {
+		return nil, err
+	}
+	base, changes := c.WithoutStored(), StoredChanges(nil)
+	for _, s := range edits {
+		changes = changes.with(file.valueFor(s), base)
+	}
+	next, err := base.merge(changes, nil)
+	next.stored, next.text, next.tagged = storedState{}, &text, file.tagged
+	maps.DeleteFunc(next.positions, func(_ string, place Place) bool { return place.File != "" })
+	for path, place := range file.positions {
+		next.positions[path] = cmp.Or(next.positions[path], place)
+	}
+	return next, err
+}
+
+// WithNamesOf adds the settings and entries that edits change, without their values.
+func (all StoredChanges) WithNamesOf(edits []StoredChange) StoredChanges {
+	all = slices.Clone(all)
+	put := func(s StoredChange) (before StoredChange) {
+		if all.index(s.Key, s.Name) < 0 {
+			all = append(all, s)
+		}
+		i := all.index(s.Key, s.Name)
+		before, all[i].Replaces = all[i], cmp.Or(s.Replaces, all[i].Replaces)
+		return before
+	}
+	for _, s := range edits {
+		if s.Replaces != "" {
+			s.Replaces = cmp.Or(put(StoredChange{Key: s.Key, Name: s.Replaces, Time: s.Time}).Replaces, s.Replaces)
+		}
+		put(StoredChange{Key: s.Key, Name: s.Name, Replaces: s.Replaces, Time: s.Time})
+	}
+	return all
+}
+
+// Replayed adds changes as if they had been stored while the file had one text, instead of being saved in another.
+func (all StoredChanges) Replayed(saved StoredChanges, name string, deployed, written []byte) StoredChanges {
+	from, _ := parsePartly(name, deployed, nil) // a variable of an !env value may be gone
+	to, _ := parsePartly(name, written, nil)
+	if from == nil || to == nil {
+		return all
+	}
+	to, _ = to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
+	for _, s := range saved {
+		if s = to.valueFor(s); !from.contains(&s) || all.index(s.Key, s.Name) >= 0 {
+			all = all.with(s, from)
+		}
+	}
+	return all
+}

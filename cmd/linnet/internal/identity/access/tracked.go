@@ -1,0 +1,135 @@
+package access
+
+import (
+	"errors"
+	"os"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/internal/filewatch"
+	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/internal/textfile"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// trackedFile is a password or ACL file whose changes a single broker decides by revisions.AccessFiles. A cluster decides
+// before it commits a file.
+type trackedFile struct {
+	name, path string
+	filter     *filewatch.Filter
+	read       func(path string) ([]byte, error) // as reload does
+	reload     func() error
+}
+
+func (a *policy) trackedFiles() (all []trackedFile) {
+	add := func(f trackedFile) {
+		if info, err := os.Stat(f.path); a.histories != nil && (err != nil || info.Mode().IsRegular()) { // a pipe can be read only once
+			all = append(all, f)
+		}
+	}
+	if a.passwords != nil {
+		for _, u := range a.passwords.all {
+			add(trackedFile{config.GeneralPasswordFile, u.path, accessext.Of(u.file), textfile.Read, u.file.Reload})
+		}
+	}
+	if a.aclFiles != nil {
+		for _, f := range a.aclFiles.all {
+			add(trackedFile{"access.acl_file", f.Name(), accessext.Of(f), textfile.ReadPEM, func() error { return reloadACL(f) }})
+		}
+	}
+	return all
+}
+
+func reloadACL(f *auth.ACLFile) error {
+	apply, err := f.Prepare()
+	if apply != nil {
+		apply()
+	}
+	return err
+}
+
+// openHistories reads what a single broker has recorded about its files.
+func (a *Access) openHistories(cfg *config.Config) (err error) {
+	if cfg.Cluster.Address == "" {
+		a.histories, err = revisions.OpenAccessFiles(cfg.DataDir, a.log)
+	}
+	return err
+}
+
+// trackFiles begins to track the files that are new in the policy, which is not in effect yet. With override, it accepts
+// those that would be refused.
+func (a *policy) trackFiles(override bool) {
+	var paths []string
+	for _, f := range a.trackedFiles() {
+		paths = append(paths, f.path)
+		if override {
+			a.histories.Override(f.path)
+		}
+		isNew := *f.filter == nil
+		if isNew {
+			*f.filter = func(content []byte, validate func([]byte) error) ([]byte, error) {
+				return a.histories.Read(f.name, f.path, content, validate)
+			}
+		}
+		if isNew || override {
+			_ = f.reload() // it has just been read, and the next poll reports an error
+		}
+	}
+	if a.histories != nil {
+		a.histories.Retain(paths)
+	}
+}
+
+// checkRefusals lets a reload fail before it has changed anything. Other errors are found when the files are parsed.
+func (a *policy) checkRefusals() error {
+	var errs []error
+	for _, f := range a.trackedFiles() {
+		if content, err := f.read(f.path); err == nil {
+			errs = append(errs, a.histories.Check(f.name, f.path, content))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (a *policy) refusalAlarms() (all []rest.Alarm) {
+	for _, f := range a.trackedFiles() {
+		if r, refused := errors.AsType[*revisions.Refusal](a.histories.Refusal(f.path)); refused {
+			all = append(all, rest.Alarm{
+				Name: "file_invalid", Subject: f.path, Text: f.path + " is not in effect, because " + r.Err.Error(), Help: r.Remedy(),
+			})
+		}
+	}
+	return all
+}
+
+// trackedUsers is a password file whose changes outlast a redeployment.
+type trackedUsers struct {
+	rest.UserFile
+	of        *userFile
+	histories *revisions.AccessFiles
+}
+
+func (u trackedUsers) change(do func() (bool, error)) (existed bool, err error) {
+	if u.of.file.Reload() != nil { // do creates a missing file, and reports an invalid one
+		return do()
+	}
+	err = u.histories.Edit(u.of.path, func() (err error) { existed, err = do(); return err })
+	return existed, err
+}
+
+// Set adds a user or changes a user's password.
+func (u trackedUsers) Set(username, password string) (replaced bool, err error) {
+	return u.change(func() (bool, error) { return u.UserFile.Set(username, password) })
+}
+
+// SetReadOnly is like Set, and also prohibits the user from publishing.
+func (u trackedUsers) SetReadOnly(username, password string) (replaced bool, err error) {
+	return u.change(func() (bool, error) { return restext.SetReadOnly(u.UserFile, username, password) })
+}
+
+// Delete removes a user.
+func (u trackedUsers) Delete(username string) (found bool, err error) {
+	return u.change(func() (bool, error) { return u.UserFile.Delete(username) })
+}
