@@ -24,7 +24,7 @@ func (s *Server) establish(listener string, conn net.Conn) error {
 		return conn.Close()
 	}
 	c := s.newClient(conn, listener)
-	if !s.arriving.Enter(c.RemoteIP(), 1) {
+	if !s.arriving.Enter(c.RemoteIP(), 1) && !c.Resumed() { // the client's node limits the resumes in progress
 		s.arriving.Leave(c.RemoteIP(), 1)
 		c.logEnd(errTooManyConnecting, false)
 		return c.conn.Close()
@@ -64,7 +64,8 @@ func (s *Server) newClient(conn net.Conn, listener string) *Client {
 	if conn != nil {
 		c.local = loopback.End(conn.RemoteAddr()) && conninfo.Elsewhere(conn) == "" // the cheap test first: most clients are remote
 		if stream, ok := conn.(socket.Stream); ok {
-			c.transport = &streamClient{Stream: stream, client: c}
+			kept := c.keepStream()
+			c.transport = &streamClient{Stream: stream, client: c, resumed: kept != nil && kept.Request() != nil}
 		} else {
 			c.transport = socket.NewTransport(conn, s.current.Load().ClientNetReadBufferSize)
 		}

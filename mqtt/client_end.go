@@ -41,7 +41,7 @@ func (c *Client) sendDisconnect() {
 	c.disconnectSent.Do(func() {
 		reason := c.endingReason()
 		code, has := errors.AsType[packets.Code](reason)
-		if !has || c.version != packets.V5 {
+		if c.handOver() || !has || c.version != packets.V5 {
 			return
 		}
 		pk := &packets.Disconnect{Code: code}
@@ -54,6 +54,7 @@ func (c *Client) sendDisconnect() {
 func (c *Client) kill(reason error) {
 	c.setEnding(reason)
 	if c.conn != nil {
+		c.handOver()
 		_ = c.conn.Close() // the connection is being abandoned
 		c.wake(nil)
 	}
@@ -159,8 +160,10 @@ func (in *inbound) teardown(err error) {
 	if connected {
 		c.sendDisconnect()
 	}
-	c.logEnd(reason, connected)
-	if connected {
+	if c.handOver() && connected {
+		c.logEnd(errHandedOver, connected)
+		s.handedOver(c)
+	} else if c.logEnd(reason, connected); connected {
 		s.disconnected(c, reason)
 	}
 	c.endInputWait()

@@ -21,6 +21,9 @@ type streamClient struct {
 	client *Client
 	queued atomic.Bool // see wakePaced
 
+	resumed bool // see Client.Resumed
+	kept    atomic.Pointer[keptConnection]
+
 	// The state of the reader while the client is parked. Whoever clears Client.parked owns it.
 	last       *route
 	routes     map[string]*route

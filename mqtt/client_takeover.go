@@ -112,7 +112,7 @@ func (s *Server) takeOver(c *Client, a *attachment, until time.Time, changes *st
 		a.old.stop(protocolErrorf(packets.ErrSessionTakenOver, "another connection is using this client ID"))
 		a.will = a.old.awaitHandled(false)
 		a.old.awaitInput(until)
-	case a.will != nil && a.will.client.awaitHandled(a.will.isDue(s.clock.Now())) == nil:
+	case a.will != nil && a.will.client.awaitHandled(a.will.isDue(s.clock.Now()) && !c.Resumed()) == nil:
 		a.will = nil
 	case a.will != nil && a.will.client.mayReturn():
 		s.recordReturn(a.will.client)

@@ -417,7 +417,7 @@ func (in *inbound) connectCollector(pk *packets.Connect) error {
 	if c.receiveMaximum = pk.Properties.ReceiveMaximum; c.receiveMaximum == 0 {
 		c.receiveMaximum = packetIDCount
 	}
-	if err := in.establishSession(pk, nil); err != nil {
+	if err := in.establishSession(pk, nil, nil); err != nil {
 		return err
 	}
 	in.self.collector.subscribe(in.self) // the session may be new, if the previous one was deleted

@@ -61,6 +61,7 @@ package mqtt
 //	session.go          sessions, their queues and their lock
 //	store_commit.go     from a PUBLISH to the disk and its acknowledgement
 //	durable.go          the stored queue of a durable session
+//	client_keep.go      connections that outlive the leader of a cluster
 //	share.go            shared subscriptions
 //	collector.go        internal durable consumers, for bridges and rules
 //	consumers.go        consumer groups: shared subscriptions with their own queue

@@ -55,6 +55,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		victim.overflowed()
 		return
 	}
+	d.storeFirst = d.storeFirst || d.qos == 2 && s.backlog.connection != 0 // see findUnfinished
 	r.addReference(s, &d)
 	c := s.online.Load()
 	if c != nil && s.backlog.idle() && !s.mustWait(&d) && len(s.resend) == 0 && s.hasRoom(c) && s.window.hasFree(packetIDFor(d.seq)) {

@@ -60,7 +60,14 @@ type backlog struct {
 
 	will           *packets.Will // the Will of the current connection
 	disconnectedAt time.Time     // zero while connected
+	crashed        bool          // its last connection ended with a crash; see crashUncertainty
 	confirmed      confirmation
+
+	// See client_keep.go.
+	connection  uint64       // the number of the current or awaited connection; 0 if that cannot be kept
+	earlierAcks *earlierAcks // nil if there are none
+	queuesQoS0  atomic.Bool  // QoS 0 messages are queued although the session is not online
+	resumed     bool         // a connection has been resumed, and its node has listed the unfinished deliveries
 
 	// Changes made under the session's lock, committed by unlock.
 	tx      StoreTx

@@ -19,6 +19,7 @@ type confirmation struct {
 
 // recordSummary has the parts of a session's record that decide what becomes of the session after a crash.
 type recordSummary struct {
+	keptAs   uint64 // see backlog.connection
 	expiry   uint32
 	version  packets.Version
 	owned    bool // it has a username, which never changes afterward
@@ -36,7 +37,7 @@ func (cf *confirmation) invalidate() {
 func (s *session) trackRecord(r *StoredSession) {
 	summary := recordSummary{
 		expiry: r.SessionExpiryInterval, version: r.Version, owned: r.Username != "", hasWill: r.Will != nil,
-		expiring: s.client == nil && s.expiresAt != 0,
+		expiring: s.client == nil && s.expiresAt != 0, keptAs: s.backlog.connection,
 	}
 	if cf := &s.backlog.confirmed; summary != cf.record || summary.hasWill { // a Will is stored with its connection's address
 		cf.record = summary

@@ -65,3 +65,24 @@ func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
 		})
 	}
 }
+
+// The store shows only roughly when the server has crashed. That must never shorten a session.
+func TestCrashNeverShortensASession(t *testing.T) {
+	for _, uptime := range []time.Duration{time.Second, 4900 * time.Millisecond, 9900 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newDisk()
+			d.serve(t, nil).Close()
+			advance(time.Hour)
+			pk := durableConnect(packets.V5, "c")
+			pk.Properties.SessionExpiryInterval = 4
+			mqtttest.Dial(t, d.serve(t, nil), pk)
+			advance(uptime)
+			d.store(t).Close() // the server has crashed
+			advance(3900 * time.Millisecond)
+			expectPresent(t, mqtttest.Dial(t, d.serve(t, nil), pk), true)
+			d.store(t).Close()
+			advance(11 * time.Second)
+			expectPresent(t, mqtttest.Dial(t, d.serve(t, nil), pk), false)
+		})
+	}
+}

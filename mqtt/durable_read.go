@@ -124,6 +124,10 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	if b.isExcluded(ref.Place) || s.window.hasSeq(ref.Place) {
 		return false
 	}
+	if b.isCompleted(sd) {
+		s.dequeue(ref.Place)
+		return false
+	}
 	if sd.Released {
 		return s.resumeRelease(ref.Place)
 	}

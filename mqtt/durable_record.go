@@ -1,5 +1,7 @@
 package mqtt
 
+import "cmp"
+
 // This file writes the record of the durable session itself.
 
 // durability returns the session's durability as SessionInfo reports it. s.mu is held.
@@ -29,7 +31,7 @@ func (s *session) record() *StoredSession {
 	}
 	from := s.client
 	if from != nil {
-		r.Will = s.backlog.will
+		r.Will, r.SentBefore = s.backlog.will, cmp.Or(s.backlog.connection, r.SentBefore)
 	} else if r.DisconnectedAt = s.backlog.disconnectedAt; s.will != nil {
 		from = s.will.client
 		r.Will = from.storableWill(s.will.stored())

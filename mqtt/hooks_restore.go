@@ -208,7 +208,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	s.stats.offline.Add(1)
 	sess.offlineCounted = true
 	sess.expiresAt = sess.expiryFrom(since)
-	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.Now()
+	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.Now() && !sess.isAwaited()
 	sess.setWill(will)
 	if !sess.ending {
 		sess.scheduleLocked()

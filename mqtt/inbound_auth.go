@@ -67,7 +67,7 @@ func (in *inbound) authenticated(reply []byte) error {
 	pk := in.auth.connect
 	in.auth = nil
 	if pk != nil {
-		return in.establishSession(pk, reply)
+		return in.establishSession(pk, reply, nil)
 	}
 	return in.client.appendPacket(authPacket(packets.CodeSuccess, *in.client.authMethod, reply))
 }

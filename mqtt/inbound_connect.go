@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/wrongport"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -92,8 +93,15 @@ func (in *inbound) connect(pk *packets.Connect) error {
 	if c.isCollector {
 		return in.connectCollector(pk)
 	}
+	resumed, err := c.resumption()
+	if err != nil {
+		return err
+	}
 	if err := c.checkConnect(pk); err != nil {
 		return err
+	}
+	if resumed != nil && resumed.ticket.assignedID != "" {
+		c.clientID = resumed.ticket.assignedID
 	}
 	in.epoch = s.accessEpoch.Load()
 	set := c.hooks()
@@ -126,6 +134,9 @@ func (in *inbound) connect(pk *packets.Connect) error {
 		c.hookCache.Store(nil)
 		set = c.hooks()
 	}
+	if c.authMethod != nil && resumed != nil { // a hook has changed the CONNECT
+		return resume.NotEligible
+	}
 	if c.authMethod != nil {
 		return in.beginAuth(pk)
 	}
@@ -138,7 +149,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 	if err != nil {
 		return err
 	}
-	return in.establishSession(pk, nil)
+	return in.establishSession(pk, nil, resumed)
 }
 
 // checkConnect runs the checks that need no hook, and assigns a ClientID if the client sent none.
@@ -197,8 +208,8 @@ func newClientID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// establishSession attaches the client to its session and accepts it.
-func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error {
+// establishSession attaches the client to its session and accepts it. resumed is nil for a new connection.
+func (in *inbound) establishSession(pk *packets.Connect, authData []byte, resumed *resumption) error {
 	c, s := in.client, in.server
 	if err := c.assignNamespace(); err != nil {
 		return err
@@ -232,6 +243,11 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 	if err := c.checkGaveUp(); err != nil {
 		return err
 	}
+	if resumed == nil {
+		c.planKeeping(pk)
+	} else if err := in.prepareResume(resumed); err != nil {
+		return err
+	}
 	var changes storeChanges
 	until := time.Now().Add(inputWaitTime)
 	a, err := s.attach(c, pk.CleanStart, until)
@@ -244,8 +260,13 @@ func (in *inbound) establishSession(pk *packets.Connect, authData []byte) error 
 		return err
 	}
 	s.pendingWills.resolve(c, !a.present && a.ended == nil, pk.ClientID == "")
-	ack.SessionPresent = a.present && pk.Version != packets.V31
-	err = c.appendPacket(ack)
+	if resumed != nil {
+		a.session.continueResumed(c, resumed)
+	} else {
+		a.session.issueTicket(c)
+		ack.SessionPresent = a.present && pk.Version != packets.V31
+		err = c.appendPacket(ack)
+	}
 	c.session.Store(a.session)
 	s.storeWill(c)
 	in.self = a.session
@@ -390,6 +411,10 @@ func (s *Server) connack(c *Client, pk *packets.Connect, authData []byte) *packe
 // and returns the reason [MQTT-3.1.4-2].
 func (in *inbound) refuseConnect(err error) error {
 	c := in.client
+	if c.Resumed() {
+		c.refuseResume(err)
+		return err
+	}
 	for _, notify := range c.hooks().onConnectRefused {
 		notify(c, err)
 	}

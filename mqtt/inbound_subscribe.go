@@ -383,7 +383,7 @@ func (in *inbound) finishUnsubscribe(pk *packets.Unsubscribe, ack *packets.Unsub
 		return nil
 	}
 	refusal := storeRefusal(err)
-	if in.client.version != packets.V5 || unknownOutcome(err) {
+	if in.client.version != packets.V5 || unknownOutcome(err) || in.server.options.storeLost() != nil {
 		return refusal
 	}
 	for i := range ack.Codes {

@@ -362,6 +362,9 @@ func (c *Client) sendDeferredAck(a *pendingAck, over bool) (ends bool) {
 		return false
 	}
 	if reason == nil {
+		if a.t == packets.TypePubcomp && c.Resumed() { // the last leader may have handled the PUBREL too
+			a.code = packets.CodeSuccess
+		}
 		c.appendAcks(a.t, a.id, 1+int(a.more), a.code, a.reason)
 		return false
 	}

@@ -23,6 +23,8 @@ type retainedCursor struct {
 	found      []*retainedMessage // matches up to last
 	next       int                // index in found of the next match to return
 	queued     string             // topic of the last match that was added to the backlog
+	refresh    bool               // it is for a resumed connection; see retained_refresh.go
+	oldest     uint64             // a refresh skips the messages up to this seq
 }
 
 // cursor creates a cursor and, atomically with that, calls put to add the subscription to the index. The
@@ -77,13 +79,16 @@ const (
 // take returns the next match. It returns nil if the caller should call again to keep scanning or, with done
 // set, if there are no more matches.
 func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool) {
+	if cur.newest == seqAtStart {
+		cur.newest = r.lastSeq()
+	}
 	if cur.next == len(cur.found) && !cur.ended {
 		cur.advance(r, now)
 	}
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
 		cur.next++
-		if e.seq.Load() <= cur.newest && !e.message.expired(now) && (cur.sub == nil || !cur.sub.isFalseMatch(e.message.Topic) && cur.sub.delivers(e.message.Topic)) {
+		if e.seq.Load() <= cur.newest && !cur.skips(e) && !e.message.expired(now) && (cur.sub == nil || !cur.sub.isFalseMatch(e.message.Topic) && cur.sub.delivers(e.message.Topic)) {
 			return e.message, false
 		}
 	}
@@ -154,7 +159,7 @@ func (cur *retainedCursor) keepMatches(now instant) {
 
 // isStored reports whether the cursor is stored with its subscription; cur may be nil.
 func (cur *retainedCursor) isStored() bool {
-	return cur != nil && cur.newest > 0 && cur.sub.qos > 0
+	return cur != nil && cur.newest > 0 && cur.sub.qos > 0 && !cur.refresh
 }
 
 // stored returns the stored form of the subscription, including the cursor's position.

@@ -191,11 +191,15 @@ func (pub *publication) deliver(rc *receiver) {
 	if c != nil && !rc.session.qos0Waits.Load() {
 		if pub.retain {
 			rc.session.awaitRetained()
+			c.kept().confirmRetainedAfter(confirmDelivered)
 		}
 		pub.sendQoS0(c, rc, retain)
 		return
 	}
-	if c != nil || r.server.current.Load().Capabilities.QueueQoS0Messages { // [MQTT-4.6.0-5]
+	if c != nil || r.server.current.Load().Capabilities.QueueQoS0Messages || rc.session.awaitsResume() { // [MQTT-4.6.0-5]
+		if pub.retain {
+			c.kept().confirmRetainedAfter(confirmDelivered)
+		}
 		rc.session.deliver(pub, delivery{msg: pub.asMessage(), subscriptionIDs: rc.subscriptionIDs, retain: retain, receivedAt: r.now})
 		return
 	}

@@ -62,6 +62,7 @@ type Server struct {
 	lastSessionID  atomic.Uint64 // the highest session number used in the store
 	pendingWills   pendingWills
 	willExtension  willExtension
+	awaited        awaitedSessions
 	repair         storeRepair
 	coalescer      flushCoalescer
 	keys           atomic.Uint64
@@ -273,6 +274,7 @@ func (s *Server) serveLocked() error {
 		return ErrServerClosed
 	}
 	s.state = stateServing
+	s.awaited.start(s)
 	close(s.serving)
 	s.goroutines.Go(func() { s.deadlines.Run(s.done) })
 	if s.options.Store != nil {

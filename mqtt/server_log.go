@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hangup"
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
@@ -56,6 +57,10 @@ func (l *limitedLog) allows() bool {
 
 // logEnd logs the end of a connection.
 func (c *Client) logEnd(reason error, connected bool) {
+	if _, notResumed := errors.AsType[resume.Reason](reason); notResumed { // the client's node counts it
+		c.server.log.Debug("connection closed", c.endAttributes(reason)...)
+		return
+	}
 	code, bad := errors.AsType[packets.Code](reason)
 	bad = bad && code != packets.ErrSessionTakenOver && code != packets.ErrServerShuttingDown && code != packets.ErrAdministrativeAction
 	if bad {

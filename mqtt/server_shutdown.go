@@ -118,6 +118,9 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 				return !holds
 			}
 			waits := c.hasUndelivered()
+			if c.kept() != nil {
+				waits = c.delaysHandOver(start)
+			}
 			if waits && !last && !c.isSilent(start) {
 				return false
 			}

@@ -50,6 +50,9 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	if s.dedup.hasFlows() && s.dedup.advanceFlow(c, t, id, code) {
 		return true
 	}
+	if s.awaitsEarlierAcks() && s.takeEarlierAck(t, id) {
+		return true
+	}
 	d := s.window.find(id)
 	if d == nil {
 		return false

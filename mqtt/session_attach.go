@@ -16,7 +16,9 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	if s.client == nil && s.offlineCounted {
 		s.server.stats.offline.Add(-1)
 	}
-	s.offlineCounted = false
+	if s.offlineCounted = false; s.backlog != nil {
+		s.setConnection(c)
+	}
 	s.client, s.connectedAt = c, clock.Microseconds(c.connectedAt)
 	if s.username == "" {
 		s.username = c.username
@@ -44,8 +46,8 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.will, s.expiresAt = nil, 0 // a new connection cancels a delayed Will [MQTT-3.1.3-9]
 	s.server.deadlines.Stop(&s.deadline)
 	if s.backlog != nil {
-		s.backlog.will, s.backlog.disconnectedAt = nil, time.Time{}
-		if expiry > 0 { // otherwise storeWill writes a separate record
+		s.backlog.will, s.backlog.disconnectedAt, s.backlog.crashed = nil, time.Time{}, false
+		if expiry > 0 || c.kept() != nil { // otherwise storeWill writes a separate record
 			s.backlog.will = c.storableWill(c.will.Load())
 		}
 	}
@@ -91,6 +93,9 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	defer s.unlock()
 	if s.client != c {
 		return false, false
+	}
+	if s.backlog != nil {
+		s.setConnection(nil)
 	}
 	s.client = nil
 	s.setOnline(nil)
@@ -143,6 +148,9 @@ func (s *session) expiryFrom(since instant) instant {
 	if seconds == expiryNever || s.collector != nil || s.peer != nil {
 		return 0
 	}
+	if seconds > 0 && s.backlog != nil && s.backlog.crashed {
+		since += instant(crashUncertainty)
+	}
 	return max(1, since+instant(seconds)*instant(time.Second))
 }
 
@@ -162,7 +170,7 @@ func (s *session) scheduleLocked() {
 // Expire is the timer callback: the Will is due, or the session has expired.
 func (s *session) Expire(now instant) {
 	s.mu.Lock()
-	if s.ended || s.client != nil {
+	if s.ended || s.client != nil || s.isAwaited() {
 		s.mu.Unlock()
 		return
 	}

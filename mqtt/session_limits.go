@@ -156,7 +156,7 @@ const (
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
 	switch {
-	case s.dedup.hasFlows() || s.peer != nil && s.peer.paused:
+	case s.dedup.hasFlows() || s.peer != nil && s.peer.paused || s.awaitsEarlierAcks():
 		return false
 	case n == 0:
 		return true

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"sync"
 
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -76,6 +77,9 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner str
 	if existing != nil && existing.isEnding() {
 		existing = nil
 	}
+	if c.Resumed() && !existing.awaits(c.connectionNumber()) { // it never takes over, and never creates a session
+		return a, resume.SessionChanged
+	}
 	// A session created without a username has no owner. The first user to resume it becomes the owner.
 	if existing != nil && existing.username != "" && existing.username != c.username && !s.current.Load().SessionsOpenToAnyUser {
 		if a.holder = existing.current(); a.holder != nil || existing.username != formerOwner {
@@ -99,7 +103,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner str
 		if holder := existing.current(); holder != nil && !at.hasAwaited(holder) {
 			return attachment{holder: holder}, nil
 		}
-		if cleanStart || !existing.durable() {
+		if !c.Resumed() && (cleanStart || !existing.durable()) {
 			if existing.backlog != nil && s.options.Store.Err() != nil { // it cannot be deleted, and would reappear after a restart
 				return a, storeUnavailable(s.options.Store.Err())
 			}
@@ -110,7 +114,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner str
 	}
 	if a.session == nil {
 		a.session = s.newSession(c.clientID, c.username)
-		if c.sessionExpiry > 0 && s.options.Store != nil {
+		if c.sessionExpiry > 0 && s.options.Store != nil || c.kept() != nil {
 			a.session.backlog = newBacklog(s.lastSessionID.Add(1))
 		}
 		if sh.sessions == nil {

@@ -39,7 +39,7 @@ func (s *session) pumpLocked(c *Client) (more bool) {
 		defer s.recordStreaming(now)
 	}
 	for budget := pumpBudget; budget > 0; budget-- {
-		if s.isStreaming() && (s.retainedNext || !s.hasQueued()) {
+		if s.isStreaming() && (s.retainedNext && !s.cursors[0].refresh || !s.hasQueued()) { // a refresh must follow older values
 			s.retainedNext = false
 			sent, room := s.sendRetained(c, now)
 			if !room {

@@ -67,6 +67,9 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 	}
 	old := sess.subscriptions.get(sub.filter)
 	cur := s.addSubscription(sess, sub, true)
+	if cur != nil {
+		sess.client.kept().expectAllRetained()
+	}
 	if !sub.repeats(old) || cur.isStored() || sub.replay != nil || old.replay != nil {
 		sess.backlog.confirmed.invalidate()
 	}

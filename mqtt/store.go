@@ -161,7 +161,8 @@ type StoredSession struct {
 	// Listener and Remote are where the client connected from when it set the Will.
 	Listener string
 	Remote   Remote
-	// SentBefore is the place before which deliveries may have been sent; those are resent with DUP.
+	// SentBefore is the place before which deliveries may have been sent; those are resent with DUP. It is not
+	// needed while the session has a connection, and a cluster then uses it to identify that connection.
 	SentBefore uint64
 }
 

@@ -119,6 +119,8 @@ func (s *Server) totalsTx() StoreTx {
 type deferredLoad struct {
 	expired []*session // sessions that expired while the server was down
 	ended   []*session // ended sessions that still have shared messages to reassign
+
+	hasTotals bool
 }
 
 // loadStore loads the stored state once, for Serve or for the first publish or subscribe before it. Queues
@@ -173,6 +175,7 @@ func (s *Server) loadStore() error {
 			s.deferredLoad.ended = append(s.deferredLoad.ended, s.loadEnded(&state.Sessions[i]))
 		}
 	}
+	s.deferredLoad.hasTotals = !state.At.IsZero()
 	s.storeLoaded.Store(true)
 	s.log.Info("restored", "sessions", len(state.Sessions)-len(s.pendingWills.byID), "expired", len(s.deferredLoad.expired),
 		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
@@ -202,6 +205,9 @@ func (s *Server) loadOrLog() {
 
 // finishLoad does the work that loadStore deferred to Serve.
 func (s *Server) finishLoad() {
+	if s.deferredLoad.hasTotals { // after a crash, the time of an earlier run must not count for the clients of this one
+		s.storeTotals()
+	}
 	s.pendingWills.startRestartDelay()
 	left := s.deferredLoad
 	s.deferredLoad = deferredLoad{}
@@ -235,12 +241,17 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 		if state.Sessions[i].ClientID == "" {
 			continue // it has ended
 		}
-		if isWillRecord(&state.Sessions[i]) {
-			s.pendingWills.load(&state.Sessions[i])
-			continue
+		from := &state.Sessions[i]
+		var sess *session
+		if connection := s.awaitedConnection(from, state.At); connection != 0 {
+			sess = s.loadAwaited(from, connection)
+		} else if isWillRecord(from) {
+			s.pendingWills.load(from)
+		} else {
+			sess = s.loadSession(from, state.At)
 		}
-		if sess := s.loadSession(&state.Sessions[i], state.At); sess != nil {
-			sessions[state.Sessions[i].Session] = sess
+		if sess != nil {
+			sessions[from.Session] = sess
 		}
 	}
 	for i := range state.Subscriptions {
@@ -258,6 +269,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 
 // unloadSessions undoes loadSessions, so that Serve can be retried.
 func (s *Server) unloadSessions(sessions map[uint64]*session) {
+	s.awaited.sessions, s.awaited.wills = nil, nil
 	for _, sess := range sessions {
 		s.registry.remove(sess)
 		_, _, subscriptions, _ := sess.markEnded()
@@ -278,6 +290,7 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 	}
 	b := newBacklog(from.Session)
 	b.sent, b.sentBefore, b.disconnectedAt = sent, sent, since
+	b.crashed = from.DisconnectedAt.IsZero() && !lived.IsZero()
 	b.opened.Store(false)
 	return s.restoreOffline(&StoredClient{
 		ClientID: from.ClientID, Username: from.Username, Version: from.Version,
@@ -285,6 +298,10 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 		Will: from.Will, Listener: from.Listener, Remote: from.Remote,
 	}, b, since.Equal(lived))
 }
+
+// crashUncertainty is how long a server may have run after it last stored its totals. A session that was connected during
+// a crash expires that much later, so that it never expires early.
+const crashUncertainty = maintainInterval + time.Second
 
 // maximumStorePending is the number of uncommitted bytes at which readers are paused.
 const maximumStorePending = 64 << 20

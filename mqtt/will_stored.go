@@ -31,7 +31,7 @@ func (c *Client) willRecord() *willRecord {
 
 // storeWill stores the Will Message of an accepted connection without a durable session.
 func (s *Server) storeWill(c *Client) {
-	if s.options.Store == nil || c.sessionExpiry > 0 || c.storableWill(c.will.Load()) == nil {
+	if s.options.Store == nil || c.sessionExpiry > 0 || c.kept() != nil || c.storableWill(c.will.Load()) == nil {
 		return
 	}
 	s.addWillRecord(c)
@@ -145,23 +145,33 @@ func (pw *pendingWills) has(clientID string) bool {
 
 // load adds a Will Message loaded from the store.
 func (pw *pendingWills) load(from *StoredSession) {
-	sess := pw.server.newSession(from.ClientID, from.Username)
-	sess.version = from.Version
-	c := sess.offlineClient()
-	c.listener = from.Listener
-	c.SetValue(remoteKey{}, from.Remote)
+	c := pw.server.storedWillClient(from)
 	c.SetValue(willRecordKey{}, &willRecord{number: from.Session})
-	c.will.Store(from.Will)
 	pw.mu.Lock()
 	defer pw.mu.Unlock()
 	pw.add(c, 0)
 }
 
+// storedWillClient returns a client without a connection that has a record's Will Message.
+func (s *Server) storedWillClient(from *StoredSession) *Client {
+	sess := s.newSession(from.ClientID, from.Username)
+	sess.version = from.Version
+	c := sess.offlineClient()
+	c.listener = from.Listener
+	c.SetValue(remoteKey{}, from.Remote)
+	c.will.Store(from.Will)
+	return c
+}
+
 // awaitReturn delays the Will of a client whose session ends with its connection, by WillRestartDelay.
 func (pw *pendingWills) awaitReturn(c *Client) {
-	if c.will.Load() != nil {
-		pw.publishAt(c, pw.server.clock.After(pw.server.current.Load().WillRestartDelay))
+	if c.will.Load() == nil {
+		return
 	}
+	if c.kept() != nil && !c.willDenied { // it was in the record of the session
+		pw.server.addWillRecord(c)
+	}
+	pw.publishAt(c, pw.server.clock.After(pw.server.current.Load().WillRestartDelay))
 }
 
 // publishAt publishes a client's Will Message at the given time, unless the client returns before.

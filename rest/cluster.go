@@ -157,7 +157,7 @@ func (api *clusterAPI) clusterOperations(a huma.API) {
 	})
 	register(a, operation{
 		id: "transferCluster", method: http.MethodPost, path: "/cluster/transfer", scope: ScopeAdmin, tag: "cluster",
-		summary: "Transfer leadership to another node", description: "Clients are disconnected. New connections wait until the transfer completes, which takes well under a second.",
+		summary: "Transfer leadership to another node", description: "Clients are disconnected, unless another node keeps their connections. New connections wait until the transfer completes, which takes well under a second.",
 		errors: []int{http.StatusConflict, http.StatusNotFound},
 	}, func(ctx context.Context, in *transferInput) (*body[ClusterSuccessor], error) {
 		var next ClusterSuccessor

@@ -19,7 +19,7 @@ sized_tests() {
 run() {
 	case $1 in
 	regression | fuzz) make "$1" ;;
-	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|HistoriesWithBatching|BridgeHistories' ./mqtt ./hooks/bridge/broker ;;
+	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt &&
 			long "$(sized_tests topics hooks cmd)" ./topics ./hooks/... ./cmd/... &&

@@ -120,7 +120,7 @@ func (*Hook) OnUnsubscribe(_ *mqtt.Client, pk *packets.Unsubscribe) *packets.Uns
 
 // OnSessionEstablished adds the automatic subscriptions, and then announces the client.
 func (h *Hook) OnSessionEstablished(c *mqtt.Client, pk *packets.Connect) {
-	if subs := h.subscriptionsOf(c); len(subs) > 0 {
+	if subs := h.subscriptionsOf(c); len(subs) > 0 && !c.Resumed() {
 		if _, err := h.server.SubscribeClient(c.ID(), subs, 0); err != nil && !errors.Is(err, mqtt.ErrNoSession) {
 			h.warn(err, "client_id", c.ID())
 		}

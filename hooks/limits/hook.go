@@ -165,7 +165,7 @@ func (h *Hook) OnConnect(cl *mqtt.Client, pk *packets.Connect) error {
 	if err := h.checkBans(clientID, c); err != nil {
 		return err
 	}
-	if from := ratelimit.SourcePrefix(c.addr); from.IsValid() && !h.settings.Load().ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
+	if from := ratelimit.SourcePrefix(c.addr); from.IsValid() && !cl.Resumed() && !h.settings.Load().ratesAt(cl.Listener()).connects.Take(from, time.Now()) {
 		return &packets.Error{Code: packets.ErrConnectionRateExceeded, Detail: "too many connection attempts from this address"}
 	}
 	if tenants {
@@ -267,7 +267,7 @@ func (h *Hook) OnSessionEstablish(cl *mqtt.Client, _ *packets.Connect) {
 	}
 	s := h.settings.Load()
 	f := &s.Flapping
-	if f.Count == 0 {
+	if f.Count == 0 || cl.Resumed() {
 		return
 	}
 	ban := Ban{ClientID: cl.ID(), Username: cl.Username(), Automatic: true, Reason: "reconnected too often"}

@@ -107,6 +107,12 @@ func (w *writer) advanceLocked(s *sender, limit int) int {
 	return n
 }
 
+func (w *writer) hasBacklog(s *sender) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return s.backlog != nil
+}
+
 // flush makes the edge's next frame follow everything that the stream has sent so far.
 func (w *writer) flush(s *sender) {
 	w.mu.Lock()

@@ -5,10 +5,12 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/conninfo"
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/internal/syserr"
 )
@@ -16,11 +18,14 @@ import (
 // client is a client's connection at the edge. This file has its reading side and its life cycle, and
 // client_write.go its writing side.
 type client struct {
-	link      *Uplink
-	listener  string
-	conn      net.Conn
-	transport socket.Transport // nil until start
-	out       sender
+	link       *Uplink
+	listener   string
+	conn       net.Conn
+	transport  socket.Transport // nil until start
+	out        sender
+	tracker    *resume.Tracker // nil without a Keeper
+	graceUntil atomic.Int64    // a time.Duration since Uplink.began; see endBody
+	resuming   bool            // the leader has yet to accept the resumed connection; owned by the link's reader
 
 	// Owned by the goroutine that reads.
 	turn       *socket.Turn // nil unless the reader runs inline
@@ -38,6 +43,10 @@ type client struct {
 	closed bool   // the leader has closed the stream, or the link has ended
 	linger bool
 	missed bool // the poller reported input while the connection was being read
+
+	keep       bool // it was closed because the leader is stopping or gone
+	inputEnded bool // the client has closed the connection, or a read has failed
+	evicted    bool
 
 	in      window
 	pending []byte        // from the leader, not yet written
@@ -85,7 +94,7 @@ const (
 )
 
 var (
-	errStreamClosed = errors.New("the stream is closed")
+	errStreamClosed = errors.New("the stream is closed or paused")
 	errEvicted      = errors.New("this node is shutting down")
 )
 
@@ -103,7 +112,17 @@ func (c *client) resolve(err error) bool {
 
 // start takes ownership of the connection, and reads it on a new goroutine unless it is abandoned.
 func (c *client) start(abandoned bool) {
-	transport, conn := socket.NewTransport(c.conn, buffer.Large), c.conn
+	c.adopt(socket.NewTransport(c.conn, buffer.Large))
+	if abandoned {
+		c.link.wg.Go(func() { c.finish(syserr.ECONNRESET) })
+		return
+	}
+	c.link.wg.Go(c.resume)
+}
+
+// adopt starts writing to the connection's transport.
+func (c *client) adopt(transport socket.Transport) {
+	conn := c.conn
 	if taken, ok := transport.(net.Conn); ok {
 		conn = taken
 	}
@@ -121,11 +140,6 @@ func (c *client) start(abandoned bool) {
 	if flush {
 		c.flush()
 	}
-	if abandoned {
-		c.link.wg.Go(func() { c.finish(syserr.ECONNRESET) })
-		return
-	}
-	c.link.wg.Go(c.resume)
 }
 
 // resume is the reader's goroutine for a new or interrupted connection, which may have a request waiting.
@@ -156,24 +170,35 @@ func (c *client) read(last error) {
 	}
 }
 
-// forward sends input to the leader, and waits for credit if necessary. It is the transport's Feeder.
-func (c *client) forward(buf []byte, _ int) ([]byte, error) {
-	defer buffer.Release(buf)
-	c.active = true
-	c.recordRead(len(buf))
-	for rest := buf; ; {
-		n, wait, ok := c.link.w.sendData(&c.out, rest)
+// send sends input to the leader, and waits for credit if necessary.
+func (c *client) send(b []byte) error {
+	for {
+		n, wait, ok := c.link.w.sendData(&c.out, b)
 		if !ok {
-			return nil, errStreamClosed
+			return errStreamClosed
 		}
-		if rest = rest[n:]; len(rest) == 0 {
-			break
+		if b = b[n:]; len(b) == 0 {
+			return nil
 		}
 		c.leaveLoop()
 		select {
 		case <-wait:
 		case <-c.link.w.done:
 		}
+	}
+}
+
+// forward is the transport's Feeder.
+func (c *client) forward(buf []byte, _ int) ([]byte, error) {
+	defer buffer.Release(buf)
+	c.active = true
+	c.recordRead(len(buf))
+	c.tracker.FromClient(buf)
+	if err := c.send(buf); err != nil {
+		return nil, err
+	}
+	if c.isPaused() {
+		return nil, errStreamClosed
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +234,7 @@ func (c *client) checkDrainLocked() error {
 func (c *client) idle(last error) (isParked bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
+	if c.closed || c.isPaused() {
 		return false, errStreamClosed
 	}
 	if c.drain != nil {
@@ -311,7 +336,7 @@ func (c *client) evict() bool {
 	if c.drain == nil {
 		c.drain = new(drain)
 	}
-	c.drain.evict = true
+	c.drain.evict, c.evicted = true, true
 	c.interruptLocked()
 	return true
 }
@@ -320,15 +345,19 @@ func (c *client) evict() bool {
 func (c *client) close(mode closeMode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed, c.linger = true, mode == closeLinger
+	c.closed, c.linger, c.keep = true, mode == closeLinger, mode == closeKeep
 	c.interruptLocked()
 }
 
 // finish tells the leader why the input has ended. The connection stays open until the leader closes the stream,
 // since the client may be waiting for answers.
 func (c *client) finish(err error) {
-	c.link.w.send(&c.out, kindEnd, c.link.endBody(err))
+	ended := !errors.Is(err, errStreamClosed)
+	if ended {
+		c.link.w.send(&c.out, kindEnd, c.endBody(err))
+	}
 	c.mu.Lock()
+	c.inputEnded = ended
 	closed := c.closed
 	if !closed {
 		c.state = finished
@@ -352,7 +381,7 @@ func (l *Uplink) endBody(err error) []byte {
 	return append([]byte{byte(endFailed)}, text[:min(len(text), maxData)]...)
 }
 
-// shutDown closes the connection. It runs once, after the stream is closed and the reader has stopped.
+// shutDown closes the connection, or passes it to the Keeper. It runs once, after the stream is closed and the reader has stopped.
 func (c *client) shutDown() {
 	defer c.link.wg.Done() // for Uplink.open
 	c.link.pollers.remove(c)
@@ -361,13 +390,18 @@ func (c *client) shutDown() {
 	if c.writing {
 		written = await(&c.written)
 	}
-	linger := c.linger
+	linger, timeout := c.linger, closeWriteTimeout
+	if c.keep && c.tracker.Check() == nil {
+		timeout = keepWriteTimeout
+	}
 	c.mu.Unlock()
 	if written != nil {
-		_ = c.conn.SetWriteDeadline(time.Now().Add(closeWriteTimeout)) // an error surfaces on the next write
+		_ = c.conn.SetWriteDeadline(time.Now().Add(timeout)) // an error surfaces on the next write
 		<-written
 	}
-	c.releaseWindow()
+	if c.releaseWindow(); c.passToKeeper() {
+		return
+	}
 	if t, layered := c.transport.(socket.Layered); layered && linger {
 		t.Block()
 	}

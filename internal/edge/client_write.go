@@ -162,7 +162,7 @@ func (c *client) failLocked(err error) {
 	case errors.Is(err, syserr.EPIPE), errors.Is(err, syserr.ECONNRESET), errors.Is(err, io.ErrClosedPipe):
 		c.interruptLocked()
 	default:
-		c.link.w.send(&c.out, kindEnd, c.link.endBody(err))
+		c.link.w.send(&c.out, kindEnd, c.endBody(err))
 	}
 }
 

@@ -1,6 +1,7 @@
 // Package edge carries the connections of many clients over one link, from the cluster node that has accepted
 // them to the leader. In that role a node is called an edge. The edge handles TLS, WebSocket and the system calls
-// for each client; the leader gets plain MQTT bytes in batches. The package looks only at the types and sizes of packets.
+// for each client; the leader gets plain MQTT bytes in batches. Package resume follows the packets; this one looks
+// only at their types and sizes.
 //
 // The edge's end of a link is an Uplink, and the leader's end a Downlink. A client is one stream:
 //
@@ -19,5 +20,6 @@
 // Before a client's new connection takes over, the broker must have everything that the old one sent. Stream.Sync
 // therefore has the edge forward what is left in the old socket, and waits for its answer.
 //
-// When a link fails, the edge closes its clients, and the leader's streams end with hangup.ErrInterrupted.
+// When a link fails, the leader's streams end with hangup.ErrInterrupted. The edge holds the clients that have a ticket,
+// and resumes them on the next leader (keeper.go). It closes the others.
 package edge

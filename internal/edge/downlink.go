@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/hangup"
 	"github.com/linnetmq/linnet/internal/ratelimit"
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/packets"
@@ -35,12 +36,17 @@ type DownlinkOptions struct {
 	// Settings returns the settings that the leader applies to clients, for UplinkOptions.OnSettings. It is called for
 	// each new client and heartbeat, and must not block. It may be nil.
 	Settings func() string
+	// KeepMode returns which clients of a listener may be resumed on the next leader. nil means none.
+	KeepMode func(listener string) resume.Mode
+	// Lineage identifies the history of the store. A connection is resumed only if its last leader had the same.
+	Lineage string
 }
 
 // Downlink is the leader's end of a link.
 type Downlink struct {
 	options   DownlinkOptions
 	w         *writer
+	lineage   []byte // see hashLineage
 	wg        sync.WaitGroup
 	clients   atomic.Int64
 	issuers   atomic.Pointer[[]*x509.Certificate] // of the last client certificate
@@ -59,13 +65,16 @@ type Downlink struct {
 
 // NewDownlink starts serving a connection to an edge. The caller must call Close.
 func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
-	l := &Downlink{options: o, w: newWriter(conn, o.Timing), done: make(chan struct{})}
+	l := &Downlink{options: o, w: newWriter(conn, o.Timing), lineage: hashLineage(o.Lineage), done: make(chan struct{})}
 	if o.Hashers > 0 {
 		l.hashSlots = ratelimit.NewQueue(o.Hashers)
 	}
 	l.guard.Replace, l.guard.began = l.replaceReader, time.Now()
 	l.sendSettings()
 	l.wg.Go(l.w.run)
+	if o.KeepMode != nil {
+		l.wg.Go(l.announceStop)
+	}
 	l.startReader(nil)
 	return l
 }
@@ -119,7 +128,20 @@ func (l *Downlink) end(r *reader, err error) {
 }
 
 // opening is the body of kindOpen.
-type opening = conninfo.Info
+type opening struct {
+	conninfo.Info
+	Keep   bool            `json:"keep,omitempty"`   // the edge can keep the connection, and wants a ticket
+	Resume *resume.Request `json:"resume,omitempty"` // nil for a new connection
+}
+
+func (l *Downlink) isStopping() bool {
+	select {
+	case <-l.options.Stopping:
+		return true
+	default:
+		return false
+	}
+}
 
 // open starts a stream. The edge uses the lowest numbers, so the table has no large gaps.
 func (l *Downlink) open(f *frame) error {
@@ -129,16 +151,17 @@ func (l *Downlink) open(f *frame) error {
 	if uint64(f.stream) >= uint64(len(l.streams)) || l.streams[f.stream] != nil {
 		return fmt.Errorf("%w: stream %d cannot be opened", errProtocol, f.stream)
 	}
-	select {
-	case <-l.options.Stopping:
+	if l.isStopping() {
 		return nil
-	default:
 	}
 	l.sendSettings()
 	s, body := newStream(l, f.stream), string(f.body)
 	l.streams[f.stream] = s
 	l.wg.Go(func() {
 		if err := l.accept(s, body); err != nil {
+			if reason, ok := errors.AsType[resume.Reason](err); ok {
+				s.Refuse(reason)
+			}
 			_ = s.closeWith(closeRefused, err.Error()) // the broker may have closed it
 		}
 	})
@@ -150,8 +173,8 @@ func (l *Downlink) accept(s *Stream, body string) error {
 	if err := json.Unmarshal([]byte(body), &info); err != nil {
 		return fmt.Errorf("%w: %w", errProtocol, err)
 	}
-	conn, err := s.describe(&info)
-	if err != nil {
+	conn, err := s.describe(&info.Info)
+	if err = cmp.Or(err, s.prepareKeeping(&info)); err != nil {
 		return err
 	}
 	return l.options.Accept(info.Listener, conn)

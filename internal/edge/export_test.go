@@ -8,3 +8,13 @@ func (p *Pollers) KeepBusy() {
 		p.loop.SetBusy(math.MaxInt64)
 	}
 }
+
+// HasData reports whether a sequence of frames has a data frame.
+func HasData(frames []byte) bool {
+	for f, rest, ok := cutFrame(frames); ok; f, rest, ok = cutFrame(rest) {
+		if f.kind == kindData {
+			return true
+		}
+	}
+	return false
+}

@@ -42,6 +42,10 @@ const (
 	kindBlock    kind = 11 // to the edge: an offset, and data that is also stored there in the history
 	kindRepeat   kind = 12 // to the edge: the offset and size of data in the history
 	kindSettings kind = 13 // to the edge, as the first frame and after each change; see DownlinkOptions.Settings
+
+	// Release 0.5 ignores the following kinds, and does not ask for tickets.
+	kindTicket kind = 14 // to the edge: the connection may be resumed, or has been; see stream_keep.go
+	kindPause  kind = 15 // to the edge: the leader is stopping, so leave further input to the next one
 )
 
 // endReason says why a client's input has ended.
@@ -61,6 +65,7 @@ const (
 	closeNow     closeMode = 0
 	closeLinger  closeMode = 1 // see socket.Linger
 	closeRefused closeMode = 2 // the leader has not accepted the stream
+	closeKeep    closeMode = 3 // the leader is stopping, and the connection may be resumed on the next one
 )
 
 const (

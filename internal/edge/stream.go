@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/loopback"
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/socket"
 )
 
@@ -29,6 +30,8 @@ type Stream struct {
 	watched        int8 // for how many more frames a slow one diverts the stream
 	queued, active bool // it is in the idleQueue, and has had input since it was added
 
+	keepMode resume.Mode // set before the broker gets the stream
+
 	mu       sync.Mutex
 	consumer socket.Consumer // nil until Attach, and after Close
 	remote   string          // the client's address
@@ -40,6 +43,9 @@ type Stream struct {
 	blocking bool // Serve waits for the next input
 	closed   bool
 	match    matchResult // the answer to MatchPassword
+
+	handedOver bool
+	request    *resume.Request // of a resumed stream, until the broker accepts it
 }
 
 // sharedInfo is the part of a connection's description that most clients have in common.
@@ -56,6 +62,7 @@ type rareState struct {
 	certificateName             string
 	movedTo                     string // a new address that is not reported until OnMove
 	onMove                      func()
+	refusal                     resume.Reason
 }
 
 func newStream(l *Downlink, id uint32) *Stream {
@@ -97,8 +104,12 @@ func (s *Stream) Attach(c socket.Consumer) {
 	if s.in.size = initialWindow; !s.closed {
 		s.consumer = c
 	}
+	resumed := s.request != nil
+	if resumed && !ended {
+		s.injectConnectLocked()
+	}
 	s.mu.Unlock()
-	if ended {
+	if ended || resumed {
 		c.Wake(nil, nil)
 		return
 	}
@@ -364,6 +375,7 @@ func (s *Stream) closeWith(mode closeMode, reason string) error {
 	if s.closed {
 		return net.ErrClosed
 	}
+	mode, reason = s.closeModeLocked(mode, reason)
 	buffer.Release(s.inbox)
 	s.closed, s.consumer, s.inbox = true, nil, nil
 	if s.rare != nil {

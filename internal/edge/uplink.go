@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/internal/hangup"
+	"github.com/linnetmq/linnet/internal/resume"
 )
 
 // ErrLinkDown is returned by Carry if the link ended before the leader had accepted the client.
@@ -46,6 +47,8 @@ type UplinkOptions struct {
 	// Check may refuse a client that the leader has accepted, before anything is read from it. OnSettings has then been
 	// called with the settings that apply to it. It may be nil.
 	Check func(listener string) error
+	// Keeper gets the connections that can be resumed on the next leader. If it is nil, all end with the link.
+	Keeper *Keeper
 }
 
 // Uplink is the edge's end of a link.
@@ -58,6 +61,8 @@ type Uplink struct {
 	done    chan struct{}
 	err     error // why the link has ended; set before done is closed
 	count   atomic.Int64
+	retired atomic.Bool // the leader resumes no more connections
+	paused  atomic.Bool // see kindPause
 
 	// stalled is when the link began or last continued after a pause, as a time.Duration since began.
 	stalled atomic.Int64
@@ -105,15 +110,25 @@ func (l *Uplink) Close() {
 // Carry connects a client of a listener to the leader, and returns once the leader has accepted or closed it. The
 // link then owns conn. After an error nothing has been read from conn, and the caller still owns it.
 func (l *Uplink) Carry(ctx context.Context, listener string, conn net.Conn) error {
-	body, err := json.Marshal(conninfo.Of(listener, conn))
+	body, err := json.Marshal(opening{Info: *conninfo.Of(listener, conn), Keep: l.options.Keeper != nil})
 	if err != nil {
 		return err
 	}
 	if len(body) > maxBody {
 		return fmt.Errorf("the client's certificates take %d bytes; the maximum is %d", len(body), maxBody)
 	}
+	c := &client{link: l, conn: conn, listener: listener, tracker: l.options.Keeper.newTracker()}
+	if err := l.offer(ctx, c, body, net.ErrClosed); err != nil {
+		return err
+	}
+	c.start(l.recentlyStalled() && hangup.Detected(conn))
+	return nil
+}
+
+// offer opens a stream, and waits for the leader's answer. If that fails, the stream ends with the given error.
+func (l *Uplink) offer(ctx context.Context, c *client, body []byte, end error) (err error) {
 	answer := make(chan error, 1)
-	c := &client{link: l, conn: conn, listener: listener, answer: answer, in: window{size: initialWindow}, state: running}
+	c.answer, c.in, c.state = answer, window{size: initialWindow}, running
 	if !l.open(c, body) {
 		return ErrLinkDown
 	}
@@ -124,15 +139,13 @@ func (l *Uplink) Carry(ctx context.Context, listener string, conn net.Conn) erro
 		err = <-answer
 	}
 	if err == nil && l.options.Check != nil {
-		err = l.options.Check(listener)
+		err = l.options.Check(c.listener)
 	}
 	if err != nil {
-		c.abortWrite(net.ErrClosed)
+		c.abortWrite(end)
 		l.wg.Done()
-		return err
 	}
-	c.start(l.recentlyStalled() && hangup.Detected(conn))
-	return nil
+	return err
 }
 
 // open gives a client a stream, and counts it in l.wg. It returns false if the link has ended.
@@ -248,7 +261,9 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 	case !l.heard:
 		notify("")
 	}
-	l.heard = true
+	if l.heard = true; f.kind == kindPause {
+		l.pause()
+	}
 	c := l.find(f.stream)
 	if c == nil {
 		return touched, nil
@@ -259,7 +274,11 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 		if err != nil {
 			return touched, err
 		}
+		if c.resuming { // the CONNACK of a refusal
+			break
+		}
 		l.queued += len(data)
+		c.tracker.ToClient(data)
 		flush, ok := c.queue(data)
 		if !ok {
 			return touched, fmt.Errorf("%w: stream %d has exceeded its credit", errProtocol, f.stream)
@@ -268,27 +287,46 @@ func (l *Uplink) handle(f *frame, touched []*client) ([]*client, error) {
 			touched = append(touched, c)
 		}
 	case kindCredit:
-		l.w.grant(&c.out, f.number())
+		if l.w.grant(&c.out, f.number()); c.resuming { // the leader takes it for a new connection
+			c.resolve(resume.OldLeader)
+		}
 		c.resolve(nil)
+	case kindTicket:
+		if c.tracker.SetTicket(f.body); c.resuming {
+			c.resuming = false
+			c.resolve(nil)
+		}
 	case kindMatch:
 		body := bytes.Clone(f.body)
 		l.wg.Go(func() { l.match(c, body) })
 	case kindSync:
 		c.requestSync(f.number())
 	case kindClose:
-		l.remove(c)
-		mode := closeNow
-		if len(f.body) > 0 {
-			mode = closeMode(f.body[0])
-		}
-		c.close(mode)
-		if mode == closeRefused {
-			c.resolve(RefusedError(f.body[1:]))
-		}
-		c.resolve(nil)
+		l.handleClose(c, f.body)
 	default: // a frame for the whole link, or of a later release
 	}
 	return touched, nil
+}
+
+func (l *Uplink) handleClose(c *client, body []byte) {
+	l.remove(c)
+	mode := closeNow
+	if len(body) > 0 {
+		mode = closeMode(body[0])
+	}
+	if mode == closeKeep {
+		l.retired.Store(true)
+	}
+	switch c.close(mode); {
+	case mode == closeRefused:
+		c.resolve(RefusedError(body[1:]))
+	case c.resuming && mode == closeKeep:
+		c.resolve(ErrLinkDown)
+	case c.resuming:
+		c.resolve(resume.Refused)
+	default:
+		c.resolve(nil)
+	}
 }
 
 // maxQueued is how much data is collected before it is written, unless it is for many clients, whose writes
@@ -312,7 +350,7 @@ func (l *Uplink) flush(touched []*client) []*client {
 	return touched[:0]
 }
 
-// end closes the remaining clients.
+// end closes the remaining clients, or passes them to the Keeper.
 func (l *Uplink) end(err error) {
 	l.w.close(0)
 	l.mu.Lock()
@@ -323,7 +361,7 @@ func (l *Uplink) end(err error) {
 	close(l.done)
 	for _, c := range all {
 		if c != nil && !c.resolve(ErrLinkDown) {
-			c.close(closeNow)
+			c.close(closeKeep)
 		}
 	}
 }

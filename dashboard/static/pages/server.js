@@ -112,7 +112,7 @@ function machines({ signal, may }) {
   }));
   const transfer = h('button', {
     type: 'button', hidden: !may('admin'), onclick: async () => {
-      if (!await ask('Transfer leadership to another node?', 'All clients will be disconnected. New connections wait until the new leader is ready.', 'Transfer')) return;
+      if (!await ask('Transfer leadership to another node?', 'Clients will be disconnected, unless another node keeps their connections. New connections wait until the new leader is ready.', 'Transfer')) return;
       await attempt(async () => `Transferring leadership to ${(await send('POST', 'cluster/transfer')).machine}.`);
     },
   }, 'Transfer leadership');

@@ -91,7 +91,7 @@ func (g *Guard) attempt(cl *mqtt.Client, l login, password []byte, ask func() (d
 	if cost := g.dummyVerify(cl, l, password, err); !isRejection(cost) {
 		return mqtt.Deny, cost
 	}
-	if !g.limiter.failed(l, time.Now()) {
+	if !cl.Resumed() && !g.limiter.failed(l, time.Now()) { // a resumed client repeats credentials that were valid
 		return mqtt.Deny, errLimited
 	}
 	return mqtt.Deny, err

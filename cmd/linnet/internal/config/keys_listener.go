@@ -14,6 +14,12 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 )
 
+// The values of a listener's keep_connections, besides None.
+const (
+	KeepDurable = "durable"
+	KeepAll     = "all"
+)
+
 func (l *Listener) keys() Keys { return onNewStack(l.buildKeys) }
 
 func (l *Listener) buildKeys() Keys {
@@ -95,6 +101,11 @@ func (l *Listener) buildKeys() Keys {
 		{
 			"durability", with(neutral, Choice(&l.Durability, "", Fsync, OS, None)),
 			"Durability level for acknowledgments to clients of this listener. Default: the value of store.durability.",
+		},
+		{
+			"keep_connections", with(neutral, Choice(&l.KeepConnections, KeepDurable, KeepDurable, KeepAll, None)),
+			"Which clients of a cluster's other nodes stay connected when the leader changes. durable: those with a durable session. all: also those with " +
+				"a clean session, which is then stored, so that its QoS 1 and 2 messages cost as much as those of a durable one. See docs/cluster.md.",
 		},
 		{
 			"maximum_packet_size", with(neutral, or(Size(&l.PacketSize, 0, 16, MaxPacketSize), &l.PacketSize, "default").defaulting("default")),

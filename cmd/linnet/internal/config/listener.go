@@ -45,6 +45,7 @@ type Listener struct {
 	AddressFamily    string        // see package bindaddr
 	TCPKeepAlive     time.Duration // 0: no probes
 	Durability       string        // "": as Store says
+	KeepConnections  string
 	PacketSize       uint32        // the largest that a client may send; 0: as Capabilities says
 	MaximumQoS       byte          // if Capabilities does not say less
 	Connections      int           // at a time; 0: as Limits says

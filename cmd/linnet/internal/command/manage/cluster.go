@@ -283,8 +283,9 @@ func newClusterTransfer(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand("transfer [HOST:PORT]", "Transfer leadership to another node",
 		"Transfer leadership to another node, for example before maintenance on the\n"+
-			"leader. Clients are disconnected, as in a restart. When they reconnect, their\n"+
-			"connections wait until the new leader is ready.", f, 0, 1,
+			"leader. Clients of other nodes pause, if their listener's keep_connections\n"+
+			"applies to them. The others are disconnected, and their new connections wait\n"+
+			"until the new leader is ready.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			query := url.Values{}
 			if len(args) == 1 {

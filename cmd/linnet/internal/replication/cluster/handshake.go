@@ -81,6 +81,11 @@ func (n *Node) ClusterID() string {
 	return id
 }
 
+// Lineage identifies the history of this node's data. A restore and Force change it, since both may lose commits.
+func (n *Node) Lineage() string {
+	return fmt.Sprint(n.ClusterID(), " ", n.generation.Load().number)
+}
+
 func (n *Node) id() nodeID { return nodeID{Cluster: n.ClusterID(), Node: n.opts.Address} }
 
 // identifier asks, without a handshake, which node is at an address and whether it supports the handshake.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/edge"
+	"github.com/linnetmq/linnet/internal/resume"
 )
 
 // linksEndpoint is the endpoint for links. No listener can have this ID.
@@ -121,6 +122,17 @@ func (m *Replica) ServeLinks(b Broker, log *slog.Logger) (stop func()) {
 	}
 }
 
+// keepMode converts the setting keep_connections of a listener, which may be nil.
+func keepMode(l *config.Listener) resume.Mode {
+	switch {
+	case l == nil || l.KeepConnections == config.None:
+		return resume.None
+	case l.KeepConnections == config.KeepAll:
+		return resume.All
+	}
+	return resume.Durable
+}
+
 // serveLink serves a link until it fails or ctx ends.
 func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *slog.Logger) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
@@ -131,6 +143,7 @@ func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *s
 	}
 	settings := accessSettings(b.Config, &m.downlinks.digests, m.Committed.managesUsers)
 	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping(), Settings: settings}
+	o.KeepMode, o.Lineage = func(id string) resume.Mode { return keepMode(b.Config().Listener(id)) }, m.Lineage()
 	if hello.Node != m.conf.Address {
 		o.Hashers = max((hello.Cores-1)/hello.Links, 1) // one core is left to the node's connected clients
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/peerconn"
+	"github.com/linnetmq/linnet/internal/resume"
 )
 
 // nodeMetrics returns the handler for the metrics of this process. address is empty on an edge node.
@@ -30,10 +31,40 @@ func (g *gateway) nodeMetrics(address string, credentials *peerconn.Credentials,
 	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "linnet_node_memory_disconnects_total", Help: "Clients that this node has disconnected because they were not reading and its memory budget was reached.",
 	}, func() float64 { return float64(g.links.overBudget.Load()) }))
+	registry.MustRegister(keeperMetrics{g})
 	if credentials != nil {
 		gauge("linnet_node_certificate_expiry_timestamp_seconds", "When this node's cluster certificate expires.", func() float64 { return float64(credentials.Expires().Unix()) })
 	}
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+}
+
+// Metrics about connections that have lost their leader.
+var (
+	connectionsHeld = prometheus.NewDesc("linnet_node_connections_held", "Connections that this node is holding for the next leader.", nil, nil)
+	connectionsKept = prometheus.NewDesc("linnet_node_connections_kept_total", "Connections that this node has resumed on another leader.", nil, nil)
+	connectionsLost = prometheus.NewDesc("linnet_node_connections_not_kept_total",
+		"Connections that this node was meant to keep when the leader changed, but has closed.", []string{"reason"}, nil)
+	unansweredBytes = prometheus.NewDesc("linnet_node_unanswered_bytes", "Copies of packets that this node would repeat to the next leader.", nil, nil)
+)
+
+type keeperMetrics struct{ gateway *gateway }
+
+// Describe implements prometheus.Collector.
+func (keeperMetrics) Describe(to chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{connectionsHeld, connectionsKept, connectionsLost, unansweredBytes} {
+		to <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m keeperMetrics) Collect(to chan<- prometheus.Metric) {
+	stats := m.gateway.links.keeper.Stats()
+	to <- prometheus.MustNewConstMetric(connectionsHeld, prometheus.GaugeValue, float64(stats.Held))
+	to <- prometheus.MustNewConstMetric(connectionsKept, prometheus.CounterValue, float64(stats.Kept))
+	to <- prometheus.MustNewConstMetric(unansweredBytes, prometheus.GaugeValue, float64(stats.Copied))
+	for _, reason := range resume.Reasons {
+		to <- prometheus.MustNewConstMetric(connectionsLost, prometheus.CounterValue, float64(stats.Closed[reason]), string(reason))
+	}
 }
 
 // WithNodeMetrics makes the leader's /metrics answer "?scope=node" for the node that has received the request. Without a

@@ -22,6 +22,7 @@ import (
 type uplinks struct {
 	dialer    *relay // dials links instead of relayed connections
 	pollers   *edge.Pollers
+	keeper    *edge.Keeper
 	wg        sync.WaitGroup
 	reachable retry.State
 	draining  atomic.Bool // see Drainer
@@ -40,6 +41,9 @@ type uplinks struct {
 	refusedAt time.Time      // when that was logged
 }
 
+// defaultCopyBudget limits the copies of unanswered packets on a node without a memory budget.
+const defaultCopyBudget = 256 << 20
+
 // startUplinks keeps links open until the dialer's context ends. The caller must then call wait.
 func startUplinks(dialer *relay, reachesQuorum func() bool, memoryBudget int64) *uplinks {
 	pollers, err := edge.NewPollers()
@@ -47,7 +51,12 @@ func startUplinks(dialer *relay, reachesQuorum func() bool, memoryBudget int64) 
 		dialer.log().Warn("cannot start poller; idle connections use more memory", "err", err)
 	}
 	u := &uplinks{dialer: dialer, pollers: pollers, reachesQuorum: reachesQuorum, memoryBudget: memoryBudget, changed: make(chan struct{})}
+	u.keeper = edge.NewKeeper(edge.KeeperOptions{
+		Link: u.await, Timeout: relayTimeout, Isolated: func() bool { return !reachesQuorum() },
+		MemoryBudget: cmp.Or(memoryBudget/4, defaultCopyBudget), Log: dialer.log,
+	})
 	u.wg.Go(u.run)
+	u.wg.Go(func() { u.keeper.Run(dialer.ctx) })
 	return u
 }
 
@@ -75,7 +84,7 @@ func (u *uplinks) run() {
 }
 
 // use opens the other links to a leader, and returns when one of them fails or another node leads. All are then
-// closed, with their clients.
+// closed, and their clients are closed or held for the next leader.
 func (u *uplinks) use(node string, first net.Conn) {
 	ctx, cancel := context.WithCancel(u.dialer.ctx)
 	defer cancel()
@@ -111,7 +120,7 @@ func (u *uplinks) use(node string, first net.Conn) {
 func (u *uplinks) linkOptions(ctx context.Context, links int) edge.UplinkOptions {
 	return edge.UplinkOptions{
 		Timing: edge.DefaultTiming, Pollers: u.pollers, MatchPassword: matchPassword, MemoryBudget: u.memoryBudget / int64(links),
-		Check: u.check.refusal, Leaving: func() bool { return u.draining.Load() || u.check.unready() != nil },
+		Keeper: u.keeper, Check: u.check.refusal, Leaving: func() bool { return u.draining.Load() || u.check.unready() != nil },
 		OnSettings: func(settings string) {
 			u.updateCheck(func(c *listenerCheck) {
 				if ctx.Err() == nil {
@@ -165,8 +174,9 @@ func (u *uplinks) all() []*edge.Uplink {
 	return u.links
 }
 
-// clients returns how many clients the links carry.
-func (u *uplinks) clients() (n int) {
+// clients returns how many clients the links carry, or are held for the next leader.
+func (u *uplinks) clients() int {
+	n := u.keeper.Stats().Held
 	for _, link := range u.all() {
 		n += link.Clients()
 	}
@@ -181,8 +191,9 @@ func (u *uplinks) held() (n int64) {
 	return n
 }
 
-// evict is edge.Uplink.Evict for all links.
+// evict is edge.Uplink.Evict for all links, and for the held connections.
 func (u *uplinks) evict(n int, match func(listener string) bool) {
+	n -= u.keeper.Evict(n, match)
 	for _, link := range u.all() {
 		n -= link.Evict(n, match)
 	}

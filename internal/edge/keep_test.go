@@ -1,0 +1,328 @@
+package edge_test
+
+import (
+	"context"
+	"io"
+	"maps"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/limits"
+	"github.com/linnetmq/linnet/internal/edge"
+	"github.com/linnetmq/linnet/internal/resume"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/edgetest"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// device is the CONNECT of a client with a Will, whose session expires after the given number of seconds.
+func device(id string, expiry uint32) *packets.Connect {
+	pk := mqtttest.Connect(id)
+	pk.CleanStart, pk.KeepAlive, pk.Properties.SessionExpiryInterval = false, 0, expiry
+	pk.WillFlag, pk.Will = true, packets.Will{Topic: "will", Payload: []byte(id)}
+	return pk
+}
+
+// dialAt connects a client to one node.
+func (c *cluster) dialAt(node int, pk *packets.Connect) *mqtttest.Client {
+	c.turn.Store(int64(node) + 1)
+	return mqtttest.Dial(c.t, c.leader.Server, pk)
+}
+
+// wills subscribes to the Will Messages at the second node.
+func (c *cluster) wills() *mqtttest.Client {
+	pk := device("watcher", 3600)
+	pk.WillFlag, pk.Will = false, packets.Will{}
+	sub := c.dialAt(1, pk)
+	sub.Subscribe("will", 0)
+	return sub
+}
+
+// failOver replaces the leader, and waits until the given nodes, or all, have resumed their clients.
+func (c *cluster) failOver(nodes ...*node) {
+	<-time.After(100 * time.Millisecond) // for commits that nobody waits for
+	c.leader.crash()
+	c.elect(nodes...)
+	<-time.After(100 * time.Millisecond)
+}
+
+func (c *cluster) expectClosed(want map[resume.Reason]uint64) {
+	c.t.Helper()
+	synctest.Wait()
+	if _, closed := c.results(); !maps.Equal(closed, want) {
+		c.t.Errorf("the nodes have closed %v, want %v", closed, want)
+	}
+}
+
+// The first node learns of the next leader late. Something else has happened by then.
+func TestConnectionIsNotResumed(t *testing.T) {
+	var revoked atomic.Bool
+	login := &mqtt.HookFuncs{OnLogin: func(c *mqtt.Client, _ string, _ []byte) bool { return c.ID() != "c" || !revoked.Load() }}
+	for name, tt := range map[string]struct {
+		before, after func(*cluster, *mqtttest.Client)
+		want          resume.Reason
+	}{
+		"the client has connected elsewhere": {after: func(c *cluster, _ *mqtttest.Client) { c.dialAt(1, device("c", 60)) }, want: resume.SessionChanged},
+		"it has come and gone, and the leader has changed again": {after: func(c *cluster, _ *mqtttest.Client) {
+			c.dialAt(1, device("c", 60)).Disconnect(packets.CodeSuccess)
+			c.failOver(c.nodes[1])
+		}, want: resume.SessionChanged},
+		"it has connected elsewhere, and the leader has changed again": {after: func(c *cluster, _ *mqtttest.Client) {
+			c.dialAt(1, device("c", 60))
+			c.failOver(c.nodes[1])
+		}, want: resume.SessionChanged},
+		"its Will was published": {before: func(c *cluster, _ *mqtttest.Client) { c.options.WillRestartDelay = time.Second }, after: func(c *cluster, wills *mqtttest.Client) {
+			expect(c.t, wills, "c")
+			c.leader.crash()
+			c.elect(c.nodes[1])
+		}, want: resume.SessionChanged},
+		"its user is revoked":      {after: func(*cluster, *mqtttest.Client) { revoked.Store(true) }, want: resume.Refused},
+		"the cluster was restored": {before: func(c *cluster, _ *mqtttest.Client) { c.lineage = "restored" }, want: resume.OtherCluster},
+		"the setting is none":      {before: func(c *cluster, _ *mqtttest.Client) { c.mode = resume.None }, want: resume.NotEligible},
+		"the durability is none":   {before: func(c *cluster, _ *mqtttest.Client) { c.options.Durability = mqtt.DurabilityNone }, want: resume.NotEligible},
+		"it subscribes to $SYS":    {before: func(_ *cluster, client *mqtttest.Client) { client.Subscribe("$SYS/#", 0) }, want: resume.NotEligible},
+		"no leader comes":          {after: func(*cluster, *mqtttest.Client) { <-time.After(holdTime + time.Second) }, want: resume.NoLeader},
+		"the node is isolated": {after: func(c *cluster, _ *mqtttest.Client) {
+			c.nodes[0].isolated.Store(true)
+			<-time.After(5 * time.Second)
+		}, want: resume.NoLeader},
+		"the node drains": {after: func(c *cluster, _ *mqtttest.Client) { c.nodes[0].Evict(1, func(string) bool { return true }) }, want: resume.Evicted},
+		"half of a large packet has been sent": {before: func(_ *cluster, client *mqtttest.Client) {
+			b, _ := (&packets.Publish{Topic: "t", Payload: make([]byte, 200<<10)}).Append(nil, packets.V5)
+			client.Write(b[:100<<10])
+		}, want: resume.Unrecorded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				revoked.Store(false)
+				c := newCluster(t, resume.Durable, login)
+				c.elect()
+				client, wills := c.dialAt(0, device("c", 60)), c.wills()
+				if tt.before != nil {
+					tt.before(c, client)
+				}
+				if c.failOver(c.nodes[1]); tt.after != nil {
+					tt.after(c, wills)
+				}
+				c.link(c.nodes[0])
+				client.ExpectClosed()
+				if closed := c.nodes[0].Stats().Closed; !maps.Equal(closed, map[resume.Reason]uint64{tt.want: 1}) {
+					t.Errorf("closed %v, want %v", closed, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestConnectionGetsNoTicket(t *testing.T) {
+	sparkplug := device("c", 60)
+	sparkplug.Will.Topic = "spBv1.0/plant/NDEATH/c"
+	for name, tt := range map[string]struct {
+		mode resume.Mode
+		pk   *packets.Connect
+	}{"none": {resume.None, device("c", 60)}, "clean session": {resume.Durable, device("c", 0)}, "Sparkplug": {resume.All, sparkplug}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, tt.mode)
+				old := c.elect()
+				client := c.dialAt(0, tt.pk)
+				go old.Shutdown(context.Background())
+				client.ExpectDisconnect(packets.ErrServerShuttingDown)
+				c.expectClosed(nil)
+			})
+		})
+	}
+}
+
+// A leader of release 0.5 ignores the request, and grants credit as for a new connection.
+func TestLeaderOfAnEarlierRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		c.elect()
+		client := c.dialAt(0, device("c", 60))
+		c.leader.crash()
+		near, far := edgetest.Pipe(t)
+		link := edge.NewUplink(near, edge.UplinkOptions{Keeper: c.nodes[0].Keeper})
+		c.nodes[0].use(link)
+		synctest.Wait()
+		far.Write([]byte{0, 0, 0, 0, 3, 0, 0, 4, 0, 0, 0x80, 0})
+		client.ExpectClosed()
+		c.expectClosed(map[resume.Reason]uint64{resume.OldLeader: 1})
+		link.Close()
+		if sent, _ := io.ReadAll(far); edge.HasData(sent) {
+			t.Error("the leader got data, which it would take for a new connection")
+		}
+	})
+}
+
+func TestResumedConnectionKeepsItsTerms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		guard, err := limits.New(limits.Options{Flapping: limits.Flapping{Count: 1, Window: time.Hour, Ban: time.Hour}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newCluster(t, resume.Durable, guard)
+		c.elect()
+		pk := device("", 1)
+		pk.CleanStart, pk.KeepAlive = true, 600
+		client := c.dialAt(0, pk)
+		client.Subscribe("t", 1)
+		c.options.ServerKeepAlive, c.options.Capabilities.ReceiveMaximum = 1, 7
+		for range 3 {
+			c.failOver(c.nodes[1])
+			<-time.After(10 * time.Second) // longer than the session's expiry
+			c.link(c.nodes[0])
+			<-time.After(10 * time.Second) // and than the new Keep Alive
+			client.Publish("t", "m", 1, false)
+			expect(t, client, "m")
+		}
+		if got, ok := c.leader.Client(client.Connack.Properties.AssignedClientID); !ok || !got.Resumed() {
+			t.Error("the client has lost its assigned ID, or does not count as resumed")
+		}
+	})
+}
+
+// No Will is published early because of the pause, and none is lost.
+func TestWillsOfHeldConnections(t *testing.T) {
+	for name, tt := range map[string]struct {
+		act       func(c *cluster, client *mqtttest.Client)
+		published bool
+	}{
+		"the client gives up": {func(c *cluster, client *mqtttest.Client) { client.Close(); c.link(c.nodes[0]) }, true},
+		"the client disconnects": {func(c *cluster, client *mqtttest.Client) {
+			client.Send(&packets.Disconnect{})
+			client.Close()
+			c.link(c.nodes[0])
+		}, false},
+		"its node is gone": {func(*cluster, *mqtttest.Client) {}, true},
+		"the leader changes while its Will waits": {func(c *cluster, client *mqtttest.Client) {
+			client.Close()
+			c.link(c.nodes[0])
+			c.failOver()
+		}, true},
+		"it reconnects elsewhere": {func(c *cluster, _ *mqtttest.Client) { c.dialAt(1, device("c", 0)) }, false},
+	} {
+		for _, expiry := range []uint32{0, 3600} {
+			t.Run(name+"/"+strconv.Itoa(int(expiry)), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newCluster(t, resume.All)
+					c.elect()
+					client, wills := c.dialAt(0, device("c", expiry)), c.wills()
+					c.failOver(c.nodes[1])
+					tt.act(c, client)
+					<-time.After(willDelay - time.Second)
+					if wills.Ping(); tt.published {
+						mqtttest.ExpectWithin[*packets.Publish](wills, 2*time.Second)
+					}
+					<-time.After(2 * willDelay)
+					c.failOver(c.nodes[1])
+					<-time.After(2 * willDelay)
+					wills.Ping() // fails if there is another Will
+					if _, found := c.leader.Session("c"); expiry == 0 && tt.published && found {
+						t.Error("the clean session is still stored")
+					}
+				})
+			})
+		}
+	}
+}
+
+// The worker publishes a result before it acknowledges its job.
+func TestDeliveryFromBeforeTheChange(t *testing.T) {
+	for _, acknowledges := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, resume.Durable)
+			c.elect()
+			worker, other := c.dialAt(0, device("worker", 60)), c.dialAt(1, device("other", 60))
+			worker.Subscribe("jobs", 1)
+			other.Publish("jobs", "first", 1, false)
+			job := mqtttest.Expect[*packets.Publish](worker)
+			c.failOver()
+			other.Publish("jobs", "second", 1, false)
+			if worker.Publish("results", "done", 1, false); !acknowledges {
+				worker.ExpectDisconnectWithin(packets.ErrServerShuttingDown, 11*time.Second)
+				return
+			}
+			worker.Send(&packets.Puback{PacketID: job.PacketID})
+			expect(t, worker, "first", "second")
+		})
+	}
+}
+
+func TestShutdownLosesNoQoS0Message(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		c.latency = 3 * time.Millisecond
+		old := c.elect()
+		pub, sub := c.dialAt(0, device("pub", 60)), c.dialAt(1, device("sub", 60))
+		sub.Subscribe("t", 0)
+		var want []string
+		for i := range 300 {
+			if i == 20 {
+				go old.Shutdown(context.Background())
+			}
+			want = append(want, strconv.Itoa(i))
+			pub.Publish("t", want[i], 0, false)
+			<-time.After(time.Millisecond)
+		}
+		c.failOver()
+		expect(t, sub, want...)
+	})
+}
+
+func TestOnlyMissedRetainedMessagesAreSentAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		old := c.elect()
+		old.Publish("state/old", []byte("old"), true, 1)
+		client := c.dialAt(0, device("c", 60))
+		client.Subscribe("state/#", 0)
+		expect(t, client, "old")
+		<-time.After(time.Second)
+		old.silent.Store(true)
+		old.Publish("state/missed", []byte("missed"), true, 1)
+		c.failOver(c.nodes[1])
+		c.leader.Publish("state/later", []byte("later"), true, 1)
+		c.link(c.nodes[0])
+		expect(t, client, "later", "missed")
+		<-time.After(2 * time.Second)
+		c.failOver()
+		client.Ping() // fails if there is a message
+	})
+}
+
+// Logins are so slow that the resumes take longer than a node and the leader wait without progress.
+func TestLimitsExtendWhileResumesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clients, slot := need.Size(1500, 200_000), make(chan struct{}, 1)
+		each := 4 * willDelay / time.Duration(clients)
+		c := newCluster(t, resume.Durable, &mqtt.HookFuncs{OnLogin: func(client *mqtt.Client, _ string, _ []byte) bool {
+			if client.Resumed() {
+				defer client.PauseConnectTimeout()()
+				slot <- struct{}{}
+				<-time.After(each)
+				<-slot
+			}
+			return true
+		}})
+		c.elect()
+		var last *mqtttest.Client
+		wills := c.wills()
+		for i := range clients {
+			last = c.dialAt(0, device(strconv.Itoa(i), 5))
+		}
+		c.failOver()
+		last.Send(&packets.Pingreq{})
+		mqtttest.ExpectWithin[*packets.Pingresp](last, 600*each+2*time.Second) // it waits only for those in progress
+		<-time.After(6 * willDelay)
+		if kept, closed := c.results(); kept != uint64(clients+1) {
+			t.Errorf("kept %d of %d connections, and closed %v", kept, clients+1, closed)
+		}
+		wills.Ping() // fails if there is a Will
+	})
+}

@@ -1,0 +1,198 @@
+package mqtt
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/pause"
+)
+
+// A session is awaited if its stored record names a connection that another node may still hold; see client_keep.go. It
+// is offline, but it queues QoS 0 messages too, does not expire, and does not publish its Will Message. The wait ends for
+// all sessions together, when no connection has been resumed for a while.
+
+const (
+	// maximumAwaitTime is that while, unless WillRestartDelay is shorter. Nodes hold a connection for half as long.
+	maximumAwaitTime = 30 * time.Second
+	// maximumLeaderGap is how long the store may have been without a server for its sessions to be awaited.
+	maximumLeaderGap = 2 * time.Minute
+)
+
+// awaitedSessions is the state of the wait.
+type awaitedSessions struct {
+	server *Server
+	open   atomic.Bool  // connections may be resumed
+	until  atomic.Int64 // an instant
+
+	// Set before the server is serving.
+	sessions  []*session
+	wills     []*Client         // of the clean sessions among them; they are in pendingWills
+	position  *retainedPosition // of the stored retained messages
+	willsFrom instant           // when WillRestartDelay began
+}
+
+// awaitedConnection returns the number of the connection that may resume a stored session, or 0. lived is as for loadSession.
+func (s *Server) awaitedConnection(from *StoredSession, lived time.Time) uint64 {
+	named := from.DisconnectedAt.IsZero() && from.SentBefore>>62 == 1
+	if !named || !s.keepsConnections() || !lived.IsZero() && s.clock.WallNow().Sub(lived) > maximumLeaderGap {
+		return 0
+	}
+	return from.SentBefore
+}
+
+// loadAwaited creates an awaited session from its record. A clean session ends before its Will Message is due, so that
+// waits in pendingWills.
+func (s *Server) loadAwaited(from *StoredSession, connection uint64) *session {
+	b := newBacklog(from.Session)
+	b.sent, b.sentBefore, b.disconnectedAt, b.connection = ^uint64(0), ^uint64(0), s.clock.WallNow(), connection
+	b.opened.Store(false)
+	stored := &StoredClient{
+		ClientID: from.ClientID, Username: from.Username, Version: from.Version, SessionExpiryInterval: from.SessionExpiryInterval,
+		Will: from.Will, Listener: from.Listener, Remote: from.Remote,
+	}
+	if isWillRecord(from) {
+		stored.Will = nil
+		s.awaited.wills = append(s.awaited.wills, s.pendingWills.loadAwaited(from))
+	}
+	sess := s.restoreOffline(stored, b, true)
+	if sess != nil {
+		b.queuesQoS0.Store(true)
+		s.awaited.sessions = append(s.awaited.sessions, sess)
+	}
+	return sess
+}
+
+// isAwaited reports whether the session is awaited. s.mu is held.
+func (s *session) isAwaited() bool {
+	return s.client == nil && s.backlog != nil && s.backlog.connection != 0
+}
+
+// awaitsResume reports whether a session that is not online is awaited, or is being resumed. It takes no lock.
+func (s *session) awaitsResume() bool { return s.backlog != nil && s.backlog.queuesQoS0.Load() }
+
+// awaits reports whether a connection may resume the session. s may be nil.
+func (s *session) awaits(connection uint64) bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isAwaited() && s.backlog.connection == connection && !s.ended && s.server.awaited.open.Load()
+}
+
+// setConnection records the stored session's connection, which is nil if it has none. s.mu is held.
+func (s *session) setConnection(c *Client) {
+	if s.isAwaited() && (c == nil || !c.Resumed()) && !s.server.current.Load().Capabilities.QueueQoS0Messages {
+		for s.queue.qos0 > 0 {
+			s.discardLocked(s.queue.takeQoS0(), DropNotConnected)
+		}
+	}
+	s.backlog.connection = c.connectionNumber()
+	s.backlog.queuesQoS0.Store(c != nil && c.Resumed()) // it is not online yet
+	s.forgetEarlierAcks()
+}
+
+// start begins the wait, if any session is awaited. The store has been loaded.
+func (a *awaitedSessions) start(s *Server) {
+	if len(a.sessions) > 0 {
+		a.server, a.position, a.willsFrom = s, s.retained.position(), s.clock.Now()
+		a.recordResume()
+		a.open.Store(true)
+		s.goroutines.Go(a.run)
+	}
+}
+
+// recordResume starts the time again.
+func (a *awaitedSessions) recordResume() {
+	a.until.Store(int64(a.server.clock.After(min(maximumAwaitTime, a.server.current.Load().WillRestartDelay))))
+}
+
+// run ends the wait. The records lose their connections before any Will Message is published, since the next leader could
+// otherwise resume a client that others know to be offline.
+func (a *awaitedSessions) run() {
+	s := a.server
+	for left := time.Duration(1); left > 0; left = time.Duration(instant(a.until.Load()) - s.clock.Now()) {
+		if !pause.Sleep(left, nil, s.stopping) {
+			return
+		}
+	}
+	a.open.Store(false)
+	sessions, wills := a.sessions, a.wills
+	a.sessions, a.wills = nil, nil
+	for _, c := range wills {
+		s.pendingWills.storeAwaited(c)
+	}
+	missing := 0
+	for _, sess := range sessions {
+		if sess.saveIfAwaited() {
+			missing++
+		}
+	}
+	if _ = s.await(new(storeChanges), DurabilityFsync); s.options.storeLost() != nil { // other failures are repaired later
+		return
+	}
+	for _, c := range wills {
+		c.SetValue(interruptionKey{}, a.position)
+		s.pendingWills.startAwaited(c, a.willsFrom+instant(s.current.Load().WillRestartDelay))
+	}
+	for _, sess := range sessions {
+		sess.stopAwaiting()
+	}
+	if missing > 0 {
+		s.log.Info("clients of the last leader have neither been resumed nor reconnected", "clients", missing)
+	}
+}
+
+// saveIfAwaited stores an awaited session as offline, and reports whether it was awaited.
+func (s *session) saveIfAwaited() bool {
+	s.mu.Lock()
+	defer s.unlock()
+	if !s.isAwaited() || s.ended {
+		return false
+	}
+	s.backlog.disconnectedAt = s.server.clock.WallNow()
+	s.save(nil)
+	return true
+}
+
+// stopAwaiting starts the timers of an awaited session. Its connection may have been open until now.
+func (s *session) stopAwaiting() {
+	s.mu.Lock()
+	defer s.unlock()
+	if !s.isAwaited() || s.ended {
+		return
+	}
+	s.setConnection(nil)
+	s.disconnectedAt = s.server.clock.Now()
+	s.expiresAt = s.expiryFrom(s.disconnectedAt)
+	s.setWill(s.will)
+	s.scheduleLocked()
+}
+
+// loadAwaited adds the Will Message of an awaited clean session, and returns its client. It is not due until startAwaited.
+func (pw *pendingWills) loadAwaited(from *StoredSession) *Client {
+	c := pw.server.storedWillClient(from)
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	pw.add(c, instant(forever/2))
+	return c
+}
+
+// storeAwaited gives such a Will Message its own record, unless its client has returned.
+func (pw *pendingWills) storeAwaited(c *Client) {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	if pw.byID[c.clientID].client == c {
+		pw.server.addWillRecord(c)
+	}
+}
+
+// startAwaited sets the time for such a Will Message, unless its client has returned.
+func (pw *pendingWills) startAwaited(c *Client, due instant) {
+	pw.mu.Lock()
+	defer pw.mu.Unlock()
+	if pw.byID[c.clientID].client == c {
+		pw.add(c, due)
+		signal(pw.wake)
+	}
+}
