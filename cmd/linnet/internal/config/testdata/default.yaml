@@ -107,6 +107,10 @@ listeners:
   #   # Durability level for acknowledgments to clients of this listener. Default: the value of
   #   # store.durability. Allowed: fsync, os or none.
   #   durability: ""
+  #   # Which clients of a cluster's other nodes stay connected when the leader changes. durable: those with a
+  #   # durable session. all: also those with a clean session, which is then stored, so that its QoS 1 and 2
+  #   # messages cost as much as those of a durable one. See docs/cluster.md. Allowed: durable, all or none.
+  #   keep_connections: durable
   #   # Maximum size of a packet from a client of this listener. It defaults to
   #   # capabilities.maximum_packet_size and cannot exceed that value. Allowed: a size from 16B to 268435460B,
   #   # such as 64KiB or 1MiB, or default.
