@@ -100,14 +100,14 @@ func (p part) includes(d declared) bool {
 	return d.module == p.module && (p.selects == nil || p.selects(d))
 }
 
-// selection returns the part's packages, relative to its module, and the names of its tests.
-func (p part) selection(tests []declared) (packages, names []string) {
+// selection returns the part's packages, relative to its module, and its tests.
+func (p part) selection(tests []declared) (packages []string, ids []testID) {
 	for _, d := range tests {
 		if p.includes(d) {
 			packages = append(packages, "./"+strings.TrimPrefix(strings.TrimPrefix(d.Dir, p.module), "/"))
-			names = append(names, d.Test)
+			ids = append(ids, d.testID)
 		}
 	}
 	slices.Sort(packages)
-	return slices.Compact(packages), names
+	return slices.Compact(packages), ids
 }

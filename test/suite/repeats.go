@@ -1,34 +1,66 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
+
+// function returns the test function that a test or subtest belongs to.
+func (id testID) function() testID {
+	name, _, _ := strings.Cut(id.Test, "/") //arch:ok the name of a subtest
+	return testID{id.Dir, name}
+}
 
 // completed returns the test functions that passed with nothing left out: no subtest was skipped or called need.Partial.
 func completed(results []result) map[testID]bool {
 	done := map[testID]bool{}
 	for _, r := range results {
-		name, _, _ := strings.Cut(r.Test, "/") //arch:ok the name of a subtest
-		id := testID{r.Dir, name}
+		id := r.function()
 		soFar, seen := done[id]
 		done[id] = (soFar || !seen) && r.Outcome == passed && !r.Partial
 	}
 	return done
 }
 
-// remaining returns the tests that a part has to run. If "make test" has left its results, a part in the same mode
-// does not repeat what was completed there.
-func (r *runner) remaining(p part) []declared {
+// shortResults returns what "make test" has left for a part in the same mode, which does not repeat it.
+func (r *runner) shortResults(p part) []result {
 	if !p.likeShort || r.resultsDir == "" {
-		return r.tests
+		return nil
 	}
-	results, err := loadResults(r.resultsDir, short.name)
-	if err != nil {
-		return r.tests
-	}
+	results, _ := loadResults(r.resultsDir, short.name) // without them, everything runs
+	return results
+}
+
+// remaining returns the tests that are not completed.
+func remaining(tests []declared, results []result) []declared {
 	done := completed(results)
-	return slices.DeleteFunc(slices.Clone(r.tests), func(d declared) bool { return done[d.testID] })
+	return slices.DeleteFunc(slices.Clone(tests), func(d declared) bool { return done[d.testID] })
+}
+
+// runPattern returns the value of -run for the tests. Of one that lacks only its skipped subtests, it selects those.
+func runPattern(tests []testID, results []result) string {
+	skippedIn := map[testID][]string{}
+	var others []result
+	for _, r := range results {
+		if id := r.function(); r.Outcome == skipped && id != r.testID {
+			skippedIn[id] = append(skippedIn[id], r.Test)
+		} else {
+			others = append(others, r)
+		}
+	}
+	otherwiseDone := completed(others)
+	var patterns []string
+	for _, id := range tests {
+		names := []string{id.Test}
+		if otherwiseDone[id] {
+			names = skippedIn[id]
+		}
+		for _, name := range names {
+			patterns = append(patterns, "^"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$")
+		}
+	}
+	return strings.Join(patterns, "|")
 }
 
 // needsOneRun reports whether "make test-all" would run a test in the same mode as "make test".

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -136,7 +135,8 @@ func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
 	if !slices.ContainsFunc(r.tests, p.includes) {
 		return nil, fmt.Errorf("part %s has no tests: run this command in the root of the repository", p.name)
 	}
-	packages, names := p.selection(r.remaining(p))
+	earlier := r.shortResults(p)
+	packages, tests := p.selection(remaining(r.tests, earlier))
 	if len(packages) == 0 {
 		return nil, saveResults(r.resultsDir, p.name, nil)
 	}
@@ -157,7 +157,7 @@ func (r *runner) runPart(ctx context.Context, p part) ([]result, error) {
 		patterns = []string{"./..."} // also compiles the packages without tests
 	}
 	if p.likeShort {
-		args = append(args, "-run=^("+strings.Join(names, "|")+")$")
+		args = append(args, "-run="+runPattern(tests, earlier))
 	}
 	cmd := r.goCommand(ctx, p.variant, "test", slices.Concat(args, p.flags, patterns, r.flags)...)
 	cmd.Dir, cmd.Env = p.module, append(cmd.Env, p.env...)

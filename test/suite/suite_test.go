@@ -77,7 +77,7 @@ func TestGaps(t *testing.T) {
 	}
 }
 
-// A test is repeated in the same mode only if "make test" has left out some of it.
+// Only what "make test" has left out runs again in the same mode.
 func TestNoRepeats(t *testing.T) {
 	const main = "package main\nfunc main() {}"
 	repository(t, map[string]string{
@@ -86,7 +86,10 @@ func TestNoRepeats(t *testing.T) {
 		"a/a_test.go": "//go:build !race\n\n" + `package a
 			import "testing"
 			func TestWhole(t *testing.T) { if !testing.Short() { t.Error("repeated") } }
-			func TestSkips(t *testing.T) { t.Run("b", func(t *testing.T) { if testing.Short() { t.Skip() } }) }
+			func TestSkips(t *testing.T) {
+				t.Run("b", TestWhole)
+				t.Run("b (c|d)/e", func(t *testing.T) { if testing.Short() { t.Skip() } })
+			}
 			func TestPartial(t *testing.T) { t.Run("b", func(t *testing.T) { t.Attr("` + need.PartialAttribute + `", "true") }) }`,
 	})
 	tests, err := declaredTests()
