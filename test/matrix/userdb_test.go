@@ -52,12 +52,19 @@ func deleteStoredUsers(b *broker) {
 
 const (
 	tenantBan        = "ban in a tenant"
-	certificatesOnly = "certificates only" // like a new password, it does not revoke earlier messages
+	certificatesOnly = "certificates only"               // like a new password, it does not revoke earlier messages
+	olderCertificate = "certificate older than its user" // the same
 )
 
 func requireCertificates(b *broker) {
 	for _, c := range b.cells {
 		b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(c.expand(`{"user":{"username":"USER","login_method":"certificate"}}`)))
+	}
+}
+
+func refuseOlderCertificates(b *broker) {
+	for _, c := range b.cells {
+		b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(c.expand(`{"user":{"username":"USER","certificates_from":"2200-01-01T00:00:00Z"}}`)))
 	}
 }
 

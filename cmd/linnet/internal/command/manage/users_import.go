@@ -31,6 +31,7 @@ type userImport struct {
 	apiFlags
 	std           cli.Streams
 	format        string
+	loginMethod   string
 	merge         bool
 	dryRun        bool
 	moveUsers     bool
@@ -53,6 +54,7 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&im.merge, "merge", false, "leave the fields of existing objects that the file omits unchanged")
 	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "check the file and show what it would change, without changing anything")
 	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
+	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "login `method` of new users for whom the file has none: password, certificate or any")
 	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
 	return cmd
 }
@@ -66,6 +68,8 @@ func (im *userImport) run(ctx context.Context, api *apiClient, files []string) e
 	switch im.format = cmp.Or(im.format, formatsByExtension[strings.ToLower(filepath.Ext(files[0]))]); {
 	case !slices.Contains([]string{"jsonl", "csv", "passwd", "acl", "emqx"}, im.format):
 		return cli.Usagef("specify the format of %s with --format jsonl, csv, passwd, acl or emqx", files[0])
+	case !slices.Contains([]userdb.LoginMethod{"", userdb.AnyMethod, userdb.ByPassword, userdb.ByCertificate}, userdb.LoginMethod(im.loginMethod)):
+		return cli.Usagef("invalid --login-method %q; use password, certificate or any", im.loginMethod)
 	case len(files) > 1 && im.format != "emqx":
 		return cli.Usagef("unexpected argument %q; import one file at a time", files[1])
 	}
@@ -159,6 +163,9 @@ func (im *userImport) upload(ctx context.Context, api *apiClient, progress *cli.
 	query := url.Values{"merge": {strconv.FormatBool(im.merge)}}
 	if im.moveUsers {
 		query.Set("move_users", "true")
+	}
+	if im.loginMethod != "" {
+		query.Set("login_method", im.loginMethod)
 	}
 	if im.dryRun {
 		if err := checkDryRun(ctx, api, path); err != nil {

@@ -228,6 +228,13 @@ func TestNewUserRefusesOnlyOlderCertificates(t *testing.T) {
 		b = newConfiguredBroker(t, text, "")
 		b.expect("POST /user-database/import", export[strings.Index(export, "username,"):], "refuses certificates from before")
 		expect("imported from CSV", false, true)
+		const importAny = "POST /user-database/import?login_method=any"
+		exportOf04 := `{"user":{"username":"pump","tenant":"a","password_hash":"` + databaseHash + `"}}`
+		b.expect(importAny, exportOf04, `"replaced":{"users":1`)
+		expect("an existing user imported with a default method", false, true)
+		b = newConfiguredBroker(t, text, "")
+		b.expect(importAny, exportOf04, `"created":{"users":1`)
+		expect("a new user imported with a default method", true, true)
 		for _, method := range []userdb.LoginMethod{userdb.ByPassword, userdb.AnyMethod} {
 			b.put(&userdb.User{Name: "pump", Tenant: "a", PasswordHash: databaseHash, LoginMethod: method})
 			expect(string(method), !method.Limited(), !method.Limited())

@@ -35,10 +35,11 @@ func bulkContent() map[string]*huma.MediaType {
 
 // importInput gives the operation the body as a stream.
 type importInput struct {
-	Merge     bool `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
-	DryRun    bool `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
-	MoveUsers bool `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
-	request   huma.Context
+	Merge       bool   `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
+	DryRun      bool   `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
+	MoveUsers   bool   `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
+	LoginMethod string `query:"login_method" enum:"any,password,certificate" doc:"The login method of new users for whom the file has neither login_method nor certificates_from."`
+	request     huma.Context
 }
 
 // Resolve implements huma.Resolver.
@@ -78,7 +79,7 @@ func (r *routes) registerImport() {
 }
 
 func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body importResult }, error) {
-	im := &importer{merge: in.Merge, dryRun: in.DryRun, moveUsers: in.MoveUsers, canceled: ctx.Err}
+	im := &importer{merge: in.Merge, dryRun: in.DryRun, moveUsers: in.MoveUsers, loginMethod: userdb.LoginMethod(in.LoginMethod), canceled: ctx.Err}
 	_, err := r.db().Import(ctx, nil, func(tx *userdb.Tx) error {
 		im.tx = tx
 		r.importing.Store(im)
@@ -100,13 +101,14 @@ func (r *routes) importAll(ctx context.Context, in *importInput) (*struct{ Body 
 
 // importer reads one file into a transaction.
 type importer struct {
-	tx        *userdb.Tx
-	merge     bool
-	dryRun    bool
-	moveUsers bool
-	summary   userdb.ImportSummary
-	canceled  func() error
-	objects   atomic.Int64
+	tx          *userdb.Tx
+	merge       bool
+	dryRun      bool
+	moveUsers   bool
+	loginMethod userdb.LoginMethod // the default for new users
+	summary     userdb.ImportSummary
+	canceled    func() error
+	objects     atomic.Int64
 }
 
 // read accepts UTF-8, and UTF-16 with a byte order mark.
@@ -131,10 +133,20 @@ func (im *importer) put(e *entry) error {
 	}
 	return e.write(func(o userdb.Object) error {
 		if u, ok := o.(*userdb.User); ok {
+			im.applyLoginMethod(u)
 			if err := im.summarize(u); err != nil {
 				return err
 			}
 		}
 		return im.tx.PutOnce(o)
 	})
+}
+
+func (im *importer) applyLoginMethod(u *userdb.User) {
+	if im.loginMethod == "" || u.LoginMethod != "" || !u.CertificatesFrom.IsZero() {
+		return
+	}
+	if _, err := im.tx.User(u.Name); errors.Is(err, userdb.ErrNotFound) {
+		u.LoginMethod = im.loginMethod
+	}
 }
