@@ -65,6 +65,10 @@ type Stats struct {
 	// need a lookup in the topic index.
 	RoutesRemembered int64 `json:"routes_remembered"`
 	RoutesSearched   int64 `json:"routes_searched"`
+	// WritesBatched counts the messages whose write was delayed to share a sync; see Options.DisableBatching.
+	// WritesSkipped counts those among them that needed no write, because their only durable receiver had acknowledged them.
+	WritesBatched int64 `json:"writes_batched,omitempty"`
+	WritesSkipped int64 `json:"writes_skipped,omitempty"`
 	// Allowed and Denied count access decisions by action: "connect", "publish" and "subscribe". Messages
 	// withheld from receivers are counted in Deliveries.
 	Allowed map[string]int64 `json:"allowed"`
@@ -84,6 +88,7 @@ type counters struct {
 	reading                            atomic.Int64 // bytes charged against the memory budget for large packets being handled
 	spilled                            atomic.Int64 // deliveries queued in the store only
 	subscriptions, panics              atomic.Int64
+	writesBatched, writesSkipped       atomic.Int64
 	shared                             atomic.Int64 // subscriptions that are shared
 	expired, sockets                   atomic.Int64 // sessions that expired, connections accepted
 	dropped                            losses       // rejected PUBLISH packets
@@ -297,6 +302,7 @@ func (c *counters) fill(st *Stats) {
 	st.Queued, st.QueuedBytes, st.HeldBytes = c.queued.Load()+c.spilled.Load(), c.queuedBytes.Load(), c.held.Load()+c.reading.Load()
 	st.Subscriptions = c.subscriptions.Load()
 	st.Panics = c.panics.Load()
+	st.WritesBatched, st.WritesSkipped = c.writesBatched.Load(), c.writesSkipped.Load()
 	c.fillDropped(st)
 	c.fillDecisions(st)
 	st.Refused = make(map[string]int64)

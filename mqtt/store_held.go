@@ -57,6 +57,7 @@ func (in *inbound) commitOrHold(pub *publication) {
 	}
 	tx, c := in.takeTx(in.acks, 1)
 	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
+	in.server.stats.writesBatched.Add(1)
 	in.server.held.logActive(in.now)
 }
 

@@ -62,6 +62,7 @@ func (h *heldCommits) skip(i int, d durableDelivery) {
 	e := &h.list[i]
 	e.tx.Dequeue(s.backlog.sessionID, d.seq) // for a store that counts both
 	e.tx.Discard()
+	h.server.stats.writesSkipped.Add(1)
 	e.tx, e.commit.deliveries = nil, e.commit.deliveries[:0]
 }
 

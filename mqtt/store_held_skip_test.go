@@ -45,6 +45,9 @@ func TestOnlyAnAcknowledgedMessageSkipsItsWrite(t *testing.T) {
 				if syncs, stored := sc.syncs.Load()-before, sc.count(t, 'q'); ack.Code.Failed() || syncs == 0 != tt.isSkipped || stored == 0 != tt.isSkipped {
 					t.Errorf("PUBACK %v after %d syncs, with %d stored deliveries", ack.Code, syncs, stored)
 				}
+				if s := sc.Stats(); s.WritesBatched != 1 || s.WritesSkipped == 1 != tt.isSkipped {
+					t.Errorf("%d writes are counted as batched, and %d as skipped", s.WritesBatched, s.WritesSkipped)
+				}
 				sc.expectAccounted()
 			})
 		})
