@@ -235,6 +235,14 @@ func (c *Client) Messages() (received, sent int64) {
 	return c.received.messages.Load(), c.out.messages
 }
 
+// LastMessageAt returns when the last PUBLISH packet was received from the client, or the zero time if there was none.
+func (c *Client) LastMessageAt() time.Time {
+	if c.received.messages.Load() == 0 {
+		return time.Time{}
+	}
+	return c.server.clock.Wall(instant(c.received.lastMessage.Load()))
+}
+
 // SessionCount is the number of sessions, with and without a connection.
 func (s *Server) SessionCount() int {
 	s.loadOrLog()
@@ -383,12 +391,16 @@ func (s *session) info() SessionInfo {
 }
 
 // received counts the bytes and PUBLISH packets read from a connection.
-type received struct{ bytes, messages atomic.Int64 }
+type received struct {
+	bytes, messages atomic.Int64
+	lastMessage     atomic.Int64 // an instant
+}
 
 // add adds the counts of one batch.
-func (r *received) add(t *traffic) {
+func (r *received) add(t *traffic, now instant) {
 	r.bytes.Add(t.bytesIn)
 	if n := t.in[packets.TypePublish].packets; n > 0 {
+		r.lastMessage.Store(int64(now))
 		r.messages.Add(int64(n))
 	}
 }

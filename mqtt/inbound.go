@@ -312,7 +312,7 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	in.handleAckBatch()
 	in.queueAcks()
 	in.sendAllBatches()
-	c.received.add(&in.traffic)
+	c.received.add(&in.traffic, in.now)
 	return used, err
 }
 

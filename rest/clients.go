@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 	"github.com/linnetmq/linnet/rest/internal/scan"
 )
 
@@ -91,6 +92,9 @@ type listClientsInput struct {
 	ClientSelection
 	Sort string `query:"sort" enum:"client_id,connected_at,queued,dropped,delivery_time,lost" doc:"The sort key. lost is dropped minus withheld. Counts and times sort in descending order, so delivery_time lists the slowest subscriber first. Without sort, the order is arbitrary but stable, and paging is fast for any number of sessions."`
 
+	Recent  bool `query:"recent" doc:"Also list the clients that have logged in recently, and whose session has ended. Unless the order is client_id, which is then the default, they come last. Members list none."`
+	Problem bool `query:"problem" doc:"List only the clients that have a problem, with or without a session, the most severe first."`
+
 	AllMembers bool `query:"all_members" doc:"List the clients of all members. Without sort, results are grouped by member. Only the first page has a total."`
 }
 
@@ -103,6 +107,11 @@ var sessionOrders = map[string]mqtt.SessionOrder{
 // ClientInput identifies a client. It is exported for the same reason as PageInput.
 type ClientInput struct {
 	ClientID string `path:"client_id" maxLength:"65535" doc:"Encode slashes as %2F."`
+}
+
+type getClientInput struct {
+	ClientInput
+	Recent bool `query:"recent" doc:"Also find a client that has logged in recently, and whose session has ended."`
 }
 
 type disconnectInput struct {
@@ -118,11 +127,13 @@ type clientAPI struct {
 	server    *mqtt.Server
 	scans     *scan.Limiter
 	members   *memberSet
+	recorder  *recorder.Recorder
 	principal principals
 }
 
 func (api *clientAPI) register(a huma.API) {
 	api.clientOperations(a)
+	api.forgetOperation(a)
 	api.subscriptionOperations(a)
 }
 
@@ -137,13 +148,13 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		id: "getClient", method: http.MethodGet, path: "/clients/{client_id}", scope: ScopeInspect, tag: "clients",
 		summary: "Get a client", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
 		description: "Searches all members for the session. Returns 503 if the session was not found and a member did not respond.",
-	}, func(ctx context.Context, in *ClientInput) (*body[clientView], error) {
-		info, ok := api.server.Session(viewOf(ctx).fullID(in.ClientID))
-		if !ok {
+	}, func(ctx context.Context, in *getClientInput) (*body[clientView], error) {
+		id := viewOf(ctx).fullID(in.ClientID)
+		v, ok := api.viewByID(ctx, id)
+		if !ok || v.SessionEnded && !in.Recent {
 			return api.findOnPeers(ctx, in.ClientID)
 		}
-		v := viewOf(ctx).client(&info, api.members.name())
-		v.Principal = api.principal.of(info.ClientID)
+		v.Principal = api.principal.of(id)
 		return respond(v), nil
 	})
 	register(a, operation{
@@ -163,7 +174,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		errors:      []int{http.StatusNotFound, http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
 		addAudit(ctx, slog.String("client_id", in.ClientID))
-		return nil, api.problemOfClient(ctx, in.ClientID, api.server.DeleteSession(viewOf(ctx).fullID(in.ClientID)))
+		return nil, api.problemOfClient(ctx, in.ClientID, api.deleteSession(viewOf(ctx).fullID(in.ClientID)))
 	})
 	register(a, operation{
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
@@ -187,7 +198,7 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 	}
 	out := apitypes.DeletedPage{Next: page.Next}
 	for i := range page.Sessions {
-		if api.server.DeleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
+		if api.deleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
 			out.Deleted++
 		}
 	}
@@ -205,11 +216,17 @@ func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*b
 		return nil, problemOf(err)
 	}
 	if in.AllMembers && in.Tenant == "" { // members have no tenants
-		if peers := api.members.peers(ctx); len(peers) > 0 {
+		if peers := api.members.peers(ctx); len(peers) > 0 && in.Problem {
+			return nil, huma.Error422UnprocessableEntity("problem cannot be combined with all_members; ask each member")
+		} else if len(peers) > 0 {
 			return api.listClientsOfAll(ctx, in, peers)
 		}
 	}
 	q.Order = sessionOrders[in.Sort]
+	if in.Problem || in.Recent && api.server.Members() == nil {
+		out, err := api.listRecent(ctx, in, q)
+		return respond(out), problemOf(err)
+	}
 	page, err := api.scans.Sessions(ctx, q)
 	if err != nil {
 		return nil, problemOf(err)
@@ -219,7 +236,7 @@ func (api *clientAPI) listClients(ctx context.Context, in *listClientsInput) (*b
 		out.Total = &page.Total
 	}
 	for i := range page.Sessions {
-		out.Clients[i] = viewOf(ctx).client(&page.Sessions[i], api.members.name())
+		out.Clients[i] = api.view(ctx, &page.Sessions[i])
 	}
 	return respond(out), nil
 }

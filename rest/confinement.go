@@ -23,6 +23,7 @@ var confinedRoutes = map[string]bool{
 	"GET /api/v1/clients/{client_id}":              true,
 	"DELETE /api/v1/clients/{client_id}":           true,
 	"POST /api/v1/clients/{client_id}/disconnect":  true,
+	"POST /api/v1/clients/{client_id}/forget":      true,
 	"POST /api/v1/clients/{client_id}/subscribe":   true,
 	"POST /api/v1/clients/{client_id}/unsubscribe": true,
 	"GET /api/v1/subscriptions":                    true,

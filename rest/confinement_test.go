@@ -26,12 +26,16 @@ const otherClient = "/clients/@acme-hidden%2Fc"
 // confinedCalls has requests for each operation in confinedRoutes, for the data of populateTenants. Package userapi
 // tests its own routes.
 var confinedCalls = map[string][]confinedCall{
-	"listTenants":      {{"/tenants", "", 200, `"total":1}`}},
-	"getTenant":        {{"/tenants/acme", "", 200, `"connections":1`}, {"/tenants/acme-hidden", "", 404, ""}},
-	"listClients":      {{"/clients?sort=client_id", "", 200, `"total":1`}, {"/clients?search=hid&sort=queued", "", 200, `"total":0`}, {"/clients?tenant=acme-hidden", "", 403, ""}},
+	"listTenants": {{"/tenants", "", 200, `"total":1}`}},
+	"getTenant":   {{"/tenants/acme", "", 200, `"connections":1`}, {"/tenants/acme-hidden", "", 404, ""}},
+	"listClients": {
+		{"/clients?sort=client_id", "", 200, `"total":1`}, {"/clients?search=hid&sort=queued", "", 200, `"total":0`}, {"/clients?tenant=acme-hidden", "", 403, ""},
+		{"/clients?recent=true", "", 200, `"total":2`}, {"/clients?problem=true", "", 200, `"total":0`},
+	},
 	"getClient":        {{"/clients/c", "", 200, `"topic":"will"`}, {otherClient, "", 404, ""}, {"/clients/hidden", "", 404, ""}},
 	"disconnectClient": {{"/clients/c/disconnect", "{}", 202, ""}, {otherClient + "/disconnect", "{}", 404, ""}},
 	"deleteClient":     {{"/clients/c", "", 204, ""}, {otherClient, "", 404, ""}},
+	"forgetClient":     {{"/clients/c/forget", "", 409, ""}, {"/clients/@acme-hidden%2Fleft/forget", "", 404, ""}, {"/clients/left/forget", "", 204, ""}},
 	"deleteClients":    {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?search=me/", "", 200, `"deleted":0`}, {"/clients?connected=true", "", 200, `"deleted":1`}},
 	"listSubscriptions": {
 		{"/subscriptions?sort=at", "", 200, `"total":1`},
@@ -77,6 +81,7 @@ func populateTenants(a *testAPI) (other *mqtttest.Client) {
 		c.Publish("$delayed/3600/"+topic, field, 1, false)
 	}
 	for _, tenant := range []string{"acme", otherTenant} {
+		a.leave(a.clientOf(tenant, "left"), "@"+tenant+"/left")
 		other = a.clientOf(tenant, "c")
 		other.Subscribe("$share/g/s", 0)
 		store(other, "t", tenant)

@@ -36,6 +36,7 @@ var validCalls = map[string]call{
 	"getClient":               {path: "/clients/a%2Fb"},
 	"disconnectClient":        {path: "/clients/c/disconnect", body: `{"reason":"go"}`, status: 202},
 	"deleteClient":            {path: "/clients/gone", status: 204},
+	"forgetClient":            {path: "/clients/left/forget", status: 204},
 	"deleteClients":           {path: "/clients?search=nobody"},
 	"listSubscriptions":       {path: "/subscriptions?topic=t%2F1"},
 	"subscribeClient":         {path: "/clients/c/subscribe", body: `{"subscriptions":[{"filter":"x/+","qos":1,"no_local":true}],"subscription_id":3}`},
@@ -225,6 +226,9 @@ func TestEveryOperationAsDescribed(t *testing.T) {
 			if id == "deleteDelayed" {
 				first := want[delayedPage](a, 200, "GET", "/api/v1/delayed", "").Messages[0]
 				c.path = strings.Replace(c.path, "FIRST", fmt.Sprint(first.ID), 1)
+			}
+			if id == "forgetClient" {
+				a.leave(mqtttest.Dial(t, a.server, mqtttest.Connect("left")), "left")
 			}
 			op := operations(a.handler)[id]
 			succeeds(t, a, op, c)

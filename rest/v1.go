@@ -80,7 +80,7 @@ func (h *Handler) operationGroups() []operationGroup {
 	o := &h.options
 	ext, users := restext.Of(o), &userAPI{userFile: o.UserFile}
 	return []operationGroup{
-		&clientAPI{server: o.Server, principal: ext.Principal, scans: h.scans, members: h.members},
+		&clientAPI{server: o.Server, principal: ext.Principal, scans: h.scans, members: h.members, recorder: h.recorder},
 		&logAPI{recorder: h.recorder},
 		&statsAPI{server: o.Server, recorder: h.recorder, members: h.members},
 		&trafficAPI{server: o.Server, traffic: h.traffic, members: h.members},

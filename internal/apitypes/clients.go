@@ -26,6 +26,11 @@ type Client struct {
 	ConnectedAt    *time.Time `json:"connected_at,omitempty"`
 	DisconnectedAt *time.Time `json:"disconnected_at,omitempty"`
 
+	LastMessageAt    *time.Time     `json:"last_message_at,omitempty" doc:"When the client last published. Omitted if that is not known, as for a client that was connected when the broker restarted."`
+	DisconnectReason string         `json:"disconnect_reason,omitzero" doc:"Why an offline client's last connection closed. Omitted if the client sent DISCONNECT."`
+	Problem          *ClientProblem `json:"problem,omitempty" doc:"Why the client needs attention."`
+	SessionEnded     bool           `json:"session_ended,omitzero" doc:"The client has no session, so it is listed only with recent or problem."`
+
 	SessionExpiryInterval *uint32    `json:"session_expiry_interval" nullable:"true" doc:"In seconds. null means that the session never expires."`
 	ExpiresAt             *time.Time `json:"expires_at,omitempty" doc:"When the session expires unless the client reconnects."`
 

@@ -73,15 +73,19 @@ func (o *openConnections) stop() {
 	o.stopped = true
 }
 
-// load records the connections that the previous run left open as closed.
-func (o *openConnections) load(book *mqtt.Notebook) error {
-	var alive lastAlive
+// readLastAlive also returns the reason why the previous run's connections have ended.
+func readLastAlive(book *mqtt.Notebook) (alive lastAlive, reason string, err error) {
 	text, err := book.Get(lastAliveKey)
 	_ = json.Unmarshal(text, &alive) // on error, each connection is recorded as closed at its start time
-	reason := "the broker exited without a clean shutdown, or another node took over"
 	if alive.Stopped {
-		reason = "the broker was shut down or restarted"
+		return alive, "the broker was shut down or restarted", err
 	}
+	return alive, "the broker exited without a clean shutdown, or another node took over", err
+}
+
+// load records the connections that the previous run left open as closed.
+func (o *openConnections) load(book *mqtt.Notebook) error {
+	alive, reason, err := readLastAlive(book)
 	return errors.Join(err, readNotes(book, openPrefix, func(e *Connection) {
 		if e.Reason = reason; alive.At.After(e.At) {
 			e.At = alive.At

@@ -6,6 +6,7 @@
 //   - series.go samples the statistics every second, and aggregates them by minute and by hour.
 //   - journal.go is the ring buffer behind each list of recent entries.
 //   - client_log.go summarizes the connections of each client, in LRU lists.
+//   - devices*.go have a small entry for each client of a large fleet, with its current problem.
 //   - drop_log.go counts the lost messages of each client, and holds its latest refused topics and filters.
 //   - open_connections.go lets the next start record the connections that a crash cut off.
 //   - changes.go holds the changes, and completes them from the audit log after a crash.
@@ -50,6 +51,7 @@ type Recorder struct {
 	failedLogins   *journal[FailedLogin]
 	ended, refused *journal[Connection]
 	clients        clientLog
+	devices        *deviceLog
 	open           *openConnections
 	drops          *dropLog
 	persister      *persister
@@ -68,7 +70,7 @@ type FailedLogin struct {
 // New returns a Recorder. It accepts entries immediately, but loads and saves nothing until Run.
 func New(o Options) *Recorder {
 	r := &Recorder{
-		drops: newDropLog(o.Server.TakeDropReports), changes: newChangeLog(o.AuditFile),
+		drops: newDropLog(o.Server.TakeDropReports), changes: newChangeLog(o.AuditFile), devices: newDeviceLog(),
 		failedLogins: newJournal[FailedLogin]("login", RecentLimit),
 		ended:        newJournal[Connection]("ended", RecentLimit), refused: newJournal[Connection]("refused", RecentLimit),
 	}
@@ -79,7 +81,7 @@ func New(o Options) *Recorder {
 	r.series.diskFree = o.DiskFree
 	r.open = newOpenConnections(r.record)
 	r.persister = newPersister(o.Server, o.Logger,
-		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients, r.drops)
+		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients, r.drops, r.devices)
 	return r
 }
 
@@ -99,7 +101,10 @@ func (r *Recorder) Close() {
 }
 
 // Connected tracks an open connection, so that its end is recorded even after a crash.
-func (r *Recorder) Connected(cl *mqtt.Client) { r.open.add(cl) }
+func (r *Recorder) Connected(cl *mqtt.Client) {
+	r.open.add(cl)
+	r.devices.connected(cl)
+}
 
 // Disconnected records a closed connection. err is nil after a DISCONNECT from the client.
 func (r *Recorder) Disconnected(cl *mqtt.Client, err error, sessionEnded bool) {
@@ -109,6 +114,7 @@ func (r *Recorder) Disconnected(cl *mqtt.Client, err error, sessionEnded bool) {
 		c.Reason = format.Truncate(hangup.Describe(err))
 	}
 	r.open.remove(cl)
+	r.devices.disconnected(cl, &c, err)
 	r.AddConnection(&c, err)
 }
 
@@ -116,6 +122,7 @@ func (r *Recorder) Disconnected(cl *mqtt.Client, err error, sessionEnded bool) {
 func (r *Recorder) Refused(cl *mqtt.Client, err error) {
 	c := viewConnection(cl, err)
 	c.Refused = true
+	r.devices.refused(cl, err, c.At)
 	r.AddConnection(&c, err)
 }
 

@@ -1,0 +1,268 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/format"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
+	"github.com/linnetmq/linnet/rest/internal/scan"
+)
+
+// The list of clients joins the sessions with the recorder's device log, which also has the clients whose session has
+// ended. A member uses that log only for its own sessions, because any other client may be connected to a peer.
+
+// devicePosition orders the entries of the device log.
+type devicePosition struct {
+	Severity int    `json:"s,omitzero"`
+	ClientID string `json:"c,omitzero"`
+}
+
+func (p devicePosition) compare(other devicePosition) int {
+	return cmp.Or(cmp.Compare(p.Severity, other.Severity), strings.Compare(p.ClientID, other.ClientID))
+}
+
+// recentCursor is a position in both lists.
+type recentCursor struct {
+	Sessions     string         `json:"sessions,omitzero"`
+	SessionsDone bool           `json:"done,omitzero"`
+	After        devicePosition `json:"after"`
+}
+
+func (c recentCursor) String() string {
+	text, _ := json.Marshal(c) // strings and numbers always encode
+	return base64.RawURLEncoding.EncodeToString(text)
+}
+
+func parseRecentCursor(text string) (c recentCursor, err error) {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || text != "" && json.Unmarshal(b, &c) != nil {
+		return c, mqtt.ErrBadCursor
+	}
+	return c, nil
+}
+
+// deviceQuery selects a page of the device log: the clients with a problem, or else those without a session.
+type deviceQuery struct {
+	problems                   bool
+	search                     searchTerm
+	tenant, username, listener string
+	network                    netip.Prefix
+	connected                  string
+	after                      devicePosition
+	limit                      int
+}
+
+type devicePage struct {
+	devices []recorder.Device // up to one more than the limit
+	total   int
+}
+
+var problemsBySeverity = []string{apitypes.ProblemRefused, apitypes.ProblemFlapping, apitypes.ProblemDenied, apitypes.ProblemDropping, apitypes.ProblemLost}
+
+func (q *deviceQuery) position(d *recorder.Device) devicePosition {
+	if q.problems {
+		return devicePosition{slices.Index(problemsBySeverity, d.Problem.Kind), d.ClientID}
+	}
+	return devicePosition{ClientID: d.ClientID}
+}
+
+func (q *deviceQuery) matches(server *mqtt.Server, d *recorder.Device) bool {
+	id := d.ClientID
+	if q.tenant != "" {
+		var tenant string
+		if tenant, id = mqtt.SplitClientID(id); tenant != q.tenant {
+			return false
+		}
+	}
+	wanted := q.problems && d.Problem != nil || !q.problems && !d.LeftAt.IsZero()
+	if !wanted || q.username != "" && d.Username != q.username || !q.search.in(id, d.Username) || !matchesBool(q.connected, d.LeftAt.IsZero()) {
+		return false
+	}
+	info, hasSession := server.Session(d.ClientID)
+	if hasSession && !q.problems || !hasSession && server.Members() != nil {
+		return false
+	}
+	remote, _ := netip.ParseAddrPort(info.Remote) // no network contains the zero address
+	return (q.listener == "" || info.Listener == q.listener) && (!q.network.IsValid() || q.network.Contains(remote.Addr().Unmap().WithZone("")))
+}
+
+// findDevices scans the device log, with memory for two pages.
+func (api *clientAPI) findDevices(ctx context.Context, q deviceQuery) (devicePage, error) {
+	return scan.Run(ctx, api.scans, q, api.server.SessionCount() >= scan.ManySessions, func() (page devicePage, _ error) {
+		var last *devicePosition // of a full page
+		trim := func() {
+			slices.SortFunc(page.devices, func(a, b recorder.Device) int { return q.position(&a).compare(q.position(&b)) })
+			if len(page.devices) > q.limit {
+				page.devices, last = page.devices[:q.limit+1], new(q.position(&page.devices[q.limit]))
+			}
+		}
+		api.recorder.EachDevice(func(d *recorder.Device) {
+			if !q.matches(api.server, d) {
+				return
+			}
+			page.total++
+			if at := q.position(d); at.compare(q.after) <= 0 || last != nil && at.compare(*last) > 0 {
+				return
+			}
+			if page.devices = append(page.devices, *d); len(page.devices) > 2*q.limit+1 {
+				trim()
+			}
+		})
+		trim()
+		return page, nil
+	})
+}
+
+// listRecent is listClients with recent or problem.
+func (api *clientAPI) listRecent(ctx context.Context, in *listClientsInput, q mqtt.SessionQuery) (page clientPage, err error) {
+	cursor, err := parseRecentCursor(in.Cursor)
+	if err != nil {
+		return page, err
+	}
+	dq := deviceQuery{
+		problems: in.Problem, search: newSearch(q.Search), tenant: q.Tenant, username: q.Username, listener: q.Listener, network: q.Network,
+		connected: in.Connected, after: cursor.After, limit: in.Limit,
+	}
+	found, err := api.findDevices(ctx, dq)
+	if err != nil {
+		return page, err
+	}
+	var sessions mqtt.SessionPage
+	if !in.Problem {
+		q.After, q.Order = cursor.Sessions, cmp.Or(q.Order, mqtt.SessionsByClientID)
+		if sessions, err = api.scans.Sessions(ctx, q); err != nil {
+			return page, err
+		}
+	}
+	page = clientPage{Clients: []clientView{}, Total: new(found.total + sessions.Total)}
+	rows, next := joinPages(&dq, cursor, found.devices, sessions, q.Order == mqtt.SessionsByClientID)
+	for _, row := range rows {
+		if row.session != nil {
+			page.Clients = append(page.Clients, api.view(ctx, row.session))
+		} else if v, ok := api.viewByID(ctx, row.position.ClientID); ok {
+			page.Clients = append(page.Clients, v)
+		}
+	}
+	if next != nil {
+		page.Next = next.String()
+	}
+	return page, nil
+}
+
+type clientRow struct {
+	position devicePosition
+	session  *mqtt.SessionInfo // nil for an entry of the device log
+}
+
+// joinPages returns the rows after a cursor, and the next cursor unless they are the last. The lists are merged if the
+// sessions are in the order of their IDs, and otherwise the sessions come first.
+func joinPages(q *deviceQuery, cursor recentCursor, devices []recorder.Device, sessions mqtt.SessionPage, byID bool) (rows []clientRow, next *recentCursor) {
+	for i := range sessions.Sessions {
+		if s := &sessions.Sessions[i]; !cursor.SessionsDone && (!byID || s.ClientID > cursor.After.ClientID) {
+			rows = append(rows, clientRow{devicePosition{ClientID: s.ClientID}, s})
+		}
+	}
+	moreSessions := sessions.Next != "" && !cursor.SessionsDone
+	if moreSessions && !byID {
+		return rows, &recentCursor{Sessions: sessions.Next}
+	}
+	var end devicePosition // of this page of sessions
+	if moreSessions {
+		end.ClientID = sessions.Sessions[len(sessions.Sessions)-1].ClientID
+	}
+	for i := range devices {
+		if at := q.position(&devices[i]); !moreSessions || at.compare(end) <= 0 {
+			rows = append(rows, clientRow{position: at})
+		}
+	}
+	if byID {
+		slices.SortStableFunc(rows, func(a, b clientRow) int { return a.position.compare(b.position) })
+	}
+	switch {
+	case len(rows) > q.limit:
+		rows, cursor.SessionsDone = rows[:q.limit], !byID
+		if last := rows[q.limit-1]; byID || last.session == nil {
+			cursor.After = last.position
+		}
+		return rows, &cursor
+	case moreSessions:
+		return rows, &recentCursor{Sessions: sessions.Next, After: devicePosition{ClientID: max(end.ClientID, cursor.After.ClientID)}}
+	}
+	return rows, nil
+}
+
+// view describes a session, with what the device log adds.
+func (api *clientAPI) view(ctx context.Context, s *mqtt.SessionInfo) clientView {
+	v := viewOf(ctx).client(s, api.members.name())
+	if d, ok := api.recorder.Device(s.ClientID); ok {
+		v.addDevice(viewOf(ctx), &d)
+	}
+	return v
+}
+
+// viewByID describes a client that has a session, or an entry in the device log.
+func (api *clientAPI) viewByID(ctx context.Context, fullID string) (v clientView, ok bool) {
+	if info, found := api.server.Session(fullID); found {
+		return api.view(ctx, &info), true
+	}
+	d, ok := api.recorder.Device(fullID)
+	if !ok || api.server.Members() != nil {
+		return v, false
+	}
+	v = clientView{
+		ClientID: viewOf(ctx).localID(d.ClientID), Username: d.Username, Protocol: d.Protocol, DisconnectedAt: format.OptionalTime(d.LeftAt),
+		SessionEnded: true, SessionExpiryInterval: new(uint32(0)), Durability: "memory",
+	}
+	v.addDevice(viewOf(ctx), &d)
+	return v, true
+}
+
+func (c *clientView) addDevice(view tenantView, d *recorder.Device) {
+	c.LastMessageAt, c.Problem = format.OptionalTime(d.LastMessageAt), d.Problem
+	if !c.Connected {
+		c.DisconnectReason = d.Reason
+	}
+	if c.Problem != nil && c.Problem.Topic != "" {
+		c.Problem.Topic = view.local(c.Problem.Topic)
+	}
+}
+
+func (api *clientAPI) forgetOperation(a huma.API) {
+	register(a, operation{
+		id: "forgetClient", method: http.MethodPost, path: "/clients/{client_id}/forget", scope: ScopeAdmin, tag: "clients",
+		summary:     "Remove a client without a session from the list",
+		description: "The client is listed again when it connects. Returns 409 if it has a session; deleteClient removes both.",
+		errors:      []int{http.StatusNotFound, http.StatusConflict},
+	}, func(ctx context.Context, in *ClientInput) (*struct{}, error) {
+		addAudit(ctx, slog.String("client_id", in.ClientID))
+		id := viewOf(ctx).fullID(in.ClientID)
+		if _, ok := api.server.Session(id); ok {
+			return nil, huma.Error409Conflict("this client has a session; delete that instead, which also discards its queued messages")
+		}
+		if !api.recorder.ForgetDevice(id) {
+			return nil, huma.Error404NotFound("no client with this ID is listed")
+		}
+		return nil, nil
+	})
+}
+
+// deleteSession also removes the client from the list.
+func (api *clientAPI) deleteSession(fullID string) error {
+	err := api.server.DeleteSession(fullID)
+	if err == nil {
+		api.recorder.ForgetDevice(fullID)
+	}
+	return err
+}

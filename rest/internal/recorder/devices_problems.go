@@ -1,0 +1,129 @@
+package recorder
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/packets"
+)
+
+const (
+	// lastingTime is the age from which a connection counts as working.
+	lastingTime = time.Minute
+	// problemTime is how long a problem stays after it has last occurred.
+	problemTime = 5 * time.Minute
+	// lostTime is how long a client that has lost its connection needs attention.
+	lostTime = 24 * time.Hour
+
+	// A failure is a problem after this many in a row.
+	repeatedRefusals    = 3
+	repeatedDisconnects = 5
+)
+
+// trouble holds a device's current failures. It is not stored, since a failure that matters recurs.
+type trouble struct {
+	refusals, disconnects streak
+	banned                bool // an operator has shut it out on purpose
+}
+
+// streak counts failures that are at most problemTime apart.
+type streak struct {
+	count  int
+	last   time.Time
+	reason string
+}
+
+func (s *streak) add(reason string, at time.Time) {
+	if at.Sub(s.last) > problemTime {
+		s.count = 0
+	}
+	s.count, s.last, s.reason = s.count+1, at, reason
+}
+
+func (t *trouble) loggedIn() {
+	if t != nil {
+		t.refusals, t.banned = streak{}, false
+	}
+}
+
+func (d *device) ensureTrouble() *trouble {
+	if d.trouble == nil {
+		d.trouble = new(trouble)
+	}
+	return d.trouble
+}
+
+func (d *device) countRefusal(err error, at time.Time) {
+	t := d.ensureTrouble()
+	t.banned = errors.Is(err, packets.ErrBanned)
+	t.refusals.add(causeOf(err), at)
+}
+
+// countDisconnect counts a connection that has failed early. Any other ends the streak.
+func (d *device) countDisconnect(failedEarly bool, reason string, at time.Time) {
+	if failedEarly {
+		d.ensureTrouble().disconnects.add(reason, at)
+	} else {
+		d.trouble = nil
+	}
+}
+
+// connectionProblem returns what keeps a device from staying connected, or nil.
+func (d *device) connectionProblem(now, startedAt time.Time) *apitypes.ClientProblem {
+	t := d.trouble
+	switch {
+	case t == nil:
+	case t.banned:
+		return nil
+	case t.refusals.count >= repeatedRefusals && now.Sub(t.refusals.last) < problemTime:
+		return &apitypes.ClientProblem{Kind: apitypes.ProblemRefused, At: t.refusals.last, Text: fmt.Sprintf("refused %d times: %s", t.refusals.count, t.refusals.reason)}
+	case t.disconnects.count >= repeatedDisconnects && now.Sub(t.disconnects.last) < lastingTime:
+		return &apitypes.ClientProblem{Kind: apitypes.ProblemFlapping, At: t.disconnects.last, Text: fmt.Sprintf("disconnected %d times in a row: %s", t.disconnects.count, t.disconnects.reason)}
+	}
+	if left := d.left; d.known && left != nil && left.Unexpected && now.Sub(left.At) < lostTime && min(now.Sub(left.At), now.Sub(startedAt)) >= lastingTime {
+		return &apitypes.ClientProblem{Kind: apitypes.ProblemLost, At: left.At, Text: "has not returned: " + left.Reason}
+	}
+	return nil
+}
+
+// avoidableDrops are the reasons for dropped messages that an operator can act on, in the words of a problem.
+var avoidableDrops = map[string]string{
+	"queue_full": "its queue is full", "slow_connection": "its connection is too slow", "too_large": "they are too large",
+	"throttled": "it exceeds its rate limit", "tenant_quota": "its tenant has reached a quota",
+}
+
+// messageProblem returns what keeps a client's messages from getting through, or nil.
+func messageProblem(drops *apitypes.ClientDrops, now time.Time) *apitypes.ClientProblem {
+	if now.Sub(drops.Last) >= problemTime {
+		return nil
+	}
+	for _, r := range drops.Refused {
+		if repeated := r.Count >= repeatedRefusals || r.Action == "subscribe"; repeated && now.Sub(r.Last) < problemTime {
+			return &apitypes.ClientProblem{Kind: apitypes.ProblemDenied, At: r.Last, Topic: r.Topic, Text: fmt.Sprintf("cannot %s: %s", r.Action, r.Reason)}
+		}
+	}
+	i := slices.IndexFunc(drops.Lost, func(c apitypes.DropCount) bool {
+		return avoidableDrops[c.Reason] != "" && now.Sub(c.Last) < problemTime
+	})
+	if i < 0 {
+		return nil
+	}
+	c := drops.Lost[i]
+	return &apitypes.ClientProblem{Kind: apitypes.ProblemDropping, At: c.Last, Text: "messages are dropped, because " + avoidableDrops[c.Reason]}
+}
+
+// messageProblems returns the result of messageProblem by client ID.
+func (l *dropLog) messageProblems(now time.Time) map[string]*apitypes.ClientProblem {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := map[string]*apitypes.ClientProblem{}
+	for id, r := range l.records {
+		if p := messageProblem(&r.ClientDrops, now); p != nil {
+			all[id] = p
+		}
+	}
+	return all
+}

@@ -1,0 +1,61 @@
+package recorder
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/apitypes"
+)
+
+// Device is what the device log has about a client.
+type Device struct {
+	ClientID, Username string
+	LastMessageAt      time.Time
+	Problem            *apitypes.ClientProblem
+	// These describe the last connection of an offline client, and are zero while it is connected.
+	LeftAt           time.Time
+	Protocol, Reason string
+}
+
+func (l *deviceLog) viewLocked(d *device, now time.Time, withMessages *apitypes.ClientProblem) Device {
+	v := Device{ClientID: d.id, Username: d.username, LastMessageAt: d.lastMessageAt(), Problem: cmp.Or(d.connectionProblem(now, l.loadedAt), withMessages)}
+	if d.left != nil {
+		v.LeftAt, v.Protocol, v.Reason = d.left.At, d.left.Protocol, d.left.Reason
+	}
+	return v
+}
+
+// Device returns the entry of a client. It does not wait for the stored ones to be loaded.
+func (r *Recorder) Device(clientID string) (v Device, ok bool) {
+	now, drops := time.Now(), r.drops.client(clientID)
+	r.devices.mu.Lock()
+	defer r.devices.mu.Unlock()
+	d := r.devices.devices[clientID]
+	if d == nil {
+		return v, false
+	}
+	return r.devices.viewLocked(d, now, messageProblem(&drops, now)), true
+}
+
+// EachDevice calls visit for the clients that are offline or have a problem, in no particular order. visit must not keep
+// its argument.
+func (r *Recorder) EachDevice(visit func(*Device)) {
+	r.persister.awaitLoaded()
+	r.drops.collect()
+	now := time.Now()
+	problems := r.drops.messageProblems(now)
+	var batch []Device
+	r.devices.scan(func(d *device) {
+		if d.left == nil && d.trouble == nil && problems[d.id] == nil {
+			return
+		}
+		if v := r.devices.viewLocked(d, now, problems[d.id]); d.left != nil || v.Problem != nil {
+			batch = append(batch, v)
+		}
+	}, func() {
+		for i := range batch {
+			visit(&batch[i])
+		}
+		batch = batch[:0]
+	})
+}

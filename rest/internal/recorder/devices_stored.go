@@ -1,0 +1,132 @@
+package recorder
+
+import (
+	"container/list"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+const (
+	devicePrefix = "device/"
+	// returnTime is how long the clients of the previous run have to return before their records are rewritten.
+	returnTime = 5 * time.Minute
+)
+
+// storedState says what a device's record in the notebook is.
+type storedState uint8
+
+const (
+	notStored       storedState = iota
+	storedOutdated              // or that of an offline client, which only a change makes dirty
+	storedConnected             // it stays valid if the client reconnects
+)
+
+// deviceRecord is the stored form of a device. That of a connected client has only what a reconnect does not change.
+type deviceRecord struct {
+	ID          string     `json:"id"`
+	Username    string     `json:"username,omitzero"`
+	Known       bool       `json:"known,omitzero"`
+	Left        *departure `json:"left,omitempty"`
+	LastMessage int64      `json:"last_message,omitzero"`
+
+	wasConnected bool
+}
+
+func (l *deviceLog) load(book *mqtt.Notebook) error {
+	alive, reason, err := readLastAlive(book)
+	now := time.Now()
+	if alive.At.IsZero() {
+		alive.At = now
+	}
+	var records []*deviceRecord
+	err = errors.Join(err, readNotes(book, devicePrefix, func(r *deviceRecord) {
+		if r.wasConnected = r.Left == nil; r.wasConnected {
+			r.Left = &departure{At: alive.At, Reason: reason, Unexpected: true}
+		}
+		records = append(records, r)
+	}))
+	slices.SortFunc(records, func(a, b *deviceRecord) int { return b.Left.At.Compare(a.Left.At) })
+	for batch := range slices.Chunk(records, scanBatch) {
+		l.mu.Lock()
+		for _, r := range batch {
+			l.restoreLocked(r)
+		}
+		l.mu.Unlock()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loadedAt = now
+	l.trimLocked(now)
+	return err
+}
+
+// restoreLocked adds a record that is older than all entries.
+func (l *deviceLog) restoreLocked(r *deviceRecord) {
+	d := l.devices[r.ID]
+	if d == nil {
+		d = &device{id: r.ID, left: r.Left, known: r.Known}
+		l.devices[d.id] = d
+		l.setUsernameLocked(d, r.Username)
+		l.listLocked(d, (*list.List).PushFront)
+	} else if left := d.left; !d.known { // it has connected again since the start
+		l.unlistLocked(d)
+		if d.known, d.left = true, left; left != nil {
+			left.replaceable = nil
+			l.listLocked(d, (*list.List).PushBack)
+		}
+	}
+	d.lastMessage, d.stored = max(d.lastMessage, r.LastMessage), storedOutdated
+	if r.wasConnected {
+		l.dirty[d.id] = struct{}{}
+		if d.known == r.Known && d.username == r.Username {
+			d.stored = storedConnected
+		}
+	}
+}
+
+func (l *deviceLog) unsaved() []mqtt.Note {
+	l.mu.Lock()
+	l.trimLocked(time.Now())
+	changed, deleted := l.dirty, l.deleted
+	l.dirty, l.deleted = map[string]struct{}{}, map[string]struct{}{}
+	l.mu.Unlock()
+	var notes []mqtt.Note
+	for id := range deleted {
+		notes = append(notes, mqtt.Note{Key: devicePrefix + id})
+	}
+	for id := range changed { // lock once per record, because connecting clients wait for the lock
+		if r, ok := l.takeRecord(id); ok {
+			notes = append(notes, jsonNote(devicePrefix+id, &r))
+		}
+	}
+	return notes
+}
+
+// takeRecord returns the record that the caller must write for a device, if any.
+func (l *deviceLog) takeRecord(id string) (r deviceRecord, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	d := l.devices[id]
+	if d == nil || d.left == nil && d.stored == storedConnected {
+		return r, false
+	}
+	r = deviceRecord{ID: id, Username: d.username, Known: d.known}
+	switch {
+	case d.left == nil:
+		d.stored = storedConnected
+	case d.stored == storedConnected && l.mayReturnLocked(d):
+		l.dirty[id] = struct{}{}
+		return r, false
+	default:
+		d.stored, r.Left, r.LastMessage = storedOutdated, new(*d.left), d.lastMessage
+	}
+	return r, true
+}
+
+// mayReturnLocked reports whether a device has left with the previous run, which was only a short time ago.
+func (l *deviceLog) mayReturnLocked(d *device) bool {
+	return !d.left.At.After(l.loadedAt) && time.Since(l.loadedAt) < returnTime
+}
