@@ -33,6 +33,7 @@ type clientFlags struct {
 	search, username, listener, tenant, sort string
 	slow                                     bool
 	limit                                    int
+	recent                                   recentFlags
 }
 
 func (f *clientFlags) selection(cmd *cobra.Command) {
@@ -66,11 +67,13 @@ func (f *clientFlags) query(connected string) url.Values {
 
 func newClients(std cli.Streams) *cobra.Command {
 	f := &clientFlags{}
-	cmd := apiCommand("clients", "List, inspect and disconnect connected clients",
-		"List the clients that are connected to a running broker.", &f.apiFlags, 0, 0,
+	cmd := apiCommand("clients", "List, inspect and disconnect clients",
+		"List the clients that are connected to a running broker. With --all, --offline or\n"+
+			"--problems, the list has every client that has logged in recently, with or without a session.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error { return f.list(ctx, api, std, "true") })
 	f.selection(cmd)
-	cmd.AddCommand(newShowClient(std), newDisconnect(), newLimitClient(std))
+	f.recent.register(cmd)
+	cmd.AddCommand(newShowClient(std), newDisconnect(), newLimitClient(std), newForgetClient())
 	return cmd
 }
 
@@ -92,10 +95,14 @@ func (f *clientFlags) list(ctx context.Context, api *apiClient, std cli.Streams,
 		return cli.Usagef("invalid --sort %q; use one of %s. To sort by message rate, run linnet top and press m", f.sort, strings.Join(orders, ", "))
 	}
 	query, columns, cells := f.query(connected), clientColumns, (*clientEntry).cells
-	if api.coversMembers(ctx) {
+	if f.recent.apply(query) {
+		columns, cells = recentColumns, (*clientEntry).recentCells
+	}
+	if !f.recent.problems && api.coversMembers(ctx) {
 		query.Set("all_members", "true")
+		others := cells
 		columns = slices.Insert(slices.Clone(columns), 1, "MEMBER")
-		cells = func(c *clientEntry) []string { return slices.Insert(c.cells(), 1, c.Member) }
+		cells = func(c *clientEntry) []string { return slices.Insert(others(c), 1, c.Member) }
 	}
 	return printPages(ctx, api, std, pages{"/clients", "clients", query, f.limit}, newTable(std.Out, f.json, columns...).ifEmpty(std.Err, "no matching clients or sessions"), cells)
 }

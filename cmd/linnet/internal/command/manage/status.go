@@ -25,7 +25,8 @@ const healthy = "healthy"
 func newStatus(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	cmd := apiCommand("status", "Show the health, alarms and main statistics of a running broker",
-		"Show whether a running broker is healthy, with its alarms and main statistics.\n"+
+		"Show whether a running broker is healthy, with its alarms, the clients that\n"+
+			"need attention, and its main statistics.\n"+
 			"Exit with status 1 if it is unreachable, or has an alarm that is not muted.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			var list struct{ Alarms []rest.Alarm }
@@ -38,9 +39,10 @@ func newStatus(std cli.Streams) *cobra.Command {
 				return err
 			}
 			health, text := healthOf(list.Alarms)
+			troubled := clientsWithProblems(ctx, api)
 			if f.json {
-				err = printJSON(std.Out, map[string]any{"status": health, "alarms": list.Alarms, "stats": stats})
-			} else if err = std.Print(text + "\n"); err == nil {
+				err = printJSON(std.Out, map[string]any{"status": health, "alarms": list.Alarms, "stats": stats, "clients_with_problems": troubled})
+			} else if err = std.Print(text + troubled.String() + "\n"); err == nil {
 				if err = showStatsSummary(std, stats, countInternal(ctx, api, url.Values{})); err == nil {
 					err = std.Print(diskSummary(ctx, api) + listenerSummary(ctx, api) + integrationSummary(ctx, api))
 				}
