@@ -153,7 +153,7 @@ export const clientPath = (clientID) => /** @type {const} */ (`clients/${encodeU
  * @returns {Promise<API.Client>}
  */
 export async function getClient(id, signal) {
-  if (id !== '.' && id !== '..') return get(clientPath(id), {}, signal);
+  if (id !== '.' && id !== '..') return get(clientPath(id), member.own ? {} : { recent: true }, signal); // members list only sessions, and an older one rejects the parameter
   const { clients } = await get('clients', { search: id, limit: 1000, sort: 'client_id', all_members: member.own !== '' }, signal);
   const found = clients.find((c) => c.client_id === id);
   if (!found) throw new APIError(404, 'no such client');

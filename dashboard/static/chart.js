@@ -20,10 +20,11 @@ export class Chart {
    * @param {string} title with the unit
    * @param {Line<P>[]} lines two at most
    * @param {(n: number) => string} format
-   * @param {{values?: boolean, columns?: Line<P>[]}} [options] values: the chart shows values from payloads, so its axis
-   *   need not include zero and its table starts open; columns: more columns for the table
+   * @param {{values?: boolean, bars?: boolean, columns?: Line<P>[]}} [options] values: the chart shows values from payloads, so its axis
+   *   need not include zero and its table starts open; bars: the points of its one line count events; columns: more columns for the table
    */
-  constructor(title, lines, format, { values = false, columns = [] } = {}) {
+  constructor(title, lines, format, { values = false, bars = false, columns = [] } = {}) {
+    this.bars = bars;
     this.fromZero = !values;
     this.title = title;
     this.lines = lines;
@@ -90,7 +91,8 @@ export class Chart {
     const em = parseFloat(getComputedStyle(this.drawing).fontSize); // scale with the font size
     const [height, bottom] = [11 * em, 1.5 * em];
     this.drawing.setAttribute('height', String(height));
-    const from = Date.parse(first.at);
+    const start = (/** @type {P} */ p) => Date.parse(p.at) - (this.bars ? 1000 * (p.seconds ?? 0) : 0);
+    const from = start(first);
     const span = Math.max(1, Date.parse(last.at) - from);
     const values = this.points.flatMap((p) => this.lines.map((l) => l.value(p))).filter(Number.isFinite);
     if (this.fromZero) values.push(0);
@@ -108,7 +110,9 @@ export class Chart {
       svg('line', { class: 'grid', x1: x(at), x2: x(at), y1: y(least), y2: y(least) + 5 }),
       svg('text', { x: Math.min(x(at), width - 0.25 * em * label.length), y: height - 4, 'text-anchor': 'middle' }, label),
     ]);
+    const bar = (/** @type {P} */ p, /** @type {number} */ n) => `M${x(start(p)).toFixed(1)} ${y(0)}V${y(n)}h${Math.max(1.5, x(Date.parse(p.at)) - x(start(p)) - 1).toFixed(1)}V${y(0)}Z`;
     const paths = this.lines.map((line, i) => {
+      if (this.bars) return [svg('path', { class: 'bars', d: this.points.filter((p) => line.value(p) > 0).map((p) => bar(p, line.value(p))).join('') })];
       const runs = withoutGaps(this.points, line);
       const drawn = runs.map((run) => `M${run.map((p) => `${this.x?.(p).toFixed(1)} ${y(line.value(p)).toFixed(1)}`).join('L')}h0`); // h0 draws a single point as a dot
       return [
@@ -118,8 +122,14 @@ export class Chart {
     });
     this.needle = svg('line', { class: 'needle', y1: top, y2: height - bottom, visibility: 'hidden' });
     put(this.drawing, marks.flat(), times, paths.flat(), this.needle);
-    this.drawing.setAttribute('aria-label', `${this.title}: ${this.describe(last)}`);
+    this.drawing.setAttribute('aria-label', `${this.title}: ${this.summary(last)}`);
     this.read(-1);
+  }
+
+  /** @param {P} last */
+  summary(last) {
+    if (!this.bars) return this.describe(last);
+    return `${this.label(this.points.reduce((n, p) => n + (this.lines[0]?.value(p) ?? 0), 0))} in this period`;
   }
 
   /** @param {P} p */
@@ -137,7 +147,7 @@ export class Chart {
     let found = this.points.at(-1);
     if (x >= 0) found = this.points.reduce((a, b) => (Math.abs(place(b) - x) < Math.abs(place(a) - x) ? b : a));
     if (!found) return;
-    this.reading.textContent = x >= 0 ? `${moment(found.at)}: ${this.describe(found)}` : this.describe(found);
+    this.reading.textContent = x >= 0 ? `${moment(found.at)}: ${this.describe(found)}` : this.summary(found);
     const at = place(found);
     for (const [name, value] of [['x1', at], ['x2', at], ['visibility', x >= 0 ? 'visible' : 'hidden']]) {
       this.needle?.setAttribute(String(name), String(value));

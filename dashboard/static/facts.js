@@ -44,6 +44,18 @@ export function clientLink(id, connected) {
 }
 
 /**
+ * A client's problem, or else why it is offline.
+ * @param {API.Client} c
+ */
+export function statusText({ problem, connected, disconnect_reason: reason }) {
+  if (problem) return visible(problem.topic ? `${problem.text} (${problem.topic})` : problem.text);
+  return connected ? '' : `offline${reason ? `: ${visible(reason)}` : ''}`;
+}
+
+/** @param {API.Client} c */
+export const clientStatus = (c) => h('span', { class: c.problem ? 'warn' : 'quiet' }, statusText(c));
+
+/**
  * A usage meter.
  * @param {string} name
  * @param {number} value

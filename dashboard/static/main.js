@@ -49,9 +49,10 @@ import { managesTenants, setOwnTenant } from './tenants/tenancy.js';
 
 /**
  * A page. It appears in the navigation, under its group, unless it is a subpage (below) or has nothing to show (useful).
+ * Pages with a tab share a row of tabs with the page that they are below.
  * needs lists the scopes that grant access; default: read or inspect. help is the target of the
  * Help link; default: the manual's dashboard page.
- * @typedef {{title: string, group?: string, open: (view: View) => void, needs?: Scope[], below?: string, useful?: () => Promise<boolean>, help?: string}} Page
+ * @typedef {{title: string, group?: string, open: (view: View) => void, needs?: Scope[], below?: string, tab?: string, useful?: () => Promise<boolean>, help?: string}} Page
  */
 
 const isAdmin = async () => who.scopes.includes('admin');
@@ -64,20 +65,20 @@ const pages = {
   client: { title: 'Client', open: client, below: 'clients', help: 'operating.html#clients-and-sessions' },
   connect: { title: 'Connect a device', open: connect, needs: ['admin'], below: 'clients', help: 'first-message.html' },
   subscriptions: { title: 'Subscriptions', group: 'Connections', open: subscriptions, help: 'operating.html#subscriptions-and-topics' },
-  history: { title: 'Connection log', group: 'Connections', open: connectionLog, help: 'operating.html#connection-and-change-logs' },
   topics: { title: 'Topics', group: 'Messages', open: topics, needs: ['read'] },
   retained: { title: 'Retained', group: 'Messages', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
   histories: { title: 'Message history', group: 'Messages', open: histories, help: 'history.html', useful: async () => who.scopes.includes('admin') || (await get('histories')).histories.length > 0 },
   'edit-history': { title: 'History', open: messageHistory, needs: ['admin'], below: 'histories', help: 'history.html' },
-  dropped: { title: 'Dropped', group: 'Messages', open: dropped },
   delayed: { title: 'Delayed', group: 'Messages', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
   rules: { title: 'Rules', group: 'Integration', open: rules, needs: ['admin'], help: 'rules.html', useful: isAdmin },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },
   bridges: { title: 'Bridges', group: 'Integration', open: bridges, help: 'bridges.html', useful: async () => who.scopes.includes('admin') || (await get('bridges')).bridges.length > 0 || (await get('refused')).bridges.length > 0 || (await get('sources')).sources.length > 0 },
   bridge: { title: 'Bridge', open: bridge, needs: ['admin'], below: 'bridges', help: 'dashboard.html#create-and-edit-bridges-and-histories' },
   try: { title: 'Test client', group: 'Tools', open: tryOut, needs: ['read', 'publish'] },
-  why: { title: 'Diagnose', group: 'Tools', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
-  access: { title: 'ACL test', group: 'Tools', open: access, needs: ['admin'], help: 'acl.html', useful: isAdmin },
+  why: { title: 'Diagnose', group: 'Tools', tab: 'Delivery', open: why, help: 'operating.html#find-out-why-a-message-did-not-arrive' },
+  history: { title: 'Connection log', below: 'why', tab: 'Connection log', open: connectionLog, help: 'operating.html#connection-and-change-logs' },
+  dropped: { title: 'Dropped', below: 'why', tab: 'Dropped', open: dropped },
+  access: { title: 'ACL test', below: 'why', tab: 'ACL test', open: access, needs: ['admin'], help: 'acl.html' },
   users: { title: 'MQTT users', group: 'Connections', open: users, needs: ['admin'], help: 'dashboard.html#manage-users', useful: async () => await isAdmin() && (!who.tenant || hasDatabase()) },
   bans: { title: 'Bans', group: 'Connections', open: bans, help: 'security.html' },
   accounts: { title: 'Accounts and keys', group: 'Administration', open: accounts, needs: ['admin'], help: 'runtime-changes.html#dashboard-accounts', useful: isAdmin },
@@ -115,6 +116,7 @@ const trouble = h('div', { class: 'trouble', role: 'alert', hidden: true });
 const memberChoice = h('select', { 'aria-label': 'Member', hidden: true, onchange: () => showMember(memberChoice.value) });
 const memberNote = h('p', { class: 'quiet', role: 'status', hidden: true });
 const main = h('main', { id: 'main', tabindex: '-1' });
+const tabs = h('nav', { class: 'tabs', 'aria-label': 'Related pages', hidden: true });
 /** @type {HTMLElement} opens the navigation on a phone */
 const menu = h('button', { type: 'button', class: 'menu', 'aria-expanded': 'false', onclick: () => showMenu(menu.getAttribute('aria-expanded') === 'false') }, 'Menu');
 const showMenu = (/** @type {boolean} */ shown) => menu.setAttribute('aria-expanded', String(shown));
@@ -147,7 +149,7 @@ function frame() {
       memberChoice, menu,
       h('nav', { 'aria-label': 'Pages', onclick: () => showMenu(false) }, groups),
       h('div', { class: 'account' }, help, themeButton, person, !who.proxy && h('button', { type: 'button', class: 'plain', onclick: logOut }, 'Log out'))),
-    h('div', { class: 'content' }, trouble, memberNote, main));
+    h('div', { class: 'content' }, trouble, memberNote, tabs, main));
 }
 
 /** @param {Event} event */
@@ -216,6 +218,9 @@ function open() {
   memberNote.hidden = own;
   say(memberNote, own ? '' : `You are viewing member ${member.shown}. To make changes or use other admin features, open that member’s own dashboard.`);
   const may = (/** @type {string} */ scope) => who.scopes.includes(scope) && (own || scope !== 'admin');
+  const related = Object.entries(pages).filter(([other, p]) => p.tab && (p.below ?? other) === (page.below ?? name) && (p.needs?.some(may) ?? true));
+  tabs.hidden = related.length === 0;
+  put(tabs, related.map(([other, p]) => h('a', { href: to([other]), 'aria-current': other === name && 'true' }, p.tab)));
   const needs = page.needs ?? ['read', 'inspect'];
   if (needs.some(may)) page.open({ root: main, rest, query, signal: current.signal, may });
   else put(main, h('h1', {}, page.title), h('p', {}, `This page requires the ${needs.join(' or ')} scope, which your login does not have. `, may('publish') && h('a', { href: to(['try']) }, 'Publish a message')));

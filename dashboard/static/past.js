@@ -79,8 +79,8 @@ function connectionSummaries(refused) {
     columns: [
       { title: 'Client', text: (v) => v.client_id, draw: (v) => (v.client_id ? clientLink(v.client_id) : 'no client ID') },
       {
-        title: 'Reason', text: (v) => v.reasons.map((r) => `${r.count} ${r.reason}`).join(),
-        draw: (v) => v.reasons.map((r, i) => h('div', { class: i > 0 ? 'quiet' : '' }, reasonText(r), v.reasons.length > 1 && ` (${count(r.count)})`)),
+        title: 'Reason', kind: 'prose', text: (v) => v.reasons.map((r) => `${r.count} ${r.reason}`).join(),
+        draw: (v) => v.reasons.map((r, i) => h('div', { class: i > 0 ? 'quiet' : '' }, reasonText(r), (v.reasons.length > 1 || r.count > 1) && h('span', { class: v.reasons.length === 1 && 'narrow' }, ` (${count(r.count)})`))),
       },
       { title: 'Count', kind: 'number wide', text: (v) => count(refused ? v.refusals : v.connections) },
       when('Last', (/** @type {API.Visitor} */ v) => last(v)?.last),

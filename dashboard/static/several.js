@@ -30,6 +30,7 @@ export function several(signal, changed) {
   const element = h('fieldset', { class: 'bar chosen', hidden: true, 'aria-label': 'Selected clients' }, state, all,
     h('button', { type: 'button', onclick: disconnect }, 'Disconnect'),
     h('button', { type: 'button', class: 'danger', onclick: remove }, 'Delete sessions'),
+    h('button', { type: 'button', onclick: forget }, 'Forget'),
     !tenancy.own && h('button', { type: 'button', class: 'danger', onclick: ban }, 'Ban'),
     h('button', { type: 'button', class: 'plain', onclick: () => choose([...chosen], false) }, 'Clear selection'));
 
@@ -58,7 +59,7 @@ export function several(signal, changed) {
     const asked = selection;
     let cursor = '';
     do {
-      const found = await get('clients', { ...asked, sort: 'client_id', cursor, limit: 1000 }, signal);
+      const found = await get('clients', { ...asked, recent: true, sort: 'client_id', cursor, limit: 1000 }, signal);
       if (asked !== selection) return;
       choose(found.clients.filter((c) => !isInternal(c)).map((c) => c.client_id), true);
       cursor = found.next ?? '';
@@ -79,6 +80,11 @@ export function several(signal, changed) {
     await each('deleted', (id) => send('DELETE', clientPath(id)));
   }
 
+  async function forget() {
+    if (!await ask(`Forget ${them()}?`, [among(), h('p', {}, 'Those without a session will leave this list until they connect again.')], 'Forget')) return;
+    await each('forgotten', (id) => send('POST', `${clientPath(id)}/forget`), 'kept because of a session');
+  }
+
   async function ban() {
     const how = await askBan(`Ban ${them()}?`, among());
     if (how) await each('banned', (id) => send('POST', 'bans', { body: { client_id: id, ...how } }));
@@ -88,8 +94,9 @@ export function several(signal, changed) {
    * Acts on each selected client. After a failure, the remaining clients stay selected.
    * @param {string} done the action's past participle, for the result message
    * @param {(id: string) => Promise<unknown>} act
+   * @param {string} skipped describes the clients to which the action does not apply
    */
-  async function each(done, act) {
+  async function each(done, act, skipped = 'already gone') {
     const left = [...chosen];
     const wanted = left.length;
     let [acted, away, failure] = [0, 0, ''];
@@ -112,7 +119,7 @@ export function several(signal, changed) {
     element.disabled = true;
     await attempt(async () => {
       await Promise.all(Array.from({ length: atOnce }, work));
-      const text = `${counted(acted, 'client')} ${done}${away ? `, ${count(away)} already gone` : ''}.`;
+      const text = `${counted(acted, 'client')} ${done}${away ? `, ${count(away)} ${skipped}` : ''}.`;
       if (failure) throw new Error(`${text} Stopped at ${failure}`);
       return text;
     });

@@ -19,3 +19,20 @@ export const smoothed = (points) => points.map((point, i) => {
     },
   };
 });
+
+/**
+ * Adds up the rare events of each minute, which would otherwise be too narrow to see. Longer points do not change.
+ * @param {API.Point[]} points oldest first
+ * @returns {API.Point[]}
+ */
+export function perMinute(points) {
+  /** @type {Map<number, API.Point>} */
+  const minutes = new Map();
+  for (const p of points) {
+    const minute = Math.ceil(Date.parse(p.at) / 60_000);
+    const before = minutes.get(minute);
+    const sum = (/** @type {'seconds' | 'connections_refused' | 'messages_dropped' | 'messages_withheld'} */ key) => ({ [key]: (p[key] ?? 0) + (before?.[key] ?? 0) });
+    minutes.set(minute, { ...p, ...sum('seconds'), ...sum('connections_refused'), ...sum('messages_dropped'), ...sum('messages_withheld') });
+  }
+  return [...minutes.values()];
+}

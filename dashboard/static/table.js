@@ -9,7 +9,7 @@ import { h, put } from './dom.js';
  * @property {(row: R) => string} text the cell's text; the cell is redrawn when it changes
  * @property {(row: R) => import('./dom.js').Child} [draw] the cell, if it is more than its text
  * @property {string} [sort] the API's name for this sort order
- * @property {'number' | 'wide' | 'fill' | 'box' | 'number wide' | 'fill wide' | 'word' | 'word wide'} [kind] number: right-aligned; word: not wrapped; box: a checkbox; wide: hidden on narrow screens; fill: uses the remaining width
+ * @property {'number' | 'wide' | 'fill' | 'box' | 'number wide' | 'fill wide' | 'word' | 'word wide' | 'prose'} [kind] number: right-aligned; word: not wrapped; prose: wrapped, but never narrow; box: a checkbox; wide: hidden on narrow screens; fill: uses the remaining width
  */
 
 /**

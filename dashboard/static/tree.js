@@ -164,7 +164,7 @@ export class Tree {
         title: 'Value', kind: 'fill', text: (r) => r.value?.payload ?? r.value?.payload_base64 ?? `\0${contents(r)}`,
         draw: (r) => (r.value ? oneLine({ ...r.value, topic: r.path, retain: r.value.source !== 'live' }) : h('span', { class: 'quiet one-line' }, contents(r))),
       },
-      { title: 'Published', kind: 'number', text: (r) => ago(r.value?.at), draw: (r) => h('span', { class: 'quiet', title: date(r.value?.at) }, ago(r.value?.at)) },
+      { title: 'Published', kind: 'number wide', text: (r) => ago(r.value?.at), draw: (r) => h('span', { class: 'quiet', title: date(r.value?.at) }, ago(r.value?.at)) },
       { title: 'Msg/s', kind: 'number wide', text: (r) => measured(r.received_rate, rate) },
       { title: 'Bytes/s', kind: 'number wide', text: (r) => measured(r.received_bytes_rate, bytes) },
       { title: 'Subscribers', kind: 'number wide', text: (r) => { // exclude this page's own subscription

@@ -6,7 +6,7 @@ import { askBan } from '../ban.js';
 import { ask, attempt } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { dropCards } from '../drops.js';
-import { facts, gauge, lostCount, whyLost } from '../facts.js';
+import { clientStatus, facts, gauge, lostCount, whyLost } from '../facts.js';
 import { ago, bytes, count, counted, date, duration, visible } from '../format.js';
 import { reasonText } from '../past.js';
 import { askRate } from '../rate.js';
@@ -26,6 +26,7 @@ export function client({ root, rest, signal, may }) {
   const reasons = reasonTable();
   const tally = h('section', { class: 'card', hidden: true }, h('h2', {}, 'Disconnect and refusal reasons'), reasons.element);
   const actions = may('admin') ? buttons(id) : null;
+  const forgetting = may('admin') ? forgetButton(id) : null;
   const pages = h('div', { hidden: true },
     h('div', { class: 'halves' },
       h('section', { class: 'card' }, h('h2', {}, 'Connection'), about.element),
@@ -52,9 +53,10 @@ export function client({ root, rest, signal, may }) {
       showMember(found.member);
       return;
     }
-    pages.hidden = false;
-    put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, disconnected ${ago(found.disconnected_at)}`),
-      !tenancy.own && h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), actions);
+    pages.hidden = Boolean(found.session_ended);
+    put(state, h('span', {}, h('span', { class: found.connected ? 'dot on' : 'dot' }), found.connected ? `connected ${ago(found.connected_at)}` : `offline, disconnected ${ago(found.disconnected_at)}`,
+      found.session_ended && ', without a session', found.last_message_at && `; last message ${ago(found.last_message_at)}`), found.problem && clientStatus(found),
+    !tenancy.own && h('a', { class: 'button', href: to(['why'], { client: id }) }, 'Diagnose delivery'), found.session_ended ? forgetting : actions);
     about.update(connectionFacts(found));
     queue.update(messageFacts(found));
   });
@@ -102,6 +104,15 @@ function messageFacts(c) {
 
 /** @param {NonNullable<API.Client['will']>} w */
 const willText = (w) => `${visible(w.topic)} (${bytes(w.payload_bytes)}, QoS ${w.qos}${w.retain ? ', retained' : ''}${w.delay_seconds ? `, delayed by ${duration(w.delay_seconds)}` : ''})`;
+
+/** @param {string} id */
+function forgetButton(id) {
+  const forget = () => attempt(async () => {
+    await send('POST', `${clientPath(id)}/forget`);
+    return 'Client removed from the list.';
+  });
+  return h('button', { type: 'button', onclick: forget }, 'Forget');
+}
 
 /** @param {string} id */
 function buttons(id) {

@@ -1,9 +1,9 @@
-// The Clients page: a searchable, sortable list of sessions.
+// The Clients page: a searchable, sortable list of the clients that have a session or have logged in recently.
 
 import { APIError, every, get } from '../api.js';
 import { h, put } from '../dom.js';
-import { clientLink, lostCount, whyLost } from '../facts.js';
-import { ago, count, counted, duration, now, rate, visible } from '../format.js';
+import { clientLink, clientStatus, lostCount, statusText, whyLost } from '../facts.js';
+import { ago, count, counted, duration, rate, visible } from '../format.js';
 import { internalPrefix, internalSessions, isInternal } from '../internal.js';
 import { remember, to } from '../route.js';
 import { several } from '../several.js';
@@ -11,9 +11,10 @@ import { pager, Table } from '../table.js';
 import { clientsOfOthers } from './members.js';
 import { tenancy, withTenants } from '../tenants/tenancy.js';
 
-/** @typedef {API.Client & {rate?: number, lastMessage?: string}} Client */
+/** @typedef {API.Client & {rate?: number}} Client */
 
 const pageSize = 50;
+const withProblems = 'problem'; // a value of the State field
 
 /**
  * A value that links to the list of clients with the same value.
@@ -32,14 +33,15 @@ const columns = [
   { title: 'Address', kind: 'word wide', text: (c) => c.remote ?? '', draw: (c) => only({ address: hostOf(c.remote ?? '') }, c.remote) },
   { title: 'Listener', kind: 'word wide', text: (c) => c.listener ?? '', draw: (c) => only({ listener: c.listener }, c.listener) },
   { title: 'Since', sort: 'connected_at', kind: 'word wide', text: (c) => ago(c.connected ? c.connected_at : c.disconnected_at) },
-  { title: 'Last message', kind: 'word wide', text: (c) => c.lastMessage ?? '' },
+  { title: 'Last message', kind: 'word wide', text: (c) => ago(c.last_message_at) || (c.connected ? 'none' : '–') },
+  { title: 'Status', kind: 'prose', text: statusText, draw: clientStatus },
   { title: 'Queued', sort: 'queued', kind: 'number', text: (c) => count(c.queued) },
   {
     title: 'Dropped', sort: 'lost', kind: 'number wide', text: (c) => count(lostCount(c)),
     draw: (c) => [h('span', { title: whyLost(c).join('; ') }, count(lostCount(c)))],
   },
   { title: 'Latency', sort: 'delivery_time', kind: 'number wide', text: (c) => (c.delivery_seconds ? duration(c.delivery_seconds) : '–') },
-  { title: 'Msg/s', sort: 'rate', kind: 'number', text: (c) => (c.rate === undefined ? '–' : rate(c.rate)) },
+  { title: 'Msg/s', sort: 'rate', kind: 'number wide', text: (c) => (c.rate === undefined ? '–' : rate(c.rate)) },
 ];
 
 /** @param {import('../main.js').View} view */
@@ -50,7 +52,7 @@ export function clients({ root, query, signal, may }) {
     chosen.select(selection());
     changed();
   });
-  const selection = () => Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, field.value]));
+  const selection = () => Object.fromEntries(Object.entries(fields).map(([name, field]) => (field.value === withProblems && name === 'connected' ? ['problem', 'true'] : [name, field.value])));
   const chosen = several(signal, () => refresh());
   chosen.select(selection());
   const table = new Table({
@@ -65,7 +67,6 @@ export function clients({ root, query, signal, may }) {
   const elsewhere = h('p', { hidden: true });
   const others = clientsOfOthers(selection, signal);
   const internal = h('a', { href: to(['clients'], { search: internalPrefix }), hidden: true });
-  const noteMessages = lastMessages();
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Clients'), may('admin') && !tenancy.own && h('a', { class: 'button main', href: to(['connect']) }, 'Connect a device')),
     h('div', { class: 'bar selectors' }, Object.values(fields), total, internal), elsewhere, table.element, pages.element, chosen.element, others.element);
 
@@ -78,7 +79,7 @@ export function clients({ root, query, signal, may }) {
 
   const refresh = every(3000, signal, async () => {
     const selected = selection();
-    const narrowed = Object.values(selected).some((value) => value !== '' && value !== 'true');
+    const narrowed = 'problem' in selected || Object.values(selected).some((value) => value !== '' && value !== 'true');
     const busiest = tenancy.own ? { clients: [], seconds: 0 } : await get('stats/clients', { limit: 100 }, signal);
     /** @type {Map<string, number>} */
     const rates = new Map(busiest.clients.map((c) => [c.client.client_id, c.received_rate + c.sent_rate]));
@@ -89,8 +90,8 @@ export function clients({ root, query, signal, may }) {
       return;
     }
     try {
-      const omitted = selected['search']?.startsWith(internalPrefix) ? 0 : (await internalSessions(selected, signal)).length;
-      const found = await get('clients', { ...selected, sort: sort === 'rate' ? 'client_id' : sort, cursor: pages.cursor, limit: Math.min(1000, pageSize + omitted) }, signal);
+      const omitted = 'problem' in selected || selected['search']?.startsWith(internalPrefix) ? 0 : (await internalSessions(selected, signal)).length;
+      const found = await get('clients', { ...selected, recent: true, sort: sort === 'rate' ? 'client_id' : sort, cursor: pages.cursor, limit: Math.min(1000, pageSize + omitted) }, signal);
       if (JSON.stringify(selection()) !== JSON.stringify(selected)) return;
       const matching = Math.max(0, (found.total ?? 0) - omitted);
       show(found.clients.filter((c) => !omitted || !isInternal(c)), rates, busiest.seconds > 0, matching);
@@ -127,30 +128,9 @@ export function clients({ root, query, signal, may }) {
       if (found !== undefined) c.rate = found;
       else if (known && rates.size < 100) c.rate = 0;
     }
-    noteMessages(list);
     table.update(list, ...nobody(Object.values(selection()).some(Boolean)));
     chosen.update(list, matching);
   }
-}
-
-/** Returns a function that sets lastMessage. The broker only counts a client's messages, so it watches the counts change. */
-function lastMessages() {
-  /** @type {Map<string, {counter: string, after: number, at: number}>} the last message came between these times */
-  let known = new Map();
-  let polled = 0;
-  return (/** @type {Client[]} */ list) => {
-    const previous = polled;
-    polled = now();
-    known = new Map(list.map((c) => {
-      const [counter, before] = [`${c.connected_at} ${c.messages_received}`, known.get(c.client_id)];
-      const last = before?.counter === counter ? before : { counter, after: before ? previous : 0, at: polled };
-      const age = ago(new Date(last.at).toISOString());
-      if (c.messages_received === 0) c.lastMessage = c.connected ? 'none' : '–';
-      else if (last.after === 0) c.lastMessage = age === 'now' ? '…' : `over ${age}`;
-      else c.lastMessage = last.at - last.after < 10_000 ? age : `within ${duration((polled - last.after) / 1000)}`; // the page was hidden, or the broker is busy
-      return [c.client_id, last];
-    }));
-  };
 }
 
 /**
@@ -170,8 +150,8 @@ function selectors(query, signal, changed) {
   if (!tenancy.own) get('node', {}, signal).then((node) => {
     listener.append(...node.listeners.filter((l) => l.id !== named && !['memory', 'http', 'https'].includes(l.protocol)).map((l) => option(l.id)));
   }, () => {}); // the frame reports an unreachable broker
-  const connected = h('select', { 'aria-label': 'State', onchange: changed }, option('', 'All states'), option('true', 'Connected'), option('false', 'Offline'));
-  connected.value = query.get('connected') ?? '';
+  const connected = h('select', { 'aria-label': 'State', onchange: changed }, option('', 'All states'), option('true', 'Connected'), option('false', 'Offline'), option(withProblems, 'With problems'));
+  connected.value = query.has('problem') ? withProblems : query.get('connected') ?? '';
   return {
     search: input('search', 'Search clients', 'Search client ID or user'), username: input('username', 'User', 'User'),
     address: input('address', 'Address or network', 'Address or network'), tenant: withTenants(input('tenant', 'Tenant', 'Tenant')), listener, connected,
@@ -181,5 +161,5 @@ function selectors(query, signal, changed) {
 /** @param {boolean} selected */
 function nobody(selected) {
   if (selected) return ['No clients match. Only connected clients have an address and a listener.'];
-  return [h('p', {}, 'No clients are connected. To connect one, run:'), h('pre', {}, "linnet sub -t 'hello/#' -v")];
+  return [h('p', {}, 'No clients have connected yet. To connect one, run:'), h('pre', {}, "linnet sub -t 'hello/#' -v")];
 }

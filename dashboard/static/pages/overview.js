@@ -4,11 +4,12 @@ import { every, get } from '../api.js';
 import { busiestTopics } from '../busiest.js';
 import { Chart } from '../chart.js';
 import { h, put, say } from '../dom.js';
-import { bytes, count, counted, duration, rate, visible } from '../format.js';
+import { clientLink, clientStatus, statusText } from '../facts.js';
+import { ago, bytes, count, counted, duration, rate, visible } from '../format.js';
 import { integrations } from '../integrations.js';
 import { internalSessions, isInternal } from '../internal.js';
 import { remember, to, toClient } from '../route.js';
-import { smoothed } from '../smooth.js';
+import { perMinute, smoothed } from '../smooth.js';
 import { Table } from '../table.js';
 import { verdict } from '../verdict.js';
 import { connectCard } from './connect.js';
@@ -37,11 +38,11 @@ export function overview(view) {
       { name: 'in', value: (p) => p.messages_received_rate }, { name: 'out', value: (p) => p.messages_sent_rate },
     ], rate),
     new Chart('Connected clients', [{ name: 'clients', value: connected }], count),
-    new Chart('Refused connections', [{ name: 'refused', value: (p) => p.connections_refused ?? 0 }], count),
+    new Chart('Refused connections', [{ name: 'refused', value: (p) => p.connections_refused ?? 0 }], count, { bars: true }),
     new Chart('Delivery latency', [
       { name: 'p99', value: (p) => p.hand_over.p99_seconds }, { name: 'median', value: (p) => p.hand_over.p50_seconds },
     ], duration),
-    new Chart('Dropped messages', [{ name: 'dropped', value: lost }], count),
+    new Chart('Dropped messages', [{ name: 'dropped', value: lost }], count, { bars: true }),
     new Chart('Backlog', [{ name: 'queued', value: (p) => p.queued }, { name: 'in flight', value: (p) => p.inflight }], count),
   ];
   const secondary = [
@@ -67,8 +68,9 @@ export function overview(view) {
   const topics = busiestTopics(signal, rows);
   const guide = h('div');
   const busy = busiestClients();
+  const troubled = clientsWithProblems(signal);
   put(root,
-    h('h1', {}, 'Overview'), members(view), state, guide, figures.element,
+    h('h1', {}, 'Overview'), members(view), state, troubled, guide, figures.element,
     h('div', { class: 'halves thirds' },
       h('section', { class: 'card' }, h('h2', {}, 'Busiest clients'), busy.element),
       h('section', { class: 'card' }, h('h2', {}, 'Busiest topics'), topics.element), integrations(view, rows)),
@@ -87,8 +89,8 @@ export function overview(view) {
     points = [...settled, ...series.points];
     const from = Date.parse(points.at(-1)?.at ?? '') - range.seconds * 1000;
     points = points.filter((p) => Date.parse(p.at) >= from);
-    const averages = smoothed(points);
-    for (const chart of [...charts, ...secondary]) chart.update(averages);
+    const [averages, totals] = [smoothed(points), perMinute(points)];
+    for (const chart of [...charts, ...secondary]) chart.update(chart.bars ? totals : averages);
     disk.update(points.filter((p) => p.disk_free_bytes));
     disk.element.hidden = disk.points.length === 0;
     say(sum, `${counted(points.reduce((n, p) => n + lost(p), 0), 'message')} dropped in this period`);
@@ -106,7 +108,10 @@ export function overview(view) {
     guide.hidden = !view.may('admin') || connected(latest) > 0 || !guide.hasChildNodes() && await hasFleet(signal);
     if (!guide.hidden && !guide.hasChildNodes()) put(guide, connectCard('Connect your first device', signal));
   }, longestPause);
-  every(10_000, signal, async () => figures.exclude(await internalSessions({ connected: 'false' }, signal))); // less often, since it scans all sessions
+  every(10_000, signal, async () => { // less often, since it scans all sessions
+    const [offline, internal] = await Promise.all([get('clients', { connected: 'false', recent: true, sort: 'client_id', limit: 1 }, signal), internalSessions({ connected: 'false' }, signal)]);
+    figures.setOffline(Math.max(0, (offline.total ?? 0) - internal.length));
+  });
   every(60_000, signal, async () => {
     const stats = await get('stats', {}, signal);
     figures.compare(stats, (await get('stats/series', { resolution: '1m', since: earlier(stats, 3660) }, signal)).points[0]);
@@ -161,20 +166,21 @@ function tiles() {
     tile('lost', 'Dropped', to(['dropped'])),
     tile('time', 'Delivery latency', to(['clients'], { sort: 'delivery_time' })),
     tile('disk', 'Free disk space', to(['server'])));
-  /** @param {string} name @param {string} value @param {string} note */
-  const show = (name, value, note) => {
+  /** @param {string} name @param {string} value @param {string} note @param {boolean} bad */
+  const show = (name, value, note, bad = false) => {
     const parts = all[name];
     if (!parts) return;
     say(parts.value, value);
+    parts.value.classList.toggle('warn', bad);
     say(parts.note, note);
   };
   /** @type {API.Point | undefined} */
   let hourAgo;
-  let internalOffline = 0;
+  let offline = 0;
   return {
     element,
-    /** @param {API.Client[]} offline the internal sessions without a connection */
-    exclude(offline) { internalOffline = offline.length; },
+    /** @param {number} n */
+    setOffline(n) { offline = n; },
     /** @param {API.Stats} stats @param {API.Point | undefined} point */
     compare(stats, point) { hourAgo = point && Date.parse(stats.at) - Date.parse(point.at) > 3_000_000 ? point : undefined; },
     /** @param {API.StoreState} store */
@@ -186,18 +192,43 @@ function tiles() {
     update(stats, minute) {
       const now = smoothed(minute).at(-1);
       if (!now) return;
-      show('clients', count(connected(now)), `${count(Math.max(0, stats.sessions_offline - internalOffline))} offline${hourAgo ? ` · ${count(connected(hourAgo))} connected an hour ago` : ''}`);
-      show('refused', count(minute.reduce((n, p) => n + (p.connections_refused ?? 0), 0)), 'in the last minute');
+      show('clients', count(connected(now)), `${count(offline)} offline${hourAgo ? ` · ${count(connected(hourAgo))} connected an hour ago` : ''}`);
+      const refused = minute.reduce((n, p) => n + (p.connections_refused ?? 0), 0);
+      show('refused', count(refused), 'in the last minute', refused > 0);
       show('in', `${rate(now.messages_received_rate)}/s`, `${bytes(now.bytes_received_rate)}/s`);
       show('out', `${rate(now.messages_sent_rate)}/s`, `${bytes(now.bytes_sent_rate)}/s`);
       show('waiting', count(stats.queued), `plus ${count(stats.inflight)} in flight`);
       const withheld = stats.messages_withheld ?? 0;
-      show('lost', count(stats.messages_dropped - withheld), `in the last ${duration(stats.uptime_seconds)}${withheld ? ` · ${count(withheld)} withheld` : ''}`);
+      show('lost', count(stats.messages_dropped - withheld), `in the last ${duration(stats.uptime_seconds)}${withheld ? ` · ${count(withheld)} withheld` : ''}`, minute.some((p) => lost(p) > 0));
       const measured = minute.filter((p) => p.hand_over.samples > 0);
       const slowest = Math.max(0, ...measured.map((p) => p.hand_over.p99_seconds));
       show('time', measured.length ? duration(slowest) : '–', measured.length ? 'p99, worst second of the last minute' : 'no samples in the last minute');
     },
   };
+}
+
+/**
+ * The card of the known clients that keep failing. It is hidden while there are none.
+ * @param {AbortSignal} signal
+ */
+function clientsWithProblems(signal) {
+  const table = new Table(/** @type {import('../table.js').Options<API.Client>} */ ({
+    label: 'Clients with problems', key: (c) => c.client_id,
+    columns: [
+      { title: 'Client', text: (c) => String(c.connected), draw: (c) => clientLink(c.client_id, c.connected) },
+      { title: 'Problem', kind: 'prose', text: statusText, draw: clientStatus },
+      { title: 'Last', kind: 'word wide', text: (c) => ago(c.problem?.at) },
+    ],
+  }));
+  const all = h('a', { href: to(['clients'], { problem: 'true' }) });
+  const card = h('section', { class: 'card attention', hidden: true }, h('div', { class: 'bar' }, h('h2', {}, 'Clients with problems'), all), table.element);
+  every(5000, signal, async () => {
+    const found = await get('clients', { problem: true, limit: rows }, signal);
+    table.update(found.clients);
+    say(all, `Show all ${count(found.total ?? 0)}`);
+    card.hidden = found.clients.length === 0;
+  });
+  return card;
 }
 
 function busiestClients() {
