@@ -1,24 +1,19 @@
 package certs
 
 import (
-	"cmp"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/internal/pemfile"
@@ -37,14 +32,6 @@ type certMaker struct {
 	permitted []string // the hosts to which a new CA is restricted, if any
 }
 
-// newKey creates a key of the kind that is wanted.
-func (m *certMaker) newKey() (crypto.Signer, error) {
-	if m.rsa {
-		return rsa.GenerateKey(rand.Reader, 2048)
-	}
-	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-}
-
 func (m *certMaker) exists(name string) bool {
 	_, err := os.Lstat(filepath.Join(m.dir, name))
 	return err == nil
@@ -58,10 +45,7 @@ func (m *certMaker) loadOrCreateCA() error {
 		}
 		return m.loadCA()
 	}
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "Linnet test authority " + rand.Text()[:8]}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-	}
+	template := authority.CATemplate("Linnet test authority ")
 	if m.permitted != nil {
 		restrict(template, m.permitted)
 	}
@@ -92,27 +76,7 @@ func (m *certMaker) server(hosts []string) error {
 	if len(hosts) == 0 {
 		hosts = []string{"localhost", "127.0.0.1", "::1"}
 	}
-	return m.issueForHosts("server", hosts, x509.ExtKeyUsageServerAuth)
-}
-
-// issueForHosts creates a server certificate for some hosts.
-func (m *certMaker) issueForHosts(name string, hosts []string, usage ...x509.ExtKeyUsage) error {
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: hosts[0]}, ExtKeyUsage: usage, KeyUsage: x509.KeyUsageDigitalSignature}
-	for _, host := range hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
-	return m.issue(name, template)
-}
-
-func clientTemplate(name string) *x509.Certificate {
-	return &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		KeyUsage: x509.KeyUsageDigitalSignature,
-	}
+	return m.issue("server", authority.HostTemplate(hosts, x509.ExtKeyUsageServerAuth))
 }
 
 // edge issues the certificate of an edge node, which cannot serve as any host's.
@@ -126,7 +90,7 @@ func (m *certMaker) edge(name string) error {
 // issue generates a key and a signed certificate, and writes both. If there is no CA yet, the certificate is
 // self-signed and becomes the CA.
 func (m *certMaker) issue(name string, template *x509.Certificate) error {
-	key, err := m.newKey()
+	key, err := authority.NewKey(m.rsa)
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}
@@ -160,17 +124,11 @@ const clockSkew = clientcert.Backdating
 
 // sign completes a template with a serial number and the validity, and signs it.
 func (m *certMaker) sign(template *x509.Certificate, key crypto.PublicKey, signer crypto.Signer) (der []byte, err error) {
-	clientcert.SetIssued(template, time.Now())
 	if m.rsa && !template.IsCA {
 		template.KeyUsage |= x509.KeyUsageKeyEncipherment // for RSA key exchange
 	}
-	template.NotAfter = m.until
-	parent := cmp.Or(m.ca, template)
-	if parent.NotAfter.Before(template.NotAfter) {
-		template.NotAfter = parent.NotAfter
-	}
-	if der, err = x509.CreateCertificate(rand.Reader, template, parent, key, signer); err != nil {
-		return nil, fmt.Errorf("certs: sign %s: %w", template.Subject.CommonName, err)
+	if der, err = authority.Sign(template, key, m.until, m.ca, signer); err != nil {
+		return nil, fmt.Errorf("certs: %w", err)
 	}
 	return der, checkConstraints(m.ca, der)
 }

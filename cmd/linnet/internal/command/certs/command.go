@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
@@ -98,13 +99,13 @@ func (f *certsFlags) run(std cli.Streams) error {
 		}
 	}
 	for _, name := range f.clients {
-		if err := maker.issue(name, clientTemplate(name)); err != nil {
+		if err := maker.issue(name, authority.ClientTemplate(name)); err != nil {
 			return err
 		}
 	}
 	maker.until = maker.ca.NotAfter // so that the nodes do not lose contact after a year
 	for _, host := range f.nodes {
-		if err := maker.issueForHosts(host, []string{host}, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
+		if err := maker.issue(host, authority.HostTemplate([]string{host}, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
@@ -28,8 +29,6 @@ const (
 	recordsDir    = "issued"
 	revokedSuffix = ".revoked"
 )
-
-func serialText(n *big.Int) string { return fmt.Sprintf("%X", n.Bytes()) } // as OpenSSL prints it
 
 // kindOf returns what a certificate was issued for.
 func kindOf(c *x509.Certificate) string {
@@ -54,11 +53,11 @@ func writeRecord(dir, name string, content []byte) error {
 
 // recordIssued keeps a copy of a certificate, so that it can be revoked after its file has gone to the device.
 func recordIssued(dir string, serial *big.Int, der []byte) error {
-	return writeRecord(dir, serialText(serial)+".pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	return writeRecord(dir, authority.SerialText(serial)+".pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
 func recordRevoked(dir string, serial *big.Int, at time.Time) error {
-	return writeRecord(dir, serialText(serial)+revokedSuffix, []byte(at.UTC().Format(time.RFC3339)+"\n"))
+	return writeRecord(dir, authority.SerialText(serial)+revokedSuffix, []byte(at.UTC().Format(time.RFC3339)+"\n"))
 }
 
 // filesWithSuffix returns paths in a directory, which need not exist.
@@ -96,7 +95,7 @@ func readIssued(dir string, ca *x509.Certificate) ([]*x509.Certificate, error) {
 	bySerial := map[string]*x509.Certificate{}
 	for _, c := range found {
 		if !c.IsCA && bytes.Equal(c.RawIssuer, ca.RawSubject) && bytes.Equal(c.AuthorityKeyId, ca.SubjectKeyId) {
-			bySerial[serialText(c.SerialNumber)] = c
+			bySerial[authority.SerialText(c.SerialNumber)] = c
 		}
 	}
 	return slices.SortedFunc(maps.Values(bySerial), func(a, b *x509.Certificate) int {
@@ -104,7 +103,7 @@ func readIssued(dir string, ca *x509.Certificate) ([]*x509.Certificate, error) {
 	}), nil
 }
 
-// readRevoked returns the recorded revocations, by serialText.
+// readRevoked returns the recorded revocations, by authority.SerialText.
 func readRevoked(dir string) (map[string]x509.RevocationListEntry, error) {
 	paths, err := filesWithSuffix(filepath.Join(dir, recordsDir), revokedSuffix)
 	if err != nil {
@@ -121,7 +120,7 @@ func readRevoked(dir string) (map[string]x509.RevocationListEntry, error) {
 		if !ok || err != nil {
 			return nil, fmt.Errorf("%s is damaged; it must be named after a serial number, and contain a time such as 2026-01-31T12:00:00Z", path)
 		}
-		all[serialText(serial)] = x509.RevocationListEntry{SerialNumber: serial, RevocationTime: at}
+		all[authority.SerialText(serial)] = x509.RevocationListEntry{SerialNumber: serial, RevocationTime: at}
 	}
 	return all, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
@@ -68,7 +69,7 @@ func listIssued(dir string) ([]listing, error) {
 	revoked, err := readRevoked(dir)
 	all := make([]listing, len(issued))
 	for i, c := range issued {
-		l := listing{Name: c.Subject.CommonName, Kind: kindOf(c), Serial: serialText(c.SerialNumber), Status: "valid", Expires: c.NotAfter}
+		l := listing{Name: c.Subject.CommonName, Kind: kindOf(c), Serial: authority.SerialText(c.SerialNumber), Status: "valid", Expires: c.NotAfter}
 		if entry, ok := revoked[l.Serial]; ok {
 			l.Status, l.Revoked = "revoked", entry.RevocationTime
 		} else if time.Now().After(c.NotAfter) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
@@ -119,7 +120,7 @@ func (m *certMaker) revoke(matches func(*x509.Certificate) bool) error {
 		return err
 	}
 	for _, c := range issued {
-		result, serial := "already revoked", serialText(c.SerialNumber)
+		result, serial := "already revoked", authority.SerialText(c.SerialNumber)
 		if _, ok := revoked[serial]; !ok {
 			if err := errors.Join(recordIssued(m.dir, c.SerialNumber, c.Raw), recordRevoked(m.dir, c.SerialNumber, time.Now())); err != nil {
 				return err
@@ -159,7 +160,7 @@ func (m *certMaker) importCRL(path string) (others []byte, err error) {
 			continue
 		}
 		for _, e := range list.RevokedCertificateEntries {
-			if _, ok := revoked[serialText(e.SerialNumber)]; ok {
+			if _, ok := revoked[authority.SerialText(e.SerialNumber)]; ok {
 				continue
 			}
 			if err := recordRevoked(m.dir, e.SerialNumber, e.RevocationTime); err != nil {

@@ -2,30 +2,21 @@ package certs
 
 import (
 	"cmp"
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/rsa"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
-	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/textfile"
 )
-
-// maxNameLength is ub-common-name of RFC 5280, appendix A.1.
-const maxNameLength = 64
 
 // caFlags are the flags of the commands that sign with an existing CA.
 type caFlags struct {
@@ -68,16 +59,16 @@ func newSignCommand(std cli.Streams) *cobra.Command {
 			"are ignored, so a device cannot choose its own name.",
 		Args: cmdline.Exactly("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			if name == "" || !validSubjectField(name) {
-				return cli.Usagef("--name must be the device's username, with 1 to %d printable characters", maxNameLength)
+			if name == "" || !authority.ValidSubjectField(name) {
+				return cli.Usagef("--name must be the device's username, with 1 to %d printable characters", authority.MaxNameLength)
 			}
 			if out == "" && (!isFileName(name) || name+".pem" == defaultCRL) {
 				return cli.Usagef("%q cannot be used as a file name; choose a file with --out", name)
 			}
-			if !validSubjectField(organization) || !validSubjectField(unit) {
-				return cli.Usagef("--organization and --organizational-unit can have at most %d printable characters", maxNameLength)
+			if !authority.ValidSubjectField(organization) || !authority.ValidSubjectField(unit) {
+				return cli.Usagef("--organization and --organizational-unit can have at most %d printable characters", authority.MaxNameLength)
 			}
-			template := clientTemplate(name)
+			template := authority.ClientTemplate(name)
 			if organization != "" {
 				template.Subject.Organization = []string{organization}
 			}
@@ -99,12 +90,12 @@ func newSignCommand(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func validSubjectField(text string) bool {
-	return utf8.RuneCountInString(text) <= maxNameLength && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
-}
-
 func (m *certMaker) signRequest(request string, template *x509.Certificate, out string) error {
-	key, err := requestedKey(request)
+	text, err := textfile.ReadPEM(request)
+	if err != nil {
+		return fmt.Errorf("certs: %w", err)
+	}
+	key, err := authority.RequestedKey(request, text)
 	if err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}
@@ -116,34 +107,4 @@ func (m *certMaker) signRequest(request string, template *x509.Certificate, out 
 		return err
 	}
 	return m.deliver(out, template, der)
-}
-
-// requestedKey returns the key of a request, whose signature proves that the sender has the private key (RFC 2986, section 3).
-func requestedKey(file string) (crypto.PublicKey, error) {
-	text, err := textfile.ReadPEM(file)
-	if err != nil {
-		return nil, err
-	}
-	requests := pemfile.DER(text, "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST") // RFC 7468, section 7
-	if len(requests) != 1 {
-		return nil, fmt.Errorf("%s must contain exactly one certificate signing request, which starts with -----BEGIN CERTIFICATE REQUEST-----", file)
-	}
-	request, err := x509.ParseCertificateRequest(requests[0])
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a supported certificate signing request; create one with openssl req -new: %w", file, err)
-	}
-	weak := false
-	switch key := request.PublicKey.(type) {
-	case *rsa.PublicKey:
-		weak = key.N.BitLen() < 2048
-	case *ecdsa.PublicKey:
-		weak = key.Params().BitSize < 256
-	}
-	if weak {
-		return nil, fmt.Errorf("%s: the key is too short; use ECDSA P-256, or RSA with at least 2048 bits", file)
-	}
-	if err := request.CheckSignature(); err != nil {
-		return nil, fmt.Errorf("%s: invalid signature; create the request again: %w", file, err)
-	}
-	return request.PublicKey, nil
 }

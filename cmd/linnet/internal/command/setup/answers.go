@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 )
 
 // answers specify what to create.
@@ -101,7 +102,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 	}
 	cli.Eprintf(s.std.Err, "Press Enter to accept the default in brackets.\n\n")
 	plain := "no"
-	s.host = cmp.Or(s.host, localHostName())
+	s.host = cmp.Or(s.host, authority.LocalHostName())
 	for _, q := range []question{
 		{"cert", `Certificate file, if you have one, or "acme" to get one from Let's Encrypt`, &s.cert},
 		{"key", "Private key file", &s.key},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
@@ -30,7 +31,7 @@ type endpoints struct {
 
 func (s *setup) endpoints(cfg *config.Config) *endpoints {
 	d := &endpoints{
-		cfg: cfg, file: s.path(configFile), testPage: s.path(pageFile), users: s.path(usersFile), dir: s.path(certsDir), host: localHostName(),
+		cfg: cfg, file: s.path(configFile), testPage: s.path(pageFile), users: s.path(usersFile), dir: s.path(certsDir), host: authority.LocalHostName(),
 	}
 	for i := range cfg.Listeners {
 		switch l := &cfg.Listeners[i]; {

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/certs"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
@@ -118,7 +119,7 @@ func (s *setup) makeCertificate() error {
 	if s.host == "" && config.InImage() {
 		cli.Eprintf(s.std.Err, "A container does not know the name of its host, so without --host NAME, the certificate is valid only for localhost.\n\n")
 	}
-	return certs.CreateForServer(s.std, dir, localHostNames(cmp.Or(s.host, localHostName())), s.restrictCA)
+	return certs.CreateForServer(s.std, dir, authority.LocalHostNames(cmp.Or(s.host, authority.LocalHostName())), s.restrictCA)
 }
 
 // write creates a file, which must not exist.

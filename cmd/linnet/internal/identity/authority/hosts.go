@@ -1,4 +1,4 @@
-package setup
+package authority
 
 import (
 	"net"
@@ -9,8 +9,8 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// localHostName returns the host by which others on the network probably reach this machine.
-func localHostName() string {
+// LocalHostName returns the host by which others on the network probably reach this machine.
+func LocalHostName() string {
 	addresses, _ := identity()
 	return hosts(addresses, "")[0]
 }
@@ -24,8 +24,8 @@ func identity() (addresses []net.Addr, name string) {
 	return addresses, name
 }
 
-// localHostNames returns all the names that a certificate should cover, the chosen one first.
-func localHostNames(chosen string) []string {
+// LocalHostNames returns all the names that a certificate should cover, the chosen one first.
+func LocalHostNames(chosen string) []string {
 	addresses, name := identity()
 	all := append([]string{chosen}, hosts(addresses, name)...)
 	slices.Sort(all[1:])
