@@ -22,7 +22,7 @@ func Certificates(file string) []*x509.Certificate {
 	if err != nil {
 		return nil
 	}
-	return certificatesIn(text)
+	return CertificatesIn(text)
 }
 
 // Authorities returns the certificates in a PEM file, all of which must be valid.
@@ -144,7 +144,8 @@ func blocksIn(text []byte) (all []*pem.Block) {
 	return all
 }
 
-func certificatesIn(text []byte) (all []*x509.Certificate) {
+// CertificatesIn returns the valid certificates in PEM text.
+func CertificatesIn(text []byte) (all []*x509.Certificate) {
 	for _, b := range blocksIn(text) {
 		if c, err := x509.ParseCertificate(b.Bytes); err == nil {
 			all = append(all, c)

@@ -29,13 +29,23 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, err
 }
 
+// PairIn is like Pair, for text that is not in files.
+func PairIn(chain, key string) (tls.Certificate, error) {
+	chainText, keyText := textfile.StripBOM([]byte(chain)), textfile.StripBOM([]byte(key))
+	pair, err := tls.X509KeyPair(chainText, keyText)
+	if err != nil {
+		err = diagnose(chainText, keyText, err)
+	}
+	return pair, err
+}
+
 // diagnose returns a more helpful error than err if the problem is a common one.
 func diagnose(chain, key []byte, err error) error {
-	certificates, private := certificatesIn(chain), blocksIn(key)
+	certificates, private := CertificatesIn(chain), blocksIn(key)
 	switch {
 	case len(certificates) == 0 && isDER(chain):
 		return errors.New("the certificate is in DER format; convert it to PEM with openssl x509 -inform DER -in FILE -out cert.pem")
-	case len(certificates) == 0 && len(certificatesIn(key)) > 0:
+	case len(certificates) == 0 && len(CertificatesIn(key)) > 0:
 		return errors.New("the two files are swapped: the certificate is in the key file")
 	case len(certificates) == 0:
 		return errors.New("the certificate file contains no PEM certificate, which starts with -----BEGIN CERTIFICATE-----")
@@ -68,4 +78,15 @@ func isEncrypted(key []*pem.Block) bool {
 func isDER(text []byte) bool {
 	_, err := x509.ParseCertificate(text)
 	return err == nil
+}
+
+// Only returns the private keys in PEM text, or else its certificates. A file can have both, and only the keys are secret.
+func Only(text []byte, keys bool) string {
+	var selected []byte
+	for _, b := range blocksIn(text) {
+		if keys && strings.HasSuffix(b.Type, "PRIVATE KEY") || !keys && b.Type == "CERTIFICATE" {
+			selected = append(selected, pem.EncodeToMemory(b)...)
+		}
+	}
+	return string(selected)
 }

@@ -8,7 +8,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/cockroachdb/pebble/v2", "hooks/storage/pebble"},
 	{"github.com/cockroachdb/pebble/v2/vfs", "~/operations/* ~/replication/cluster ~/replication/members test/crash"},
 	{"github.com/coreos/go-oidc/v3", "~/identity/adminauth"},
-	{"github.com/danielgtaylor/huma/v2", "rest internal/restext ~/identity/userapi ~/integration/bridges ~/operations/alarms ~/operations/configapi"},
+	{"github.com/danielgtaylor/huma/v2", "rest internal/restext ~/identity/brokerca ~/identity/userapi ~/integration/bridges ~/operations/alarms ~/operations/configapi"},
 	{"github.com/dgraph-io/badger", "hooks/storage/badger"},
 	{"github.com/expr-lang/expr", "hooks/rules/..."},
 	{"github.com/fxamacker/cbor/v2", "internal/payload"},
@@ -26,7 +26,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/pion", "listeners/coap"},
 	{"github.com/plgd-dev/go-coap/v3", "listeners/coap"},
 	{"github.com/prometheus/client_golang/prometheus", "metrics ~/serve ~/replication/members ~/replication/replica ~/operations/* ~/integration/* " +
-		"~/identity/access ~/identity/acme ~/identity/adminauth ~/identity/certificates ~/identity/dynsec"},
+		"~/identity/access ~/identity/acme ~/identity/adminauth ~/identity/brokerca ~/identity/certificates ~/identity/dynsec"},
 	{"github.com/quic-go/quic-go", "listeners/quic"},
 	{"github.com/rabbitmq/amqp091-go", "hooks/bridge/rabbitmq bench/bridge"},
 	{"github.com/redis/go-redis/v9", "hooks/auth/redis hooks/storage/redis internal/redisurl ~/identity/access test/testdb"},

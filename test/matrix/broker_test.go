@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -70,6 +71,8 @@ type broker struct {
 	cells   []*cell
 	process *crash.Process
 	redis   *redis.Client // nil unless the store is there
+
+	certificates map[string]tls.Certificate // from the broker's CA, by user
 
 	edgeURLs               map[string]string // of the edge node, if there is one
 	urls                   map[string]string // by scheme

@@ -98,6 +98,7 @@ var controls = []control{
 	{name: "listener with the backend and username as client ID", alwaysRestart: true, listener: "backends: [password_file], " + usernameAsID},
 	{name: "require_user and retained", alwaysRestart: true, userDatabase: true, certificates: true, retention: retainsAll},
 	{name: requireUser, write: refuses, read: refuses, userDatabase: true, certificates: true, apply: deleteStoredUsers},
+	{name: revokedCertificate, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, early: issueCertificates, apply: revokeCertificates},
 	{name: olderCertificate, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, apply: refuseOlderCertificates},
 	{name: "retained count", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_messages: 1}", early: useUpRetained},
 	{name: "retained size", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_payload_size: 1B}"},

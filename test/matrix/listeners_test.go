@@ -26,9 +26,12 @@ func (c *control) hasOwnListener(user string) bool {
 func (c *control) withListeners(text string) string {
 	const certificate = "tls: {cert_file: DIR/local.pem, key_file: DIR/local.key"
 	text = strings.Replace(text, "  - {protocol: quic", "  - {protocol: tls, id: "+cellListener+`, address: "127.0.0.1:0", `+certificate+"}}\n  - {protocol: quic", 1)
-	if c.certificates {
+	if authority := "client_ca_file: DIR/local.pem"; c.certificates {
+		if c.name == revokedCertificate {
+			authority = "internal_ca: true"
+		}
 		return strings.NewReplacer("user_database: true", "user_database: true, acl_file: DIR/acl",
-			certificate, certificate+", client_ca_file: DIR/local.pem, verify_client: required, identity: common_name, require_user: true").Replace(text)
+			certificate, certificate+", "+authority+", verify_client: required, identity: common_name, require_user: true").Replace(text)
 	}
 	for _, protocol := range []string{"protocol: tls", "protocol: quic", "protocol: coap"} {
 		text = strings.Replace(text, protocol, protocol+", "+c.listener, 1)
@@ -46,7 +49,9 @@ func (c *cell) useOwnListener(o *client.Options) {
 		o.URL = b.urls["mqtts"]
 	}
 	o.TLS = &tls.Config{RootCAs: testcert.Local().Pool(), MinVersion: tls.VersionTLS13}
-	if b.ctl.certificates {
+	if issued, ok := b.certificates[o.Username]; ok {
+		o.Password, o.TLS.Certificates = nil, []tls.Certificate{issued}
+	} else if b.ctl.certificates {
 		o.Password, o.TLS.Certificates = nil, []tls.Certificate{testcert.Local().Issue(testcert.ForHosts(o.Username)).TLS()}
 	}
 	if strings.Contains(b.ctl.listener, usernameAsID) {

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"crypto/tls"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -54,7 +56,29 @@ const (
 	tenantBan        = "ban in a tenant"
 	certificatesOnly = "certificates only"               // like a new password, it does not revoke earlier messages
 	olderCertificate = "certificate older than its user" // the same
+
+	revokedCertificate = "device certificate revoked" // the same
 )
+
+func issueCertificates(b *broker) {
+	b.certificates = map[string]tls.Certificate{}
+	for _, c := range b.cells {
+		var issued apitypes.IssuedCertificate
+		err := json.Unmarshal(b.mustCall(http.MethodPost, "/certificates", apitypes.CertificateRequest{Username: c.user}), &issued)
+		if err == nil {
+			b.certificates[c.user], err = tls.X509KeyPair([]byte(issued.Certificate), []byte(issued.PrivateKey))
+		}
+		if err != nil {
+			b.t.Fatal(err)
+		}
+	}
+}
+
+func revokeCertificates(b *broker) {
+	for _, c := range b.cells {
+		b.mustCall(http.MethodDelete, "/certificates?username="+c.user, nil)
+	}
+}
 
 func requireCertificates(b *broker) {
 	for _, c := range b.cells {

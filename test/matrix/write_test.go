@@ -36,11 +36,11 @@ var writeWays = []writeWay{
 	{name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
 		"ban": delivers, "user deleted": delivers, usersReplaced: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
-		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers, olderCertificate: delivers,
+		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers,
 	}},
-	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers, certificatesOnly: delivers, olderCertificate: delivers}},
+	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers}},
 	{name: "Will to $delayed", before: setWill("$delayed/1/"), after: dropConnection, documented: map[string]effect{
-		"full store and nothing to store": defers, "rate limit and restart": delivers, suspended: delivers, rateQuota: delivers, certificatesOnly: delivers, olderCertificate: delivers,
+		"full store and nothing to store": defers, "rate limit and restart": delivers, suspended: delivers, rateQuota: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers,
 	}},
 	{name: "source", access: asOperator, after: postToSource},
 	{name: "rule", access: asOperator, after: func(c *cell) answer { return c.b.publish("now/for/"+c.user, false) }},

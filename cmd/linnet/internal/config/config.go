@@ -107,9 +107,14 @@ func (c *Config) UserFiles() []string {
 	return slices.DeleteFunc(files, func(f string) bool { return f == "" })
 }
 
-// HasCertificateUsers reports whether a listener takes usernames from client certificates.
+// HasCertificateUsers reports whether a listener takes usernames from the client certificates of another CA.
 func (c *Config) HasCertificateUsers() bool {
-	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.Identity != "" })
+	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.HasForeignIdentities() })
+}
+
+// UsesInternalCA reports whether a listener needs the broker's CA.
+func (c *Config) UsesInternalCA() bool {
+	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS.IsInternal() || l.TLS.TrustsInternalCA() })
 }
 
 // Notices configures the presence events that are published when clients connect and disconnect.

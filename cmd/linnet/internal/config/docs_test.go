@@ -34,7 +34,7 @@ func TestContentsOfReference(t *testing.T) {
 	t.Parallel()
 	page := Markdown()
 	for _, want := range []string{
-		"| [listeners\\[N\\].tls](#listenersntls) | `cert_file`, `key_file`, ",
+		"| [listeners\\[N\\].tls](#listenersntls) | `internal_ca`, `hosts`, ",
 		"\n## listeners[N].tls\n",
 		"| [Top-level settings](#top-level-settings) | `data_dir`, ",
 		"See [cluster.md](cluster.md).",

@@ -45,7 +45,7 @@ func SetInFile(name string, raw []byte, changes []StoredChange) ([]byte, error) 
 func (c *Config) FileDetermines(changes []StoredChange) bool {
 	file, err := Parse(c.FileName, c.Text())
 	return err == nil && !slices.ContainsFunc(changes, func(s StoredChange) bool {
-		return c.HasStored(s.Key) || c.HasVariables(s.Key) || file.digest(&s) != c.digest(&s)
+		return s.isAlwaysStored() || c.HasStored(s.Key) || c.HasVariables(s.Key) || file.digest(&s) != c.digest(&s)
 	})
 }
 
@@ -117,7 +117,7 @@ func (s *StoredChange) putNode(n *yaml.Node, path []string, value *yaml.Node) {
 		n = n.Content[keyAt(n, name)+1]
 	}
 	i := slices.IndexFunc(n.Content, func(entry *yaml.Node) bool {
-		at := keyAt(entry, "name")
+		at := max(keyAt(entry, "name"), keyAt(entry, "id"))
 		return at >= 0 && entry.Content[at+1].Value == s.Name
 	})
 	switch {

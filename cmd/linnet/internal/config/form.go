@@ -12,11 +12,21 @@ import (
 	"github.com/linnetmq/linnet/internal/apitypes"
 )
 
-// Fields describes the bridges, histories and settings that the management API can change, for building forms.
-func Fields() []apitypes.ConfigField {
-	return fieldsOf(slices.DeleteFunc(Default().keys(), func(k Key) bool {
-		return !slices.Contains(editableSections(), k.Name) && k.Name != string(BridgeList) && k.Name != string(HistoryList)
-	}))
+// Fields describes the entries and settings that the management API can change, for building forms.
+func Fields() []apitypes.ConfigField { return fieldsOf(editableKeys(Default().keys(), "")) }
+
+// editableKeys selects the lists that have forms, and the editable settings with their sections. path is that of ks.
+func editableKeys(ks Keys, path string) (all Keys) {
+	for _, k := range ks {
+		at := join(path, k.Name)
+		hasForm := List(at) != RuleList && slices.Contains(Lists, List(at)) || List(at) == ListenerList
+		if g, ok := k.Value.(*group); ok {
+			all = append(all, Key{k.Name, Group(editableKeys(g.keys, at)), k.doc})
+		} else if hasForm || isEditable(at, &k) {
+			all = append(all, k)
+		}
+	}
+	return all
 }
 
 func fieldsOf(ks Keys) (all []apitypes.ConfigField) {

@@ -22,7 +22,7 @@ func (c *Config) buildKeys() Keys {
 				"The default is /data in the container image, and /var/lib/linnet under the systemd unit.",
 		},
 		{
-			"shutdown_timeout", Duration(&c.ShutdownTimeout, 10*time.Second, 0, day, 1),
+			"shutdown_timeout", with(changeable|editable, Duration(&c.ShutdownTimeout, 10*time.Second, 0, day, 1)),
 			"Time allowed for delivering pending messages at shutdown. With a store, the broker waits at most 0.5 s, because undelivered messages are persisted. " +
 				"A follower or an edge node disconnects its clients gradually within this time.",
 		},
@@ -32,12 +32,12 @@ func (c *Config) buildKeys() Keys {
 				"Existing stored changes stay in effect until they are reset. See docs/runtime-changes.md.",
 		},
 		{
-			"restart_spread", Duration(&c.RestartSpread, 0, 0, time.Hour, 1),
+			"restart_spread", with(changeable|editable, Duration(&c.RestartSpread, 0, 0, time.Hour, 1)),
 			"Period over which idle clients are disconnected during a restart or upgrade, so that they do not all reconnect at once. With 0s, they are " +
 				"disconnected immediately. Linux only. See docs/backup.md.",
 		},
 		{
-			"listeners", ListOf("listener", &c.Listeners, (*Listener).keys, defaultListeners),
+			"listeners", ListenerList.in(c),
 			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
 				"listeners, which it identifies by id. See docs/configuration.md.",
 		},
@@ -62,34 +62,34 @@ func (c *Config) buildKeys() Keys {
 			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/sso.md."},
 			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md."},
 		}), "The management API."},
-		{"capabilities", Group(c.Capabilities.keys()), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
+		{"capabilities", with(changeable|editable, Group(c.Capabilities.keys())), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},
-		{"tenants", with(committed, Group(c.Tenants.keys())), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
-		{"sessions", Group(c.Sessions.keys()), "Behavior of sessions and shared subscriptions."},
+		{"tenants", with(changeable|committed|editable, Group(c.Tenants.keys())), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
+		{"sessions", with(changeable|editable, Group(c.Sessions.keys())), "Behavior of sessions and shared subscriptions."},
 		{"queues", with(changeable|committed|editable, Group(c.Queues.keys())), "Limits on the messages queued for slow or offline clients."},
-		{"store", Group(c.Store.keys()), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
-		{"backups", Group(c.Backups.keys()), "Backups of the running broker, and their schedule. See docs/backup.md."},
+		{"store", with(changeable|editable, Group(c.Store.keys())), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
+		{"backups", with(changeable|editable, Group(c.Backups.keys())), "Backups of the running broker, and their schedule. See docs/backup.md."},
 		{
 			"history", with(changeable|committed, HistoryList.in(c)),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
 		},
-		{"delayed", Group(c.Delayed.keys()), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
+		{"delayed", with(changeable|editable, Group(c.Delayed.keys())), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
 		{"cluster", with(restart|gatewayRestart|perNode, Group(c.Cluster.keys())), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
 			"of any one node. See docs/cluster.md."},
 		{"members", Group(c.Members.keys()), "Scale-out. Members share the load and appear to clients as a single broker. See docs/members.md."},
-		{"notices", Group(c.Notices.keys()), "Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or " +
+		{"notices", with(changeable|editable, Group(c.Notices.keys())), "Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or " +
 			"disconnects. Clients can read them only if an ACL rule allows it."},
-		{"emqx", Group(c.EMQX.keys()), "Compatibility with clients written for EMQX. See docs/coming-from-emqx.md."},
+		{"emqx", with(changeable|editable, Group(c.EMQX.keys())), "Compatibility with clients written for EMQX. See docs/coming-from-emqx.md."},
 		{
 			"sparkplug", with(restart, Boolean(&c.Sparkplug, false)),
 			"Act as a Sparkplug-aware broker: retain birth certificates under $sparkplug/certificates/ and set the timestamp of each NDEATH to its delivery time. See docs/sparkplug.md.",
 		},
 		{
-			"payloads", ListOf("entry", &c.Payloads, (*Payload).keys, func() []Payload { return nil }),
+			"payloads", with(changeable|editable, ListOf("entry", &c.Payloads, (*Payload).keys, func() []Payload { return nil })),
 			"Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See docs/payloads.md.",
 		},
 		{
-			"webhooks", ListOf("webhook", &c.Webhooks, (*Webhook).keys, func() []Webhook { return nil }),
+			"webhooks", with(changeable|editable, ListOf("webhook", &c.Webhooks, (*Webhook).keys, func() []Webhook { return nil })),
 			"HTTP endpoints that receive broker events in batches. See docs/webhook.md.",
 		},
 		{
@@ -101,11 +101,11 @@ func (c *Config) buildKeys() Keys {
 			"The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts or convert units. See docs/rules.md.",
 		},
 		{
-			"tables", ListOf("table", &c.Tables, (*Table).keys, func() []Table { return nil }),
+			"tables", with(changeable|editable, ListOf("table", &c.Tables, (*Table).keys, func() []Table { return nil })),
 			"Lookup tables for rules, loaded into memory from files or database queries. See docs/rules.md.",
 		},
 		{
-			"sources", ListOf("source", &c.Sources, (*Source).keys, func() []Source { return nil }),
+			"sources", with(changeable|editable, ListOf("source", &c.Sources, (*Source).keys, func() []Source { return nil })),
 			"Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See docs/sources.md.",
 		},
 		{"alarms", with(changeable|committed|editable, Group(Keys{
@@ -117,19 +117,19 @@ func (c *Config) buildKeys() Keys {
 				"between are included in the next email."},
 			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour."},
 		})), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
-		{"tracing", Group(c.Tracing.keys()), "OpenTelemetry tracing of messages. See docs/tracing.md."},
-		{"metrics", Group(Keys{
+		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/tracing.md."},
+		{"metrics", with(changeable|editable, Group(Keys{
 			{
 				"topics", Words(&c.Metrics.Topics, "topic filters such as alarm/#, without $share", mqtt.ValidWatch),
 				`Up to 100 topic filters to count messages for. The counts appear in "linnet topics watched" and in /metrics, with the label filter.`,
 			},
-		}), "Metrics collected in addition to the built-in broker metrics."},
-		{"sys", Group(Keys{
+		})), "Metrics collected in addition to the built-in broker metrics."},
+		{"sys", with(changeable|editable, Group(Keys{
 			{
 				"interval", or(Duration(&c.Sys.Interval, 10*time.Second, time.Second, day, time.Second), &c.Sys.Interval, "off"),
 				"Interval at which broker statistics are published under $SYS/broker.",
 			},
-		}), "The $SYS topics."},
+		})), "The $SYS topics."},
 		{"log", with(restart|gatewayRestart|perNode, Group(c.Log.keys())), "Log level, format and destination."},
 		{"profile", with(restart|gatewayRestart|perNode, Group(Keys{
 			{"cpu_file", File(&c.Profile.CPUFile, ""), "File for a CPU profile of the entire run, for use with go tool pprof. The profile is complete when the broker exits."},
@@ -156,7 +156,7 @@ func (u *AdminUser) keys() Keys {
 func (a *Access) keys() Keys {
 	return append(Keys{
 		{
-			"anonymous", Choice(&a.Anonymous, "", Everybody, Loopback, Nobody),
+			"anonymous", with(changeable|editable, Choice(&a.Anonymous, "", Everybody, Loopback, Nobody)),
 			"Which clients can connect without credentials: everybody (from any address), loopback (from localhost only) or nobody. Default: loopback if no " +
 				"authentication is configured, otherwise nobody. Authentication is configured if there is a password_file (here or on a listener), a " +
 				"ledger_file, user_database, an external database or a certificate identity; without any of these, a client that sends a username is still anonymous. A " +
@@ -174,13 +174,13 @@ func (a *Access) keys() Keys {
 		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
-			"partial_subscriptions", Boolean(&a.PartialSubscriptions, false),
+			"partial_subscriptions", with(changeable|editable, Boolean(&a.PartialSubscriptions, false)),
 			"Accept a wildcard subscription, such as #, even if the ACL allows only some of the matching topics. The client receives only the allowed topics. " +
 				"If false, the subscription is refused. With a Mosquitto acl_file, a subscription to any topic is accepted, and the file is checked " +
 				"when each message is delivered.",
 		},
 		{
-			"client_ids", Checked(&a.ClientIDs, "", clientIDsWant, validClientIDs),
+			"client_ids", with(changeable|editable, Checked(&a.ClientIDs, "", clientIDsWant, validClientIDs)),
 			"Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters. For example, %u requires the client ID " +
 				"to equal the username, and %u:* requires it to start with the username and a colon, which prevents one user from taking over " +
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
@@ -495,7 +495,7 @@ func (t *TopicDurability) keys() Keys {
 
 func (l *Log) keys() Keys {
 	return Keys{
-		{"level", without(restart|gatewayRestart, Choice(&l.Level, "info", "debug", "info", "warn", "error")), "Minimum severity of logged messages."},
+		{"level", with(changeable|editable, without(restart|gatewayRestart, Choice(&l.Level, "info", "debug", "info", "warn", "error"))), "Minimum severity of logged messages."},
 		{"format", Choice(&l.Format, "", "text", "json"), "Log format. Default: text on a terminal, otherwise json."},
 		{
 			"output", Choice(&l.Output, "", "stderr", "file", "both", "off"),

@@ -26,7 +26,7 @@ func (b *Backups) keys() Keys {
 		{"include_keys_and_bans", Boolean(&b.IncludeKeysAndBans, false), "Include API keys and bans in backups."},
 		{"archive", Boolean(&b.Archive, false), "Make each scheduled backup an archive of the whole broker, including its configuration and secrets."},
 		{
-			"admins_download_archives", Boolean(&b.AdminsDownloadArchives, false),
+			"admins_download_archives", without(changeable|editable, Boolean(&b.AdminsDownloadArchives, false)), // an admin must not grant it to itself
 			"Let all API keys and accounts with the admin scope download archives, and thus all secrets.",
 		},
 	}

@@ -130,7 +130,7 @@ func (l *Listener) buildKeys() Keys {
 }
 
 func (c *Certificates) keys() Keys {
-	return slices.Insert(c.serverKeys(), 6, Key{
+	return append(c.managedKeys(), slices.Insert(c.serverKeys(), 6, Key{
 		"old_devices", with(transport, Boolean(&c.OldDevices, false)),
 		"Also accept TLS 1.0 and 1.1, CBC ciphers and RSA key exchange, for legacy devices. These have known weaknesses, so enable them only on a dedicated listener.",
 	}, Key{
@@ -158,7 +158,7 @@ func (c *Certificates) keys() Keys {
 		"ticket_keys_in_memory", with(neutral|reopen, Boolean(&c.TicketsInMemory, false)),
 		"Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients then cannot resume TLS sessions after a " +
 			"restart or failover. See docs/reconnects.md.",
-	})
+	})...)
 }
 
 // serverKeys are the keys of a listener for programs that are not MQTT clients.

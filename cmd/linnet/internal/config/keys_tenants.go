@@ -161,7 +161,7 @@ func (c *Config) TenantWarnings() (all []string) {
 		}
 		j := slices.IndexFunc(c.Listeners[:i], func(other Listener) bool {
 			sameFile := other.PasswordFile == l.PasswordFile && l.PasswordFile+c.Access.PasswordFile != ""
-			sameCA := l.TLS.Identity != "" && other.TLS.Identity != "" && other.TLS.CAFile == l.TLS.CAFile
+			sameCA := l.TLS.HasForeignIdentities() && other.TLS.HasForeignIdentities() && other.TLS.CAFile == l.TLS.CAFile
 			return assigns(&other) && other.Tenant != l.Tenant && (shared || sameFile || sameCA)
 		})
 		if j >= 0 {

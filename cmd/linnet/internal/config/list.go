@@ -38,6 +38,8 @@ func (l List) in(c *Config) *mappingList {
 		v = ListOf("bridge", &c.Bridges, (*Bridge).keys, func() []Bridge { return nil })
 	case HistoryList:
 		v = ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil })
+	case ListenerList:
+		v = ListOf("listener", &c.Listeners, (*Listener).keys, defaultListeners)
 	case AccountList:
 		v = ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil })
 	}
@@ -49,9 +51,12 @@ func (l List) contains(path string) bool { return inSection(path, string(l)) }
 
 // Names returns the names of the entries that c has.
 func (l List) Names(c *Config) (all []string) {
-	list := reflect.ValueOf(l.in(c).list).Elem() // much faster than building each entry's keys
+	list, field := reflect.ValueOf(l.in(c).list).Elem(), "Name" // much faster than building each entry's keys
+	if l == ListenerList {
+		field = "ID"
+	}
 	for i := range list.Len() {
-		all = append(all, list.Index(i).FieldByName("Name").String())
+		all = append(all, list.Index(i).FieldByName(field).String())
 	}
 	return all
 }

@@ -59,6 +59,10 @@ type Listener struct {
 type Certificates struct {
 	CertFile, KeyFile string
 	ACME              ACME              // replaces CertFile and KeyFile
+	CertPEM           string            // likewise, with KeyPEM
+	KeyPEM            Secret            // always inline
+	InternalCA        bool              // the broker's CA supplies what the other settings do not
+	Hosts             []string          // of the certificate from the broker's CA; none: those of this host
 	Others            []CertificatePair // by the server name that a client asks for
 	ChainFile         string            // intermediate certificates, if CertFile does not include them
 	CAFile            string            // CAs for client certificates
@@ -95,8 +99,28 @@ const (
 // Given reports whether any certificate setting is given.
 func (c *Certificates) Given() bool {
 	return c.CertFile != "" || c.KeyFile != "" || c.ChainFile != "" || c.CAFile != "" || c.CADirectory != "" || c.VerifyClient != "" || c.CRLFile != "" ||
-		len(c.Others) > 0 || c.Identity != "" || c.ACME.Enabled()
+		len(c.Others) > 0 || c.Identity != "" || c.ACME.Enabled() || c.InternalCA || c.IsPasted() || len(c.Hosts) > 0
 }
+
+// IsPasted reports whether the certificate or its key is in the configuration itself.
+func (c *Certificates) IsPasted() bool { return c.CertPEM != "" || c.KeyPEM.Given() }
+
+// IsInternal reports whether the broker's CA signs the server's certificate.
+func (c *Certificates) IsInternal() bool {
+	return c.InternalCA && c.CertFile == "" && c.KeyFile == "" && !c.IsPasted() && !c.ACME.Enabled()
+}
+
+// UsesFiles reports whether the server's certificate is in CertFile and KeyFile.
+func (c *Certificates) UsesFiles() bool { return !c.ACME.Enabled() && !c.IsPasted() && !c.IsInternal() }
+
+// TrustsInternalCA reports whether client certificates are verified against the broker's CA.
+func (c *Certificates) TrustsInternalCA() bool {
+	return c.InternalCA && c.VerifyClient != "" && c.CAFile == ""
+}
+
+// HasForeignIdentities reports whether usernames come from certificates that the broker has not issued. It knows
+// nothing about them, while each of its own belongs to a user of the user database.
+func (c *Certificates) HasForeignIdentities() bool { return c.Identity != "" && !c.TrustsInternalCA() }
 
 // The default ports and paths.
 const (

@@ -53,8 +53,9 @@ func (c *Config) RequestListener(id string) { c.positions["listener "+id] = Plac
 // or the environment configures any listeners. Otherwise it exists only by
 // default.
 func (c *Config) ListenerRequested(id string) bool {
-	for path := range c.positions {
-		if strings.HasPrefix(path, "listeners") || path == "listener "+id {
+	for path, place := range c.positions {
+		ofAnother := strings.HasPrefix(place.File, StoredPlace) && place.File != StoredPlace+string(ListenerList)+"/"+id
+		if strings.HasPrefix(path, "listeners") && !ofAnother || path == "listener "+id {
 			return true
 		}
 	}

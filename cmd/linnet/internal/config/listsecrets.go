@@ -164,7 +164,7 @@ func (t *ListText) unmask(i int, stored []secretValue, sameTarget bool) (next *L
 }
 
 // destinationKeys are the settings that determine who can read the secrets that a bridge or a notification sends.
-var destinationKeys = []string{"server", "addresses", "brokers", "endpoints", "url", "url_file", "url_env", "token_url", "encrypted", "verify", "ca_file", "ca_directory", "mechanism"}
+var destinationKeys = []string{"server", "addresses", "brokers", "endpoint", "endpoints", "url", "url_file", "url_env", "token_url", "encrypted", "verify", "ca_file", "ca_directory", "mechanism"}
 
 // destination returns a string that differs when one of destinationKeys does.
 func (b *Bridge) destination() string {

@@ -14,7 +14,7 @@ const (
 	restart        property = 1 << iota // a reload does not apply it; docs/configuration.md gives the reasons
 	gatewayRestart                      // a follower or an edge node restarts in place to apply it
 	changeable                          // run-time changes can affect it
-	editable                            // "config set" accepts it, unless it names a file or a variable
+	editable                            // "config set" accepts it, unless it names a file or a variable, or needs a restart
 	committed                           // it is part of a cluster's committed configuration
 	perNode                             // the nodes of a cluster do not compare it
 	valuePerNode                        // they compare only whether it is set

@@ -39,7 +39,7 @@ func (s *StoredChange) ID() string {
 
 // unit identifies the changes that are applied and reset together.
 func (s *StoredChange) unit() string {
-	for _, d := range alarmDestinations {
+	for _, d := range credentialSections {
 		if inSection(s.Key, d.section) {
 			return d.section
 		}

@@ -48,9 +48,14 @@ func (c *Config) merge(changes StoredChanges, rejected map[string]error) (*Confi
 		d.file = StoredPlace + s.ID()
 		switch k := keys.find(s.Key); {
 		case s.Superseded, rejected[s.unit()] != nil:
+		case List(s.Key) == ListenerList && c.Cluster.Address != "":
+			d.problems.Add(Place{}, "", "%v", errListenersInCluster)
 		case s.isEntry():
 			entries[List(s.Key)] = append(entries[List(s.Key)], &s)
 		case isSetting(k):
+			d.document([]byte(s.Text), s.Key, k.Value)
+		case isWholeList(s.Key, k):
+			maps.DeleteFunc(next.positions, func(path string, _ Place) bool { return inSection(path, s.Key) })
 			d.document([]byte(s.Text), s.Key, k.Value)
 		default:
 			d.problems.Add(d.at(0, 0), "", "this release has no such setting")
@@ -60,6 +65,9 @@ func (c *Config) merge(changes StoredChanges, rejected map[string]error) (*Confi
 		if len(entries[l]) > 0 {
 			l.merge(next, entries[l], d)
 		}
+	}
+	if len(entries[ListenerList]) > 0 {
+		next.CompleteListeners()
 	}
 	return next, d.problems.Err()
 }

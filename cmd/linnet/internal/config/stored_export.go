@@ -23,6 +23,8 @@ func (s *StoredChange) node(secrets bool) *yaml.Node {
 		for _, secret := range secretsIn(n, "", List(s.Key).in(c).fresh()) {
 			setString(secret.node, secret.masked)
 		}
+	case isWholeList(s.Key, k):
+		maskEntries(n, k)
 	case !isSetting(k):
 		return nil
 	case isSecret(k) && n.Value != "":

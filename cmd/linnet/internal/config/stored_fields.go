@@ -60,7 +60,7 @@ func (c *Config) withoutEditedFields(s StoredChange, digest string) StoredChange
 
 // followsFile reports whether a setting of the changed entry has its value from the file.
 func (s *StoredChange) followsFile(path string) bool {
-	return len(s.Fields) > 0 && path != "name" && s.Fields[fieldOf(path)] == ""
+	return len(s.Fields) > 0 && path != "name" && path != "id" && s.Fields[fieldOf(path)] == ""
 }
 
 // changedFields returns the Fields for a change to c, or nil if it counts as a whole.

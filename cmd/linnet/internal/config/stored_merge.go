@@ -122,7 +122,8 @@ func (all StoredChanges) rejectCauses(err error, rejected map[string]error) bool
 
 // controlsAccess reports whether skipping the change could let someone in.
 func (s *StoredChange) controlsAccess() bool {
-	return inSection(s.Key, "access") || inSection(s.Key, "admin")
+	changesListener := List(s.Key) == ListenerList && s.Base != "" // as opposed to adding one
+	return inSection(s.Key, "access") || inSection(s.Key, "admin") || inSection(s.Key, "tenants") || changesListener
 }
 
 func countProblems(err error) int {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -9,9 +10,9 @@ import (
 	"github.com/linnetmq/linnet/internal/suggest"
 )
 
-// alarmDestinations are the sections that send credentials to an address. Each is stored and reset as a whole, so that
+// credentialSections are the sections that send credentials to an address. Each is stored and reset as a whole, so that
 // an address from the API never gets credentials from the file.
-var alarmDestinations = []struct{ section, address string }{{"alarms.mail", "server"}, {"alarms.webhook", "url"}}
+var credentialSections = []struct{ section, address string }{{"alarms.mail", "server"}, {"alarms.webhook", "url"}, {"tracing", "endpoint"}}
 
 // The sources of a value.
 const (
@@ -77,13 +78,13 @@ func isSecret(k *Key) bool {
 	return ok && s.secret
 }
 
-// readsHost reports whether a setting names a file or an environment variable.
+// readsHost reports whether a setting names a file, a command or an environment variable.
 func readsHost(k *Key) bool {
-	return typeOf(k.Value) == "path" || strings.HasSuffix(k.Name, "_file") || strings.HasSuffix(k.Name, "_env")
+	return typeOf(k.Value) == "path" || strings.HasSuffix(k.Name, "_file") || strings.HasSuffix(k.Name, "_env") || strings.HasSuffix(k.Name, "_command")
 }
 
 func isEditable(path string, k *Key) bool {
-	return editable.of(path) && isSetting(k) && !readsHost(k)
+	return editable.of(path) && !restart.of(path) && !strings.Contains(path, "[") && isSetting(k) && !readsHost(k)
 }
 
 // CheckEditableSettings returns an error if the management API must not change one of the settings. SettingChanges
@@ -96,8 +97,10 @@ func CheckEditableSettings(values map[string]string) error {
 		case !isSetting(k), isEditable(path, k):
 		case readsHost(k):
 			problems.Add(Place{}, path, noFileSettings)
+		case restart.of(path):
+			problems.Add(Place{}, path, "takes effect only after a restart; set it in the configuration file, or with a flag or an environment variable")
 		default:
-			problems.Add(Place{}, path, "the API accepts only settings under %s; edit the configuration file to change this one", Either(editableSections()))
+			problems.Add(Place{}, path, "the API does not change how logins are verified, the API's own settings, or members; edit the configuration file to change this one")
 		}
 	}
 	return problems.Err()
@@ -109,19 +112,14 @@ func SettingChanges(values map[string]string) (all []StoredChange, err error) {
 	d, keys := &decoder{positions: scratch.positions}, scratch.keys()
 	for _, path := range slices.Sorted(maps.Keys(values)) {
 		k, value := keys.find(path), values[path]
-		if !isSetting(k) {
-			hint := `"linnet config show --all" lists the settings`
-			if answer := foreignKey(path); answer == listenerHint {
-				hint = "start the broker with --host, -p or --cert, or set listeners in its configuration file; by default, other hosts can connect as soon as you run linnet users add USER"
-			} else if answer != "" {
-				hint = answer
-			} else if like := suggest.Nearest(path, slices.Sorted(maps.Keys(scratch.Values()))); like != "" && like != path {
-				hint = "did you mean " + like + "?"
-			}
-			d.problems.Add(Place{}, "", "%q is not a setting that can be changed; %s", path, hint)
+		if !isSetting(k) && !isWholeList(path, k) {
+			d.problems.Add(Place{}, "", "%q is not a setting that can be changed; %s", path, scratch.hintFor(path))
 			continue
 		}
 		switch v := k.Value.(type) {
+		case *mappingList:
+			value = cmp.Or(strings.TrimSpace(value), "[]")
+			d.wholeList(scratch, path, v, value)
 		case *Scalar:
 			if v.secret && strings.Contains(value, hiddenText) {
 				d.problems.Add(Place{}, path, "%s stands for a hidden secret; enter the complete value, or omit the setting", hiddenText)
@@ -141,13 +139,30 @@ func SettingChanges(values map[string]string) (all []StoredChange, err error) {
 	return all, d.problems.Err()
 }
 
-// CheckCredentials returns an error if edits, which have turned c into next, would send alarms to a new address with
+// hintFor says what to do about a key that is not a setting.
+func (c *Config) hintFor(path string) string {
+	keys, section := c.keys(), path[:strings.IndexAny(path+".", ".[")]
+	switch answer := foreignKey(path); {
+	case answer == listenerHint, List(section) == ListenerList:
+		return "use linnet listeners add or linnet listeners set; by default, other hosts can connect as soon as you run linnet users add USER"
+	case isWholeList(section, keys.find(section)):
+		return "set the list as a whole, in YAML: " + section + "='[{KEY: VALUE}]'"
+	case answer != "":
+		return answer
+	}
+	if like := suggest.Nearest(path, slices.Sorted(maps.Keys(c.Values()))); like != "" && like != path {
+		return "did you mean " + like + "?"
+	}
+	return `"linnet config show --all" lists the settings`
+}
+
+// CheckCredentials returns an error if edits, which have turned c into next, would send alarms or traces to a new address with
 // credentials that were not entered along with it.
 func (c *Config) CheckCredentials(next *Config, edits StoredChanges) error {
 	var problems Problems
-	for _, d := range alarmDestinations {
+	for _, d := range credentialSections {
 		address := join(d.section, d.address)
-		if to := comparisonKey(next.keys().find(address).Value); to == "" || to == comparisonKey(c.keys().find(address).Value) || !edits.touch(d.section) {
+		if to := comparisonKey(next.keys().find(address).Value); to == "" || to == "off" || to == comparisonKey(c.keys().find(address).Value) || !edits.touch(d.section) {
 			continue
 		}
 		Keys{*next.keys().find(d.section)}.walk(parent(d.section), func(path string, k *Key) {
@@ -165,9 +180,4 @@ func (c *Config) CheckCredentials(next *Config, edits StoredChanges) error {
 
 func (all StoredChanges) touch(section string) bool {
 	return slices.ContainsFunc(all, func(s StoredChange) bool { return inSection(s.Key, section) })
-}
-
-// editableSections returns the sections whose settings the management API can change.
-func editableSections() []string {
-	return slices.DeleteFunc(new(Config).keys().Names(), func(name string) bool { return !editable.of(name) })
 }

@@ -218,6 +218,9 @@ func (v *validation) address(path string, l *Listener) {
 func (v *validation) certificates(path string, l *Listener) {
 	c := &l.TLS
 	v.acme(path, c)
+	if l.Secure() {
+		v.managedCertificates(path, l)
+	}
 	switch {
 	case l.HasProxyIdentity():
 		v.proxyIdentity(path, l)
@@ -226,11 +229,11 @@ func (v *validation) certificates(path string, l *Listener) {
 	case !l.Secure() && c.Given():
 		v.add(path, "TLS settings have no effect with the protocol %s; use tls or wss, or remove them", l.Protocol)
 	case !l.Secure():
-	case c.CertFile == "" && !c.ACME.Enabled():
+	case c.CertFile == "" && c.UsesFiles():
 		v.add(path+".cert_file", "TLS requires a certificate file")
-	case c.KeyFile == "" && !c.ACME.Enabled():
+	case c.KeyFile == "" && c.UsesFiles():
 		v.add(path+".key_file", "TLS requires a private key file")
-	case c.VerifyClient != "" && c.CAFile == "":
+	case c.VerifyClient != "" && c.CAFile == "" && !c.InternalCA:
 		v.add(path+".client_ca_file", "verify_client requires a CA file to verify client certificates")
 	case c.VerifyClient == "" && c.CRLFile != "":
 		v.add(path+".crl_file", "has no effect unless verify_client is set")

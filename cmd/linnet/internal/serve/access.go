@@ -60,7 +60,7 @@ func (b *broker) reloadAccess(next *config.Config, why trigger) (change, error) 
 		return change{}, err
 	}
 	r.Implicit = why < byReload
-	return change{try: r.Import, commit: r.Commit, release: r.Release}, nil
+	return change{try: r.Import, commit: r.Commit, release: r.Release, disconnects: r.Refuses}, nil
 }
 
 // prepareDatabaseSetup is the component that turns on the user database through the API.

@@ -3,14 +3,17 @@ package serve
 import (
 	"bytes"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/internal/pemfile"
@@ -27,7 +30,10 @@ func prepareCertificates(p *plan) startFunc {
 	}
 	return func() (running, error) {
 		return running{
-			reload: committing(func(next *config.Config) (func(), error) { return b.certs.Prepare(next, b.access, b.log) }),
+			reload: func(next *config.Config) (change, error) {
+				r, err := b.certs.Prepare(next, b.access, b.log)
+				return change{commit: neverFails(r.Apply), disconnects: r.Refuses}, err
+			},
 			serve:  func() func() { return b.certs.Watch(b.log) },
 			alarms: []alarms.Source{b.certs.Alarms}, metrics: []prometheus.Collector{b.certs}, manage: b.certs.Manage,
 		}, nil
@@ -44,6 +50,9 @@ func (p *plan) loadCertificates(key string, l *config.Listener) {
 	if p.config.FileName == "" && p.config.Imported == nil { // flags have no keys
 		where = "listener " + l.ID
 	}
+	if !l.ForClients() && slices.ContainsFunc(pemfile.Certificates(l.TLS.CAFile), authority.IsFromBroker) {
+		p.fail(key+".client_ca_file", errors.New("this is a broker's own CA, whose revocations apply only to client protocols; use another CA here"))
+	}
 	if source, err := certificates.Load(l, nil, slog.New(slog.DiscardHandler)); err != nil {
 		p.fail(where, err)
 	} else if err := certificates.CheckCRLs(source); err != nil {
@@ -53,8 +62,10 @@ func (p *plan) loadCertificates(key string, l *config.Listener) {
 
 // inspectCertificates checks the dates of a listener's certificates.
 func (p *plan) inspectCertificates(key string, l *config.Listener) {
-	if !l.TLS.ACME.Enabled() {
+	if l.TLS.UsesFiles() {
 		p.inspectChain(key+".cert_file", l.TLS.CertFile, l.TLS.CAFile)
+	} else if pair, err := pemfile.PairIn(l.TLS.CertPEM, l.TLS.KeyPEM.Inline()); err == nil {
+		p.inspectDates(key, "cert_pem", []*x509.Certificate{pair.Leaf})
 	}
 	for i, other := range l.TLS.Others {
 		p.inspectChain(fmt.Sprintf("%s.certificates[%d].cert_file", key, i), other.CertFile, l.TLS.CAFile)

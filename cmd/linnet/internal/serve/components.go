@@ -33,6 +33,7 @@ func components() []component {
 		{stage: mqttStage, prepare: prepareRules, reads: "rules bridges tables"},
 		{stage: mqttStage, prepare: prepareSources, reads: "sources"},
 		{stage: mqttStage, prepare: prepareDeadLetters, reads: "bridges rules webhooks"},
+		{stage: mqttStage, prepare: prepareBrokerCA, reads: "listeners"},
 		{stage: mqttStage, prepare: prepareACME, onEdge: true, reads: "listeners admin.tls"},
 		{stage: mqttStage, prepare: prepareCertificates, onEdge: true, reads: "listeners admin.tls"},
 		{stage: mqttStage, prepare: prepareListeners, onEdge: true},

@@ -30,6 +30,9 @@ func prepareClusterNode(p *plan) startFunc {
 				p.fail("listeners", replica.CheckListenerIDs(cfg))
 			}
 		})
+		if changes, err := datadir.ChangesIn(cfg.DataDir).Load(); err == nil && !datadir.Exists(cfg.DataDir, datadir.ClusterDir) {
+			p.fail("cluster", changes.CheckNoListeners())
+		}
 		_, err := replica.Options(cfg)
 		p.fail("cluster", err)
 	}

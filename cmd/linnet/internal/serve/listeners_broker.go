@@ -87,6 +87,9 @@ func (b *broker) addListener(cfg *config.Config, wanted *config.Listener) error 
 
 // addressInUse adds a hint to err: what may be using the port, or how to choose another.
 func (b *broker) addressInUse(l *config.Listener, err error) error {
+	if b.listening.Load().HasStored(string(config.ListenerList)) && b.config.WithoutStored().Listener(l.ID) == nil {
+		return fmt.Errorf("%w; to remove this listener while the broker is stopped, run: linnet config reset --data %s listeners/%s", err, b.config.DataDir, l.ID)
+	}
 	if im := b.config.Imported; im != nil {
 		return fmt.Errorf("%w; %s may still be running with this configuration", err, im.Broker)
 	}

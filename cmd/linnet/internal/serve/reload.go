@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -26,12 +27,14 @@ type reloader struct {
 	changes    changeStore
 	process    *process // nil if restarts are not available
 	metrics    *reloadMetrics
+	server     *mqtt.Server                                 // set by prepareStoredChanges
 	protect    func(*config.Config) (*config.Config, error) // see prepareProtection; may be nil
 
 	mu      sync.Mutex     // one reload at a time
 	current *config.Config // the one in effect
 	trigger trigger        // of the change in progress
 	changed []string       // the settings that it applies
+	asks    bool           // it fails instead of disconnecting clients
 }
 
 // trigger is why the configuration changes.
@@ -47,7 +50,7 @@ const (
 // lock begins a change of the configuration.
 func (r *reloader) lock(why trigger) (unlock func()) {
 	r.mu.Lock()
-	r.trigger = why
+	r.trigger, r.asks = why, false
 	return r.mu.Unlock
 }
 
@@ -60,6 +63,8 @@ type change struct {
 	try     func() error // a step that depends on the store or the disk
 	commit  func() error // runs after every try, because it disconnects clients or deletes data; it should not fail
 	release func()       // always called at the end, even if the reloadFunc has returned an error
+
+	disconnects func(*mqtt.Client) bool // predicts the effect of commit
 }
 
 // trying returns a reloadFunc whose change has only a try.
@@ -201,6 +206,9 @@ func (r *reloader) apply(next *config.Config, save []reloadFunc) error {
 		changes[i], errs[i] = prepare(next)
 	}
 	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if err := r.checkKeepsClients(changes); err != nil {
 		return err
 	}
 	tried, err := runSteps(changes, func(c change) func() error { return c.try })

@@ -21,7 +21,10 @@ const listenerStopTimeout = 5 * time.Second
 func prepareListenerRemoval(p *plan) startFunc {
 	return func() (running, error) {
 		return running{reload: func(next *config.Config) (change, error) {
-			return change{commit: neverFails(func() { p.broker.removeListenersNotIn(next) })}, nil
+			closed := p.broker.listening.Load().ListenersNotIn(next)
+			return change{commit: neverFails(func() { p.broker.removeListenersNotIn(next) }), disconnects: func(cl *mqtt.Client) bool {
+				return slices.ContainsFunc(closed, func(l *config.Listener) bool { return l.ID == cl.Listener() })
+			}}, nil
 		}}, nil
 	}
 }

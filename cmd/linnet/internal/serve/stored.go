@@ -218,7 +218,9 @@ func prepareStoredChanges(p *plan) startFunc {
 		m := new(storedMonitor)
 		m.current.Store(p.config)
 		p.broker.Tenants().OnDelete(p.reload.deleteClientRates)
-		editor := configapi.Editor{Current: p.reload.config, Edit: p.reload.edit, Reset: p.reload.resetStored}
+		r := p.reload
+		r.server = p.broker.Server
+		editor := configapi.Editor{Current: r.config, Edit: r.edit, EditKeepingClients: r.editKeepingClients, Reset: r.resetStored, Internal: p.acme.Internal}
 		return running{manage: editor.Manage, reload: m.reload, alarms: []alarms.Source{m.alarms}, metrics: m.collectors()}, nil
 	}
 }

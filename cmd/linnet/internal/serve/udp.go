@@ -27,7 +27,7 @@ func newQUIC(l *config.Listener, c *listeners.Config) (mqtt.Listener, error) {
 
 // privateKeyOf returns a listener's private key, or nil if its ACME certificate has not been issued yet.
 func privateKeyOf(l *config.Listener, c *tls.Config) ([]byte, error) {
-	if !l.TLS.ACME.Enabled() {
+	if l.TLS.UsesFiles() {
 		return os.ReadFile(l.TLS.KeyFile)
 	}
 	var hello tls.ClientHelloInfo

@@ -29,7 +29,7 @@ func (a *policy) admit(p *principal) error {
 		}
 		return nil
 	}
-	if err := cmp.Or(a.checkStatus(p), a.checkMethod(p)); err != nil {
+	if err := cmp.Or(checkDeviceCertificate(p), a.checkStatus(p), a.checkMethod(p)); err != nil {
 		return err
 	}
 	return a.assignTenant(p)
@@ -74,7 +74,9 @@ func (a *policy) checkMethod(p *principal) error {
 type logins struct{ a *policy }
 
 // checksPrincipals reports whether admit can refuse anybody.
-func (a *policy) checksPrincipals() bool { return a.userDB != nil || a.config.Tenants.Enabled }
+func (a *policy) checksPrincipals() bool {
+	return a.userDB != nil || a.config.Tenants.Enabled || a.verifiesClients()
+}
 
 // ID names the hook.
 func (logins) ID() string { return "logins" }

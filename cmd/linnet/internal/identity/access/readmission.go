@@ -35,15 +35,24 @@ func (a *policy) readmit(cl *mqtt.Client) error {
 	if cl.Inline() || isDashboardClient(cl) {
 		return nil
 	}
-	if why := (clientIDs{a}).denialReason(cl.LocalID(), cl.Username(), cl.Listener()); why != "" {
-		return refusal(why)
-	}
-	if err := a.checkBackend(a.requestOf(cl)); err != nil {
+	if err := a.checkLogin(cl); err != nil {
 		return err
 	}
 	if err := a.explainer.OnReadmit(cl); err != nil || !a.checksPrincipals() {
 		return err
 	}
+	return a.recheckPrincipal(cl)
+}
+
+// checkLogin checks a client's ID, and the way in which it was authenticated.
+func (a *policy) checkLogin(cl *mqtt.Client) error {
+	if why := (clientIDs{a}).denialReason(cl.LocalID(), cl.Username(), cl.Listener()); why != "" {
+		return refusal(why)
+	}
+	return a.checkBackend(a.requestOf(cl))
+}
+
+func (a *policy) recheckPrincipal(cl *mqtt.Client) error {
 	if err := (logins{a}).OnReadmit(cl); err != nil || !a.acceptOldChanged {
 		return err
 	}

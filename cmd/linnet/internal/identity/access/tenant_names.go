@@ -72,7 +72,7 @@ func (a *policy) recordDeletions(ctx context.Context, notebook string, all map[s
 	switch {
 	case !errors.Is(err, mqtt.ErrStoreFull):
 		return err
-	case len(a.config.Tenants.From) > 0 || a.anyListener(func(l *config.Listener) bool { return l.TLS.TenantFrom != "" || l.TLS.Identity != "" }):
+	case len(a.config.Tenants.From) > 0 || a.anyListener(func(l *config.Listener) bool { return l.TLS.TenantFrom != "" }) || a.hasForeignIdentities():
 		return fmt.Errorf("cannot record the deletion, so its credentials would stay valid; free some space, and delete it again: %w", err)
 	}
 	return nil // no credentials outside the broker can name a tenant
@@ -106,7 +106,7 @@ func (a *Access) trackDeletedTenants() {
 // BeforeDeletion records the tenants' users that may have certificates. The tenant's own record covers names such as
 // pump@acme. Those are all that a customer can add, so it cannot fill the store with records.
 func (a userReviewer) BeforeDeletion(ctx context.Context, users []*userdb.User) error {
-	if a.server.Tenants() == nil || !a.anyListener(func(l *config.Listener) bool { return l.TLS.Identity != "" }) {
+	if a.server.Tenants() == nil || !a.hasForeignIdentities() {
 		return nil
 	}
 	all := map[string]deletion{}

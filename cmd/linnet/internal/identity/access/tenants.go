@@ -128,7 +128,8 @@ func (a *policy) claimsOf(p *principal) (claims []tenantClaim, grant string) {
 		claims = append(claims, tenantClaim{source: "the certificate's " + l.TLS.TenantFrom, name: certificateTenant(cert, l.TLS.TenantFrom)})
 	}
 	// A certificate outlives its user, so on an operators' listener a missing user counts as a missing tenant.
-	if p.Backend == config.UserDatabase || a.userDB != nil && p.Method == byCertificate && (p.user.Tenant != "" || l.Operators && l.TLS.TenantFrom == "") {
+	byName := a.userDB != nil && p.Method == byCertificate && (p.user.Tenant != "" || l.Operators && l.TLS.TenantFrom == "")
+	if p.Backend == config.UserDatabase || byName || p.hasDeviceCertificate() && (p.user.Tenant != "" || p.user.Operator) {
 		if claims = append(claims, tenantClaim{source: "the user database", name: p.user.Tenant}); p.user.Operator {
 			grant = "the user database"
 		}

@@ -23,7 +23,7 @@ const lookupTimeout = 2 * time.Second
 // alone. A former customer may still have a certificate with that name.
 func (a userReviewer) nameSelectsTenant(u *userdb.User) bool {
 	return a.config.Tenants.Enabled && a.anyListener(func(l *config.Listener) bool {
-		return l.TLS.Identity != "" && l.TLS.TenantFrom == "" && l.Tenant == "" && (u.Tenant != "" || u.Operator && l.Operators)
+		return l.TLS.HasForeignIdentities() && l.TLS.TenantFrom == "" && l.Tenant == "" && (u.Tenant != "" || u.Operator && l.Operators)
 	})
 }
 
@@ -86,7 +86,7 @@ func (a userReviewer) reviewDeletion(u *userdb.User, bulk bool) (warnings []stri
 		warnings = append(warnings, "can still log in through "+backend+"; remove the user there too")
 	}
 	if u.LoginMethod != userdb.ByPassword && a.anyListener(func(l *config.Listener) bool {
-		return l.TLS.Identity != "" && !l.TLS.RequireUser && (!a.config.Tenants.Enabled || l.Tenant != "" || l.TLS.TenantFrom != "")
+		return l.TLS.HasForeignIdentities() && !l.TLS.RequireUser && (!a.config.Tenants.Enabled || l.Tenant != "" || l.TLS.TenantFrom != "")
 	}) {
 		warnings = append(warnings, "can still log in if it has a certificate; revoke that, or set tls.require_user on the listener")
 	}

@@ -68,7 +68,7 @@ func (s *DatabaseSetup) addFirstUser(ctx context.Context, u *userdb.User) (warni
 		return nil, errors.New("the broker has no user database, but a password file; add the user with linnet passwd, or run linnet users convert first")
 	case cfg.DefinesUsers() || cfg.Access.Order.Given():
 		return nil, errors.New("the broker has no user database, but other authentication settings; to combine them, set access.user_database to true and reload")
-	case u.PasswordHash == "":
+	case u.PasswordHash == "" && u.LoginMethod != userdb.ByCertificate:
 		return nil, &userdb.InvalidError{Field: "password", Reason: "is required for the first user, because nothing else could authenticate it"}
 	}
 	db, err := s.open(cfg)

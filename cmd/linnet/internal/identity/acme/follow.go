@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 )
 
 const (
@@ -23,6 +25,7 @@ type snapshot struct {
 	Certificates map[string]*entry `json:"certificates"`
 	Challenges   map[string]string `json:"challenges"`
 	Temporary    []byte            `json:"temporary"` // DER, without its key
+	Internal     *authority.Served `json:"internal,omitempty"`
 }
 
 // ServeNode sends the certificates and pending challenges to an authenticated node of the cluster, and closes
@@ -30,10 +33,13 @@ type snapshot struct {
 func (m *Manager) ServeNode(conn net.Conn) {
 	defer conn.Close()
 	v := m.view()
-	if !m.leading.Load() || v.temporary == nil || conn.SetWriteDeadline(time.Now().Add(fetchTimeout)) != nil {
-		return
+	s := snapshot{Certificates: v.state.Certificates, Challenges: m.challenges.all(), Internal: m.Internal()}
+	if v.temporary != nil {
+		s.Temporary = v.temporary.Certificate[0]
 	}
-	_ = json.NewEncoder(conn).Encode(snapshot{v.state.Certificates, m.challenges.all(), v.temporary.Certificate[0]}) // the node asks again
+	if m.leading.Load() && (s.Temporary != nil || s.Internal != nil) && conn.SetWriteDeadline(time.Now().Add(fetchTimeout)) == nil {
+		_ = json.NewEncoder(conn).Encode(s) // the node asks again
+	}
 }
 
 // follower is the role of a node that does not order. While it runs, nothing else changes the state.
@@ -88,7 +94,7 @@ func (f *follower) run(ctx context.Context) {
 		if err := f.refresh(ctx); err == nil {
 			failures, current.challenges = 0, f.pending
 		} else if failures++; failures == warnAfterFailures {
-			f.m.view().log.Warn("cannot get acme certificates from the leader; check that it has the same acme settings", "err", err)
+			f.m.view().log.Warn("cannot get certificates from the leader; check that it has the same acme and internal_ca settings", "err", err)
 		}
 		close(current.done)
 		select {
@@ -122,6 +128,7 @@ func (f *follower) refresh(ctx context.Context) error {
 		return err
 	}
 	f.m.publish(&v, s.Temporary)
+	f.m.internal.Store(s.Internal)
 	f.last, f.pending = text, s.Challenges
 	return nil
 }

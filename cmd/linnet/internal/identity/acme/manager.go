@@ -3,7 +3,8 @@
 // The configuration determines which certificates are managed: the first listener that asks for one acquires it,
 // and it is released when a reload removes the last. A standalone broker or a cluster's leader orders them
 // (renew.go, order.go) and stores them (state.go). Other nodes ask the leader for the certificates and the
-// pending challenges (follow.go), so that every node serves clients and answers the CA (challenges.go).
+// pending challenges (follow.go), so that every node serves clients and answers the CA (challenges.go). The
+// certificates from the broker's own CA reach the other nodes in the same way.
 package acme
 
 import (
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 )
 
 // tickInterval is the time between checks of what is due. Polling the wall clock keeps renewals on time after
@@ -63,6 +65,7 @@ type Manager struct {
 	leading    atomic.Bool
 	follower   atomic.Pointer[follower] // nil unless another node orders
 	reloaded   atomic.Bool              // failed orders should be retried now
+	internal   atomic.Pointer[authority.Served]
 	challenges challenges
 	status     status
 
@@ -77,6 +80,7 @@ type view struct {
 	log       *slog.Logger
 	dir       string // the data directory; "" on an edge node
 	requests  []*Request
+	internal  bool             // a listener uses the broker's own CA
 	since     time.Time        // when the requests were set
 	temporary *tls.Certificate // see Manager.Temporary
 	state     state
@@ -94,7 +98,7 @@ func (m *Manager) view() *view {
 func (m *Manager) Open(cfg *config.Config, log *slog.Logger) error {
 	v := *m.view()
 	v.log, v.dir, v.requests, v.since = log, cfg.DataDir, requestsOf(cfg), time.Now()
-	if cfg.Cluster.IsEdge() {
+	if v.internal = cfg.UsesInternalCA(); cfg.Cluster.IsEdge() {
 		v.dir = ""
 	}
 	err := v.load()
@@ -121,9 +125,9 @@ func (v *view) load() (err error) {
 // retries failed orders.
 func (m *Manager) Prepare(next *config.Config) (apply func(), err error) {
 	v := *m.view()
-	before := v.requests
-	v.requests, v.since = requestsOf(next), time.Now()
-	if reflect.DeepEqual(before, v.requests) {
+	before, wasInternal := v.requests, v.internal
+	v.requests, v.internal, v.since = requestsOf(next), next.UsesInternalCA(), time.Now()
+	if reflect.DeepEqual(before, v.requests) && wasInternal == v.internal {
 		return func() { m.reloaded.Store(true) }, nil
 	}
 	if len(before) == 0 {
@@ -164,7 +168,8 @@ func (m *Manager) setRole(role func(context.Context)) {
 func (m *Manager) startLocked() {
 	role, requests := m.role, m.view().requests
 	m.status.retain(requests)
-	if role == nil || len(requests) == 0 {
+	followsInternal := m.view().internal && m.follower.Load() != nil
+	if role == nil || len(requests) == 0 && !followsInternal {
 		return
 	}
 	var ctx context.Context
@@ -194,6 +199,12 @@ func (m *Manager) Certificate(r *Request) (*tls.Certificate, error) {
 	}
 	return nil, fmt.Errorf("the ACME certificate for %s has not been issued yet; see linnet alarms", r.names())
 }
+
+// Internal returns the certificates from the broker's own CA, or nil if there are none yet.
+func (m *Manager) Internal() *authority.Served { return m.internal.Load() }
+
+// SetInternal replaces them. Only the node that leads calls it.
+func (m *Manager) SetInternal(s *authority.Served) { m.internal.Store(s) }
 
 // Temporary returns a self-signed certificate that local commands trust. The management API uses it until its
 // own is issued, so that the operator can find out why an order fails.

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"path/filepath"
 	"strings"
 	"time"
 	"unicode"
@@ -28,8 +29,22 @@ func ValidSubjectField(text string) bool {
 	return utf8.RuneCountInString(text) <= MaxNameLength && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
+// MaxDays is the longest validity that can be requested.
+const MaxDays = 36500
+
+// IsFileName reports whether a certificate's files can be named after it.
+func IsFileName(name string) bool {
+	return name != "ca" && name != "server" && name != "" && filepath.Base(name) == name && name[0] != '.'
+}
+
 // SerialText formats a serial number as OpenSSL does.
 func SerialText(n *big.Int) string { return fmt.Sprintf("%X", n.Bytes()) }
+
+// ParseSerial parses a hexadecimal serial number, which may have colons.
+func ParseSerial(text string) (n *big.Int, ok bool) {
+	n, ok = new(big.Int).SetString(strings.ReplaceAll(text, ":", ""), 16)
+	return n, ok && n.Sign() >= 0
+}
 
 // NewKey generates a key for ECDSA P-256, or for RSA with 2048 bits.
 func NewKey(useRSA bool) (crypto.Signer, error) {
@@ -68,9 +83,13 @@ func ClientTemplate(name string) *x509.Certificate {
 	}
 }
 
-// Sign completes a template with a serial number and the validity, and signs it. ca is nil for a self-signed certificate.
+// Sign completes a template with a serial number and the validity, and signs it. It keeps a NotBefore that is set. ca is nil for
+// a self-signed certificate.
 func Sign(template *x509.Certificate, key crypto.PublicKey, until time.Time, ca *x509.Certificate, signer crypto.Signer) (der []byte, err error) {
-	clientcert.SetIssued(template, time.Now())
+	from := template.NotBefore
+	if clientcert.SetIssued(template, time.Now()); !from.IsZero() {
+		template.NotBefore = from
+	}
 	if template.NotAfter = until; ca == nil {
 		ca = template
 	}
@@ -83,10 +102,15 @@ func Sign(template *x509.Certificate, key crypto.PublicKey, until time.Time, ca 
 	return der, nil
 }
 
+// Requests returns the certificate signing requests in PEM or DER text.
+func Requests(text []byte) (der [][]byte) {
+	return pemfile.DER(text, "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST") // RFC 7468, section 7
+}
+
 // RequestedKey returns the key of a request in PEM or DER, whose signature proves that the sender has the private key
 // (RFC 2986, section 3). Errors call the request by name.
 func RequestedKey(name string, text []byte) (crypto.PublicKey, error) {
-	requests := pemfile.DER(text, "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST") // RFC 7468, section 7
+	requests := Requests(text)
 	if len(requests) != 1 {
 		return nil, fmt.Errorf("%s must contain exactly one certificate signing request, which starts with -----BEGIN CERTIFICATE REQUEST-----", name)
 	}

@@ -19,13 +19,16 @@ func (c *Live) fromACME(listener string, r *acme.Request) func(*tls.ClientHelloI
 	}
 }
 
-// expiresWithACME is like expires, but includes the ACME certificate.
+// expiresWithACME is like expires, but includes a certificate that the broker renews.
 func (c *Live) expiresWithACME() time.Time {
 	first := c.expires()
 	if r := c.current.Load().request; r != nil {
 		if cert, err := c.acme.Certificate(r); err == nil && (first.IsZero() || cert.Leaf.NotAfter.Before(first)) {
 			return cert.Leaf.NotAfter
 		}
+	}
+	if cert := c.acme.Internal().Listener(c.id); cert != nil && first.IsZero() {
+		return cert.Leaf.NotAfter
 	}
 	return first
 }

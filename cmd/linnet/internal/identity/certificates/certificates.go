@@ -18,12 +18,15 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
+	"github.com/linnetmq/linnet/internal/conninfo"
 	"github.com/linnetmq/linnet/listeners/tlsconf"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 // Live holds a listener's certificates, which track their files; a reload
 // replaces them. A connection keeps the ones it started with.
 type Live struct {
+	id        string // of the listener
 	current   atomic.Pointer[source]
 	tickets   *tlsconf.Tickets // nil: their keys are in memory
 	acme      *acme.Manager
@@ -35,7 +38,9 @@ type Live struct {
 type source struct {
 	*tlsconf.Source
 	config  *tls.Config
-	request *acme.Request // nil without ACME
+	request *acme.Request   // nil without ACME
+	pasted  *tlsconf.Expiry // nil without cert_pem
+	devices string          // verify_client, if the broker's CA does that
 }
 
 // New loads the certificates of a listener; see Load.
@@ -46,7 +51,7 @@ func New(l *config.Listener, changed func(), log *slog.Logger) (*Live, error) {
 // NewWithTickets is New for a listener whose session tickets have these keys, and whose ACME certificate and
 // challenges come from manager. Its revocation lists are saved in the data directory of cfg. All three may be nil.
 func NewWithTickets(cfg *config.Config, l *config.Listener, tickets *tlsconf.Tickets, manager *acme.Manager, changed func(), log *slog.Logger) (*Live, error) {
-	c := &Live{tickets: tickets, acme: cmp.Or(manager, new(acme.Manager)), overUDP: l.OverUDP()}
+	c := &Live{id: l.ID, tickets: tickets, acme: cmp.Or(manager, new(acme.Manager)), overUDP: l.OverUDP()}
 	if cfg != nil && cfg.DataDir != "" && !cfg.Cluster.IsEdge() {
 		c.savedCRLs = filepath.Join(cfg.DataDir, datadir.CRLFile(url.QueryEscape(l.ID)))
 	}
@@ -69,7 +74,7 @@ func (c *Live) Config() *tls.Config {
 					return challenge, err
 				}
 			}
-			return c.current.Load().config.GetConfigForClient(hello)
+			return c.current.Load().configFor(hello, c.acme.Internal())
 		},
 	}
 }
@@ -92,10 +97,12 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 		ALPN:         []string{"mqtt"},
 		Logger:       log.With("listener", l.ID),
 	}
-	var request *acme.Request
+	s := new(source)
 	if l.TLS.ACME.Enabled() {
-		request = acme.NewRequest(&l.TLS.ACME)
-		o.Certificates, o.GetCertificate = nil, c.fromACME(l.ID, request)
+		s.request = acme.NewRequest(&l.TLS.ACME)
+		o.Certificates, o.GetCertificate = nil, c.fromACME(l.ID, s.request)
+	} else if err := c.useManaged(l, &o, s); err != nil {
+		return nil, err
 	}
 	if l.Protocol != config.TLS && l.Protocol != config.QUIC {
 		o.ALPN = []string{"http/1.1"}
@@ -110,27 +117,28 @@ func (c *Live) load(l *config.Listener, changed func(), log *slog.Logger) (*sour
 	for _, other := range l.TLS.Others {
 		o.Certificates = append(o.Certificates, tlsconf.Pair(other))
 	}
-	if l.TLS.VerifyClient != "" {
-		o.ClientAuth, o.ClientCAFile, o.CRLFile = tlsconf.RequireClientCert, l.TLS.CAFile, l.TLS.CRLFile
-		o.OnReload = changed
+	if l.TLS.TrustsInternalCA() {
+		s.devices = l.TLS.VerifyClient
+	} else if l.TLS.VerifyClient != "" {
+		o.ClientAuth, o.ClientCAFile, o.CRLFile, o.OnReload = tlsconf.RequireClientCert, l.TLS.CAFile, l.TLS.CRLFile, changed
+		if l.TLS.VerifyClient == config.Optional {
+			o.ClientAuth = tlsconf.OptionalClientCert
+		}
 	}
-	if l.TLS.VerifyClient == config.Optional {
-		o.ClientAuth = tlsconf.OptionalClientCert
-	}
-	return c.open(o, request)
+	return c.open(o, s)
 }
 
 // open reads the files, and keeps the revocation lists that they would replace with older ones.
-func (c *Live) open(o tlsconf.Options, request *acme.Request) (*source, error) {
+func (c *Live) open(o tlsconf.Options, s *source) (_ *source, err error) {
 	o.SavedCRLFile = c.savedCRLs
 	if before := c.current.Load(); before != nil {
 		o.Previous = before.Source
 	}
-	s, err := tlsconf.New(o)
-	if err != nil {
+	if s.Source, err = tlsconf.New(o); err != nil {
 		return nil, err
 	}
-	return &source{s, s.Config(), request}, nil
+	s.config = s.Config()
+	return s, nil
 }
 
 // Set holds the certificates of all listeners that have any, by listener ID.
@@ -166,13 +174,17 @@ type Clients interface {
 	RecheckSoon()
 }
 
+// Reload is a prepared change of the listeners' certificates.
+type Reload struct {
+	set     *Set
+	clients Clients
+	loaded  map[*Live]*source
+}
+
 // Prepare loads the certificates again for the next configuration, whether their names
-// changed or not.
-func (s *Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (apply func(), err error) {
-	if len(s.all()) == 0 {
-		return func() {}, nil
-	}
-	loaded := map[*Live]*source{}
+// changed or not. The result is never nil.
+func (s *Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (*Reload, error) {
+	r := &Reload{s, clients, map[*Live]*source{}}
 	var errs []error
 	for _, l := range append(slices.Clone(next.Listeners), next.Admin.Listener()) {
 		certs := s.all()[l.ID]
@@ -184,12 +196,23 @@ func (s *Set) Prepare(next *config.Config, clients Clients, log *slog.Logger) (a
 			errs = append(errs, fmt.Errorf("listener %s: %w", l.ID, err))
 			continue
 		}
-		loaded[certs] = c
+		r.loaded[certs] = c
 	}
-	return func() {
-		for certs, c := range loaded {
-			certs.current.Store(c)
-		}
-		clients.Recheck()
-	}, errors.Join(errs...)
+	return r, errors.Join(errs...)
+}
+
+// Apply puts the certificates into effect, and disconnects the clients that they no longer admit.
+func (r *Reload) Apply() {
+	for certs, c := range r.loaded {
+		certs.current.Store(c)
+	}
+	if len(r.loaded) > 0 {
+		r.clients.Recheck()
+	}
+}
+
+// Refuses reports whether Apply would disconnect a client.
+func (r *Reload) Refuses(cl *mqtt.Client) bool {
+	certs, state := r.set.all()[cl.Listener()], conninfo.TLSState(cl.Conn())
+	return r.loaded[certs] != nil && state != nil && r.loaded[certs].recheck(state, certs.acme.Internal()) != nil
 }

@@ -40,7 +40,7 @@ func (s *Set) Watch(log *slog.Logger) (stop func()) {
 
 func (s *Set) warn(log *slog.Logger) {
 	for listener, certs := range s.all() {
-		for _, end := range certs.current.Load().Expiries() {
+		for _, end := range certs.current.Load().expiries() {
 			left := time.Until(end.NotAfter)
 			facts := []any{"listener", listener, "file", end.File, "not_after", end.NotAfter.UTC(), "days", int(left / (24 * time.Hour))}
 			switch {
@@ -75,7 +75,7 @@ func (s *Set) Collect(c chan<- prometheus.Metric) {
 // expires returns the earliest expiry of the certificate files, or the zero time if there are none. An ACME
 // certificate has its own alarms.
 func (c *Live) expires() (first time.Time) {
-	for _, end := range c.current.Load().Expiries() {
+	for _, end := range c.current.Load().expiries() {
 		if first.IsZero() || end.NotAfter.Before(first) {
 			first = end.NotAfter
 		}

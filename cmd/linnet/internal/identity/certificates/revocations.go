@@ -37,7 +37,7 @@ func (s *Set) AddRevocations(srv *mqtt.Server) error {
 // Recheck returns an error if a listener would not accept a client with this TLS state now.
 func (s *Set) Recheck(listener string, state *tls.ConnectionState) error {
 	if c := s.all()[listener]; c != nil {
-		return c.current.Load().Recheck(state)
+		return c.current.Load().recheck(state, c.acme.Internal())
 	}
 	return nil
 }

@@ -83,6 +83,7 @@ type Status struct {
 	Tenant                        string
 	LoginMethod                   LoginMethod
 	CertificatesFrom              time.Time
+	Certificates                  []Certificate // shared with the cache
 	// Refusal, if set, is why the client may not connect: the user is disabled, expired or bound to another client ID.
 	Refusal string
 }
@@ -98,7 +99,7 @@ func (db *DB) Status(r *auth.Request) (Status, error) {
 	}
 	return Status{
 		Exists: true, HasPassword: s.hasPassword(), Operator: s.Operator, Tenant: s.Tenant,
-		LoginMethod: s.LoginMethod, CertificatesFrom: s.CertificatesFrom, Refusal: s.refusal(r.ClientID),
+		LoginMethod: s.LoginMethod, CertificatesFrom: s.CertificatesFrom, Certificates: s.Certificates, Refusal: s.refusal(r.ClientID),
 	}, nil
 }
 

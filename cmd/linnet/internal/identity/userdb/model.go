@@ -87,6 +87,9 @@ type User struct {
 	Roles   []Link    `json:"roles,omitempty"`
 	Groups  []Link    `json:"groups,omitempty"`
 	Version uint64    `json:"-"`
+	// Certificates are those from the broker's CA that are valid for the user. Only Tx.SetCertificates changes them, so
+	// they are neither exported nor imported.
+	Certificates []Certificate `json:"-"`
 
 	byTenant bool // see RestrictAsTenant
 }

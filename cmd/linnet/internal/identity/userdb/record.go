@@ -94,6 +94,8 @@ type record struct {
 	Locked           bool        `json:"locked,omitempty"` // an operator has restricted a tenant's user; see DB.user
 	CertificatesFrom time.Time   `json:"certificates_from,omitzero"`
 
+	Certificates []Certificate `json:"certificates,omitempty"`
+
 	Defaults  Defaults `json:"defaults,omitzero"`
 	Anonymous []link   `json:"anonymous,omitempty"` // at most one
 	Enforced  []link   `json:"enforced,omitempty"`  // at most one
@@ -251,7 +253,7 @@ func (r *record) user(name string) *User {
 	return &User{
 		Name: name, Labels: r.Labels, PasswordHash: r.Hash, ClientID: r.ClientID, Disabled: r.Disabled, ReadOnly: r.ReadOnly, Expires: r.Expires,
 		Rules: r.Rules, Roles: plainLinks(r.Roles), Groups: plainLinks(r.Groups), Tenant: r.Tenant, Operator: r.Operator, Version: r.version,
-		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant, CertificatesFrom: r.CertificatesFrom,
+		LoginMethod: r.LoginMethod, SetByTenant: r.SetByTenant, CertificatesFrom: r.CertificatesFrom, Certificates: r.Certificates,
 	}
 }
 

@@ -57,7 +57,7 @@ func (tx *Tx) complete(key string, previous, r *record) {
 		return
 	}
 	if previous != nil {
-		r.LoginMethod = cmp.Or(r.LoginMethod, previous.LoginMethod)
+		r.LoginMethod, r.Certificates = cmp.Or(r.LoginMethod, previous.LoginMethod), previous.Certificates
 	}
 	switch {
 	case r.LoginMethod != "":

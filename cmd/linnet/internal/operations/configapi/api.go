@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
@@ -22,8 +25,10 @@ import (
 type Editor struct {
 	// Current returns the configuration in effect.
 	Current func() *config.Config
-	// Edit saves and applies the changes that derive returns. No other change happens in between.
-	Edit func(derive func(*config.Config) ([]config.StoredChange, error)) (rest.Reloaded, error)
+	// EditKeepingClients is like Edit, but fails with a DisconnectError instead of disconnecting clients.
+	Edit, EditKeepingClients EditFunc
+	// Internal returns the certificates from the broker's CA, or nil.
+	Internal func() *authority.Served
 	// Reset discards the stored changes with the given IDs, or all of them.
 	Reset func(ids []string) (removed []string, done rest.Reloaded, err error)
 }
@@ -40,14 +45,15 @@ func (e Editor) Manage(o *rest.Options) {
 	restext.AddRoutes(o, "configuration", func(h restext.Host) {
 		a := &api{e, h, o.Server, o.Server.Tenants()}
 		huma.Register(h.API, h.Describe("listSettings", http.MethodGet, "/config/settings", "List the settings in effect and their sources"), a.listSettings)
-		patch := a.change("changeSettings", http.MethodPatch, "/config/settings", "Change limits, queue settings or alarm settings")
-		patch.Errors = append(patch.Errors, http.StatusPreconditionFailed)
+		patch := a.change("changeSettings", http.MethodPatch, "/config/settings", "Change settings")
+		patch.Errors = append(patch.Errors, http.StatusPreconditionFailed, http.StatusPreconditionRequired)
 		huma.Register(h.API, patch, a.changeSettings)
 		huma.Register(h.API, h.Describe("listStoredChanges", http.MethodGet, "/config/changes", "List and export the stored changes"), a.listChanges)
 		huma.Register(h.API, a.change("resetStoredChanges", http.MethodPost, "/config/changes/reset", "Discard stored changes"), a.reset)
 		huma.Register(h.API, h.Describe("listEndpoints", http.MethodGet, "/config/endpoints", "List what devices need in order to connect"), a.listEndpoints)
 		a.registerForms()
 		a.registerAccounts()
+		a.registerListeners()
 	})
 }
 
@@ -69,12 +75,14 @@ func problem(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, config.ErrNoStoredChange), errors.Is(err, errNoAccount):
+	case errors.Is(err, config.ErrNoStoredChange), errors.Is(err, errNoAccount), errors.Is(err, errNoListener):
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, restext.ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())
 	case errors.Is(err, errChangedMeanwhile):
 		return huma.Error412PreconditionFailed(err.Error())
+	case errors.As(err, new(DisconnectError)):
+		return huma.NewError(http.StatusPreconditionRequired, err.Error())
 	case errors.Is(err, restext.ErrBadEntry):
 		return huma.Error422UnprocessableEntity(err.Error())
 	}
@@ -93,7 +101,12 @@ type settingValues struct {
 	Expected map[string]string `json:"expected,omitempty" maxProperties:"200" doc:"Values by key, as they were listed. If one has changed since, nothing is applied, and the status is 412."`
 }
 
-func (a *api) changeSettings(ctx context.Context, in *body[settingValues]) (*body[rest.Reloaded], error) {
+type settingsInput struct {
+	Confirmation
+	Body settingValues
+}
+
+func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[rest.Reloaded], error) {
 	if err := config.CheckEditableSettings(in.Body.Settings); err != nil {
 		return nil, problem(invalid(err))
 	}
@@ -101,7 +114,8 @@ func (a *api) changeSettings(ctx context.Context, in *body[settingValues]) (*bod
 	if err != nil {
 		return nil, problem(invalid(err))
 	}
-	done, err := a.Edit(func(cfg *config.Config) ([]config.StoredChange, error) {
+	in.Disconnect = in.Disconnect || !config.Affects(slices.Collect(maps.Keys(in.Body.Settings)), "access", "tenants") // nothing else decides who may connect
+	done, err := a.editor(in.Confirmation)(func(cfg *config.Config) ([]config.StoredChange, error) {
 		values := cfg.Values()
 		for key, want := range in.Body.Expected {
 			if values[key] != want {

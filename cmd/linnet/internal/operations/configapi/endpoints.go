@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"net"
 	"path/filepath"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
@@ -21,8 +21,10 @@ type endpoint struct {
 	Path              string   `json:"path,omitempty" doc:"The path of a WebSocket listener."`
 	Anonymous         string   `json:"anonymous" doc:"Who can connect without credentials, as in access.anonymous."`
 	Hosts             []string `json:"hosts,omitempty" nullable:"false" doc:"The names and addresses that the certificate is valid for."`
-	CACertificate     string   `json:"ca_certificate,omitempty" doc:"The root certificate in PEM, if it is in the certificate's file or in ca.pem next to it."`
+	CACertificate     string   `json:"ca_certificate,omitempty" doc:"The root certificate in PEM, if it is that of the broker's CA, is part of the chain, or is in ca.pem next to the certificate's file."`
 	ClientCertificate string   `json:"client_certificate,omitempty" doc:"The value of tls.verify_client."`
+
+	DeviceCertificates bool `json:"device_certificates,omitempty" doc:"Whether devices can log in with a certificate from the broker's CA."`
 }
 
 type endpointList struct {
@@ -39,8 +41,13 @@ func (a *api) listEndpoints(context.Context, *struct{}) (*body[endpointList], er
 		}
 		l := &cfg.Listeners[i]
 		e := endpoint{ID: l.ID, Protocol: bound.Protocol(), Address: bound.Address(), Path: l.Path, Anonymous: cfg.AnonymousAt(l), Hosts: l.TLS.ACME.Domains, ClientCertificate: l.TLS.VerifyClient}
-		if l.Secure() && !l.TLS.ACME.Enabled() {
-			e.readCertificate(l.TLS.CertFile)
+		e.DeviceCertificates = l.TLS.TrustsInternalCA() && l.TLS.Identity != ""
+		if served := a.Internal(); served.Listener(l.ID) != nil {
+			e.Hosts, e.CACertificate = authority.HostsOf(served.Listener(l.ID).Leaf), authority.PEM(served.Root)
+		} else if l.TLS.IsPasted() {
+			e.readChain(pemfile.CertificatesIn([]byte(l.TLS.CertPEM)), nil)
+		} else if l.Secure() && l.TLS.UsesFiles() {
+			e.readChain(pemfile.Certificates(l.TLS.CertFile), pemfile.Certificates(filepath.Join(filepath.Dir(l.TLS.CertFile), "ca.pem")))
 		}
 		list.Endpoints = append(list.Endpoints, e)
 	}
@@ -53,22 +60,17 @@ func (a *api) listEndpoints(context.Context, *struct{}) (*body[endpointList], er
 	return &body[endpointList]{list}, nil
 }
 
-// readCertificate encodes the root certificate again, because its file may contain a private key too.
-func (e *endpoint) readCertificate(file string) {
-	chain := pemfile.Certificates(file)
+// readChain encodes the root certificate again, because its file may contain a private key too. The root can also be among others.
+func (e *endpoint) readChain(chain, others []*x509.Certificate) {
 	if len(chain) == 0 {
 		return
 	}
-	e.Hosts = chain[0].DNSNames
-	for _, ip := range chain[0].IPAddresses {
-		e.Hosts = append(e.Hosts, ip.String())
-	}
-	roots := slices.DeleteFunc(slices.Concat(chain, pemfile.Certificates(filepath.Join(filepath.Dir(file), "ca.pem"))),
-		func(c *x509.Certificate) bool { return !bytes.Equal(c.RawIssuer, c.RawSubject) })
+	e.Hosts = authority.HostsOf(chain[0])
+	roots := slices.DeleteFunc(slices.Concat(chain, others), func(c *x509.Certificate) bool { return !bytes.Equal(c.RawIssuer, c.RawSubject) })
 	if len(roots) == 0 {
 		return
 	}
 	if paths, err := chain[0].Verify(x509.VerifyOptions{Roots: pemfile.Pool(roots), Intermediates: pemfile.Pool(chain[1:])}); err == nil {
-		e.CACertificate = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: paths[0][len(paths[0])-1].Raw}))
+		e.CACertificate = authority.PEM(paths[0][len(paths[0])-1])
 	}
 }

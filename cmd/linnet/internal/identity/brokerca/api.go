@@ -1,0 +1,132 @@
+package brokerca
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/internal/pemfile"
+	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/rest"
+)
+
+type api struct {
+	*Service
+	host restext.Host
+}
+
+type body[T any] struct{ Body T }
+
+// Manage adds the operations to the API's options. All of them require an operator with the admin scope.
+func (s *Service) Manage(o *rest.Options) {
+	restext.AddRoutes(o, "certificates", func(h restext.Host) {
+		a := &api{s, h}
+		describe := func(id, method, path, summary string, statuses ...int) huma.Operation {
+			op := h.Describe(id, method, "/certificates"+path, summary)
+			op.Errors = append(append(op.Errors, http.StatusServiceUnavailable), statuses...)
+			return op
+		}
+		issue := describe("issueCertificate", http.MethodPost, "", "Issue a device certificate to a user",
+			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType)
+		issue.DefaultStatus = http.StatusCreated
+		huma.Register(h.API, describe("listCertificates", http.MethodGet, "", "List the device certificates that are not revoked"), a.listCertificates)
+		huma.Register(h.API, issue, a.issueCertificate)
+		huma.Register(h.API, describe("revokeCertificates", http.MethodDelete, "", "Revoke device certificates, and disconnect their clients", http.StatusNotFound), a.revokeCertificates)
+		huma.Register(h.API, describe("getBrokerCA", http.MethodGet, "/ca", "Get the certificate of the broker's CA", http.StatusNotFound), a.getCA)
+		huma.Register(h.API, describe("checkCertificate", http.MethodPost, "/check", "List the listeners that accept a client certificate from any CA",
+			http.StatusBadRequest, http.StatusUnsupportedMediaType), a.check)
+	})
+}
+
+func (a *api) problem(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errNoCertificate), errors.Is(err, authority.ErrNoCA), errors.Is(err, userdb.ErrNotFound):
+		return huma.Error404NotFound(err.Error())
+	case errors.Is(err, errNoDatabase), errors.Is(err, authority.ErrUnavailable):
+		return huma.Error409Conflict(err.Error())
+	case errors.As(err, new(*userdb.InvalidError)):
+		return huma.Error422UnprocessableEntity(err.Error())
+	}
+	return a.host.Problem(err)
+}
+
+type listInput struct {
+	Username string `query:"username" doc:"Only the certificates of this user."`
+	Expiring bool   `query:"expiring" doc:"Only those that expire within 30 days and are in the last quarter of their validity, or have expired."`
+	Cursor   string `query:"cursor"`
+	Limit    int    `query:"limit" minimum:"1" maximum:"1000" default:"100" doc:"A page can be longer, because it has all the certificates of its last user."`
+}
+
+func (a *api) listCertificates(ctx context.Context, in *listInput) (*body[apitypes.DeviceCertificateList], error) {
+	page, err := a.list(ctx, in)
+	return &body[apitypes.DeviceCertificateList]{page}, a.problem(err)
+}
+
+type issueOutput struct {
+	restext.Warnings
+	Body apitypes.IssuedCertificate
+}
+
+func (a *api) issueCertificate(ctx context.Context, in *body[apitypes.CertificateRequest]) (*issueOutput, error) {
+	issued, warnings, err := a.issue(ctx, &in.Body)
+	a.host.Audit(ctx, slog.String("username", in.Body.Username), slog.String("serial", issued.Serial))
+	return &issueOutput{*restext.Warn(warnings), issued}, a.problem(err)
+}
+
+type revokeInput struct {
+	Username string `query:"username" doc:"Revoke the certificates of this user."`
+	Serial   string `query:"serial" maxLength:"100" doc:"Revoke only the certificate with this hexadecimal serial number."`
+}
+
+func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*body[apitypes.DeviceCertificateList], error) {
+	if in.Username == "" && in.Serial == "" {
+		return nil, huma.Error422UnprocessableEntity("set username, serial or both")
+	}
+	revoked, err := a.revoke(ctx, in.Username, in.Serial)
+	for _, c := range revoked {
+		a.host.Audit(ctx, slog.String("revoked_"+c.Serial, c.Username))
+	}
+	return &body[apitypes.DeviceCertificateList]{apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
+}
+
+func (a *api) getCA(context.Context, *struct{}) (*body[apitypes.BrokerCA], error) {
+	cert, err := a.CA.Certificate()
+	if err != nil {
+		return nil, a.problem(err)
+	}
+	return &body[apitypes.BrokerCA]{apitypes.BrokerCA{Name: cert.Subject.CommonName, Certificate: authority.PEM(cert), Expires: cert.NotAfter}}, nil
+}
+
+type certificateText struct {
+	Certificate string `json:"certificate" maxLength:"65536" doc:"In PEM."`
+}
+
+func (a *api) check(ctx context.Context, in *body[certificateText]) (*body[apitypes.CertificateCheck], error) {
+	a.host.SkipAudit(ctx)
+	blocks := pemfile.DER([]byte(in.Body.Certificate), "CERTIFICATE")
+	if len(blocks) != 1 {
+		return nil, huma.Error422UnprocessableEntity("certificate: expected one certificate in PEM")
+	}
+	cert, err := x509.ParseCertificate(blocks[0])
+	if err != nil {
+		return nil, huma.Error422UnprocessableEntity("certificate: " + err.Error())
+	}
+	found, cfg := []apitypes.AcceptingListener{}, a.config.Load().WithOwnFiles()
+	for _, id := range a.Accepting(cert) {
+		accepting := apitypes.AcceptingListener{ID: id, CRLFile: cfg.Admin.TLS.CRLFile}
+		if l := cfg.Listener(id); l != nil {
+			accepting.CRLFile = l.TLS.CRLFile
+		}
+		found = append(found, accepting)
+	}
+	return &body[apitypes.CertificateCheck]{apitypes.CertificateCheck{Listeners: found}}, nil
+}

@@ -1,0 +1,32 @@
+package serve
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/brokerca"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
+)
+
+// prepareBrokerCA is the component of the broker's own CA. It issues the server certificates before listeners are created.
+func prepareBrokerCA(p *plan) startFunc {
+	b := p.broker
+	return func() (running, error) {
+		s := &brokerca.Service{CA: authority.New(b.Server, b.log), Listeners: &p.acme, Users: b.access.UserDatabase, Accepting: b.certs.Accepting, Log: b.log}
+		apply, err := s.Prepare(p.config)
+		if err != nil {
+			return running{}, err
+		}
+		apply()
+		reload := func(next *config.Config) (change, error) {
+			var apply func()
+			try := func() (err error) {
+				apply, err = s.Prepare(next)
+				return err
+			}
+			return change{try: try, commit: func() error { apply(); return nil }}, nil
+		}
+		return running{reload: reload, serve: s.Run, alarms: []alarms.Source{s.Alarms}, metrics: []prometheus.Collector{s}, manage: s.Manage}, nil
+	}
+}

@@ -1,0 +1,18 @@
+package apitypes
+
+// ConfigListener is a listener of the configuration in effect.
+type ConfigListener struct {
+	ID          string            `json:"id"`
+	Protocol    string            `json:"protocol"`
+	Address     string            `json:"address" doc:"The address that it is bound to, or else the configured one."`
+	Open        bool              `json:"open" doc:"False for a default listener whose address was in use."`
+	Clients     int               `json:"clients" doc:"The number of connected clients."`
+	Certificate string            `json:"certificate,omitempty" doc:"The setting that supplies the server certificate: internal_ca, acme, cert_pem or cert_file."`
+	Source      string            `json:"source" doc:"default, file, environment, startup or stored."`
+	Settings    map[string]string `json:"settings" doc:"Those that differ from their defaults, by key. Secrets are replaced with ***."`
+}
+
+// ConfigListenerList lists all listeners.
+type ConfigListenerList struct {
+	Listeners []ConfigListener `json:"listeners" nullable:"false"`
+}
