@@ -141,8 +141,10 @@ func prepareMigration(p *plan) startFunc {
 // prepareStoreStatus is the component that reports on the store, whether it is local or the cluster's.
 func prepareStoreStatus(p *plan) startFunc {
 	return func() (running, error) {
+		deleted, stop := stores.WatchDirectory(p.config)
 		return running{
-			alarms:  []alarms.Source{stores.Alarms(&p.config.Store, p.store)},
+			stop:    stop,
+			alarms:  []alarms.Source{stores.Alarms(&p.config.Store, p.store), deleted},
 			metrics: stores.Collectors(p.store),
 			manage:  stores.Managed(p.config, p.store).Manage,
 		}, nil

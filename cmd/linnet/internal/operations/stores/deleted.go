@@ -1,0 +1,34 @@
+package stores
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/rest"
+)
+
+// WatchDirectory returns the alarm that a single broker's open store has been deleted or replaced, and the function that ends the watch.
+// It holds the directory open, so that a new one cannot get the same identity.
+func WatchDirectory(cfg *config.Config) (alarms func() []rest.Alarm, stop func() error) {
+	path := filepath.Join(cfg.DataDir, datadir.StoreDir)
+	none := func() []rest.Alarm { return nil }
+	if cfg.Cluster.Address != "" || cfg.Store.Engine == config.None || cfg.Store.Engine == config.Redis {
+		return none, nil
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return none, nil
+	}
+	return func() []rest.Alarm {
+		opened, errOpened := dir.Stat()
+		if current, err := os.Stat(path); errOpened != nil || err == nil && os.SameFile(opened, current) || err != nil && !os.IsNotExist(err) {
+			return nil // other errors are those of store_down
+		}
+		return []rest.Alarm{{
+			Name: "store_deleted", Critical: true, Text: path + " was deleted or replaced while the broker was running, so stored users, sessions and messages are lost",
+			Help: "stop the broker, and restore a backup with linnet restore; to continue without that data, restart the broker",
+		}}
+	}, dir.Close
+}
