@@ -101,7 +101,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 		return nil
 	}
 	cli.Eprintf(s.std.Err, "Press Enter to accept the default in brackets.\n\n")
-	plain := "no"
+	plain := map[bool]string{false: "no", true: "yes"}[s.plain]
 	s.host = cmp.Or(s.host, authority.LocalHostName())
 	for _, q := range []question{
 		{"cert", `Certificate file, if you have one, or "acme" to get one from Let's Encrypt`, &s.cert},
@@ -125,7 +125,7 @@ func (s *setup) questions(in *bufio.Reader, given func(flag string) bool) error 
 			s.cert, s.acme = "", true
 		}
 	}
-	s.plain = s.plain || strings.HasPrefix(strings.ToLower(plain), "y")
+	s.plain = strings.HasPrefix(strings.ToLower(plain), "y")
 	if !asked || s.hasUsers || given("user-database") || exists(s.path(usersFile)) { // a script that passes all flags gets no new question
 		return nil
 	}

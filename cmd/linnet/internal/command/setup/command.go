@@ -32,6 +32,7 @@ type setup struct {
 	check Check
 	answers
 	hasUsers bool // see findUsers
+	inUse    bool // the broker has run before, with its default listeners
 }
 
 // Check validates a configuration and the files it refers to. The error says why the broker would fail to
@@ -108,7 +109,7 @@ func (s *setup) handleExisting() error {
 		return fmt.Errorf("%s already exists and was not changed: %w", s.path(configFile), err)
 	}
 	d := s.endpoints(cfg)
-	missing := d.missing(s.userDatabase)
+	missing := d.missing(s.userDatabase, s.dashboard)
 	if err := s.std.Print(s.path(configFile) + " already exists and was not changed.\n" + missing + d.nextSteps("NAME", "PASSWORD")); err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func shellQuote(text string) string {
 }
 
 // missing describes what remote clients may need and the configuration lacks.
-func (e *endpoints) missing(wantDatabase bool) string {
+func (e *endpoints) missing(wantDatabase, wantDashboard bool) string {
 	var b strings.Builder
 	lack := func(what, where, lines string) {
 		fmt.Fprintf(&b, "\nIt has no %s. Add this under %s:\n\n%s\n", what, where, lines)
@@ -136,6 +136,9 @@ func (e *endpoints) missing(wantDatabase bool) string {
 	}
 	if e.wss == nil {
 		lack("secure WebSocket listener for browsers", "listeners", `  - {protocol: wss, address: ":8084", `+certificate)
+	}
+	if admin := e.cfg.Admin.Listener(); wantDashboard && !admin.Secure() {
+		lack("dashboard for other hosts", "the top level", `admin: {address: ":8081", `+certificate)
 	}
 	return cli.AsStarted(b.String())
 }

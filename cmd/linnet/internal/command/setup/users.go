@@ -30,6 +30,10 @@ func (s *setup) findUsers(given func(flag string) bool) error {
 	s.hasUsers = slices.ContainsFunc(changes, func(c config.StoredChange) bool {
 		return c.Key == "access."+config.UserDatabase && strings.TrimSpace(c.Text) == "true"
 	})
+	if s.inUse = datadir.Exists(dir, datadir.StoreDir); changes.CheckNoListeners() != nil {
+		return fmt.Errorf("the broker in %s already has listeners that were changed at run time, which a new file could conflict with; "+
+			"add others with linnet listeners add, or discard them with linnet config reset listeners", dir)
+	}
 	if !s.hasUsers {
 		return nil
 	}
@@ -38,6 +42,10 @@ func (s *setup) findUsers(given func(flag string) bool) error {
 	}
 	s.user, s.userDatabase = "NAME", true
 	cli.Eprintf(s.std.Err, "The broker in %s already has a user database. Its users keep their passwords, and setup adds none.\n\n", dir)
+	if s.inUse = true; !given("plain") {
+		s.plain = true
+		cli.Eprintf(s.std.Err, "Its devices may be using the unencrypted ports 1883 and 8083, so these stay open unless you decline, or pass --plain=false.\n\n")
+	}
 	return nil
 }
 
