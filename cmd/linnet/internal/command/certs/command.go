@@ -4,11 +4,11 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
@@ -29,13 +29,15 @@ type certsFlags struct {
 	restrictCA bool
 }
 
-// NewCommand creates "linnet certs".
-func NewCommand(std cli.Streams) *cobra.Command {
+// NewCommand creates "linnet certs". newBroker adds the flags that locate the broker to a subcommand.
+func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.Command {
 	var f certsFlags
 	cmd := &cobra.Command{
 		Use:   "certs",
 		Short: "Create a CA, and issue and revoke certificates",
-		Long: "Generate a small certificate authority (CA) and a server certificate signed by\n" +
+		Long: "A running broker has its own certificate authority (CA): see the commands add,\n" +
+			"revoke, list and ca. The rest of this command works on a CA in a directory.\n\n" +
+			"Without a command, generate such a CA and a server certificate signed by\n" +
 			"it: ca.pem, ca.key, server.pem and server.key. Each --client adds a client\n" +
 			"certificate for mTLS: NAME.pem and NAME.key. Keys use ECDSA P-256. Use --rsa for\n" +
 			"2048-bit RSA keys, which some small devices require, such as those running Tasmota.\n\n" +
@@ -56,7 +58,7 @@ func NewCommand(std cli.Streams) *cobra.Command {
 	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
 	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")
 	flags.BoolVar(&f.restrictCA, "restrict-ca", false, "restrict the new CA to the --host names, so that its key cannot impersonate other sites")
-	cmd.AddCommand(newRenewCommand(std), newSignCommand(std), newListCommand(std), newRevokeCommand(std), newCRLCommand(std))
+	cmd.AddCommand(newRenewCommand(std), newSignCommand(std), newListCommand(std, newBroker), newRevokeCommand(std, newBroker), newCRLCommand(std))
 	return cmd
 }
 
@@ -72,7 +74,7 @@ func (f *certsFlags) check() error {
 		return cli.Usagef("flag --restrict-ca requires --host")
 	}
 	for _, name := range slices.Concat(f.clients, f.nodes, f.edges) {
-		if !isFileName(name) {
+		if !authority.IsFileName(name) {
 			return cli.Usagef("%q cannot be used as the name of a certificate file; choose another name", name)
 		}
 	}
@@ -117,14 +119,9 @@ func (f *certsFlags) run(std cli.Streams) error {
 	return nil
 }
 
-// isFileName reports whether a certificate's files can be named after it.
-func isFileName(name string) bool {
-	return name != "ca" && name != "server" && name != "" && filepath.Base(name) == name && name[0] != '.'
-}
-
 func checkDays(days int) error {
-	if days < 1 || days > 36500 {
-		return cli.Usagef("invalid validity of %d days; use 1 to 36500", days)
+	if days < 1 || days > authority.MaxDays {
+		return cli.Usagef("invalid validity of %d days; use 1 to %d", days, authority.MaxDays)
 	}
 	return nil
 }

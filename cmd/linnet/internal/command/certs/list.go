@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
@@ -25,17 +26,27 @@ type listing struct {
 	Revoked time.Time `json:"revoked,omitzero"`
 }
 
-func newListCommand(std cli.Streams) *cobra.Command {
+func newListCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.Command {
 	var dir string
-	var asJSON bool
+	var asJSON, ofBroker, expiring bool
+	var broker Broker
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the certificates that the CA has issued",
-		Long:  "List the certificates that the CA has issued, and whether each is valid, expired\nor revoked. The CA's private key is not needed.",
-		Args:  cmdline.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			if err := requireCA(dir); err != nil {
-				return err
+		Long: "List the certificates that the CA in a directory has issued, and whether each is\n" +
+			"valid, expired or revoked. The CA's private key is not needed. If there is no such\n" +
+			"CA, or with --broker, list the unrevoked certificates of the running broker's CA.",
+		Args: cmdline.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch noDirectory, named := requireCA(dir), cmd.Flags().Changed("dir"); {
+			case named && (ofBroker || expiring):
+				return cli.Usagef("--broker and --expiring apply to the broker's CA, and cannot be combined with --dir")
+			case ofBroker, expiring, noDirectory != nil && !named && broker.Exists():
+				return broker.List(cmd.Context(), expiring, asJSON)
+			case noDirectory != nil:
+				return noDirectory
+			case !named && broker.HasCA(cmd.Context()):
+				cli.Eprintf(std.Err, "linnet: listing the CA in %s; for the broker's own CA, add --broker\n", dir)
 			}
 			all, err := listIssued(dir)
 			if err != nil {
@@ -54,6 +65,9 @@ func newListCommand(std cli.Streams) *cobra.Command {
 	}
 	addDirFlag(cmd, &dir)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&ofBroker, "broker", false, "list the certificates of the running broker's CA")
+	cmd.Flags().BoolVar(&expiring, "expiring", false, "list only those of its certificates that expire soon or have expired")
+	broker = newBroker(cmd.Flags())
 	return cmd
 }
 

@@ -15,7 +15,7 @@ import (
 // expectCerts runs the command in a directory. want is a part of the error, or "" for success.
 func expectCerts(t *testing.T, dir, args, want string) {
 	t.Helper()
-	cmd := NewCommand(cli.Streams{Out: io.Discard, Err: io.Discard})
+	cmd := NewCommand(cli.Streams{Out: io.Discard, Err: io.Discard}, withoutBroker)
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append(strings.Fields(args), "--dir", dir))
 	if err := cmd.Execute(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
@@ -41,13 +43,15 @@ func (f *crlFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.file, "crl", "", "`file` that the listeners have as crl_file (default "+defaultCRL+" in the CA's directory)")
 }
 
+func (f *crlFlags) path() string { return cmp.Or(f.file, filepath.Join(f.dir, defaultCRL)) }
+
 // run records the revocations that change makes, and writes the list.
 func (f *crlFlags) run(std cli.Streams, change func(*certMaker) error) error {
 	m, err := f.open(std)
 	if err != nil {
 		return err
 	}
-	path := cmp.Or(f.file, filepath.Join(f.dir, defaultCRL))
+	path := f.path()
 	others, err := m.importCRL(path)
 	if err == nil {
 		err = change(m)
@@ -75,63 +79,107 @@ func newCRLCommand(std cli.Streams) *cobra.Command {
 	return cmd
 }
 
-func newRevokeCommand(std cli.Streams) *cobra.Command {
-	var f crlFlags
-	var serial string
+// revocation is one run of "linnet certs revoke".
+type revocation struct {
+	crlFlags
+	std          cli.Streams
+	broker       Broker
+	name, serial string
+}
+
+func newRevokeCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.Command {
+	r := &revocation{std: std}
 	cmd := &cobra.Command{
 		Use:   "revoke [NAME]",
 		Short: "Revoke a device's certificates",
-		Long: "Revoke all client certificates with a name, or one by its serial number, and write\n" +
-			"the certificate revocation list. A broker that has the list as tls.crl_file\n" +
-			"disconnects the device within seconds. A revocation is permanent.",
+		Long: "Revoke all client certificates with a name, or one by its serial number, and\n" +
+			"disconnect the device. A revocation is permanent.\n\n" +
+			"This applies to the running broker's CA, and to the CA in ./certs if there is one.\n" +
+			"With --dir, --crl or --days, it applies only to the CA in a directory. For that,\n" +
+			"the command writes the certificate revocation list, which listeners must have as\n" +
+			"tls.crl_file. It fails if the running broker still accepts the certificate.",
 		Args: cmdline.AtMostOne,
-		RunE: func(_ *cobra.Command, args []string) error {
-			if (len(args) == 0) == (serial == "") {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if r.name = cmp.Or(args...); (r.name == "") == (r.serial == "") {
 				return cli.Usagef("pass either a name or --serial; linnet certs list shows both")
 			}
-			matches := func(c *x509.Certificate) bool { return c.Subject.CommonName == args[0] }
-			if serial != "" {
-				number, ok := new(big.Int).SetString(strings.ReplaceAll(serial, ":", ""), 16)
-				if !ok {
-					return cli.Usagef("--serial must be a hexadecimal number; found %q", serial)
-				}
-				matches = func(c *x509.Certificate) bool { return c.SerialNumber.Cmp(number) == 0 }
-			}
-			return f.run(std, func(m *certMaker) error { return m.revoke(matches) })
+			return r.run(cmd.Context(), slices.ContainsFunc([]string{"dir", "crl", "days"}, cmd.Flags().Changed))
 		},
 	}
-	f.add(cmd)
-	cmd.Flags().StringVar(&serial, "serial", "", "revoke only the certificate with this hexadecimal serial `number`")
+	r.add(cmd)
+	cmd.Flags().StringVar(&r.serial, "serial", "", "revoke only the certificate with this hexadecimal serial `number`")
+	r.broker = newBroker(cmd.Flags())
 	return cmd
 }
 
-// revoke records the revocation of the client certificates that match.
-func (m *certMaker) revoke(matches func(*x509.Certificate) bool) error {
+func (r *revocation) run(ctx context.Context, onlyDirectory bool) error {
+	matches := func(c *x509.Certificate) bool { return c.Subject.CommonName == r.name }
+	if r.serial != "" {
+		number, ok := authority.ParseSerial(r.serial)
+		if !ok {
+			return cli.Usagef("--serial must be a hexadecimal number; found %q", r.serial)
+		}
+		matches = func(c *x509.Certificate) bool { return c.SerialNumber.Cmp(number) == 0 }
+	}
+	noDirectory := requireCA(r.dir)
+	switch {
+	case onlyDirectory, noDirectory == nil && !r.broker.HasCA(ctx):
+		return r.inDirectory(ctx, matches)
+	case !r.broker.Exists():
+		return fmt.Errorf("%w; for the broker's own CA, start the broker, or pass --data or --api", noDirectory)
+	}
+	found, err := r.broker.Revoke(ctx, r.name, r.serial)
+	switch {
+	case noDirectory == nil:
+		if errDir := r.inDirectory(ctx, matches); !found || !errors.Is(errDir, errNotIssued) {
+			return errors.Join(err, errDir)
+		}
+	case err == nil && !found:
+		return errors.New("certs: the broker's CA has no such certificate, or it is revoked already; see linnet certs list, or pass another CA's directory with --dir")
+	}
+	return err
+}
+
+func (r *revocation) inDirectory(ctx context.Context, matches func(*x509.Certificate) bool) error {
+	var revoked []*x509.Certificate
+	if err := r.crlFlags.run(r.std, func(m *certMaker) (err error) {
+		revoked, err = m.revoke(matches)
+		return err
+	}); err != nil {
+		return err
+	}
+	return checkRevoked(ctx, r.std, r.broker, revoked, r.path())
+}
+
+var errNotIssued = errors.New("no such client certificate")
+
+// revoke records the revocation of the client certificates that match, and returns them.
+func (m *certMaker) revoke(matches func(*x509.Certificate) bool) ([]*x509.Certificate, error) {
 	issued, err := readIssued(m.dir, m.ca)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	issued = slices.DeleteFunc(issued, func(c *x509.Certificate) bool { return !matches(c) || kindOf(c) != "client" })
 	if len(issued) == 0 {
-		return fmt.Errorf("no such client certificate in %s; see linnet certs list, and copy a missing certificate into that directory as a .pem file", m.dir)
+		return nil, fmt.Errorf("%w in %s; see linnet certs list, and copy a missing certificate into that directory as a .pem file", errNotIssued, m.dir)
 	}
 	revoked, err := readRevoked(m.dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, c := range issued {
 		result, serial := "already revoked", authority.SerialText(c.SerialNumber)
 		if _, ok := revoked[serial]; !ok {
 			if err := errors.Join(recordIssued(m.dir, c.SerialNumber, c.Raw), recordRevoked(m.dir, c.SerialNumber, time.Now())); err != nil {
-				return err
+				return nil, err
 			}
 			result = "revoked"
 		}
 		if err := m.std.Print(fmt.Sprintf("%s %s, serial %s\n", result, cli.Plain(c.Subject.CommonName), serial)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return issued, nil
 }
 
 // importCRL records the revocations in this CA's existing list, which another program may have written. It

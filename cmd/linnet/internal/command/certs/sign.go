@@ -62,7 +62,7 @@ func newSignCommand(std cli.Streams) *cobra.Command {
 			if name == "" || !authority.ValidSubjectField(name) {
 				return cli.Usagef("--name must be the device's username, with 1 to %d printable characters", authority.MaxNameLength)
 			}
-			if out == "" && (!isFileName(name) || name+".pem" == defaultCRL) {
+			if out == "" && (!authority.IsFileName(name) || name+".pem" == defaultCRL) {
 				return cli.Usagef("%q cannot be used as a file name; choose a file with --out", name)
 			}
 			if !authority.ValidSubjectField(organization) || !authority.ValidSubjectField(unit) {

@@ -39,7 +39,7 @@ var foreignWords = []struct{ commands, words, answer string }{
 	{"linnet", "adduser useradd mosquitto_passwd password account accounts", "use linnet passwd add FILE USER for a password file, or linnet users add USER for the user database"},
 	{"linnet", "check validate test verify", "use linnet config check FILE"},
 	{"linnet", "convert migrate", "use linnet config import BROKER FILE"},
-	{"linnet", "cert certificate tls ssl", "use linnet certs --host NAME to generate certificates, then restart the broker with --cert certs/server.pem --key certs/server.key\n" +
+	{"linnet", "cert certificate tls ssl", "use linnet listeners add secure protocol=tls to enable TLS, and linnet certs add NAME --out DIR to give a device a certificate\n" +
 		"linnet status shows when the certificates in use expire"},
 	{"linnet", "ban block", "use linnet bans add --client CLIENT"},
 	{"linnet", "kick disconnect", "use linnet clients disconnect CLIENT"},
@@ -47,7 +47,7 @@ var foreignWords = []struct{ commands, words, answer string }{
 		"To give someone a login, use linnet accounts add NAME --scope read"},
 	{"linnet", "log logs", "the log goes to standard error, or to --log-file; for a service, use journalctl -u linnet\n" +
 		"For a client's problems, use linnet connections --refused or linnet trace; for more detail, linnet log-level debug"},
-	{"linnet", "listener listeners port ports websocket websockets", "linnet status shows the listeners; MQTT (-p 1883) and WebSocket (--wsport 8083) are on by default; for others, see linnet config doc listeners"},
+	{"linnet", "port ports websocket websockets", "use linnet listeners; MQTT (port 1883) and WebSocket (port 8083) are on by default"},
 	{"linnet", "plugin plugins", "bridges, rules and webhooks are built in; see linnet config doc bridges"},
 	{"linnet", "conn", "use linnet bench to open many connections"},
 
@@ -59,7 +59,7 @@ var foreignWords = []struct{ commands, words, answer string }{
 	{"linnet passwd", "-D remove rm", "use linnet passwd delete FILE USER"},
 	{"linnet passwd", "-p -P --password --pw", "the command prompts for the password; in scripts, use standard input or --password-file"},
 	{"linnet users", "-p -P --password --pw", "the command prompts for the password; in scripts, use standard input or --password-file"},
-	{"linnet users, linnet roles, linnet groups, linnet tenants, linnet accounts, linnet rules, linnet bridges, linnet history", "remove rm", "did you mean delete?"},
+	{"linnet users, linnet roles, linnet groups, linnet tenants, linnet accounts, linnet listeners, linnet rules, linnet bridges, linnet history", "remove rm", "did you mean delete?"},
 	{"linnet history", "--since --csv --format", "use linnet history export FILTER --since 1h --csv"},
 	{"linnet clients", "kick remove delete kill", "use linnet clients disconnect CLIENT"},
 	{"linnet sessions", "remove rm kill clear", "use linnet sessions delete CLIENT"},
@@ -67,7 +67,9 @@ var foreignWords = []struct{ commands, words, answer string }{
 	{"linnet clients, linnet sessions", "ls", "did you mean list?"},
 	{"linnet clients", "ban block", "use linnet bans add --client CLIENT"},
 	{"linnet clients", "set throttle rate-limit --rate", "use linnet clients limit CLIENT RATE, in messages per second"},
-	{"linnet clients", "offline --offline --disconnected --all", "linnet sessions includes offline clients with durable sessions, and linnet connections lists recent disconnects"},
+	{"linnet clients", "offline --disconnected", "use linnet clients --offline"},
+	{"linnet certs", "delete remove rm", "use linnet certs revoke NAME"},
+	{"linnet certs", "create issue new", "use linnet certs add NAME --out DIR"},
 	{"linnet backups", "add create", "use linnet backup"},
 	{"linnet acl", "add set allow deny grant list show delete remove", "permissions belong to users: use linnet users add-rule USER allow all FILTER, linnet users remove-rule and linnet users show USER"},
 	{"linnet acl", "check test", "use linnet acl explain to see a client's permissions"},

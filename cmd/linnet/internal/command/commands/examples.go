@@ -180,6 +180,7 @@ var examples = map[string][]string{
 		"linnet acl explain --acl-file acl.conf --client sensor1 --action subscribe --topic 'commands/#'",
 	},
 	"certs": {
+		"linnet certs add boiler --out boiler",
 		"linnet certs --host broker.example.com",
 		"linnet certs --client sensor1 --client sensor2",
 	},

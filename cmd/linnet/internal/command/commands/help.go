@@ -19,7 +19,7 @@ type Group struct {
 
 // groupNames lists the top-level commands in the order of the help. "service" exists only on Windows.
 var groupNames = []struct{ title, names string }{
-	{"Run and configure", "serve setup config reload upgrade healthcheck service"},
+	{"Run and configure", "serve setup config listeners reload upgrade healthcheck service"},
 	{"Publish and subscribe", "pub sub bench"},
 	{"Clients and messages", "clients sessions subscriptions topics retained history delayed"},
 	{"Monitoring and troubleshooting", "status stats top alarms connections drops why trace log-level changes diagnose"},

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
@@ -67,7 +68,7 @@ func newRoot(std cli.Streams) *cobra.Command {
 	root.SetFlagErrorFunc(cmdline.FlagError)
 	server := newServe(std)
 	root.AddCommand(
-		server, pubsub.NewPub(std), pubsub.NewSub(std), newBench(std), newPasswd(std), newACL(std), newConfig(std), certs.NewCommand(std), setup.NewCommand(std, serve.CheckConfig), newCluster(std), manage.NewMembers(std),
+		server, pubsub.NewPub(std), pubsub.NewSub(std), newBench(std), newPasswd(std), newACL(std), newConfig(std), newCerts(std), setup.NewCommand(std, serve.CheckConfig), newCluster(std), manage.NewMembers(std),
 		storecmd.NewCommand(std, lockData), storecmd.NewRestore(std, lockData), newVersion(std),
 	)
 	root.AddCommand(manage.Commands(std, tryRules)...)
@@ -79,6 +80,12 @@ func newRoot(std cli.Streams) *cobra.Command {
 	addHelp(root, server)
 	addCompletions(root)
 	return root
+}
+
+func newCerts(std cli.Streams) *cobra.Command {
+	cmd := certs.NewCommand(std, func(flags *pflag.FlagSet) certs.Broker { return manage.NewCertsBroker(std, flags) })
+	cmd.AddCommand(manage.CertsCommands(std)...)
+	return cmd
 }
 
 func lockData(dir string) (io.Closer, error) { return datadir.Open(dir) }

@@ -255,7 +255,7 @@ func (f *serveFlags) secure(cfg *config.Config, flag, port string, l config.List
 	if f.ca != "" {
 		l.TLS.CAFile, l.TLS.VerifyClient = f.ca, config.Required
 	}
-	if !l.TLS.ACME.Enabled() && (l.TLS.CertFile == "" || l.TLS.KeyFile == "") {
+	if l.TLS.UsesFiles() && (l.TLS.CertFile == "" || l.TLS.KeyFile == "") {
 		return cli.Usagef("TLS requires both --cert and --key")
 	}
 	return f.listen(cfg, flag, port, l)

@@ -9,7 +9,7 @@ func TestStandardVerbs(t *testing.T) {
 	t.Parallel()
 	root := All()
 	for verbs, nouns := range map[string]string{
-		"list show add set delete": "users groups roles tenants accounts rules bridges history retained",
+		"list show add set delete": "users groups roles tenants accounts listeners rules bridges history retained",
 		"list show add delete":     "keys cluster",
 		"list show delete":         "sessions backups",
 		"list add delete":          "bans subscriptions passwd",

@@ -135,6 +135,8 @@ func (c *apiClient) noBroker() error {
 func (c *apiClient) unreachable(err error) error {
 	dial, ok := errors.AsType[*net.OpError](err)
 	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%w; the broker may be overloaded, or out of open files; see its log", err)
 	case !ok || !errors.Is(err, syserr.ECONNREFUSED):
 		return fmt.Errorf("%w; check that the broker is running and that this is its management API", err)
 	case c.dataDir != "":

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -52,17 +53,19 @@ func newConfigShow(std cli.Streams) *cobra.Command {
 
 func newConfigSet(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	cmd := apiCommand("set KEY=VALUE...", "Change limits, queue settings or alarm settings of a running broker",
-		"Change settings under limits, queues or alarms. Either all of them are saved and\n"+
-			"applied, or none. Separate the items of a list with commas. With the value -, a\n"+
-			"secret is prompted for, or read from standard input.", f, 1, math.MaxInt,
+	yes := false
+	cmd := apiCommand("set KEY=VALUE...", "Change settings of a running broker",
+		"Change settings. Either all of them are saved and applied, or none. Separate the\n"+
+			"items of a list with commas, and write a list of sections, such as webhooks, as\n"+
+			"a whole in YAML. With the value -, a secret is prompted for, or read from standard\n"+
+			"input. For listeners, see \"linnet listeners\".", f, 1, math.MaxInt,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			values, err := settingValues(std, args)
 			if err != nil {
 				return err
 			}
 			var done rest.Reloaded
-			if err := api.call(ctx, http.MethodPatch, "/config/settings", nil, map[string]any{"settings": values}, &done); err != nil {
+			if err := api.callAsking(ctx, std, yes, http.MethodPatch, "/config/settings", map[string]any{"settings": values}, &done); err != nil {
 				return err
 			}
 			if f.json {
@@ -70,7 +73,9 @@ func newConfigSet(std cli.Streams) *cobra.Command {
 			}
 			return showReloaded(std, &done)
 		})
-	cmd.Example = "  linnet config set limits.maximum_clients=5000 queues.maximum_bytes=128MiB"
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
+	cmd.Example = "  linnet config set limits.maximum_clients=5000 queues.maximum_bytes=128MiB\n" +
+		"  linnet config set capabilities.maximum_packet_size=64KiB backups.interval=24h"
 	return cmd
 }
 
@@ -91,4 +96,20 @@ func settingValues(std cli.Streams, args []string) (map[string]string, error) {
 		values[key] = value
 	}
 	return values, nil
+}
+
+// printSetting prints the value of a setting.
+func printSetting(ctx context.Context, api *apiClient, std cli.Streams, key string, asJSON bool) error {
+	var list apitypes.SettingList
+	if err := api.call(ctx, http.MethodGet, "/config/settings", nil, nil, &list); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(list.Settings, func(s apitypes.Setting) bool { return s.Key == key })
+	switch {
+	case i < 0:
+		return cli.Usagef("%q is neither a setting nor an entry such as rules/hot; \"linnet config show --all\" lists the settings", key)
+	case asJSON:
+		return printJSON(std.Out, list.Settings[i])
+	}
+	return std.Print(printable(list.Settings[i].Value) + "\n")
 }

@@ -43,8 +43,11 @@ func (c *apiClient) entryText(ctx context.Context, route, name string) (string, 
 
 func newGetEntry(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	cmd := apiCommand("get LIST/NAME", "Print a rule, bridge or history of a running broker as YAML", "", f, 1, 1,
+	cmd := apiCommand("get KEY|LIST/NAME", "Print a setting, or a rule, bridge or history as YAML", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
+			if !strings.Contains(args[0], "/") && listRoutes[args[0]] == "" { //arch:ok not a topic
+				return printSetting(ctx, api, std, args[0], f.json)
+			}
 			route, name, err := parseEntryID(args[0])
 			if err != nil {
 				return err
@@ -60,7 +63,7 @@ func newGetEntry(std cli.Streams) *cobra.Command {
 				return std.Print(text)
 			}
 		})
-	cmd.Example = "  linnet config get rules/hot > hot.yaml"
+	cmd.Example = "  linnet config get limits.maximum_clients\n  linnet config get rules/hot > hot.yaml"
 	return cmd
 }
 

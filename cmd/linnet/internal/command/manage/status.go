@@ -60,7 +60,11 @@ func newStatus(std cli.Streams) *cobra.Command {
 func healthOf(all []rest.Alarm) (health, text string) {
 	var critical, warnings []string
 	for i := range all {
-		switch line := "  " + printable(all[i].Name+": "+all[i].Text) + "\n"; {
+		name := all[i].Name
+		if all[i].Client && !strings.Contains(all[i].Text, all[i].Subject) {
+			name += " (" + all[i].Subject + ")"
+		}
+		switch line := "  " + printable(name+": "+all[i].Text) + "\n"; {
 		case !all[i].MutedUntil.IsZero():
 		case all[i].Critical:
 			critical = append(critical, line)
