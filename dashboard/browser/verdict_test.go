@@ -28,7 +28,7 @@ func (p *tab) verdictPicture(name string, width int64) {
 	}
 }
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,8 @@
 // Confirmation dialogs and brief notifications.
 
-import { connection, member } from './api.js';
+import { APIError, connection, member } from './api.js';
 import { h } from './dom.js';
+import { formError } from './format.js';
 
 /**
  * Shows a dialog, and resolves to whether it was confirmed. Confirming requires valid fields.
@@ -70,10 +71,25 @@ export async function askAndSave(title, fields, save) {
   while (await ask(title, form, 'Save', 'main')) {
     error.hidden = true;
     await attempt(() => save().catch((err) => {
-      error.textContent = err instanceof Error ? err.message : String(err);
+      error.textContent = formError(err);
       error.hidden = false;
     }));
     if (error.hidden) return;
+  }
+}
+
+/**
+ * Sends a change. If the broker refuses it because it would disconnect clients, this says how many, and repeats it once confirmed.
+ * @template T
+ * @param {(query: {disconnect?: boolean}) => Promise<T>} request
+ */
+export async function confirmDisconnect(request) {
+  try {
+    return await request({});
+  } catch (err) {
+    if (!(err instanceof APIError) || err.status !== 428) throw err;
+    if (!await ask('Disconnect clients?', `${err.message.replace(/^t(.*?);.*/, 'T$1')}.`, 'Disconnect and continue')) throw new Error('Nothing was changed.', { cause: err });
+    return request({ disconnect: true });
   }
 }
 

@@ -5,7 +5,7 @@ import { ask, notice } from './dialog.js';
 import { h, put, say } from './dom.js';
 import { visible } from './format.js';
 import { codeEditor } from './forms/code.js';
-import { markInvalid } from './forms/fields.js';
+import { entryError, markInvalid } from './forms/fields.js';
 import { entryForm, formEditor } from './forms/form.js';
 import { to } from './route.js';
 
@@ -130,7 +130,7 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
       if (saved?.discarded_secrets) notice(`The target has changed, so these secrets were discarded: ${saved.discarded_secrets.join(', ')}. Edit the ${noun} to enter them again.`, 'bad');
       if (member.own) notice(`This change applies to member ${member.own} only, not to the other members.`);
     } catch (err) {
-      put(wrong, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+      put(wrong, entryError(err, input.element));
       markInvalid(input.element, wrong.textContent ?? '');
       if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
     } finally {

@@ -124,3 +124,9 @@ export const alarmText = ({ name, subject, text }) => visible(subject && name !=
  * @param {number} most
  */
 export const cut = (text, most) => (text.length <= most ? text : `${text.slice(0, most)}…`);
+
+/**
+ * The message of an error in a form, without the positions in YAML text and in the configuration's lists.
+ * @param {unknown} err
+ */
+export const formError = (err) => (err instanceof Error ? err.message : String(err)).replace(/(?:the [a-z ]+|stored change \S+?):\d+:\d+: /g, '').replace(/\b(?:bridges|history|consumers|listeners)\[\d+\]\./g, '');

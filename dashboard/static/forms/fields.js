@@ -1,12 +1,14 @@
 // Form controls that are generated from the configuration's schema.
 
 import { h, put } from '../dom.js';
+import { formError } from '../format.js';
 
 /** @typedef {Record<string, any>} Values the settings of a section, with scalars as strings */
 /**
  * @typedef {object} Layout
  * @property {(path: string) => boolean} [primary] whether a setting is shown even without a value; default: all are
  * @property {(path: string, values: Values) => boolean} [omit] whether a setting does not apply
+ * @property {Record<string, string>} [labels] by path; default: derived from the name
  * @property {(path: string) => string} [note] is appended to a setting's description
  */
 
@@ -79,7 +81,7 @@ function field(f, path, value, layout, set) {
   }
   const input = control(f, [value ?? ''].flat().join('\n'), { name: path, title: f.allowed, 'aria-describedby': help.id });
   input.addEventListener('input', () => set(f.kind === 'strings' ? input.value.split('\n').map((line) => line.trim()).filter(Boolean) : input.value));
-  return h('div', { class: (input instanceof HTMLTextAreaElement || /url$|^(name|header)$/.test(f.name)) && 'long', 'data-key': path }, h('label', {}, labelOf(f.name), input), help);
+  return h('div', { class: (input instanceof HTMLTextAreaElement || /url$|^(name|header)$/.test(f.name)) && 'long', 'data-key': path }, h('label', {}, layout.labels?.[path] ?? labelOf(f.name), input), help);
 }
 
 /**
@@ -129,3 +131,10 @@ export function markInvalid(form, error) {
     for (let around = input.closest('details'); invalid && around; around = around.parentElement?.closest('details') ?? null) around.open = true;
   }
 }
+
+/**
+ * Shows why an entry was refused. Lines and columns appear only if it is being edited as text.
+ * @param {unknown} err
+ * @param {ParentNode} editor
+ */
+export const entryError = (err, editor) => h('pre', { class: 'bad' }, editor.querySelector('.fields') || !(err instanceof Error) ? formError(err) : err.message);

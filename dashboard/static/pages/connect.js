@@ -5,9 +5,11 @@ import { h, put } from '../dom.js';
 import { to } from '../route.js';
 import { shell, snippet } from '../snippet.js';
 import { add } from '../users/add.js';
+import { issueCertificate, pemLink } from '../users/certificates.js';
 import { hasDatabase } from '../users/database.js';
+import { editListener } from './listeners.js';
 
-/** @typedef {{e: API.Endpoint, host: string, port: string, url: string, secure: boolean, user: string}} Connection */
+/** @typedef {{e: API.Endpoint, host: string, port: string, url: string, secure: boolean, user: string, files: string}} Connection files is the name of the device's certificate and key, or "" */
 
 /** @type {Record<string, string>} by protocol, in order of preference */
 const schemes = { tls: 'mqtts', tcp: 'mqtt', wss: 'wss', ws: 'ws' };
@@ -15,26 +17,25 @@ const schemes = { tls: 'mqtts', tcp: 'mqtt', wss: 'wss', ws: 'ws' };
 const isLocal = (/** @type {string} */ host) => /^(localhost$|127\.|::1$)/.test(host);
 const ownHost = () => location.hostname.replace(/^\[|\]$/g, '');
 const string = JSON.stringify;
-const needsCertificate = (/** @type {API.Endpoint} */ e) => e.client_certificate === 'required';
 
 /** @type {Record<string, (c: Connection) => string>} */
 const examples = {
-  mosquitto_pub: ({ e, host, port, secure, user }) => [
-    `mosquitto_pub -h ${shell(host)} -p ${port}`, secure && (e.ca_certificate ? '--cafile ca.pem' : '--tls-use-os-certs'), needsCertificate(e) && '--cert device.pem --key device.key',
+  mosquitto_pub: ({ e, host, port, secure, user, files }) => [
+    `mosquitto_pub -h ${shell(host)} -p ${port}`, secure && (e.ca_certificate ? '--cafile ca.pem' : '--tls-use-os-certs'), files && `--cert ${shell(`${files}.pem`)} --key ${shell(`${files}.key`)}`,
     user && `-u ${shell(user)} -P 'PASSWORD'`, '-t hello/world -m hi -q 1 -r',
   ].filter(Boolean).join(' '),
-  Python: ({ e, host, port, url, secure, user }) => [
+  Python: ({ e, host, port, url, secure, user, files }) => [
     'import paho.mqtt.client as mqtt  # pip install paho-mqtt\n',
     `client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2${url.startsWith('ws') ? ', transport="websockets"' : ''})`,
     url.startsWith('ws') && e.path && `client.ws_set_options(path=${string(e.path)})`,
-    secure && `client.tls_set(${e.ca_certificate ? '"ca.pem"' : 'None'}${needsCertificate(e) ? ', "device.pem", "device.key"' : ''})`,
+    secure && `client.tls_set(${e.ca_certificate ? '"ca.pem"' : 'None'}${files && `, ${string(`${files}.pem`)}, ${string(`${files}.key`)}`})`,
     user && `client.username_pw_set(${string(user)}, "PASSWORD")`,
     `client.connect(${string(host)}, ${port})`, 'client.loop_start()', 'client.publish("hello/world", "hi", qos=1, retain=True).wait_for_publish(10)',
   ].filter(Boolean).join('\n'),
-  'Node.js': ({ e, url, user }) => [
+  'Node.js': ({ e, url, user, files }) => [
     'const mqtt = require("mqtt"); // npm install mqtt\n', `const client = mqtt.connect(${string(url)}, {`,
     user && `  username: ${string(user)}, password: "PASSWORD",`, e.ca_certificate && '  ca: require("fs").readFileSync("ca.pem"),',
-    needsCertificate(e) && '  cert: require("fs").readFileSync("device.pem"), key: require("fs").readFileSync("device.key"),', '});',
+    files && `  cert: require("fs").readFileSync(${string(`${files}.pem`)}), key: require("fs").readFileSync(${string(`${files}.key`)}),`, '});',
     'client.on("error", console.error);',
     'client.publish("hello/world", "hi", { qos: 1, retain: true }, () => client.end());',
   ].filter(Boolean).join('\n'),
@@ -54,18 +55,12 @@ function hostOf(e, bound, addresses) {
   return (hosts.find((host) => isLocal(host) === local) ?? hosts[0] ?? own).replace('*', 'HOST');
 }
 
-/** @param {API.Endpoint} e @param {boolean} secure @param {API.EndpointList} list */
-function encryption(e, secure, list) {
-  if (e.ca_certificate) {
-    return [h('p', {}, 'Copy the CA certificate to the device, so that it can verify the broker.'),
-      h('a', { class: 'button', download: 'ca.pem', href: `data:application/x-pem-file,${encodeURIComponent(e.ca_certificate)}` }, 'Download CA certificate')];
-  }
+/** @param {API.Endpoint} e @param {boolean} secure @param {API.EndpointList} list @param {() => unknown} enableTLS */
+function encryption(e, secure, list, enableTLS) {
+  if (e.ca_certificate) return [h('p', {}, 'Copy the CA certificate to the device, so that it can verify the broker.'), pemLink('ca.pem', e.ca_certificate, 'Download CA certificate')];
   if (secure) return h('p', {}, 'The device must trust the CA that issued the broker’s certificate. A public CA needs no file.');
   if (list.endpoints.some((other) => other.hosts)) return h('p', {}, 'This listener is not encrypted. Select a TLS listener for devices on the network.');
-  const hosts = [...new Set([ownHost(), ...list.addresses])].map((host) => `--host ${shell(host)}`).join(' ');
-  return h('details', { open: location.hash.startsWith('#/connect') }, h('summary', {}, 'Not encrypted. Set up TLS'),
-    h('p', {}, 'On the broker’s host, create a certificate for every name that devices use, and restart the broker with these additional flags. You can then download the CA certificate here.'),
-    snippet(`linnet certs ${hosts}\nlinnet serve --cert certs/server.pem --key certs/server.key`), h('a', { href: 'docs/tls.html', target: 'linnet-manual' }, 'TLS in the manual'));
+  return [h('p', {}, 'Not encrypted. Adding a TLS listener disconnects nobody.'), h('button', { type: 'button', onclick: enableTLS }, 'Set up TLS')];
 }
 
 /** @param {string} title @param {AbortSignal} signal */
@@ -77,6 +72,7 @@ export function connectCard(title, signal) {
   /** @type {API.EndpointList} */
   let list;
   let added = '';
+  let certified = ''; // the user of a new certificate
 
   async function load() {
     list = await get('config/endpoints', {}, signal);
@@ -87,6 +83,18 @@ export function connectCard(title, signal) {
 
   async function addUser() {
     added = await add('user', !await hasDatabase()) || added;
+    await load();
+  }
+
+  async function addCertificate() {
+    const name = await add('user', !await hasDatabase(), true);
+    if (name) await issueCertificate(certified = name);
+    await load();
+  }
+
+  async function enableTLS() {
+    await editListener();
+    put(listener); // selects the new one
     await load();
   }
 
@@ -105,11 +113,13 @@ export function connectCard(title, signal) {
     const url = `${schemes[e.protocol]}://${host.includes(':') ? `[${host}]` : host}:${port}${web ? e.path || '/mqtt' : ''}`;
     if (web && language.value === 'mosquitto_pub') language.value = 'Node.js';
     put(steps,
-      h('li', {}, h('b', {}, 'Login'), login(e)),
+      h('li', {}, h('b', {}, 'Login'), login(e), e.device_certificates && h('button', { type: 'button', onclick: addCertificate }, 'Add a device with a certificate')),
       h('li', {}, h('b', {}, 'Address'), snippet(url), h('small', {}, isLocal(bound) ? 'This listener accepts connections from localhost only.' : 'Behind NAT or in a container, use the published address and port.')),
-      h('li', {}, h('b', {}, 'Encryption'), encryption(e, secure, list)));
+      h('li', {}, h('b', {}, 'Encryption'), encryption(e, secure, list, enableTLS)));
+    const files = e.device_certificates && certified || (e.client_certificate === 'required' ? 'device' : '');
+    const user = added || (e.anonymous === 'nobody' || web && e.anonymous === 'loopback' ? 'USERNAME' : '');
     return put(code, h('div', { class: 'bar' }, h('b', {}, 'Publish a message with'), language),
-      snippet(examples[language.value]?.({ e, host, port, url, secure, user: added || (e.anonymous === 'nobody' || web && e.anonymous === 'loopback' ? 'USERNAME' : '') }) ?? ''),
+      snippet(examples[language.value]?.({ e, host, port, url, secure, files, user: files && e.device_certificates ? '' : user }) ?? ''),
       h('p', { class: 'quiet' }, 'The message appears under ', h('a', { href: to(['topics'], { topic: 'hello/world' }) }, 'Topics'), '. If the device cannot connect, see ',
         h('a', { href: to(['history', 'refused']) }, 'why it was refused'), '.'));
   }

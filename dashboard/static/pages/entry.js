@@ -3,6 +3,7 @@
 import { send } from '../api.js';
 import { h, put } from '../dom.js';
 import { entryEditor, entryPage } from '../editor.js';
+import { entryError } from '../forms/fields.js';
 import { bridgePreview } from '../forms/preview.js';
 import { kinds } from './bridges.js';
 
@@ -90,7 +91,7 @@ function testCard(list, replaces, action, about) {
       const done = await send('POST', `config/${list.page}/test`, { body: { text: await text, replaces } });
       if (own === latest) put(result, h('p', { class: done.ok ? 'good' : 'bad' }, done.detail), done.warnings?.map((w) => h('p', { class: 'warn' }, w)));
     } catch (err) {
-      if (own === latest) put(result, h('pre', { class: 'bad' }, err instanceof Error ? err.message : String(err)));
+      if (own === latest) put(result, entryError(err, document));
     }
   }
   return {

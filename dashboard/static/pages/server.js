@@ -152,7 +152,7 @@ function listeners({ signal, may }) {
     ],
   }));
   every(30_000, signal, async () => table.update((await get('node', {}, signal)).listeners.filter((/** @type {API.Listener} */ l) => l.protocol !== 'memory'), 'No listeners.'));
-  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Listeners'), may('admin') && h('a', { class: 'button', href: to(['connect']) }, 'TLS and CA certificate')), table.element);
+  return h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Listeners'), may('admin') && h('a', { class: 'button', href: to(['settings', 'listeners']) }, 'Change listeners and TLS')), table.element);
 }
 
 /** @param {import('../main.js').View} view */

@@ -7,12 +7,13 @@ import { date, visible } from '../format.js';
 import { restartNote, settingsForm } from '../forms/settings.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
+import { listenersCard } from './listeners.js';
 
-const tabs = { limits: 'Limits', queues: 'Queues', alarms: 'Alarms', all: 'All settings', stored: 'Stored changes' };
+const tabs = { common: 'Common', listeners: 'Listeners and TLS', capabilities: 'MQTT', limits: 'Limits', queues: 'Queues', alarms: 'Alarms', all: 'All settings', stored: 'Stored changes' };
 
 /** @param {import('../main.js').View} view */
 export function settings({ root, rest, query, signal }) {
-  const tab = Object.keys(tabs).find((name) => name === rest[0]) ?? 'limits';
+  const tab = rest[0] || 'common'; // the list of all settings also links to sections without a tab
   const stored = storedChanges(() => refresh());
   const values = settingValues();
   const off = h('p', { class: 'warn', hidden: true }, 'Run-time changes are turned off (runtime_changes: false). Edit the configuration file and reload it.');
@@ -23,15 +24,15 @@ export function settings({ root, rest, query, signal }) {
     if (tab === 'all') values.update(list);
     if (tab === 'stored') stored.update(await get('config/changes', {}, signal));
   });
-  put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Settings'), h('a', { class: 'button', href: to(['server']) }, 'TLS, listeners and log level'), h('a', { class: 'button', href: to(['audit']) }, 'Who changed what')), off,
+  put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Settings'), h('a', { class: 'button', href: to(['audit']) }, 'Who changed what')), off,
     h('nav', { class: 'tabs', 'aria-label': 'Settings' }, Object.entries(tabs).map(([name, title]) => h('a', { href: to(['settings', name]), 'aria-current': name === tab && 'true' }, title))),
-    tab === 'all' ? values.element : tab === 'stored' ? stored.element : settingsForm(tab, query.get('key') ?? ''));
+    tab === 'all' ? values.element : tab === 'stored' ? stored.element : tab === 'listeners' ? listenersCard(signal) : settingsForm(tab, query.get('key') ?? ''));
 }
 
 /** @param {() => void} changed */
 function storedChanges(changed) {
   const reset = async (/** @type {API.StoredChange} */ c) => {
-    const effect = c.id.startsWith('access.') ? ' This changes who can connect.' : c.id.startsWith('history/') ? ' A lower retention limit permanently deletes messages.' : '';
+    const effect = /^(access\.|tenants\.|listeners\/)/.test(c.id) ? ' This changes who can connect, and can disconnect clients.' : c.id.startsWith('history/') ? ' A lower retention limit permanently deletes messages.' : '';
     if (!await ask(`Reset ${visible(c.id)}?`, `The stored change will be discarded, and the configuration file or the default will apply.${effect}`, 'Discard change')) return;
     await attempt(async () => {
       const done = await send('POST', 'config/changes/reset', { body: { ids: [c.id] } });

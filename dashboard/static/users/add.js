@@ -11,15 +11,16 @@ import { tenancy, withTenants } from '../tenants/tenancy.js';
  * Asks for a new entry and creates it. After an error, the dialog reopens with the same input.
  * @param {import('./database.js').Kind} kind
  * @param {boolean} first whether this user enables the database
+ * @param {boolean} byCertificate whether the user logs in only with a certificate
  * @returns {Promise<string>} its name, or "" if the dialog is canceled
  */
-export async function add(kind, first = false) {
+export async function add(kind, first = false, byCertificate = false) {
   const name = h('input', { required: true, ...verbatim });
-  const user = kind === 'user' ? userFields(first) : undefined;
+  const user = kind === 'user' ? userFields(first, byCertificate) : undefined;
   const suffix = tenancy.own && `@${tenancy.own}`; // the API requires it
   const problem = h('div', { role: 'alert' });
   const fields = h('div', { class: 'stack' }, h('label', {}, user ? 'Username' : 'Name', name, suffix && h('small', {}, `${suffix} is appended to it.`)), user?.parts,
-    first && h('p', { class: 'warn' }, 'This enables the user database. Anonymous clients lose their access, even on localhost, so give them a username and a password.'), problem);
+    first && h('p', { class: 'warn' }, 'This enables the user database. Anonymous clients lose their access, even on localhost, so give them a login.'), problem);
   while (await ask(`Add ${kind}`, fields, 'Add', 'main')) {
     if (!name.value.endsWith(suffix)) name.value += suffix;
     try {
@@ -33,10 +34,10 @@ export async function add(kind, first = false) {
   return '';
 }
 
-/** The credentials and permissions of a new user. read_only grants nothing, so the user also gets a rule. @param {boolean} first */
-function userFields(first) {
+/** The credentials and permissions of a new user. read_only grants nothing, so the user also gets a rule. @param {boolean} first @param {boolean} byCertificate */
+function userFields(first, byCertificate) {
   const password = newPassword();
-  const noPassword = h('input', { type: 'checkbox', onchange: update });
+  const noPassword = h('input', { type: 'checkbox', checked: byCertificate, onchange: update });
   const topic = h('input', { required: true, value: '#', ...verbatim });
   const action = h('select', { required: true, onchange: update },
     [['', 'Select…'], ['all', 'Publish and subscribe'], ['publish', 'Publish only, like a sensor'], ['subscribe', 'Subscribe only'], ['none', 'None yet']].map(([value, text]) => h('option', { value }, text)));
@@ -51,10 +52,11 @@ function userFields(first) {
     for (const part of password.parts) part.hidden = noPassword.checked;
     topicLabel.hidden = topic.disabled = action.value === 'none';
   }
+  update();
   return {
-    parts: [membership, ...password.parts, h('label', { class: 'check' }, noPassword, 'No password (uses a certificate)'), h('label', {}, 'Permissions', action), topicLabel],
+    parts: [membership, ...password.parts, h('label', { class: 'check', hidden: byCertificate }, noPassword, 'No password (uses a certificate)'), h('label', {}, 'Permissions', action), topicLabel],
     read: () => ({
-      ...!noPassword.checked && { password: password.field.value },
+      ...noPassword.checked ? (first || byCertificate) && { login_method: 'certificate' } : { password: password.field.value },
       ...operator.checked ? { operator: true } : { tenant: tenant.value },
       read_only: action.value === 'subscribe',
       rules: action.value !== 'none' ? [{ allow: true, action: action.value, topic: topic.value }] : [],

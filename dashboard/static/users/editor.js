@@ -6,6 +6,7 @@ import { h, put } from '../dom.js';
 import { visible } from '../format.js';
 import { to } from '../route.js';
 import { endSessions, newPassword } from './account.js';
+import { certificatesCard } from './certificates.js';
 import { read, remove, replace } from './database.js';
 import { errorText, submitting } from './fields.js';
 import { forms } from './forms.js';
@@ -70,7 +71,7 @@ export function editor(kind, name, signal) {
       kind !== 'settings' && h('button', { type: 'button', class: 'danger', onclick: () => askDelete(kind, draft) }, `Delete ${kind}`), unsaved));
     const test = tester(kind, draft.value, () => form.reportValidity());
     put(problem);
-    put(root, form, !tenancy.own && test.element);
+    put(root, form, !tenancy.own && (kind === 'user' ? h('div', {}, certificatesCard(name, load), test.element) : test.element));
   }
 
   /** @param {Kind} named @param {Draft} draft */

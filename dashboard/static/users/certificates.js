@@ -1,0 +1,66 @@
+// A user's certificates from the broker's CA: listing, issuing and revoking them.
+
+import { get, send } from '../api.js';
+import { ask, attempt } from '../dialog.js';
+import { h, put } from '../dom.js';
+import { date, formError, now, visible } from '../format.js';
+import { Table } from '../table.js';
+import { verbatim } from './fields.js';
+
+/** @param {string} name @param {string} pem */
+export const pemLink = (name, pem, label = `Download ${name}`) => h('a', { class: 'button', download: name, href: `data:application/x-pem-file,${encodeURIComponent(pem)}` }, label);
+
+/** Shows the files until the dialog is closed. @param {API.IssuedCertificate} issued */
+function deliver({ username, certificate, private_key: key, ca_certificate: ca }) {
+  /** @type {HTMLDialogElement} */
+  const dialog = h('dialog', { 'aria-labelledby': 'issued', onclose: () => dialog.remove() }, h('h2', { id: 'issued' }, `Certificate for ${visible(username)}`),
+    h('div', { class: 'stack' }, h('p', {}, 'Copy these files to the device.', key && ' The broker does not keep the private key, so download it now.'),
+      pemLink(`${username}.pem`, certificate), key && pemLink(`${username}.key`, key), pemLink('ca.pem', ca)),
+    h('div', { class: 'actions' }, h('button', { type: 'button', class: 'main', onclick: () => dialog.close() }, 'Done')));
+  document.body.append(dialog);
+  dialog.showModal();
+}
+
+/** Asks how to issue a certificate, and offers its files. @param {string} username */
+export async function issueCertificate(username) {
+  const days = h('input', { type: 'number', min: 1, max: 36500, value: 365, required: true });
+  const csr = h('textarea', { ...verbatim, rows: 3, placeholder: '-----BEGIN CERTIFICATE REQUEST-----' });
+  const rsa = h('input', { type: 'checkbox' });
+  const problem = h('p', { class: 'bad', role: 'alert' });
+  const fields = h('div', { class: 'stack' }, h('p', {}, `The device logs in as ${visible(username)}, without a password.`), h('label', {}, 'Validity in days', days),
+    h('label', {}, 'Signing request (optional)', csr, h('small', {}, 'With a CSR, the device keeps its own private key. Otherwise, the broker generates one.')),
+    h('label', { class: 'check' }, rsa, 'RSA key, for devices without ECDSA'), problem);
+  while (await ask('Issue certificate', fields, 'Issue', 'main')) {
+    try {
+      return deliver(await send('POST', 'certificates', { body: { username, days: days.valueAsNumber, rsa: rsa.checked, csr: csr.value.trim() } }));
+    } catch (err) {
+      put(problem, formError(err));
+    }
+  }
+  return undefined;
+}
+
+/**
+ * @param {string} username
+ * @param {() => void} changed is called after the user's record has changed
+ */
+export function certificatesCard(username, changed) {
+  const revoke = async (/** @type {API.DeviceCertificate} */ { serial }) => {
+    if (!await ask('Revoke this certificate?', 'Its device will be disconnected, and can never log in with it again.', 'Revoke')) return '';
+    await send('DELETE', 'certificates', { query: { username, serial } });
+    changed();
+    return 'Certificate revoked.';
+  };
+  const table = new Table(/** @type {import('../table.js').Options<API.DeviceCertificate>} */ ({
+    label: 'Certificates', key: (c) => c.serial,
+    columns: [
+      { title: 'Serial', kind: 'wide', text: (c) => c.serial }, { title: 'Issued', text: (c) => date(c.issued) },
+      { title: 'Expires', text: (c) => date(c.expires) + (Date.parse(c.expires) < now() ? ' (expired)' : '') },
+      { title: 'Actions', kind: 'number', text: () => 'x', draw: (c) => h('button', { type: 'button', class: 'plain', onclick: () => attempt(() => revoke(c)) }, 'Revoke certificate') },
+    ],
+  }));
+  const card = h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Device certificates'),
+    h('button', { type: 'button', onclick: () => issueCertificate(username).then(changed) }, 'Issue certificate')), table.element);
+  get('certificates', { username }).then(({ certificates }) => table.update(certificates, 'None from the broker’s CA.'), () => card.remove()); // an embedded broker has no CA
+  return card;
+}
