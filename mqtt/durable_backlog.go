@@ -67,7 +67,7 @@ type backlog struct {
 	connection  uint64       // the number of the current or awaited connection; 0 if that cannot be kept
 	earlierAcks *earlierAcks // nil if there are none
 	queuesQoS0  atomic.Bool  // QoS 0 messages are queued although the session is not online
-	resumed     bool         // a connection has been resumed, and its node has listed the unfinished deliveries
+	resumed     bool         // the current connection was resumed, and its node has listed the unfinished deliveries
 
 	// Changes made under the session's lock, committed by unlock.
 	tx      StoreTx

@@ -87,8 +87,12 @@ func (s *session) setConnection(c *Client) {
 			s.discardLocked(s.queue.takeQoS0(), DropNotConnected)
 		}
 	}
-	s.backlog.connection = c.connectionNumber()
-	s.backlog.queuesQoS0.Store(c != nil && c.Resumed()) // it is not online yet
+	b := s.backlog
+	if b.resumed { // to the next connection, the resumed one is an earlier one too
+		b.sentBefore, b.resumed = b.sent, false
+	}
+	b.connection = c.connectionNumber()
+	b.queuesQoS0.Store(c != nil && c.Resumed()) // it is not online yet
 	s.forgetEarlierAcks()
 }
 

@@ -254,6 +254,21 @@ func TestDeliveryFromBeforeTheChange(t *testing.T) {
 	}
 }
 
+func TestReconnectAfterAResumeGetsDUP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		c.elect()
+		client := c.dialAt(0, device("c", 60))
+		client.Subscribe("t", 1)
+		c.leader.Publish("t", []byte("m"), false, 1)
+		mqtttest.Expect[*packets.Publish](client)
+		c.failOver()
+		if pk := mqtttest.Expect[*packets.Publish](c.dialAt(1, device("c", 60))); !pk.Dup {
+			t.Error("the message is sent again without DUP")
+		}
+	})
+}
+
 func TestShutdownLosesNoQoS0Message(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, resume.Durable)
