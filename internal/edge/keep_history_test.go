@@ -71,6 +71,7 @@ func runKeepHistory(t *testing.T, seed uint64) (kept uint64) {
 		o.MaxPayload = 100 << 10
 	}
 	c.latency, c.group, o.Dial = time.Duration(r.IntN(3))*time.Millisecond, seed%4 == 3, c.dial
+	c.options.Capabilities.InitialInflight = 65535
 	c.elect()
 	fleet, err := steady.Start(o)
 	defer fleet.Close()

@@ -54,6 +54,8 @@ type Checker struct {
 	// Refusals allows the broker to reject what it cannot store. A rejected message may or may not be
 	// delivered.
 	Refusals bool
+	// Kept means that a cluster node may repeat a QoS 1 or 2 message on behalf of its publisher.
+	Kept bool
 	// Late relaxes the rules for members. A message may reach a session's member after it was acknowledged,
 	// and is matched against the subscriptions at that time. Below QoS 2, it may reach that member twice.
 	Late bool

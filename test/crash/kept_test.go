@@ -32,7 +32,7 @@ type keptRun struct {
 
 func startKeptRun(t *testing.T, c *Cluster, mode string) *keptRun {
 	t.Helper()
-	c.Edges, c.Env = true, append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode)
+	c.Edges, c.Env = true, append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode, "LINNET_CAPABILITIES_INITIAL_INFLIGHT=65535")
 	t.Cleanup(func() {
 		if err := c.End(); err != nil {
 			t.Error(err)
@@ -191,7 +191,7 @@ func TestConnectionsAreNotKeptAfterABanOrARestore(t *testing.T) {
 }
 
 // TestClusterKeepsConnections checks the promise under the faults of data nodes, with clean sessions too. Some of them may close
-// connections. LINNET_FAULTS sets their number.
+// connections. LINNET_TEST_FAULTS sets their number.
 func TestClusterKeepsConnections(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
@@ -203,7 +203,7 @@ func TestClusterKeepsConnections(t *testing.T) {
 		return strings.Contains(f.name, "edge") || strings.Contains(f.name, " and another")
 	})
 	faults = append(faults, restartDataNodes, killTwoLeaders)
-	count, _ := strconv.Atoi(os.Getenv("LINNET_FAULTS"))
+	count, _ := strconv.Atoi(os.Getenv("LINNET_TEST_FAULTS"))
 	r.mustKeep(killTheLeader)
 	for range cmp.Or(count, need.Size(2, 500)) - 1 {
 		r.under(faults[c.random.IntN(len(faults))])

@@ -89,6 +89,7 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 	if r.cfg.Trouble == nil {
 		r.cfg.Trouble = func(bool) {}
 	}
+	_, r.world.history.checker.Kept = broker.(*Cluster)
 	if m, ok := broker.(*Members); ok {
 		r.members, r.world.history.checker.Late, r.world.history.checker.Roaming = m, true, m.Roaming
 	}

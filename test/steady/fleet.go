@@ -30,6 +30,8 @@ type Options struct {
 
 // Fleet is publishers, subscribers and workers of both protocol versions and all QoS levels. The workers subscribe to
 // $share/workers/NAME/data/#. Only one goroutine may use it.
+//
+// The broker's in-flight window must be fully open from the start. Otherwise QoS 0 messages overtake others even without a fault.
 type Fleet struct {
 	options     Options
 	all         []*Client
