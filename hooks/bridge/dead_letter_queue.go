@@ -24,6 +24,8 @@ type deadLetterQueue struct {
 	isKnown   bool                             // whether totals is accurate; guarded by sem
 	totals    atomic.Pointer[deadLetterTotals] // nil until the notebook has been read
 	discarded atomic.Int64                     // for lack of room
+
+	resend func(record []byte) error // nil unless it belongs to a consumer group
 }
 
 // deadLetterTotals summarizes the contents of a dead-letter queue.

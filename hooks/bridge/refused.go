@@ -90,6 +90,9 @@ func (b *Bridge) Refused(from uint64, f func(*Refused) bool) error {
 // ID, and one whose Message Expiry Interval has passed is counted as expired. See NamedPart for bridges with
 // several targets.
 func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
+	if resend := b.deadLetters.resend; resend != nil {
+		return b.deadLetters.remove(ctx, ids, resend)
+	}
 	if b.collector == nil {
 		return 0, errNotAdded
 	}
