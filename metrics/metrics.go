@@ -150,6 +150,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	describeTimings(ch)
 	describeWatched(ch)
 	describeHistory(ch)
+	describeConsumers(ch)
 	describeTenants(ch)
 	c.connections.describe(ch)
 }
@@ -174,6 +175,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	collectTimings(ch, c.server.Timings())
 	collectWatched(ch, c.server.Watched())
 	collectHistory(ch, c.server)
+	collectConsumers(ch, c.server)
 	collectTenants(ch, c.server.Tenants())
 	c.connections.collect(ch, st.ClientsConnecting)
 }

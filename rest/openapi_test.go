@@ -118,6 +118,14 @@ var validCalls = map[string]call{
 	"changeBridge":            {path: "/config/bridges/hot", body: `{"text":"name: hot"}`},
 	"removeBridge":            {path: "/config/bridges/hot", status: 204},
 	"testBridge":              {path: "/config/bridges/test", body: `{"text":"name: hot"}`},
+	"listConsumerGroups":      {path: "/consumers"},
+	"getConsumerGroup":        {path: "/consumers/ingest"},
+	"getConsumerSeries":       {path: "/consumers/ingest/series"},
+	"listWrittenConsumers":    {path: "/config/consumers"},
+	"addConsumer":             {path: "/config/consumers", body: `{"text":"name: hot"}`, status: 201},
+	"changeConsumer":          {path: "/config/consumers/hot", body: `{"text":"name: hot"}`},
+	"removeConsumer":          {path: "/config/consumers/hot", status: 204},
+	"testConsumer":            {path: "/config/consumers/test", body: `{"text":"name: hot"}`},
 	"listWrittenHistories":    {path: "/config/histories"},
 	"addHistory":              {path: "/config/histories", body: `{"text":"name: hot"}`, status: 201},
 	"changeHistory":           {path: "/config/histories/hot", body: `{"text":"name: hot"}`},
@@ -165,6 +173,9 @@ func populated(t *testing.T) *testAPI {
 		Tenants: true, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumPacketSize: 1 << 20},
 	}, tenantByUsername{})
 	if _, err := server.Tenants().Create(t.Context(), "acme", mqtt.TenantSettings{}, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := server.AddConsumerGroup("ingest", mqtt.ConsumerGroupOptions{Filter: "t/#"}); err != nil {
 		t.Fatal(err)
 	}
 	a := newTestAPIWith(t, server, func(o *Options) {

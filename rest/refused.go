@@ -18,7 +18,7 @@ import (
 
 // RefusedCount describes the size of a bridge's dead-letter queue.
 type RefusedCount struct {
-	Name      string `json:"name" doc:"The bridge name. Rules appear as rule:NAME, and webhook names start with webhook-."`
+	Name      string `json:"name" doc:"The bridge name. Rules appear as rule:NAME, consumer groups as consumers:NAME, and webhook names start with webhook-."`
 	Messages  int    `json:"messages" doc:"The number of messages in the dead-letter queue."`
 	Bytes     int64  `json:"bytes" doc:"The total size of those messages."`
 	Discarded int64  `json:"discarded" doc:"Messages discarded because the dead-letter queue was full. The count survives a restart."`

@@ -98,6 +98,8 @@ func (h *Handler) operationGroups() []operationGroup {
 		&ruleAPI{rules: o.Rules, ruleFile: o.RuleFile},
 		&configListAPI{file: ext.Lists, list: "bridges", one: "Bridge", many: "Bridges"},
 		&configListAPI{file: ext.Lists, list: "history", one: "History", many: "Histories"},
+		&configListAPI{file: ext.Lists, list: "consumers", one: "Consumer", many: "Consumers"},
+		&consumerAPI{server: o.Server, recorder: h.recorder},
 		&clusterAPI{cluster: o.Cluster, memberState: o.Members, leave: o.Leave},
 		users,
 		&diagnosisAPI{server: o.Server, explain: o.Explain, principal: ext.Principal, members: h.members, recorder: h.recorder, alarms: o.Alarms},

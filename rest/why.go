@@ -247,7 +247,7 @@ func (d *diagnosis) rule(info *mqtt.SessionInfo, action string) string {
 // checkSubscriptions returns the QoS at which the client would get the message, and whether any subscription
 // delivers it.
 func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.SubscriptionInfo) (qos byte, found bool) {
-	certain := false
+	certain, groups := false, d.matchingGroups()
 	for i := range matching {
 		sub := &matching[i]
 		if sub.NoLocal && d.in.Publisher == d.in.ClientID {
@@ -262,6 +262,10 @@ func (d *diagnosis) checkSubscriptions(info *mqtt.SessionInfo, matching []mqtt.S
 		certain = certain || sub.ShareName == "" || d.isOnlySubscriber(sub)
 		qos = max(qos, min(d.in.QoS, sub.QoS))
 		d.addFinding("subscription", true, "%q matches with QoS %d", sub.Filter, sub.QoS)
+		if g := d.groupOf(groups, sub); g != nil {
+			qos = max(1, qos) // it queues QoS 0 messages too
+			d.blocked = !d.checkGroup(g, nil) || d.blocked
+		}
 		if sub.Replaying {
 			d.queued = true
 			d.addFinding("history", true, "%q is still replaying message history; new messages on topics with a history are delivered after the replay", sub.Filter)

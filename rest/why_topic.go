@@ -15,13 +15,14 @@ import (
 func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 	const limit = 20
 	d.checkPublisher()
+	matching, groups, kept := d.checkGroups(matching)
 	byClient := make(map[string][]mqtt.SubscriptionInfo)
 	for i := range matching {
 		if sub := &matching[i]; !sub.Inline {
 			byClient[sub.ClientID] = append(byClient[sub.ClientID], *sub)
 		}
 	}
-	reached, onlyQueues := false, true
+	reached, onlyQueues := kept, groups == 0
 	for _, clientID := range slices.Sorted(maps.Keys(byClient))[:min(limit, len(byClient))] {
 		one := diagnosis{server: d.server, explain: d.explain, principal: d.principal, recorder: d.recorder, in: new(*d.in)}
 		one.in.ClientID = clientID
@@ -42,7 +43,7 @@ func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 	case d.member != "":
 		d.uncertain = true
 		d.addWarning("subscriber", "only the subscribers on member %s were checked; name a client to ask all members", d.member)
-	case len(byClient) == 0:
+	case len(byClient) == 0 && groups == 0:
 		d.addFinding("subscriber", false, "no client has a subscription that matches this topic")
 	case !reached:
 		d.blocked = true

@@ -23,6 +23,8 @@ type series struct {
 	refused  atomic.Int64 // connections since startup
 	internal internalCounter
 
+	consumers consumerSeries
+
 	mu      sync.Mutex
 	seconds ring
 	minute  ring // the samples at the start and end of the last full minute
@@ -57,6 +59,7 @@ func (ts *series) run(done <-chan struct{}, full func()) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
+		ts.consumers.sample(ts.server)
 		if ts.takeSample(time.Minute - time.Second/2) {
 			full()
 		}

@@ -1,0 +1,96 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
+)
+
+// consumerAPI implements the operations that show consumer groups. configListAPI declares them.
+type consumerAPI struct {
+	server   *mqtt.Server
+	recorder *recorder.Recorder
+}
+
+type consumerGroupList struct {
+	Consumers []apitypes.ConsumerGroup `json:"consumers" nullable:"false"`
+}
+
+type consumerSeries struct {
+	Points []apitypes.ConsumerPoint `json:"points" nullable:"false" doc:"One for every five seconds of the last hour, oldest first."`
+}
+
+type consumerGroupInput struct {
+	Name string `path:"name" maxLength:"1000"`
+}
+
+func (api *consumerAPI) register(a huma.API) {
+	register(a, operation{
+		id: "listConsumerGroups", method: http.MethodGet, path: "/consumers", scope: ScopeInspect, tag: "consumers",
+		summary: "List the consumer groups, with their lag and workers",
+	}, func(context.Context, *struct{}) (*body[consumerGroupList], error) {
+		list := consumerGroupList{Consumers: []apitypes.ConsumerGroup{}}
+		for _, g := range api.server.ConsumerGroups() {
+			list.Consumers = append(list.Consumers, viewConsumerGroup(new(g.Info())))
+		}
+		return respond(list), nil
+	})
+	register(a, operation{
+		id: "getConsumerGroup", method: http.MethodGet, path: "/consumers/{name}", scope: ScopeInspect, tag: "consumers",
+		summary: "Get a consumer group", errors: []int{http.StatusNotFound},
+	}, func(_ context.Context, in *consumerGroupInput) (*body[apitypes.ConsumerGroup], error) {
+		g, err := api.find(in.Name)
+		if err != nil {
+			return nil, err
+		}
+		return respond(viewConsumerGroup(new(g.Info()))), nil
+	})
+	register(a, operation{
+		id: "getConsumerSeries", method: http.MethodGet, path: "/consumers/{name}/series", scope: ScopeInspect, tag: "consumers",
+		summary: "Get the lag and rates of a consumer group during the last hour", errors: []int{http.StatusNotFound},
+	}, func(_ context.Context, in *consumerGroupInput) (*body[consumerSeries], error) {
+		g, err := api.find(in.Name)
+		if err != nil {
+			return nil, err
+		}
+		return respond(consumerSeries{append([]apitypes.ConsumerPoint{}, api.recorder.ConsumerPoints(g)...)}), nil
+	})
+}
+
+// find returns the first group with a name. Only an embedding program can have several.
+func (api *consumerAPI) find(name string) (*mqtt.ConsumerGroup, error) {
+	for _, g := range api.server.ConsumerGroups() {
+		if g.Name() == name {
+			return g, nil
+		}
+	}
+	return nil, huma.Error404NotFound("no consumer group has this name")
+}
+
+func viewConsumerGroup(g *mqtt.ConsumerGroupInfo) apitypes.ConsumerGroup {
+	o := &g.Options
+	v := apitypes.ConsumerGroup{
+		Name: g.Name, Subscription: workerFilter(g), Tenant: o.Tenant, Order: o.Order.String(), Session: g.ClientID,
+		Messages: g.Messages, Bytes: g.Bytes, MaximumBytes: o.MaximumBytes, OldestSeconds: g.OldestAge.Seconds(), MaximumAgeSeconds: o.MaximumAge.Seconds(),
+		Denied: g.Denied, ReceivedRate: g.ReceivedRate, CompletedRate: g.CompletedRate,
+		Received: g.Received, Completed: g.Completed, Redelivered: g.Redelivered, DeadLettered: g.DeadLettered, Timeouts: g.Timeouts, Dropped: g.Dropped,
+		Workers: []apitypes.ConsumerWorker{},
+	}
+	if g.DeadLetterErr != nil {
+		v.DeadLetterError = g.DeadLetterErr.Error()
+	}
+	for _, w := range g.Workers {
+		v.Workers = append(v.Workers, apitypes.ConsumerWorker{ClientID: w.ClientID, QoS: w.QoS, Inflight: w.Inflight, Completed: w.Completed, StalledSeconds: w.Stalled.Seconds()})
+	}
+	return v
+}
+
+// workerFilter returns the filter that a group's workers subscribe to.
+func workerFilter(g *mqtt.ConsumerGroupInfo) string {
+	return "$share/" + g.Name + "/" + g.Options.Filter
+}
