@@ -31,6 +31,7 @@ func MergeSettings(before, after, cluster []byte) (*Config, error) {
 	return c, errors.Join(
 		mergeEntries(from.Listeners, to.Listeners, &c.Listeners, (*Listener).keys, "id"),
 		mergeEntries(from.History, to.History, &c.History, (*MessageHistory).keys, "name"),
+		mergeEntries(from.Consumers, to.Consumers, &c.Consumers, (*ConsumerGroup).keys, "name"),
 		mergeEntries(from.Bridges, to.Bridges, &c.Bridges, (*Bridge).keys, "name"),
 		mergeEntries(from.Rules, to.Rules, &c.Rules, (*Rule).keys, "name"),
 		mergeEntries(from.Admin.Users, to.Admin.Users, &c.Admin.Users, (*AdminUser).keys, "name"))

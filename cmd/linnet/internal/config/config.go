@@ -23,6 +23,7 @@ type Config struct {
 	Backups         Backups
 	Tenants         Tenants
 	History         []MessageHistory
+	Consumers       []ConsumerGroup
 	Delayed         Delayed
 	Cluster         Cluster
 	Members         Members

@@ -73,6 +73,10 @@ func (c *Config) buildKeys() Keys {
 			"history", with(changeable|committed, HistoryList.in(c)),
 			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
 		},
+		{
+			"consumers", with(changeable|committed, ConsumerList.in(c)),
+			"Consumer groups: shared subscriptions with their own queue, which keeps each message until a worker has acknowledged it. See docs/consumers.md.",
+		},
 		{"delayed", with(changeable|editable, Group(c.Delayed.keys())), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
 		{"cluster", with(restart|gatewayRestart|perNode, Group(c.Cluster.keys())), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
 			"of any one node. See docs/cluster.md."},

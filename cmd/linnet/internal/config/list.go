@@ -20,13 +20,20 @@ const (
 	RuleList    List = "rules"
 	BridgeList  List = "bridges"
 	HistoryList List = "history"
+
+	ConsumerList List = "consumers"
 )
 
 // Lists are all values of List.
-var Lists = []List{RuleList, BridgeList, HistoryList}
+var Lists = []List{RuleList, BridgeList, HistoryList, ConsumerList}
 
 // Noun returns what one entry is called.
-func (l List) Noun() string { return strings.TrimSuffix(string(l), "s") }
+func (l List) Noun() string {
+	if l == ConsumerList {
+		return "consumer group"
+	}
+	return strings.TrimSuffix(string(l), "s")
+}
 
 // in returns the list of a configuration without building its other keys. l must be one of storedLists.
 func (l List) in(c *Config) *mappingList {
@@ -40,6 +47,8 @@ func (l List) in(c *Config) *mappingList {
 		v = ListOf("history", &c.History, (*MessageHistory).keys, func() []MessageHistory { return nil })
 	case ListenerList:
 		v = ListOf("listener", &c.Listeners, (*Listener).keys, defaultListeners)
+	case ConsumerList:
+		v = ListOf("consumer group", &c.Consumers, (*ConsumerGroup).keys, func() []ConsumerGroup { return nil })
 	case AccountList:
 		v = ListOf("user", &c.Admin.Users, (*AdminUser).keys, func() []AdminUser { return nil })
 	}

@@ -12,7 +12,7 @@ import (
 const AccountList List = "admin.users"
 
 // storedLists are the lists whose entries stored changes can replace.
-var storedLists = []List{HistoryList, BridgeList, RuleList, AccountList, ListenerList}
+var storedLists = []List{HistoryList, ConsumerList, BridgeList, RuleList, AccountList, ListenerList}
 
 // EffectiveEntry is an entry that is in effect.
 type EffectiveEntry struct {

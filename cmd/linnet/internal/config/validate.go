@@ -47,6 +47,7 @@ func (c *Config) Validate() error {
 	v.sources()
 	v.tables()
 	v.messageHistories()
+	v.consumerGroups()
 	v.cluster()
 	v.members()
 	v.store(&c.Store)

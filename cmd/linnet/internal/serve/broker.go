@@ -12,6 +12,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/adminauth"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/consumers"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/members"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
@@ -42,6 +43,8 @@ type broker struct {
 	bridges  *bridges.Set
 	rules    *bridges.Rules
 	sources  *bridges.Sources
+
+	consumers *consumers.Set
 }
 
 // environment holds the process resources that outlive a broker. The zero value gives a standalone broker.

@@ -37,6 +37,7 @@ webhooks: [{url: URL, tls: {}}]
 bridges: [{name: post, filters: [a], http: {url: URL}, queue: {}, refused: {}}, {name: disk, filters: [a], file: {directory: DIR/out}}]
 rules: [{name: copy, filters: [a], to: [{publish: b}], queue: {}, state: {}}]
 history: [{name: recent, filters: [a]}]
+consumers: [{name: workers, filter: a, queue: {}, refused: {}}]
 tracing: {endpoint: URL}
 alarms: {webhook: {url: URL}}
 emqx: {enabled: true}

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -19,6 +20,7 @@ type listFile struct {
 	reloader *reloader
 	bridges  *bridges.Set
 	rules    *bridges.Rules
+	tenants  *mqtt.Tenants // may be nil
 }
 
 // Manage adds the file to the API's options.

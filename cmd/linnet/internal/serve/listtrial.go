@@ -27,6 +27,10 @@ func (f *listFile) TestEntry(ctx context.Context, key string, c restext.EntryCha
 		result.Warnings = append(result.Warnings, historyWarnings(current.History, next.History, index)...)
 		return result, nil
 	}
+	if list == config.ConsumerList {
+		result.Warnings = append(result.Warnings, consumerWarnings(f.tenants, current, &next.Consumers[index])...)
+		return result, nil
+	}
 	if len(d.discarded) > 0 {
 		result.Warnings = append(result.Warnings, d.discardWarning())
 	}

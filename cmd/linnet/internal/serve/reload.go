@@ -105,7 +105,7 @@ func prepareReloads(p *plan) startFunc {
 		r := p.reload
 		current := func() *config.Config { return r.config().WithOwnFiles() }
 		files := &alarms.Files{Log: p.log.Logger, Current: current, Load: p.loadOwnFiles, Check: CheckFiles, Reloads: r.metrics.outcome}
-		lists := &listFile{reloader: r, bridges: p.broker.bridges, rules: p.broker.rules}
+		lists := &listFile{reloader: r, bridges: p.broker.bridges, rules: p.broker.rules, tenants: p.broker.Tenants()}
 		return running{
 			stop:    neverFails(files.Watch()),
 			alarms:  []alarms.Source{files.Alarms},
@@ -275,7 +275,7 @@ func removesAny(next, now *config.Config) bool {
 	for i := range next.Rules {
 		rules[next.Rules[i].Name] = true
 	}
-	return len(next.Members.Others) < len(now.Members.Others) || len(next.History) < len(now.History) ||
+	return len(next.Members.Others) < len(now.Members.Others) || len(next.History) < len(now.History) || len(next.Consumers) < len(now.Consumers) ||
 		len(next.Webhooks) < len(now.Webhooks) || len(next.Admin.Users) < len(now.Admin.Users) || len(now.ListenersNotIn(next)) > 0 ||
 		slices.ContainsFunc(now.Bridges, func(b config.Bridge) bool { return !bridges[b.Name] }) ||
 		slices.ContainsFunc(now.Rules, func(r config.Rule) bool { return !rules[r.Name] })

@@ -90,6 +90,10 @@ var examples = map[string][]string{
 	},
 	"retained export": {"linnet retained export > retained.jsonl"},
 	"retained import": {"linnet retained import < retained.jsonl"},
+	"consumers": {
+		"linnet consumers",
+		"linnet consumers add ingest 'filter=meter/#' order=topic",
+	},
 	"history": {
 		"linnet history",
 		"linnet history export 'sensors/#' --since 7d --csv",

@@ -21,7 +21,7 @@ type Group struct {
 var groupNames = []struct{ title, names string }{
 	{"Run and configure", "serve setup config listeners reload upgrade healthcheck service"},
 	{"Publish and subscribe", "pub sub bench"},
-	{"Clients and messages", "clients sessions subscriptions topics retained history delayed"},
+	{"Clients and messages", "clients sessions subscriptions consumers topics retained history delayed"},
 	{"Monitoring and troubleshooting", "status stats top alarms connections drops why trace log-level changes diagnose"},
 	{"Security", "users groups roles tenants passwd acl certs accounts keys bans"},
 	{"Data integration", "rules bridges sources"},

@@ -18,13 +18,13 @@ import (
 )
 
 // listRoutes are the API's paths for the lists of the configuration.
-var listRoutes = map[string]string{"rules": "/config/rules", "bridges": "/config/bridges", "history": "/config/histories"}
+var listRoutes = map[string]string{"rules": "/config/rules", "bridges": "/config/bridges", "history": "/config/histories", "consumers": "/config/consumers"}
 
 // parseEntryID splits an ID such as rules/hot.
 func parseEntryID(id string) (route, name string, err error) {
 	list, name, _ := strings.Cut(id, "/") //arch:ok not a topic
 	if route = listRoutes[list]; route == "" || name == "" {
-		return "", "", cli.Usagef("%q does not name an entry; use rules/NAME, bridges/NAME or history/NAME", id)
+		return "", "", cli.Usagef("%q does not name an entry; use rules/NAME, bridges/NAME, history/NAME or consumers/NAME", id)
 	}
 	return route, name, nil
 }
@@ -70,11 +70,11 @@ func newGetEntry(std cli.Streams) *cobra.Command {
 func newApplyEntry(std cli.Streams) *cobra.Command {
 	f, yes := &apiFlags{}, false
 	cmd := apiCommand("apply LIST FILE", "Add or replace a rule, bridge or history of a running broker",
-		"Save the YAML in FILE as one entry of LIST, which is rules, bridges or history.\n"+
+		"Save the YAML in FILE as one entry of LIST, which is rules, bridges, history or consumers.\n"+
 			"It replaces the entry with the same name. Use - to read standard input.", f, 2, 2,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			if listRoutes[args[0]] == "" {
-				return cli.Usagef("unknown list %q; use rules, bridges or history", args[0])
+				return cli.Usagef("unknown list %q; use rules, bridges, history or consumers", args[0])
 			}
 			read := textfile.Read
 			if args[1] == "-" {

@@ -37,6 +37,9 @@ var entryExamples = map[string][]string{
 	"bridges set": {"central mqtt.username=site1 mqtt.password=-"},
 	"history add": {"sensors 'filters=sensors/#' keep.age=7d"},
 	"history set": {"sensors keep.age=30d"},
+
+	"consumers add": {"ingest 'filter=meter/#' order=topic"},
+	"consumers set": {"ingest queue.maximum_bytes=20GiB"},
 }
 
 func (c entryCommands) route() string { return listRoutes[string(c.list)] }
@@ -99,7 +102,7 @@ func (c entryCommands) edit(verb, short string) *cobra.Command {
 			}
 			return showSaved(c.std, api, f.json, list, &saved)
 		})
-	if verb == "set" && c.list == config.HistoryList {
+	if verb == "set" && c.hasRetention() {
 		cmd.Flags().BoolVarP(&yes, "yes", "y", false, lowerRetentionUsage)
 	}
 	if addsBridge {
@@ -155,7 +158,7 @@ func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text 
 		err = api.call(ctx, http.MethodPost, c.route(), nil, body, &saved)
 		return saved, err
 	}
-	if c.list == config.HistoryList && !yes {
+	if c.hasRetention() && !yes {
 		if err := c.confirmRetention(ctx, api, replaces, text); err != nil {
 			return saved, err
 		}
@@ -170,7 +173,12 @@ func (c entryCommands) save(ctx context.Context, api *apiClient, replaces, text 
 	return saved, nil
 }
 
-// confirmRetention asks for confirmation if text lowers a retention limit of a history.
+// hasRetention reports whether lowering a limit of an entry deletes messages.
+func (c entryCommands) hasRetention() bool {
+	return c.list == config.HistoryList || c.list == config.ConsumerList
+}
+
+// confirmRetention asks for confirmation if text lowers a retention limit.
 func (c entryCommands) confirmRetention(ctx context.Context, api *apiClient, name, text string) error {
 	var tested restext.ConfigEntryTest
 	err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "replaces": name, "validate_only": true}, &tested)
@@ -178,7 +186,7 @@ func (c entryCommands) confirmRetention(ctx context.Context, api *apiClient, nam
 		return err
 	}
 	if err := confirm(c.std, restext.LowerRetentionWarning+" Save anyway?"); err != nil {
-		return fmt.Errorf("the history was not changed: %w", err)
+		return fmt.Errorf("the %s was not changed: %w", c.list.Noun(), err)
 	}
 	return nil
 }

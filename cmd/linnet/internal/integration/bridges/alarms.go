@@ -181,11 +181,16 @@ func IsSubjectRemoved(cfg *config.Config, alarm, subject string) bool {
 	switch alarm {
 	case "source":
 		return !slices.ContainsFunc(cfg.Sources, func(s config.Source) bool { return s.Name == subject })
+	case "consumer_group_limit", "consumer_group_stalled", "consumer_group_inactive":
+		return !slices.Contains(config.ConsumerList.Names(cfg), subject)
 	case "bridge", "bridge_client_id":
 		return cfg.Bridge(subject) == nil && !isRuleConnection(cfg, subject)
 	case "bridge_refusing", "dead_letters", "empty_placeholder":
 		if strings.HasPrefix(subject, "webhook-") { // the name is generated
 			return false
+		}
+		if group, ok := strings.CutPrefix(subject, bridge.ConsumersPrefix); ok {
+			return !slices.Contains(config.ConsumerList.Names(cfg), group)
 		}
 		owner, isRule = strings.CutPrefix(subject, rules.NamePrefix)
 	case "rule_alarm", "rule_failing", "rule_limit", "rule_target", "silence_unreported":

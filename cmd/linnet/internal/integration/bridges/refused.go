@@ -23,6 +23,8 @@ type Refused struct {
 	Rules    *Rules
 	Webhooks *Webhooks
 	Removed  *RemovedQueues
+	// Others, if not nil, returns the queues of consumer groups.
+	Others func() []*bridge.Bridge
 }
 
 // refusedOf converts the dead-letter settings.
@@ -44,6 +46,9 @@ func (dlq Refused) all() (all []*bridge.Bridge) {
 		if durable, is := w.hook.(*durableWebhook); is {
 			all = append(all, durable.Bridge)
 		}
+	}
+	if dlq.Others != nil {
+		all = append(all, dlq.Others()...)
 	}
 	return all
 }
@@ -87,7 +92,7 @@ func (dlq Refused) Each(name string, from uint64, f func(*rest.RefusedMessage) b
 func (dlq Refused) Resend(ctx context.Context, name string, ids []uint64) (int, error) {
 	n, err := dlq.current().Resend(ctx, name, ids)
 	if errors.Is(err, rest.ErrNoBridge) {
-		err = fmt.Errorf("%w; to resend the messages of a removed bridge or rule, add it again first", err)
+		err = fmt.Errorf("%w; to resend the messages of a removed bridge, rule or consumer group, add it again first", err)
 	}
 	return n, err
 }

@@ -189,10 +189,19 @@ func Queues(s *mqtt.Server) Source {
 				all = append(all, rest.Alarm{
 					Name: "queue_nearly_full", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, used), c.Queued),
-					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete",
+					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete" + sharedQueueAdvice(s, c.ClientID),
 				})
 			}
 		}
 		return all
 	})
+}
+
+// sharedQueueAdvice suggests a consumer group if the client has a shared subscription.
+func sharedQueueAdvice(s *mqtt.Server, clientID string) string {
+	page, _ := s.Subscriptions(mqtt.SubscriptionQuery{ClientID: clientID, Search: "$share/"}) // only a cursor or a topic can be invalid
+	if s.Members() != nil || !slices.ContainsFunc(page.Subscriptions, func(sub mqtt.SubscriptionInfo) bool { return sub.ShareName != "" }) {
+		return ""
+	}
+	return ". The client has a shared subscription: declare it with linnet consumers add, and the group gets its own, larger queue"
 }

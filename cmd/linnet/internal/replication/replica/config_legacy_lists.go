@@ -131,7 +131,7 @@ func (c *Configuration) exportListsLocked(e *entry) error {
 	changed := false
 	for _, list := range config.Lists {
 		switch section := list.Section(after); {
-		case section == list.Section(before):
+		case section == list.Section(before), list == config.ConsumerList: // release 0.4 does not have that list
 		case !e.Upgraded:
 			sections[list], e.Legacy[string(list)], changed = section, revisions.Digest([]byte(section)), true
 		case sections[list] != "":

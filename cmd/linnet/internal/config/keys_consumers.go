@@ -1,0 +1,97 @@
+package config
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// ConsumerGroup declares a shared subscription that has its own queue.
+type ConsumerGroup struct {
+	Name, Filter, Tenant string
+	Order                string
+	AckTimeout           time.Duration // 0: none
+
+	MaximumBytes int64
+	MaximumAge   time.Duration // 0: no limit
+	Policy       string
+
+	Tries                  int
+	RefusedMaximumMessages int
+	RefusedMaximumBytes    int64
+}
+
+var consumerOrders = map[string]mqtt.ConsumerOrder{"none": mqtt.Unordered, "topic": mqtt.OrderByTopic, "client": mqtt.OrderByClient}
+
+func (g *ConsumerGroup) keys() Keys {
+	return Keys{
+		{
+			"name", Checked(&g.Name, "", "at most 64 letters, digits, dots, underscores and hyphens", ValidBridgeName),
+			"Name of the group. Workers subscribe to $share/NAME/FILTER. A renamed group starts empty.",
+		},
+		{
+			"filter", Checked(&g.Filter, "", "a topic filter such as meter/#, without $share", validPlainFilter),
+			"Topic filter that selects the messages. A group whose filter is changed starts empty.",
+		},
+		{
+			"order", Choice(&g.Order, "none", "none", "topic", "client"),
+			"topic: the messages of each topic are with one worker at a time, and arrive in order. client: the same for the messages of each publisher. " +
+				"An ordered group delivers at QoS 1 at most.",
+		},
+		{
+			"ack_timeout", or(Duration(&g.AckTimeout, 30*time.Second, time.Second, day, time.Second), &g.AckTimeout, "none"),
+			"Time that a worker has for its oldest unacknowledged message. It is then disconnected, and other workers get its messages.",
+		},
+		{
+			"tenant", Checked(&g.Tenant, "", "the name of a tenant", mqtt.ValidTenantName),
+			"Tenant whose clients are the workers. The filter is then relative to its topics, and the queue counts against its quotas.",
+		},
+		{"queue", Group(Keys{
+			{"maximum_bytes", Size(&g.MaximumBytes, 1<<30, 1<<10, 1<<50), "Maximum total size of the messages. Each counts as its topic, payload and properties plus 128 bytes."},
+			{
+				"maximum_age", or(Duration(&g.MaximumAge, 0, time.Second, 3650*day, time.Second), &g.MaximumAge, "none").defaulting("none"),
+				"Maximum time that a message stays queued.",
+			},
+			{
+				"policy", Choice(&g.Policy, "drop_oldest", "drop_newest", "drop_oldest", "reject_publish"),
+				"Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest message. reject_publish: refuse the message before " +
+					"it is delivered to any subscriber.",
+			},
+		}), "Limits on the messages that no worker has acknowledged. The limits under queues do not apply."},
+		{"refused", Group(Keys{
+			{"tries", Number(&g.Tries, 5, 3, 1000), "Number of workers that can disconnect or time out with a message before it is dead-lettered."},
+			{
+				"maximum_messages", Number(&g.RefusedMaximumMessages, 10_000, 1, 1_000_000),
+				"Maximum number of messages in the dead-letter queue. While it is full, further ones stay in the group's queue.",
+			},
+			{"maximum_bytes", Size(&g.RefusedMaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Maximum total size of the messages in the dead-letter queue."},
+		}), "Dead-letter queue for messages that workers reject, or that keep crashing them."},
+	}
+}
+
+// Options returns the group's settings as the broker takes them, without the dead-letter queue.
+func (g *ConsumerGroup) Options() mqtt.ConsumerGroupOptions {
+	return mqtt.ConsumerGroupOptions{
+		Filter: g.Filter, Tenant: g.Tenant, Order: consumerOrders[g.Order], AckTimeout: cmp.Or(g.AckTimeout, -1),
+		MaximumBytes: g.MaximumBytes, MaximumAge: g.MaximumAge, QueuePolicy: QueuePolicies[g.Policy], MaximumAttempts: g.Tries,
+	}
+}
+
+func (v *validation) consumerGroups() {
+	taken := map[string]string{}
+	for i := range v.c.Consumers {
+		g, path := &v.c.Consumers[i], Element("consumers", i)
+		v.uniqueName(taken, path, g.Name, "ingest")
+		if g.Filter == "" {
+			v.add(path+".filter", "a topic filter is required, for example meter/#")
+		}
+		if g.Tenant != "" && !v.c.Tenants.Enabled {
+			v.add(path+".tenant", "tenants are disabled; set tenants.enabled to true")
+		}
+		if v.c.Members.Name != "" {
+			v.add(path, "%v", mqtt.ErrConsumerGroupWithMembers)
+		}
+	}
+}

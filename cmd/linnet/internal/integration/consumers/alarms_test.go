@@ -1,0 +1,66 @@
+package consumers
+
+import (
+	"log/slog"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+func TestAlarms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServer(t)
+		set := New(s.Server, slog.New(slog.DiscardHandler))
+		orphans := set.OrphanAlarms()
+		apply := func(entries string) {
+			t.Helper()
+			cfg, err := config.Parse("test", []byte("tenants: {enabled: true}\nconsumers: ["+entries+"]"))
+			if err == nil {
+				err = set.Apply(cfg)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect := func(when string, want ...string) {
+			t.Helper()
+			synctest.Wait()
+			var got []string
+			for _, a := range append(set.Alarms(), orphans()...) {
+				got = append(got, a.Name)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%s: %v, want %v", when, got, want)
+			}
+		}
+		publish := func(size int) {
+			if err := s.Publish("t", make([]byte, size), false, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		apply("{name: g, filter: t, queue: {maximum_bytes: 10KiB}}")
+		publish(7000)
+		expect("during a deployment")
+		publish(1000)
+		expect("at 80%", "consumer_group_limit")
+		apply("{name: g, filter: t, ack_timeout: none, queue: {maximum_age: 10m}}")
+		<-time.After(time.Minute)
+		expect("without a worker", "consumer_group_stalled")
+		worker := mqtttest.Dial(t, s, &packets.Connect{Version: packets.V5, ClientID: "w", CleanStart: true})
+		worker.Subscribe("$share/g/t", 1)
+		expect("with a worker that acknowledges nothing", "consumer_group_stalled")
+		worker.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](worker).PacketID})
+		expect("with a working one")
+		worker.Close()
+		<-time.After(7 * time.Minute)
+		expect("near the age limit", "consumer_group_limit", "consumer_group_stalled")
+		publish(1)
+		apply("{name: other, filter: t, tenant: acme}")
+		expect("after a change", "consumer_group_inactive", "orphaned_queue")
+	})
+}

@@ -1,0 +1,57 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/consumers"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
+	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// prepareConsumers is the component of consumer groups.
+func prepareConsumers(p *plan) startFunc {
+	b := p.broker
+	set := consumers.New(b.Server, b.log)
+	b.consumers = set
+	if len(p.config.Consumers) > 0 && p.config.Store.Engine == config.None {
+		p.inspect(func() { p.warn("consumers", "%s", consumersWithoutStore) })
+	}
+	return func() (running, error) {
+		b.Tenants().Register(set.TenantResource(func(name string) error {
+			_, _, err := (&listFile{reloader: p.reload}).ChangeEntry(string(config.ConsumerList), restext.EntryChange{Name: name, Delete: true})
+			return err
+		}))
+		return running{
+			reload: func(next *config.Config) (change, error) {
+				return change{commit: func() error { return set.Apply(next) }}, nil
+			},
+			serve:  set.AwaitTenants,
+			alarms: []alarms.Source{set.Alarms, set.OrphanAlarms()},
+		}, set.Apply(p.config)
+	}
+}
+
+const consumersWithoutStore = "without a store, the queues of consumer groups are in memory, and a restart loses them"
+
+// consumerWarnings describes what saving a consumer group would do that its author may not expect.
+func consumerWarnings(tenants *mqtt.Tenants, current *config.Config, g *config.ConsumerGroup) (all []string) {
+	if current.Store.Engine == config.None {
+		all = append(all, "The broker has no store, so the queue is in memory, and a restart loses it.")
+	}
+	if g.Tenant != "" && tenants != nil && tenants.Get(g.Tenant) == nil {
+		all = append(all, fmt.Sprintf("The tenant %s does not exist. The group starts when it is created.", g.Tenant))
+	}
+	for _, old := range current.Consumers {
+		switch {
+		case old.Name != g.Name:
+		case old.Filter != g.Filter || old.Tenant != g.Tenant:
+			all = append(all, fmt.Sprintf("A group with another filter or tenant starts empty, and its workers must subscribe to $share/%s/%s. "+
+				"The old queue stays in the store, and is delivered only if you change the settings back.", g.Name, g.Filter))
+		case isLower(g.MaximumAge, old.MaximumAge) || isLower(g.MaximumBytes, old.MaximumBytes) && g.Policy == "drop_oldest":
+			all = append(all, restext.LowerRetentionWarning)
+		}
+	}
+	return all
+}
