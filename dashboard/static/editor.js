@@ -16,7 +16,7 @@ import { to } from './route.js';
  * @typedef {object} List
  * @property {string} noun one entry, capitalized
  * @property {string} key in the file
- * @property {'rules' | 'bridges' | 'histories'} page the name of its page, and of its route under config/
+ * @property {'rules' | 'bridges' | 'histories' | 'consumers'} page the name of its page, and of its route under config/
  * @property {string} title of that page
  * @property {string} deletion what happens to the messages of a deleted entry
  */

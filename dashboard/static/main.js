@@ -18,7 +18,8 @@ import { access } from './pages/access.js';
 import { users } from './pages/users.js';
 import { hasDatabase } from './users/database.js';
 import { bridges } from './pages/bridges.js';
-import { bridge, messageHistory } from './pages/entry.js';
+import { consumers } from './pages/consumers.js';
+import { bridge, consumerGroup, messageHistory } from './pages/entry.js';
 import { histories } from './pages/histories.js';
 import { rule } from './pages/rule.js';
 import { rules } from './pages/rules.js';
@@ -69,6 +70,8 @@ const pages = {
   retained: { title: 'Retained', group: 'Messages', open: retained, needs: ['read'], help: 'operating.html#retained-messages' },
   histories: { title: 'Message history', group: 'Messages', open: histories, help: 'history.html', useful: async () => who.scopes.includes('admin') || (await get('histories')).histories.length > 0 },
   'edit-history': { title: 'History', open: messageHistory, needs: ['admin'], below: 'histories', help: 'history.html' },
+  consumers: { title: 'Consumer groups', group: 'Messages', open: consumers, help: 'consumers.html', useful: async () => who.scopes.includes('admin') || (await get('consumers')).consumers.length > 0 },
+  'edit-consumer': { title: 'Consumer group', open: consumerGroup, needs: ['admin'], below: 'consumers', help: 'consumers.html' },
   delayed: { title: 'Delayed', group: 'Messages', open: delayed, needs: ['read'], help: 'delayed.html', useful: async () => (await get('delayed', { limit: 1 })).total > 0 },
   rules: { title: 'Rules', group: 'Integration', open: rules, needs: ['admin'], help: 'rules.html', useful: isAdmin },
   rule: { title: 'Rule', open: rule, needs: ['admin'], below: 'rules', help: 'rules.html' },

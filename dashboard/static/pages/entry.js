@@ -1,4 +1,4 @@
-// The editors for a bridge and for a message history.
+// The editors for a bridge, a message history and a consumer group.
 
 import { send } from '../api.js';
 import { h, put } from '../dom.js';
@@ -7,12 +7,14 @@ import { entryError } from '../forms/fields.js';
 import { bridgePreview } from '../forms/preview.js';
 import { kinds } from './bridges.js';
 
-/** @typedef {import('../editor.js').List & {page: 'bridges' | 'histories'}} List */
+/** @typedef {import('../editor.js').List & {page: 'bridges' | 'histories' | 'consumers'}} List */
 
 /** @type {List} */
 const bridges = { noun: 'Bridge', key: 'bridges', page: 'bridges', title: 'Bridges', deletion: 'its queued messages will stay in the store without being delivered' };
 /** @type {List} */
 const histories = { noun: 'History', key: 'history', page: 'histories', title: 'Message history', deletion: 'its messages will stay in the store, but cannot be read' };
+/** @type {List} */
+const consumers = { noun: 'Consumer group', key: 'consumers', page: 'consumers', title: 'Consumer groups', deletion: 'its queued messages will stay in the store without being delivered' };
 
 /** @type {Record<string, string[]>} */
 const targets = {
@@ -71,6 +73,17 @@ export const messageHistory = (view) => entryPage(view, histories, (file, writte
   return h('div', { class: 'split even' }, editor.card({
     save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
     hint: ['Lowering a limit permanently deletes the messages that exceed it. The manual explains the ', manual('history.html', 'retention limits'), '.'],
+  }), test.card(editor.current));
+});
+
+/** @param {import('../main.js').View} view */
+export const consumerGroup = (view) => entryPage(view, consumers, (file, written) => {
+  const test = testCard(consumers, written?.name, 'Test settings', 'Checks the settings, and warns if the group would start empty or lose messages. Nothing is saved.');
+  const example = `name: ingest\nfilter: ${JSON.stringify(view.query.get('filter') ?? 'sensors/#')}\norder: topic\nqueue:\n  maximum_bytes: 1GiB\n`;
+  const editor = entryEditor({ list: consumers, file, written, example, signal: view.signal, layout: {}, changed: test.clear });
+  return h('div', { class: 'split even' }, editor.card({
+    save: h('button', { type: 'button', class: 'main', onclick: () => editor.save() }, 'Save'),
+    hint: ['Workers subscribe to $share/NAME/FILTER. The manual explains ', manual('consumers.html', 'order, limits and dead letters'), '.'],
   }), test.card(editor.current));
 });
 
