@@ -92,6 +92,8 @@ type Config struct {
 	Random bool
 	// Offline gives a fleet a durable subscriber that is offline, so that every message must be stored.
 	Offline bool
+	// ShareName is that of a fleet's backend, for a broker that has declared it. The default is a random one.
+	ShareName string
 	// PID identifies the broker's process, whose CPU time and memory are reported. 0 disables that.
 	PID int
 	// Progress, if not nil, receives one line per second.

@@ -49,7 +49,7 @@ func runFleet(b *bench) error {
 	var all []*fleetClient
 	for i := range f.backends {
 		c := &f.backends[i]
-		c.id, c.filter = identity{clientID: b.clientID("s", i), durable: b.cfg.Durable}, "$share/"+b.clientID("g", 0)+"/"+b.cfg.topic("+")
+		c.id, c.filter = identity{clientID: b.clientID("s", i), durable: b.cfg.Durable}, "$share/"+cmp.Or(b.cfg.ShareName, b.clientID("g", 0))+"/"+b.cfg.topic("+")
 		all = append(all, c)
 	}
 	for i := range f.devices {
