@@ -1227,6 +1227,51 @@ backups:
   #     # Maximum number of messages per topic. Allowed: an integer from 1 to 2147483647, or none.
   #     messages: none
 
+# Consumer groups: shared subscriptions with their own queue, which keeps each message until a worker has
+# acknowledged it. See docs/consumers.md.
+#consumers:
+  # All settings of one consumer group:
+  #   # Name of the group. Workers subscribe to $share/NAME/FILTER. A renamed group starts empty. Allowed: at
+  #   # most 64 letters, digits, dots, underscores and hyphens.
+  # - name: ""
+  #   # Topic filter that selects the messages. A group whose filter is changed starts empty. Allowed: a topic
+  #   # filter such as meter/#, without $share.
+  #   filter: ""
+  #   # topic: the messages of each topic are with one worker at a time, and arrive in order. client: the same
+  #   # for the messages of each publisher. An ordered group delivers at QoS 1 at most. Allowed: none, topic
+  #   # or client.
+  #   order: none
+  #   # Time that a worker has for its oldest unacknowledged message. It is then disconnected, and other
+  #   # workers get its messages. Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m, in whole
+  #   # seconds, or none.
+  #   ack_timeout: 30s
+  #   # Tenant whose clients are the workers. The filter is then relative to its topics, and the queue counts
+  #   # against its quotas. Allowed: the name of a tenant.
+  #   tenant: ""
+  #   # Limits on the messages that no worker has acknowledged. The limits under queues do not apply.
+  #   queue:
+  #     # Maximum total size of the messages. Each counts as its topic, payload and properties plus 128 bytes.
+  #     # Allowed: a size from 1KiB to 1048576GiB, such as 64KiB or 1MiB.
+  #     maximum_bytes: 1GiB
+  #     # Maximum time that a message stays queued. Allowed: a duration from 1s to 3650d, such as 10s, 5m or
+  #     # 1h30m, in whole seconds, or none.
+  #     maximum_age: none
+  #     # Action when the queue is full. drop_newest: drop the new message. drop_oldest: drop the oldest
+  #     # message. reject_publish: refuse the message before it is delivered to any subscriber. Allowed:
+  #     # drop_newest, drop_oldest or reject_publish.
+  #     policy: drop_oldest
+  #   # Dead-letter queue for messages that workers reject, or that keep crashing them.
+  #   refused:
+  #     # Number of workers that can disconnect or time out with a message before it is dead-lettered.
+  #     # Allowed: an integer from 3 to 1000.
+  #     tries: 5
+  #     # Maximum number of messages in the dead-letter queue. While it is full, further ones stay in the
+  #     # group's queue. Allowed: an integer from 1 to 1000000.
+  #     maximum_messages: 10000
+  #     # Maximum total size of the messages in the dead-letter queue. Allowed: a size of at least 1KiB, such
+  #     # as 64KiB or 1MiB.
+  #     maximum_bytes: 64MiB
+
 # Delayed messages, which the broker publishes at a later time. See docs/delayed.md.
 delayed:
   # Enable delayed messages: a message sent to $delayed/60/a/b is published to a/b after 60 seconds. If false,
