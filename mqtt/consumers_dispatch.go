@@ -489,6 +489,9 @@ func (q *groupQueue) updateWorkers() {
 				w = q.addWorker(sub.session, c)
 				known[c], q.workers = w, append(q.workers, w)
 			}
+			if sub.qos == 0 && !w.warned {
+				w.warnOfQoS0()
+			}
 			w.sub, w.ids = sub, sub.ids()
 			w.markReady()
 		}

@@ -122,6 +122,28 @@ func TestConsumerGroupKeepsMessagesWithoutWorkers(t *testing.T) {
 	})
 }
 
+func TestLateAcknowledgmentAfterARestartRemovesNoOtherMessage(t *testing.T) {
+	t.Parallel()
+	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+		w := sc.worker("w", 2, 1)
+		all := sc.fill("t/a", 4)
+		w.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](w).PacketID})
+		late := mqtttest.Expect[*packets.Publish](w)
+		mqtttest.Expect[*packets.Publish](w)
+		sc.publish("t/a", "syncs the acknowledgment", 1)
+		sc.crash(sc.declaration)
+		w = sc.connectLimited("w", 2)
+		mqtttest.Expect[*packets.Publish](w)
+		mqtttest.Expect[*packets.Publish](w)
+		w.Send(&packets.Puback{PacketID: late.PacketID})
+		mqtttest.Expect[*packets.Publish](w)
+		sc.endSession("w")
+		next := sc.connectClean("next")
+		next.Subscribe(groupFilter, 1)
+		expectMessages(t, next, all[2], all[3], "syncs the acknowledgment")
+	})
+}
+
 func TestConsumerGroupSharesItsBacklogAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, order := range []mqtt.ConsumerOrder{mqtt.Unordered, mqtt.OrderByTopic} {

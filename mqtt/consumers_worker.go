@@ -28,6 +28,7 @@ type worker struct {
 	lanes   int           // how many lanes it holds
 	alone   bool          // it has a suspected poison message, and gets no other
 	written bool          // its connection must be flushed
+	warned  bool          // its QoS 0 has been logged
 }
 
 const (
@@ -66,6 +67,14 @@ func (w *worker) retire() bool {
 		s.workers.Store(nil)
 	}
 	return true
+}
+
+func (w *worker) warnOfQoS0() {
+	w.warned = true
+	if s := w.queue.server; s.limitedWarnings.allows() {
+		s.log.Warn("a worker has subscribed at QoS 0, so messages leave its consumer group unacknowledged; subscribe at QoS 1",
+			"client_id", w.client.clientID, "filter", w.queue.share.Load().entry.filter)
+	}
 }
 
 func (s *session) workerList() []*worker {
@@ -124,7 +133,7 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	s := w.session
 	s.mu.Lock()
 	defer s.unlockFor(r)
-	if !w.hasRoom(qos) {
+	if !w.hasRoom(m, qos) {
 		w.ready.Store(false)
 		return false
 	}
@@ -139,14 +148,19 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 		s.transmit(w.client, &d, false, nil)
 		return true
 	}
-	if b := s.backlog; b != nil { // it needs a packet identifier, but is not stored here
+	d.state = awaitAck
+	var slot *delivery
+	if b := s.backlog; b == nil {
+		slot = s.window.add(d)
+	} else { // it needs a sequence number, but is not stored here
+		id := w.packetIDOf(m)
 		d.seq = b.next
 		b.next++
 		b.finishCommit(d.seq)
 		b.advanceFrom()
+		b.sent = max(b.sent, b.next)
+		slot = s.window.addAs(d, id)
 	}
-	d.state = awaitAck
-	slot, _ := s.enterWindow(d)
 	s.countInflight(1, d)
 	s.outstanding++
 	w.loans[slot.packetID] = m
@@ -154,15 +168,25 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	return true
 }
 
+// packetIDOf returns the packet identifier for a loan to a stored session, whose client may send a PUBACK from before a
+// restart. The message's place in the group's queue gives it the same identifier as before, so that such a PUBACK removes
+// no other message. With further subscriptions, places in different queues would collide instead. s.mu is held.
+func (w *worker) packetIDOf(m *heldMessage) uint16 {
+	if w.session.subscriptions.len() == 1 && w.queue.session.backlog != nil {
+		return packetIDFor(m.seq)
+	}
+	return packetIDFor(w.session.backlog.next)
+}
+
 // hasRoom reports whether the worker can be given a message now. Its session's own messages come first. s.mu is held.
-func (w *worker) hasRoom(qos byte) bool {
+func (w *worker) hasRoom(m *heldMessage, qos byte) bool {
 	s, c := w.session, w.client
 	switch {
 	case w.gone.Load() || !s.subscriptions.has(w.sub) || len(s.resend) > 0:
 		return false
 	case qos == 2:
 		r := &s.server.repair
-		return s.queued() < min(maximumMoved, int(c.receiveMaximum)-s.outstanding) && s.hasRoom(c) && r.isClean() && !r.wasFull.Load()
+		return s.queued() < min(maximumMoved, min(maximumLoans, int(c.receiveMaximum))-s.outstanding) && s.hasRoom(c) && r.isClean() && !r.wasFull.Load()
 	case s.hasQueued():
 		return false
 	case qos == 0:
@@ -170,7 +194,7 @@ func (w *worker) hasRoom(qos byte) bool {
 	case len(w.loans) == maximumLoans || int(s.window.used) == packetIDCount || !s.hasRoom(c):
 		return false
 	}
-	return s.backlog == nil || s.window.hasFree(packetIDFor(s.backlog.next))
+	return s.backlog == nil || s.window.hasFree(w.packetIDOf(m))
 }
 
 func (w *worker) flush(r *router) {

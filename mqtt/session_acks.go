@@ -92,7 +92,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 func (s *session) completeLocked(d *delivery, code packets.Code) {
 	gone := *d
 	s.window.remove(d)
-	ofGroup := s.workers.Load() != nil && s.completeForGroup(&gone, code)
+	ofGroup := (s.workers.Load() != nil || gone.group.declaredQueue() != nil) && s.completeForGroup(&gone, code)
 	if !ofGroup {
 		s.deleteStored(&gone)
 	}

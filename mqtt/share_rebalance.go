@@ -90,12 +90,13 @@ func (s *session) backlogOf(g *shareGroup) (waits, behind bool) {
 	return s.backlog != nil && s.backlog.spilled > 0 && s.backlog.shared > 0, false
 }
 
-// idleSubscriber returns a connected subscriber that could be sent a message at once, or nil.
+// idleSubscriber returns a connected subscriber that could be sent a message at once, or nil. What is stored for except
+// must stay stored.
 func (g *shareGroup) idleSubscriber(except *session) *subscription {
 	slots := g.connected(&except.server.shares)
 	return roundRobin(slots, g.nextHere.Add(1), len(slots), func(m *subscription) bool {
 		s := m.session
-		if s == except || m.qos == 0 || s.queueLevel.Load() != levelEmpty {
+		if s == except || m.qos == 0 || except.backlog != nil && !m.hasBacklog() || s.queueLevel.Load() != levelEmpty {
 			return false
 		}
 		s.mu.Lock()
@@ -121,7 +122,7 @@ func (s *session) moveQueued(g *shareGroup, to *subscription) (moved bool) {
 		if messages == 0 || bytes < 0 || d.group != g || d.msg.expired(now) || b.sentEarlier(d) || b.commitPending(d) {
 			return false
 		}
-		return (!b.needsDurable(d) || to.hasBacklog()) && to.fitsPacketSize(d.msg.size()) && to.delivers(d.msg.Topic)
+		return to.fitsPacketSize(d.msg.size()) && to.delivers(d.msg.Topic)
 	}
 	s.queueInMemory().dropWhere(movable, func(d delivery) {
 		messages, bytes, moved = messages-1, bytes-d.msg.size(), true

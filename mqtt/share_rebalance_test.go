@@ -20,7 +20,7 @@ func TestIdleSubscriberTakesOverABacklog(t *testing.T) {
 			t.Run(fmt.Sprintf("store %t, joins late %t", inStore, joinsLate), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newDisk().serveIf(t, inStore, quiet())
-					stuck, idle := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "stuck"), 1)), dial(t, s, packets.V5, "idle")
+					stuck, idle := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "stuck"), 1)), mqtttest.Dial(t, s, durableConnect(packets.V5, "idle"))
 					if stuck.Subscribe(sharedT, 1); !joinsLate {
 						idle.Subscribe(sharedT, 1)
 					}
@@ -37,6 +37,19 @@ func TestIdleSubscriberTakesOverABacklog(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStoredBacklogIsNotRebalancedIntoMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newDisk().serve(t, quiet())
+		mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "slow"), 1)).Subscribe(sharedT, 1)
+		publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 50, 1)
+		clean := mqtttest.Dial(t, s, cleanConnect(packets.V5, "clean"))
+		clean.Subscribe(sharedT, 1)
+		advance(5 * time.Second)
+		clean.Ping()
+	})
 }
 
 // Strategies that keep messages together do not give up a connected subscriber's backlog.
