@@ -20,7 +20,12 @@ func (s *Server) Disconnect(clientID string, code packets.Code, reason string) e
 	if sess == nil {
 		return ErrNoSession
 	}
-	c := sess.current()
+	sess.mu.Lock()
+	c, held := sess.client, sess.refuseResume()
+	sess.unlock()
+	if held {
+		return s.await(new(storeChanges), DurabilityFsync) // otherwise the next leader could resume it
+	}
 	if c == nil {
 		return ErrNotConnected
 	}

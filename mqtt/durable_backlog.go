@@ -67,6 +67,7 @@ type backlog struct {
 	connection  uint64       // the number of the current or awaited connection; 0 if that cannot be kept
 	earlierAcks *earlierAcks // nil if there are none
 	queuesQoS0  atomic.Bool  // QoS 0 messages are queued although the session is not online
+	refused     bool         // the awaited connection may not be resumed
 	resumed     bool         // the current connection was resumed, and its node has listed the unfinished deliveries
 
 	// Changes made under the session's lock, committed by unlock.

@@ -193,6 +193,9 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {
 		return
 	}
+	if reason == DropQueueFull && d.qos > 0 { // only a closed connection can tell the client
+		s.refuseResume()
+	}
 	if reason == DropQueueFull {
 		s.warnFull()
 	}

@@ -77,7 +77,23 @@ func (s *session) awaits(connection uint64) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.isAwaited() && s.backlog.connection == connection && !s.ended && s.server.awaited.open.Load()
+	return s.isAwaited() && s.backlog.connection == connection && s.mayBeResumed()
+}
+
+func (s *session) mayBeResumed() bool {
+	return !s.backlog.refused && !s.ended && s.server.awaited.open.Load()
+}
+
+// refuseResume has the connection of an awaited session closed instead of resumed, and reports whether there is one. The
+// session's timers still start when the wait ends. s.mu is held.
+func (s *session) refuseResume() bool {
+	if !s.isAwaited() || !s.mayBeResumed() {
+		return false
+	}
+	s.backlog.refused = true
+	s.server.pendingWills.storeAwaited(s.clientID)
+	s.save(nil)
+	return true
 }
 
 // setConnection records the stored session's connection, which is nil if it has none. s.mu is held.
@@ -91,7 +107,7 @@ func (s *session) setConnection(c *Client) {
 	if b.resumed { // to the next connection, the resumed one is an earlier one too
 		b.sentBefore, b.resumed = b.sent, false
 	}
-	b.connection = c.connectionNumber()
+	b.connection, b.refused = c.connectionNumber(), false
 	b.queuesQoS0.Store(c != nil && c.Resumed()) // it is not online yet
 	s.forgetEarlierAcks()
 }
@@ -124,7 +140,7 @@ func (a *awaitedSessions) run() {
 	sessions, wills := a.sessions, a.wills
 	a.sessions, a.wills = nil, nil
 	for _, c := range wills {
-		s.pendingWills.storeAwaited(c)
+		s.pendingWills.storeAwaited(c.clientID)
 	}
 	missing := 0
 	for _, sess := range sessions {
@@ -173,21 +189,24 @@ func (s *session) stopAwaiting() {
 	s.scheduleLocked()
 }
 
+// notDue is later than any Will Message, and can still be extended.
+const notDue = instant(forever / 2)
+
 // loadAwaited adds the Will Message of an awaited clean session, and returns its client. It is not due until startAwaited.
 func (pw *pendingWills) loadAwaited(from *StoredSession) *Client {
 	c := pw.server.storedWillClient(from)
 	pw.mu.Lock()
 	defer pw.mu.Unlock()
-	pw.add(c, instant(forever/2))
+	pw.add(c, notDue)
 	return c
 }
 
-// storeAwaited gives such a Will Message its own record, unless its client has returned.
-func (pw *pendingWills) storeAwaited(c *Client) {
+// storeAwaited gives such a Will Message its own record, unless it has one or its client has returned.
+func (pw *pendingWills) storeAwaited(clientID string) {
 	pw.mu.Lock()
 	defer pw.mu.Unlock()
-	if pw.byID[c.clientID].client == c {
-		pw.server.addWillRecord(c)
+	if p := pw.byID[clientID]; p.due == notDue && p.client.willRecord() == nil {
+		pw.server.addWillRecord(p.client)
 	}
 }
 

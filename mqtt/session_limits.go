@@ -65,7 +65,7 @@ func (s *session) ownLimits() queueLimits {
 			return queueLimits{messages: o.MaximumMessages, bytes: o.MaximumBytes, policy: o.QueuePolicy}
 		}
 	}
-	if s.durable() {
+	if s.durable() || s.backlog != nil && s.server.keepsConnections() { // a stored clean session must last through a pause
 		return queueLimits{messages: c.MaximumDurableQueueMessages, bytes: c.MaximumDurableQueueBytes, policy: c.QueuePolicy}
 	}
 	return queueLimits{messages: c.MaximumQueueMessages, bytes: c.MaximumQueueBytes, policy: c.QueuePolicy}

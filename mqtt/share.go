@@ -224,7 +224,8 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	online := func(m *subscription) bool {
 		return m.isConnected() && (!among.connected || draining || !m.busy()) && able(m)
 	}
-	keeps := func(m *subscription) bool { return m.qos > 0 && able(m) }
+	resumes := func(m *subscription) bool { return !again && m.session.awaitsResume() && able(m) }
+	keeps := func(m *subscription) bool { return m.qos > 0 && able(m) || m.qos == 0 && resumes(m) }
 	s := pub.router.server
 	hasRoom := func(m *subscription) bool { return m.hasRoom(among.size, moves) }
 	c := choice{server: s, start: g.start(s.current.Load().SharedStrategy, pub.arrived), origin: origin, topic: topic, arrived: pub.arrived}
@@ -237,7 +238,12 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 		before := g.subscribers.changes.Load()
 		c.connected = true
 		if qos == 0 {
-			if m := g.choose(&c, online); m != nil || g.subscribers.changes.Load() == before {
+			m := g.choose(&c, online)
+			if m == nil && s.awaited.open.Load() {
+				c.connected = false
+				m = g.choose(&c, resumes)
+			}
+			if m != nil || g.subscribers.changes.Load() == before {
 				return m
 			}
 			continue

@@ -81,6 +81,20 @@ func TestConnectionIsNotResumed(t *testing.T) {
 			c.leader.crash()
 			c.elect(c.nodes[1])
 		}, want: resume.SessionChanged},
+		"an operator has disconnected it, and the leader has changed again": {after: func(c *cluster, _ *mqtttest.Client) {
+			if err := c.leader.Disconnect("c", 0, ""); err != nil {
+				c.t.Error(err)
+			}
+			c.leader.crash()
+			c.elect(c.nodes[1])
+		}, want: resume.SessionChanged},
+		"its queue has overflowed": {before: func(c *cluster, client *mqtttest.Client) {
+			client.Subscribe("t", 1)
+			c.options.Capabilities.MaximumDurableQueueMessages = 1
+		}, after: func(c *cluster, _ *mqtttest.Client) {
+			c.leader.Publish("t", []byte("queued"), false, 1)
+			c.leader.Publish("t", []byte("dropped"), false, 1)
+		}, want: resume.SessionChanged},
 		"its user is revoked":      {after: func(*cluster, *mqtttest.Client) { revoked.Store(true) }, want: resume.Refused},
 		"the cluster was restored": {before: func(c *cluster, _ *mqtttest.Client) { c.lineage = "restored" }, want: resume.OtherCluster},
 		"the setting is none":      {before: func(c *cluster, _ *mqtttest.Client) { c.mode = resume.None }, want: resume.NotEligible},
@@ -267,6 +281,26 @@ func TestReconnectAfterAResumeGetsDUP(t *testing.T) {
 			t.Error("the message is sent again without DUP")
 		}
 	})
+}
+
+func TestLateResumeMissesNothing(t *testing.T) {
+	for _, tt := range []struct {
+		filter               string
+		subscribed, messages byte // QoS
+	}{{"t", 1, 1}, {"$share/g/t", 0, 0}, {"$share/g/t", 0, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, resume.All)
+			c.options.Capabilities.MaximumQueueMessages = 1
+			c.elect()
+			client := c.dialAt(0, device("c", 0))
+			client.Subscribe(tt.filter, tt.subscribed)
+			c.failOver(c.nodes[1])
+			c.leader.Publish("t", []byte("first"), false, tt.messages)
+			c.leader.Publish("t", []byte("second"), false, tt.messages)
+			c.link(c.nodes[0])
+			expect(t, client, "first", "second")
+		})
+	}
 }
 
 func TestShutdownLosesNoQoS0Message(t *testing.T) {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/acme"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/certificates"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
 	"github.com/linnetmq/linnet/internal/conninfo"
+	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -92,6 +94,11 @@ func (b *broker) AcceptStream(listener string, conn net.Conn) error {
 		}
 		if err := b.certs.Recheck(listener, state); err != nil {
 			return fmt.Errorf("%w; use the same tls settings and files on all nodes", err)
+		}
+		if stream, ok := conn.(resume.Stream); ok && stream.Request() != nil { // its handshake may be long ago
+			if err := b.certs.CheckDates(listener, state, time.Now()); err != nil {
+				return err
+			}
 		}
 	}
 	return b.EstablishConnection(listener, conn)

@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"crypto/tls"
+	"fmt"
 	"sync"
 	"time"
 
@@ -38,6 +39,22 @@ func (s *Set) AddRevocations(srv *mqtt.Server) error {
 func (s *Set) Recheck(listener string, state *tls.ConnectionState) error {
 	if c := s.all()[listener]; c != nil {
 		return c.current.Load().recheck(state, c.acme.Internal())
+	}
+	return nil
+}
+
+// CheckDates returns an error if a handshake with this client certificate would fail now, because it, one of its CAs or a
+// revocation list has expired. Recheck ignores that, since it does not end a connection.
+func (s *Set) CheckDates(listener string, state *tls.ConnectionState, now time.Time) error {
+	for _, chain := range state.VerifiedChains {
+		for _, cert := range chain {
+			if now.After(cert.NotAfter) {
+				return fmt.Errorf("the certificate of %q has expired", cert.Subject)
+			}
+		}
+	}
+	if c := s.all()[listener]; c != nil && len(state.VerifiedChains) > 0 {
+		return c.current.Load().Outdated()
 	}
 	return nil
 }
