@@ -19,7 +19,7 @@ sized_tests() {
 run() {
 	case $1 in
 	regression | fuzz) make "$1" ;;
-	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
+	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|ConsumerGroupHistories|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt &&
 			long "$(sized_tests topics hooks cmd)" ./topics ./hooks/... ./cmd/... &&
@@ -29,7 +29,7 @@ run() {
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
-	cluster) long 'TestCluster|TestFailoverWithHistory|TestBatching' ./test/crash ;;
+	cluster) long 'TestCluster|TestFailoverWithHistory|TestBatching|TestConsumerGroup' ./test/crash ;;
 	configuration) long 'CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)' ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
