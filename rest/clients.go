@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -180,7 +181,7 @@ func (api *clientAPI) clientOperations(a huma.API) {
 		id: "deleteClients", method: http.MethodDelete, path: "/clients", scope: ScopeAdmin, tag: "clients",
 		summary: "Delete the sessions that match a selection",
 		description: "Works like deleteClient, one page at a time. Repeat the request with the returned cursor until no cursor is returned. At least one of " +
-			"search, username, listener, address, tenant and connected is required.",
+			"search, username, listener, address, tenant and connected is required. The queues of consumer groups are skipped.",
 	}, api.deleteClients)
 }
 
@@ -198,7 +199,8 @@ func (api *clientAPI) deleteClients(ctx context.Context, in *deleteClientsInput)
 	}
 	out := apitypes.DeletedPage{Next: page.Next}
 	for i := range page.Sessions {
-		if api.deleteSession(page.Sessions[i].ClientID) == nil { // an error means that the session is already gone
+		id := page.Sessions[i].ClientID
+		if !strings.HasPrefix(id, mqtt.ConsumerGroupPrefix) && api.deleteSession(id) == nil { // an error means that the session is already gone
 			out.Deleted++
 		}
 	}
