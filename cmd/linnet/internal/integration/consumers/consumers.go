@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -160,16 +161,57 @@ func (set *Set) TenantResource(undeclare func(name string) error) mqtt.TenantRes
 		Delete: func(ctx context.Context, t *mqtt.Tenant) error {
 			for _, d := range set.ofTenant(t) {
 				set.stop(d.config.Name)
-				if _, err := d.deadLetters.Bridge.DeleteRefused(ctx); err != nil {
-					return fmt.Errorf("delete the dead letters of consumer group %s: %w", d.config.Name, err)
-				}
 				if err := undeclare(d.config.Name); err != nil {
 					set.log.Warn("cannot remove the consumer group of a deleted tenant from the configuration", "group", d.config.Name, "err", err)
 				}
 			}
-			return nil
+			return set.deleteDeadLetters(ctx, t.Namespace())
 		},
 	}
+}
+
+// deleteDeadLetters deletes the dead letters with a tenant's topics, also those of groups that are no longer declared or
+// now have another tenant.
+func (set *Set) deleteDeadLetters(ctx context.Context, ns *mqtt.Namespace) error {
+	queues, err := set.allDeadLetters()
+	for _, queue := range queues {
+		var ids []uint64
+		failed := queue.Refused(0, func(r *bridge.Refused) bool {
+			if _, inside := ns.Local(r.Message.Topic); inside {
+				ids = append(ids, r.ID)
+			}
+			return true
+		})
+		if failed == nil && len(ids) > 0 {
+			_, failed = queue.DeleteRefused(ctx, ids...)
+		}
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("delete the dead letters of %s: %w", queue.Name(), failed))
+		}
+	}
+	return err
+}
+
+// allDeadLetters adds the dead-letter queues that removed groups have left in the store to DeadLetters.
+func (set *Set) allDeadLetters() ([]*bridge.Bridge, error) {
+	all := set.DeadLetters()
+	store, ok := set.server.Options().Store.(interface{ Notebooks() ([]string, error) })
+	if !ok {
+		return all, nil
+	}
+	notebooks, err := store.Notebooks()
+	for _, notebook := range notebooks {
+		name := strings.TrimPrefix(notebook, "refused:")
+		isOpen := slices.ContainsFunc(all, func(b *bridge.Bridge) bool { return b.Name() == name })
+		if isOpen || !strings.HasPrefix(name, bridge.ConsumersPrefix) {
+			continue
+		}
+		queue, found, failed := bridge.OpenRemoved(set.server, name)
+		if err = errors.Join(err, failed); found {
+			all = append(all, queue)
+		}
+	}
+	return all, err
 }
 
 func (set *Set) ofTenant(t *mqtt.Tenant) []declared {
