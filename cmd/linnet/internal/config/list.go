@@ -121,7 +121,7 @@ func (c *Config) FileIsEmpty() bool {
 	return err == nil && len(bytes.TrimSpace(text)) == 0
 }
 
-// ErrEmptyFile is the error for a configuration file that had content before, or may have had.
+// ErrEmptyFile is the error for a configuration file that had content before.
 var ErrEmptyFile = errors.New("the configuration file is empty; restore it, or write a comment in it to use the defaults")
 
 // Read reads the list from the file that c is from. raw is the whole file.

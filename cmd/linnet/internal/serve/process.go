@@ -90,11 +90,12 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := p.load()
-	if err == nil {
-		err = revisions.CheckFirstStart(cfg)
-	}
 	if err != nil {
 		return err
+	}
+	if revisions.MayHaveLostDataDir(cfg) { // not an error, because a container can start this way every time
+		cli.Eprintf(std.Err, "linnet: warning: %s is empty, so the broker uses its defaults and a new data directory; "+
+			"if that is not intended, stop it and restore the file\n", cfg.SourceFile())
 	}
 	if os.Getenv(inheritVariable) == inheritCheck {
 		// The running process could not start again with invalid files either. It validates a cluster's settings itself.

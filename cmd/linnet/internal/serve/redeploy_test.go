@@ -105,8 +105,8 @@ func TestStartRefusesAnEmptiedFile(t *testing.T) {
 			t.Errorf("after %q: %v", text, err)
 		}
 		// The file may have named the data directory, which has its history.
-		if cfg, _ := config.Parse(r.current.FileName, nil); !errors.Is(revisions.CheckFirstStart(cfg), config.ErrEmptyFile) {
-			t.Error("the broker would start with another data directory")
+		if cfg, _ := config.Parse(r.current.FileName, nil); !revisions.MayHaveLostDataDir(cfg) {
+			t.Error("the broker would start with another data directory, without a warning")
 		}
 	}
 }

@@ -130,16 +130,8 @@ func DiscardLost(dataDir string, ids []string) (removed []string, err error) {
 	return removed, h.Save(dataDir)
 }
 
-// CheckFirstStart returns an error if the configuration file is empty, and may have named another data directory before.
+// MayHaveLostDataDir reports whether the configuration file is empty, and may have named another data directory before.
 // That one has its history, but cannot be found.
-func CheckFirstStart(cfg *config.Config) error {
-	if cfg.DataDir != config.DefaultData || !cfg.FileIsEmpty() {
-		return nil
-	}
-	h, err := LoadConfigHistory(cfg.DataDir)
-	usedByEarlierRelease := h.Path == "" && datadir.Exists(cfg.DataDir, datadir.LockFile)
-	if err != nil || h.isOf(cfg) || usedByEarlierRelease {
-		return err
-	}
-	return fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
+func MayHaveLostDataDir(cfg *config.Config) bool {
+	return cfg.DataDir == config.DefaultData && cfg.FileIsEmpty() && !datadir.Exists(cfg.DataDir, datadir.LockFile)
 }
