@@ -21,10 +21,11 @@ run() {
 	regression | fuzz) make "$1" ;;
 	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|ConsumerGroupHistories|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
-		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt &&
-			long "$(sized_tests topics hooks cmd)" ./topics ./hooks/... ./cmd/... &&
-			long . ./hooks/storage/... &&
-			long '^Test(CutConnections|Kill|PowerCut|DamagedFiles)$' ./test/crash
+		local status=0
+		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt || status=1
+		long "$(sized_tests topics hooks cmd rest internal)" ./topics ./hooks/... ./cmd/... ./rest/... ./internal/... || status=1
+		long . ./hooks/storage/... || status=1
+		long '^Test(CutConnections|Kill|PowerCut|DamagedFiles)$' ./test/crash && return $status
 		;;
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;

@@ -54,7 +54,7 @@ func newImportUsers(std cli.Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&im.merge, "merge", false, "leave the fields of existing objects that the file omits unchanged")
 	cmd.Flags().BoolVar(&im.dryRun, "dry-run", false, "check the file and show what it would change, without changing anything")
 	cmd.Flags().BoolVar(&im.moveUsers, "move-users", false, "allow the file to take users out of their tenant")
-	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "login `method` of new users for whom the file has none: password, certificate or any")
+	cmd.Flags().StringVar(&im.loginMethod, "login-method", "", "set this login `method` for all users in the file: password, certificate or any")
 	cmd.Flags().BoolVar(&im.replaceCommon, "replace-common-rules", false, "for acl and emqx, allow removing the common and anonymous rules of an earlier import")
 	return cmd
 }

@@ -2,6 +2,7 @@ package userapi
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ type importInput struct {
 	Merge       bool   `query:"merge" doc:"If true, an existing object keeps the fields that the file omits. Otherwise it is replaced completely."`
 	DryRun      bool   `query:"dry_run" doc:"If true, the file is checked and the result is reported, but nothing changes."`
 	MoveUsers   bool   `query:"move_users" doc:"If true, the file may take users out of their tenant. Otherwise that is an error."`
-	LoginMethod string `query:"login_method" enum:"any,password,certificate" doc:"The login method of new users for whom the file has neither login_method nor certificates_from."`
+	LoginMethod string `query:"login_method" enum:"any,password,certificate" doc:"The login method of all users in the file, whatever the file or the database has for them."`
 	request     huma.Context
 }
 
@@ -105,7 +106,7 @@ type importer struct {
 	merge       bool
 	dryRun      bool
 	moveUsers   bool
-	loginMethod userdb.LoginMethod // the default for new users
+	loginMethod userdb.LoginMethod // replaces that of every user, unless it is ""
 	summary     userdb.ImportSummary
 	canceled    func() error
 	objects     atomic.Int64
@@ -133,20 +134,11 @@ func (im *importer) put(e *entry) error {
 	}
 	return e.write(func(o userdb.Object) error {
 		if u, ok := o.(*userdb.User); ok {
-			im.applyLoginMethod(u)
+			u.LoginMethod = cmp.Or(im.loginMethod, u.LoginMethod)
 			if err := im.summarize(u); err != nil {
 				return err
 			}
 		}
 		return im.tx.PutOnce(o)
 	})
-}
-
-func (im *importer) applyLoginMethod(u *userdb.User) {
-	if im.loginMethod == "" || u.LoginMethod != "" || !u.CertificatesFrom.IsZero() {
-		return
-	}
-	if _, err := im.tx.User(u.Name); errors.Is(err, userdb.ErrNotFound) {
-		u.LoginMethod = im.loginMethod
-	}
 }
