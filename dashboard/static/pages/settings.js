@@ -1,7 +1,7 @@
 // The Settings page: forms for what can change at run time, stored changes, and all settings with their sources.
 
 import { every, get, send } from '../api.js';
-import { ask, attempt } from '../dialog.js';
+import { ask, attempt, confirmDisconnect } from '../dialog.js';
 import { h, put, say } from '../dom.js';
 import { date, visible } from '../format.js';
 import { restartNote, settingsForm } from '../forms/settings.js';
@@ -32,10 +32,10 @@ export function settings({ root, rest, query, signal }) {
 /** @param {() => void} changed */
 function storedChanges(changed) {
   const reset = async (/** @type {API.StoredChange} */ c) => {
-    const effect = /^(access\.|tenants\.|listeners\/)/.test(c.id) ? ' This changes who can connect, and can disconnect clients.' : c.id.startsWith('history/') ? ' A lower retention limit permanently deletes messages.' : '';
+    const effect = /^(access\.|tenants\.|listeners\/)/.test(c.id) ? ' This changes who can connect.' : c.id.startsWith('history/') ? ' A lower retention limit permanently deletes messages.' : '';
     if (!await ask(`Reset ${visible(c.id)}?`, `The stored change will be discarded, and the configuration file or the default will apply.${effect}`, 'Discard change')) return;
     await attempt(async () => {
-      const done = await send('POST', 'config/changes/reset', { body: { ids: [c.id] } });
+      const done = await confirmDisconnect((query) => send('POST', 'config/changes/reset', { query, body: { ids: [c.id] } }));
       return `Reset ${done.reset.map(visible).join(', ')}.${restartNote(done.waiting_for_restart)}`;
     });
     changed();

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/linnetmq/linnet/internal/apitypes"
 )
@@ -30,7 +31,7 @@ func (c *Config) NewListenerChange(id string, settings map[string]string) (Store
 			settings[key] = value
 		}
 	}
-	l := Listener{Protocol: settings["protocol"]}
+	l := Listener{Protocol: strings.ToLower(settings["protocol"])}
 	if l.Secure() && c.CanHaveCA() {
 		byDefault("tls.internal_ca", "true")
 	}
@@ -57,7 +58,19 @@ func (c *Config) ListenerChange(l *Listener, settings map[string]string) (Stored
 		edited.Path = "" // it is filled in again if it applies
 	}
 	text, err := SetEntryValues(ListenerList, entryYAML(edited.keys(), ListenerList.in(c).fresh()), settings)
-	return StoredChange{Key: string(ListenerList), Name: l.ID, Text: text}, cmp.Or(err, l.checkEditable(settings))
+	return StoredChange{Key: string(ListenerList), Name: l.ID, Text: text}, cmp.Or(err, l.checkEditable(settings), l.checkKeepsSocket(text))
+}
+
+// checkKeepsSocket returns an error if the text of a listener would create a Unix socket, or move or change that of l.
+func (l *Listener) checkKeepsSocket(text string) error {
+	var next Listener
+	keys := next.keys()
+	keys.reset()
+	(&decoder{positions: map[string]Place{}}).document([]byte(text), "", Group(keys)) // merging it reports the problems
+	if next.Protocol == Unix && (l.Protocol != Unix || next.Address != l.Address || next.UnixMode != l.UnixMode) {
+		return errors.New("the API does not accept Unix sockets; edit the configuration file to use one")
+	}
+	return nil
 }
 
 // checkEditable refuses settings that concern the host's files, or would send a saved secret to a new address. Removing a file is allowed.
@@ -69,8 +82,6 @@ func (l *Listener) checkEditable(settings map[string]string) error {
 		switch k, value := keys.find(path), settings[path]; {
 		case path == "id":
 			problems.Add(Place{}, path, "a listener cannot be renamed; add another, and delete this one")
-		case path == "protocol" && value == Unix, l.Protocol == Unix && slices.Contains([]string{"address", "unix_mode"}, path):
-			problems.Add(Place{}, path, "the API does not accept Unix sockets; edit the configuration file to use one")
 		case k == nil, readsHost(k) && value != "": // all the settings in a list are files
 			problems.Add(Place{}, path, noFileSettings+"; for a certificate, use tls.cert_pem and tls.key_pem")
 		case isSecret(k) && value == hiddenText:
@@ -125,4 +136,11 @@ func (all StoredChanges) CheckNoListeners() error {
 	}
 	return errors.New(`the nodes of a cluster take their listeners only from their files; copy the listeners from "linnet config export --secrets" ` +
 		`into the file, and run "linnet config reset listeners"`)
+}
+
+// CanDisconnect reports whether changing or resetting a setting or an entry, given by its ID, needs a confirmation if it disconnects
+// clients. Those that release 0.5 can change never do.
+func CanDisconnect(id string) bool {
+	key, _, _ := strings.Cut(id, "/") //arch:ok not a topic
+	return isUnder(key, []string{string(ListenerList), "tenants", "access.anonymous", "access.client_ids"})
 }

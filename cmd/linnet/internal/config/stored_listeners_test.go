@@ -37,6 +37,8 @@ func TestNewListener(t *testing.T) {
 		{"", "protocol=tcp", "conflicts with listeners[0]"},
 		{"", "adress=:9", "did you mean address?"},
 		{"", "protocol=unix address=/run/a", "does not accept Unix sockets"},
+		{"", "protocol=Unix address=/run/a", "does not accept Unix sockets"},
+		{"", "protocol=TLS", "internal_ca true optional common_name"},
 		{"", "acl_file=/etc/passwd", "name a file"},
 		{"", "protocol=tls tls[key_file]=k", "name a file"},
 		{"", "protocol=tls tls.certificates.key_file=k", "name a file"},

@@ -212,7 +212,7 @@ func (r *reloader) checkSurvivesReload(changes config.StoredChanges, edits []con
 
 // resetStored discards the stored changes with the given IDs, or all, and returns their IDs. It works even if run-time
 // changes are turned off, since it only brings the broker closer to its file.
-func (r *reloader) resetStored(ids []string) (removed []string, done rest.Reloaded, err error) {
+func (r *reloader) resetStored(ids []string, disconnect bool) (removed []string, done rest.Reloaded, err error) {
 	defer r.lock(byChange)()
 	lost, failed := revisions.DiscardLost(r.current.DataDir, ids)
 	remaining, removed, err := r.current.Stored().Without(ids...)
@@ -226,6 +226,7 @@ func (r *reloader) resetStored(ids []string) (removed []string, done rest.Reload
 	if err != nil {
 		return nil, done, fmt.Errorf("the remaining configuration would not be valid: %w", err)
 	}
+	r.asks = !disconnect && slices.ContainsFunc(removed, config.CanDisconnect)
 	if slices.Contains(ids, config.DatabaseSetting) { // naming the setting is a change of its value
 		protect := r.protect
 		r.protect = nil

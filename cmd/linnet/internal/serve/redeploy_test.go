@@ -69,7 +69,7 @@ func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	if err := f.deploy("# no bridges\n"); err == nil || !strings.Contains(err.Error(), "config reset rules/r") {
 		t.Fatalf("the reload returns %v", err)
 	}
-	_, _, err := f.reloader.resetStored([]string{"rules/r"})
+	_, _, err := f.reloader.resetStored([]string{"rules/r"}, false)
 	if mustSucceed(t, err, f.reloader.Reload()); len(f.reloader.config().Rules) > 0 {
 		t.Error("the rule is still in effect")
 	}

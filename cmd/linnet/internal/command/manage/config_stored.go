@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/apitypes"
 )
@@ -131,13 +131,13 @@ func newExportChanges(std cli.Streams) *cobra.Command {
 
 func newResetChanges(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
-	var all bool
+	var all, yes bool
 	cmd := apiCommand("reset [ID...]", "Discard stored changes, so that the configuration file applies again",
 		"Discard stored changes by their ID, list or section. A deleted entry or account\n"+
 			"comes back if the file has it. This also works while a single broker is stopped.", f, 0, math.MaxInt,
 		func(ctx context.Context, api *apiClient, ids []string) error {
 			var done apitypes.ResetResult
-			if err := api.call(ctx, http.MethodPost, "/config/changes/reset", nil, map[string]any{"ids": append([]string{}, ids...), "all": all}, &done); err != nil {
+			if err := api.callAsking(ctx, std, yes, http.MethodPost, "/config/changes/reset", map[string]any{"ids": append([]string{}, ids...), "all": all}, &done); err != nil {
 				return err
 			}
 			return showReset(std, f.json, done)
@@ -149,6 +149,7 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 		return nil
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "discard all stored changes")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, disconnectUsage)
 	cmd.Example = "  linnet config reset rules/hot limits\n  linnet config reset --all --data /var/lib/linnet"
 	return withOffline(cmd, f.isStopped, func(ids []string) error {
 		removed, err := resetStopped(f.data, ids)

@@ -30,7 +30,7 @@ type Editor struct {
 	// Internal returns the certificates from the broker's CA, or nil.
 	Internal func() *authority.Served
 	// Reset discards the stored changes with the given IDs, or all of them.
-	Reset func(ids []string) (removed []string, done rest.Reloaded, err error)
+	Reset func(ids []string, disconnect bool) (removed []string, done rest.Reloaded, err error)
 }
 
 type api struct {
@@ -49,7 +49,9 @@ func (e Editor) Manage(o *rest.Options) {
 		patch.Errors = append(patch.Errors, http.StatusPreconditionFailed, http.StatusPreconditionRequired)
 		huma.Register(h.API, patch, a.changeSettings)
 		huma.Register(h.API, h.Describe("listStoredChanges", http.MethodGet, "/config/changes", "List and export the stored changes"), a.listChanges)
-		huma.Register(h.API, a.change("resetStoredChanges", http.MethodPost, "/config/changes/reset", "Discard stored changes"), a.reset)
+		reset := a.change("resetStoredChanges", http.MethodPost, "/config/changes/reset", "Discard stored changes")
+		reset.Errors = append(reset.Errors, http.StatusPreconditionRequired)
+		huma.Register(h.API, reset, a.reset)
 		huma.Register(h.API, h.Describe("listEndpoints", http.MethodGet, "/config/endpoints", "List what devices need in order to connect"), a.listEndpoints)
 		a.registerForms()
 		a.registerAccounts()
@@ -114,7 +116,7 @@ func (a *api) changeSettings(ctx context.Context, in *settingsInput) (*body[rest
 	if err != nil {
 		return nil, problem(invalid(err))
 	}
-	in.Disconnect = in.Disconnect || !config.Affects(slices.Collect(maps.Keys(in.Body.Settings)), "access", "tenants") // nothing else decides who may connect
+	in.Disconnect = in.Disconnect || !slices.ContainsFunc(slices.Collect(maps.Keys(in.Body.Settings)), config.CanDisconnect)
 	done, err := a.editor(in.Confirmation)(func(cfg *config.Config) ([]config.StoredChange, error) {
 		values := cfg.Values()
 		for key, want := range in.Body.Expected {
@@ -147,11 +149,16 @@ type resetRequest struct {
 	All bool     `json:"all,omitempty" doc:"Discard all stored changes."`
 }
 
-func (a *api) reset(ctx context.Context, in *body[resetRequest]) (*body[apitypes.ResetResult], error) {
+type resetInput struct {
+	Confirmation
+	Body resetRequest
+}
+
+func (a *api) reset(ctx context.Context, in *resetInput) (*body[apitypes.ResetResult], error) {
 	if in.Body.All == (len(in.Body.IDs) > 0) {
 		return nil, huma.Error422UnprocessableEntity("set either ids or all")
 	}
-	removed, done, err := a.Reset(in.Body.IDs)
+	removed, done, err := a.Reset(in.Body.IDs, in.Disconnect)
 	a.host.Audit(ctx, slog.Any("changes", removed))
 	return &body[apitypes.ResetResult]{apitypes.ResetResult{Reset: append([]string{}, removed...), WaitingForRestart: done.WaitingForRestart}}, problem(err)
 }
