@@ -17,7 +17,8 @@ import (
 type Broker interface {
 	// Exists reports whether there may be a broker to ask.
 	Exists() bool
-	HasCA(ctx context.Context) bool
+	// HasCA fails if a broker responds, but does not say.
+	HasCA(ctx context.Context) (bool, error)
 	// Revoke and List print their results.
 	Revoke(ctx context.Context, name, serial string) (found bool, err error)
 	List(ctx context.Context, expiring, asJSON bool) error
@@ -34,6 +35,7 @@ const (
 // checkRevoked fails if the broker still accepts one of the certificates that the list in a file revokes.
 func checkRevoked(ctx context.Context, std cli.Streams, b Broker, revoked []*x509.Certificate, file string) error {
 	if !b.Exists() {
+		cli.Eprintf(std.Err, "linnet: found no running broker, so it is not verified that one applies the list; to check that, repeat this with --data or --api\n")
 		return nil
 	}
 	deadline := time.Now().Add(crlTimeout)

@@ -37,7 +37,7 @@ func newTestCA(t *testing.T, args ...string) testCA {
 func (ca testCA) path(name string) string { return filepath.Join(ca.dir, name) }
 
 func (ca testCA) run(args ...string) error {
-	cmd := NewCommand(cli.Streams{Out: io.Discard}, withoutBroker)
+	cmd := NewCommand(cli.Streams{Out: io.Discard, Err: io.Discard}, withoutBroker)
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
 	cmd.SetArgs(append(args, "--dir", ca.dir))
 	return cmd.Execute()

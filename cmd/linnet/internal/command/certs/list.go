@@ -45,8 +45,10 @@ func newListCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cob
 				return broker.List(cmd.Context(), expiring, asJSON)
 			case noDirectory != nil:
 				return noDirectory
-			case !named && broker.HasCA(cmd.Context()):
-				cli.Eprintf(std.Err, "linnet: listing the CA in %s; for the broker's own CA, add --broker\n", dir)
+			case !named:
+				if hasCA, _ := broker.HasCA(cmd.Context()); hasCA { // this is only a hint
+					cli.Eprintf(std.Err, "linnet: listing the CA in %s; for the broker's own CA, add --broker\n", dir)
+				}
 			}
 			all, err := listIssued(dir)
 			if err != nil {

@@ -121,9 +121,14 @@ func (r *revocation) run(ctx context.Context, onlyDirectory bool) error {
 		}
 		matches = func(c *x509.Certificate) bool { return c.SerialNumber.Cmp(number) == 0 }
 	}
+	if onlyDirectory {
+		return r.inDirectory(ctx, matches)
+	}
 	noDirectory := requireCA(r.dir)
-	switch {
-	case onlyDirectory, noDirectory == nil && !r.broker.HasCA(ctx):
+	switch hasCA, err := r.broker.HasCA(ctx); {
+	case noDirectory == nil && err != nil:
+		return errors.Join(r.inDirectory(ctx, matches), fmt.Errorf("certs: nothing was revoked in the broker's own CA; to use only the directory, pass --dir: %w", err))
+	case noDirectory == nil && !hasCA:
 		return r.inDirectory(ctx, matches)
 	case !r.broker.Exists():
 		return fmt.Errorf("%w; for the broker's own CA, start the broker, or pass --data or --api", noDirectory)

@@ -48,9 +48,16 @@ func (b *CertsBroker) call(ctx context.Context, method, path string, query url.V
 	return api.call(ctx, method, certificatesPath+path, query, in, out)
 }
 
-// HasCA reports whether the broker is known to have a CA of its own.
-func (b *CertsBroker) HasCA(ctx context.Context) bool {
-	return b.Exists() && b.call(ctx, http.MethodGet, "/ca", nil, nil, nil) == nil
+// HasCA reports whether the broker has a CA of its own. It fails if a broker responds, but does not say.
+func (b *CertsBroker) HasCA(ctx context.Context) (bool, error) {
+	if !b.Exists() {
+		return false, nil
+	}
+	err := b.call(ctx, http.MethodGet, "/ca", nil, nil, nil)
+	if errors.As(err, new(*apiError)) && !isNotFound(err) {
+		return false, err
+	}
+	return err == nil, nil
 }
 
 // Revoke revokes certificates of the broker's CA by their user or serial number, and reports whether there were any.

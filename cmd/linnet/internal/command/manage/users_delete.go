@@ -53,7 +53,7 @@ func (c objectCommands) deleteUser(ctx context.Context, api *apiClient, name str
 	if err := api.call(ctx, http.MethodDelete, path, nil, nil, nil); err != nil {
 		return err
 	}
-	if !user.HasPassword {
+	if !user.HasPassword && user.LoginMethod != userdb.ByCertificate { // the broker knows whether a certificate still works
 		api.warnings = append(api.warnings, fmt.Sprintf("%q had no password, so a certificate or another backend may still authenticate it; "+
 			"to lock it out, use linnet certs revoke or linnet bans add --username", name))
 	}
