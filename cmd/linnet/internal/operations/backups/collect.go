@@ -39,7 +39,7 @@ func collect(cfg *config.Config) (*collection, error) {
 		Omitted: []string{
 			"TLS session ticket keys and access.remember_key, which are generated again",
 			"logs, other backups, and the output of file bridges",
-			"files that the configuration does not name, such as the private key of your CA",
+			"files that the configuration does not name, such as ca.key in a CA's directory",
 		},
 	}}
 	file := cfg.FileName
@@ -49,6 +49,9 @@ func collect(cfg *config.Config) (*collection, error) {
 	c.dataDir, c.configDir = absolute(cfg.DataDir), absolute(filepath.Dir(file))
 	if cfg.Access.UserDatabase && hasLocalStore(c.Engine) {
 		c.Secrets = append(c.Secrets, "the password hashes of the user database")
+	}
+	if hasLocalStore(c.Engine) {
+		c.Secrets = append(c.Secrets, "the private key of the broker's own CA, if it has one")
 	}
 	if c.Engine == config.Redis {
 		c.Omitted = slices.Insert(c.Omitted, 0, `THE STORE, with all sessions, messages and database users: it is in Redis, so back it up with "redis-cli BGSAVE"`)

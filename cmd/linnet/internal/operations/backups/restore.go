@@ -221,6 +221,7 @@ func Omissions(hasKeysAndBans bool) string {
 	if hasKeysAndBans {
 		lacks = ""
 	}
-	return "This backup omits " + lacks + "the configuration and its run-time changes, password and ACL files, certificates, revocations and the admin secret.\n" +
+	return "This backup omits " + lacks + "the configuration and its run-time changes, password, ACL and certificate files, revoked edge certificates and the admin secret.\n" +
+		"It has the user database and the broker's own CA, if there are any, so protect it like a private key.\n" +
 		`To back up the whole broker, run "linnet backup --output FILE".`
 }
