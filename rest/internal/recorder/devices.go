@@ -20,7 +20,8 @@ import (
 //  1. A known client stays in it until it is forgotten, or has been offline for knownRetention. A client is known if it
 //     has connected twice, has left a session, or has its username as its client ID.
 //  2. Any other client may have a random ID. It stays only if it has lost its connection, for oneTimeRetention, and until
-//     a new client that looks the same replaces it. So random IDs take no more entries than they had connections at once.
+//     a new client that looks the same replaces it, from the same host or right afterward. So the random IDs of a host take no
+//     more entries than they had connections at once.
 //  3. At most maximumDevices are offline. Clients that are not known make room first.
 //  4. A restart preserves the entries of the last save. Messages cause no write, and neither does a reconnect.
 
@@ -30,6 +31,8 @@ const (
 	oneTimeRetention = 24 * time.Hour
 	// maximumRemoved is how many IDs are remembered without an entry, so that their second connection makes them known.
 	maximumRemoved = 200_000
+	// maximumCandidates is how many offline clients a login is compared with.
+	maximumCandidates = 32
 )
 
 // device is the entry of a client. Exactly one of client and left is set.
@@ -65,7 +68,7 @@ type likeness struct {
 func likenessOf(id, username, remote string) likeness {
 	like := likeness{username: username, idLength: len(id)}
 	if like.tenant, _ = mqtt.SplitClientID(id); username == "" {
-		like.host = remote[:max(0, strings.LastIndexByte(remote, ':'))]
+		like.host = hostOf(remote)
 	}
 	return like
 }
@@ -142,11 +145,22 @@ func (l *deviceLog) replacedByLocked(cl *mqtt.Client) *device {
 	if len(l.replaceable) == 0 {
 		return nil
 	}
-	if alike := l.replaceable[likenessOf(cl.ID(), cl.Username(), cl.RemoteAddr())]; alike != nil {
-		return deviceIn(alike.Back())
+	alike := l.replaceable[likenessOf(cl.ID(), cl.Username(), cl.RemoteAddr())]
+	if alike == nil {
+		return nil
+	}
+	for e, n := alike.Back(), 0; e != nil && n < maximumCandidates; e, n = e.Prev(), n+1 {
+		if hostOf(deviceIn(e).left.Remote) == hostOf(cl.RemoteAddr()) {
+			return deviceIn(e)
+		}
+	}
+	if last := deviceIn(alike.Back()); time.Since(last.left.At) < lastingTime {
+		return last
 	}
 	return nil
 }
+
+func hostOf(remote string) string { return remote[:max(0, strings.LastIndexByte(remote, ':'))] }
 
 func deviceIn(e *list.Element) *device {
 	d, _ := e.Value.(*device) // the lists hold only devices

@@ -83,7 +83,7 @@ func (d *device) connectionProblem(now, startedAt time.Time) *apitypes.ClientPro
 	case t.disconnects.count >= repeatedDisconnects && now.Sub(t.disconnects.last) < lastingTime:
 		return &apitypes.ClientProblem{Kind: apitypes.ProblemFlapping, At: t.disconnects.last, Text: fmt.Sprintf("disconnected %d times in a row: %s", t.disconnects.count, t.disconnects.reason)}
 	}
-	if left := d.left; d.known && left != nil && left.Unexpected && now.Sub(left.At) < lostTime && min(now.Sub(left.At), now.Sub(startedAt)) >= lastingTime {
+	if left := d.left; left != nil && left.Unexpected && now.Sub(left.At) < lostTime && min(now.Sub(left.At), now.Sub(startedAt)) >= lastingTime {
 		return &apitypes.ClientProblem{Kind: apitypes.ProblemLost, At: left.At, Text: "has not returned: " + left.Reason}
 	}
 	return nil

@@ -315,3 +315,20 @@ func TestProblems(t *testing.T) {
 		})
 	}
 }
+
+// These devices share a user, and have never had to reconnect.
+func TestFirstConnectionThatIsLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		c := f.connect("meter-011", "fleet")
+		f.wait(lastingTime)
+		c.Close()
+		f.wait(lastingTime)
+		f.r.devices.devices["meter-011"].left.Remote = "192.0.2.11:1"
+		f.connect("meter-021", "fleet")
+		if got, listed := f.r.Device("meter-011"); !listed || got.Problem == nil || got.Problem.Kind != "lost" {
+			t.Errorf("listed: %t, %+v", listed, got)
+		}
+	})
+}
