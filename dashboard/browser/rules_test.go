@@ -3,6 +3,7 @@ package browser
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -78,7 +79,7 @@ func TestWriteRule(t *testing.T) {
 	file := configured(t, before)
 	has := func(want string) {
 		t.Helper()
-		if have, _ := os.ReadFile(file); string(have) != want {
+		if have, _ := os.ReadFile(file); fileStamp.ReplaceAllString(string(have), "") != want {
 			t.Fatalf("the file has\n%s\nwant\n%s", have, want)
 		}
 	}
@@ -142,3 +143,6 @@ func TestRuleWithChangesTurnedOff(t *testing.T) {
 	p.until("a refused test message", `(await import('./dashboard/api.js')).send('POST', 'config/bridges/send', { body: { text: 'name: a', message: { topic: 'a' } } })
 		.then(() => false, (err) => err.message.includes('turned off'))`)
 }
+
+// fileStamp matches the line with which the broker marks a file that it has written.
+var fileStamp = regexp.MustCompile(`(?m)^# linnet: keep this line.*\n`)
