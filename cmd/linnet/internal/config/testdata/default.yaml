@@ -153,6 +153,20 @@ listeners:
   #   unix_mode: ""
   #   # TLS settings. Required for tls, wss, quic and coaps, and optional for http.
   #   tls:
+  #     # Use the broker's own CA. It signs and renews the server certificate, unless you specify another.
+  #     # With verify_client and without client_ca_file, the listener accepts the device certificates from
+  #     # "linnet certs add". See docs/tls.md.
+  #     internal_ca: false
+  #     # Names and addresses that the server certificate from the broker's CA is valid for. Required in a
+  #     # cluster. Default: the host's name and IPv4 addresses, and localhost. Allowed: host names or IP
+  #     # addresses, without a port.
+  #     hosts: []
+  #     # The server certificate and its intermediate certificates in PEM, instead of cert_file. Allowed:
+  #     # certificates in PEM.
+  #     cert_pem: ""
+  #     # Private key for cert_pem, in PEM. The value is never logged or displayed. Allowed: a string; set
+  #     # either key_pem or key_pem_file, not both, and neither with key_pem_env.
+  #     key_pem: ""
   #     # PEM file with the server certificate and its intermediate certificates.
   #     cert_file: ""
   #     # PEM file with the private key for the certificate.
