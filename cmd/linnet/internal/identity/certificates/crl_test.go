@@ -8,15 +8,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/certs"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
+type noBroker struct{ certs.Broker }
+
+func (noBroker) Exists() bool { return false }
+
 // runCerts runs "linnet certs" in a directory.
 func runCerts(t *testing.T, dir string, args ...string) {
 	t.Helper()
-	cmd := certs.NewCommand(cli.Streams{Out: io.Discard})
+	cmd := certs.NewCommand(cli.Streams{Out: io.Discard, Err: io.Discard}, func(*pflag.FlagSet) certs.Broker { return noBroker{} })
 	cmd.SetArgs(append(args, "--dir", dir))
 	if err := cmd.Execute(); err != nil {
 		t.Fatal(err)
