@@ -1,6 +1,8 @@
 package serve
 
 import (
+	"crypto/x509"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -29,4 +31,13 @@ func prepareBrokerCA(p *plan) startFunc {
 		}
 		return running{reload: reload, serve: s.Run, alarms: []alarms.Source{s.Alarms}, metrics: []prometheus.Collector{s}, manage: s.Manage}, nil
 	}
+}
+
+// internalChain returns a listener's certificate from the broker's CA, followed by that CA, or nil.
+func (p *process) internalChain(listener string) []*x509.Certificate {
+	served := p.acme.Internal()
+	if cert := served.Listener(listener); cert != nil {
+		return []*x509.Certificate{cert.Leaf, served.Root}
+	}
+	return nil
 }

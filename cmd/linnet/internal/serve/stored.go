@@ -220,7 +220,7 @@ func prepareStoredChanges(p *plan) startFunc {
 		p.broker.Tenants().OnDelete(p.reload.deleteClientRates)
 		r := p.reload
 		r.server = p.broker.Server
-		editor := configapi.Editor{Current: r.config, Edit: r.edit, EditKeepingClients: r.editKeepingClients, Reset: r.resetStored, Internal: p.acme.Internal}
+		editor := configapi.Editor{Current: r.config, Edit: r.edit, EditKeepingClients: r.editKeepingClients, Reset: r.resetStored, InternalChain: p.internalChain}
 		return running{manage: editor.Manage, reload: m.reload, alarms: []alarms.Source{m.alarms}, metrics: m.collectors()}, nil
 	}
 }

@@ -4,6 +4,7 @@ package configapi
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,7 +15,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
@@ -27,8 +27,8 @@ type Editor struct {
 	Current func() *config.Config
 	// EditKeepingClients is like Edit, but fails with a DisconnectError instead of disconnecting clients.
 	Edit, EditKeepingClients EditFunc
-	// Internal returns the certificates from the broker's CA, or nil.
-	Internal func() *authority.Served
+	// InternalChain returns a listener's certificate and the broker's CA that has signed it, or nil.
+	InternalChain func(listener string) []*x509.Certificate
 	// Reset discards the stored changes with the given IDs, or all of them.
 	Reset func(ids []string, disconnect bool) (removed []string, done rest.Reloaded, err error)
 }

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
+	"encoding/pem"
 	"net"
 	"path/filepath"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
-	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/internal/pemfile"
 )
 
@@ -42,8 +42,8 @@ func (a *api) listEndpoints(context.Context, *struct{}) (*body[endpointList], er
 		l := &cfg.Listeners[i]
 		e := endpoint{ID: l.ID, Protocol: bound.Protocol(), Address: bound.Address(), Path: l.Path, Anonymous: cfg.AnonymousAt(l), Hosts: l.TLS.ACME.Domains, ClientCertificate: l.TLS.VerifyClient}
 		e.DeviceCertificates = l.TLS.TrustsInternalCA() && l.TLS.Identity != ""
-		if served := a.Internal(); served.Listener(l.ID) != nil {
-			e.Hosts, e.CACertificate = authority.HostsOf(served.Listener(l.ID).Leaf), authority.PEM(served.Root)
+		if l.TLS.IsInternal() {
+			e.readChain(a.InternalChain(l.ID), nil)
 		} else if l.TLS.IsPasted() {
 			e.readChain(pemfile.CertificatesIn([]byte(l.TLS.CertPEM)), nil)
 		} else if l.Secure() && l.TLS.UsesFiles() {
@@ -65,12 +65,15 @@ func (e *endpoint) readChain(chain, others []*x509.Certificate) {
 	if len(chain) == 0 {
 		return
 	}
-	e.Hosts = authority.HostsOf(chain[0])
+	e.Hosts = slices.Clone(chain[0].DNSNames)
+	for _, ip := range chain[0].IPAddresses {
+		e.Hosts = append(e.Hosts, ip.String())
+	}
 	roots := slices.DeleteFunc(slices.Concat(chain, others), func(c *x509.Certificate) bool { return !bytes.Equal(c.RawIssuer, c.RawSubject) })
 	if len(roots) == 0 {
 		return
 	}
 	if paths, err := chain[0].Verify(x509.VerifyOptions{Roots: pemfile.Pool(roots), Intermediates: pemfile.Pool(chain[1:])}); err == nil {
-		e.CACertificate = authority.PEM(paths[0][len(paths[0])-1])
+		e.CACertificate = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: paths[0][len(paths[0])-1].Raw}))
 	}
 }
