@@ -20,6 +20,8 @@ var foreignKeys = []struct{ keys, answer string }{
 	{"port host bind bind_address address listen ip interface protocol tcp mqtt server", listenerHint},
 	{"websocket websockets ws wss ws_port websocket_port tls_port ssl tls certfile keyfile cafile cert_file key_file", listenerHint},
 	{"listeners.port listeners.host listeners.bind listeners.bind_address listeners.listen listeners.ip", `use address: ":1883", with an optional host before the colon`},
+	{"listeners.tls.cert", "did you mean cert_file?"},
+	{"listeners.tls.key", "did you mean key_file?"},
 	{"listeners.certfile listeners.cert listeners.keyfile listeners.key", "use tls: {cert_file: FILE, key_file: FILE}"},
 	{"users user username password access.users access.user access.username access.password", users},
 	{"allow_anonymous allow-anonymous access.allow_anonymous", "use access: {anonymous: everybody}"},

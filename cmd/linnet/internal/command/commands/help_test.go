@@ -126,7 +126,7 @@ func TestCompletion(t *testing.T) {
 	t.Parallel()
 	cases := map[string]string{
 		"--log-level ": "debug info warn error", "--log-l": "--log-level", "pub -V 3": "311 31", "keys create k --scope m": "metrics",
-		"bench fan": "fanout fanin", "bench p2p ": "", "config doc log.le": "log.level", "config doc listeners.tls.cert_": "listeners.tls.cert_file",
+		"bench fan": "fanout fanin", "bench p2p ": "", "config doc log.le": "log.level", "config doc listeners.tls.cert_f": "listeners.tls.cert_file",
 	}
 	for _, f := range flagValues {
 		for _, path := range f.commands {

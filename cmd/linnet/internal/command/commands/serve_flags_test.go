@@ -166,7 +166,10 @@ func TestOtherFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := config.Default()
+	want, err := config.Parse("", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	setByFlags := want.TrackFlags()
 	want.Workers, want.Access.Anonymous, want.DataDir, want.ShutdownTimeout = 7, config.Everybody, "d", 3e9
 	want.Log.Output, want.Log.Level, want.Log.Format = "off", "debug", "json"

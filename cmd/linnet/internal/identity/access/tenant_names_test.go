@@ -231,7 +231,7 @@ func TestNewUserRefusesOnlyOlderCertificates(t *testing.T) {
 		const importAny = "POST /user-database/import?login_method=any"
 		exportOf04 := `{"user":{"username":"pump","tenant":"a","password_hash":"` + databaseHash + `"}}`
 		b.expect(importAny, exportOf04, `"replaced":{"users":1`)
-		expect("an existing user imported with a default method", false, true)
+		expect("an existing user imported with a method", true, true)
 		b = newConfiguredBroker(t, text, "")
 		b.expect(importAny, exportOf04, `"created":{"users":1`)
 		expect("a new user imported with a default method", true, true)

@@ -29,15 +29,15 @@ func isExpiring(c userdb.Certificate) bool {
 
 func isLongExpired(c userdb.Certificate) bool { return time.Since(c.Expires) > expiredPeriod }
 
-// census is the result of a scan. It omits disabled users.
-type census struct {
+// scanResult counts the certificates, but omits those of disabled users.
+type scanResult struct {
 	at                       time.Time
 	valid, expiring, expired int
 	first                    string // the user whose certificate ends first, among the last two
 	firstEnd                 time.Time
 }
 
-func (c *census) add(u *userdb.User) bool {
+func (c *scanResult) add(u *userdb.User) bool {
 	for _, cert := range u.Certificates {
 		switch {
 		case u.Disabled, isLongExpired(cert):
@@ -58,7 +58,7 @@ func (c *census) add(u *userdb.User) bool {
 }
 
 type expiryMonitor struct {
-	last  atomic.Pointer[census] // nil before the first scan
+	last  atomic.Pointer[scanResult] // nil before the first scan
 	stale atomic.Bool
 }
 
@@ -67,7 +67,7 @@ func (s *Service) scanIfDue(ctx context.Context) {
 	if last := m.last.Load(); !m.stale.Swap(false) && last != nil && last.first == "" && time.Since(last.at) < scanInterval {
 		return
 	}
-	c := &census{at: time.Now()}
+	c := &scanResult{at: time.Now()}
 	db := s.Users()
 	if _, err := s.CA.Certificate(); !errors.Is(err, authority.ErrNoCA) && db != nil {
 		if err := db.EachCertificateUser(ctx, userdb.Query{}, c.add); err != nil {

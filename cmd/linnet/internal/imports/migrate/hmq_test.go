@@ -55,7 +55,7 @@ func TestImportHMQ(t *testing.T) {
 			for i := range tt.want {
 				l := &tt.want[i]
 				l.HandshakeTimeout, l.TCPKeepAlive = 10*time.Second, 15*time.Second
-				l.TLS.MinimumVersion, l.MaximumQoS = "1.2", 2
+				l.TLS.MinimumVersion, l.MaximumQoS, l.KeepConnections = "1.2", 2, config.KeepDurable
 			}
 			if !reflect.DeepEqual(c.Listeners, tt.want) || c.Workers != tt.workers {
 				t.Errorf("have %+v and %d workers, want %+v and %d", c.Listeners, c.Workers, tt.want, tt.workers)
