@@ -81,7 +81,7 @@ func populateTenants(a *testAPI) (other *mqtttest.Client) {
 		c.Publish("$delayed/3600/"+topic, field, 1, false)
 	}
 	for _, tenant := range []string{"acme", otherTenant} {
-		a.leave(a.clientOf(tenant, "left"), "@"+tenant+"/left")
+		a.leave(mqtttest.Dial(a.t, a.server, mqtttest.Login("left", "of-"+tenant, "")), "@"+tenant+"/left")
 		other = a.clientOf(tenant, "c")
 		other.Subscribe("$share/g/s", 0)
 		store(other, "t", tenant)

@@ -1,6 +1,7 @@
 package readme
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ const runTimeout = 5 * time.Minute
 
 // runner compiles and runs blocks. The folders belong to the caller.
 type runner struct {
+	data       string   // the name of a block's own data directory, or ""
 	repository string   // root of the module, absolute
 	work       string   // scratch folder
 	broker     []string // the broker's command line, to which -p and an address are added
@@ -106,15 +108,18 @@ func (r *runner) shell(ctx context.Context, text string) error {
 	}
 	env := []string{
 		"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"),
-		"LINNET_DATA_DIR=" + filepath.Join(r.work, "linnet-data"), // of the broker, which runs elsewhere
+		"LINNET_DATA_DIR=" + r.dataDir(), // of the broker, which runs elsewhere
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	return r.command(ctx, dir, env, "bash", "-euo", "pipefail", "-c", mustFail.ReplaceAllString(text, "status=0; $1 || status=$$?\n[ $$status = 1 ] || { echo it did not exit with 1; exit 1; }"))
 }
 
+// dataDir returns the data directory of the broker.
+func (r *runner) dataDir() string { return filepath.Join(r.work, cmp.Or(r.data, "linnet-data")) }
+
 // shellWithBroker runs the lines while a broker listens. The pages say 1883;
-// here every 1883 is the free port the broker was given, and 1884 another one.
+// here every 1883 is the free port the broker was given, and 1884 and 8883 another one.
 // A line that ends with & starts a second broker on 1884; the lines after it wait until that broker responds.
 func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 	port, release, err := reservePort()
@@ -127,10 +132,14 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 		return err
 	}
 	defer release()
+	if strings.Contains(text, "linnet listeners add") { // its listener and its users must not outlive it
+		r = &runner{repository: r.repository, broker: r.broker, work: r.work, data: "linnet-data-" + port}
+		defer os.RemoveAll(r.dataDir())
+	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	var out strings.Builder
-	args := append(slices.Clone(r.broker[1:]), "-p", "127.0.0.1:"+port, "-ws", "off")
+	args := append(slices.Clone(r.broker[1:]), "--data", r.dataDir(), "-p", "127.0.0.1:"+port, "-ws", "off")
 	broker := exec.CommandContext(ctx, r.broker[0], args...) //nolint:gosec // the caller's own command
 	broker.Dir, broker.Stdout, broker.Stderr = r.work, &out, &out
 	broker.WaitDelay = 5 * time.Second
@@ -148,7 +157,7 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 		text = strings.Replace(text, " &\n", ` & second=$!; trap 'kill $second; wait $second' EXIT
 until linnet healthcheck 127.0.0.1:1884; do kill -0 $second; sleep 0.1; done
 `, 1)
-		err = r.shell(ctx, strings.NewReplacer("1883", port, "1884", other).Replace(text))
+		err = r.shell(ctx, strings.NewReplacer("1883", port, "1884", other, ":8883", "127.0.0.1:"+other, "8883", other).Replace(text))
 	}
 	cancel()
 	wg.Wait()

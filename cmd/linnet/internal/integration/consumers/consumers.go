@@ -195,7 +195,7 @@ func (set *Set) deleteDeadLetters(ctx context.Context, ns *mqtt.Namespace) error
 // allDeadLetters adds the dead-letter queues that removed groups have left in the store to DeadLetters.
 func (set *Set) allDeadLetters() ([]*bridge.Bridge, error) {
 	all := set.DeadLetters()
-	store, ok := set.server.Options().Store.(interface{ Notebooks() ([]string, error) })
+	store, ok := set.server.Options().Store.(*storage.Store)
 	if !ok {
 		return all, nil
 	}
