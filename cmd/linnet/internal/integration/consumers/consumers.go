@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
