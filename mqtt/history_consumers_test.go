@@ -528,7 +528,8 @@ func (h *groupHistory) checkIdleWorkers() {
 		}
 		for _, w := range h.workers {
 			byHash := w.qos == 0 && h.order != mqtt.Unordered
-			if w.line != nil && w.joined && len(w.inflight) == 0 && !h.isDenied(w, m) && !byHash && !(h.repeats && h.acl.on.Load()) && !h.waitsForHash(m) {
+			repeatsUnderACL := h.repeats && h.acl.on.Load()
+			if w.line != nil && w.joined && len(w.inflight) == 0 && !h.isDenied(w, m) && !byHash && !repeatsUnderACL && !h.waitsForHash(m) {
 				h.fault("%s is idle, although %d waits", w.id, n)
 			}
 		}

@@ -29,8 +29,11 @@ var confinedCalls = map[string][]confinedCall{
 	"listTenants": {{"/tenants", "", 200, `"total":1}`}},
 	"getTenant":   {{"/tenants/acme", "", 200, `"connections":1`}, {"/tenants/acme-hidden", "", 404, ""}},
 	"listClients": {
-		{"/clients?sort=client_id", "", 200, `"total":1`}, {"/clients?search=hid&sort=queued", "", 200, `"total":0`}, {"/clients?tenant=acme-hidden", "", 403, ""},
-		{"/clients?recent=true", "", 200, `"total":2`}, {"/clients?problem=true", "", 200, `"total":0`},
+		{"/clients?sort=client_id", "", 200, `"total":1`},
+		{"/clients?search=hid&sort=queued", "", 200, `"total":0`},
+		{"/clients?tenant=acme-hidden", "", 403, ""},
+		{"/clients?recent=true", "", 200, `"total":2`},
+		{"/clients?problem=true", "", 200, `"total":0`},
 	},
 	"getClient":        {{"/clients/c", "", 200, `"topic":"will"`}, {otherClient, "", 404, ""}, {"/clients/hidden", "", 404, ""}},
 	"disconnectClient": {{"/clients/c/disconnect", "{}", 202, ""}, {otherClient + "/disconnect", "{}", 404, ""}},

@@ -74,10 +74,11 @@ func runKeepHistory(t *testing.T, seed uint64) (kept uint64) {
 	c.options.Capabilities.InitialInflight = 65535
 	c.elect()
 	fleet, err := steady.Start(o)
-	defer fleet.Close()
 	if err != nil {
+		fleet.Close()
 		t.Fatal(err)
 	}
+	defer fleet.Close()
 	for range 2 + r.IntN(4) {
 		c.replaceLeaderAfter(1+r.IntN([]int{40, 150, 600}[r.IntN(3)]), r, fleet)
 		if r.IntN(4) == 0 {

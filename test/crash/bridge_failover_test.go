@@ -23,7 +23,7 @@ import (
 func TestBridgeFailover(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	c, single := &numbering{Cluster: cluster(t), t: t}, linnet(t)
+	c, single := cluster(t), linnet(t)
 	single.Address = testport.Address(t)
 	c.Args = bridgeArgs(t, "from-cluster", single.Address)
 	dialCluster, err := c.Start(testContext(t))

@@ -63,10 +63,11 @@ func (r *keptRun) under(f fault) (kept, closed int) {
 		t.Fatal(err)
 	}
 	fleet, err := steady.Start(o)
-	defer fleet.Close()
 	if err != nil {
+		fleet.Close()
 		t.Fatalf("%v\n%s", err, r.Log())
 	}
+	defer fleet.Close()
 	running, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	busy := make(chan struct{})

@@ -132,9 +132,8 @@ func (r *runner) shellWithBroker(ctx context.Context, text string) error {
 		return err
 	}
 	defer release()
-	if strings.Contains(text, "linnet listeners add") { // its listener and its users must not outlive it
+	if strings.Contains(text, "linnet listeners add") { // its listener and its users must not affect other blocks
 		r = &runner{repository: r.repository, broker: r.broker, work: r.work, data: "linnet-data-" + port}
-		defer os.RemoveAll(r.dataDir())
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()

@@ -107,8 +107,11 @@ func TestDeviceHistories(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			random, f := rand.New(rand.NewPCG(seed, 1)), newFleet(t)
 			all := []*modelDevice{
-				{id: "own", username: "own"}, {id: "meter-1", username: "shared"}, {id: "meter-2", username: "shared"},
-				{username: "phone", random: true}, {username: "phone", random: true},
+				{id: "own", username: "own"},
+				{id: "meter-1", username: "shared"},
+				{id: "meter-2", username: "shared"},
+				{username: "phone", random: true},
+				{username: "phone", random: true},
 			}
 			for step := range 80 {
 				d := all[random.IntN(len(all))]

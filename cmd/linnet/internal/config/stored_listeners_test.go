@@ -35,7 +35,7 @@ func TestNewListener(t *testing.T) {
 		{"", "protocol=tls tls.tenant_from=organization", "the user database has the revocations and tenants"},
 		{"", "protocol=sources tls.internal_ca=true tls.verify_client=required", "only for client protocols"},
 		{"", "protocol=tcp", "conflicts with listeners[0]"},
-		{"", "adress=:9", "did you mean address?"},
+		{"", "adddress=:9", "did you mean address?"},
 		{"", "protocol=unix address=/run/a", "does not accept Unix sockets"},
 		{"", "protocol=Unix address=/run/a", "does not accept Unix sockets"},
 		{"", "protocol=TLS", "internal_ca true optional common_name"},

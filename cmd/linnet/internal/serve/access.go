@@ -50,10 +50,12 @@ func prepareAccess(p *plan) startFunc {
 
 func (b *broker) reloadAccess(next *config.Config, why trigger) (change, error) {
 	prepare := b.access.Prepare
-	if why == byChange {
+	switch why {
+	case byChange:
 		prepare = b.access.PrepareChange
-	} else if why == byOverride {
+	case byOverride:
 		prepare = b.access.PrepareOverride
+	default:
 	}
 	r, err := prepare(b.accessConfig(next))
 	if err != nil {
