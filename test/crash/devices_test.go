@@ -153,7 +153,7 @@ func newDeviceTable(t *testing.T, args *[]string) *deviceTable {
 // survive connects clients, ends the broker, and has only some of them come back.
 func (p *deviceTable) survive(t *testing.T, dial func(context.Context) (net.Conn, error), renew func() (func(context.Context) (net.Conn, error), error)) {
 	t.Helper()
-	connect := func(clientIDs ...string) {
+	connect := func(clientIDs ...string) (links []*link) {
 		for i, clientID := range clientIDs {
 			conn, err := dial(testContext(t))
 			if err != nil {
@@ -161,6 +161,7 @@ func (p *deviceTable) survive(t *testing.T, dial func(context.Context) (net.Conn
 			}
 			l := newLink(conn, 0, packets.V311)
 			t.Cleanup(l.close)
+			links = append(links, l)
 			if err := l.send(&packets.Connect{Version: packets.V311, ClientID: clientID, CleanStart: i%2 == 0}); err != nil {
 				t.Fatal(err)
 			}
@@ -168,10 +169,14 @@ func (p *deviceTable) survive(t *testing.T, dial func(context.Context) (net.Conn
 				t.Fatalf("%s: %v, %v", clientID, pk, err)
 			}
 		}
+		return links
 	}
-	connect("a", "b", "c", "d")
+	before := connect("a", "b", "c", "d")
 	p.await(t, "a", "b", "c", "d")
 	next, err := renew()
+	for _, l := range before { // a cluster may have kept them
+		l.close()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
