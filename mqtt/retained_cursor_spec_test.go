@@ -194,3 +194,25 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 		})
 	}
 }
+
+// Replacing a subscription loses no message [MQTT-3.8.4-4], not even one that has been retained but not routed yet. The
+// retained copy is no substitute, since the next message may replace it before it is sent.
+func TestRetainedStoredWhileReplacingSubscription(t *testing.T) {
+	t.Parallel()
+	stored, proceed := make(chan struct{}), make(chan struct{})
+	s := newServer(t, fnRetain(func(*mqtt.Client, *packets.Publish, int64) {
+		close(stored)
+		<-proceed
+	}))
+	sub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "sub"))
+	sub.Subscribe("a/+", 2)
+	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub.Send(&packets.Publish{Topic: "a/b", Payload: []byte("x"), QoS: 1, Retain: true, PacketID: 1})
+	<-stored
+	sub.Subscribe("a/+", 1)
+	retained := sub.Message()
+	close(proceed)
+	if routed := sub.Message(); !retained.Retain || routed.Retain {
+		t.Errorf("the retain flags are %v and %v, want a retained message and then a new one", retained.Retain, routed.Retain)
+	}
+}

@@ -32,7 +32,8 @@ type subscription struct {
 	since instant                       // like at, but unchanged when a QoS 1 or 2 subscription is replaced
 
 	// newest is the seq of the last message retained before the subscription. Messages up to it are delivered
-	// by the cursor instead of being routed. It is 0 if the subscription requested none.
+	// by the cursor instead of being routed. It is 0 if the subscription requested none. A subscription that
+	// replaces another takes over its number.
 	newest uint64
 }
 
@@ -137,7 +138,12 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		put()
 		return nil
 	}
-	cur := s.retained.cursorIfNeeded(sub, filter, put)
+	cur := s.retained.cursorIfNeeded(sub, filter, func() {
+		if old != nil { // what old would have been routed is still routed [MQTT-3.8.4-4]
+			sub.newest = old.newest
+		}
+		put()
+	})
 	if cur != nil {
 		sess.cursors.add(cur, &sess.subscriptions)
 	}
