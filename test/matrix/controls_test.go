@@ -34,7 +34,8 @@ type control struct {
 	lift func(*broker)
 	// only names the one test to which the control applies, if not to both.
 	only string
-	// deniesNothing is set if messages fail to arrive for another reason than access: a quota, or being in another tenant.
+	// deniesNothing is set if messages fail to arrive for another reason than the user's access: a quota, being in another
+	// tenant, or the certificate that the client presents.
 	deniesNothing bool
 	// onlineReceiver gives writers a connected receiver with a clean session, instead of an offline, durable one.
 	onlineReceiver bool
@@ -98,8 +99,8 @@ var controls = []control{
 	{name: "listener with the backend and username as client ID", alwaysRestart: true, listener: "backends: [password_file], " + usernameAsID},
 	{name: "require_user and retained", alwaysRestart: true, userDatabase: true, certificates: true, retention: retainsAll},
 	{name: requireUser, write: refuses, read: refuses, userDatabase: true, certificates: true, apply: deleteStoredUsers},
-	{name: revokedCertificate, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, early: issueCertificates, apply: revokeCertificates},
-	{name: olderCertificate, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, apply: refuseOlderCertificates},
+	{name: revokedCertificate, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, early: issueCertificates, apply: revokeCertificates},
+	{name: olderCertificate, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, apply: refuseOlderCertificates},
 	{name: "retained count", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_messages: 1}", early: useUpRetained},
 	{name: "retained size", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_payload_size: 1B}"},
 	{name: "retained expiry", alwaysRestart: true, deniesNothing: true, retention: retainsBriefly, config: "capabilities: {default_retained_expiry: 1s}"},

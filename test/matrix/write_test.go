@@ -33,7 +33,10 @@ var writeWays = []writeWay{
 	{name: "plain", before: connectOver("tcp"), after: publishOver("tcp")},
 	{name: "QUIC", before: connectOver("quic"), after: publishOver("quic")},
 	{name: "topic alias", before: setAlias, after: publishByAlias},
-	{name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP},
+	{
+		name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP,
+		documented: map[string]effect{olderCertificate: delivers, revokedCertificate: delivers}, // it logs in with the password
+	},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
 		"ban": delivers, "user deleted": delivers, usersReplaced: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
 		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers,
