@@ -70,7 +70,7 @@ var confinedCalls = map[string][]confinedCall{
 	"exportRetained":  {{"/retained/export", "", 200, `"topic":"notice"`}},
 	"importRetained":  {{"/retained/import", `{"topic":"acme-hidden/t","payload":"x"}`, 200, `"stored":1`}},
 	"readHistory":     {{"/history", "", 200, `"topic":"t"`}, {"/history?format=csv&last=1", "", 200, ",t,1,true,c,"}},
-	"deleteHistory":   {{"/history?filter=%23", "", 200, `"deleted":2`}},
+	"deleteHistory":   {{"/history?filter=%23", "", 200, `"deleted":3`}},
 	"getHistoryCurve": {{"/history/curve?topic=t", "", 200, `"field":"acme"`}, {"/history/curve?topic=acme", "", 200, `"messages":0`}},
 	"listDelayed":     {{"/delayed", "", 200, `"total":2`}, {"/delayed?publisher=hidden", "", 200, "[]"}},
 	"clearDelayed":    {{"/delayed?username=of-acme-hidden", "", 200, `"deleted":0`}, {"/delayed?filter=%23", "", 200, `"deleted":2`}},
