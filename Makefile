@@ -104,7 +104,7 @@ tidy: ## fail if a go.mod file is not tidy
 	$(GO) mod tidy -C tools/dist -diff
 
 generated: conformance config-docs ## fail if a generated file is out of date
-	git diff --exit-code -- docs/dev/conformance.md docs/commands.md docs/configuration-reference.md docs/linnet.schema.json cmd/linnet/internal/config/testdata/default.yaml
+	git diff --exit-code -- docs/dev/conformance.md docs/reference/commands.md docs/reference/configuration-reference.md docs/linnet.schema.json cmd/linnet/internal/config/testdata/default.yaml
 
 deb: ## build the Debian package
 	scripts/deb.sh
@@ -112,7 +112,7 @@ deb: ## build the Debian package
 dist: ## build all files of a release in bin/dist, from the last commit
 	scripts/dist.sh
 
-pictures: ## take the screenshots for docs/dashboard.md
+pictures: ## take the screenshots for docs/guides/dashboard.md
 	$(GO) test -C dashboard/browser -mod=mod -count 1 -run 'TestPictures|TestUsersRules' . -pictures $(CURDIR)/docs/dashboard
 
 bench: ## run the benchmarks of the core

@@ -341,6 +341,7 @@ func TestManual(t *testing.T) {
 		{"/docs/dashboard/why.png", 200, ""},
 		{"/docs", 302, "docs/"},
 		{"/docs/cluster.md", 302, "cluster.html"},
+		{"/docs/scale/cluster.md", 302, "../cluster.html"},
 		{"/docs/none.html", 404, ""},
 		{"/docs//example.com/a.md", 404, ""},
 		{"/docsx", 401, ""}, // the API's

@@ -96,7 +96,7 @@ func servePlainFile(w http.ResponseWriter, r *http.Request) {
 }
 
 // manualRedirect returns the redirect target for a path in the form that messages cite, such as
-// docs/cluster.md. It returns "" for other paths.
+// docs/scale/cluster.md, or the same without the directory. It returns "" for other paths.
 func manualRedirect(path string) string {
 	if path+"/" == manualPath {
 		return "docs/"
@@ -105,9 +105,13 @@ func manualRedirect(path string) string {
 	if !is {
 		return ""
 	}
+	up := ""
+	if _, name, nested := strings.Cut(source, "/"); nested {
+		up, source = "../", name
+	}
 	page := source + ".html"
 	if files, err := manualFiles(); err != nil || files[page] == nil {
 		return ""
 	}
-	return page
+	return up + page
 }

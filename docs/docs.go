@@ -4,7 +4,9 @@ package docs
 
 import "embed"
 
-// Files holds the Markdown pages and their images, without the developer documentation.
+// Files holds the Markdown pages and their images, without the developer documentation. The other Markdown
+// files in this directory are pointers for the paths that earlier releases print.
 //
-//go:embed *.md benchmarks/README.md benchmarks/*.svg dashboard/*.png diagrams/*.svg
+//go:embed README.md start guides concepts scale migrate reference
+//go:embed benchmarks/README.md benchmarks/*.svg dashboard/*.png diagrams/*.svg
 var Files embed.FS

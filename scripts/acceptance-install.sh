@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the last commit as a release, and installs, upgrades and removes it with each method in
-# docs/deploying.md, in separate containers and a separate network. As root on Debian, with the packages
+# docs/guides/deploying.md, in separate containers and a separate network. As root on Debian, with the packages
 #   aardvark-dns curl docker-registry iproute2 iptables lintian mmdebstrap mosquitto-clients netavark
 #   podman procps qemu-user runc systemd-container unzip
 # and actionlint, docker-compose, etcd, helm, kube-apiserver and kubectl in PATH (conda-forge has them).

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A broker for paho.sh: three members behind HAProxy with the file of docs/members.md, without TLS and HTTP checks.
+# A broker for paho.sh: three members behind HAProxy with the file of docs/scale/members.md, without TLS and HTTP checks.
 #   scripts/paho-members.sh PORT DATA    (see paho-members in the Makefile)
 # It also uses the six ports after PORT. LINNET selects another binary.
 set -euo pipefail
@@ -10,7 +10,7 @@ trap 'exit 0' TERM
 
 mkdir -p "$data"
 # shellcheck disable=SC2016 # the backticks are Markdown's
-sed -n '/^```haproxy/,/^```$/{/^```/!p}' docs/members.md | sed "s/bind :8883.*/bind 127.0.0.1:$port/; s/send-proxy-v2 //; s/ port 8083//; /httpchk/d" >"$data/haproxy.cfg"
+sed -n '/^```haproxy/,/^```$/{/^```/!p}' docs/scale/members.md | sed "s/bind :8883.*/bind 127.0.0.1:$port/; s/send-proxy-v2 //; s/ port 8083//; /httpchk/d" >"$data/haproxy.cfg"
 peers=a=127.0.0.1:$((port + 4)),b=127.0.0.1:$((port + 5)),c=127.0.0.1:$((port + 6))
 own=$port
 for name in a b c; do

@@ -108,4 +108,4 @@ jobs:
           [[ $GITHUB_REF_NAME != *-* ]] || candidate=true
           latest=$(scripts/is-latest.sh "$GITHUB_REF_NAME")
           gh release create "$GITHUB_REF_NAME" bin/dist/* --verify-tag --prerelease="$candidate" --latest="$latest" \
-            --notes "Built with Go $GO_VERSION. See CHANGELOG.md for the changes, and docs/deploying.md for installation."
+            --notes "Built with Go $GO_VERSION. See CHANGELOG.md for the changes, and docs/guides/deploying.md for installation."

@@ -4,7 +4,7 @@
 //	go build ./cmd/linnet && go run ./bench/fleet -devices 100000 ./linnet
 //
 // It fails if an acknowledged message or a session is lost, if a client is refused or disconnected, or if a Will Message
-// is missing or published without cause. docs/benchmarks-features.md has the results, and lists what the simulation leaves out.
+// is missing or published without cause. docs/reference/benchmarks-features.md has the results, and lists what the simulation leaves out.
 package main
 
 import (

@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var pictures = flag.String("pictures", "", "write the pictures of docs/dashboard.md to this folder")
+var pictures = flag.String("pictures", "", "write the pictures of docs/guides/dashboard.md to this folder")
 
 // largestPicture keeps the documentation small, and the program, which has it.
 const largestPicture = 60 << 10

@@ -6,7 +6,7 @@
 #
 # Clients can connect to any port from 1883 to 1887. To use several hosts, run one service
 # on each, and set a data node's address to a name that the other nodes can reach. See
-# docs/cluster.md.
+# docs/scale/cluster.md.
 #
 # If the volume already has the certificates of the data nodes, replace the first command with:
 #

@@ -1,5 +1,5 @@
 # A three-node high-availability cluster. Each pod runs on a different Kubernetes node and
-# has its own volume; see docs/cluster.md. First, generate the node certificates:
+# has its own volume; see docs/scale/cluster.md. First, generate the node certificates:
 #
 #   linnet certs --dir machines --machine linnet-0.linnet-headless,linnet-1.linnet-headless,linnet-2.linnet-headless
 #   mv machines/ca.key .   # store the CA key elsewhere
@@ -7,7 +7,7 @@
 #   kubectl apply -f deploy/kubernetes/cluster.yaml
 #
 # Until you configure authentication or an ACL, each broker accepts only clients in its own
-# pod; see docs/deploying.md. Settings shared by all nodes are environment variables in the
+# pod; see docs/guides/deploying.md. Settings shared by all nodes are environment variables in the
 # ConfigMap.
 apiVersion: v1
 kind: ConfigMap

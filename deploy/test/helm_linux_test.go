@@ -24,7 +24,7 @@ const (
 	helmInstallOld = `helm install linnet "$OLD"/linnet-*.tgz --wait --set `
 	helmUpgrade    = "helm upgrade linnet $CHART --reset-then-reuse-values --set minReadySeconds=3 "
 	helmHealthy    = "kubectl rollout status statefulset/linnet; kubectl exec linnet-0 -- linnet cluster status --wait 2m"
-	helmProcedures = "docs/helm-procedures.md"
+	helmProcedures = "docs/scale/helm-procedures.md"
 	podIDs         = "kubectl get pod -l app.kubernetes.io/name=linnet -o jsonpath='{.items[*].metadata.uid} {..deletionTimestamp}'"
 	edgePod        = "-l app.kubernetes.io/name=linnet-edge"
 )
@@ -242,7 +242,7 @@ func helmTemplate(s *shell) {
 	s.run(grow + "; " + helmHealthy)
 	s.refused(grow, "set cluster.existingSecret")
 
-	s.put("values.yaml", s.manual("docs/helm.md", "Argo CD and helm template", 0))
+	s.put("values.yaml", s.manual("docs/scale/helm.md", "Argo CD and helm template", 0))
 	const stable = sync + "-f ../values.yaml --set replicas="
 	before := s.run(podIDs)
 	s.run("kubectl delete job --all; " + stable + "3; mv out first; " + stable + "3; diff -r first out; kubectl wait --for=condition=Complete job --all --timeout 2m")
@@ -268,10 +268,10 @@ spec:
   scope: Namespaced
   names: {kind: ServiceMonitor, plural: servicemonitors}
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]`)
-	s.put("values.yaml", s.manual("docs/helm.md", "Production values", 1))
+	s.put("values.yaml", s.manual("docs/scale/helm.md", "Production values", 1))
 	s.run(`kubectl apply -f crd.yaml; ./linnet certs --dir tls --host mqtt.example.com
 		kubectl create secret tls linnet-tls --cert tls/server.pem --key tls/server.key
-		PASSWORD=for-metrics; ` + s.manual("docs/helm.md", "Production values", 0))
+		PASSWORD=for-metrics; ` + s.manual("docs/scale/helm.md", "Production values", 0))
 	s.run(helmInstall + "edge.enabled=true,edge.replicas=1,edge.drainSeconds=1")
 	s.run(helmUpgrade + "--set edge.enabled=false,edge.autoscaling.enabled=true --dry-run=server | grep LINNET_CLUSTER_ADDRESS")
 	s.run(helmUpgrade + "-f values.yaml --wait; " + helmHealthy)

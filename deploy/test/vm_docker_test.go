@@ -95,7 +95,7 @@ func TestVMMosquittoVolumes(t *testing.T) {
 	const renamed = "docker run --rm -v ./mosquitto:/mosquitto " + image
 	s.fails(renamed, "--user 1883:1883")
 	s.fails(renamed+" mosquitto -c /mosquitto/config/mosquitto.conf", "remove the container's command")
-	start := strings.Replace(s.manual("docs/coming-from-mosquitto.md", "Replace the container image", 0), " -d ", " -d --no-healthcheck ", 1)
+	start := strings.Replace(s.manual("docs/migrate/coming-from-mosquitto.md", "Replace the container image", 0), " -d ", " -d --no-healthcheck ", 1)
 	s.run(start)
 	s.find(alice)
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
@@ -106,15 +106,15 @@ func TestVMMosquittoVolumes(t *testing.T) {
 func TestVMCompose(t *testing.T) {
 	s := newDocker(t)
 	s.run(`cp /files/compose.yaml .; echo LINNET_VERSION=latest >.env; echo 'services: {linnet: {env_file: .env}}' >compose.override.yaml`)
-	for line := range strings.Lines(s.manual("docs/deploying.md", "Container", 1)) {
+	for line := range strings.Lines(s.manual("docs/guides/deploying.md", "Container", 1)) {
 		s.run("<<<long-enough " + line)
 	}
 	s.run(addCarol + "-u maria:long-enough")
 	s.leave(carol)
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
-	s.run(s.manual("docs/backup.md", "With Compose", 0))
+	s.run(s.manual("docs/guides/backup.md", "With Compose", 0))
 	s.overwrite(carol)
-	restore := s.manual("docs/backup.md", "With Compose", 1)
+	restore := s.manual("docs/guides/backup.md", "With Compose", 1)
 	s.run(restore)
 	s.find(carol)
 	s.run("docker compose down --volumes\n" + restore)
@@ -127,7 +127,7 @@ func TestVMComposeCluster(t *testing.T) {
 	s := newDocker(t)
 	// The periodic health checks of five containers would saturate the emulated CPU.
 	s.run(`sed '/^x-machine:/a\  healthcheck: {disable: true}' /files/cluster.yaml >cluster.yaml; echo export COMPOSE_FILE=cluster.yaml >environment`)
-	s.run(strings.Replace(s.manual("docs/deploying.md", "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
+	s.run(strings.Replace(s.manual("docs/guides/deploying.md", "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
 	s.leave("-p 1886")
 	s.await("for node in linnet-b edge-1; do docker compose exec $node linnet healthcheck; done")
 	s.run(s.manual(procedures, "Back up and restore with Compose", 0))

@@ -18,15 +18,15 @@ func newService(t *testing.T) *shell {
 
 func TestVMPackage(t *testing.T) {
 	s := newService(t)
-	s.run("cp /files/new/*.deb .\n" + s.manual("docs/deploying.md", "Debian", 0))
+	s.run("cp /files/new/*.deb .\n" + s.manual("docs/guides/deploying.md", "Debian", 0))
 	s.run("echo long-enough | linnet users add carol --publish '#' --subscribe '#'; cp /etc/linnet/certs/ca.pem .")
 	const secure = carol + " -h localhost -p 8883 --cafile ca.pem"
 	s.leave(secure)
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
 
-	s.run(s.manual("docs/deploying.md", "Debian", 1) + "cat >>/etc/linnet/linnet.yaml <<END\n" + s.manual("docs/backup.md", "Schedule backups", 0) + "END")
+	s.run(s.manual("docs/guides/deploying.md", "Debian", 1) + "cat >>/etc/linnet/linnet.yaml <<END\n" + s.manual("docs/guides/backup.md", "Schedule backups", 0) + "END")
 	s.run("runuser -u linnet linnet config check /etc/linnet/linnet.yaml")
-	s.run(s.manual("docs/deploying.md", "Socket activation", 0))
+	s.run(s.manual("docs/guides/deploying.md", "Socket activation", 0))
 	s.await("ls /mnt/backups/linnet/*.tar")
 	s.run("systemctl stop linnet; mosquitto_pub -h 127.0.0.1 -q 1 -t a -m b " + carol)
 	s.run("linnet upgrade; mosquitto_pub -h localhost -q 1 -t a -m b " + carol)
@@ -40,16 +40,16 @@ func TestVMPackage(t *testing.T) {
 
 	s.leave(secure)
 	s.run("linnet backup --output linnet.tar; " + removeService + "; dpkg -i linnet_*.deb")
-	s.run(s.manual("docs/deploying.md", "Debian", 1) + s.manual("docs/backup.md", "With the Debian package", 0))
+	s.run(s.manual("docs/guides/deploying.md", "Debian", 1) + s.manual("docs/guides/backup.md", "With the Debian package", 0))
 	s.find(secure)
 
 	const write = "nsenter -m -t $(systemctl show -P MainPID linnet) touch /mnt/archive/file"
 	s.fails("install -d -o linnet /mnt/archive; "+write, "Read-only file system")
-	s.run("systemctl edit --stdin linnet <<END\n" + s.manual("docs/deploying.md", "Debian", 2) + "END\nsystemctl restart linnet; " + write)
+	s.run("systemctl edit --stdin linnet <<END\n" + s.manual("docs/guides/deploying.md", "Debian", 2) + "END\nsystemctl restart linnet; " + write)
 
 	// Purging deletes the file that names the moved directory.
 	s.leave(secure)
-	s.run(s.manual("docs/deploying.md", "Choose the data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
+	s.run(s.manual("docs/guides/deploying.md", "Choose the data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
 	s.find(secure)
 }
 
@@ -67,7 +67,7 @@ func TestVMPackageUpgrade(t *testing.T) {
 	s.run("linnet config check /etc/linnet/linnet.yaml", warning)
 
 	s.leave(alice)
-	s.run(s.manual("docs/deploying.md", "Choose the data directory", 0) + "test ! -e /var/lib/linnet/store")
+	s.run(s.manual("docs/guides/deploying.md", "Choose the data directory", 0) + "test ! -e /var/lib/linnet/store")
 	s.find(alice)
 
 	const add = addCarol + `-u "admin:$(cat /srv/linnet/admin-secret)"`

@@ -88,7 +88,7 @@ func (s *shell) manual(page, heading string, index int) string {
 	return block
 }
 
-const procedures = "docs/cluster-procedures.md"
+const procedures = "docs/scale/cluster-procedures.md"
 
 // overwrite undoes leave, so that only a restore lets find succeed.
 func (s *shell) overwrite(flags string) {

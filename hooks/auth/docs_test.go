@@ -45,10 +45,10 @@ func TestAttackPage(t *testing.T) {
 	}
 }
 
-// The example files of docs/acl-files.md are valid.
+// The example files of docs/migrate/acl-files.md are valid.
 func TestACLPage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "acl-files.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "migrate", "acl-files.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

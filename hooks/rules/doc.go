@@ -15,7 +15,7 @@
 //
 // The expr library parses and type-checks expressions, and provides most functions. This package evaluates
 // them, with exact integers and a limit on the number of steps. It adds functions for binary data and table
-// lookups, stateful functions such as changed(), and time windows. docs/rules.md is the user manual.
+// lookups, stateful functions such as changed(), and time windows. docs/guides/rules.md is the user manual.
 //
 // A Rule is independent of any broker: the caller supplies the messages. A Hook runs a rule in a broker, with
 // a timer and a target.

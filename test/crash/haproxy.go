@@ -15,7 +15,7 @@ import (
 	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
-// proxySettings is the configuration in docs/proxy.md, without the servers.
+// proxySettings is the configuration in docs/guides/proxy.md, without the servers.
 const proxySettings = `defaults
     timeout connect 1s
     timeout client 1m

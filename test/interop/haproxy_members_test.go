@@ -20,11 +20,11 @@ import (
 	"github.com/linnetmq/linnet/test/testport"
 )
 
-// TestProxyBeforeMembers runs the file of docs/members.md, with the words of docs/proxy.md for
+// TestProxyBeforeMembers runs the file of docs/scale/members.md, with the words of docs/guides/proxy.md for
 // certificates: each identifier always reaches the same broker, under the name of its certificate.
 func TestProxyBeforeMembers(t *testing.T) {
 	path := need.Program(t, "haproxy")
-	page, err := os.ReadFile("../../docs/members.md")
+	page, err := os.ReadFile("../../docs/scale/members.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func (f framed) Read(p []byte) (int, error) {
 	return copy(p, b), err
 }
 
-// TestBehindProxies runs the configurations of docs/proxy.md and proves that the
+// TestBehindProxies runs the configurations of docs/guides/proxy.md and proves that the
 // broker sees the client's address, by TCP and by WebSocket.
 func TestBehindProxies(t *testing.T) {
 	blocks := documentedProxies(t)
@@ -54,10 +54,10 @@ func TestBehindProxies(t *testing.T) {
 	}
 }
 
-// documentedProxies returns the configurations of docs/proxy.md.
+// documentedProxies returns the configurations of docs/guides/proxy.md.
 func documentedProxies(t *testing.T) map[string][]string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/proxy.md")
+	page, err := os.ReadFile("../../docs/guides/proxy.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func documentedProxies(t *testing.T) map[string][]string {
 	return blocks
 }
 
-// TestProxyBeforeMachines proves that haproxy, as docs/proxy.md has it for a cluster, ends the
+// TestProxyBeforeMachines proves that haproxy, as docs/guides/proxy.md has it for a cluster, ends the
 // connections to a machine that serves nobody any more, and finds another one.
 func TestProxyBeforeMachines(t *testing.T) {
 	path := need.Program(t, "haproxy")

@@ -25,7 +25,7 @@ func buildCustomExample(t *testing.T) string {
 		check(t, err)
 		return string(text)
 	}
-	_, code, _ := strings.Cut(read("docs/custom-builds.md"), "```go")
+	_, code, _ := strings.Cut(read("docs/reference/custom-builds.md"), "```go")
 	code, _, _ = strings.Cut(code, "```")
 	module := strings.Replace(read("go.mod"), program.Module, "example.test/broker", 1) + fmt.Sprintf("require %s v0.0.0\nreplace %[1]s => %q\n", program.Module, root)
 	dir := t.TempDir()

@@ -81,7 +81,7 @@ func TestLinks(t *testing.T) {
 func TestLogLines(t *testing.T) {
 	t.Parallel()
 	const root = "../.."
-	page, err := os.ReadFile(filepath.Join(root, "docs", "troubleshooting.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "reference", "troubleshooting.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package readme
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -30,20 +31,12 @@ func newRunner(t *testing.T) *runner {
 func TestPages(t *testing.T) {
 	t.Parallel()
 	r := newRunner(t)
-	pages, err := filepath.Glob(filepath.Join(r.repository, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
+	pages := slices.Sorted(maps.Keys(markdown(t, filepath.Join(r.repository, "docs"))))
+	if len(pages) == 0 {
+		t.Fatal("docs/ has no pages")
 	}
-	forBuilders, err := filepath.Glob(filepath.Join(r.repository, "docs", "dev", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	pages = append(pages, forBuilders...)
 	for _, page := range append(pages, filepath.Join(r.repository, "README.md")) {
 		text, err := os.ReadFile(page)
-		if os.IsNotExist(err) && filepath.Base(page) == "README.md" {
-			continue // not written yet
-		}
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package manual
 import (
 	"html/template"
 	"io/fs"
+	"path"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -57,9 +58,9 @@ func (s *site) contents() error {
 }
 
 // add registers a page. All pages are in one directory of the site, so that they can use the same relative
-// links to each other and to the style sheet.
+// links to each other and to the style sheet, and keep their address when their source moves.
 func (s *site) add(source, short string) *page {
-	name := strings.TrimSuffix(strings.TrimSuffix(source, ".md"), "/README") + ".html"
+	name := path.Base(strings.TrimSuffix(strings.TrimSuffix(source, ".md"), "/README")) + ".html"
 	if source == startPage {
 		name = "index.html"
 	}

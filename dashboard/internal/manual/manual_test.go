@@ -83,11 +83,16 @@ func TestEveryPageIsListed(t *testing.T) {
 	t.Parallel()
 	start := string(made(t)["index.html"])
 	navigation := start[strings.Index(start, "<nav"):strings.Index(start, "</nav>")]
+	sources := map[string]string{}
 	err := fs.WalkDir(docs.Files, ".", func(source string, _ fs.DirEntry, err error) error {
 		if path.Ext(source) != ".md" || source == "README.md" {
 			return err
 		}
-		page := strings.TrimSuffix(strings.TrimSuffix(source, ".md"), "/README") + ".html"
+		page := path.Base(strings.TrimSuffix(strings.TrimSuffix(source, ".md"), "/README")) + ".html"
+		if other, taken := sources[page]; taken {
+			t.Errorf("%s and %s are both served as %s", other, source, page)
+		}
+		sources[page] = source
 		if n := strings.Count(navigation, `"`+page+`"`); n != 1 {
 			t.Errorf("docs/README.md lists %s %d times, want once", source, n)
 		}
@@ -101,10 +106,10 @@ func TestEveryPageIsListed(t *testing.T) {
 func TestPage(t *testing.T) {
 	t.Parallel()
 	files, err := build(fstest.MapFS{
-		"README.md": {Data: []byte("# All\n\n## First\n\n- [Short](a.md): about it\n- [Keys](configuration-reference.md)\n")},
-		"a.md": {Data: []byte("# A & B\n\n<!-- test:run -->\n<script>alert(1)</script>\n\n## The `x` of <b>\n\n[a.md](a.md), [keys](configuration-reference.md#queues), [code](../mqtt/a.go), " +
+		"README.md": {Data: []byte("# All\n\n## First\n\n- [Short](a.md): about it\n- [Keys](reference/configuration-reference.md)\n")},
+		"a.md": {Data: []byte("# A & B\n\n<!-- test:run -->\n<script>alert(1)</script>\n\n## The `x` of <b>\n\n[a.md](a.md), [keys](reference/configuration-reference.md#queues), [code](../mqtt/a.go), " +
 			"[else](https://example.com), [evil](javascript:alert(1))\n\n```sh\n<i>\n```\n\n| code | n |\n| --- | --: |\n| `<u> has failed` | 1 |\n\n## The x of b\n")},
-		"configuration-reference.md": {Data: []byte("# Keys\n\n## queues\n\n| key | meaning |\n| --- | --- |\n| `policy` | what is dropped |\n")},
+		"reference/configuration-reference.md": {Data: []byte("# Keys\n\n## queues\n\n| key | meaning |\n| --- | --- |\n| `policy` | what is dropped |\n")},
 	}, fstest.MapFS{"style.css": {}, "icon.svg": {}})
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-const recipesPage = "rule-recipes.md"
+const recipesPage = "reference/rule-recipes.md"
 
 // recipe is an entry of the rule editor's menu.
 type recipe struct {

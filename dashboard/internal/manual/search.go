@@ -12,7 +12,7 @@ import (
 type searchEntry [4]string
 
 // optionsPage is the configuration reference. Its headings are the paths of the options under them.
-const optionsPage = "configuration-reference.md"
+const optionsPage = "reference/configuration-reference.md"
 
 // index adds the sections of a page to the search index. It also adds each table row, because readers search
 // by name for options, flags, log lines and Reason Codes.

@@ -21,7 +21,7 @@ const spellings = {
 const labelOf = (name) => name.split('_').map((word) => spellings[word] ?? word).join(' ').replace(/^./, (first) => first.toUpperCase());
 
 /** A description, with links in place of the manual's file names. @param {string} text */
-const described = (text) => text.split(/docs\/([\w-]+)\.md/).map((part, i) => (i % 2 ? h('a', { href: `docs/${part}.html`, target: 'linnet-manual' }, 'the manual') : part));
+const described = (text) => text.split(/docs\/(?:\w+\/)?([\w-]+)\.md/).map((part, i) => (i % 2 ? h('a', { href: `docs/${part}.html`, target: 'linnet-manual' }, 'the manual') : part));
 
 /** The first sentence of a long description, and a button that shows the rest. @param {string} text */
 function summarized(text) {

@@ -15,11 +15,11 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-// TestPage runs linnet with each configuration of docs/bridge-rabbitmq.md, and publishes.
+// TestPage runs linnet with each configuration of docs/guides/bridge-rabbitmq.md, and publishes.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	s := rabbit(t)
-	page, err := os.ReadFile("../../../docs/bridge-rabbitmq.md")
+	page, err := os.ReadFile("../../../docs/guides/bridge-rabbitmq.md")
 	if err != nil {
 		t.Fatal(err)
 	}

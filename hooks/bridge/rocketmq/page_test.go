@@ -13,10 +13,10 @@ import (
 	"github.com/linnetmq/linnet/test/program"
 )
 
-// TestPage runs linnet with each configuration of docs/bridge-rocketmq.md, and publishes.
+// TestPage runs linnet with each configuration of docs/guides/bridge-rocketmq.md, and publishes.
 func TestPage(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/bridge-rocketmq.md")
+	page, err := os.ReadFile("../../../docs/guides/bridge-rocketmq.md")
 	if err != nil {
 		t.Fatal(err)
 	}

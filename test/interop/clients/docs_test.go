@@ -11,10 +11,10 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// TestExamplesInTheManual runs the programs in docs/clients.md against a broker.
+// TestExamplesInTheManual runs the programs in docs/guides/clients.md against a broker.
 func TestExamplesInTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/clients.md")
+	page, err := os.ReadFile("../../../docs/guides/clients.md")
 	if err != nil {
 		t.Fatal(err)
 	}

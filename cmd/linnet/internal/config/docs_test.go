@@ -11,6 +11,9 @@ import (
 func TestDocsAreCurrent(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, filepath.Dir(docsPage)), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	if err := writeDocs(dir, os.DirFS("../../../../docs")); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +40,7 @@ func TestContentsOfReference(t *testing.T) {
 		"| [listeners\\[N\\].tls](#listenersntls) | `internal_ca`, `hosts`, ",
 		"\n## listeners[N].tls\n",
 		"| [Top-level settings](#top-level-settings) | `data_dir`, ",
-		"See [cluster.md](cluster.md).",
+		"See [scale/cluster.md](../scale/cluster.md).",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
@@ -54,11 +57,11 @@ func TestContentsOfReference(t *testing.T) {
 func TestFilesInTheDocs(t *testing.T) {
 	t.Parallel()
 	seen := 0
-	names, err := filepath.Glob("../../../../docs/bridge*.md")
+	names, err := filepath.Glob("../../../../docs/[gr]*/bridge*.md")
 	if err != nil || len(names) < 7 {
 		t.Fatalf("%q, %v", names, err)
 	}
-	for _, name := range append(names, "../../../../docs/configuration.md", "../../../../docs/security.md", "../../../../docs/browser.md", "../../../../README.md") {
+	for _, name := range append(names, "../../../../docs/guides/configuration.md", "../../../../docs/concepts/security.md", "../../../../docs/guides/browser.md", "../../../../README.md") {
 		page, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -29,24 +29,24 @@ func (c *Config) buildKeys() Keys {
 		{
 			"runtime_changes", Boolean(&c.RuntimeChanges, true),
 			"Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the file from version control. " +
-				"Existing stored changes stay in effect until they are reset. See docs/runtime-changes.md.",
+				"Existing stored changes stay in effect until they are reset. See docs/guides/runtime-changes.md.",
 		},
 		{
 			"restart_spread", with(changeable|editable, Duration(&c.RestartSpread, 0, 0, time.Hour, 1)),
 			"Period over which idle clients are disconnected during a restart or upgrade, so that they do not all reconnect at once. With 0s, they are " +
-				"disconnected immediately. Linux only. See docs/backup.md.",
+				"disconnected immediately. Linux only. See docs/guides/backup.md.",
 		},
 		{
 			"listeners", ListenerList.in(c),
 			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
-				"listeners, which it identifies by id. See docs/configuration.md.",
+				"listeners, which it identifies by id. See docs/guides/configuration.md.",
 		},
 		{"access", with(committed, Group(c.Access.keys())), "Authentication and authorization."},
 		{"admin", Group(Keys{
 			{
 				"address", with(restart|gatewayRestart|valuePerNode, orOff(&c.Admin.Address, AnyText(&c.Admin.Address, DefaultAdmin, "host:port"))),
 				`Host and port that the management API listens on, or off to disable it. Commands such as "linnet clients" and "linnet stats" use this API. It ` +
-					"can share the address of a ws listener, which then passes all HTTP requests other than WebSocket upgrades to the API. See docs/rest.md.",
+					"can share the address of a ws listener, which then passes all HTTP requests other than WebSocket upgrades to the API. See docs/reference/rest.md.",
 			},
 			{
 				"proxy_trusted", with(restart|gatewayRestart, Words(&c.Admin.ProxyTrusted, "networks such as 10.0.0.0/8", validNetwork)),
@@ -59,58 +59,58 @@ func (c *Config) buildKeys() Keys {
 				"Users who log in with a username and password. The user admin can have a password here in addition to the secret " +
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
-			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/sso.md."},
-			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md."},
+			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/guides/sso.md."},
+			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md."},
 		}), "The management API."},
 		{"capabilities", with(changeable|editable, Group(c.Capabilities.keys())), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},
-		{"tenants", with(changeable|committed|editable, Group(c.Tenants.keys())), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md."},
+		{"tenants", with(changeable|committed|editable, Group(c.Tenants.keys())), "Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/scale/tenants.md."},
 		{"sessions", with(changeable|editable, Group(c.Sessions.keys())), "Behavior of sessions and shared subscriptions."},
 		{"queues", with(changeable|committed|editable, Group(c.Queues.keys())), "Limits on the messages queued for slow or offline clients."},
 		{"store", with(changeable|editable, Group(c.Store.keys())), "Persistence of durable sessions (also called persistent sessions), their queued messages, and retained messages."},
-		{"backups", with(changeable|editable, Group(c.Backups.keys())), "Backups of the running broker, and their schedule. See docs/backup.md."},
+		{"backups", with(changeable|editable, Group(c.Backups.keys())), "Backups of the running broker, and their schedule. See docs/guides/backup.md."},
 		{
 			"history", with(changeable|committed, HistoryList.in(c)),
-			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/history.md.",
+			"Message history: topics whose messages are stored so that clients can replay or query them later. See docs/guides/history.md.",
 		},
 		{
 			"consumers", with(changeable|committed, ConsumerList.in(c)),
-			"Consumer groups: shared subscriptions with their own queue, which keeps each message until a worker has acknowledged it. See docs/consumers.md.",
+			"Consumer groups: shared subscriptions with their own queue, which keeps each message until a worker has acknowledged it. See docs/guides/consumers.md.",
 		},
-		{"delayed", with(changeable|editable, Group(c.Delayed.keys())), "Delayed messages, which the broker publishes at a later time. See docs/delayed.md."},
+		{"delayed", with(changeable|editable, Group(c.Delayed.keys())), "Delayed messages, which the broker publishes at a later time. See docs/guides/delayed.md."},
 		{"cluster", with(restart|gatewayRestart|perNode, Group(c.Cluster.keys())), "High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss " +
-			"of any one node. See docs/cluster.md."},
-		{"members", Group(c.Members.keys()), "Scale-out. Members share the load and appear to clients as a single broker. See docs/members.md."},
+			"of any one node. See docs/scale/cluster.md."},
+		{"members", Group(c.Members.keys()), "Scale-out. Members share the load and appear to clients as a single broker. See docs/scale/members.md."},
 		{"notices", with(changeable|editable, Group(c.Notices.keys())), "Presence events, published to $SYS/broker/connection/clients/CLIENT_ID when a client connects or " +
 			"disconnects. Clients can read them only if an ACL rule allows it."},
-		{"emqx", with(changeable|editable, Group(c.EMQX.keys())), "Compatibility with clients written for EMQX. See docs/coming-from-emqx.md."},
+		{"emqx", with(changeable|editable, Group(c.EMQX.keys())), "Compatibility with clients written for EMQX. See docs/migrate/coming-from-emqx.md."},
 		{
 			"sparkplug", with(restart, Boolean(&c.Sparkplug, false)),
-			"Act as a Sparkplug-aware broker: retain birth certificates under $sparkplug/certificates/ and set the timestamp of each NDEATH to its delivery time. See docs/sparkplug.md.",
+			"Act as a Sparkplug-aware broker: retain birth certificates under $sparkplug/certificates/ and set the timestamp of each NDEATH to its delivery time. See docs/guides/sparkplug.md.",
 		},
 		{
 			"payloads", with(changeable|editable, ListOf("entry", &c.Payloads, (*Payload).keys, func() []Payload { return nil })),
-			"Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See docs/payloads.md.",
+			"Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See docs/reference/payloads.md.",
 		},
 		{
 			"webhooks", with(changeable|editable, ListOf("webhook", &c.Webhooks, (*Webhook).keys, func() []Webhook { return nil })),
-			"HTTP endpoints that receive broker events in batches. See docs/webhook.md.",
+			"HTTP endpoints that receive broker events in batches. See docs/reference/webhook.md.",
 		},
 		{
 			"bridges", with(changeable|committed, BridgeList.in(c)),
-			"Bridges forward messages to external systems, each through its own durable queue. An MQTT bridge can also receive messages from the remote broker. See docs/bridges.md.",
+			"Bridges forward messages to external systems, each through its own durable queue. An MQTT bridge can also receive messages from the remote broker. See docs/guides/bridges.md.",
 		},
 		{
 			"rules", with(changeable|committed, RuleList.in(c)),
-			"The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts or convert units. See docs/rules.md.",
+			"The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts or convert units. See docs/guides/rules.md.",
 		},
 		{
 			"tables", with(changeable|editable, ListOf("table", &c.Tables, (*Table).keys, func() []Table { return nil })),
-			"Lookup tables for rules, loaded into memory from files or database queries. See docs/rules.md.",
+			"Lookup tables for rules, loaded into memory from files or database queries. See docs/guides/rules.md.",
 		},
 		{
 			"sources", with(changeable|editable, ListOf("source", &c.Sources, (*Source).keys, func() []Source { return nil })),
-			"Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See docs/sources.md.",
+			"Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See docs/guides/sources.md.",
 		},
 		{"alarms", with(changeable|committed|editable, Group(Keys{
 			{
@@ -121,7 +121,7 @@ func (c *Config) buildKeys() Keys {
 				"between are included in the next email."},
 			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour."},
 		})), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
-		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/tracing.md."},
+		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/guides/tracing.md."},
 		{"metrics", with(changeable|editable, Group(Keys{
 			{
 				"topics", Words(&c.Metrics.Topics, "topic filters such as alarm/#, without $share", mqtt.ValidWatch),
@@ -170,11 +170,11 @@ func (a *Access) keys() Keys {
 			"sends a username must also send the matching password. " + reloadedDoc},
 		{UserDatabase, with(changeable, Boolean(&a.UserDatabase, false)), "Enable the built-in database of users, groups, roles and ACL rules, which is in the " +
 			"store and is changed at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default allows is " +
-			"then denied, also for users of other backends. See docs/users.md."},
+			"then denied, also for users of other backends. See docs/guides/users.md."},
 		{"initial_users_file", without(committed, File(&a.InitialUsersFile, "")), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"dynamic_security", Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
-			"See docs/dynamic-security.md."},
+			"See docs/migrate/dynamic-security.md."},
 		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -188,14 +188,14 @@ func (a *Access) keys() Keys {
 			"Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters. For example, %u requires the client ID " +
 				"to equal the username, and %u:* requires it to start with the username and a colon, which prevents one user from taking over " +
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
-				"any client ID is allowed. See docs/security.md.",
+				"any client ID is allowed. See docs/concepts/security.md.",
 		},
 		{"ledger_file", with(sameContent, File(&a.LedgerFile, "")), "Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is " +
 			"checked after password_file and acl_file. " + reloadedDoc},
-		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/security.md."},
+		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/concepts/security.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. If set, successful password checks are cached in the store, so passwords do not have to be hashed again "+
-			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/reconnects.md.").without(committed), a.databaseKeys()...)...)
+			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/scale/reconnects.md.").without(committed), a.databaseKeys()...)...)
 }
 
 const clientIDsWant = "a pattern such as %u:*, with * only at the end"
@@ -480,7 +480,7 @@ func (s *Store) keys() Keys {
 		},
 	}
 	ks = append(ks, secret("redis_url", &s.RedisURL, "URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The "+
-		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/databases.md.").with(restart)...)
+		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.").with(restart)...)
 	return append(ks, Key{
 		"redis_prefix", with(restart, AnyText(&s.RedisName, "linnet", "a string")),
 		"Prefix of all Redis keys (redis engine only). Two brokers cannot use the same prefix at the same time.",

@@ -66,7 +66,7 @@ func (b *Bridge) buildKeys() Keys {
 		{"window", Number(&b.Window, 10_000, 1, math.MaxUint16), "Maximum number of messages in flight to the target. After a crash, up to this " +
 			"many messages can be delivered twice."},
 		{"queue", Group(b.Queue.keys()), "Limits on the messages queued while the target is slow or unreachable."},
-		{"refused", Group(b.Refused.keys()), "Dead-letter queue for messages that the target refuses. See docs/bridges.md."},
+		{"refused", Group(b.Refused.keys()), "Dead-letter queue for messages that the target refuses. See docs/guides/bridges.md."},
 	}
 	for _, k := range b.kinds() {
 		ks = append(ks, Key{k.name, Group(k.settings.keys()), k.doc})

@@ -43,7 +43,7 @@ type BridgeOAuth struct {
 func (h *BridgeHTTP) keys() Keys {
 	return slices.Concat(Keys{
 		{"url", Address(&h.URL, "", "an http or https URL without placeholders in the host", validHTTP), "Request URL. The path and query can contain placeholders " +
-			"such as ${topic[1]}. See docs/templates.md."},
+			"such as ${topic[1]}. See docs/reference/templates.md."},
 		{"url_file", File(&h.SecretURL.file, ""), "File that contains the value of url on a single line. Use it if the URL includes a secret."},
 		{"method", AnyText(&h.Method, "POST", "POST, PUT, PATCH, DELETE, GET or a placeholder"), "HTTP method."},
 		{"headers", Words(&h.Headers, `quoted strings such as "X-Device: ${client_id}"`, nil), "Request headers. Values can contain placeholders. Put " +

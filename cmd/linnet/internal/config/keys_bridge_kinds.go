@@ -26,13 +26,13 @@ type bridgeSettings interface {
 // kinds is the table of bridge kinds. A bridge has exactly one.
 func (b *Bridge) kinds() []bridgeKind {
 	return []bridgeKind{
-		{name: "mqtt", settings: &b.MQTT, topics: true, doc: "Bridge to another MQTT broker. See docs/bridge-mqtt.md."},
-		{name: "kafka", settings: &b.Kafka, key: "key", doc: "Forward messages to Apache Kafka. See docs/bridge-kafka.md."},
-		{name: "rabbitmq", settings: &b.RabbitMQ, key: "routing_key", doc: "Forward messages to RabbitMQ. See docs/bridge-rabbitmq.md."},
-		{name: "rocketmq", settings: &b.RocketMQ, doc: "Forward messages to Apache RocketMQ. See docs/bridge-rocketmq.md."},
-		{name: "http", settings: &b.HTTP, doc: "Forward messages to an HTTP service. See docs/bridge-http.md."},
-		{name: "sql", settings: &b.SQL, doc: "Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/bridge-sql.md."},
-		{name: "file", settings: &b.File, doc: "Write messages to files in a directory, one message per line. See docs/bridge-file.md."},
+		{name: "mqtt", settings: &b.MQTT, topics: true, doc: "Bridge to another MQTT broker. See docs/guides/bridge-mqtt.md."},
+		{name: "kafka", settings: &b.Kafka, key: "key", doc: "Forward messages to Apache Kafka. See docs/guides/bridge-kafka.md."},
+		{name: "rabbitmq", settings: &b.RabbitMQ, key: "routing_key", doc: "Forward messages to RabbitMQ. See docs/guides/bridge-rabbitmq.md."},
+		{name: "rocketmq", settings: &b.RocketMQ, doc: "Forward messages to Apache RocketMQ. See docs/guides/bridge-rocketmq.md."},
+		{name: "http", settings: &b.HTTP, doc: "Forward messages to an HTTP service. See docs/guides/bridge-http.md."},
+		{name: "sql", settings: &b.SQL, doc: "Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/guides/bridge-sql.md."},
+		{name: "file", settings: &b.File, doc: "Write messages to files in a directory, one message per line. See docs/guides/bridge-file.md."},
 	}
 }
 

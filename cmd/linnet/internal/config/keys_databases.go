@@ -142,27 +142,27 @@ func (a *Access) databases() []database { return onNewStack(a.buildDatabases) }
 func (a *Access) buildDatabases() []database {
 	return []database{
 		{
-			Key{"postgresql", Group(a.PostgreSQL.keys("such as postgres://user:password@host/database?sslmode=verify-full", "mqtt_user", "mqtt_acl")), "Authentication and authorization with PostgreSQL. See docs/databases.md."},
+			Key{"postgresql", Group(a.PostgreSQL.keys("such as postgres://user:password@host/database?sslmode=verify-full", "mqtt_user", "mqtt_acl")), "Authentication and authorization with PostgreSQL. See docs/guides/databases.md."},
 			a.PostgreSQL.URL.Given(), "url",
 		},
 		{
-			Key{"mysql", Group(a.MySQL.keys("such as mysql://user:password@host/database?tls=true", "auth", "acl")), "Authentication and authorization with MySQL or MariaDB. See docs/databases.md."},
+			Key{"mysql", Group(a.MySQL.keys("such as mysql://user:password@host/database?tls=true", "auth", "acl")), "Authentication and authorization with MySQL or MariaDB. See docs/guides/databases.md."},
 			a.MySQL.URL.Given(), "url",
 		},
 		{
-			Key{"redis", Group(a.Redis.keys()), "Authentication and authorization with Redis. See docs/databases.md."},
+			Key{"redis", Group(a.Redis.keys()), "Authentication and authorization with Redis. See docs/guides/databases.md."},
 			a.Redis.URL.Given(), "url",
 		},
 		{
-			Key{"http", Group(a.HTTP.keys()), "Authentication and authorization with an HTTP service. See docs/databases.md."},
+			Key{"http", Group(a.HTTP.keys()), "Authentication and authorization with an HTTP service. See docs/guides/databases.md."},
 			a.HTTP.URL.Given(), "url",
 		},
 		{
-			Key{"ldap", Group(a.LDAP.keys()), "Authentication and authorization with LDAP or Active Directory. See docs/ldap.md."},
+			Key{"ldap", Group(a.LDAP.keys()), "Authentication and authorization with LDAP or Active Directory. See docs/guides/ldap.md."},
 			a.LDAP.URL.Given(), "url",
 		},
 		{
-			Key{"jwt", Group(a.JWT.keys()), "Authentication with JSON Web Tokens (JWT). See docs/databases.md."},
+			Key{"jwt", Group(a.JWT.keys()), "Authentication with JSON Web Tokens (JWT). See docs/guides/databases.md."},
 			a.JWT.Given(), "secret, public_key_file or jwks_url",
 		},
 	}
@@ -193,7 +193,7 @@ func (s *SQLUsers) keys(url, users, rights string) Keys {
 		{
 			"users_query", AnyText(&s.Users, "SELECT username, password, allow FROM "+users+" WHERE username = ${username}", "a query"),
 			"Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and tenant. It can contain ${username}, ${clientid}, " +
-				"${cert_common_name} and the other placeholders listed in docs/databases.md.",
+				"${cert_common_name} and the other placeholders listed in docs/guides/databases.md.",
 		},
 		{
 			"rights_query", AnyText(&s.Rights, "SELECT topic, access FROM "+rights+" WHERE username = ${username}", "a query, or none"),
@@ -210,7 +210,7 @@ func (s *SQLUsers) keys(url, users, rights string) Keys {
 
 func (r *RedisUsers) keys() Keys {
 	return append(append(secret("url", &r.URL, "Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also "+
-		"supported. For Redis Cluster and Sentinel, see docs/databases.md."), Keys{
+		"supported. For Redis Cluster and Sentinel, see docs/guides/databases.md."), Keys{
 		{"layout", Choice(&r.Layout, "comqtt", "comqtt", "emqx", "go-auth"), "Layout of the Redis keys: that of comqtt, EMQX or mosquitto-go-auth."},
 		{"users_key", AnyText(&r.Users, comqttUsers, "a string"), "Name of the Redis hash that has one field per user, containing JSON with password " +
 			"and allow. With layout: emqx, this is the key prefix of the per-user hashes and defaults to mqtt_user."},
@@ -237,7 +237,7 @@ func (h *HTTPUsers) keys() Keys {
 		{
 			"parameters", Words(&h.Parameters, "parameters such as user=${username}", pairLike("user=${username}")),
 			"With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid}, ${peerhost}, ${topic}, ${action} and the " +
-				"other placeholders listed in docs/databases.md. Default: these placeholders, each under its own name.",
+				"other placeholders listed in docs/guides/databases.md. Default: these placeholders, each under its own name.",
 		},
 		{
 			"rights_parameters", Words(&h.RightsParameters, "parameters such as topic=${topic}, or none", pairOrNone),

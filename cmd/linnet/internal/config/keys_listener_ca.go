@@ -15,7 +15,7 @@ func (c *Certificates) managedKeys() Keys {
 		{
 			"internal_ca", with(transport, Boolean(&c.InternalCA, false)),
 			"Use the broker's own CA. It signs and renews the server certificate, unless you specify another. With verify_client and without client_ca_file, " +
-				`the listener accepts the device certificates from "linnet certs add". See docs/tls.md.`,
+				`the listener accepts the device certificates from "linnet certs add". See docs/guides/tls.md.`,
 		},
 		{
 			"hosts", with(neutral, Words(&c.Hosts, "host names or IP addresses, without a port", ValidDomain)),

@@ -141,15 +141,15 @@ func code(text string) string {
 }
 
 // pages matches the documentation pages that a string names.
-var pages = regexp.MustCompile(`docs/([\w-]+\.md)`)
+var pages = regexp.MustCompile(`docs/(\w+/[\w-]+\.md)`)
 
 // escape keeps a string from being taken for Markdown, and makes links of the pages it names.
 func escape(text string) string {
-	return pages.ReplaceAllString(strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "<", "&lt;").Replace(text), "[$1]($1)")
+	return pages.ReplaceAllString(strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "<", "&lt;").Replace(text), "[$1](../$1)")
 }
 
 // fileLinks matches the links that escape creates.
-var fileLinks = regexp.MustCompile(`\[[\w-]+\.md\]\(`)
+var fileLinks = regexp.MustCompile(`\[\w+/[\w-]+\.md\]\(`)
 
 // withTitles replaces file names in link text with the titles of those pages, which it reads from docs.
 func withTitles(page string, docs fs.FS) (string, error) {

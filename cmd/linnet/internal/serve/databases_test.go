@@ -38,10 +38,10 @@ var (
 	databaseURL = regexp.MustCompile(`url: .*`)
 )
 
-// Every configuration of docs/databases.md admits a user of a real server.
+// Every configuration of docs/guides/databases.md admits a user of a real server.
 func TestDocumentedDatabases(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/databases.md")
+	page, err := os.ReadFile("../../../../docs/guides/databases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestDocumentedDatabases(t *testing.T) {
 					continue
 				}
 				n++
-				cfg, err := config.Parse("docs/databases.md", databaseURL.ReplaceAllLiteral([]byte(block[1]), []byte("url: "+server.URL())))
+				cfg, err := config.Parse("docs/guides/databases.md", databaseURL.ReplaceAllLiteral([]byte(block[1]), []byte("url: "+server.URL())))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -109,7 +109,7 @@ func TestDocumentedServices(t *testing.T) {
 	if err := os.WriteFile(authority, certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../../docs/databases.md")
+	page, err := os.ReadFile("../../../../docs/guides/databases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestDocumentedServices(t *testing.T) {
 			continue
 		}
 		n++
-		cfg, err := config.Parse("docs/databases.md", []byte(strings.ReplaceAll(block[1], "https://users.example.com", service.URL)))
+		cfg, err := config.Parse("docs/guides/databases.md", []byte(strings.ReplaceAll(block[1], "https://users.example.com", service.URL)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +153,7 @@ func TestDocumentedTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../../docs/databases.md")
+	page, err := os.ReadFile("../../../../docs/guides/databases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestDocumentedTokens(t *testing.T) {
 		if !strings.Contains(block[1], "\n  jwt:") {
 			continue
 		}
-		cfg, err := config.Parse("docs/databases.md", []byte(strings.ReplaceAll(block[1], "https://login.example.com", service.URL)))
+		cfg, err := config.Parse("docs/guides/databases.md", []byte(strings.ReplaceAll(block[1], "https://login.example.com", service.URL)))
 		if err != nil {
 			t.Fatal(err)
 		}

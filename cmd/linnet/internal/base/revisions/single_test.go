@@ -29,7 +29,7 @@ type broker interface {
 	render(values) []byte
 }
 
-// world is the model of docs/configuration-rules.md for such a broker. Package replica has the one for a cluster.
+// world is the model of docs/concepts/configuration-rules.md for such a broker. Package replica has the one for a cluster.
 type world struct {
 	broker
 	file, accepted, copied []byte // on disk, the last that was not refused, and one that the operator has kept

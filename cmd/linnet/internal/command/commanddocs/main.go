@@ -1,4 +1,4 @@
-// Command commanddocs writes the command reference, docs/commands.md, from the help of all commands. Run it in
+// Command commanddocs writes the command reference, docs/reference/commands.md, from the help of all commands. Run it in
 // the root of the repository.
 package main
 
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"regexp"
 	"strings"
 
@@ -19,7 +20,7 @@ import (
 )
 
 func main() {
-	if err := os.WriteFile("docs/commands.md", []byte(page(commands.All())), 0o600); err != nil {
+	if err := os.WriteFile("docs/reference/commands.md", []byte(page(commands.All())), 0o600); err != nil {
 		fmt.Fprintln(os.Stderr, "commanddocs:", err)
 		os.Exit(1)
 	}
@@ -153,7 +154,7 @@ func defaultOf(f *pflag.Flag) string {
 
 // special matches what needs markup in a help text: a quoted command, a page of the manual, a flag, a URL, an
 // environment variable, or a character that has a meaning in Markdown.
-var special = regexp.MustCompile(`"linnet [^"]+"|docs/[a-z-]+\.md|(?:^|[ (\n])--?[a-zA-Z][a-z-]*|[a-z]+://[^ \n]*[^ \n.,;)]|\$?LINNET_[A-Z_*]+|[\\*<\[$]`)
+var special = regexp.MustCompile(`"linnet [^"]+"|docs/[a-z]+/[a-z-]+\.md|(?:^|[ (\n])--?[a-zA-Z][a-z-]*|[a-z]+://[^ \n]*[^ \n.,;)]|\$?LINNET_[A-Z_*]+|[\\*<\[$]`)
 
 // prose converts a help text to Markdown.
 func prose(text string) string {
@@ -164,7 +165,7 @@ func prose(text string) string {
 			return `\` + match
 		case strings.HasPrefix(match, "docs/"):
 			name := strings.TrimPrefix(match, "docs/")
-			return "the [" + strings.TrimSuffix(name, ".md") + " guide](" + name + ")"
+			return "the [" + strings.TrimSuffix(path.Base(name), ".md") + " guide](../" + name + ")"
 		}
 		return strings.TrimSuffix(match, word) + "`" + strings.Trim(word, `"`) + "`"
 	})

@@ -17,7 +17,7 @@ func TestLinksResolve(t *testing.T) {
 		anchors["#"+strings.ToLower(strings.ReplaceAll(m[1], " ", "-"))]++
 	}
 	for _, m := range regexp.MustCompile(`\]\(([^)]+)\)`).FindAllStringSubmatch(text, -1) {
-		if _, err := os.Stat("../../../../../docs/" + m[1]); err != nil && anchors[m[1]] != 1 {
+		if _, err := os.Stat("../../../../../docs/reference/" + m[1]); err != nil && anchors[m[1]] != 1 {
 			t.Errorf("broken link %s", m[1])
 		}
 	}
@@ -35,8 +35,8 @@ func TestPageDoesNotDependOnTheHost(t *testing.T) {
 
 func TestProse(t *testing.T) {
 	t.Parallel()
-	got := prose(`Use --all (-a) or "linnet top" for in-flight <data>; see docs/cluster.md`)
-	if want := "Use `--all` (`-a`) or `linnet top` for in-flight \\<data>; see the [cluster guide](cluster.md)"; got != want {
+	got := prose(`Use --all (-a) or "linnet top" for in-flight <data>; see docs/scale/cluster.md`)
+	if want := "Use `--all` (`-a`) or `linnet top` for in-flight \\<data>; see the [cluster guide](../scale/cluster.md)"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

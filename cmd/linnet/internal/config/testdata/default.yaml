@@ -13,16 +13,16 @@ shutdown_timeout: 10s
 
 # Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the
 # file from version control. Existing stored changes stay in effect until they are reset. See
-# docs/runtime-changes.md.
+# docs/guides/runtime-changes.md.
 runtime_changes: true
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
-# reconnect at once. With 0s, they are disconnected immediately. Linux only. See docs/backup.md. Allowed: a
-# duration from 0s to 1h, such as 10s, 5m or 1h30m.
+# reconnect at once. With 0s, they are disconnected immediately. Linux only. See docs/guides/backup.md.
+# Allowed: a duration from 0s to 1h, such as 10s, 5m or 1h30m.
 restart_spread: 0s
 
 # Network endpoints that accept client connections. A list in the file replaces the entire default list. A
-# reload adds and removes listeners, which it identifies by id. See docs/configuration.md.
+# reload adds and removes listeners, which it identifies by id. See docs/guides/configuration.md.
 listeners:
   - id: mqtt
     address: 0.0.0.0:1883
@@ -35,10 +35,10 @@ listeners:
   #   # protocol; the first tcp listener is named mqtt. Allowed: a unique name.
   # - id: ""
   #   # Protocol of the listener. tcp, tls, ws, wss, unix and quic carry MQTT over TCP, TLS, WebSocket, a Unix
-  #   # socket or QUIC (see docs/quic.md). coap and coaps carry CoAP, unencrypted or over DTLS (see
-  #   # docs/coap.md). An http listener serves statistics as JSON, and its status 200 can be used as a health
-  #   # check. A sources listener accepts HTTP requests from other services (see docs/sources.md). Allowed:
-  #   # tcp, tls, ws, wss, unix, quic, coap, coaps, http or sources.
+  #   # socket or QUIC (see docs/guides/quic.md). coap and coaps carry CoAP, unencrypted or over DTLS (see
+  #   # docs/guides/coap.md). An http listener serves statistics as JSON, and its status 200 can be used as a
+  #   # health check. A sources listener accepts HTTP requests from other services (see
+  #   # docs/guides/sources.md). Allowed: tcp, tls, ws, wss, unix, quic, coap, coaps, http or sources.
   #   protocol: tcp
   #   # Host and port to listen on, or the path of a Unix socket. Omit the host (:1883) to listen on all
   #   # interfaces, and use port 0 to pick a free port. Default: 0.0.0.0:1883 for tcp, 0.0.0.0:8883 for tls,
@@ -69,15 +69,15 @@ listeners:
   #   # Replace each client's ID with its username, so that a user has one session. Clients without a username
   #   # are refused.
   #   username_as_client_id: false
-  #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/tenants.md.
+  #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/scale/tenants.md.
   #   # Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
   #   tenant: ""
   #   # Treat the clients of this listener as operators, who see the topics of all tenants. This does not
   #   # apply to logins from a backend that returns tenants.
   #   operators: false
   #   # Prefix that is added to the topics of this listener's clients, and removed from the messages that they
-  #   # receive. %u stands for the username and %c for the client ID. See docs/tenants.md. Allowed: a topic
-  #   # prefix such as site1/ or users/%u/.
+  #   # receive. %u stands for the username and %c for the client ID. See docs/scale/tenants.md. Allowed: a
+  #   # topic prefix such as site1/ or users/%u/.
   #   mount_point: ""
   #   # Match ACL rules against topics that include the mount point, as Mosquitto does.
   #   mount_point_in_acl: false
@@ -109,7 +109,8 @@ listeners:
   #   durability: ""
   #   # Which clients of a cluster's other nodes stay connected when the leader changes. durable: those with a
   #   # durable session. all: also those with a clean session, which is then stored, so that its QoS 1 and 2
-  #   # messages cost as much as those of a durable one. See docs/cluster.md. Allowed: durable, all or none.
+  #   # messages cost as much as those of a durable one. See docs/scale/cluster.md. Allowed: durable, all or
+  #   # none.
   #   keep_connections: durable
   #   # Maximum size of a packet from a client of this listener. It defaults to
   #   # capabilities.maximum_packet_size and cannot exceed that value. Allowed: a size from 16B to 268435460B,
@@ -155,7 +156,7 @@ listeners:
   #   tls:
   #     # Use the broker's own CA. It signs and renews the server certificate, unless you specify another.
   #     # With verify_client and without client_ca_file, the listener accepts the device certificates from
-  #     # "linnet certs add". See docs/tls.md.
+  #     # "linnet certs add". See docs/guides/tls.md.
   #     internal_ca: false
   #     # Names and addresses that the server certificate from the broker's CA is valid for. Required in a
   #     # cluster. Default: the host's name and IPv4 addresses, and localhost. Allowed: host names or IP
@@ -188,7 +189,7 @@ listeners:
   #     old_devices: false
   #     # Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with
   #     # small buffers that cannot ask for a limit. By default it is 16KiB, or less if the client asks. See
-  #     # docs/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or default.
+  #     # docs/guides/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or default.
   #     maximum_record_size: default
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
   #     # do not use ALPN are always accepted. Default: mqtt. Allowed: protocol names of 1 to 255 bytes, or *.
@@ -196,19 +197,19 @@ listeners:
   #     # Field of the client certificate that authenticates the client and becomes its username: the common
   #     # name, the whole subject, or the first subject alternative name of the given type. A CONNECT with a
   #     # different username is refused unless ignore_username is set. Behind a proxy that terminates TLS, the
-  #     # name comes from the PROXY header (see docs/proxy.md). Default: certificates are not used to identify
-  #     # users. Allowed: common_name, san_dns, san_email, san_uri or subject.
+  #     # name comes from the PROXY header (see docs/guides/proxy.md). Default: certificates are not used to
+  #     # identify users. Allowed: common_name, san_dns, san_email, san_uri or subject.
   #     identity: ""
   #     # Ignore the username and password in CONNECT when identity is set.
   #     ignore_username: false
   #     # Accept a certificate only if the user database has a user with its identity, so that deleting the
   #     # user locks the certificate out.
   #     require_user: false
-  #     # Field of the client certificate's subject that names the client's tenant. See docs/tenants.md.
+  #     # Field of the client certificate's subject that names the client's tenant. See docs/scale/tenants.md.
   #     # Allowed: organization, organizational_unit or common_name.
   #     tenant_from: ""
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
-  #     # then cannot resume TLS sessions after a restart or failover. See docs/reconnects.md.
+  #     # then cannot resume TLS sessions after a restart or failover. See docs/scale/reconnects.md.
   #     ticket_keys_in_memory: false
   #     # File with the certificate revocation lists (CRLs) of the client CAs, in PEM or DER. Clients are
   #     # refused if the CRL of their issuer is missing or out of date. Connected clients are disconnected
@@ -223,7 +224,7 @@ listeners:
   #     # that the client requests. The main cert_file is used if the client sends no name or none matches.
   #     certificates: []
   #     # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of
-  #     # using cert_file and key_file. See docs/acme.md.
+  #     # using cert_file and key_file. See docs/guides/acme.md.
   #     acme:
   #       # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
   #       # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
@@ -283,13 +284,13 @@ access:
   #password_file: ""
   # Enable the built-in database of users, groups, roles and ACL rules, which is in the store and is changed
   # at run time. It is checked after password_file and before acl_file. Anything that no ACL rule or default
-  # allows is then denied, also for users of other backends. See docs/users.md.
+  # allows is then denied, also for users of other backends. See docs/guides/users.md.
   user_database: false
   # JSON Lines file, as written by linnet users export, to import at startup if the user database is empty. It
   # is imported only once, and can then be deleted. Requires user_database.
   #initial_users_file: ""
   # Manage the user database with the commands of Mosquitto's dynamic security plugin. See
-  # docs/dynamic-security.md.
+  # docs/migrate/dynamic-security.md.
   dynamic_security:
     # Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database allows to
     # publish there. Requires user_database.
@@ -314,13 +315,13 @@ access:
   # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the
   # username and a colon, which prevents one user from taking over another user's client ID. IDs assigned by
   # the broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID
-  # is allowed. See docs/security.md. Allowed: a pattern such as %u:*, with * only at the end.
+  # is allowed. See docs/concepts/security.md. Allowed: a pattern such as %u:*, with * only at the end.
   #client_ids: ""
   # Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is checked
   # after password_file and acl_file. The file is reloaded automatically within seconds of a change, and on a
   # configuration reload.
   #ledger_file: ""
-  # Order in which the authentication and authorization backends are checked. See docs/security.md.
+  # Order in which the authentication and authorization backends are checked. See docs/concepts/security.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
     # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http, ldap or none.
@@ -333,16 +334,16 @@ access:
     otherwise: deny
   # Random secret of at least 16 characters. If set, successful password checks are cached in the store, so
   # passwords do not have to be hashed again after a restart. A cluster needs no key for a failover. Store it
-  # separately from the data directory and its backups. See docs/reconnects.md. The value is never logged or
-  # displayed. Allowed: a string; set either remember_key or remember_key_file, not both, and neither with
-  # remember_key_env.
+  # separately from the data directory and its backups. See docs/scale/reconnects.md. The value is never
+  # logged or displayed. Allowed: a string; set either remember_key or remember_key_file, not both, and
+  # neither with remember_key_env.
   #remember_key: ""
   # File that contains the value of remember_key on a single line.
   #remember_key_file: ""
   # Environment variable that contains the value of remember_key. Allowed: the name of an environment
   # variable, without $; do not also set remember_key or remember_key_file.
   #remember_key_env: ""
-  # Authentication and authorization with PostgreSQL. See docs/databases.md.
+  # Authentication and authorization with PostgreSQL. See docs/guides/databases.md.
   postgresql:
     # Database URL, such as postgres://user:password@host/database?sslmode=verify-full. The value is never
     # logged or displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
@@ -354,7 +355,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/databases.md. Allowed: a query.
+    # in docs/guides/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM mqtt_user WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -396,7 +397,7 @@ access:
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
     # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
     admit_known: "off"
-  # Authentication and authorization with MySQL or MariaDB. See docs/databases.md.
+  # Authentication and authorization with MySQL or MariaDB. See docs/guides/databases.md.
   mysql:
     # Database URL, such as mysql://user:password@host/database?tls=true. The value is never logged or
     # displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
@@ -408,7 +409,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/databases.md. Allowed: a query.
+    # in docs/guides/databases.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM auth WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -450,10 +451,10 @@ access:
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
     # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
     admit_known: "off"
-  # Authentication and authorization with Redis. See docs/databases.md.
+  # Authentication and authorization with Redis. See docs/guides/databases.md.
   redis:
     # Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also
-    # supported. For Redis Cluster and Sentinel, see docs/databases.md. The value is never logged or
+    # supported. For Redis Cluster and Sentinel, see docs/guides/databases.md. The value is never logged or
     # displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
     #url: ""
     # File that contains the value of url on a single line.
@@ -505,7 +506,7 @@ access:
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
     # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
     admit_known: "off"
-  # Authentication and authorization with an HTTP service. See docs/databases.md.
+  # Authentication and authorization with an HTTP service. See docs/guides/databases.md.
   http:
     # URL that is called to authenticate each login. The value is never logged or displayed. Allowed: a
     # string; set either url or url_file, not both, and neither with url_env.
@@ -534,8 +535,8 @@ access:
     # MQTT rules. If false, wildcard subscriptions are refused.
     wildcards: false
     # With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid},
-    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in docs/databases.md. Default: these
-    # placeholders, each under its own name. Allowed: parameters such as user=${username}.
+    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in docs/guides/databases.md. Default:
+    # these placeholders, each under its own name. Allowed: parameters such as user=${username}.
     #parameters: []
     # With format: emqx, the parameters sent to rights_url. Default: the same as parameters. Allowed:
     # parameters such as topic=${topic}, or none.
@@ -562,7 +563,7 @@ access:
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
     # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
     admit_known: "off"
-  # Authentication and authorization with LDAP or Active Directory. See docs/ldap.md.
+  # Authentication and authorization with LDAP or Active Directory. See docs/guides/ldap.md.
   ldap:
     # Server URL, such as ldaps://ldap.example.com. Separate several hosts with commas. The value is never
     # logged or displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
@@ -633,7 +634,7 @@ access:
     # While the backend is unreachable, how long after its last successful lookup a client can still log in
     # with the same password. Allowed: a duration from 1s to 365d, such as 10s, 5m or 1h30m, or off.
     admit_known: "off"
-  # Authentication with JSON Web Tokens (JWT). See docs/databases.md.
+  # Authentication with JSON Web Tokens (JWT). See docs/guides/databases.md.
   jwt:
     # Shared secret for verifying HMAC-signed tokens. The value is never logged or displayed. Allowed: a
     # string; set either secret or secret_file, not both, and neither with secret_env.
@@ -686,7 +687,7 @@ access:
 admin:
   # Host and port that the management API listens on, or off to disable it. Commands such as "linnet clients"
   # and "linnet stats" use this API. It can share the address of a ws listener, which then passes all HTTP
-  # requests other than WebSocket upgrades to the API. See docs/rest.md. Allowed: host:port, or off.
+  # requests other than WebSocket upgrades to the API. See docs/reference/rest.md. Allowed: host:port, or off.
   address: 127.0.0.1:8081
   # Networks of trusted HTTP proxies, which report the client address in X-Forwarded-For or Forwarded. Users
   # with loopback: true can log in only if this list includes the loopback networks 127.0.0.0/8 and ::1/128,
@@ -729,7 +730,7 @@ admin:
       #   # PEM file with the private key for the certificate.
       #   key_file: ""
     # Obtain and renew the certificate automatically, from Let's Encrypt or another ACME CA, instead of using
-    # cert_file and key_file. See docs/acme.md.
+    # cert_file and key_file. See docs/guides/acme.md.
     acme:
       # Names that the certificate is valid for. Setting this enables ACME and accepts the CA's terms of
       # service. A wildcard requires dns_command. Allowed: host names such as mqtt.example.com, without a
@@ -805,7 +806,7 @@ admin:
     #   # Allow this user to log in from localhost only. Requires admin.proxy_trusted. The minimum password
     #   # length does not apply.
     #   loopback: false
-  # Single sign-on with OpenID Connect. See docs/sso.md.
+  # Single sign-on with OpenID Connect. See docs/guides/sso.md.
   oidc:
     # Issuer URL, exactly as the provider reports it, including any trailing slash. It must use https, except
     # on localhost. Default: single sign-on is disabled. Allowed: an http or https URL.
@@ -853,7 +854,7 @@ admin:
     # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
     # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
     session_lifetime: 8h
-  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/sso.md.
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md.
   trusted_headers:
     # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
     # every request.
@@ -1072,7 +1073,7 @@ limits:
   # packets per second.
   batching: true
 
-# Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/tenants.md.
+# Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/scale/tenants.md.
 tenants:
   # Give each tenant its own topics, client IDs and quotas. Every client must then belong to a tenant or be an
   # operator.
@@ -1182,9 +1183,9 @@ store:
     #   # Durability level for messages on these topics. Allowed: fsync, os or none.
     #   durability: fsync
   # URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The schemes
-  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/databases.md. The value
-  # is never logged or displayed. Allowed: a string; set either redis_url or redis_url_file, not both, and
-  # neither with redis_url_env.
+  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.
+  # The value is never logged or displayed. Allowed: a string; set either redis_url or redis_url_file, not
+  # both, and neither with redis_url_env.
   #redis_url: ""
   # File that contains the value of redis_url on a single line.
   #redis_url_file: ""
@@ -1197,7 +1198,7 @@ store:
   # messages. An existing store is not modified.
   #mosquitto_db: ""
 
-# Backups of the running broker, and their schedule. See docs/backup.md.
+# Backups of the running broker, and their schedule. See docs/guides/backup.md.
 backups:
   # Directory for backups, preferably on another disk. Default: backups in the data directory.
   #directory: ""
@@ -1221,7 +1222,7 @@ backups:
   admins_download_archives: false
 
 # Message history: topics whose messages are stored so that clients can replay or query them later. See
-# docs/history.md.
+# docs/guides/history.md.
 #history:
   # All settings of one history:
   #   # Name used in the store, logs and metrics. A renamed history starts empty. Allowed: at most 64 letters,
@@ -1242,7 +1243,7 @@ backups:
   #     messages: none
 
 # Consumer groups: shared subscriptions with their own queue, which keeps each message until a worker has
-# acknowledged it. See docs/consumers.md.
+# acknowledged it. See docs/guides/consumers.md.
 #consumers:
   # All settings of one consumer group:
   #   # Name of the group. Workers subscribe to $share/NAME/FILTER. A renamed group starts empty. Allowed: at
@@ -1286,7 +1287,7 @@ backups:
   #     # as 64KiB or 1MiB.
   #     maximum_bytes: 64MiB
 
-# Delayed messages, which the broker publishes at a later time. See docs/delayed.md.
+# Delayed messages, which the broker publishes at a later time. See docs/guides/delayed.md.
 delayed:
   # Enable delayed messages: a message sent to $delayed/60/a/b is published to a/b after 60 seconds. If false,
   # $delayed/60/a/b is an ordinary topic.
@@ -1305,7 +1306,7 @@ delayed:
   maximum_bytes_per_publisher: none
 
 # High-availability cluster. The nodes replicate one store with Raft, so the cluster survives the loss of any
-# one node. See docs/cluster.md.
+# one node. See docs/scale/cluster.md.
 cluster:
   # Host and port at which the other nodes reach this node. It also identifies the node in the cluster.
   # Default: clustering is disabled. Allowed: host:port.
@@ -1336,7 +1337,7 @@ cluster:
   # together with cert_file and key_file.
   #ca_file: ""
 
-# Scale-out. Members share the load and appear to clients as a single broker. See docs/members.md.
+# Scale-out. Members share the load and appear to clients as a single broker. See docs/scale/members.md.
 members:
   # Name of this member. If the member is a cluster, use the same name on all of its nodes. Default: this
   # broker is not a member. Allowed: at most 32 lowercase letters, digits and hyphens.
@@ -1391,7 +1392,7 @@ notices:
   # Include the reason for the disconnect.
   reason: false
 
-# Compatibility with clients written for EMQX. See docs/coming-from-emqx.md.
+# Compatibility with clients written for EMQX. See docs/migrate/coming-from-emqx.md.
 emqx:
   # Enable EMQX compatibility: $queue/ subscriptions, the topics under $SYS/brokers, and the other settings in
   # this section.
@@ -1431,11 +1432,11 @@ emqx:
     #   retain_handling: 0
 
 # Act as a Sparkplug-aware broker: retain birth certificates under $sparkplug/certificates/ and set the
-# timestamp of each NDEATH to its delivery time. See docs/sparkplug.md.
+# timestamp of each NDEATH to its delivery time. See docs/guides/sparkplug.md.
 sparkplug: false
 
 # Formats of binary payloads by topic, so that the dashboard, rules and bridges can decode them. See
-# docs/payloads.md.
+# docs/reference/payloads.md.
 #payloads:
   # All settings of one entry:
   #   # Topic filters that select the messages with this format. Allowed: topic filters such as sensors/#,
@@ -1450,7 +1451,7 @@ sparkplug: false
   #   # plant.Reading.
   #   message: ""
 
-# HTTP endpoints that receive broker events in batches. See docs/webhook.md.
+# HTTP endpoints that receive broker events in batches. See docs/reference/webhook.md.
 #webhooks:
   # All settings of one webhook:
   #   # URL that receives the batches as POST requests. Allowed: an http or https URL.
@@ -1504,7 +1505,7 @@ sparkplug: false
   #   attempts: 8
 
 # Bridges forward messages to external systems, each through its own durable queue. An MQTT bridge can also
-# receive messages from the remote broker. See docs/bridges.md.
+# receive messages from the remote broker. See docs/guides/bridges.md.
 #bridges:
   # All settings of one bridge:
   #   # Name used in commands, metrics and logs. It also identifies the bridge's queue across restarts, so a
@@ -1538,7 +1539,7 @@ sparkplug: false
   #     # Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while the
   #     # target is accepting messages.
   #     qos0_messages: true
-  #   # Dead-letter queue for messages that the target refuses. See docs/bridges.md.
+  #   # Dead-letter queue for messages that the target refuses. See docs/guides/bridges.md.
   #   refused:
   #     # Number of times a message that fails for an unknown reason is sent. It is then dead-lettered, but
   #     # only if the target has accepted another message in the meantime. Allowed: an integer from 2 to 100.
@@ -1553,7 +1554,7 @@ sparkplug: false
   #     # Another bridge can forward this topic to a file or any other target. Allowed: a topic such as
   #     # refused/warehouse, without wildcards or a leading $.
   #     topic: ""
-  #   # Bridge to another MQTT broker. See docs/bridge-mqtt.md.
+  #   # Bridge to another MQTT broker. See docs/guides/bridge-mqtt.md.
   #   mqtt:
   #     # URLs of the remote broker: mqtt://host:1883, mqtts://host:8883, ws://host/mqtt, wss://host/mqtt,
   #     # quic://host:14567 or unix:///path. The bridge uses the first reachable address and fails back when
@@ -1663,13 +1664,13 @@ sparkplug: false
   #     state: both
   #     # Topic for the connection state. Default: $SYS/broker/connection/CLIENT_ID/state. Allowed: a topic.
   #     state_topic: ""
-  #   # Forward messages to Apache Kafka. See docs/bridge-kafka.md.
+  #   # Forward messages to Apache Kafka. See docs/guides/bridge-kafka.md.
   #   kafka:
   #     # Bootstrap brokers. The other brokers of the Kafka cluster are discovered automatically. Allowed:
   #     # addresses such as kafka1:9092.
   #     brokers: []
   #     # Kafka topic. It can contain placeholders such as ${topic[0]}; slashes are replaced with dots. See
-  #     # docs/bridge-kafka.md. Allowed: a name such as mqtt.
+  #     # docs/guides/bridge-kafka.md. Allowed: a name such as mqtt.
   #     topic: mqtt
   #     # Record key. Records with the same key stay in order. Allowed: a string such as ${client_id}.
   #     key: "${client_id}"
@@ -1726,7 +1727,7 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to RabbitMQ. See docs/bridge-rabbitmq.md.
+  #   # Forward messages to RabbitMQ. See docs/guides/bridge-rabbitmq.md.
   #   rabbitmq:
   #     # RabbitMQ nodes. The first reachable node is used. Allowed: addresses such as rabbit1:5672.
   #     addresses: []
@@ -1736,7 +1737,7 @@ sparkplug: false
   #     # the routing key is the name of a queue. Allowed: a name such as amq.topic.
   #     exchange: amq.topic
   #     # Routing key. It can contain placeholders such as ${topic[0]}; slashes in ${topic} are replaced with
-  #     # dots. See docs/bridge-rabbitmq.md. Allowed: a string such as ${topic}.
+  #     # dots. See docs/guides/bridge-rabbitmq.md. Allowed: a string such as ${topic}.
   #     routing_key: "${topic}"
   #     # Treat a message that is not routed to any queue as refused, and log it. If false, it is counted as
   #     # forwarded.
@@ -1780,15 +1781,15 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to Apache RocketMQ. See docs/bridge-rocketmq.md.
+  #   # Forward messages to Apache RocketMQ. See docs/guides/bridge-rocketmq.md.
   #   rocketmq:
   #     # RocketMQ 5 proxies. The first reachable proxy is used. Allowed: addresses such as rocketmq1:8081.
   #     endpoints: []
   #     # RocketMQ namespace of the topics, if namespaces are in use.
   #     namespace: ""
   #     # RocketMQ topic, of type FIFO or NORMAL. It must already exist. It can contain placeholders such as
-  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/bridge-rocketmq.md. Allowed: a name such as
-  #     # mqtt.
+  #     # ${topic[0]}; slashes are replaced with hyphens. See docs/guides/bridge-rocketmq.md. Allowed: a name
+  #     # such as mqtt.
   #     topic: mqtt
   #     # Message group. Messages in the same group stay in order. It can contain placeholders. Allowed: a
   #     # string such as ${client_id}.
@@ -1838,10 +1839,10 @@ sparkplug: false
   #       alpn: ""
   #       # Minimum TLS version. Allowed: 1.2 or 1.3.
   #       minimum_version: "1.2"
-  #   # Forward messages to an HTTP service. See docs/bridge-http.md.
+  #   # Forward messages to an HTTP service. See docs/guides/bridge-http.md.
   #   http:
-  #     # Request URL. The path and query can contain placeholders such as ${topic[1]}. See docs/templates.md.
-  #     # Allowed: an http or https URL without placeholders in the host.
+  #     # Request URL. The path and query can contain placeholders such as ${topic[1]}. See
+  #     # docs/reference/templates.md. Allowed: an http or https URL without placeholders in the host.
   #     url: ""
   #     # File that contains the value of url on a single line. Use it if the URL includes a secret.
   #     url_file: ""
@@ -1944,7 +1945,7 @@ sparkplug: false
   #     # the service is unreachable or the URL or credentials are wrong. Allowed: an integer from 1 to 1000,
   #     # or unlimited.
   #     attempts: unlimited
-  #   # Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/bridge-sql.md.
+  #   # Write messages to a table in PostgreSQL, MySQL or MariaDB. See docs/guides/bridge-sql.md.
   #   sql:
   #     # Database URL, such as postgres://user:password@host/database or mysql://user:password@host/database
   #     # (also for MariaDB). The value is never logged or displayed. Allowed: a string; set either url or
@@ -1956,15 +1957,15 @@ sparkplug: false
   #     # without $; do not also set url or url_file.
   #     url_env: ""
   #     # SQL statement to execute for each message. Placeholders in ${} are passed as bound parameters. See
-  #     # docs/bridge-sql.md. Allowed: a statement such as INSERT INTO readings (at, topic, value) VALUES
-  #     # (${at}, ${topic}, ${payload}).
+  #     # docs/guides/bridge-sql.md. Allowed: a statement such as INSERT INTO readings (at, topic, value)
+  #     # VALUES (${at}, ${topic}, ${payload}).
   #     statement: ""
   #     # Maximum number of rows per transaction. Allowed: an integer from 1 to 65535.
   #     batch_size: 1000
   #     # Transaction timeout, after which the transaction is retried. Allowed: a duration from 1s to 1h, such
   #     # as 10s, 5m or 1h30m.
   #     timeout: 1m
-  #   # Write messages to files in a directory, one message per line. See docs/bridge-file.md.
+  #   # Write messages to files in a directory, one message per line. See docs/guides/bridge-file.md.
   #   file:
   #     # Directory for the output files. It is created if missing.
   #     directory: ""
@@ -1990,7 +1991,7 @@ sparkplug: false
   #     maximum_names: 1000
 
 # The rule engine. Rules use expressions to filter, transform and route messages, for example to raise alerts
-# or convert units. See docs/rules.md.
+# or convert units. See docs/guides/rules.md.
 #rules:
   # All settings of one rule:
   #   # Name used in commands, metrics and logs. It also identifies the rule's queue across restarts. Allowed:
@@ -2011,7 +2012,7 @@ sparkplug: false
   #   # expression such as payload.values.
   #   split: ""
   #   # Treat the result of value or split as complete messages, such as {topic: "a/b", payload: 1, retain:
-  #   # true}, instead of payloads. See docs/rules.md.
+  #   # true}, instead of payloads. See docs/guides/rules.md.
   #   envelope: false
   #   # Length of an aggregation window, aligned to the clock. The rule emits one message at the end of each
   #   # window. Expressions can use window.count, window.average(payload) and similar aggregates. Allowed: a
@@ -2056,7 +2057,7 @@ sparkplug: false
   #     # Queue QoS 0 messages in the same way as QoS 1 messages. If false, they are forwarded only while the
   #     # target is accepting messages.
   #     qos0_messages: true
-  #   # Dead-letter queue for messages that a target refuses. See docs/bridges.md.
+  #   # Dead-letter queue for messages that a target refuses. See docs/guides/bridges.md.
   #   refused:
   #     # Number of times a message that fails for an unknown reason is sent. It is then dead-lettered, but
   #     # only if the target has accepted another message in the meantime. Allowed: an integer from 2 to 100.
@@ -2072,7 +2073,7 @@ sparkplug: false
   #     # refused/warehouse, without wildcards or a leading $.
   #     topic: ""
 
-# Lookup tables for rules, loaded into memory from files or database queries. See docs/rules.md.
+# Lookup tables for rules, loaded into memory from files or database queries. See docs/guides/rules.md.
 #tables:
   # All settings of one table:
   #   # Name used in rules, as in lookup("devices", client_id). Allowed: at most 64 letters, digits, dots,
@@ -2104,7 +2105,7 @@ sparkplug: false
   #   refresh: 1m
 
 # Sources publish data from external systems as MQTT messages: Kafka records and incoming HTTP requests. See
-# docs/sources.md.
+# docs/guides/sources.md.
 #sources:
   # All settings of one source:
   #   # Name used in metrics and logs, and the URL path of an HTTP source. It also identifies the source's
@@ -2257,9 +2258,9 @@ alarms:
     # URL to send notifications to, such as a Slack or Mattermost incoming webhook. Default: no notifications
     # are sent. Allowed: an http or https URL.
     #url: ""
-    # Template for the request body, for services such as ntfy, Teams and Discord (see docs/operating.md).
-    # Default: JSON with the fields text, broker and alarms. Allowed: up to 1500 bytes of JSON or plain text
-    # with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
+    # Template for the request body, for services such as ntfy, Teams and Discord (see
+    # docs/guides/operating.md). Default: JSON with the fields text, broker and alarms. Allowed: up to 1500
+    # bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
     #body: ""
     # Secret used to sign each notification, so that the receiver can verify the sender. The value is never
     # logged or displayed. Allowed: a string; set either secret or secret_file, not both, and neither with
@@ -2288,7 +2289,7 @@ alarms:
     # without $; do not also set header or header_file.
     #header_env: ""
 
-# OpenTelemetry tracing of messages. See docs/tracing.md.
+# OpenTelemetry tracing of messages. See docs/guides/tracing.md.
 tracing:
   # URL of the collector that receives spans by OTLP over HTTP. The path defaults to /v1/traces. With off,
   # tracing is disabled. Allowed: a URL such as http://localhost:4318, or off.

@@ -218,11 +218,11 @@ func (im *importer) comqttUnsupported(q *comqttFile, given func(string) bool) {
 		text string
 	}{
 		{given("storage-path") && (q.storage == 1 || q.storage == 2), "storage-path: Linnet's store is always in the store subdirectory of data_dir."},
-		{q.quic != "" && q.tls.cert == "", "mqtt.quic: QUIC requires a certificate. Add a quic listener with a certificate; see docs/quic.md."},
+		{q.quic != "" && q.tls.cert == "", "mqtt.quic: QUIC requires a certificate. Add a quic listener with a certificate; see docs/guides/quic.md."},
 		{q.pprof, "pprof-enable: comqtt serves profiles on all interfaces. Linnet serves them only on admin.address, under /debug/pprof/, and requires a login."},
 		{q.dashboard, "dashboard-enable: the dashboard is always available on admin.address and requires a login."},
 		{given("cluster"), "cluster: this broker starts as a single node. Use cluster.address instead of bind-addr and the ports, and cluster.machines " +
-			"instead of members. Redis is not required. See docs/cluster.md."},
+			"instead of members. Redis is not required. See docs/scale/cluster.md."},
 		{given("mqtt.options.client-write-buffer-size") || given("mqtt.options.client-read-buffer-size"), "mqtt.options.client-write-buffer-size, " +
 			"client-read-buffer-size: Linnet takes buffers from a shared pool only while a client has data to read or write. Set their sizes with " +
 			"limits.read_buffer_size and limits.write_buffer_size."},

@@ -91,7 +91,7 @@ func (im *importer) comqttUsers(source int64, path string) error {
 	}
 	text, err := im.readReferenced(path)
 	if err != nil {
-		im.skipMinor("auth.conf-path: %v. Run the import where the file is available, or configure access.%s manually (see docs/databases.md). Until then, "+
+		im.skipMinor("auth.conf-path: %v. Run the import where the file is available, or configure access.%s manually (see docs/guides/databases.md). Until then, "+
 			"no client can log in with a password.", err, comqttSources[source])
 		im.Config.Access.Anonymous = config.Nobody
 		return nil

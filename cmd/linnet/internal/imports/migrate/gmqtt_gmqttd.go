@@ -171,11 +171,11 @@ func (im *importer) gmqttd(text []byte) error {
 		c.Admin.Address = address
 		api.tls.applyTo(&c.Admin.TLS)
 		im.openAdmin("api.http")
-		im.skipMinor("api.http: Linnet's management API has different routes; see docs/rest.md.")
+		im.skipMinor("api.http: Linnet's management API has different routes; see docs/reference/rest.md.")
 		break
 	}
 	if slices.Contains(g.order, "federation") {
-		im.skipImportant("plugin federation: messages do not reach the clients of other nodes. Use a bridge (docs/bridge-mqtt.md) or a cluster (docs/cluster.md).")
+		im.skipImportant("plugin federation: messages do not reach the clients of other nodes. Use a bridge (docs/guides/bridge-mqtt.md) or a cluster (docs/scale/cluster.md).")
 	}
 	for _, name := range g.order {
 		if !slices.Contains([]string{"prometheus", "admin", "federation"}, name) { // the auth plugin, or a custom one

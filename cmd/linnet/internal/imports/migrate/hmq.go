@@ -88,12 +88,12 @@ func (im *importer) hmqOtherSettings(h *hmqFile) {
 	switch {
 	case h.router != "":
 		im.skipImportant("router %s: this broker starts as a single node, so messages do not reach the clients of other nodes. Use cluster.address and "+
-			"cluster.machines to form a cluster without a router; see docs/cluster.md.", h.router)
+			"cluster.machines to form a cluster without a router; see docs/scale/cluster.md.", h.router)
 	case h.cluster:
-		im.skipMinor("cluster: this broker starts as a single node. Use cluster.address instead of host and port; see docs/cluster.md.")
+		im.skipMinor("cluster: this broker starts as a single node. Use cluster.address instead of host and port; see docs/scale/cluster.md.")
 	}
 	if h.bridging == "kafka" || h.bridging == "csvlog" {
-		im.skipImportant("plugins.bridge %s: no messages are forwarded. Configure a bridge manually; see docs/bridges.md.", h.bridging)
+		im.skipImportant("plugins.bridge %s: no messages are forwarded. Configure a bridge manually; see docs/guides/bridges.md.", h.bridging)
 	}
 	switch h.authPlugin {
 	case "authhttp":

@@ -16,7 +16,7 @@ const (
 	noEngine  = "private keys are read only from PEM files"
 
 	useFiles    = "password_file and acl_file"
-	useDatabase = "a database; see docs/databases.md"
+	useDatabase = "a database; see docs/guides/databases.md"
 )
 
 // mosquittoSettings are all the settings that Mosquitto 2.0 and 2.1 know.

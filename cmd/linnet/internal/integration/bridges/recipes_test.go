@@ -26,11 +26,11 @@ var (
 	recipeFile = regexp.MustCompile("(?s)```\\w+ (\\w+\\.\\w+)\n(.*?)```")
 )
 
-// TestRecipes runs those of docs/rule-recipes.md, in fake time: a line is a topic and a payload to
+// TestRecipes runs those of docs/reference/rule-recipes.md, in fake time: a line is a topic and a payload to
 // be published, a time to wait, or after => what the rule publishes.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
-	page, dir := readPage(t, "rule-recipes.md"), t.TempDir()
+	page, dir := readPage(t, "reference/rule-recipes.md"), t.TempDir()
 	recipes := recipe.FindAllStringSubmatch(page, -1)
 	if n := strings.Count(page, "```yaml recipe"); len(recipes) != n || n < 20 {
 		t.Fatalf("found %d of %d recipes", len(recipes), n)

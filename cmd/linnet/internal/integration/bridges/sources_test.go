@@ -35,7 +35,7 @@ func TestKafkaOfSourcesPage(t *testing.T) {
 	t.Parallel()
 	kafka := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "commands"))
 	defer kafka.Close()
-	sources, c := withSources(t, configOf(t, strings.Replace(pageConfig(t, "sources.md", "commands", "", nil), "kafka1:9092", kafka.ListenAddrs()[0], 1)))
+	sources, c := withSources(t, configOf(t, strings.Replace(pageConfig(t, "guides/sources.md", "commands", "", nil), "kafka1:9092", kafka.ListenAddrs()[0], 1)))
 	for !sources.List()[0].Connected {
 		<-time.After(5 * time.Millisecond)
 	}
@@ -57,7 +57,7 @@ func TestKafkaOfSourcesPage(t *testing.T) {
 // "Validating webhook deliveries" of GitHub.
 func TestPostsOfSourcesPage(t *testing.T) {
 	t.Parallel()
-	cfg := configOf(t, pageConfig(t, "sources.md", "grafana", "", map[string]string{
+	cfg := configOf(t, pageConfig(t, "guides/sources.md", "grafana", "", map[string]string{
 		"chirpstack-login": "Authorization: Bearer secret", "things-password": "secret", "grafana-secret": "secret", "github-secret": "secret",
 	}))
 	sources, c := withSources(t, cfg)

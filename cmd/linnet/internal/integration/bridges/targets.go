@@ -23,7 +23,7 @@ var targets = map[string]func(b *config.Bridge, log *slog.Logger) (bridge.Target
 func newTarget(b *config.Bridge, log *slog.Logger) (bridge.Target, error) {
 	create := targets[b.Target()]
 	if create == nil {
-		return nil, errors.New("a target is required; see docs/bridges.md for the supported targets")
+		return nil, errors.New("a target is required; see docs/guides/bridges.md for the supported targets")
 	}
 	return create(b, log.With("bridge", b.Name))
 }

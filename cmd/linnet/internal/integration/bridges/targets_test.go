@@ -26,7 +26,7 @@ func TestKindsAreKnownEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	names, _, _ := strings.Cut(string(page[strings.Index(string(page), "const kinds = {"):]), "\n")
-	table, _, _ := strings.Cut(readPage(t, "bridges.md"), "```")
+	table, _, _ := strings.Cut(readPage(t, "guides/bridges.md"), "```")
 	first := func(all [][]string) (words []string) {
 		for _, found := range all {
 			words = append(words, found[1])
@@ -39,7 +39,7 @@ func TestKindsAreKnownEverywhere(t *testing.T) {
 		"the enum of Bridge.Target in rest":          strings.Split(strings.TrimSuffix(target.Tag.Get("enum"), ",custom"), ","),
 		"kinds in dashboard/static/pages/bridges.js": first(regexp.MustCompile(`(\w+): '`).FindAllStringSubmatch(names, -1)),
 		"targetKinds in rest/adapt/bridges.go":       first(regexp.MustCompile(`\.Target": "(\w+)"`).FindAllStringSubmatch(string(adapter), -1)),
-		"the table in docs/bridges.md":               first(regexp.MustCompile("(?m)^\\| `(\\w+)`").FindAllStringSubmatch(table, -1)),
+		"the table in docs/guides/bridges.md":        first(regexp.MustCompile("(?m)^\\| `(\\w+)`").FindAllStringSubmatch(table, -1)),
 	} {
 		if slices.Sort(kinds); !slices.Equal(kinds, want) {
 			t.Errorf("%s: have %q, want %q as in package config", place, kinds, want)

@@ -89,7 +89,7 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 
 func TestTemplatesOfTheManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../../../docs/operating.md")
+	manual, err := os.ReadFile("../../../../../docs/guides/operating.md")
 	templates := regexp.MustCompile(`'.*\$\{text}.*'`)
 	if err != nil {
 		t.Fatal(err)
