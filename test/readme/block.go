@@ -3,6 +3,7 @@ package readme
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -12,6 +13,7 @@ const (
 	markRun       = "test:run"
 	markRunBroker = "test:run broker"
 	markElsewhere = "test:elsewhere" // another module has the dependencies, and tests the block
+	markTutorial  = "test:tutorial"  // one of a page's steps, which run in one shell
 )
 
 // counted matches the marker of a block with a fixed number of commands, one per line. A command that ends
@@ -58,7 +60,7 @@ func blocks(page, markdown string) ([]block, error) {
 			end, mark = text[:ticks], ""
 		case strings.HasPrefix(text, "<!-- test:"):
 			mark = strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(text, "<!--"), "-->"))
-			if mark != markCompile && mark != markRun && mark != markRunBroker && mark != markElsewhere && !counted.MatchString(mark) {
+			if !slices.Contains([]string{markCompile, markRun, markRunBroker, markElsewhere, markTutorial}, mark) && !counted.MatchString(mark) {
 				return nil, fmt.Errorf("%s:%d: unknown marker %q", page, i+1, mark)
 			}
 		case mark != "" && text != "":

@@ -37,7 +37,7 @@ type runner struct {
 // failed command.
 func (r *runner) do(ctx context.Context, b block) error {
 	switch {
-	case b.mark == markElsewhere:
+	case b.mark == markElsewhere, b.mark == markTutorial:
 		return nil
 	case b.lang == "go" && (b.mark != "" || b.program()):
 		if !b.program() {
