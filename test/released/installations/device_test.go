@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"strconv"
 
 	"github.com/linnetmq/linnet/internal/client"
@@ -52,6 +53,9 @@ func (t *task) clientOptions() client.Options {
 		scheme, o.TLS.Certificates = "mqtts", []tls.Certificate{t.loadCertificate(name).TLS()}
 	}
 	o.URL = scheme + "://" + t.address(cmp.Or(t.option("port"), t.node.name))
+	if t.has("ipv6") {
+		o.URL = strings.Replace(o.URL, "127.0.0.1", "[::1]", 1)
+	}
 	return o
 }
 
