@@ -207,7 +207,7 @@ func TestDashboardAndAlertsAskForWhatIsThere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	members, err := os.ReadFile("../docs/scale/members.md")
+	members, err := os.ReadFile("../docs/reference/member-reference.md")
 	if err != nil {
 		t.Fatal(err)
 	}

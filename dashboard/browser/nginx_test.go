@@ -20,7 +20,7 @@ import (
 // behindNginx runs nginx before a broker as the manual says, and returns the address of the page.
 func behindNginx(t testing.TB, b *broker) string {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/guides/dashboard.md")
+	manual, err := os.ReadFile("../../docs/guides/accounts.md")
 	if err != nil {
 		t.Fatal(err)
 	}

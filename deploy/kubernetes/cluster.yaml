@@ -7,7 +7,7 @@
 #   kubectl apply -f deploy/kubernetes/cluster.yaml
 #
 # Until you configure authentication or an ACL, each broker accepts only clients in its own
-# pod; see docs/guides/deploying.md. Settings shared by all nodes are environment variables in the
+# pod; see docs/scale/cluster-deployment.md. Settings shared by all nodes are environment variables in the
 # ConfigMap.
 apiVersion: v1
 kind: ConfigMap

@@ -1,7 +1,7 @@
 # kubectl apply -f deploy/kubernetes/linnet.yaml
 #
 # A single broker with its data on a volume. Until you configure authentication or an ACL,
-# it accepts only clients in its own pod; see docs/guides/deploying.md. The broker's settings
+# it accepts only clients in its own pod; see docs/scale/cluster-deployment.md. The broker's settings
 # are environment variables in the ConfigMap.
 apiVersion: v1
 kind: ConfigMap

@@ -106,7 +106,7 @@ func TestVMMosquittoVolumes(t *testing.T) {
 func TestVMCompose(t *testing.T) {
 	s := newDocker(t)
 	s.run(`cp /files/compose.yaml .; echo LINNET_VERSION=latest >.env; echo 'services: {linnet: {env_file: .env}}' >compose.override.yaml`)
-	for line := range strings.Lines(s.manual("docs/guides/deploying.md", "Container", 1)) {
+	for line := range strings.Lines(s.manual("docs/guides/containers.md", "Container", 1)) {
 		s.run("<<<long-enough " + line)
 	}
 	s.run(addCarol + "-u maria:long-enough")
@@ -127,7 +127,7 @@ func TestVMComposeCluster(t *testing.T) {
 	s := newDocker(t)
 	// The periodic health checks of five containers would saturate the emulated CPU.
 	s.run(`sed '/^x-machine:/a\  healthcheck: {disable: true}' /files/cluster.yaml >cluster.yaml; echo export COMPOSE_FILE=cluster.yaml >environment`)
-	s.run(strings.Replace(s.manual("docs/guides/deploying.md", "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
+	s.run(strings.Replace(s.manual("docs/scale/cluster-deployment.md", "Deploying a cluster", 0), "--wait 1m", "--wait 5m", 1))
 	s.leave("-p 1886")
 	s.await("for node in linnet-b edge-1; do docker compose exec $node linnet healthcheck; done")
 	s.run(s.manual(procedures, "Back up and restore with Compose", 0))

@@ -26,7 +26,7 @@ func TestVMPackage(t *testing.T) {
 
 	s.run(s.manual("docs/guides/deploying.md", "Debian", 1) + "cat >>/etc/linnet/linnet.yaml <<END\n" + s.manual("docs/guides/backup.md", "Schedule backups", 0) + "END")
 	s.run("runuser -u linnet linnet config check /etc/linnet/linnet.yaml")
-	s.run(s.manual("docs/guides/deploying.md", "Socket activation", 0))
+	s.run(s.manual("docs/reference/deployment-reference.md", "Socket activation", 0))
 	s.await("ls /mnt/backups/linnet/*.tar")
 	s.run("systemctl stop linnet; mosquitto_pub -h 127.0.0.1 -q 1 -t a -m b " + carol)
 	s.run("linnet upgrade; mosquitto_pub -h localhost -q 1 -t a -m b " + carol)
@@ -49,7 +49,7 @@ func TestVMPackage(t *testing.T) {
 
 	// Purging deletes the file that names the moved directory.
 	s.leave(secure)
-	s.run(s.manual("docs/guides/deploying.md", "Choose the data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
+	s.run(s.manual("docs/reference/deployment-reference.md", "Choose the data directory", 0) + "dpkg --purge linnet; dpkg -i linnet_*.deb")
 	s.find(secure)
 }
 
@@ -67,7 +67,7 @@ func TestVMPackageUpgrade(t *testing.T) {
 	s.run("linnet config check /etc/linnet/linnet.yaml", warning)
 
 	s.leave(alice)
-	s.run(s.manual("docs/guides/deploying.md", "Choose the data directory", 0) + "test ! -e /var/lib/linnet/store")
+	s.run(s.manual("docs/reference/deployment-reference.md", "Choose the data directory", 0) + "test ! -e /var/lib/linnet/store")
 	s.find(alice)
 
 	const add = addCarol + `-u "admin:$(cat /srv/linnet/admin-secret)"`

@@ -37,7 +37,7 @@ export function backups({ root, signal }) {
   const showRestore = (/** @type {API.BackupInfo} */ b) => attempt(async () => {
     const [{ settings }, { clustered }] = await Promise.all([get('config/settings', {}, signal), get('cluster', {}, signal)]);
     const data = settings.find((s) => s.key === 'data_dir')?.value ?? 'DATA_DIRECTORY';
-    put(steps, clustered ? h('p', {}, 'Restoring a cluster involves all nodes. ', h('a', { href: 'docs/cluster.html#back-up-and-restore', target: 'linnet-manual' }, 'Follow the steps in the manual.')) : [
+    put(steps, clustered ? h('p', {}, 'Restoring a cluster involves all nodes. ', h('a', { href: 'docs/cluster-recovery.html#back-up-and-restore', target: 'linnet-manual' }, 'Follow the steps in the manual.')) : [
       h('p', {}, `To restore ${visible(b.name)}, stop the broker, and run this command in its working directory, as its user. The current data is set aside, not deleted. Then start the broker${b.archive ? ' with the command that is printed' : ''}.`),
       snippet(`linnet restore ${shell(b.directory)} --data ${shell(data)} --replace`)]);
     steps.focus();

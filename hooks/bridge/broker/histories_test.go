@@ -43,7 +43,7 @@ type owedMessage struct {
 	topic, payload string
 }
 
-// These histories check the promise in docs/guides/bridge-mqtt.md.
+// These histories check the promise in docs/concepts/delivery.md.
 func TestBridgeHistories(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]broker.Options{

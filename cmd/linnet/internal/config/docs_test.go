@@ -57,11 +57,11 @@ func TestContentsOfReference(t *testing.T) {
 func TestFilesInTheDocs(t *testing.T) {
 	t.Parallel()
 	seen := 0
-	names, err := filepath.Glob("../../../../docs/[gr]*/bridge*.md")
+	names, err := filepath.Glob("../../../../docs/[gr]*/*bridge*.md")
 	if err != nil || len(names) < 7 {
 		t.Fatalf("%q, %v", names, err)
 	}
-	for _, name := range append(names, "../../../../docs/guides/configuration.md", "../../../../docs/concepts/security.md", "../../../../docs/guides/browser.md", "../../../../README.md") {
+	for _, name := range append(names, "../../../../docs/guides/configuration.md", "../../../../docs/reference/access-reference.md", "../../../../docs/guides/browser.md", "../../../../README.md") {
 		page, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -70,6 +70,9 @@ func TestFilesInTheDocs(t *testing.T) {
 			text, _, _ := strings.Cut(part, "```")
 			if strings.HasPrefix(text, "users:") {
 				continue // a ledger, which hooks/auth tries
+			}
+			if strings.HasPrefix(text, "name:") { // for linnet config apply
+				text = "bridges:\n- " + strings.ReplaceAll(text, "\n", "\n  ")
 			}
 			c, err := Parse(name, []byte(text))
 			if err == nil {

@@ -29,17 +29,17 @@ func (c *Config) buildKeys() Keys {
 		{
 			"runtime_changes", Boolean(&c.RuntimeChanges, true),
 			"Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the file from version control. " +
-				"Existing stored changes stay in effect until they are reset. See docs/guides/runtime-changes.md.",
+				"Existing stored changes stay in effect until they are reset. See docs/reference/configuration-changes.md.",
 		},
 		{
 			"restart_spread", with(changeable|editable, Duration(&c.RestartSpread, 0, 0, time.Hour, 1)),
 			"Period over which idle clients are disconnected during a restart or upgrade, so that they do not all reconnect at once. With 0s, they are " +
-				"disconnected immediately. Linux only. See docs/guides/backup.md.",
+				"disconnected immediately. Linux only. See docs/migrate/upgrade.md.",
 		},
 		{
 			"listeners", ListenerList.in(c),
 			"Network endpoints that accept client connections. A list in the file replaces the entire default list. A reload adds and removes " +
-				"listeners, which it identifies by id. See docs/guides/configuration.md.",
+				"listeners, which it identifies by id. See docs/reference/configuration-files.md.",
 		},
 		{"access", with(committed, Group(c.Access.keys())), "Authentication and authorization."},
 		{"admin", Group(Keys{
@@ -60,7 +60,7 @@ func (c *Config) buildKeys() Keys {
 					"in data_dir. For applications, use API keys, which can have limited permissions: see linnet keys.",
 			},
 			{"oidc", Group(c.Admin.OIDC.keys()), "Single sign-on with OpenID Connect. See docs/guides/sso.md."},
-			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md."},
+			{"trusted_headers", Group(c.Admin.TrustedHeaders.keys()), "Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/reference/sso-reference.md."},
 		}), "The management API."},
 		{"capabilities", with(changeable|editable, Group(c.Capabilities.keys())), "MQTT features and limits that the broker advertises to clients, named as in the MQTT specification."},
 		{"limits", with(changeable|committed|editable, Group(c.Limits.keys())), "Resource and rate limits that protect the broker."},
@@ -106,7 +106,7 @@ func (c *Config) buildKeys() Keys {
 		},
 		{
 			"tables", with(changeable|editable, ListOf("table", &c.Tables, (*Table).keys, func() []Table { return nil })),
-			"Lookup tables for rules, loaded into memory from files or database queries. See docs/guides/rules.md.",
+			"Lookup tables for rules, loaded into memory from files or database queries. See docs/reference/rule-reference.md.",
 		},
 		{
 			"sources", with(changeable|editable, ListOf("source", &c.Sources, (*Source).keys, func() []Source { return nil })),
@@ -174,7 +174,7 @@ func (a *Access) keys() Keys {
 		{"initial_users_file", without(committed, File(&a.InitialUsersFile, "")), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"dynamic_security", Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
-			"See docs/migrate/dynamic-security.md."},
+			"See docs/reference/access-reference.md."},
 		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{
@@ -188,11 +188,11 @@ func (a *Access) keys() Keys {
 			"Pattern that client IDs must match. %u stands for the username, and a trailing * matches any characters. For example, %u requires the client ID " +
 				"to equal the username, and %u:* requires it to start with the username and a colon, which prevents one user from taking over " +
 				"another user's client ID. IDs assigned by the broker start with capabilities.assigned_client_id_prefix and might not match. Default: " +
-				"any client ID is allowed. See docs/concepts/security.md.",
+				"any client ID is allowed. See docs/reference/access-reference.md.",
 		},
 		{"ledger_file", with(sameContent, File(&a.LedgerFile, "")), "Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is " +
 			"checked after password_file and acl_file. " + reloadedDoc},
-		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/concepts/security.md."},
+		{"order", Group(a.Order.keys()), "Order in which the authentication and authorization backends are checked. See docs/reference/access-reference.md."},
 	}, append(secret("remember_key", &a.RememberKey,
 		"Random secret of at least 16 characters. If set, successful password checks are cached in the store, so passwords do not have to be hashed again "+
 			"after a restart. A cluster needs no key for a failover. Store it separately from the data directory and its backups. See docs/scale/reconnects.md.").without(committed), a.databaseKeys()...)...)
@@ -480,7 +480,7 @@ func (s *Store) keys() Keys {
 		},
 	}
 	ks = append(ks, secret("redis_url", &s.RedisURL, "URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The "+
-		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.").with(restart)...)
+		"schemes rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/reference/backend-reference.md.").with(restart)...)
 	return append(ks, Key{
 		"redis_prefix", with(restart, AnyText(&s.RedisName, "linnet", "a string")),
 		"Prefix of all Redis keys (redis engine only). Two brokers cannot use the same prefix at the same time.",

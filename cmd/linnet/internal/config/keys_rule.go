@@ -110,7 +110,7 @@ func (r *Rule) buildKeys() Keys {
 		},
 		{
 			"envelope", Boolean(&r.Envelope, false),
-			`Treat the result of value or split as complete messages, such as {topic: "a/b", payload: 1, retain: true}, instead of payloads. See docs/guides/rules.md.`,
+			`Treat the result of value or split as complete messages, such as {topic: "a/b", payload: 1, retain: true}, instead of payloads. See docs/reference/rule-reference.md.`,
 		},
 		{
 			"window", or(Duration(&r.Window, 0, time.Second, 31*day, time.Second), &r.Window, "off").defaulting("off"),
@@ -164,7 +164,7 @@ func (t *RuleTarget) keys() Keys {
 	return Keys{
 		{
 			"publish", AnyText(&t.Publish, "", "a topic such as alarms/${topic[1]}"),
-			"Topic on this broker to publish to. Placeholders in ${} are replaced with values from the message. See docs/guides/rules.md.",
+			"Topic on this broker to publish to. Placeholders in ${} are replaced with values from the message. See docs/reference/rule-reference.md.",
 		},
 		{
 			"payload", AnyText(&t.Payload, "", `a string such as {"temp": ${payload.temp}}`),

@@ -38,13 +38,24 @@ var (
 	databaseURL = regexp.MustCompile(`url: .*`)
 )
 
-// Every configuration of docs/guides/databases.md admits a user of a real server.
+// backendPages returns the guide and the reference for authentication backends.
+func backendPages(t *testing.T) string {
+	t.Helper()
+	var text []byte
+	for _, name := range []string{"guides/databases.md", "reference/backend-reference.md"} {
+		page, err := os.ReadFile("../../../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
+	}
+	return string(text)
+}
+
+// Every configuration of those pages admits a user of a real server.
 func TestDocumentedDatabases(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/guides/databases.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := backendPages(t)
 	hash, err := bcrypt.GenerateFromPassword([]byte("right"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
@@ -58,12 +69,12 @@ func TestDocumentedDatabases(t *testing.T) {
 				t.Fatal(err)
 			}
 			n := 0
-			for _, block := range yamlBlocks.FindAllStringSubmatch(string(page), -1) {
+			for _, block := range yamlBlocks.FindAllStringSubmatch(page, -1) {
 				if !strings.Contains(block[1], "\n  "+server.Name+":") {
 					continue
 				}
 				n++
-				cfg, err := config.Parse("docs/guides/databases.md", databaseURL.ReplaceAllLiteral([]byte(block[1]), []byte("url: "+server.URL())))
+				cfg, err := config.Parse("the manual", databaseURL.ReplaceAllLiteral([]byte(block[1]), []byte("url: "+server.URL())))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -109,17 +120,14 @@ func TestDocumentedServices(t *testing.T) {
 	if err := os.WriteFile(authority, certificate, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../../docs/guides/databases.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := backendPages(t)
 	n := 0
-	for _, block := range yamlBlocks.FindAllStringSubmatch(string(page), -1) {
+	for _, block := range yamlBlocks.FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(block[1], "\n  http:") {
 			continue
 		}
 		n++
-		cfg, err := config.Parse("docs/guides/databases.md", []byte(strings.ReplaceAll(block[1], "https://users.example.com", service.URL)))
+		cfg, err := config.Parse("the manual", []byte(strings.ReplaceAll(block[1], "https://users.example.com", service.URL)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,15 +161,12 @@ func TestDocumentedTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../../docs/guides/databases.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range yamlBlocks.FindAllStringSubmatch(string(page), -1) {
+	page := backendPages(t)
+	for _, block := range yamlBlocks.FindAllStringSubmatch(page, -1) {
 		if !strings.Contains(block[1], "\n  jwt:") {
 			continue
 		}
-		cfg, err := config.Parse("docs/guides/databases.md", []byte(strings.ReplaceAll(block[1], "https://login.example.com", service.URL)))
+		cfg, err := config.Parse("the manual", []byte(strings.ReplaceAll(block[1], "https://login.example.com", service.URL)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,16 +13,16 @@ shutdown_timeout: 10s
 
 # Allow the API, the dashboard and commands to change the configuration. Set it to false if you deploy the
 # file from version control. Existing stored changes stay in effect until they are reset. See
-# docs/guides/runtime-changes.md.
+# docs/reference/configuration-changes.md.
 runtime_changes: true
 
 # Period over which idle clients are disconnected during a restart or upgrade, so that they do not all
-# reconnect at once. With 0s, they are disconnected immediately. Linux only. See docs/guides/backup.md.
+# reconnect at once. With 0s, they are disconnected immediately. Linux only. See docs/migrate/upgrade.md.
 # Allowed: a duration from 0s to 1h, such as 10s, 5m or 1h30m.
 restart_spread: 0s
 
 # Network endpoints that accept client connections. A list in the file replaces the entire default list. A
-# reload adds and removes listeners, which it identifies by id. See docs/guides/configuration.md.
+# reload adds and removes listeners, which it identifies by id. See docs/reference/configuration-files.md.
 listeners:
   - id: mqtt
     address: 0.0.0.0:1883
@@ -69,15 +69,16 @@ listeners:
   #   # Replace each client's ID with its username, so that a user has one session. Clients without a username
   #   # are refused.
   #   username_as_client_id: false
-  #   # Tenant of all clients of this listener. It is created at startup or reload. See docs/scale/tenants.md.
-  #   # Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
+  #   # Tenant of all clients of this listener. It is created at startup or reload. See
+  #   # docs/reference/tenant-reference.md. Allowed: 1 to 64 ASCII letters, digits, dots, hyphens and
+  #   # underscores.
   #   tenant: ""
   #   # Treat the clients of this listener as operators, who see the topics of all tenants. This does not
   #   # apply to logins from a backend that returns tenants.
   #   operators: false
   #   # Prefix that is added to the topics of this listener's clients, and removed from the messages that they
-  #   # receive. %u stands for the username and %c for the client ID. See docs/scale/tenants.md. Allowed: a
-  #   # topic prefix such as site1/ or users/%u/.
+  #   # receive. %u stands for the username and %c for the client ID. See docs/reference/tenant-reference.md.
+  #   # Allowed: a topic prefix such as site1/ or users/%u/.
   #   mount_point: ""
   #   # Match ACL rules against topics that include the mount point, as Mosquitto does.
   #   mount_point_in_acl: false
@@ -189,7 +190,8 @@ listeners:
   #     old_devices: false
   #     # Maximum amount of data in each TLS record sent to a client (tls and wss only), for devices with
   #     # small buffers that cannot ask for a limit. By default it is 16KiB, or less if the client asks. See
-  #     # docs/guides/tls.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or default.
+  #     # docs/reference/tls-reference.md. Allowed: a size from 256B to 16KiB, such as 64KiB or 1MiB, or
+  #     # default.
   #     maximum_record_size: default
   #     # Accepted ALPN protocol names, such as x-amzn-mqtt-ca (tls only). "*" accepts any name. Clients that
   #     # do not use ALPN are always accepted. Default: mqtt. Allowed: protocol names of 1 to 255 bytes, or *.
@@ -205,8 +207,8 @@ listeners:
   #     # Accept a certificate only if the user database has a user with its identity, so that deleting the
   #     # user locks the certificate out.
   #     require_user: false
-  #     # Field of the client certificate's subject that names the client's tenant. See docs/scale/tenants.md.
-  #     # Allowed: organization, organizational_unit or common_name.
+  #     # Field of the client certificate's subject that names the client's tenant. See
+  #     # docs/reference/tenant-reference.md. Allowed: organization, organizational_unit or common_name.
   #     tenant_from: ""
   #     # Hold TLS session ticket keys in memory only, instead of storing them in the data directory. Clients
   #     # then cannot resume TLS sessions after a restart or failover. See docs/scale/reconnects.md.
@@ -290,7 +292,7 @@ access:
   # is imported only once, and can then be deleted. Requires user_database.
   #initial_users_file: ""
   # Manage the user database with the commands of Mosquitto's dynamic security plugin. See
-  # docs/migrate/dynamic-security.md.
+  # docs/reference/access-reference.md.
   dynamic_security:
     # Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database allows to
     # publish there. Requires user_database.
@@ -315,13 +317,15 @@ access:
   # For example, %u requires the client ID to equal the username, and %u:* requires it to start with the
   # username and a colon, which prevents one user from taking over another user's client ID. IDs assigned by
   # the broker start with capabilities.assigned_client_id_prefix and might not match. Default: any client ID
-  # is allowed. See docs/concepts/security.md. Allowed: a pattern such as %u:*, with * only at the end.
+  # is allowed. See docs/reference/access-reference.md. Allowed: a pattern such as %u:*, with * only at the
+  # end.
   #client_ids: ""
   # Ledger file with users and ACL rules in YAML or JSON, in the format of comqtt and mochi. It is checked
   # after password_file and acl_file. The file is reloaded automatically within seconds of a change, and on a
   # configuration reload.
   #ledger_file: ""
-  # Order in which the authentication and authorization backends are checked. See docs/concepts/security.md.
+  # Order in which the authentication and authorization backends are checked. See
+  # docs/reference/access-reference.md.
   order:
     # Backends used for authentication, in order. Backends that are not listed are skipped. Default: all.
     # Allowed: jwt, password_file, user_database, ledger_file, postgresql, mysql, redis, http, ldap or none.
@@ -355,7 +359,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/guides/databases.md. Allowed: a query.
+    # in docs/reference/backend-reference.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM mqtt_user WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -409,7 +413,7 @@ access:
     #url_env: ""
     # Query that looks up a user. It returns the column password, and optionally salt, allow, is_superuser and
     # tenant. It can contain ${username}, ${clientid}, ${cert_common_name} and the other placeholders listed
-    # in docs/guides/databases.md. Allowed: a query.
+    # in docs/reference/backend-reference.md. Allowed: a query.
     users_query: "SELECT username, password, allow FROM auth WHERE username = ${username}"
     # Query that returns the user's permissions. The columns are topic and access; or permission, action and
     # topic; or only topic. With none, acl_file and ledger_file decide. Allowed: a query, or none.
@@ -454,8 +458,8 @@ access:
   # Authentication and authorization with Redis. See docs/guides/databases.md.
   redis:
     # Redis URL, such as redis://user:password@host:6379/0. The schemes rediss:// and unix:// are also
-    # supported. For Redis Cluster and Sentinel, see docs/guides/databases.md. The value is never logged or
-    # displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
+    # supported. For Redis Cluster and Sentinel, see docs/reference/backend-reference.md. The value is never
+    # logged or displayed. Allowed: a string; set either url or url_file, not both, and neither with url_env.
     #url: ""
     # File that contains the value of url on a single line.
     #url_file: ""
@@ -535,8 +539,9 @@ access:
     # MQTT rules. If false, wildcard subscriptions are refused.
     wildcards: false
     # With format: emqx, the request parameters. Values can contain ${username}, ${password}, ${clientid},
-    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in docs/guides/databases.md. Default:
-    # these placeholders, each under its own name. Allowed: parameters such as user=${username}.
+    # ${peerhost}, ${topic}, ${action} and the other placeholders listed in
+    # docs/reference/backend-reference.md. Default: these placeholders, each under its own name. Allowed:
+    # parameters such as user=${username}.
     #parameters: []
     # With format: emqx, the parameters sent to rights_url. Default: the same as parameters. Allowed:
     # parameters such as topic=${topic}, or none.
@@ -854,7 +859,8 @@ admin:
     # Maximum duration of a dashboard login. Changes to a user's groups take effect at the next login.
     # Allowed: a duration from 1m to 7d, such as 10s, 5m or 1h30m, in whole seconds.
     session_lifetime: 8h
-  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See docs/guides/sso.md.
+  # Single sign-on through an authenticating proxy, such as Authelia or oauth2-proxy. See
+  # docs/reference/sso-reference.md.
   trusted_headers:
     # Accept the user and groups that a proxy reports. The proxy must overwrite or remove both headers in
     # every request.
@@ -1183,9 +1189,9 @@ store:
     #   # Durability level for messages on these topics. Allowed: fsync, os or none.
     #   durability: fsync
   # URL of the Redis server (redis engine only), such as redis://user:password@localhost:6379/0. The schemes
-  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see docs/guides/databases.md.
-  # The value is never logged or displayed. Allowed: a string; set either redis_url or redis_url_file, not
-  # both, and neither with redis_url_env.
+  # rediss:// and unix:// are also supported. For Redis Cluster and Sentinel, see
+  # docs/reference/backend-reference.md. The value is never logged or displayed. Allowed: a string; set either
+  # redis_url or redis_url_file, not both, and neither with redis_url_env.
   #redis_url: ""
   # File that contains the value of redis_url on a single line.
   #redis_url_file: ""
@@ -2012,7 +2018,7 @@ sparkplug: false
   #   # expression such as payload.values.
   #   split: ""
   #   # Treat the result of value or split as complete messages, such as {topic: "a/b", payload: 1, retain:
-  #   # true}, instead of payloads. See docs/guides/rules.md.
+  #   # true}, instead of payloads. See docs/reference/rule-reference.md.
   #   envelope: false
   #   # Length of an aggregation window, aligned to the clock. The rule emits one message at the end of each
   #   # window. Expressions can use window.count, window.average(payload) and similar aggregates. Allowed: a
@@ -2073,7 +2079,8 @@ sparkplug: false
   #     # refused/warehouse, without wildcards or a leading $.
   #     topic: ""
 
-# Lookup tables for rules, loaded into memory from files or database queries. See docs/guides/rules.md.
+# Lookup tables for rules, loaded into memory from files or database queries. See
+# docs/reference/rule-reference.md.
 #tables:
   # All settings of one table:
   #   # Name used in rules, as in lookup("devices", client_id). Allowed: at most 64 letters, digits, dots,
@@ -2259,8 +2266,8 @@ alarms:
     # are sent. Allowed: an http or https URL.
     #url: ""
     # Template for the request body, for services such as ntfy, Teams and Discord (see
-    # docs/guides/operating.md). Default: JSON with the fields text, broker and alarms. Allowed: up to 1500
-    # bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
+    # docs/guides/notifications.md). Default: JSON with the fields text, broker and alarms. Allowed: up to
+    # 1500 bytes of JSON or plain text with ${text}, ${title} or ${broker}; in JSON, put them inside strings.
     #body: ""
     # Secret used to sign each notification, so that the receiver can verify the sender. The value is never
     # logged or displayed. Allowed: a string; set either secret or secret_file, not both, and neither with

@@ -83,7 +83,7 @@ func importEMQX(files []emqxFile, environ []string, dir string) (*config.Config,
 var emqx4Setting = regexp.MustCompile(`(?m)^\s*(allow_anonymous\s*=|listener\.\w+\.)`)
 
 func errEMQX4(name string) error {
-	return fmt.Errorf("%s is for EMQX 4, but only EMQX 5 and 6 can be imported. Run linnet setup to create a new configuration; databases.md explains "+
+	return fmt.Errorf("%s is for EMQX 4, but only EMQX 5 and 6 can be imported. Run linnet setup to create a new configuration; backend-reference.md explains "+
 		"how to keep using users stored in MySQL, PostgreSQL or Redis", name)
 }
 

@@ -98,7 +98,7 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	}
 	h.Format, h.URL, h.Rights = "go-auth", config.NewSecret(at+option("getuser_uri")), at+option("aclcheck_uri")
 	m.im.note("access.http.rights_url", "Mosquitto authorizes each delivered message, whereas Linnet authorizes the subscription. Wildcard filters are "+
-		"refused unless wildcards is true. See docs/guides/databases.md.")
+		"refused unless wildcards is true. See docs/reference/backend-reference.md.")
 	if uri := option("superuser_uri"); uri != "" && m.checksSuperusers("http_") {
 		h.Superuser = at + uri
 	}

@@ -34,7 +34,8 @@ func TestSQLPages(t *testing.T) {
 				t.Fatal(err)
 			}
 			story := "sensors/hall/temp 21.5\n=> sensors/hall/temp 21.5\nsensors/attic/temp 30\n=> sensors/attic/temp 30\n"
-			runStory(t, server, configs[i][1], story, "SELECT topic, value FROM readings ORDER BY at")
+			text := "bridges:\n- " + strings.ReplaceAll(configs[i][1], "\n", "\n  ")
+			runStory(t, server, text, story, "SELECT topic, value FROM readings ORDER BY at")
 			runStory(t, server, recipe[1], recipe[2], "SELECT room, watts FROM averages ORDER BY watts")
 		})
 	}

@@ -89,8 +89,8 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 
 func TestTemplatesOfTheManual(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../../../docs/guides/operating.md")
-	templates := regexp.MustCompile(`'.*\$\{text}.*'`)
+	manual, err := os.ReadFile("../../../../../docs/guides/notifications.md")
+	templates := regexp.MustCompile(`^'.*\$\{text}.*'$`)
 	if err != nil {
 		t.Fatal(err)
 	}
