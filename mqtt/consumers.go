@@ -33,6 +33,7 @@ import (
 //	consumers_queue.go        adding messages to the queue, and taking them from it
 //	consumers_dispatch.go     deciding which worker gets which message
 //	consumers_worker.go       a worker's session: sending, acknowledgments, timeouts
+//	consumers_packet_ids.go   keeping a late PUBACK from removing another message
 //	consumers_dead_letter.go  messages that no worker can process
 //	consumers_info.go         statistics
 

@@ -480,6 +480,7 @@ func (q *groupQueue) updateWorkers() {
 	}
 	if share := q.share.Load(); share != nil && q.group.Load() != nil {
 		for _, sub := range share.subscribers.all() {
+			sub.session.reserveAhead()
 			c := sub.session.online.Load()
 			if c == nil {
 				continue

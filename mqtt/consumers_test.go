@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -126,21 +127,52 @@ func TestLateAcknowledgmentAfterARestartRemovesNoOtherMessage(t *testing.T) {
 	t.Parallel()
 	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
 		w := sc.worker("w", 2, 1)
-		all := sc.fill("t/a", 4)
+		w.Subscribe("own", 1)
+		all := sc.fill("t/a", 2)
 		w.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](w).PacketID})
 		late := mqtttest.Expect[*packets.Publish](w)
-		mqtttest.Expect[*packets.Publish](w)
+		w.Ping()
 		sc.publish("t/a", "syncs the acknowledgment", 1)
 		sc.crash(sc.declaration)
 		w = sc.connectLimited("w", 2)
 		mqtttest.Expect[*packets.Publish](w)
 		mqtttest.Expect[*packets.Publish](w)
 		w.Send(&packets.Puback{PacketID: late.PacketID})
+		w.Ping()
+		sc.endSession("w")
+		expectMessages(t, sc.worker("next", 2, 1), all[1], "syncs the acknowledgment")
+	})
+}
+
+// The late PUBACK is for a message beyond the first reservation, which had to be extended while the store was full.
+func TestLateAcknowledgmentAfterDrainingAFullStore(t *testing.T) {
+	t.Parallel()
+	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+		const reserved = 4096
+		sc.offline("w", groupFilter, 1)
+		all := publishMany(t, sc.connectClean("pub"), "t/a", "m", reserved+2, 1)
+		sc.fail(kv.ErrNoSpace)
+		w := sc.connectLimited("w", 100)
+		receiveMessages(t, w, reserved)
+		late := mqtttest.Expect[*packets.Publish](w)
 		mqtttest.Expect[*packets.Publish](w)
+		w.Send(&packets.Puback{PacketID: late.PacketID})
+		advance(time.Second)
+		sc.fail(nil)
+		sc.crash(sc.declaration)
+		w = sc.connect("w")
+		mqtttest.Expect[*packets.Publish](w)
+		w.Send(&packets.Puback{PacketID: late.PacketID})
+		w.Ping()
 		sc.endSession("w")
 		next := sc.connectClean("next")
 		next.Subscribe(groupFilter, 1)
-		expectMessages(t, next, all[2], all[3], "syncs the acknowledgment")
+		expectMessages(t, next, all[reserved+1])
+		advance(time.Second)
+		_ = sc.Notebook("$workers").Range("", "", func(string, []byte) bool {
+			t.Error("the reservation has outlived its session")
+			return false
+		})
 	})
 }
 

@@ -133,7 +133,7 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	s := w.session
 	s.mu.Lock()
 	defer s.unlockFor(r)
-	if !w.hasRoom(m, qos) {
+	if !w.hasRoom(qos) {
 		w.ready.Store(false)
 		return false
 	}
@@ -149,18 +149,13 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 		return true
 	}
 	d.state = awaitAck
-	var slot *delivery
-	if b := s.backlog; b == nil {
-		slot = s.window.add(d)
-	} else { // it needs a sequence number, but is not stored here
-		id := w.packetIDOf(m)
+	if b := s.backlog; b != nil { // it needs a sequence number, but is not stored here
 		d.seq = b.next
 		b.next++
 		b.finishCommit(d.seq)
 		b.advanceFrom()
-		b.sent = max(b.sent, b.next)
-		slot = s.window.addAs(d, id)
 	}
+	slot, _ := s.enterWindow(d)
 	s.countInflight(1, d)
 	s.outstanding++
 	w.loans[slot.packetID] = m
@@ -168,18 +163,8 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	return true
 }
 
-// packetIDOf returns the packet identifier for a loan to a stored session, whose client may send a PUBACK from before a
-// restart. The message's place in the group's queue gives it the same identifier as before, so that such a PUBACK removes
-// no other message. With further subscriptions, places in different queues would collide instead. s.mu is held.
-func (w *worker) packetIDOf(m *heldMessage) uint16 {
-	if w.session.subscriptions.len() == 1 && w.queue.session.backlog != nil {
-		return packetIDFor(m.seq)
-	}
-	return packetIDFor(w.session.backlog.next)
-}
-
 // hasRoom reports whether the worker can be given a message now. Its session's own messages come first. s.mu is held.
-func (w *worker) hasRoom(m *heldMessage, qos byte) bool {
+func (w *worker) hasRoom(qos byte) bool {
 	s, c := w.session, w.client
 	switch {
 	case w.gone.Load() || !s.subscriptions.has(w.sub) || len(s.resend) > 0:
@@ -194,7 +179,7 @@ func (w *worker) hasRoom(m *heldMessage, qos byte) bool {
 	case len(w.loans) == maximumLoans || int(s.window.used) == packetIDCount || !s.hasRoom(c):
 		return false
 	}
-	return s.backlog == nil || s.window.hasFree(w.packetIDOf(m))
+	return s.backlog == nil || s.reserveSeq() && s.window.hasFree(packetIDFor(s.backlog.next))
 }
 
 func (w *worker) flush(r *router) {

@@ -58,6 +58,8 @@ type backlog struct {
 
 	check *deliveryCheck // applies to deliveries read from the store; nil allows all
 
+	reservation *reservation // nil unless the session has subscribed to a consumer group
+
 	will           *packets.Will // the Will of the current connection
 	disconnectedAt time.Time     // zero while connected
 	crashed        bool          // its last connection ended with a crash; see crashUncertainty

@@ -88,6 +88,9 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	s.server.held.release() // a crash could otherwise leave deliveries without their session
 	b, tx := s.backlog, s.server.options.Store.Begin()
 	s.server.members.putConnectTime(tx, b.sessionID, 0)
+	if b.reservation != nil {
+		putReservation(tx, b.sessionID, nil)
+	}
 	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {
 		tx.ResetSession(b.sessionID)
 		tx.PutSession(&StoredSession{Session: b.sessionID, Username: s.endedOwner(), SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow()})

@@ -34,7 +34,7 @@ func (s *session) openQueueLocked() error {
 	if err != nil {
 		return err
 	}
-	b.next = last.Place + 1
+	b.next = max(last.Place+1, b.reservedEnd())
 	b.total = last.Total
 	b.sentBefore = min(b.sentBefore, b.next)
 	b.sent, b.stable = b.sentBefore, b.next

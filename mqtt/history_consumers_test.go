@@ -28,6 +28,7 @@ import (
 //   - With an order, a key's unacknowledged messages are with one worker, and none is sent before an earlier one.
 //   - A message is with one worker at a time. Only a crash or a failed write repeats one that is finished.
 //   - A message that was sent at QoS 2 never goes to another session.
+//   - A PUBACK from an earlier connection of a session removes no other message, whatever else that session subscribes to.
 //   - A worker gets only what its ACL allows, and is not idle while there is a message that it could get.
 func TestConsumerGroupHistories(t *testing.T) {
 	t.Parallel()
@@ -87,6 +88,8 @@ type groupWorker struct {
 	durable  bool
 	joined   bool
 	inflight []*packets.Publish
+	own      []*packets.Publish // in flight for its other subscription
+	late     []*packets.Publish // at QoS 1, left unacknowledged by earlier connections of its session
 }
 
 // workerACL denies t/0 to the worker w0 while it is on.
@@ -176,8 +179,16 @@ func (h *groupHistory) send(l *line, v packets.Version, pk packets.Packet) {
 func (h *groupHistory) step() {
 	w, healthy := h.workers[h.random.IntN(len(h.workers))], h.resume == nil && !h.failing
 	switch n := h.random.IntN(100); {
+	case n < 3:
+		h.logf("publish to %s", w.id)
+		h.send(h.devices[0], packets.V5, &packets.Publish{Topic: w.id, Payload: fmt.Append(nil, "own ", len(h.events)), QoS: 1, PacketID: ownPacketID})
 	case n < 32:
 		h.publishOne()
+	case n < 38 && w.line != nil && len(w.late) > 0:
+		h.acknowledge(w, w.late[0])
+		w.late = w.late[1:]
+	case n < 50 && len(w.own) > 0:
+		h.acknowledge(w, w.own[0])
 	case n < 62:
 		h.answer(w, n == 32)
 	case n < 74 && healthy && (w.line == nil || n == 62):
@@ -210,6 +221,21 @@ func (h *groupHistory) step() {
 	case n < 99 && h.stored:
 		h.crashServer()
 	}
+}
+
+// ownPacketID is the publisher's packet identifier for a message that is not for the group.
+const ownPacketID = 60_000
+
+// acknowledge sends a PUBACK that must not affect the group.
+func (h *groupHistory) acknowledge(w *groupWorker, pk *packets.Publish) {
+	h.logf("%s sends PUBACK %d for %s", w.id, pk.PacketID, pk.Payload)
+	for _, other := range slices.Concat(w.inflight, w.own) {
+		if other.QoS == 1 && other.PacketID == pk.PacketID && !slices.Equal(other.Payload, pk.Payload) {
+			h.fault("the PUBACK of %s for %s removes %s", w.id, pk.Payload, other.Payload)
+		}
+	}
+	w.own = slices.DeleteFunc(w.own, func(other *packets.Publish) bool { return other.PacketID == pk.PacketID })
+	h.send(w.line, w.version, &packets.Puback{PacketID: pk.PacketID})
 }
 
 // redeclare removes the group and adds it again, with nothing published in between.
@@ -314,7 +340,11 @@ func (h *groupHistory) connectWorker(w *groupWorker) {
 	w.line.mu.Unlock()
 	if w.session == 0 || !w.durable || !wasDurable || !connack.SessionPresent && w.version != packets.V31 {
 		h.sessions++
-		w.session, w.joined = h.sessions, false
+		w.session, w.joined, w.late = h.sessions, false, nil
+	}
+	if h.random.IntN(2) == 0 {
+		h.logf("%s subscribes to its own topic", w.id)
+		h.send(w.line, w.version, &packets.Subscribe{PacketID: 2, Subscriptions: []packets.Subscription{{Filter: w.id, QoS: 1}}})
 	}
 	h.settle()
 	if !w.joined || h.repeats {
@@ -344,7 +374,8 @@ func (h *groupHistory) forget(w *groupWorker) {
 	for _, pk := range w.inflight {
 		h.messages[numberOfPayload(pk)].returns++
 	}
-	w.line, w.inflight = nil, nil
+	w.late = slices.DeleteFunc(slices.Concat(w.late, w.inflight, w.own), func(pk *packets.Publish) bool { return pk.QoS != 1 })
+	w.line, w.inflight, w.own = nil, nil, nil
 }
 
 // answer acknowledges one of the worker's messages, usually the oldest.
@@ -407,7 +438,9 @@ func (h *groupHistory) settle() {
 func (h *groupHistory) handleAtDevice(d *line, pk packets.Packet) {
 	switch pk := pk.(type) {
 	case *packets.Puback:
-		h.messages[pk.PacketID].accepted = !pk.Code.Failed()
+		if pk.PacketID != ownPacketID {
+			h.messages[pk.PacketID].accepted = !pk.Code.Failed()
+		}
 	case *packets.Pubrec:
 		if h.messages[pk.PacketID].accepted = !pk.Code.Failed(); !pk.Code.Failed() {
 			h.send(d, packets.V5, &packets.Pubrel{PacketID: pk.PacketID})
@@ -424,7 +457,9 @@ func (h *groupHistory) settleWorkers() (busy bool) {
 		for _, pk := range w.line.take() {
 			switch busy = true; pk := pk.(type) {
 			case *packets.Publish:
-				if connected || pk.QoS != 1 {
+				if pk.Topic == w.id {
+					w.own = append(w.own, pk)
+				} else if connected || pk.QoS != 1 {
 					received[w] = append(received[w], pk)
 				}
 			case *packets.Pubrel:
@@ -529,7 +564,7 @@ func (h *groupHistory) checkIdleWorkers() {
 		for _, w := range h.workers {
 			byHash := w.qos == 0 && h.order != mqtt.Unordered
 			repeatsUnderACL := h.repeats && h.acl.on.Load()
-			if w.line != nil && w.joined && len(w.inflight) == 0 && !h.isDenied(w, m) && !byHash && !repeatsUnderACL && !h.waitsForHash(m) {
+			if w.line != nil && w.joined && len(w.inflight)+len(w.own) == 0 && !h.isDenied(w, m) && !byHash && !repeatsUnderACL && !h.waitsForHash(m) {
 				h.fault("%s is idle, although %d waits", w.id, n)
 			}
 		}

@@ -48,14 +48,7 @@ func (m *Members) loadConnectTimes() (connectTimes, error) {
 	if m == nil {
 		return nil, nil
 	}
-	all := make(connectTimes)
-	err := m.server.internalNotebook(connectsNotebook).Range("", "", func(key string, value []byte) bool {
-		if len(key) == 8 && len(value) == 8 {
-			all[binary.BigEndian.Uint64([]byte(key))] = int64(binary.BigEndian.Uint64(value))
-		}
-		return true
-	})
-	return all, err
+	return m.server.loadNumbers(connectsNotebook)
 }
 
 // restoreConnectTimes gives the times to the sessions and pending Wills that were loaded, and deletes the others. Release

@@ -54,11 +54,11 @@ type NoteTx interface {
 
 // Notebook returns the notebook with the given name, which is empty until something is written to it. The
 // server's internal notebooks are read-only: "delayed", "exclusive", "messages", "messages-from", "$tenants",
-// and those that begin with "members/".
+// "$workers", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
 	n.readOnly = strings.HasPrefix(name, "members/") ||
-		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook, tenantsNotebook}, name)
+		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook, tenantsNotebook, reservationsNotebook}, name)
 	return n
 }
 

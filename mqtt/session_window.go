@@ -108,11 +108,8 @@ func (w *window) moveToOverflow(d *delivery) bool {
 
 // addDurable stores d under the packet identifier for its backlog sequence number. hasFree must have returned
 // true for it.
-func (w *window) addDurable(d delivery) *delivery { return w.addAs(d, packetIDFor(d.seq)) }
-
-// addAs stores d under a packet identifier for which hasFree has returned true.
-func (w *window) addAs(d delivery, id uint16) *delivery {
-	d.packetID = id
+func (w *window) addDurable(d delivery) *delivery {
+	d.packetID = packetIDFor(d.seq)
 	slot := w.slot(d.packetID)
 	*slot = d
 	w.used++

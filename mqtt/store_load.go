@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
@@ -137,7 +138,8 @@ func (s *Server) loadStore() error {
 	start := time.Now()
 	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.members.loadConnectTimes()
-	if err := errors.Join(err, s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
+	reservations, reservationsErr := s.loadNumbers(reservationsNotebook)
+	if err := errors.Join(err, reservationsErr, s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
 	}
 	var state *StoredState
@@ -157,6 +159,7 @@ func (s *Server) loadStore() error {
 		return fmt.Errorf("load store: %w", err)
 	}
 	s.members.restoreConnectTimes(connects, sessions)
+	s.restoreReservations(reservations, sessions)
 	s.lastSessionID.Store(max(state.NextSession, 1) - 1)
 	if state.Totals != nil && s.current.Load().Capabilities.Compatibilities.RestoreSysInfoOnRestart {
 		s.stats.base = *state.Totals
@@ -180,6 +183,18 @@ func (s *Server) loadStore() error {
 	s.log.Info("restored", "sessions", len(state.Sessions)-len(s.pendingWills.byID), "expired", len(s.deferredLoad.expired),
 		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
 	return nil
+}
+
+// loadNumbers reads a notebook that has one number for each session, keyed by the session's number.
+func (s *Server) loadNumbers(notebook string) (map[uint64]int64, error) {
+	all := make(map[uint64]int64)
+	err := s.internalNotebook(notebook).Range("", "", func(key string, value []byte) bool {
+		if len(key) == 8 && len(value) == 8 {
+			all[binary.BigEndian.Uint64([]byte(key))] = int64(binary.BigEndian.Uint64(value))
+		}
+		return true
+	})
+	return all, err
 }
 
 // loadForAccess lets an exported accessor see the stored state before Serve. Nothing that loadStore calls may use it.
