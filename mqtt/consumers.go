@@ -12,13 +12,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
 // A consumer group is a shared subscription that has been declared, and so has its own queue. Its promise:
 //
 //   - It keeps every matching message until a worker has acknowledged it or it is a stored dead letter. Only its limits,
-//     the message's expiry and an operator remove one earlier, and that is counted.
+//     the message's expiry and an operator remove one earlier, and that is counted. A message that was published at QoS 0
+//     cannot be acknowledged, and is kept until it is sent.
 //   - With an order, the unacknowledged messages of a key are with at most one worker, and no message is sent before the
 //     earlier ones of its key are acknowledged or with the same worker.
 //
@@ -127,7 +129,7 @@ func (o *ConsumerGroupOptions) forCollector() CollectorOptions {
 
 // ConsumerGroup is a shared subscription with its own queue, which keeps messages until a worker has acknowledged
 // them, whether or not any worker exists. A message is assigned when a worker has room for it. Workers are ordinary
-// clients, and their ACLs apply. Its methods may be called from any goroutine.
+// clients that subscribe at QoS 1 or 2, and their ACLs apply. Its methods may be called from any goroutine.
 type ConsumerGroup struct {
 	server    *Server
 	name      string
@@ -273,6 +275,11 @@ func (g *ConsumerGroup) attach(sess *session) {
 	if first {
 		s.index.Put(share.filter, share.key, share.entry)
 	}
+	for _, sub := range share.subscribers.all() {
+		if sub.qos == 0 && s.limitedWarnings.allows() {
+			s.log.Warn("a subscriber of a consumer group gets no messages until it subscribes at QoS 1", "client_id", sub.session.clientID, "filter", g.filter)
+		}
+	}
 	q.findWorkers()
 	s.redistributor.addGroups([]*shareGroup{share})
 }
@@ -357,14 +364,18 @@ func (g *shareGroup) declaredQueue() *groupQueue {
 	return g.queue.Load()
 }
 
-// maximumQoS returns the highest QoS that the session can be granted for a full filter with $share. QoS 2 binds a message
-// to one session, so a consumer group grants it only if that session is stored, and no order depends on it.
-func (s *session) maximumQoS(filter string) byte {
-	if !s.server.consumers.any.Load() {
-		return 2
+var errWorkerQoS0 = protocolErrorf(packets.ErrImplementationSpecific, "the workers of a consumer group must acknowledge its messages; subscribe at QoS 1")
+
+// grantShared returns the QoS that the session is granted for a full filter with $share. A consumer group refuses QoS 0,
+// which would empty its queue without acknowledgments and must not be raised [MQTT-3.8.4-8]. QoS 2 binds a message to one
+// session, so it is granted only if that session is stored, and no order depends on it.
+func (s *session) grantShared(filter string, qos byte) (byte, error) {
+	switch q := s.server.shares.find(s.scoped(filter)).declaredQueue(); {
+	case q == nil:
+	case qos == 0:
+		return 0, errWorkerQoS0
+	case s.backlog == nil || q.isOrdered():
+		return 1, nil
 	}
-	if q := s.server.shares.find(s.scoped(filter)).declaredQueue(); q != nil && (s.backlog == nil || q.options.Load().Order != Unordered) {
-		return 1
-	}
-	return 2
+	return qos, nil
 }

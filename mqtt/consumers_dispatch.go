@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
 // dispatcher is the state with which a group assigns messages to workers. Whoever has news for it runs a pass: a
@@ -73,6 +74,8 @@ const (
 	// attemptsWithOthers is how often a message is sent among others. After that it is sent alone, so that only the message
 	// that makes workers fail reaches the limit of attempts.
 	attemptsWithOthers = 2
+	// joinDelay is how long QoS 0 messages are given to arrive before a new worker takes over their keys.
+	joinDelay = time.Second
 )
 
 // dispatch runs a pass, or has one follow the pass that is running. r, which may be nil, flushes the workers' connections
@@ -141,6 +144,9 @@ func (q *groupQueue) applyResults() {
 			r.outcome, r.cause = outcomeDead, causeAttempts
 			q.poisonStreak++
 		}
+		if w.confirmedBy == m {
+			w.unconfirmed, w.confirmedBy = r.outcome != outcomeAcknowledged, nil
+		}
 		q.endLoan(m.lane, w)
 		switch r.outcome {
 		case outcomeReturned:
@@ -182,6 +188,9 @@ func (q *groupQueue) beginLoan(m *heldMessage, w *worker) {
 		w.lanes++
 	}
 	w.alone = m.isSuspect()
+	if w.unconfirmed && w.confirmedBy == nil {
+		w.confirmedBy = m
+	}
 }
 
 func (q *groupQueue) endLoan(l *lane, w *worker) {
@@ -405,6 +414,12 @@ func (q *groupQueue) choose(l *lane) *worker {
 	if holder != nil && (!holder.isAvailable() || !holder.accepts(m)) {
 		return nil
 	}
+	if home := q.homeOf(l); home != nil {
+		if !home.isAvailable() || home.startsAt != 0 || holder != nil && holder != home {
+			return nil
+		}
+		return home
+	}
 	var best *worker
 	q.turn++
 	for i := range q.workers {
@@ -421,26 +436,33 @@ func (q *groupQueue) choose(l *lane) *worker {
 		return nil
 	case holder != nil:
 		return holder
-	case l.keyed && best.qosFor(m) == 0:
-		return q.chooseByHash(l)
 	}
 	return best
 }
 
-// chooseByHash keeps a key with one worker although no acknowledgment shows what that worker has processed.
-func (q *groupQueue) chooseByHash(l *lane) (best *worker) {
+// homeOf returns the only worker that may get a lane's next message, or nil if any may. No acknowledgment shows when a
+// QoS 0 message has arrived, so it goes to the worker that its key hashes to. So do the key's other messages, until that
+// worker has acknowledged a later one.
+func (q *groupQueue) homeOf(l *lane) (home *worker) {
+	m := l.first
+	if !l.keyed || m.msg.QoS > 0 && !slices.ContainsFunc(q.workers, (*worker).keepsKeys) {
+		return nil
+	}
 	var top uint64
 	for _, w := range q.workers {
 		h := maphash.Comparable(q.server.shares.seed, [2]string{l.key, w.session.clientID})
-		if w.sub != nil && (best == nil || h > top) && w.accepts(l.first) {
-			best, top = w, h
+		if w.sub != nil && (home == nil || h > top) && w.accepts(m) {
+			home, top = w, h
 		}
 	}
-	if best == nil || !best.isAvailable() {
+	if home == nil || m.msg.QoS > 0 && !home.keepsKeys() {
 		return nil
 	}
-	return best
+	return home
 }
+
+// keepsKeys reports whether QoS 0 messages of the keys that hash to the worker may not have arrived yet.
+func (w *worker) keepsKeys() bool { return w.unconfirmed || w.startsAt != 0 }
 
 // offer gives a lane's next message to a worker, or else marks that worker as having no room.
 func (q *groupQueue) offer(r *router, l *lane, w *worker) {
@@ -459,6 +481,7 @@ func (q *groupQueue) offer(r *router, l *lane, w *worker) {
 	case 0:
 		q.finished = append(q.finished, result{message: m, outcome: outcomeSentOnce})
 		q.countCompleted()
+		w.unconfirmed, w.confirmedBy = true, nil
 	case 1:
 		q.beginLoan(m, w)
 	default:
@@ -472,17 +495,20 @@ func (q *groupQueue) countCompleted() {
 	}
 }
 
-// updateWorkers makes each connected subscriber a worker. One that has left stays listed while it has messages.
+// updateWorkers makes each connected subscriber a worker, except one that was granted QoS 0 before the group was declared.
+// One that has left stays listed while it has messages.
 func (q *groupQueue) updateWorkers() {
-	known := make(map[*Client]*worker, len(q.workers))
+	known, joined := make(map[*Client]*worker, len(q.workers)), make(map[*worker]bool, len(q.workers))
+	now, unconfirmed := q.server.clock.Now(), false
 	for _, w := range q.workers {
-		known[w.client], w.sub = w, nil
+		known[w.client], joined[w], w.sub = w, w.sub != nil, nil
+		unconfirmed = unconfirmed || w.unconfirmed && !w.gone.Load()
 	}
 	if share := q.share.Load(); share != nil && q.group.Load() != nil {
 		for _, sub := range share.subscribers.all() {
 			sub.session.reserveAhead()
 			c := sub.session.online.Load()
-			if c == nil {
+			if c == nil || sub.qos == 0 {
 				continue
 			}
 			w := known[c]
@@ -490,8 +516,10 @@ func (q *groupQueue) updateWorkers() {
 				w = q.addWorker(sub.session, c)
 				known[c], q.workers = w, append(q.workers, w)
 			}
-			if sub.qos == 0 && !w.warned {
-				w.warnOfQoS0()
+			if !joined[w] && unconfirmed {
+				w.startsAt = now + instant(joinDelay)
+			} else if w.startsAt <= now {
+				w.startsAt = 0
 			}
 			w.sub, w.ids = sub, sub.ids()
 			w.markReady()

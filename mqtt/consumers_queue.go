@@ -110,6 +110,8 @@ func (s *session) groupQueue() *groupQueue {
 	return nil
 }
 
+func (q *groupQueue) isOrdered() bool { return q.options.Load().Order != Unordered }
+
 // groupTick is how often a group checks its workers and its age limit.
 const groupTick = time.Second
 

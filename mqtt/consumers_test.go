@@ -339,6 +339,27 @@ func TestConsumerGroupAtQoS2(t *testing.T) {
 	})
 }
 
+func TestConsumerGroupHasNoWorkersAtQoS0(t *testing.T) {
+	t.Parallel()
+	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+		sc.group.Remove()
+		earlier := sc.worker("earlier", 10, 0)
+		if err := sc.Attach(sc.Server.Server); err != nil {
+			t.Fatal(err)
+		}
+		want, later := sc.fill("t/a", 3), sc.connect("later")
+		later.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter}}})
+		if ack := mqtttest.Expect[*packets.Suback](later); !ack.Codes[0].Failed() || !strings.Contains(ack.Properties.ReasonString, "subscribe at QoS 1") {
+			t.Errorf("got %+v", ack)
+		}
+		if info := sc.info(); info.Messages != 3 || len(info.Workers) != 0 {
+			t.Errorf("%+v", info)
+		}
+		earlier.Subscribe(groupFilter, 1)
+		expectMessages(t, earlier, want...)
+	})
+}
+
 func TestConsumerGroupLimits(t *testing.T) {
 	t.Parallel()
 	const size = 128 + int64(len("t/a")+len("t/a 0"))

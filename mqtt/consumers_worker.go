@@ -28,7 +28,11 @@ type worker struct {
 	lanes   int           // how many lanes it holds
 	alone   bool          // it has a suspected poison message, and gets no other
 	written bool          // its connection must be flushed
-	warned  bool          // its QoS 0 has been logged
+
+	// See groupQueue.homeOf.
+	unconfirmed bool         // it has acknowledged nothing that was sent after its last QoS 0 message
+	confirmedBy *heldMessage // its first loan since that message, or nil
+	startsAt    instant      // when it may take over keys after joining; 0 once it may
 }
 
 const (
@@ -69,14 +73,6 @@ func (w *worker) retire() bool {
 	return true
 }
 
-func (w *worker) warnOfQoS0() {
-	w.warned = true
-	if s := w.queue.server; s.limitedWarnings.allows() {
-		s.log.Warn("a worker has subscribed at QoS 0, so messages leave its consumer group unacknowledged; subscribe at QoS 1",
-			"client_id", w.client.clientID, "filter", w.queue.share.Load().entry.filter)
-	}
-}
-
 func (s *session) workerList() []*worker {
 	if list := s.workers.Load(); list != nil {
 		return *list
@@ -114,7 +110,7 @@ func (w *worker) fits(m *heldMessage) bool {
 	return c.ns != nil && !c.ns.localize(&out) || !c.refusesSize(&out)
 }
 
-// qosFor returns the QoS at which the worker gets a message [MQTT-3.8.4-8]. See session.maximumQoS for QoS 2, which may
+// qosFor returns the QoS at which the worker gets a message [MQTT-3.8.4-8]. See session.grantShared for QoS 2, which may
 // have been granted before the group was declared.
 func (w *worker) qosFor(m *heldMessage) byte {
 	if qos := min(m.msg.QoS, w.sub.qos); qos < 2 || w.session.backlog != nil && !m.lane.keyed {

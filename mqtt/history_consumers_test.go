@@ -26,6 +26,8 @@ import (
 //
 //   - Every acknowledged message ends up acknowledged by a worker, or as a dead letter.
 //   - With an order, a key's unacknowledged messages are with one worker, and none is sent before an earlier one.
+//   - A QoS 0 message keeps its key with its worker until that acknowledges a later message or leaves, or for a second
+//     after another worker has joined. No other message is sent at QoS 0.
 //   - A message is with one worker at a time. Only a crash or a failed write repeats one that is finished.
 //   - A message that was sent at QoS 2 never goes to another session.
 //   - A PUBACK from an earlier connection of a session removes no other message, whatever else that session subscribes to.
@@ -53,6 +55,7 @@ type groupHistory struct {
 	*scenario
 	random   *rand.Rand
 	stored   bool
+	lowest   byte // QoS of the messages
 	order    mqtt.ConsumerOrder
 	declared *declaration
 	acl      *workerACL
@@ -64,6 +67,7 @@ type groupHistory struct {
 	failing  bool
 	repeats  bool // there was a crash or a failed write
 	sessions int
+	joinedAt time.Time // of the last worker
 	events   []string
 
 	lettersMu sync.Mutex
@@ -90,6 +94,34 @@ type groupWorker struct {
 	inflight []*packets.Publish
 	own      []*packets.Publish // in flight for its other subscription
 	late     []*packets.Publish // at QoS 1, left unacknowledged by earlier connections of its session
+	qos0     []*qos0Delivery    // on this connection
+}
+
+// qos0Delivery is a message that the server cannot know to have arrived.
+type qos0Delivery struct {
+	key   string
+	after []*packets.Publish // what the worker had in flight
+	until time.Time          // when its key is free to move; zero if that is not known yet
+}
+
+// releaseKeys frees the keys of the workers' QoS 0 messages after a delay.
+func releaseKeys(delay time.Duration, workers ...*groupWorker) {
+	for _, w := range workers {
+		for _, d := range w.qos0 {
+			if d.until.IsZero() || delay == 0 {
+				d.until = time.Now().Add(delay)
+			}
+		}
+	}
+}
+
+func (w *groupWorker) mayStillGet(key string) bool {
+	return slices.ContainsFunc(w.qos0, func(d *qos0Delivery) bool { return d.key == key && (d.until.IsZero() || time.Now().Before(d.until)) })
+}
+
+func (h *groupHistory) recordJoin() {
+	h.joinedAt = time.Now()
+	releaseKeys(time.Second, h.workers...)
 }
 
 // workerACL denies t/0 to the worker w0 while it is on.
@@ -106,7 +138,7 @@ func newGroupHistory(t *testing.T, seed uint64) *groupHistory {
 	t.Helper()
 	h := &groupHistory{
 		scenario: &scenario{disk: newDisk(), t: t, version: packets.V5, options: quiet()}, random: rand.New(rand.NewPCG(seed, 3)),
-		order: mqtt.ConsumerOrder(seed % 3), stored: seed%7 != 0, acl: new(workerACL), messages: []*groupMessage{{finished: true}},
+		order: mqtt.ConsumerOrder(seed % 3), stored: seed%7 != 0, lowest: byte(seed % 2), acl: new(workerACL), messages: []*groupMessage{{finished: true}},
 	}
 	for i := range 4 {
 		h.workers = append(h.workers, &groupWorker{id: fmt.Sprint("w", i), version: []packets.Version{packets.V5, packets.V5, packets.V311, packets.V31}[i]})
@@ -207,6 +239,7 @@ func (h *groupHistory) step() {
 	case n < 85:
 		h.logf("the ACL is on: %t", !h.acl.on.Load())
 		h.acl.on.Store(!h.acl.on.Load())
+		releaseKeys(0, h.workers...)
 		h.RecheckAccess()
 	case n < 86 && healthy:
 		h.redeclare()
@@ -244,6 +277,8 @@ func (h *groupHistory) redeclare() {
 		return // what a session has at QoS 2 is not the group's while that is removed
 	}
 	h.logf("the group is declared again")
+	h.recordJoin()
+	releaseKeys(0, h.workers...)
 	h.declared.group.Remove()
 	synctest.Wait()
 	if err := h.declared.Attach(h.Server.Server); err != nil {
@@ -305,7 +340,7 @@ func (h *groupHistory) crashServer() {
 
 func (h *groupHistory) publishOne() {
 	n, device := len(h.messages), h.random.IntN(len(h.devices))
-	m := &groupMessage{topic: fmt.Sprint("t/", h.random.IntN(4)), qos: []byte{0, 1, 1, 1, 2, 2}[h.random.IntN(6)]}
+	m := &groupMessage{topic: fmt.Sprint("t/", h.random.IntN(4)), qos: []byte{h.lowest, 1, 1, 1, 2, 2}[h.random.IntN(6)]}
 	m.key = []string{fmt.Sprint("message ", n), m.topic, fmt.Sprint("d", device)}[h.order]
 	h.messages = append(h.messages, m)
 	if _, connected := h.Client(fmt.Sprint("d", device)); !connected {
@@ -332,6 +367,7 @@ func (h *groupHistory) connectWorker(w *groupWorker) {
 	}
 	h.logf("%s connects (durable %t, window %d)", w.id, w.durable, pk.Properties.ReceiveMaximum)
 	h.forget(w)
+	h.recordJoin()
 	w.line = h.dial(pk)
 	advance(5 * time.Millisecond) // for held commits
 	synctest.Wait()
@@ -355,10 +391,15 @@ func (h *groupHistory) connectWorker(w *groupWorker) {
 func (h *groupHistory) setJoined(w *groupWorker, joined bool) {
 	if w.joined = joined; !joined {
 		h.logf("%s unsubscribes", w.id)
+		releaseKeys(0, w)
 		h.send(w.line, w.version, &packets.Unsubscribe{PacketID: 1, Filters: []string{groupFilter}})
 		return
 	}
-	w.qos = []byte{0, 1, 1, 1, 1, 2, 2, 2}[h.random.IntN(8)]
+	if h.random.IntN(8) == 0 { // it is refused
+		h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter}}})
+	}
+	h.recordJoin()
+	w.qos = []byte{1, 1, 1, 2, 2}[h.random.IntN(5)]
 	h.logf("%s subscribes at QoS %d", w.id, w.qos)
 	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: w.qos}}})
 }
@@ -375,7 +416,7 @@ func (h *groupHistory) forget(w *groupWorker) {
 		h.messages[numberOfPayload(pk)].returns++
 	}
 	w.late = slices.DeleteFunc(slices.Concat(w.late, w.inflight, w.own), func(pk *packets.Publish) bool { return pk.QoS != 1 })
-	w.line, w.inflight, w.own = nil, nil, nil
+	w.line, w.inflight, w.own, w.qos0 = nil, nil, nil, nil
 }
 
 // answer acknowledges one of the worker's messages, usually the oldest.
@@ -393,6 +434,11 @@ func (h *groupHistory) answer(w *groupWorker, rejects bool) {
 		code, m.returns, m.overtaken = packets.ErrUnspecified, rejected, ""
 	} else {
 		m.finished = true
+	}
+	for _, d := range w.qos0 {
+		if !slices.Contains(d.after, pk) {
+			d.until = time.Now()
+		}
 	}
 	h.logf("%s answers %s with 0x%02X", w.id, pk.Payload, byte(code))
 	if pk.QoS == 1 {
@@ -530,7 +576,9 @@ func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
 		h.fault("%s got %d, which another session had at QoS 2", w.id, n)
 	case h.isDenied(w, m) && !pk.Dup:
 		h.fault("%s got %d against its ACL", w.id, n)
-	case pk.QoS > m.qos || pk.QoS == 2 && h.order != mqtt.Unordered:
+	case !h.acl.on.Load() && slices.ContainsFunc(h.workers, func(other *groupWorker) bool { return other != w && other.mayStillGet(m.key) }):
+		h.fault("%s got %d, which may overtake a QoS 0 message", w.id, n)
+	case pk.QoS > m.qos || pk.QoS == 0 && m.qos > 0 || pk.QoS == 2 && h.order != mqtt.Unordered:
 		h.fault("%s got %d at QoS %d", w.id, n, pk.QoS)
 	}
 	for i, earlier := range h.messages[:n] {
@@ -540,6 +588,9 @@ func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
 	}
 	if pk.QoS == 2 {
 		m.boundTo = w.session
+	}
+	if pk.QoS == 0 && w.line != nil && h.order != mqtt.Unordered {
+		w.qos0 = append(w.qos0, &qos0Delivery{key: m.key, after: slices.Clone(w.inflight)})
 	}
 	if pk.QoS == 0 {
 		m.finished = true
@@ -562,18 +613,18 @@ func (h *groupHistory) checkIdleWorkers() {
 			continue
 		}
 		for _, w := range h.workers {
-			byHash := w.qos == 0 && h.order != mqtt.Unordered
 			repeatsUnderACL := h.repeats && h.acl.on.Load()
-			if w.line != nil && w.joined && len(w.inflight)+len(w.own) == 0 && !h.isDenied(w, m) && !byHash && !repeatsUnderACL && !h.waitsForHash(m) {
+			if w.line != nil && w.joined && len(w.inflight)+len(w.own) == 0 && !h.isDenied(w, m) && !repeatsUnderACL && !h.waitsForHash() {
 				h.fault("%s is idle, although %d waits", w.id, n)
 			}
 		}
 	}
 }
 
-// waitsForHash reports whether a message may be for one particular worker, because it would be sent at QoS 0.
-func (h *groupHistory) waitsForHash(m *groupMessage) bool {
-	return h.order != mqtt.Unordered && (m.qos == 0 || h.repeats || slices.ContainsFunc(h.workers, func(w *groupWorker) bool { return w.qos == 0 && w.line != nil }))
+// waitsForHash reports whether a message may be for one particular worker, because of messages at QoS 0.
+func (h *groupHistory) waitsForHash() bool {
+	isBusy := func(w *groupWorker) bool { return len(w.qos0) > 0 && len(w.inflight)+len(w.own) > 0 }
+	return h.order != mqtt.Unordered && h.lowest == 0 && (h.repeats || time.Since(h.joinedAt) < 3*time.Second || slices.ContainsFunc(h.workers, isBusy))
 }
 
 // drainAndCheck replaces all workers by a new one, as a deployment does.

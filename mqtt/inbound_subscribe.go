@@ -91,6 +91,10 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			request.plain.Filter = c.ns.filterForACL(request.plain.Filter)
 			qos, err = c.grant(set, request.plain, true)
 		}
+		_, _, shared := topics.SplitShare(wanted.Filter)
+		if err == nil && shared {
+			qos, err = in.session().grantShared(wanted.Filter, qos)
+		}
 		if err == nil {
 			err = quota.take(wanted.Filter)
 		}
@@ -103,10 +107,6 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 			s.stats.refuse(ack.Codes[i])
 			c.reportRefusedSubscription(wanted.Filter, err)
 			continue
-		}
-		_, _, shared := topics.SplitShare(wanted.Filter)
-		if shared {
-			qos = min(qos, in.session().maximumQoS(wanted.Filter))
 		}
 		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
 		sub := newSubscription(c.asBridge(wanted), qos, pk.Properties.SubscriptionIDs)

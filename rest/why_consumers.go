@@ -57,7 +57,7 @@ func (d *diagnosis) checkGroup(g *mqtt.ConsumerGroupInfo, subs []*mqtt.Subscript
 	denied := subs != nil && !slices.ContainsFunc(subs, func(sub *mqtt.SubscriptionInfo) bool { return sub.Connected && !sub.Denied })
 	switch {
 	case len(g.Workers) == 0:
-		f.Warning, f.Text = f.OK, f.Text+fmt.Sprintf("; workers must subscribe to exactly %q", workerFilter(g))
+		f.Warning, f.Text = f.OK, f.Text+fmt.Sprintf("; workers must subscribe to exactly %q at QoS 1", workerFilter(g))
 	case denied:
 		f.Warning, f.Text = f.OK, f.Text+"; the ACL allows no connected worker to receive this topic"
 	}

@@ -13,7 +13,7 @@ import { refusedCard } from './refused.js';
 function problem(g) {
   if (g.dead_letter_error) return `Cannot dead-letter messages: ${g.dead_letter_error}.`;
   if (g.denied > 0) return `No connected worker is allowed to receive ${counted(g.denied, 'message')}. Check the ACL.`;
-  return g.workers.length === 0 ? `No worker is connected. Messages are kept until one subscribes to ${visible(g.subscription)}.` : '';
+  return g.workers.length === 0 ? `No worker is connected. Messages are kept until one subscribes to ${visible(g.subscription)} at QoS 1.` : '';
 }
 
 /** @param {import('../main.js').View} view */

@@ -66,7 +66,7 @@ func stallAlarms(g *mqtt.ConsumerGroupInfo) []rest.Alarm {
 	case g.OldestAge < stalledAfter:
 		return nil
 	case len(g.Workers) == 0:
-		cause, help = "has no worker", "start a worker that subscribes to exactly the filter that linnet consumers shows"
+		cause, help = "has no worker", "start a worker that subscribes at QoS 1 to exactly the filter that linnet consumers shows"
 	case g.Denied > 0:
 		cause = fmt.Sprintf("has at least %d messages that no worker is allowed to receive", g.Denied)
 		help = "change the workers' ACL, or start a worker that may receive all topics of the group"
