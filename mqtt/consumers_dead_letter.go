@@ -55,12 +55,7 @@ func (s *session) returnDeadLetter(d delivery, why deadLetterCause) bool {
 	if d.group.declaredQueue() == nil || s.backlog.commitPending(&d) {
 		return false
 	}
-	m := &move{delivery: d, from: s, deadLetter: why}
-	if s.backlog.isStored(&d) {
-		m.sources = []durableDelivery{{s, d.seq}}
-		s.backlog.moving.add(d.seq)
-	}
-	s.later(func() { s.server.move(m) })
+	s.startMove(&move{delivery: d, deadLetter: why})
 	return true
 }
 

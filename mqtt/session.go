@@ -182,12 +182,7 @@ func (s *session) discardLocked(d delivery, reason DropReason) {
 // subscriber is gone goes to another subscriber. All others are counted as dropped and reported to hooks.
 func (s *session) discardUncounted(d delivery, reason DropReason) {
 	if d.group != nil && reason == DropSessionEnded && !s.backlog.sentEarlier(&d) {
-		if s.backlog.isStored(&d) {
-			s.reassign(d)
-		} else {
-			m := &move{delivery: d, from: s, connected: !s.ended && !s.ending}
-			s.later(func() { s.server.move(m) })
-		}
+		s.reassign(d)
 		return
 	}
 	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {

@@ -17,11 +17,51 @@ type move struct {
 // maximumMoves limits the failed moves that are kept in memory while the store is down.
 const maximumMoves = 10_000
 
-// reassign starts moving a stored delivery to another subscriber. s.mu is held.
-func (s *session) reassign(d delivery) {
-	m := &move{delivery: d, from: s, sources: []durableDelivery{{s, d.seq}}, connected: !s.ended}
-	s.backlog.moving.add(d.seq)
+// reassign starts moving a delivery that has left the session's queue or window to another subscriber. s.mu is held.
+func (s *session) reassign(d delivery) { s.startMove(&move{delivery: d}) }
+
+// startMove completes m with its source, and runs it once s.mu is released. A session's moves run in order.
+func (s *session) startMove(m *move) {
+	stored := s.backlog.isStored(&m.delivery)
+	m.from, m.connected = s, !s.ended && (stored || !s.ending)
+	if stored {
+		m.sources = []durableDelivery{{s, m.delivery.seq}}
+		s.backlog.moving.add(m.delivery.seq)
+	}
 	s.later(func() { s.server.move(m) })
+}
+
+// moveLoaded moves the shared messages in memory that wanted selects, oldest first: unsent ones and, without a connection,
+// QoS 1 messages that have no PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. to is nil for any subscriber.
+//
+// A failed move cannot return to a connected session, so that moves one batch at a time, and none while the store has
+// problems. s.mu is held.
+func (s *session) moveLoaded(to *session, wanted func(*delivery) bool) (moved bool) {
+	b, repair := s.backlog, &s.server.repair
+	movable := func(d *delivery) bool { return d.group != nil && !b.sentEarlier(d) && !b.commitPending(d) && wanted(d) }
+	start := func(d delivery) {
+		moved = true
+		s.startMove(&move{delivery: d, to: to})
+	}
+	if s.client == nil {
+		for _, d := range s.window.ordered() {
+			if d.qos == 1 && movable(d) {
+				s.countInflight(-1, *d)
+				start(*d)
+				s.window.remove(d)
+			}
+		}
+	} else if b != nil && len(b.moving) > 0 || !repair.isClean() || repair.wasFull.Load() {
+		return false
+	}
+	dequeued := func(d delivery) {
+		s.countQueued(-1, d)
+		start(d)
+	}
+	if s.queue.dropWhere(movable, dequeued); b != nil {
+		b.loaded.dropWhere(movable, dequeued)
+	}
+	return moved
 }
 
 // reassignCommitted moves a delivery whose commit has just finished to another subscriber, if its session

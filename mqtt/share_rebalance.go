@@ -106,35 +106,19 @@ func (g *shareGroup) idleSubscriber(except *session) *subscription {
 	})
 }
 
-// moveQueued moves up to half of the session's queue to another subscriber, and reports whether it moved anything. Failed
-// moves cannot return to a connected session, so there is one batch at a time, and none while the store has problems.
+// moveQueued moves up to half of the session's queue to another subscriber, and reports whether it moved anything.
 func (s *session) moveQueued(g *shareGroup, to *subscription) (moved bool) {
-	server := s.server
 	s.mu.Lock()
 	defer s.unlock()
-	b := s.backlog
-	if s.online.Load() == nil || b != nil && len(b.moving) > 0 || !server.repair.isClean() || server.repair.wasFull.Load() {
-		return false
-	}
-	busy, now := server.current.Load().busyThreshold, server.clock.Now()
+	busy, now := s.server.current.Load().busyThreshold, s.server.clock.Now()
 	messages, bytes := min(s.queued()+1, busy.messages+1)/2, busy.bytes/2
-	movable := func(d *delivery) bool {
-		if messages == 0 || bytes < 0 || d.group != g || d.msg.expired(now) || b.sentEarlier(d) || b.commitPending(d) {
+	return s.online.Load() != nil && s.moveLoaded(to.session, func(d *delivery) bool {
+		if messages == 0 || bytes < 0 || d.group != g || d.msg.expired(now) || !to.fitsPacketSize(d.msg.size()) || !to.delivers(d.msg.Topic) {
 			return false
 		}
-		return to.fitsPacketSize(d.msg.size()) && to.delivers(d.msg.Topic)
-	}
-	s.queueInMemory().dropWhere(movable, func(d delivery) {
-		messages, bytes, moved = messages-1, bytes-d.msg.size(), true
-		s.countQueued(-1, d)
-		m := &move{delivery: d, from: s, to: to.session, connected: true}
-		if b != nil {
-			m.sources = []durableDelivery{{s, d.seq}}
-			b.moving.add(d.seq)
-		}
-		s.later(func() { server.move(m) })
+		messages, bytes = messages-1, bytes-d.msg.size()
+		return true
 	})
-	return moved
 }
 
 // beginDrain makes new messages follow the backlog of offline subscribers, if the strategy keeps keys together. The

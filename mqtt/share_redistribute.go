@@ -254,15 +254,10 @@ func (r readinessCache) ready(s *session, d *delivery) readiness {
 	return ready
 }
 
-// redistributeLoaded redistributes an offline session's messages in memory: unsent ones, and QoS 1 messages
-// without a PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. more reports whether messages remain.
-// s.mu is held.
+// redistributeLoaded redistributes an offline session's messages in memory. more reports whether some remain. s.mu is held.
 func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 	given := 0
-	elsewhere := func(d *delivery) bool {
-		if d.group == nil || s.backlog.sentEarlier(d) || s.backlog.commitPending(d) {
-			return false
-		}
+	moved = s.moveLoaded(nil, func(d *delivery) bool {
 		if given == maximumLoaded {
 			more = true
 			return false
@@ -276,25 +271,6 @@ func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 		case noneReady:
 		}
 		return false
-	}
-	s.queue.dropWhere(elsewhere, func(d delivery) { s.discardLocked(d, DropSessionEnded) })
-	if s.backlog != nil {
-		s.backlog.loaded.dropWhere(elsewhere, func(d delivery) {
-			s.countQueued(-1, d)
-			s.reassign(d)
-		})
-	}
-	for _, d := range s.window.ordered() {
-		if d.qos == 1 && elsewhere(d) {
-			gone := *d
-			s.window.remove(d)
-			s.countInflight(-1, gone)
-			if s.backlog != nil {
-				s.reassign(gone)
-				continue
-			}
-			s.discardUncounted(gone, DropSessionEnded)
-		}
-	}
-	return given > 0, more
+	})
+	return moved, more
 }
