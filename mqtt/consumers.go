@@ -36,6 +36,7 @@ import (
 //	consumers_dispatch.go     deciding which worker gets which message
 //	consumers_worker.go       a worker's session: sending, acknowledgments, timeouts
 //	consumers_packet_ids.go   keeping a late PUBACK from removing another message
+//	consumers_adopt.go        taking over what subscribers had before the declaration
 //	consumers_dead_letter.go  messages that no worker can process
 //	consumers_info.go         statistics
 
@@ -156,7 +157,7 @@ type consumerGroups struct {
 }
 
 // AddConsumerGroup declares the shared subscription $share/name/filter as a consumer group. Messages that are queued for
-// its offline subscribers move to the group's queue. The declaration is not stored: add the group before Serve, and it
+// its subscribers move to the group's queue. The declaration is not stored: add the group before Serve, and it
 // resumes its queue from the Store and misses no message. The queue belongs to the tenant, name and filter together.
 //
 // The error may match ErrConsumerGroupExists, ErrConsumerGroupWithMembers or ErrNoTenant.
@@ -339,6 +340,7 @@ func (sh *shares) declare(key string, q *groupQueue, make func() *shareGroup) (g
 		g, first = make(), true
 		sh.groups[key] = g
 	}
+	g.beginAdoption()
 	q.share.Store(g)
 	g.queue.Store(q)
 	return g, first

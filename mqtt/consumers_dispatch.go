@@ -27,6 +27,10 @@ type dispatcher struct {
 	deniedLanes  []*lane          // the same, if no worker may receive the first one
 	waiting      int              // held messages that no worker has
 	waitingBytes int64
+	admitted     uint64 // the number of the last message
+
+	deferred      []*heldMessage // see consumers_adopt.go
+	deferredBytes int64
 
 	poisonStreak int // messages that have reached the limit of attempts since the last acknowledgment
 
@@ -296,21 +300,20 @@ func (q *groupQueue) finishAllLocked() {
 // exchange removes the finished messages from the queue, and takes new ones if a worker may have room. It reports whether
 // the queue may have more.
 func (q *groupQueue) exchange() (more bool) {
-	n := 0
-	if q.canSend() && q.waiting < maximumWaiting && q.waitingBytes <= min(maximumWaitingBytes, q.options.Load().MaximumBytes/2) {
+	n, paused := 0, q.share.Load().isPaused()
+	if !paused && q.canSend() && q.waiting < maximumWaiting && q.waitingBytes <= min(maximumWaitingBytes, q.options.Load().MaximumBytes/2) {
 		n = takeBatch
 	}
 	s := q.session
 	s.mu.Lock()
 	q.finishAllLocked()
 	batch, expiring := q.takeLocked(q.batch[:0], n)
+	last := s.ended || !paused && s.queued() == 0
 	s.unlock()
 	if expiring {
 		q.again.Store(true)
 	}
-	for _, m := range batch {
-		q.admit(m)
-	}
+	q.admitInOrder(batch, last)
 	clear(batch)
 	q.batch = batch
 	return len(batch) == takeBatch
@@ -319,8 +322,10 @@ func (q *groupQueue) exchange() (more bool) {
 // admit adds a message from the queue to its lane.
 func (q *groupQueue) admit(m *heldMessage) {
 	q.countWaiting(1, m)
-	if len(m.subscriptionIDs) > 1 {
-		q.deadLetter(m, deadLetterCause(m.subscriptionIDs[1]))
+	q.admitted++
+	m.number = q.admitted
+	if mark := m.mark(); mark != 0 && mark < markAdopted {
+		q.deadLetter(m, deadLetterCause(mark))
 		return
 	}
 	l := &m.ownLane

@@ -26,8 +26,7 @@ type groupQueue struct {
 	// session.mu guards these. session.inflightBytes is the size of the held messages.
 	oldest, newest *heldMessage
 	held           int
-	taken          uint64 // the number of the last held message
-	counted        int    // its part of consumerGroups.queued
+	counted        int // its part of consumerGroups.queued
 
 	dispatcher
 
@@ -44,10 +43,10 @@ type groupQueue struct {
 // except while it is in a worker's window.
 type heldMessage struct {
 	delivery
-	number       uint64       // its position in the order of the queue
 	older, newer *heldMessage // guarded by the lock of the queue's session
 
 	// The dispatcher owns these.
+	number   uint64 // its position in the order of delivery
 	lane     *lane
 	next     *heldMessage // in the lane
 	attempts int          // how many workers have disconnected without acknowledging it
@@ -55,14 +54,27 @@ type heldMessage struct {
 }
 
 // A delivery in a group's queue has no Subscription Identifiers. The field holds its arrival time in seconds since 1970
-// instead, followed by the cause if it has come back as a dead letter. So the store needs no support for either.
+// instead, followed by the cause if it has come back as a dead letter, or by a mark of consumers_adopt.go. So the store
+// needs no support for these.
+
+// mark returns what follows the arrival time, or 0.
+func (m *heldMessage) mark() uint32 {
+	if len(m.subscriptionIDs) < 2 {
+		return 0
+	}
+	return m.subscriptionIDs[1]
+}
 
 func (q *groupQueue) wallSeconds(at instant) uint32 {
 	return uint32(max(0, int64(at)+q.wallOffset) / int64(time.Second))
 }
 
-func (q *groupQueue) metadataAt(now instant) []uint32 {
+// metadataAt returns the metadata of a message that is queued now. It has the mark only while the group is paused.
+func (q *groupQueue) metadataAt(now instant, mark uint32) []uint32 {
 	seconds, cached := q.wallSeconds(now), q.metadata.Load()
+	if q.share.Load().isPaused() {
+		return []uint32{seconds, mark}
+	}
 	if cached == nil || cached[0] != seconds {
 		cached = &[1]uint32{seconds}
 		q.metadata.Store(cached)
@@ -196,7 +208,7 @@ func (pub *publication) deliverToGroup(q *groupQueue) {
 	}
 	pub.tally.countRouted(pub, 2)
 	q.session.deliver(pub, delivery{
-		msg: pub.asMessage(), subscriptionIDs: q.metadataAt(now), qos: 1, receivedAt: r.now,
+		msg: pub.asMessage(), subscriptionIDs: q.metadataAt(now, markDeferred), qos: 1, receivedAt: r.now,
 		storeFirst: pub.qos == 2 || pub.qos == 1 && pub.storeFirst(s, 1),
 	})
 	if separate && r.hasReferences() {
@@ -211,7 +223,7 @@ func (pub *publication) moveToGroup(q *groupQueue, d *delivery, why deadLetterCa
 	if d.msg.expired(now) {
 		return false
 	}
-	metadata := q.metadataAt(now)
+	metadata := q.metadataAt(now, markAdopted)
 	if why != notDead {
 		metadata = []uint32{metadata[0], uint32(why)}
 	}
@@ -295,8 +307,7 @@ func (q *groupQueue) dropLocked(d delivery, reason DropReason) {
 }
 
 func (q *groupQueue) holdLocked(d delivery) *heldMessage {
-	q.taken++
-	m := &heldMessage{delivery: d, number: q.taken, older: q.newest}
+	m := &heldMessage{delivery: d, older: q.newest}
 	if q.newest == nil {
 		q.oldest = m
 	} else {

@@ -318,6 +318,9 @@ func (s *session) sendDurable(c *Client) bool {
 		s.resendNext(c) // sends the PUBREL, if releaseDropped added one
 		return true
 	}
+	if s.awaitsAdoption(next) {
+		return false
+	}
 	if b.check != nil && !(*b.check)(next.msg.Topic) {
 		s.dropDeniedDurable(b.loaded.pop())
 		return true

@@ -65,6 +65,7 @@ type groupHistory struct {
 
 	resume   func() // nil unless the disk is stalled
 	failing  bool
+	mayPause bool // the group may be waiting for a backlog from before its declaration
 	repeats  bool // there was a crash or a failed write
 	sessions int
 	joinedAt time.Time // of the last worker
@@ -474,7 +475,9 @@ func (h *groupHistory) settle() {
 		return
 	}
 	if h.resume == nil && !h.failing && !mqtt.HoldsCommits(h.Server.Server) {
-		h.checkIdleWorkers()
+		if !h.mayPause {
+			h.checkIdleWorkers()
+		}
 		if n := h.Stats().Deliveries.Unaccounted(); n != 0 && !h.repeats {
 			h.fault("%d deliveries are unaccounted for: %+v", n, h.Stats().Deliveries)
 		}

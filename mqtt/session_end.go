@@ -87,6 +87,7 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	}
 	subscriptions.all(s.server.removeSubscription) // before any message is reassigned
 	s.notifyUnsubscribed(&subscriptions)
+	s.handOverEnded()
 	s.dropSpilled()
 	for s.dropSome() {
 	}

@@ -117,7 +117,7 @@ func (s *session) sendQueued(c *Client) bool {
 		s.discardLocked(s.queue.pop(), DropExpired)
 		return true
 	}
-	if next.qos > 0 && !s.windowHasRoom(c) {
+	if next.qos > 0 && !s.windowHasRoom(c) || s.awaitsAdoption(next) {
 		return false
 	}
 	d := s.queue.pop()

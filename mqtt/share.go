@@ -54,6 +54,7 @@ type shareGroup struct {
 	id     uint64        // 48 bits, identical on all members
 
 	queue         atomic.Pointer[groupQueue] // nil unless it is declared as a consumer group
+	adopting      atomic.Pointer[[]*session] // those that may have a backlog from before the declaration, or nil
 	drainingSince atomic.Int64               // an instant, or 0; see beginDrain
 
 	peers     atomic.Int64 // how many of its subscribers represent peers

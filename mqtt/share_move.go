@@ -83,7 +83,7 @@ func (s *session) reassignCommitted(seq uint64) {
 	if !s.ended {
 		ready = d.group.ready(s, s.backlog.needsDurable(&d), d.msg.Topic)
 	}
-	if ready == readyNow && !s.ended && d.group.drainingSince.Load() != 0 { // it must not overtake the backlog
+	if ready == readyNow && !s.ended && (d.group.drainingSince.Load() != 0 || d.group.isPaused()) { // it must not overtake the backlog
 		ready = readyLater
 	}
 	switch ready {

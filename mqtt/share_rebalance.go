@@ -16,12 +16,9 @@ const rebalanceAfter = time.Second
 
 // rebalances reports whether messages that are queued for a connected subscriber may move.
 func (g *shareGroup) rebalances(s *Server) bool {
-	if q := g.queue.Load(); q != nil { // they are from before the declaration
-		return q.options.Load().Order == Unordered
-	}
 	strategy := s.current.Load().SharedStrategy
 	return (strategy == RoundRobin || strategy == Random) && g.subscribers.len.Load() > 1 && g.peers.Load() == 0 &&
-		s.hooks.Load().onSelectSubscribers == nil
+		g.queue.Load() == nil && s.hooks.Load().onSelectSubscribers == nil
 }
 
 // scheduleRebalance has the redistributor watch a connected subscriber that has a queue.
@@ -44,8 +41,7 @@ func (s *session) rebalance() (moved, more bool) {
 	})
 	s.mu.Unlock()
 	for _, g := range groups {
-		declared := g.queue.Load() != nil
-		if !declared && !g.hasOnlineSubscriber(s) {
+		if !g.hasOnlineSubscriber(s) {
 			continue
 		}
 		waits, behind := s.backlogOf(g)
@@ -77,15 +73,9 @@ func (s *session) queueInMemory() *queue {
 func (s *session) backlogOf(g *shareGroup) (waits, behind bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	busy, q := s.queueLevel.Load() == levelBusy, s.queueInMemory()
-	if g.queue.Load() != nil && !busy { // the group has assigned those itself, or they will soon be sent
-		return false, false
-	}
-	for p := q.first; p < q.next; p++ {
-		if d := q.at(p); d.msg != nil && d.group == g {
-			at := d.arrivalTime() // unknown for one that was read from the store
-			return true, busy || at == 0 || time.Duration(s.server.clock.Now()-at) >= rebalanceAfter
-		}
+	if d := s.queueInMemory().find(func(d *delivery) bool { return d.group == g }); d != nil {
+		at := d.arrivalTime() // unknown for one that was read from the store
+		return true, s.queueLevel.Load() == levelBusy || at == 0 || time.Duration(s.server.clock.Now()-at) >= rebalanceAfter
 	}
 	return s.backlog != nil && s.backlog.spilled > 0 && s.backlog.shared > 0, false
 }

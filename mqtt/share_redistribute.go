@@ -10,7 +10,8 @@ import (
 // redistributor moves the queued messages of offline subscribers of shared subscriptions to connected ones.
 // It runs when a subscriber goes offline, when another connects or subscribes, and when busy subscribers have
 // caught up. It also visits connected subscribers that have fallen behind (share_rebalance.go). For a consumer
-// group, the messages move to its queue. One goroutine visits the sessions in turn, and exits when none is left.
+// group, the messages move to its queue (consumers_adopt.go). One goroutine visits the sessions in turn, and
+// exits when none is left.
 type redistributor struct {
 	server *Server
 	wake   chan struct{} // capacity 1; signals new work
@@ -88,7 +89,11 @@ func (r *redistributor) run() {
 		for g := range groups {
 			draining = with(draining, g)
 		}
-		maps.DeleteFunc(draining, func(g *shareGroup, _ struct{}) bool { return g.endDrain(r, stalled) })
+		maps.DeleteFunc(draining, func(g *shareGroup, _ struct{}) bool {
+			some, adopted := g.adopt(r)
+			moved = moved || some
+			return g.endDrain(r, stalled) && adopted
+		})
 		if r.finished() {
 			return
 		}
@@ -258,7 +263,7 @@ func (r readinessCache) ready(s *session, d *delivery) readiness {
 func (s *session) redistributeLoaded(cache readinessCache) (moved, more bool) {
 	given := 0
 	moved = s.moveLoaded(nil, func(d *delivery) bool {
-		if given == maximumLoaded {
+		if given >= maximumLoaded && d.group.queue.Load() == nil {
 			more = true
 			return false
 		}
