@@ -34,6 +34,7 @@ const (
 	causeAttempts
 	causeTooLarge
 	causeSessionEnded
+	causeUndeliverable
 )
 
 func (c deadLetterCause) describe(m *heldMessage) (text string, reason DropReason) {
@@ -44,6 +45,8 @@ func (c deadLetterCause) describe(m *heldMessage) (text string, reason DropReaso
 		return "it exceeds the Maximum Packet Size of the workers", DropTooLarge
 	case causeSessionEnded:
 		return "it was sent at QoS 2 to a worker whose session has ended, and may have been processed", DropSessionEnded
+	case causeUndeliverable:
+		return "it was bound to a worker whose ACL, Maximum Packet Size or queue limit no longer allows it, and may have been processed", DropRefused
 	default:
 		return fmt.Sprintf("a worker rejected it with reason code 0x%02X (%s)", byte(c), packets.Code(c)), DropRefused
 	}
@@ -57,6 +60,17 @@ func (s *session) returnDeadLetter(d delivery, why deadLetterCause) bool {
 	}
 	s.startMove(&move{delivery: d, deadLetter: why})
 	return true
+}
+
+// releaseReturned sends a PUBREL for a QoS 2 delivery that has moved back to its group as undeliverable, since the client
+// may hold its packet identifier.
+func (s *session) releaseReturned(seq uint64) {
+	s.mu.Lock()
+	defer s.unlock()
+	if !s.ended && s.resumeRelease(seq) {
+		s.server.stats.restored.Add(1)
+		s.server.spawn(s.sendWaiting)
+	}
 }
 
 // deadLetter passes a waiting message to storeDeadLetters. It keeps counting as waiting, so a group whose dead letters

@@ -339,6 +339,30 @@ func TestConsumerGroupAtQoS2(t *testing.T) {
 	})
 }
 
+func TestConsumerGroupDeadLettersWhatItsQoS2WorkerMayNoLongerGet(t *testing.T) {
+	t.Parallel()
+	for _, denied := range []bool{false, true} {
+		acl, payload := new(workerACL), strings.Repeat("x", 200)
+		withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+			w := sc.worker("w0", 1, 2)
+			sc.publish("t/0", payload, 2)
+			sent, pk := mqtttest.Expect[*packets.Publish](w), durableConnect(packets.V5, "w0")
+			if acl.on.Store(denied); denied {
+				sc.crash(acl, sc.declaration)
+			} else {
+				pk.Properties.MaximumPacketSize = 200
+			}
+			w = mqtttest.Dial(t, sc.Server, pk)
+			if id := mqtttest.Expect[*packets.Pubrel](w).PacketID; id != sent.PacketID {
+				t.Errorf("PUBREL %d, want %d", id, sent.PacketID)
+			}
+			w.Send(&packets.Pubcomp{PacketID: sent.PacketID})
+			sc.expectLetters("no longer allows", payload)
+			sc.expectAccounted()
+		}, acl)
+	}
+}
+
 func TestConsumerGroupHasNoWorkersAtQoS0(t *testing.T) {
 	t.Parallel()
 	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {

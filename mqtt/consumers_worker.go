@@ -226,9 +226,10 @@ func (s *session) completeForGroup(d *delivery, code packets.Code) bool {
 	return s.endLoan(d.packetID, notDead)
 }
 
-// withdrawLoan gives back a loan that cannot be sent, and returns false if d is not one. s.mu is held.
-func (s *session) withdrawLoan(d *delivery) bool {
-	if d.qos != 1 || !s.endLoan(d.packetID, causeTooLarge) {
+// withdrawForGroup gives back a delivery that cannot be sent, and returns false if it is not a consumer group's. s.mu is held.
+func (s *session) withdrawForGroup(d *delivery) bool {
+	returned := d.qos == 1 && s.endLoan(d.packetID, causeTooLarge) || s.backlog.isStored(d) && s.returnDeadLetter(*d, causeUndeliverable)
+	if !returned {
 		return false
 	}
 	s.removeLoan(d)

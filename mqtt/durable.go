@@ -147,6 +147,10 @@ func (s *session) expireDurable(fits func() bool) {
 
 // dropDurable drops a delivery that was taken from the loaded part of the backlog.
 func (s *session) dropDurable(d delivery, reason DropReason) {
+	if reason != DropExpired && s.returnDeadLetter(d, causeUndeliverable) {
+		s.countQueued(-1, d)
+		return
+	}
 	if !s.releaseDropped(&d, reason) {
 		s.dequeue(d.seq)
 	}

@@ -245,7 +245,7 @@ func (d *delivery) packet(now instant) *packets.Publish {
 }
 
 func (s *session) dropUnsent(d *delivery, reason DropReason) {
-	if s.withdrawLoan(d) {
+	if s.withdrawForGroup(d) {
 		return
 	}
 	gone := *d

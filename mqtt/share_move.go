@@ -156,6 +156,9 @@ func (s *Server) finishMove(m *move, err error) {
 		for _, k := range m.sources {
 			k.session.finishMoveOut(k.seq, err)
 		}
+		if m.deadLetter == causeUndeliverable && m.delivery.qos == 2 {
+			m.from.releaseReturned(m.delivery.seq)
+		}
 		if m.lost {
 			s.move(&move{delivery: m.delivery, from: m.from})
 		}
