@@ -74,16 +74,19 @@ func TestManualSearchIsQuick(t *testing.T) {
 	t.Parallel()
 	p := openTab(t, site(t)+"index.html")
 	const text = "why are messages of a durable session dropped"
+	p.until("a page without the index", `!('manual' in globalThis)`)
+	p.fill("Search the manual", "queue")
+	p.see("#results", "results")
 	p.run(performance.Enable().WithTimeDomain(performance.EnableTimeDomainThreadTicks))
 	before := p.busy()
 	p.until("results for each key", fmt.Sprintf(`{
 		const field = document.querySelector('header input');
 		for (let n = 1; n <= %d; n++) {
 			field.value = %q.slice(0, n);
-			field.dispatchEvent(new Event('input'));
+			field.dispatchEvent(new Event('input', {bubbles: true}));
 			document.body.offsetHeight; // has it laid out
 		}
-		return true;
+		return all('#results mark').some((e) => e.innerText === 'durable');
 	}`, len(text), text))
 	if took := (p.busy() - before) / time.Duration(len(text)); took > 50*time.Millisecond {
 		t.Errorf("a key takes %v, want 50 ms", took)
@@ -119,6 +122,16 @@ func TestManualByKeyboard(t *testing.T) {
 	p.see("#results", "queues.policy")
 }
 
+// The former address of a section leads to the section, with and without a server.
+func TestManualRedirect(t *testing.T) {
+	t.Parallel()
+	for _, place := range []string{startBroker(t).page + "docs/", site(t)} {
+		p := openTab(t, place+"index.html")
+		p.run(chromedp.Evaluate(`location.href = 'backup.html#spread-out-reconnects'`, nil))
+		p.see("h2:target", "Spread out reconnects")
+	}
+}
+
 // On a phone no page scrolls sideways, only tables and code within it.
 func TestManualOnPhone(t *testing.T) {
 	t.Parallel()
@@ -126,8 +139,17 @@ func TestManualOnPhone(t *testing.T) {
 	pages := strings.Fields(p.until("the navigation", `[...document.querySelectorAll('nav a')].map((a) => a.href).join(' ')`))
 	p.run(chromedp.EmulateViewport(360, 740))
 	for _, page := range pages {
-		p.run(chromedp.Navigate(page))
-		p.until(page+" within its width", `document.scrollingElement.scrollWidth <= innerWidth`)
+		// The pages share their frame, and replacing the content is much faster than navigating.
+		text, err := os.ReadFile(strings.TrimPrefix(page, "file://"))
+		_, content, found := strings.Cut(string(text), "<main")
+		if !found {
+			t.Fatalf("%s has no content (%v)", page, err)
+		}
+		p.until(page+" within its width", `{
+			document.querySelector('main').outerHTML = `+quote("<main"+content)+`;
+			await Promise.all([...document.images].map((image) => image.decode()));
+			return document.scrollingElement.scrollWidth <= innerWidth;
+		}`)
 	}
 	p.click("Pages")
 	p.click("Password files")
@@ -148,6 +170,9 @@ func TestManualForEverybody(t *testing.T) {
 			p := openTab(t, place+page)
 			p.theme([]string{"light", "dark"}[i%2])
 			p.run(chromedp.EmulateViewport([]int64{360, 1280}[i%2], 800))
+			if strings.Contains(page, "?q=") {
+				p.see("#results", "results")
+			}
 			p.accessible(page)
 		})
 	}

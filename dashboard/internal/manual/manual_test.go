@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -19,9 +20,11 @@ var (
 	name    = regexp.MustCompile(` id="([^"]*)"`)
 )
 
+var built = sync.OnceValues(func() (map[string][]byte, error) { return Files(os.DirFS("../../static")) })
+
 func made(t *testing.T) map[string][]byte {
 	t.Helper()
-	files, err := Files(os.DirFS("../../static"))
+	files, err := built()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,65 +105,95 @@
     return element('li', link, ' ', element('small', title === page ? '' : page), element('p', ...marked(excerpt(text, words), words)));
   }
 
-  /**
-   * Replaces the page with the results while the search field is not empty.
-   * @param {HTMLInputElement} field
-   * @param {HTMLElement} results
-   * @param {HTMLElement} main
-   */
-  function search(field, results, main) {
-    const asked = field.value.trim().toLowerCase();
+  const searchField = () => document.querySelector('input');
+  const resultLinks = () => [...document.querySelector('#results')?.querySelectorAll('a') ?? []];
+
+  /** @type {Promise<void> | undefined} */
+  let loading;
+
+  // Loads the index, which is large, on first use. The script comes from a template, because
+  // Trusted Types forbid setting its URL here.
+  function loadIndex() {
+    loading ??= new Promise((done) => {
+      const script = document.importNode(/** @type {Element} */ (document.querySelector('template')?.content.firstElementChild));
+      script.addEventListener('load', () => {
+        entries = (/** @type {{manual: Entry[]}} */ (/** @type {unknown} */ (globalThis))).manual
+          .map((entry) => ({ entry, title: entry[1].toLowerCase(), text: entry[3].toLowerCase() }));
+        done();
+      });
+      script.addEventListener('error', () => {
+        loading = undefined; // the next key tries again
+        done();
+      });
+      document.head.append(script);
+    });
+    return loading;
+  }
+
+  // Replaces the page with the results while the search field is not empty.
+  async function search() {
+    if (entries.length === 0 && searchField()?.value) await loadIndex();
+    const results = document.querySelector('section');
+    const main = document.querySelector('main');
+    if (!results || !main) return; // repeated once the page is parsed
+    const asked = searchField()?.value.trim().toLowerCase() ?? '';
     const words = wordsOf(asked);
     results.hidden = words.length === 0;
     main.hidden = !results.hidden;
     if (results.hidden) return;
     const found = find(asked);
-    const count = element('p', found.length === 0 ? 'No results.' : found.length === mostShown ? `Top ${mostShown} results` : `${found.length} result${found.length === 1 ? '' : 's'}`);
+    const none = entries.length === 0 ? 'The search index could not be loaded.' : 'No results.';
+    const count = element('p', found.length === 0 ? none : found.length === mostShown ? `Top ${mostShown} results` : `${found.length} result${found.length === 1 ? '' : 's'}`);
     count.setAttribute('role', 'status');
     results.replaceChildren(count, element('ol', ...found.map((entry) => result(entry, words))));
   }
 
-  /**
-   * Scrolls the navigation to the current page. On a phone, closes it when a page is selected.
-   * @param {HTMLElement} nav
-   */
-  function orient(nav) {
-    const show = () => {
-      const current = nav.querySelector('[aria-current]')?.getBoundingClientRect().top ?? 0;
-      nav.scrollTop += current - nav.getBoundingClientRect().top - nav.clientHeight / 3;
-    };
-    show();
-    nav.addEventListener('toggle', show);
-    nav.addEventListener('click', () => { if (nav.matches(':popover-open')) nav.hidePopover(); });
+  // Scrolls the navigation to the current page.
+  function orient() {
+    const nav = document.querySelector('nav');
+    if (!nav) return;
+    const current = nav.querySelector('[aria-current]')?.getBoundingClientRect().top ?? 0;
+    nav.scrollTop += current - nav.getBoundingClientRect().top - nav.clientHeight / 3;
   }
 
-  addEventListener('DOMContentLoaded', () => {
-    const field = document.querySelector('header input');
-    const results = document.querySelector('#results');
-    const main = document.querySelector('main');
-    const nav = document.querySelector('nav');
-    if (nav) orient(nav);
-    if (!(field instanceof HTMLInputElement && results instanceof HTMLElement && main)) return;
+  // Goes to the new address of a section that has moved.
+  function redirect() {
+    const link = document.getElementById(location.hash.slice(1));
+    if (link instanceof HTMLAnchorElement && link.matches('.moved')) location.replace(link.href);
+  }
 
-    entries = (/** @type {{manual: Entry[]}} */ (/** @type {unknown} */ (globalThis))).manual
-      .map((entry) => ({ entry, title: entry[1].toLowerCase(), text: entry[3].toLowerCase() }));
-    field.value = new URLSearchParams(location.search).get('q') ?? '';
-    const show = () => search(field, results, main);
-    show();
-    field.addEventListener('input', show);
+  // The handlers are on the window, so that each element works as soon as it is visible.
+  addEventListener('toggle', orient, true);
+  addEventListener('hashchange', redirect);
+  addEventListener('input', search);
+  addEventListener('focusin', ({ target }) => { if (target === searchField()) loadIndex(); });
+
+  addEventListener('click', ({ target }) => {
+    if (!(target instanceof Element)) return;
+    const nav = target.closest('nav');
+    if (nav?.matches(':popover-open')) nav.hidePopover();
     // Save the query in the URL, so that the Back button returns to the results.
-    results.addEventListener('click', () => history.replaceState(null, '', `?q=${encodeURIComponent(field.value)}`));
+    if (target.closest('#results')) history.replaceState(null, '', `?q=${encodeURIComponent(searchField()?.value ?? '')}`);
+  });
 
-    addEventListener('keydown', (event) => {
-      const links = [...results.querySelectorAll('a')];
-      const at = links.findIndex((link) => link === document.activeElement);
-      const inField = event.target === field;
-      if (event.key === '/' && !inField && !event.ctrlKey && !event.metaKey) field.select();
-      else if (event.key === 'Enter' && inField) links[0]?.click();
-      else if (event.key === 'ArrowDown' && (inField || at >= 0)) links[at + 1]?.focus();
-      else if (event.key === 'ArrowUp' && at >= 0) (links[at - 1] ?? field).focus();
-      else return;
-      event.preventDefault();
-    });
+  addEventListener('keydown', (event) => {
+    const field = searchField();
+    const links = resultLinks();
+    const at = links.findIndex((link) => link === document.activeElement);
+    const inField = event.target === field;
+    if (event.key === '/' && !inField && !event.ctrlKey && !event.metaKey) field?.select();
+    else if (event.key === 'Enter' && inField) search().then(() => resultLinks()[0]?.click());
+    else if (event.key === 'ArrowDown' && (inField || at >= 0)) links[at + 1]?.focus();
+    else if (event.key === 'ArrowUp' && at >= 0) (links[at - 1] ?? field)?.focus();
+    else return;
+    event.preventDefault();
+  });
+
+  addEventListener('DOMContentLoaded', () => {
+    redirect();
+    orient();
+    const field = searchField();
+    if (field) field.value ||= new URLSearchParams(location.search).get('q') ?? '';
+    search();
   });
 }
