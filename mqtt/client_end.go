@@ -164,6 +164,9 @@ func (in *inbound) teardown(err error) {
 		c.logEnd(errHandedOver, connected)
 		s.handedOver(c)
 	} else if c.logEnd(reason, connected); connected {
+		if !c.session.Load().durable() {
+			c.revokeTicket()
+		}
 		s.disconnected(c, reason)
 	}
 	c.endInputWait()

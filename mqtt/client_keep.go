@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"sync/atomic"
@@ -172,6 +173,40 @@ func (s *session) issueTicket(c *Client) {
 func (k *keptConnection) sendTicket() {
 	k.issued = true
 	k.client.keepStream().SendTicket(k.ticket.encode())
+}
+
+// namesConnection reports whether a record allows a connection to be resumed.
+func namesConnection(r *StoredSession) bool {
+	return r.DisconnectedAt.IsZero() && r.SentBefore>>62 == 1
+}
+
+// namesAnother reports whether the next leader could resume an earlier connection, given that c's record was not stored.
+func (s *session) namesAnother(c *Client) bool {
+	return s.backlog != nil && s.backlog.resumable.Load() && !c.Resumed()
+}
+
+// revokeTicket removes an ending connection from the stored record, and waits for that. It precedes what a resume could
+// not undo: the Will Message, and the end of a clean session. The node may never learn that the connection has ended. It
+// returns false if this server is no longer the leader.
+func (c *Client) revokeTicket() bool {
+	s, sess := c.server, c.session.Load()
+	if c.kept() == nil || sess.backlog == nil {
+		return true
+	}
+	if reason := c.endingReason(); errors.Is(reason, errDisconnected) || errors.Is(reason, io.EOF) && !c.mayReturn() { // the node knows
+		return true
+	}
+	sess.mu.Lock()
+	b := sess.backlog
+	named := b.resumable.Load() || b.connection != 0
+	if sess.client == c {
+		b.connection = 0
+	}
+	if named {
+		sess.save(nil)
+	}
+	sess.unlock()
+	return !named || s.await(new(storeChanges), DurabilityFsync) == nil || s.options.storeLost() == nil
 }
 
 // pauseTime is how long a shutdown waits for the input that nodes had forwarded before they learned of it. They then stop

@@ -76,6 +76,7 @@ func (r *router) addReference(s *session, d *delivery) {
 	if s.peer != nil {
 		s.forPeer().storePassThrough()
 	}
+	s.saveIfOutdated()
 	st := r.begin()
 	st.refs = append(st.refs, s.backlog.assign(d))
 	st.deliveries = append(st.deliveries, durableDelivery{s, d.seq})
@@ -93,13 +94,13 @@ func (s *session) redirectOrDrop(pub *publication, d delivery) {
 	s.unlockFor(pub.router)
 }
 
-// mustWait reports whether a delivery may not be sent yet. Either it must be stored first, or an earlier
+// mustWait reports whether a delivery may not be sent yet. Either it or the session must be stored first, or an earlier
 // delivery of unknown outcome must be rolled back first, since a crash would restore that one out of order.
 // While the store is down, a delivery that need not be stored first does not wait for the rollback. s.mu is
 // held.
 func (s *session) mustWait(d *delivery) bool {
 	b := s.backlog
-	if (d.storeFirst || d.seq < b.holdUntilStored) && !b.commitDone(d.seq) {
+	if (d.storeFirst || d.seq < b.holdUntilStored) && !b.commitDone(d.seq) || d.qos == 2 && b.outdated.Load() {
 		return true
 	}
 	return b.hasUncertainBefore(d.seq) && (b.commitDone(d.seq) || !s.server.repair.down.Load())

@@ -64,6 +64,8 @@ type backlog struct {
 	disconnectedAt time.Time     // zero while connected
 	crashed        bool          // its last connection ended with a crash; see crashUncertainty
 	confirmed      confirmation
+	outdated       atomic.Bool // there was no space for the last record; see session.recordSaved
+	resumable      atomic.Bool // the record that the store has names a connection; see client_keep.go
 
 	// See client_keep.go.
 	connection  uint64       // the number of the current or awaited connection; 0 if that cannot be kept

@@ -68,3 +68,42 @@ func TestDeleteSessionWhileTheStoreRefusesMessages(t *testing.T) {
 		}
 	})
 }
+
+// The stored session still says that its message has not been sent. After a crash, it would be sent as a new one.
+func TestQoS2WaitsUntilTheConnectionIsRecorded(t *testing.T) {
+	for _, recovers := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := newScenario(t, packets.V5)
+			sc.offline("sub", "t", 2)
+			sc.publish("t", "a", 2)
+			advance(time.Second)
+			sc.fillUp()
+			sub := sc.connect("sub")
+			nothing(t, sub)
+			if sc.fail(nil); recovers {
+				isPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, 5*time.Second), "a", 1, false)
+			}
+			sc.crash()
+			isPublish(t, expectPublish(t, sc.connect("sub"), "a"), "a", 1, recovers)
+		})
+	}
+}
+
+// There is space again, but the server has yet to rewrite its state.
+func TestConnectionIsRecordedBeforeANewMessage(t *testing.T) {
+	for qos := byte(1); qos <= 2; qos++ {
+		synctest.Test(t, func(t *testing.T) {
+			sc := newScenario(t, packets.V5)
+			sc.offline("sub", "t", 2)
+			advance(time.Second)
+			sc.fillUp()
+			sub := sc.connect("sub")
+			advance(time.Second)
+			sc.fail(nil)
+			sc.publish("t", "a", qos)
+			isPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, time.Second), "a", 1, false)
+			sc.crash()
+			isPublish(t, expectPublish(t, sc.connect("sub"), "a"), "a", 1, true)
+		})
+	}
+}

@@ -1,6 +1,10 @@
 package mqtt
 
-import "cmp"
+import (
+	"cmp"
+	"errors"
+	"strings"
+)
 
 // This file writes the record of the durable session itself.
 
@@ -51,7 +55,36 @@ func (s *session) save(changes *storeChanges) {
 	record := s.record()
 	s.trackRecord(record)
 	tx.PutSession(record)
-	s.server.commitChange(tx, changes, nil)
+	resumable := namesConnection(record)
+	tx.Commit(StoreLazy, func(err error) {
+		s.recordSaved(resumable, err)
+		if changes != nil {
+			changes.done(err)
+		}
+	})
+}
+
+// recordSaved handles the result of save, on the store's goroutine. A client may connect although there is no space for
+// the record. After a crash, its session then seems to have been offline, and its messages unsent. So QoS 2 messages wait
+// for the record (mustWait), and a new message is stored only after it (addReference).
+func (s *session) recordSaved(resumable bool, err error) {
+	b := s.backlog
+	switch {
+	case err == nil:
+		if b.resumable.Store(resumable); b.outdated.Swap(false) {
+			s.server.spawn(s.sendWaiting)
+		}
+	case errors.Is(err, ErrStoreFull) && !strings.HasPrefix(s.clientID, CollectorPrefix):
+		b.outdated.Store(true)
+	}
+	s.server.repair.recordResult(err)
+}
+
+// saveIfOutdated repeats a save for which there was no space. s.mu is held.
+func (s *session) saveIfOutdated() {
+	if s.backlog.outdated.Load() {
+		s.save(nil)
+	}
 }
 
 // spill drops the loaded part of the backlog from memory and updates the statistics. s.mu is held.

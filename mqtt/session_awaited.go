@@ -33,8 +33,7 @@ type awaitedSessions struct {
 
 // awaitedConnection returns the number of the connection that may resume a stored session, or 0. lived is as for loadSession.
 func (s *Server) awaitedConnection(from *StoredSession, lived time.Time) uint64 {
-	named := from.DisconnectedAt.IsZero() && from.SentBefore>>62 == 1
-	if !named || !s.keepsConnections() || !lived.IsZero() && s.clock.WallNow().Sub(lived) > maximumLeaderGap {
+	if !namesConnection(from) || !s.keepsConnections() || !lived.IsZero() && s.clock.WallNow().Sub(lived) > maximumLeaderGap {
 		return 0
 	}
 	return from.SentBefore
@@ -46,6 +45,7 @@ func (s *Server) loadAwaited(from *StoredSession, connection uint64) *session {
 	b := newBacklog(from.Session)
 	b.sent, b.sentBefore, b.disconnectedAt, b.connection = ^uint64(0), ^uint64(0), s.clock.WallNow(), connection
 	b.opened.Store(false)
+	b.resumable.Store(true)
 	stored := &StoredClient{
 		ClientID: from.ClientID, Username: from.Username, Version: from.Version, SessionExpiryInterval: from.SessionExpiryInterval,
 		Will: from.Will, Listener: from.Listener, Remote: from.Remote,

@@ -56,7 +56,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 		}
 		c.setConnectWait(hasWaited)
 	}
-	if err == nil || a.present && errors.Is(err, ErrStoreFull) {
+	if err == nil || a.present && errors.Is(err, ErrStoreFull) && !a.session.namesAnother(c) {
 		return nil
 	}
 	if a.present {

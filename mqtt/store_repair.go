@@ -257,6 +257,7 @@ func (s *session) rewrite() {
 	if s.ended {
 		return
 	}
+	s.saveIfOutdated()
 	b, tx := s.backlog, s.lockedTx()
 	b.confirmed.invalidate()
 	uncertain := s.uncertainIDs()

@@ -103,8 +103,10 @@ func (c *Client) resolveWill(due bool) *delayedWill {
 	if delay := c.server.current.Load().willDelay(will, c.mayReturn()); delay > 0 && !due {
 		return &delayedWill{client: c, will: will, due: c.server.clock.After(delay)}
 	}
-	c.will.Store(nil)
-	c.server.publishWill(c, will)
+	leads := c.revokeTicket()
+	if c.will.Store(nil); leads { // otherwise the next leader has the Will
+		c.server.publishWill(c, will)
+	}
 	return nil
 }
 

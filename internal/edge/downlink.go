@@ -40,6 +40,8 @@ type DownlinkOptions struct {
 	KeepMode func(listener string) resume.Mode
 	// Lineage identifies the history of the store. A connection is resumed only if its last leader had the same.
 	Lineage string
+	// StaleRecords means that the last leader may have been unable to record the end of connections. None is resumed then.
+	StaleRecords bool
 }
 
 // Downlink is the leader's end of a link.

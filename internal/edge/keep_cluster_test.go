@@ -32,23 +32,35 @@ type cluster struct {
 	nodes []*node
 	wg    sync.WaitGroup
 	turn  atomic.Int64
+	space atomic.Int32
 
 	// These apply to the next leader.
-	options mqtt.Options
-	hooks   []any
-	mode    resume.Mode
-	group   bool // declares the consumer group of package steady
-	lineage string
-	latency time.Duration // of a commit, and of each frame
+	options   mqtt.Options
+	hooks     []any
+	mode      resume.Mode
+	group     bool // declares the consumer group of package steady
+	lineage   string
+	unwritten bool          // see DownlinkOptions.StaleRecords
+	latency   time.Duration // of a commit, and of each frame
+
+	withoutKeeper bool // the nodes do not follow their clients' packets
 
 	onFrame atomic.Pointer[func()] // called after each frame that has crossed a link
 	leader  *term
 }
 
+// The values of cluster.space.
+const (
+	plenty    = iota
+	full      // records can still be replaced and deleted
+	exhausted // nothing can be written
+)
+
 // term is the time of one leader.
 type term struct {
 	*mqtttest.Server
 	kv.KV
+	space   *atomic.Int32
 	latency time.Duration
 	mode    resume.Mode
 	lineage string
@@ -64,6 +76,7 @@ type term struct {
 type node struct {
 	*edge.Keeper
 	isolated atomic.Bool
+	deaf     atomic.Bool // the frames for it are lost
 
 	mu      sync.Mutex
 	link    *edge.Uplink
@@ -96,7 +109,7 @@ func newCluster(t *testing.T, mode resume.Mode, hooks ...any) *cluster {
 
 // elect starts a leader, and links the given nodes to it, or all.
 func (c *cluster) elect(nodes ...*node) *term {
-	l := &term{KV: c.data, latency: c.latency, mode: c.mode, lineage: c.lineage}
+	l := &term{KV: c.data, space: &c.space, latency: c.latency, mode: c.mode, lineage: c.lineage}
 	store, err := storage.New(func() (kv.KV, error) { return termStore{l}, nil }, storage.Options{})
 	if err != nil {
 		c.t.Fatal(err)
@@ -123,13 +136,18 @@ func (c *cluster) link(n *node) {
 	l := c.leader
 	atNode, near := edgetest.Pipe(c.t)
 	far, atLeader := edgetest.Pipe(c.t)
-	c.wg.Go(func() { c.carryFrames(l, near, far) })
-	c.wg.Go(func() { c.carryFrames(l, far, near) })
+	c.wg.Go(func() { c.carryFrames(l, near, far, new(atomic.Bool)) })
+	c.wg.Go(func() { c.carryFrames(l, far, near, &n.deaf) })
 	timing := edge.Timing{Heartbeat: edge.DefaultTiming.Heartbeat, Timeout: edge.DefaultTiming.Timeout}
 	down := edge.NewDownlink(atLeader, edge.DownlinkOptions{
 		Timing: timing, Accept: l.EstablishConnection, Stopping: l.Stopping(), Lineage: l.lineage, KeepMode: func(string) resume.Mode { return l.mode },
+		StaleRecords: c.unwritten,
 	})
-	up := edge.NewUplink(atNode, edge.UplinkOptions{Timing: timing, Keeper: n.Keeper})
+	o := edge.UplinkOptions{Timing: timing}
+	if !c.withoutKeeper {
+		o.Keeper = n.Keeper
+	}
+	up := edge.NewUplink(atNode, o)
 	l.links, l.conns = append(l.links, down), append(l.conns, near, far)
 	c.wg.Go(func() { <-up.Done(); up.Close() })
 	c.wg.Go(func() { _ = l.awaitStop(); down.Close() })
@@ -149,7 +167,7 @@ func (l *term) awaitStop() error {
 }
 
 // carryFrames is one direction of a link's network.
-func (c *cluster) carryFrames(l *term, from, to net.Conn) {
+func (c *cluster) carryFrames(l *term, from, to net.Conn, lost *atomic.Bool) {
 	type timed struct {
 		frame []byte
 		due   time.Time
@@ -169,7 +187,7 @@ func (c *cluster) carryFrames(l *term, from, to net.Conn) {
 		}
 	})
 	for next := range inTransit {
-		if <-time.After(time.Until(next.due)); l.silent.Load() {
+		if <-time.After(time.Until(next.due)); l.silent.Load() || lost.Load() {
 			continue
 		}
 		if _, err := to.Write(next.frame); err == nil && c.onFrame.Load() != nil {
@@ -260,6 +278,9 @@ func (l *term) crash() {
 type termStore struct{ *term }
 
 func (s termStore) Apply(b *kv.Batch, durable bool) error {
+	if space := s.space.Load(); s.leads() && (space == exhausted || space == full && b.Grows()) {
+		return kv.ErrNoSpace
+	}
 	<-time.After(s.latency)
 	s.mu.Lock()
 	err := kv.ErrFenced

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -95,12 +96,13 @@ func TestConnectionIsNotResumed(t *testing.T) {
 			c.leader.Publish("t", []byte("queued"), false, 1)
 			c.leader.Publish("t", []byte("dropped"), false, 1)
 		}, want: resume.SessionChanged},
-		"its user is revoked":      {after: func(*cluster, *mqtttest.Client) { revoked.Store(true) }, want: resume.Refused},
-		"the cluster was restored": {before: func(c *cluster, _ *mqtttest.Client) { c.lineage = "restored" }, want: resume.OtherCluster},
-		"the setting is none":      {before: func(c *cluster, _ *mqtttest.Client) { c.mode = resume.None }, want: resume.NotEligible},
-		"the durability is none":   {before: func(c *cluster, _ *mqtttest.Client) { c.options.Durability = mqtt.DurabilityNone }, want: resume.NotEligible},
-		"it subscribes to $SYS":    {before: func(_ *cluster, client *mqtttest.Client) { client.Subscribe("$SYS/#", 0) }, want: resume.NotEligible},
-		"no leader comes":          {after: func(*cluster, *mqtttest.Client) { <-time.After(holdTime + time.Second) }, want: resume.NoLeader},
+		"its user is revoked":        {after: func(*cluster, *mqtttest.Client) { revoked.Store(true) }, want: resume.Refused},
+		"the cluster was restored":   {before: func(c *cluster, _ *mqtttest.Client) { c.lineage = "restored" }, want: resume.OtherCluster},
+		"it logs in as another user": {before: func(c *cluster, _ *mqtttest.Client) { c.hooks = append(c.hooks, renamesUser{}) }, want: resume.SessionChanged},
+		"the setting is none":        {before: func(c *cluster, _ *mqtttest.Client) { c.mode = resume.None }, want: resume.NotEligible},
+		"the durability is none":     {before: func(c *cluster, _ *mqtttest.Client) { c.options.Durability = mqtt.DurabilityNone }, want: resume.NotEligible},
+		"it subscribes to $SYS":      {before: func(_ *cluster, client *mqtttest.Client) { client.Subscribe("$SYS/#", 0) }, want: resume.NotEligible},
+		"no leader comes":            {after: func(*cluster, *mqtttest.Client) { <-time.After(holdTime + time.Second) }, want: resume.NoLeader},
 		"the node is isolated": {after: func(c *cluster, _ *mqtttest.Client) {
 			c.nodes[0].isolated.Store(true)
 			<-time.After(5 * time.Second)
@@ -131,6 +133,110 @@ func TestConnectionIsNotResumed(t *testing.T) {
 			})
 		})
 	}
+}
+
+type renamesUser struct{}
+
+func (renamesUser) OnConnect(_ *mqtt.Client, pk *packets.Connect) error {
+	pk.Username = "other"
+	return nil
+}
+
+// deniesSecret is an ACL that denies one topic.
+type deniesSecret struct{}
+
+func (deniesSecret) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
+	return func(topic string) bool { return topic != "t/secret" }
+}
+
+func TestResumedConnectionGetsTheCurrentACL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		c.elect()
+		client := c.dialAt(0, device("c", 60))
+		client.Subscribe("t/#", 1)
+		c.hooks = []any{deniesSecret{}}
+		c.failOver(c.nodes[1])
+		c.leader.Publish("t/secret", []byte("queued in memory"), false, 0)
+		c.leader.Publish("t/secret", []byte("stored"), false, 1)
+		c.link(c.nodes[0])
+		client.Ping()
+		c.leader.Publish("t/secret", []byte("later"), false, 1)
+		c.leader.Publish("t/open", []byte("open"), false, 1)
+		expect(t, client, "open")
+	})
+}
+
+func TestExclusiveSubscriptionAndKeepAliveContinue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, pk := newCluster(t, resume.All), device("c", 0)
+		c.elect()
+		pk.KeepAlive = 4
+		client := c.dialAt(0, pk)
+		client.Subscribe("$exclusive/t", 1)
+		c.failOver(c.nodes[1])
+		if code := c.dialAt(1, device("other", 60)).Subscribe("$exclusive/t", 1); !code.Failed() {
+			t.Error("another client got the subscription during the pause")
+		}
+		c.leader.Publish("t", []byte("m"), false, 1)
+		<-time.After(10 * time.Second) // the pause does not count
+		c.link(c.nodes[0])
+		expect(t, client, "m")
+		client.ExpectDisconnectWithin(packets.ErrKeepAliveTimeout, 8*time.Second)
+	})
+}
+
+func TestReplayContinues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const messages = 50
+		c, pk := newCluster(t, resume.Durable), device("c", 60)
+		c.options.MessageHistories = []mqtt.MessageHistory{{Name: "h", Filters: []string{"t"}}}
+		c.options.Capabilities.MaximumDurableQueueMessages, pk.Properties.ReceiveMaximum = 8, 1
+		c.elect()
+		for i := range messages {
+			c.leader.Publish("t", []byte(strconv.Itoa(i)), false, 2)
+		}
+		client := c.dialAt(0, pk)
+		client.Subscribe("$history/1h/t", 2)
+		for i := range messages {
+			if expect(t, client, strconv.Itoa(i)); i%20 == 5 {
+				c.failOver()
+			}
+		}
+	})
+}
+
+func TestCleanSessionStaysInMemoryWhileTheStoreIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.All)
+		c.elect()
+		if c.space.Store(full); c.leader.Publish("retained", []byte("m"), true, 1) == nil {
+			t.Fatal("the store is not full")
+		}
+		client := c.dialAt(0, device("c", 0))
+		client.Subscribe("t", 1)
+		client.Publish("t", "m", 1, false)
+		expect(t, client, "m")
+		c.failOver()
+		client.ExpectClosed()
+	})
+}
+
+// The message needs no write, so nothing else makes the leader store that the session has ended.
+func TestEndedCleanSessionIsNotResumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, pk := newCluster(t, resume.All), device("c", 0)
+		pk.WillFlag, pk.Will = false, packets.Will{}
+		c.elect()
+		client := c.dialAt(0, pk)
+		client.Subscribe("t", 1)
+		c.nodes[0].link.Close()
+		synctest.Wait()
+		c.leader.Publish("t", []byte("missed"), false, 1)
+		c.leader.crash()
+		c.elect()
+		client.ExpectClosed()
+	})
 }
 
 func TestConnectionGetsNoTicket(t *testing.T) {
@@ -374,4 +480,39 @@ func TestLimitsExtendWhileResumesProgress(t *testing.T) {
 		}
 		wills.Ping() // fails if there is a Will
 	})
+}
+
+// The cost is that of the node and the leader together.
+func TestMemoryOfAnIdleKeptConnection(t *testing.T) {
+	const limit = 512
+	clients := need.Size(300, 5000)
+	heap := func() int {
+		<-time.After(time.Minute)
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	var each [2]int
+	for _, i := range []int{0, 0, 1} { // the runtime never frees what the first run allocates for goroutines
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, resume.Durable)
+			c.withoutKeeper = i == 0
+			c.elect()
+			before := 0
+			for n := range 2 * clients {
+				if n == clients { // by now, the buffers of the link have grown
+					before = heap()
+				}
+				pk := mqtttest.Login("device-"+strconv.Itoa(n), "device-"+strconv.Itoa(n), "a password of 24 letters")
+				pk.KeepAlive, pk.Properties.SessionExpiryInterval = 0, 3600
+				c.dialAt(0, pk).Ping()
+			}
+			each[i] = (heap() - before) / clients
+		})
+	}
+	if t.Logf("%d more bytes per client", each[1]-each[0]); each[1]-each[0] > limit {
+		t.Errorf("want at most %d", limit)
+	}
 }

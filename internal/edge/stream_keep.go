@@ -40,6 +40,8 @@ func (s *Stream) prepareKeeping(o *opening) error {
 	switch {
 	case !ours:
 		return resume.OtherCluster
+	case s.link.options.StaleRecords:
+		return resume.SessionChanged
 	case s.keepMode == resume.None || len(o.Resume.Connect) > resume.MaxConnect:
 		return resume.NotEligible
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,7 +44,25 @@ func (n *Node) watchDiskSpace() {
 			return
 		}
 		n.diskExhausted.Store(errors.Is(n.state.current().Room(&nothing), kv.ErrNoSpace))
+		if n.diskExhausted.Load() || slices.ContainsFunc(n.allPeers(), (*peer).isExhausted) {
+			n.exhaustedAt.Store(new(time.Now()))
+		}
 	}
+}
+
+func (o *peer) isExhausted() bool {
+	r, reachable := o.lastReport()
+	return reachable && r.Stuck
+}
+
+// repairTime is longer than a broker takes to rewrite its state once there is space again.
+const repairTime = 2 * time.Minute
+
+// WasExhausted reports whether a data node has recently had no space even for deletions. The store may then lack changes
+// that a leader has acted on.
+func (n *Node) WasExhausted() bool {
+	at := n.exhaustedAt.Load()
+	return at != nil && time.Since(*at) < repairTime
 }
 
 // A node that is more than maxTransferLag entries behind may not catch up within Raft's timeout for a

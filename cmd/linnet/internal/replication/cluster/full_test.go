@@ -87,6 +87,12 @@ func TestFullDisks(t *testing.T) {
 					}
 					return errors.Is(removal(), kv.ErrNoSpace)
 				})
+				eventually(t, "that every node knows", func() bool {
+					for _, place := range full {
+						disks[(leader+place)%3].free.Store(10 << 20)
+					}
+					return g.nodes[0].WasExhausted() && g.nodes[1].WasExhausted() && g.nodes[2].WasExhausted()
+				})
 			}
 			g.read("before", 10)
 			for i := range disks {

@@ -62,6 +62,8 @@ type Node struct {
 	diskHung      atomic.Bool   // writes to this node's disk do not return
 	diskExhausted atomic.Bool   // there is no space even for deletions
 
+	exhaustedAt atomic.Pointer[time.Time] // when that was last true of any data node; nil if never
+
 	memoryKey            memoryKey
 	settings             atomic.Pointer[map[string]string] // see SetSettings
 	digested             atomic.Pointer[settingsDigests]

@@ -144,6 +144,7 @@ func (m *Replica) serveLink(ctx context.Context, conn net.Conn, b Broker, log *s
 	settings := accessSettings(b.Config, &m.downlinks.digests, m.Committed.managesUsers)
 	o := edge.DownlinkOptions{Timing: edge.DefaultTiming, Accept: b.AcceptStream, Stopping: b.Stopping(), Settings: settings}
 	o.KeepMode, o.Lineage = func(id string) resume.Mode { return keepMode(b.Config().Listener(id)) }, m.Lineage()
+	o.StaleRecords = m.WasExhausted()
 	if hello.Node != m.conf.Address {
 		o.Hashers = max((hello.Cores-1)/hello.Links, 1) // one core is left to the node's connected clients
 	}
