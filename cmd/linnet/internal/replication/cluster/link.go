@@ -89,9 +89,6 @@ func (n *Node) AcceptLink(conn net.Conn) (LinkHello, error) {
 	}
 	cores, others := runtime.GOMAXPROCS(0), max(len(n.allPeers())+len(n.edges.list()), 1)
 	answer := LinkHello{Version: edge.Version, Node: n.opts.Address, Cores: cores, Links: (cores + others - 1) / others}
-	if hello.Node == n.opts.Address { // only for clients that were waiting here during the election
-		answer.Links = 1
-	}
 	hello.Links = min(answer.Links, maxLinks)
 	if err := writeMessage(conn, answer); err != nil {
 		return hello, err
