@@ -66,7 +66,11 @@ func (s *followerAPI) update(cfg *config.Config) {
 }
 
 // handle serves one connection.
-func (s *followerAPI) handle(client net.Conn) error {
+func (s *followerAPI) handle(conn net.Conn) error {
+	probe, client := s.gateway.peekProbe(new(s.config.Admin.Listener()), conn)
+	if probe != nil { // on this port, it only checks that the process is alive
+		return errors.Join(writeResponse(client, probe, http.StatusOK, "ok\n"), client.Close())
+	}
 	if s.member != nil && !awaitOwnTerm(s.gateway.relay.ctx, s.member.isUnconfirmedLeader) {
 		return s.serveLocally(client)
 	}

@@ -326,8 +326,7 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 		return err
 	}
 	defer stop()
-	remote, local := client.RemoteAddr(), client.LocalAddr()
-	if err := writeRelayHeader(leader, RelayHeader{listener, remote.Network(), remote.String(), local.String(), true, node == r.address}); err != nil {
+	if err := writeRelayHeader(leader, r.headerFor(listener, client, node)); err != nil {
 		return err
 	}
 	done := make(chan struct{})
@@ -346,6 +345,11 @@ func (r *relay) connect(listener string, client net.Conn, node string, leader ne
 	back := make(chan error, 1)
 	go func() { back <- peerconn.Pipe(client, leader) }() //arch:ok ends with the connections, and is waited for below
 	return errors.Join(peerconn.Pipe(leader, client), <-back)
+}
+
+func (r *relay) headerFor(listener string, client net.Conn, leader string) RelayHeader {
+	remote, local := client.RemoteAddr(), client.LocalAddr()
+	return RelayHeader{listener, remote.Network(), remote.String(), local.String(), true, leader == r.address}
 }
 
 // awaitLeaderChange returns when a different node leads, done is closed, or this node stops. A former leader

@@ -21,8 +21,15 @@ const maxPeekBytes = 64 << 10
 
 // handleShared serves a connection to a WebSocket listener that shares its port with the management API. While there is
 // no leader, this node answers the API's requests and health checks, and MQTT clients wait.
-func (s *followerAPI) handleShared(l *config.Listener, client net.Conn) error {
+func (s *followerAPI) handleShared(l *config.Listener, conn net.Conn) error {
 	g := s.gateway
+	probe, client := g.peekProbe(l, conn)
+	if probe != nil {
+		if g.relayProbe(l.ID, probe, client) {
+			return nil
+		}
+		return s.serveShared(l, client)
+	}
 	relayed, canRelay, err := g.relayIfReady(l.ID, client)
 	if relayed {
 		return err
@@ -37,13 +44,18 @@ func (s *followerAPI) handleShared(l *config.Listener, client net.Conn) error {
 			return errors.Join(errDraining, client.Close())
 		}
 	case !canRelay || r.URL.Path == "/healthz" && g.links.check.unready() != nil:
-		conn, err := acceptProxy(l, peeked)
-		if err != nil {
-			return errors.Join(err, client.Close())
-		}
-		return s.serveLocally(conn)
+		return s.serveShared(l, peeked)
 	}
 	return g.relay.forward(l.ID, peeked)
+}
+
+// serveShared is serveLocally for a connection that may start with a PROXY header.
+func (s *followerAPI) serveShared(l *config.Listener, client net.Conn) error {
+	conn, err := acceptProxy(l, client)
+	if err != nil {
+		return errors.Join(err, client.Close())
+	}
+	return s.serveLocally(conn)
 }
 
 // relayIfReady relays a connection until it ends, unless there is no leader, or this node is draining or refuses a listener,

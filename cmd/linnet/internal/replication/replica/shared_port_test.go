@@ -189,3 +189,26 @@ func TestDrainingSharedPortRefusesWebSocket(t *testing.T) {
 		}
 	})
 }
+
+func TestHealthChecksDoNotDependOnTheLeader(t *testing.T) {
+	for name, lead := range map[string]func(net.Conn){
+		"hangs": func(conn net.Conn) { io.Copy(io.Discard, conn) },
+		"stops": func(conn net.Conn) { ReadRelayHeader(conn) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newTestNode(t)
+			n.relay.dialLeader = func(context.Context) (string, net.Conn, error) {
+				here, leader := net.Pipe()
+				n.wg.Go(func() { lead(leader); leader.Close() })
+				return "leader", here, nil
+			}
+			n.links.lostAt = time.Now()
+			for _, listener := range []string{"ws", "http"} {
+				began := time.Now()
+				if got := n.ask(listener, "127.0.0.1", "GET /healthz", "", nil); got != "200 " || time.Since(began) >= time.Second {
+					t.Errorf("the leader %s: %s responds with %q after %s", name, listener, got, time.Since(began))
+				}
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -34,12 +35,19 @@ func newStatsPort(g *gateway, o *Listeners, l *config.Listener) *statsPort {
 }
 
 // handle serves one connection.
-func (p *statsPort) handle(client net.Conn) error {
+func (p *statsPort) handle(conn net.Conn) error {
 	g, l := p.gateway, p.listener
+	probe, client := g.peekProbe(l, conn)
+	if probe != nil {
+		if g.relayProbe(l.ID, probe, client) {
+			return nil
+		}
+		return errors.Join(p.respond(client, probe), client.Close())
+	}
 	if relayed, _, err := g.relayIfReady(l.ID, client); relayed {
 		return err
 	}
-	defer client.Close()
+	defer conn.Close()
 	defer context.AfterFunc(g.relay.ctx, func() { _ = client.Close() })()
 	if l.Secure() {
 		return p.handleTLS(client)
@@ -73,10 +81,17 @@ func (p *statsPort) handleTLS(client net.Conn) error {
 }
 
 func (p *statsPort) respond(conn net.Conn, r *http.Request) error {
-	response := http.Response{StatusCode: http.StatusOK, ProtoMajor: 1, ProtoMinor: 1, Request: r, Close: true}
 	if r.URL.Path != "/healthz" || !p.gateway.passesHealthCheck(r) {
-		text := p.gateway.whyUnavailable() + "\n"
-		response.StatusCode, response.ContentLength, response.Body = http.StatusServiceUnavailable, int64(len(text)), io.NopCloser(strings.NewReader(text))
+		return writeResponse(conn, r, http.StatusServiceUnavailable, p.gateway.whyUnavailable()+"\n")
+	}
+	return writeResponse(conn, r, http.StatusOK, "")
+}
+
+// writeResponse writes the last response of a connection.
+func writeResponse(conn net.Conn, r *http.Request, status int, text string) error {
+	response := http.Response{
+		StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Request: r, Close: true, Header: http.Header{"Content-Type": {"text/plain; charset=utf-8"}},
+		ContentLength: int64(len(text)), Body: io.NopCloser(strings.NewReader(text)),
 	}
 	_ = conn.SetWriteDeadline(time.Now().Add(relayTimeout)) // on error the write fails
 	return response.Write(conn)

@@ -237,17 +237,21 @@ func (u *uplinks) healthy(ctx context.Context) bool {
 	if u.check.unready() != nil {
 		return false
 	}
-	u.mu.Lock()
-	electing := time.Since(u.lostAt) < relayTimeout && u.err == nil
-	u.mu.Unlock()
-	if electing && u.reachesQuorum() {
+	if u.expectsLeader() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
 	defer context.AfterFunc(u.dialer.ctx, cancel)()
 	_, err := u.await(ctx)
-	return err == nil
+	return err == nil || u.expectsLeader() // the loss of the link may have been recorded only now
+}
+
+func (u *uplinks) expectsLeader() bool {
+	u.mu.Lock()
+	electing := time.Since(u.lostAt) < relayTimeout && u.err == nil
+	u.mu.Unlock()
+	return electing && u.reachesQuorum()
 }
 
 var errDraining = errors.New("this node is shutting down")
