@@ -12,6 +12,7 @@
 // the capacity of larger clusters, and measures the leader's memory per idle client. That needs Linux.
 //
 // With -failover, it measures how long TLS clients with passwords take to be served again after the leader is killed.
+// With -kept, they have durable sessions, and stay connected to edge nodes.
 //
 // With -latency, it measures how long a lone client waits for the store, and with -no-clients, the CPU usage of idle nodes.
 // Both need Linux.
@@ -41,10 +42,10 @@ type options struct {
 	devices, backlog, failover, generated    bool
 	clients, messages, inFlight, idle, edges int
 
-	latency, noClients bool
-	nodes, rate        int
-	pause              time.Duration
-	traffic            string
+	latency, noClients, kept bool
+	nodes, rate              int
+	pause                    time.Duration
+	traffic                  string
 }
 
 func main() {
@@ -55,6 +56,7 @@ func main() {
 	flag.BoolVar(&o.devices, "devices", false, "measure many clients that send single messages through edge nodes")
 	flag.BoolVar(&o.backlog, "backlog", false, "with -devices, let input accumulate at the leader and at the single broker, as under full load")
 	flag.BoolVar(&o.failover, "failover", false, "measure the reconnect storm after the leader is killed")
+	flag.BoolVar(&o.kept, "kept", false, "like -failover, for clients that stay connected")
 	flag.BoolVar(&o.generated, "generated", false, "with -failover, use a generated password, which makes the first logins cheap")
 	flag.IntVar(&o.clients, "clients", 4000, "with -devices or -failover, the number of clients; with -devices, half of them publish")
 	flag.IntVar(&o.messages, "messages", 100_000, "with -devices, the number of messages per setup in each round")
@@ -78,6 +80,8 @@ func main() {
 		run = o.compareDevices
 	case o.failover:
 		run = o.compareFailover
+	case o.kept:
+		run = o.compareKept
 	case o.latency:
 		run = o.compareLatency
 	case o.noClients:

@@ -29,7 +29,12 @@ func Dial(ctx context.Context, network, address string, connect *packets.Connect
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{Conn: conn, version: connect.Version}
+	return Connect(ctx, conn, connect)
+}
+
+// Connect is like Dial for an open connection, which it closes after an error.
+func Connect(ctx context.Context, conn net.Conn, connect *packets.Connect) (c *Conn, err error) {
+	c = &Conn{Conn: conn, version: connect.Version}
 	c.in = flushingReader{c}
 	if _, c.reader, err = client.Handshake(ctx, readerConn{conn, c}, connect); err != nil {
 		_ = conn.Close() // the handshake's error is the one to report
