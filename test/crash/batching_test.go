@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"sync/atomic"
 	"testing"
 
 	"github.com/linnetmq/linnet/internal/socket"
@@ -33,15 +34,29 @@ func TestBatching(t *testing.T) {
 		t.Run(name+"kill", func(t *testing.T) {
 			t.Parallel()
 			p := linnet(t)
-			p.Env = env
-			mustHold(t, p, Config{Seed: seed, Kills: need.Size(3, 20)})
+			var batched atomic.Int32
+			p.Env, p.onLog = env, func(message string) {
+				if message == batchingMessage {
+					batched.Add(1)
+				}
+			}
+			mustHold(t, p, Config{Seed: seed, Kills: need.Size(3, 20), Quiet: true})
+			mustHaveBatched(t, batched.Load())
 		})
 		t.Run(name+"failover", func(t *testing.T) {
 			t.Parallel()
 			need.Unix(t, "signals")
 			c := cluster(t)
 			c.Env, c.Seed, c.Edges, c.Only = env, seed, true, []string{"the leader"}
-			clusterHolds(t, c, Config{Seed: seed, Kills: need.Size(2, 8), Events: 300})
+			clusterHolds(t, c, Config{Seed: seed, Kills: need.Size(2, 8), Events: 600, Quiet: true})
+			mustHaveBatched(t, c.batched.Load())
 		})
+	}
+}
+
+func mustHaveBatched(t *testing.T, brokers int32) {
+	t.Helper()
+	if t.Logf("%d brokers have batched writes", brokers); brokers == 0 {
+		t.Error("no write was batched")
 	}
 }

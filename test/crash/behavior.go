@@ -19,6 +19,7 @@ type profile struct {
 	volatile                        bool   // the session ends with every connection
 	shares                          bool   // takes part in shared subscriptions
 	mute                            bool   // acknowledges nothing before the end of the run
+	quiet                           bool   // see Config.Quiet
 	filter                          string // if set, the only filter it subscribes to, at QoS 2
 }
 
@@ -30,6 +31,7 @@ var (
 	movingProfile    = profile{subscribe: 25, unsubscribe: 15, leave: 10, takeOver: 5, slow: 10, rest: 35, shares: true}
 	muteProfile      = profile{subscribe: 10, leave: 10, takeOver: 5, rest: 65, mute: true, filter: "a/y"}
 	watcherProfile   = profile{subscribe: 10, leave: 2, rest: 70, filter: allWills}
+	backEndProfile   = profile{subscribe: 5, leave: 1, rest: 94, filter: backEndTopic}
 	forgetfulProfile = profile{subscribe: 30, unsubscribe: 5, leave: 10, takeOver: 5, discard: 4, endSession: 2, expireNow: 2, slow: 5, rest: 35}
 )
 
@@ -47,6 +49,9 @@ var (
 )
 
 const allRetained = "r/#"
+
+// backEndTopic has only one subscriber, so that a batched write can be skipped.
+const backEndTopic = "q/1"
 
 // main is the client's goroutine; it ends when the run is over.
 func (c *client) main() {
@@ -155,6 +160,10 @@ const maxInflight = 16
 
 // publishSome publishes up to n random messages in one write.
 func (c *client) publishSome(n int) {
+	if c.profile.quiet {
+		c.publishOne()
+		return
+	}
 	pks := make([]packets.Packet, 0, n)
 	for range n {
 		if len(c.out) == maxInflight {
@@ -164,6 +173,19 @@ func (c *client) publishSome(n int) {
 	}
 	if len(pks) > 0 {
 		c.send(pks...)
+	}
+}
+
+// publishOne publishes a message, unless one is in flight.
+func (c *client) publishOne() {
+	switch n := c.random.IntN(8); {
+	case len(c.out) > 0:
+	case n == 0:
+		c.send(c.randomMessage())
+	case n < 4:
+		c.send(c.message(&packets.Publish{Topic: liveTopics[n], QoS: 1}, 20))
+	default:
+		c.send(c.message(&packets.Publish{Topic: backEndTopic, QoS: 1}, 20))
 	}
 }
 

@@ -54,8 +54,6 @@ type Checker struct {
 	// Refusals allows the broker to reject what it cannot store. A rejected message may or may not be
 	// delivered.
 	Refusals bool
-	// Kept means that a cluster node may repeat a QoS 1 or 2 message on behalf of its publisher.
-	Kept bool
 	// Late relaxes the rules for members. A message may reach a session's member after it was acknowledged,
 	// and is matched against the subscriptions at that time. Below QoS 2, it may reach that member twice.
 	Late bool
@@ -70,6 +68,7 @@ type Checker struct {
 	reading    map[string]*reading   // in progress, by ClientID of the reader
 	groups     []*group
 	unanswered map[connection]*window
+	repeatable map[string]map[int]*repeatable // by ClientID and connection
 	wills      map[Message]*lastWill
 	dueWills   map[Message]*lastWill // Wills of clients that have died
 	started    int                   // sequence number of the last start
@@ -87,7 +86,7 @@ func NewChecker() *Checker {
 	return &Checker{
 		sessions: make(map[string]*session), messages: make(map[Message]*message), retained: make(map[string][]*message),
 		reading: make(map[string]*reading), unanswered: make(map[connection]*window), broken: make(map[Rule]int),
-		wills: make(map[Message]*lastWill), dueWills: make(map[Message]*lastWill),
+		wills: make(map[Message]*lastWill), dueWills: make(map[Message]*lastWill), repeatable: make(map[string]map[int]*repeatable),
 	}
 }
 
@@ -133,7 +132,7 @@ func (c *Checker) Add(e Event) {
 		c.killed = e.Seq
 	case PubackSent, PubrecSent:
 		delete(c.session(e.Client).unacked, e.ID)
-	case PubcompSent, PubrelSent, PubcompReceived:
+	case PubcompSent, PubrelSent, PubcompReceived, LeaderElected:
 	case ConnectSent:
 		c.connect(&e)
 	case ConnackReceived:
@@ -173,6 +172,7 @@ func (c *Checker) Add(e Event) {
 	case BadPacket:
 		c.violate(Protocol, &e, "%s", e.Note)
 	}
+	c.trackRepeats(&e)
 }
 
 // Violations returns what was found so far.

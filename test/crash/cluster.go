@@ -55,6 +55,9 @@ type Cluster struct {
 	repair            func() error // ends the current mistake; nil if there is none
 	diverged          atomic.Bool  // a node has logged that replicas differ
 
+	history atomic.Pointer[history] // gets the elections; nil without Run
+	batched atomic.Int32            // counts batchingMessage
+
 	random  *rand.Rand
 	faults  []fault       // the rest of the current cycle
 	nodes   []*node       // the data nodes come first
@@ -113,6 +116,9 @@ func (c *Cluster) progress(words ...any) {
 // be listening at all addresses.
 const clientPort = 7403
 
+// batchingMessage is what a broker logs when it first counts a batched write. Unlike the metric, it survives a kill.
+const batchingMessage = "batching the writes of quiet clients"
+
 // edgeName is the name in the certificate of the edge nodes.
 const edgeName = "edge"
 
@@ -157,6 +163,11 @@ func (c *Cluster) prepare(ctx context.Context) error {
 			switch message {
 			case "this node is the cluster leader", "this machine leads the cluster": // the latter is from release 0.3.0
 				c.leader.Store(int32(i))
+				if h := c.history.Load(); h != nil {
+					h.addUncounted(Event{Kind: LeaderElected})
+				}
+			case batchingMessage:
+				c.batched.Add(1)
 			case "replicas differ; see linnet cluster status":
 				c.diverged.Store(true)
 			case "this node has caught up with the cluster":

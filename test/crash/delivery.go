@@ -26,9 +26,11 @@ func (c *Checker) received(e *Event) {
 	}
 	g := c.group(m.topic)
 	if first := s.got[m.name]; first.seq != 0 {
-		if g != nil {
+		switch {
+		case c.isResumedDelivery(e, first):
+		case g != nil:
 			c.againShared(s, m, e, first)
-		} else {
+		default:
 			c.again(m, e, first)
 		}
 		return

@@ -16,6 +16,7 @@ type Kind byte
 const (
 	BrokerStarted Kind = iota + 1 // accepts connections
 	BrokerKilled
+	LeaderElected // in a cluster, before that node serves
 
 	ConnectSent     // Clean, Durable; Message is the Will Message, if there is one
 	ConnackReceived // Present, Code
@@ -54,7 +55,7 @@ const (
 )
 
 var kindNames = [...]string{
-	BrokerStarted: "BROKER STARTED", BrokerKilled: "BROKER KILLED",
+	BrokerStarted: "BROKER STARTED", BrokerKilled: "BROKER KILLED", LeaderElected: "LEADER ELECTED",
 	ConnectSent: "-> CONNECT", ConnackReceived: "<- CONNACK", ConnectionEnded: "connection ended", EndSent: "-> DISCONNECT and end the session",
 	SubscribeSent: "-> SUBSCRIBE", SubackReceived: "<- SUBACK", UnsubscribeSent: "-> UNSUBSCRIBE", UnsubackReceived: "<- UNSUBACK",
 	PublishSent: "-> PUBLISH", PubackReceived: "<- PUBACK", PubrecReceived: "<- PUBREC", PubrelSent: "-> PUBREL", PubcompReceived: "<- PUBCOMP",

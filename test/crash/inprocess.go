@@ -35,6 +35,8 @@ type InProcess struct {
 	server *mqtt.Server
 	gate   *gate
 	kills  uint64
+
+	batched, skipped int64 // the writes of the servers that have been killed
 }
 
 var _ Broker = (*InProcess)(nil)
@@ -107,6 +109,8 @@ func (b *InProcess) Kill() error {
 	if b.CutOnly {
 		return nil
 	}
+	stats := b.server.Stats()
+	b.batched, b.skipped = b.batched+stats.WritesBatched, b.skipped+stats.WritesSkipped
 	// Further writes of the old server go to the discarded disk, and its output reaches no client.
 	err := b.server.Close()
 	b.server = nil

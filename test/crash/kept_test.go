@@ -25,31 +25,48 @@ import (
 type keptRun struct {
 	*Cluster
 	t             *testing.T
+	connect       func() (net.Conn, error) // for the clients
 	clean         bool
 	rounds        int
 	kept, clients int
 }
 
-func startKeptRun(t *testing.T, c *Cluster, mode string) *keptRun {
+// planKeptRun creates the nodes, which a test may change before recover starts them.
+func planKeptRun(t *testing.T, c *Cluster, mode string) *keptRun {
 	t.Helper()
-	c.Edges, c.Env = true, append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode, "LINNET_CAPABILITIES_INITIAL_INFLIGHT=65535")
+	c.Edges, c.Env = true, append(c.Env, "LINNET_CAPABILITIES_INITIAL_INFLIGHT=65535")
+	if mode != "durable" { // earlier releases lack the setting
+		c.Env = append(c.Env, "LINNET_LISTENERS_0_KEEP_CONNECTIONS="+mode)
+	}
 	t.Cleanup(func() {
 		if err := c.End(); err != nil {
 			t.Error(err)
 		}
 	})
-	if _, err := c.Start(testContext(t)); err != nil {
-		t.Fatal(err)
-	}
-	return &keptRun{Cluster: c, t: t, clean: mode == "all"}
+	r := &keptRun{Cluster: c, t: t, clean: mode == "all"}
+	r.connect = func() (net.Conn, error) { return c.dialNode(t.Context(), c.size()+int(c.turn.Add(1))%edgeCount) }
+	r.must(c.prepare(t.Context()))
+	return r
 }
 
-// recover ends a fault, and waits until every node serves.
+func (r *keptRun) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// recover ends a fault, and waits until every node serves and votes. Otherwise the next fault could leave no quorum.
 func (r *keptRun) recover() error {
 	if err := r.restore(); err != nil {
 		return err
 	}
-	return r.awaitEveryNode(r.t.Context())
+	return cmp.Or(r.awaitEveryNode(r.t.Context()), await(r.t.Context(), func() error {
+		if slices.ContainsFunc(r.nodes, func(m *node) bool { return m.blank.Load() }) {
+			return fmt.Errorf("a node with a new disk has not caught up\n%s", r.Log())
+		}
+		return nil
+	}))
 }
 
 // under runs the workload during a fault, checks the promise, and returns how many connections were kept and closed.
@@ -57,8 +74,7 @@ func (r *keptRun) under(f fault) (kept, closed int) {
 	t := r.t
 	t.Helper()
 	r.rounds++
-	dial := func() (net.Conn, error) { return r.dialNode(t.Context(), r.size()+int(r.turn.Add(1))%edgeCount) }
-	o := steady.Options{Name: fmt.Sprint("round", r.rounds), Dial: dial, Random: rand.New(rand.NewPCG(r.Seed, uint64(r.rounds))), Clean: r.clean}
+	o := steady.Options{Name: fmt.Sprint("round", r.rounds), Dial: r.connect, Random: rand.New(rand.NewPCG(r.Seed, uint64(r.rounds))), Clean: r.clean}
 	if err := r.recover(); err != nil {
 		t.Fatal(err)
 	}
@@ -135,8 +151,8 @@ func TestConnectionsAreKept(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
 	need.Unix(t, "signals")
-	r := startKeptRun(t, cluster(t), "durable")
-	for _, f := range []fault{killTheLeader, restartDataNodes, killTwoLeaders} {
+	r := planKeptRun(t, cluster(t), "durable")
+	for _, f := range []fault{killTheLeader, killTwoLeaders} {
 		r.mustKeep(f)
 	}
 }
@@ -148,7 +164,7 @@ func TestConnectionsAreNotKeptAfterABanOrARestore(t *testing.T) {
 	need.Unix(t, "signals")
 	c := cluster(t)
 	c.Args = []string{"--admin", "127.0.0.1:0"}
-	r := startKeptRun(t, c, "durable")
+	r := planKeptRun(t, c, "durable")
 	operate := func(node int32, args ...string) error {
 		if out, ok := c.nodes[node].operate(args...); !ok {
 			return fmt.Errorf("%s: %s", args, out)
@@ -192,14 +208,15 @@ func TestConnectionsAreNotKeptAfterABanOrARestore(t *testing.T) {
 }
 
 // TestClusterKeepsConnections checks the promise under the faults of data nodes, with clean sessions too. Some of them may close
-// connections. LINNET_TEST_FAULTS sets their number.
+// connections. LINNET_TEST_FAULTS sets their number, and LINNET_TEST_SEED their order.
 func TestClusterKeepsConnections(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
 	need.Unix(t, "signals")
 	c := cluster(t)
-	c.Network, c.Seed = network(t), 5
-	r := startKeptRun(t, c, "all")
+	seed, _ := strconv.ParseUint(os.Getenv("LINNET_TEST_SEED"), 10, 64)
+	c.Network, c.Seed = network(t), cmp.Or(seed, 5)
+	r := planKeptRun(t, c, "all")
 	faults := slices.DeleteFunc(c.allFaults(), func(f fault) bool {
 		return strings.Contains(f.name, "edge") || strings.Contains(f.name, " and another")
 	})

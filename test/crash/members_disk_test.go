@@ -33,9 +33,16 @@ func membersWithFullDisks(t *testing.T) {
 			}
 		}
 	}
+	rounds := 0
+	refill := func(filler string) error { // takes the reserve that the store has released, so that nothing can be written
+		if rounds++; rounds%4 == 0 {
+			return nil
+		}
+		return fill(filler)
+	}
 	m.kinds = []memberFault{{"has a full disk", func(m *Members, i int) (func() error, error) {
 		filler := filepath.Join(m.serving(i).Dir, "filler")
-		return func() error { return os.Remove(filler) }, errors.Join(fill(filler), wait(t.Context(), diskTrouble))
+		return func() error { return os.Remove(filler) }, errors.Join(fill(filler), wait(t.Context(), diskTrouble/2), refill(filler), wait(t.Context(), diskTrouble/2))
 	}}}
 	membersHold(t, m, Config{Kills: 4})
 	if refusals.Load() == 0 {
@@ -59,9 +66,9 @@ func mountSmall(t *testing.T, dir string) {
 	})
 }
 
-// fill writes a file until its disk is full.
+// fill extends a file until its disk is full.
 func fill(name string) error {
-	f, err := os.Create(name)
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}

@@ -33,9 +33,7 @@ func (c *Checker) publish(e *Event) {
 			c.retained[e.Topic] = append(c.retained[e.Topic], m)
 		}
 	}
-	if m.sendings++; c.Kept && m.qos > 0 {
-		m.sendings++
-	}
+	m.sendings++
 	m.resent = e.Seq
 	conn := connection{e.Client, e.Conn}
 	w := c.unanswered[conn]

@@ -3,17 +3,22 @@ package crash
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/test/need"
 )
 
 const storeDir = "/data/store"
+
+// forcesBatching is set in the processes that TestBatching starts.
+var forcesBatching = socket.ForcedBatching() != ""
 
 // pebbleStore is for InProcess.Options: a broker with the default store, whose
 // write buffer is small so that tables are written and joined, too.
@@ -34,11 +39,21 @@ func pebbleStore(d mqtt.Durability, wrap func(vfs.FS) vfs.FS) func(vfs.FS) (*mqt
 // forgets what was not synced.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
+	var batched, skipped atomic.Int64
+	if forcesBatching {
+		t.Cleanup(func() {
+			if t.Logf("%d writes were batched, and %d skipped", batched.Load(), skipped.Load()); batched.Load() == 0 {
+				t.Error("no write was batched")
+			}
+		})
+	}
 	for seed, unsynced := range []int{0, 50, 95} {
 		t.Run(fmt.Sprintf("%d percent kept", unsynced), func(t *testing.T) {
 			t.Parallel()
 			b := &InProcess{Options: pebbleStore(mqtt.DurabilityFsync, nil), Unsynced: unsynced, Seed: uint64(seed)}
-			mustHold(t, b, Config{Seed: 100 + uint64(seed), Kills: need.Size(2, 10)})
+			mustHold(t, b, Config{Seed: 100 + uint64(seed), Kills: need.Size(2, 10), Quiet: forcesBatching})
+			batched.Add(b.batched)
+			skipped.Add(b.skipped)
 		})
 	}
 }
@@ -59,7 +74,7 @@ func TestPowerCutFindsLoss(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			mustLose(t, &InProcess{Options: pebbleStore(tt.durability, tt.disk)}, Config{Seed: 200})
+			mustLose(t, &InProcess{Options: pebbleStore(tt.durability, tt.disk)}, Config{Seed: 200, Quiet: forcesBatching})
 		})
 	}
 }

@@ -42,6 +42,8 @@ type Config struct {
 	// Rest is how long the clients start nothing new before each kill. This reveals deferred writes that only
 	// further traffic would flush.
 	Rest time.Duration
+	// Quiet makes the publishers send one message at a time, mostly with QoS 1. Only such writes are batched.
+	Quiet bool
 	// Crowd is the number of additional clients with Will Messages, which all reconnect immediately after
 	// each kill. The broker's WillRestartDelay must allow for that, and also delays the end of the run.
 	Crowd int
@@ -89,7 +91,9 @@ func Run(ctx context.Context, broker Broker, cfg Config) (*Report, error) {
 	if r.cfg.Trouble == nil {
 		r.cfg.Trouble = func(bool) {}
 	}
-	_, r.world.history.checker.Kept = broker.(*Cluster)
+	if c, ok := broker.(*Cluster); ok {
+		c.history.Store(r.world.history)
+	}
 	if m, ok := broker.(*Members); ok {
 		r.members, r.world.history.checker.Late, r.world.history.checker.Roaming = m, true, m.Roaming
 	}
@@ -131,7 +135,11 @@ func (r *run) addClients() {
 	if r.cfg.Crowd > 0 {
 		profiles = append(profiles, watcherProfile)
 	}
+	if r.cfg.Quiet {
+		profiles = append(profiles, backEndProfile)
+	}
 	for i, p := range profiles {
+		p.quiet = r.cfg.Quiet
 		v := packets.V5
 		if i%2 == 1 && !p.mute { // the mute client needs Receive Maximum
 			v = packets.V311
