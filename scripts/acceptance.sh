@@ -30,7 +30,8 @@ run() {
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
-	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup' ./test/crash ;;
+	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup' ./test/crash &&
+		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
 	configuration) long 'CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)' ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
