@@ -12,6 +12,7 @@ import (
 type Imported struct {
 	Broker string
 	File   string              // its name
+	Text   []byte              // its content, if the broker runs with it
 	Notes  map[string][]string // how a key differs from the setting it came from, by its path
 	Place  string              // the data directory, "" if the file names none
 	Stays  bool                // the data stays in DefaultData anyway, where an earlier release left it

@@ -112,13 +112,9 @@ func (c *Config) ReadFile() ([]byte, error) {
 	return os.ReadFile(c.FileName)
 }
 
-// FileIsEmpty reports whether the file that c is from now has nothing but white space, as after a failed deployment.
+// FileIsEmpty reports whether c is from a file that had nothing but white space, as after a failed deployment.
 func (c *Config) FileIsEmpty() bool {
-	if info, err := os.Stat(c.SourceFile()); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	text, err := os.ReadFile(c.SourceFile())
-	return err == nil && len(bytes.TrimSpace(text)) == 0
+	return c.SourceFile() != "" && len(bytes.TrimSpace(c.Text())) == 0
 }
 
 // ErrEmptyFile is the error for a configuration file that had content before.

@@ -7,7 +7,12 @@ import (
 )
 
 // Text returns the content of the file that c was parsed from, or nil. The caller must not modify it.
-func (c *Config) Text() []byte { return *cmp.Or(c.text, new([]byte)) }
+func (c *Config) Text() []byte {
+	if c.Imported != nil {
+		return c.Imported.Text
+	}
+	return *cmp.Or(c.text, new([]byte))
+}
 
 // valueFor returns the change that gives a setting or entry the value that it has in c.
 func (c *Config) valueFor(s StoredChange) StoredChange {

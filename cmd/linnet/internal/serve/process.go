@@ -86,7 +86,7 @@ func newStarts() *prometheus.CounterVec {
 func Run(ctx context.Context, load func() (*config.Config, error), std cli.Streams, ready func(*slog.Logger)) (err error) {
 	loadEffective := func() (*config.Config, error) { return deferValidation(effective(load())) }
 	p := &process{
-		load: serialized(refusingEmptied(loadEffective)), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
+		load: guarded(loadEffective), ready: ready, std: std, starts: newStarts(), systemd: newNotifier(), restarts: make(chan restartRequest, 1),
 		signals: make(chan os.Signal, 2), reloads: make(chan os.Signal, 1),
 	}
 	cfg, err := p.load()
@@ -118,29 +118,25 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	return withResetHint(cfg.WithPathHint(p.run(ctx, cfg)), cfg)
 }
 
-// refusingEmptied makes load fail if the file has become empty since an earlier call.
-func refusingEmptied(load func() (*config.Config, error)) func() (*config.Config, error) {
-	var last *config.Config // from a file with content
-	return func() (*config.Config, error) {
-		wasEmpty := last != nil && last.FileIsEmpty() // it may be filled while it is loaded
-		cfg, err := load()
-		if wasEmpty || last != nil && last.FileIsEmpty() {
-			return nil, fmt.Errorf("%s: %w", last.SourceFile(), config.ErrEmptyFile)
-		}
-		if cfg != nil && !cfg.FileIsEmpty() {
-			last = cfg
-		}
-		return cfg, err
-	}
-}
-
-// serialized lets reloads, restarts and the alarms about files call load concurrently.
-func serialized(load func() (*config.Config, error)) func() (*config.Config, error) {
+// guarded lets reloads, restarts and the alarms about files call load concurrently. It fails if the file has become empty since an earlier
+// call, because that can also hide the data directory with the file's history.
+func guarded(load func() (*config.Config, error)) func() (*config.Config, error) {
 	var mu sync.Mutex
+	var last *config.Config
 	return func() (*config.Config, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		return load()
+		cfg, err := load()
+		if cfg == nil {
+			return nil, err
+		}
+		if last != nil && !last.FileIsEmpty() && cfg.FileIsEmpty() {
+			if hasHistory := revisions.StampOf(last.Text()) != "" && cfg.DataDir == last.DataDir && !inCluster(last); !hasHistory {
+				return nil, fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
+			}
+		}
+		last = cfg
+		return cfg, err
 	}
 }
 

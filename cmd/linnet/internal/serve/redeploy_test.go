@@ -110,3 +110,19 @@ func TestStartRefusesAnEmptiedFile(t *testing.T) {
 		}
 	}
 }
+
+func TestRedeployingAFileThatWasAlwaysEmpty(t *testing.T) {
+	t.Parallel()
+	for edit, want := range map[string]error{"": nil, "access: {anonymous: nobody}\n": config.ErrEmptyFile} {
+		f := (&deployment{"l.yaml", "", 0o600, nil}).start(t)
+		r := f.reloader
+		r.load = guarded(r.load)
+		_, err := r.changeSettings(map[string]string{"limits.maximum_clients": "7"})
+		mustSucceed(t, err, f.deploy(edit+string(r.config().Text())))
+		for range 2 {
+			if err := f.deploy("\n"); !errors.Is(err, want) || r.config().Limits.MaximumClients != 7 {
+				t.Errorf("after the edit %q: %v, and the limit is %d", edit, err, r.config().Limits.MaximumClients)
+			}
+		}
+	}
+}

@@ -59,7 +59,7 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 	case f.Base == nil, p.Digest == "":
 		p.Deployed, p.Shadowed, p.Managed = f.Digest, nil, p.Managed || StampOf(f.Content) != ""
 		return p.With(f.Digest, f.Content, version), New, nil
-	case f.Digest == f.Base.Digest, f.Since < p.Replaced[f.editID()]:
+	case f.Digest == f.Base.Digest && len(p.saved) == 0, f.Since < p.Replaced[f.editID()]:
 		return p, Behind, nil
 	}
 	next := p
@@ -81,7 +81,7 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 // merge returns the part's content with the edits of a file.
 func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) {
 	switch {
-	case len(bytes.TrimSpace(f.Content)) == 0 && p.hasEntries(name):
+	case isBlank(f.Content) && f.Digest != f.Base.Digest && p.hasEntries(name):
 		return Revision{}, ErrEmptied
 	case p.MayRevertAPI(f.Revision):
 		return Revision{}, errUntracked
@@ -90,6 +90,9 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 	case isPasswordFile(name):
 		return p.mergeUsers(f.Base.Content, f.Content, version), nil
 	case f.Base.Digest == p.Digest:
+		return f.Revision, nil
+	case name == configFile: // config.Config.WithStored applies the changes that it lacks, except to the fields that it edits
+		p.saved, p.stored = nil, p.stored.Replayed(p.saved, name, f.Base.Content, p.Content)
 		return f.Revision, nil
 	case name == Settings:
 		merged, err := config.MergeSettings(f.Base.Content, f.Content, p.Content)
@@ -102,6 +105,8 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 	}
 	return Revision{}, ErrMissedCommit // the order of ACL rules matters
 }
+
+func isBlank(content []byte) bool { return len(bytes.TrimSpace(content)) == 0 }
 
 // hasEntries reports whether an empty file would lose anything. Other tools leave one when they delete the only user.
 func (p *Part) hasEntries(name string) bool {

@@ -12,6 +12,9 @@ import (
 // Settings is the name of the part with the settings. The others have the keys of config.SharedFile.
 const Settings = "settings"
 
+// configFile is the name of the part with the text of a single broker's configuration file.
+const configFile = "configuration file"
+
 // MaxReplaced bounds the history of a part.
 const MaxReplaced = 256
 
@@ -33,6 +36,8 @@ type Part struct {
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
 	Content []byte `json:"-"`
+	// The API's changes to a configFile: the names of those that are in Content, and those that apply on top of it.
+	saved, stored config.StoredChanges
 }
 
 // Digest identifies a content.

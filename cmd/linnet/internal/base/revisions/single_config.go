@@ -2,6 +2,7 @@ package revisions
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,12 +17,11 @@ import (
 const maxEarlier = 16
 
 // ConfigHistory is a single broker's record of its configuration file. The broker stamps the file when it saves a change
-// there. A file without that stamp is a deployment, which turns the saved changes into stored ones. They are then
-// reconciled with the edits of the file, as in a cluster. No method modifies it.
+// there, which shows what the next content was edited from. No method modifies it.
 type ConfigHistory struct {
-	Path       string `json:"path"` // absolute
-	HasContent bool   `json:"has_content,omitempty"`
-	Stamp      uint64 `json:"stamp,omitempty"` // the highest that the file has had
+	Path   string `json:"path"`             // absolute
+	Digest string `json:"digest,omitempty"` // of the content in effect
+	Stamp  uint64 `json:"stamp,omitempty"`  // the highest that the file has had
 	// Saved names the settings and entries that the API has changed in the file. Their values are in Written.
 	Saved   config.StoredChanges `json:"saved,omitempty"`
 	Written []byte               `json:"written,omitempty"` // the last content with the current stamp
@@ -58,24 +58,43 @@ func (h ConfigHistory) isReplacedBy(content []byte) bool {
 	return StampOf(content) != StampOf(h.Written) && stampNumber(content) <= h.Stamp
 }
 
+// configRevision does not distinguish between empty files.
+func configRevision(content []byte) Revision {
+	if isBlank(content) {
+		return Of(nil)
+	}
+	return Of(content)
+}
+
+// baseOf returns the revision that a content was edited from.
+func (h ConfigHistory) baseOf(content []byte) Revision {
+	switch i := slices.IndexFunc(h.Earlier, func(old []byte) bool { return StampOf(old) == StampOf(content) }); {
+	case len(h.Saved) == 0, len(h.Earlier) == 0, !h.isReplacedBy(content):
+		return Revision{h.Written, h.Digest}
+	case i >= 0, StampOf(content) == "":
+		return configRevision(h.Earlier[max(i, 0)])
+	}
+	return Of(content) // a copy from an unknown time has no edits that could be recognized
+}
+
+// read returns the part that results from a content of the file.
+func (h ConfigHistory) read(content []byte, stored config.StoredChanges) (Part, error) {
+	p := Part{Digest: h.Digest, Content: h.Written, saved: h.Saved, stored: stored}
+	p, _, err := p.Decide(configFile, Proposed{Revision: configRevision(content), Base: new(h.baseOf(content))}, 0)
+	return p, err
+}
+
 // Changes returns the stored changes for a configuration that was just loaded, with those that its file has lost. It
 // fails if the file has become empty.
 func (h ConfigHistory) Changes(cfg *config.Config, stored config.StoredChanges) (config.StoredChanges, error) {
-	switch {
-	case !h.isOf(cfg):
-		return stored, nil
-	case h.HasContent && cfg.FileIsEmpty():
-		return nil, fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
-	case len(h.Saved) == 0, !h.isReplacedBy(cfg.Text()):
+	if !h.isOf(cfg) {
 		return stored, nil
 	}
-	base := cfg.Text() // a copy from an unknown time has no edits that could be recognized
-	if i := slices.IndexFunc(h.Earlier, func(old []byte) bool { return StampOf(old) == StampOf(base) }); i >= 0 {
-		base = h.Earlier[i]
-	} else if StampOf(base) == "" && len(h.Earlier) > 0 {
-		base = h.Earlier[0]
+	p, err := h.read(cfg.Text(), stored)
+	if errors.Is(err, ErrEmptied) {
+		err = fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
 	}
-	return stored.Replayed(h.Saved, cfg.SourceFile(), base, h.Written), nil
+	return p.stored, err
 }
 
 // Applied returns the history once a configuration is in effect, and the result of Changes has been stored.
@@ -83,11 +102,16 @@ func (h ConfigHistory) Applied(cfg *config.Config) ConfigHistory {
 	if cfg.SourceFile() == "" {
 		return h
 	}
-	wasRestored := StampOf(cfg.Text()) == StampOf(h.Written) // perhaps to another directory
-	next := ConfigHistory{Path: absolute(cfg.SourceFile()), HasContent: h.isOf(cfg) && h.HasContent || !cfg.FileIsEmpty()}
-	next.Stamp = max(h.Stamp, stampNumber(cfg.Text()))
-	if len(h.Saved) > 0 && (h.isOf(cfg) || wasRestored) && !h.isReplacedBy(cfg.Text()) {
-		next.Saved, next.Written, next.Earlier = h.Saved, cfg.Text(), h.Earlier
+	if wasMoved := h.Written != nil && StampOf(cfg.Text()) == StampOf(h.Written); !h.isOf(cfg) && !wasMoved { // as by a restore
+		h = ConfigHistory{Stamp: h.Stamp}
+	}
+	p, _ := h.read(cfg.Text(), nil) // after an error it is unchanged
+	next := ConfigHistory{Path: absolute(cfg.SourceFile()), Digest: p.Digest, Stamp: max(h.Stamp, stampNumber(cfg.Text()))}
+	if len(p.saved) > 0 {
+		next.Saved, next.Written, next.Earlier = p.saved, p.Content, slices.Clone(h.Earlier)
+	}
+	if len(next.Earlier) > 0 && isBlank(next.Earlier[0]) && p.Digest != h.Digest {
+		next.Earlier[0] = []byte("#\n") // it was edited in place, so an empty file is no longer a mere redeployment
 	}
 	return next
 }
@@ -98,7 +122,7 @@ func (h ConfigHistory) Edited(from, to *config.Config, edits []config.StoredChan
 	if h.Earlier = append(slices.Clone(h.Earlier), from.Text()); len(h.Earlier) > maxEarlier {
 		h.Earlier = slices.Delete(h.Earlier, 1, 2)
 	}
-	h.HasContent, h.Stamp, h.Written, h.Saved = true, stampNumber(to.Text()), to.Text(), h.Saved.WithNamesOf(edits)
+	h.Digest, h.Stamp, h.Written, h.Saved = Digest(to.Text()), stampNumber(to.Text()), to.Text(), h.Saved.WithNamesOf(edits)
 	return h
 }
 

@@ -103,7 +103,7 @@ func isEMQX(name string, text []byte) bool {
 func parseByFormat(name string, text []byte, environ []string) (*config.Config, error) {
 	if theirs := textfile.Lines(text); isMosquitto(name, theirs) { // its comments may be in any encoding
 		im := newImporter(Mosquitto, name)
-		im.installation = config.InstallationOf(environ)
+		im.Imported.Text, im.installation = theirs, config.InstallationOf(environ)
 		return im.applyEnvironment(im.mosquitto(theirs), environ)
 	}
 	text, err := textfile.Decode(name, text)
@@ -112,6 +112,7 @@ func parseByFormat(name string, text []byte, environ []string) (*config.Config, 
 	}
 	if isHMQ(text) {
 		im := newImporter(HMQ, name)
+		im.Imported.Text = text
 		if err := im.hmqDirect(text); err != nil {
 			return nil, fmt.Errorf("%w (the file was read as hmq's JSON format)", err)
 		}
