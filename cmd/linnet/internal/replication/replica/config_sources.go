@@ -61,8 +61,13 @@ func (s *source) isDeployed(committed revisions.Part) bool {
 	if s == nil || s.err != nil {
 		return false
 	}
-	overdue := s.problem != "" && s.Keys[0] != revisions.Settings && s.Base != nil
+	overdue := s.isOverdue() && s.Keys[0] != revisions.Settings && s.Base != nil
 	return s.arrived == atStart || overdue && committed.Matches(*s.Base)
+}
+
+// isOverdue reports whether the file has differed from the committed one for longer than a deployment takes.
+func (s *source) isOverdue() bool {
+	return !s.differsSince.IsZero() && time.Since(s.differsSince) >= differenceGrace
 }
 
 // settingsFile stands for the committed settings of the node's own configuration.
@@ -246,7 +251,7 @@ func (c *Configuration) reportLocked() {
 		if s.differsSince.IsZero() || c.entry.Version == 0 {
 			s.differsSince = time.Now()
 		}
-		if s.problem == "" && time.Since(s.differsSince) >= differenceGrace {
+		if s.problem == "" && s.isOverdue() {
 			if c.hasOnlyStoredChangesLocked(f, s) {
 				s.differsSince = time.Now()
 			} else {
