@@ -245,8 +245,15 @@ func (c *apiClient) call(ctx context.Context, method, path string, query url.Val
 	if out == nil {
 		return nil
 	}
+	output, prints := out.(jsonOutput)
+	if prints {
+		out = new(json.RawMessage)
+	}
 	if err := json.NewDecoder(answer).Decode(out); err != nil {
 		return fmt.Errorf("invalid response from %s: %w", c.base, err)
+	}
+	if prints {
+		return printJSON(output.to, out)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -52,26 +51,18 @@ func newConsumerStatus(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand("status NAME", "Show the lag and the workers of a consumer group", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodGet, consumerPath(args[0]), nil, nil, &raw); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(std.Out, raw)
-			}
 			var g apitypes.ConsumerGroup
-			if err := json.Unmarshal(raw, &g); err != nil {
+			if err := api.call(ctx, http.MethodGet, consumerPath(args[0]), nil, nil, printedOrDecoded(std.Out, f.json, &g)); err != nil || f.json {
 				return err
 			}
 			if err := std.Print(describeConsumerGroup(&g) + "\n"); err != nil {
 				return err
 			}
 			t := newTable(std.Out, false, "WORKER", "QOS", "IN FLIGHT", "COMPLETED", "STALLED").ifEmpty(std.Err, "no workers are connected")
-			_, _, err := addRows(t, raw, "workers", func(w *apitypes.ConsumerWorker) []string {
-				return []string{w.ClientID, digits(int(w.QoS)), digits(w.Inflight), digits(w.Completed), wholeSeconds(w.StalledSeconds)}
-			})
-			if err != nil {
-				return err
+			for _, w := range g.Workers {
+				if err := t.row(w, w.ClientID, digits(int(w.QoS)), digits(w.Inflight), digits(w.Completed), wholeSeconds(w.StalledSeconds)); err != nil {
+					return err
+				}
 			}
 			return t.flush()
 		})

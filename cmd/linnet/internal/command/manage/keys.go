@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -59,15 +58,8 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			if duration > 0 {
 				in["expires"] = time.Now().Add(duration)
 			}
-			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodPost, "/keys", nil, in, &raw); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(std.Out, raw)
-			}
 			var created struct{ Token string }
-			if err := json.Unmarshal(raw, &created); err != nil {
+			if err := api.call(ctx, http.MethodPost, "/keys", nil, in, printedOrDecoded(std.Out, f.json, &created)); err != nil || f.json {
 				return err
 			}
 			_, err := fmt.Fprintln(std.Out, created.Token)

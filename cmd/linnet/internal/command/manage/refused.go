@@ -86,15 +86,8 @@ func newGetRefused(std cli.Streams) *cobra.Command {
 			if _, err := chosenRefused(args[1:]); err != nil {
 				return err
 			}
-			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodGet, bridgePath(args[0], "refused/"+args[1]), nil, nil, &raw); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(std.Out, raw)
-			}
 			var r refusedEntry
-			if err := json.Unmarshal(raw, &r); err != nil {
+			if err := api.call(ctx, http.MethodGet, bridgePath(args[0], "refused/"+args[1]), nil, nil, printedOrDecoded(std.Out, f.json, &r)); err != nil || f.json {
 				return err
 			}
 			_, err := std.Out.Write(r.message().bytes())

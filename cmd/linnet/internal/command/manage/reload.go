@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -31,15 +30,8 @@ func newReload(std cli.Streams) *cobra.Command {
 			if override {
 				query = url.Values{"override": {"true"}}
 			}
-			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodPost, "/reload", query, nil, &raw); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(std.Out, raw)
-			}
 			var done rest.Reloaded
-			if err := json.Unmarshal(raw, &done); err != nil {
+			if err := api.call(ctx, http.MethodPost, "/reload", query, nil, printedOrDecoded(std.Out, f.json, &done)); err != nil || f.json {
 				return err
 			}
 			return showReloaded(std, &done)

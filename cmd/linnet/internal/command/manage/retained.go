@@ -67,15 +67,8 @@ func newGetRetained(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand("get TOPIC", "Print the retained message of a topic", "Print the raw payload, or the whole message with --json.", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			var raw json.RawMessage
-			if err := api.call(ctx, http.MethodGet, "/retained/message", url.Values{"topic": {args[0]}}, nil, &raw); err != nil {
-				return err
-			}
-			if f.json {
-				return printJSON(std.Out, raw)
-			}
 			var m retainedEntry
-			if err := json.Unmarshal(raw, &m); err != nil {
+			if err := api.call(ctx, http.MethodGet, "/retained/message", url.Values{"topic": {args[0]}}, nil, printedOrDecoded(std.Out, f.json, &m)); err != nil || f.json {
 				return err
 			}
 			_, err := std.Out.Write(m.bytes())

@@ -96,6 +96,17 @@ func printJSON(out io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
+// printedOrDecoded returns the destination for a response: v, or with asJSON the output, which gets all its fields.
+func printedOrDecoded(out io.Writer, asJSON bool, v any) any {
+	if asJSON {
+		return jsonOutput{out}
+	}
+	return v
+}
+
+// jsonOutput makes apiClient.call print the response.
+type jsonOutput struct{ to io.Writer }
+
 // printable keeps client-chosen text from controlling the terminal.
 func printable(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {

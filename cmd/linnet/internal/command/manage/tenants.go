@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -103,15 +102,8 @@ func tenantCommand(verb, short, long string, f *apiFlags, run func(ctx context.C
 
 // printTenant sends a request, and prints the tenant in its response.
 func printTenant(ctx context.Context, api *apiClient, std cli.Streams, asJSON bool, method, path string, body any) error {
-	var raw json.RawMessage
-	if err := api.call(ctx, method, path, nil, body, &raw); err != nil {
-		return err
-	}
-	if asJSON {
-		return printJSON(std.Out, raw)
-	}
 	var e tenantEntry
-	if err := json.Unmarshal(raw, &e); err != nil {
+	if err := api.call(ctx, method, path, nil, body, printedOrDecoded(std.Out, asJSON, &e)); err != nil || asJSON {
 		return err
 	}
 	t := newTable(std.Out, false, "QUOTA", "USED", "LIMIT", "REFUSED")

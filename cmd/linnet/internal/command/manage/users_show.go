@@ -2,7 +2,6 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -109,15 +108,8 @@ func (c objectCommands) show() *cobra.Command {
 
 // print prints an object's fields that are not empty, and its numbered rules.
 func (c objectCommands) print(ctx context.Context, api *apiClient, name string, asJSON bool) error {
-	var raw json.RawMessage
-	if err := api.call(ctx, http.MethodGet, c.path(name), nil, nil, &raw); err != nil {
-		return err
-	}
-	if asJSON {
-		return printJSON(c.std.Out, raw)
-	}
 	var o databaseObject
-	if err := json.Unmarshal(raw, &o); err != nil {
+	if err := api.call(ctx, http.MethodGet, c.path(name), nil, nil, printedOrDecoded(c.std.Out, asJSON, &o)); err != nil || asJSON {
 		return err
 	}
 	fields := [][2]string{
