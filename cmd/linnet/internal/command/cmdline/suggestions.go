@@ -171,9 +171,16 @@ func suggestForWord(cmd *cobra.Command, word string) string {
 		return "use = to give a boolean flag a value, as in --flag=false"
 	case cmd.Flags().ShorthandLookup("t") != nil:
 		return `put the topic after -t, and quote values that contain spaces: -t a/b -m "good morning"`
+	case cmd.Name() == "why":
+		return WhyHint
+	case cmd.Flags().Lookup("client") != nil:
+		return "put a client ID after --client, and quote values that contain spaces"
 	}
 	return "remove it, or quote the value if it contains spaces"
 }
+
+// WhyHint leads from "linnet why" to both of the questions that people ask about a client.
+const WhyHint = "for a message, use linnet why --topic TOPIC --client CLIENT; to see why a client cannot connect, use linnet connections --search CLIENT"
 
 // isConfiguration reports whether a word looks like the name of a configuration file.
 func isConfiguration(word string) bool {

@@ -35,6 +35,8 @@ var wrongCommands = []slip{
 	{"clients offline", "linnet clients --offline"},
 	{"clients set a --rate 5", "linnet clients limit"},
 	{"subscriptions sensor1", "--client CLIENT"},
+	{"why pump", "linnet connections --search"},
+	{"bans add pump", "after --client"},
 	{"health", "linnet status"},
 	{"bridges add web --url x", "http.url="},
 	{"rules add", "linnet rules add hot"},

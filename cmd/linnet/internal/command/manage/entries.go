@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -144,6 +145,9 @@ func (c entryCommands) editedText(ctx context.Context, api *apiClient, isNew boo
 		return "", err
 	}
 	if text, err = config.SetEntryValues(c.list, text, values); err != nil {
+		if c.list == config.RuleList && cmp.Or(values["to.url"], values["to.http"], values["to.http.url"], values["to.webhook"]) != "" {
+			err = fmt.Errorf(`%w; to call a URL, run "linnet bridges add NAME http.url=URL", and set to.bridge=NAME`, err)
+		}
 		return "", cli.WrongUsage(err)
 	}
 	return text, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/internal/bytesize"
 )
@@ -25,7 +26,7 @@ func newWhy(std cli.Streams) *cobra.Command {
 			"would prevent it. The exit status is 1 if the message would not be delivered.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			if topic == "" {
-				return cli.Usagef("why requires --topic")
+				return cli.Usagef("why requires --topic: %s", cmdline.WhyHint)
 			}
 			q := url.Values{"client_id": {client}, "topic": {topic}, "qos": {digits(qos)}, "size": {digits(size)}}
 			set(q, "publisher", publisher)
