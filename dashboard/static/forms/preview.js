@@ -4,7 +4,7 @@ import { every, send } from '../api.js';
 import { ask } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { facts } from '../facts.js';
-import { cut, visible } from '../format.js';
+import { cut, formError, visible } from '../format.js';
 import { messageForm, messageLine } from '../outcome.js';
 import { errorText } from '../users/fields.js';
 
@@ -61,7 +61,7 @@ export function bridgePreview(editor, replaces, maySend, signal) {
     } catch (err) {
       if (own.signal.aborted) return;
       settled = true;
-      put(shown, errorText(err));
+      put(shown, errorText(new Error(formError(err))));
       editor.mark(shown.textContent ?? '');
     }
   }, 500);

@@ -75,6 +75,7 @@ export function connectCard(title, signal) {
   let certified = ''; // the user of a new certificate
 
   async function load() {
+    if (signal.aborted) return; // the page was left while a change was being saved
     list = await get('config/endpoints', {}, signal);
     const usable = Object.keys(schemes).flatMap((protocol) => list.endpoints.filter((e) => e.protocol === protocol));
     put(listener, usable.map((e) => h('option', { value: e.id, selected: e.id === listener.value }, `Listener ${e.id} (${e.protocol})`)));

@@ -4,6 +4,7 @@ import { request } from '../api.js';
 import { h } from '../dom.js';
 import { tryDraft } from '../draft.js';
 import { entryEditor, entryPage } from '../editor.js';
+import { to } from '../route.js';
 
 /** @type {import('../editor.js').List} */
 const list = { noun: 'Rule', key: 'rules', page: 'rules', title: 'Rules', deletion: 'messages queued for its targets will not be delivered' };
@@ -49,7 +50,8 @@ export const rule = (view) => entryPage(view, list, (file, written) => {
       h('button', { type: 'button', class: 'main', onclick: () => editor.save(written?.enabled ? {} : { enabled: true }) }, written?.enabled ? 'Save' : 'Save and enable'),
       !written?.enabled && h('button', { type: 'button', onclick: () => editor.save({ enabled: false }) }, 'Save as disabled'),
     ],
-    hint: ['See the manual for ', h('a', { href: 'docs/rule-recipes.html', target: 'linnet-manual' }, 'recipes'), ' with sample traffic, and for the ',
+    hint: ['To call a URL or write to a database, ', h('a', { href: to(['bridge']) }, 'create a bridge'), ' without filters, and add ', h('code', {}, '- bridge: NAME'), ' under ', h('code', {}, 'to'), '. ',
+      'See the manual for ', h('a', { href: 'docs/rule-recipes.html', target: 'linnet-manual' }, 'recipes'), ' with sample traffic, and for the ',
       h('a', { href: 'docs/rule-reference.html#expressions', target: 'linnet-manual' }, 'expression syntax'), '.'],
   }), trial.element);
 });
