@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -65,7 +66,7 @@ type deviceQuery struct {
 }
 
 type devicePage struct {
-	devices []recorder.Device // up to one more than the limit
+	devices []devicePosition // up to one more than the limit
 	total   int
 }
 
@@ -94,35 +95,54 @@ func (q *deviceQuery) matches(server *mqtt.Server, d *recorder.Device) bool {
 	if hasSession && !q.problems || !hasSession && server.Members() != nil {
 		return false
 	}
-	remote, _ := netip.ParseAddrPort(info.Remote) // no network contains the zero address
-	return (q.listener == "" || info.Listener == q.listener) && (!q.network.IsValid() || q.network.Contains(remote.Addr().Unmap().WithZone("")))
+	if q.network.IsValid() {
+		remote, _ := netip.ParseAddrPort(info.Remote) // no network contains the zero address
+		wanted = q.network.Contains(remote.Addr().Unmap().WithZone(""))
+	}
+	return wanted && (q.listener == "" || info.Listener == q.listener)
 }
 
-// findDevices scans the device log, with memory for two pages.
+// findDevices returns a page of the device log. All pages but the first share one sorted list, because a scan for each
+// would take quadratic time.
 func (api *clientAPI) findDevices(ctx context.Context, q deviceQuery) (devicePage, error) {
-	return scan.Run(ctx, api.scans, q, api.server.SessionCount() >= scan.ManySessions, func() (page devicePage, _ error) {
-		var last *devicePosition // of a full page
-		trim := func() {
-			slices.SortFunc(page.devices, func(a, b recorder.Device) int { return q.position(&a).compare(q.position(&b)) })
-			if len(page.devices) > q.limit {
-				page.devices, last = page.devices[:q.limit+1], new(q.position(&page.devices[q.limit]))
-			}
+	if !q.problems && q.connected == "true" {
+		return devicePage{}, nil
+	}
+	shared := q
+	if q.after != (devicePosition{}) {
+		shared.after, shared.limit = devicePosition{}, math.MaxInt
+	}
+	page, err := scan.RunOver(ctx, api.scans, shared, api.recorder.DeviceCount(), func() (devicePage, error) { return api.firstDevices(&shared), nil })
+	start, found := slices.BinarySearchFunc(page.devices, q.after, devicePosition.compare)
+	if found {
+		start++
+	}
+	page.devices = page.devices[start:min(start+q.limit+1, len(page.devices))]
+	return page, err
+}
+
+// firstDevices scans the device log, with memory for two pages.
+func (api *clientAPI) firstDevices(q *deviceQuery) (page devicePage) {
+	var last *devicePosition // of a full page
+	trim := func() {
+		if slices.SortFunc(page.devices, devicePosition.compare); len(page.devices) > q.limit {
+			page.devices, last = page.devices[:q.limit+1], new(page.devices[q.limit])
 		}
-		api.recorder.EachDevice(func(d *recorder.Device) {
-			if !q.matches(api.server, d) {
-				return
-			}
-			page.total++
-			if at := q.position(d); at.compare(q.after) <= 0 || last != nil && at.compare(*last) > 0 {
-				return
-			}
-			if page.devices = append(page.devices, *d); len(page.devices) > 2*q.limit+1 {
-				trim()
-			}
-		})
-		trim()
-		return page, nil
+	}
+	api.recorder.EachDevice(func(d *recorder.Device) {
+		if !q.matches(api.server, d) {
+			return
+		}
+		page.total++
+		if at := q.position(d); last == nil || at.compare(*last) < 0 {
+			page.devices = append(page.devices, at)
+		}
+		if len(page.devices)/2 > q.limit {
+			trim()
+		}
 	})
+	trim()
+	return page
 }
 
 // listRecent is listClients with recent or problem.
@@ -168,7 +188,7 @@ type clientRow struct {
 
 // joinPages returns the rows after a cursor, and the next cursor unless they are the last. The lists are merged if the
 // sessions are in the order of their IDs, and otherwise the sessions come first.
-func joinPages(q *deviceQuery, cursor recentCursor, devices []recorder.Device, sessions mqtt.SessionPage, byID bool) (rows []clientRow, next *recentCursor) {
+func joinPages(q *deviceQuery, cursor recentCursor, devices []devicePosition, sessions mqtt.SessionPage, byID bool) (rows []clientRow, next *recentCursor) {
 	for i := range sessions.Sessions {
 		if s := &sessions.Sessions[i]; !cursor.SessionsDone && (!byID || s.ClientID > cursor.After.ClientID) {
 			rows = append(rows, clientRow{devicePosition{ClientID: s.ClientID}, s})
@@ -182,13 +202,14 @@ func joinPages(q *deviceQuery, cursor recentCursor, devices []recorder.Device, s
 	if moreSessions {
 		end.ClientID = sessions.Sessions[len(sessions.Sessions)-1].ClientID
 	}
-	for i := range devices {
-		if at := q.position(&devices[i]); !moreSessions || at.compare(end) <= 0 {
+	for _, at := range devices {
+		if !moreSessions || at.compare(end) <= 0 {
 			rows = append(rows, clientRow{position: at})
 		}
 	}
 	if byID {
 		slices.SortStableFunc(rows, func(a, b clientRow) int { return a.position.compare(b.position) })
+		rows = slices.CompactFunc(rows, func(a, b clientRow) bool { return a.position == b.position }) // it has connected since the scan
 	}
 	switch {
 	case len(rows) > q.limit:
@@ -233,6 +254,9 @@ func (c *clientView) addDevice(view tenantView, d *recorder.Device) {
 	c.LastMessageAt, c.Problem = format.OptionalTime(d.LastMessageAt), d.Problem
 	if !c.Connected {
 		c.DisconnectReason = d.Reason
+	}
+	if d.OperatorText != "" && !view.confined() {
+		c.Problem.Text = d.OperatorText
 	}
 	if c.Problem != nil && c.Problem.Topic != "" {
 		c.Problem.Topic = view.local(c.Problem.Topic)

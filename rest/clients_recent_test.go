@@ -8,9 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/apitypes"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/rest/internal/recorder"
 )
 
 // Whatever the mix of clients with and without a session, paging lists each once.
@@ -21,6 +23,7 @@ func TestRecentClientsArePaged(t *testing.T) {
 			s, random := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}), rand.New(rand.NewPCG(seed, 1))
 			h := newGmqtt(t, s)
 			var all, connected, gone []string
+			mqtttest.Dial(t, s, mqtttest.Login(TryPrefix+"1", "admin", "")).Close() // not a device
 			for i := range 12 {
 				id := fmt.Sprintf("c%02d", i)
 				c := mqtttest.Dial(t, s, mqtttest.Login(id, id, ""))
@@ -89,4 +92,14 @@ func TestClientWithoutSession(t *testing.T) {
 	a.expect("DELETE /clients/fan", "", 204, "")
 	deleted.ExpectDisconnect(packets.ErrAdministrativeAction)
 	a.expect("GET /clients?recent=true", "", 200, `"clients":[]`)
+}
+
+func TestOnlyOperatorsSeeTheDetailsOfARefusal(t *testing.T) {
+	t.Parallel()
+	for want, view := range map[string]tenantView{"details": {}, "code": {tenant: new(mqtt.Tenant)}} {
+		var c clientView
+		if c.addDevice(view, &recorder.Device{Problem: &apitypes.ClientProblem{Text: "code"}, OperatorText: "details"}); c.Problem.Text != want {
+			t.Errorf("got %q, want %q", c.Problem.Text, want)
+		}
+	}
 }

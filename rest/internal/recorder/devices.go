@@ -100,10 +100,14 @@ func newDeviceLog() *deviceLog {
 	}
 }
 
+// TestClientPrefix begins the IDs of the dashboard's test clients.
+const TestClientPrefix = "linnet-dashboard-"
+
 // isDevice excludes the broker's own clients, and names that are too long to be stored whole.
 func isDevice(cl *mqtt.Client) bool {
 	id, username := cl.ID(), cl.Username()
-	return cl.Conn() != nil && !strings.HasPrefix(id, mqtt.CollectorPrefix) && format.Truncate(id) == id && format.Truncate(username) == username
+	isOwn := cl.Conn() == nil || strings.HasPrefix(id, mqtt.CollectorPrefix) || strings.HasPrefix(cl.LocalID(), TestClientPrefix)
+	return !isOwn && format.Truncate(id) == id && format.Truncate(username) == username
 }
 
 func (l *deviceLog) connected(cl *mqtt.Client) {

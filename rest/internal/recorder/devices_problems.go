@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -26,7 +27,8 @@ const (
 // trouble holds a device's current failures. It is not stored, since a failure that matters recurs.
 type trouble struct {
 	refusals, disconnects streak
-	banned                bool // an operator has shut it out on purpose
+	refusal               string // the whole error of the last one
+	banned                bool   // an operator has shut it out on purpose
 }
 
 // streak counts failures that are at most problemTime apart.
@@ -45,7 +47,7 @@ func (s *streak) add(reason string, at time.Time) {
 
 func (t *trouble) loggedIn() {
 	if t != nil {
-		t.refusals, t.banned = streak{}, false
+		t.refusals, t.refusal, t.banned = streak{}, "", false
 	}
 }
 
@@ -58,8 +60,12 @@ func (d *device) ensureTrouble() *trouble {
 
 func (d *device) countRefusal(err error, at time.Time) {
 	t := d.ensureTrouble()
-	t.banned = errors.Is(err, packets.ErrBanned)
+	t.banned, t.refusal = errors.Is(err, packets.ErrBanned), textfile.Excerpt(fmt.Sprint(err), 200)
 	t.refusals.add(causeOf(err), at)
+}
+
+func (t *trouble) refusedText(reason string) string {
+	return fmt.Sprintf("refused %d times: %s", t.refusals.count, reason)
 }
 
 // countDisconnect counts a connection that has failed early. Any other ends the streak.
@@ -79,7 +85,7 @@ func (d *device) connectionProblem(now, startedAt time.Time) *apitypes.ClientPro
 	case t.banned:
 		return nil
 	case t.refusals.count >= repeatedRefusals && now.Sub(t.refusals.last) < problemTime:
-		return &apitypes.ClientProblem{Kind: apitypes.ProblemRefused, At: t.refusals.last, Text: fmt.Sprintf("refused %d times: %s", t.refusals.count, t.refusals.reason)}
+		return &apitypes.ClientProblem{Kind: apitypes.ProblemRefused, At: t.refusals.last, Text: t.refusedText(t.refusals.reason)}
 	case t.disconnects.count >= repeatedDisconnects && now.Sub(t.disconnects.last) < lastingTime:
 		return &apitypes.ClientProblem{Kind: apitypes.ProblemFlapping, At: t.disconnects.last, Text: fmt.Sprintf("disconnected %d times in a row: %s", t.disconnects.count, t.disconnects.reason)}
 	}

@@ -12,6 +12,9 @@ type Device struct {
 	ClientID, Username string
 	LastMessageAt      time.Time
 	Problem            *apitypes.ClientProblem
+	// OperatorText is Problem.Text with the details of a refusal, which can concern a backend or another tenant. Only Recorder.Device
+	// sets it, and only for that kind of problem.
+	OperatorText string
 	// These describe the last connection of an offline client, and are zero while it is connected.
 	LeftAt           time.Time
 	Protocol, Reason string
@@ -34,7 +37,17 @@ func (r *Recorder) Device(clientID string) (v Device, ok bool) {
 	if d == nil {
 		return v, false
 	}
-	return r.devices.viewLocked(d, now, messageProblem(&drops, now)), true
+	if v = r.devices.viewLocked(d, now, messageProblem(&drops, now)); v.Problem != nil && v.Problem.Kind == apitypes.ProblemRefused {
+		v.OperatorText = d.trouble.refusedText(d.trouble.refusal)
+	}
+	return v, true
+}
+
+// DeviceCount returns the number of entries, including those of connected clients.
+func (r *Recorder) DeviceCount() int {
+	r.devices.mu.Lock()
+	defer r.devices.mu.Unlock()
+	return len(r.devices.devices)
 }
 
 // EachDevice calls visit for the clients that are offline or have a problem, in no particular order. visit must not keep

@@ -41,7 +41,7 @@ const (
 	// With fewer sessions, every result is fresh.
 	ManySessions = 10_000
 	SharedFor    = time.Second
-	// MaximumShared limits the cached results. Each is a page of at most 1000 entries.
+	// MaximumShared limits the cached results. Each is a page of at most 1000 entries, or a list of client IDs.
 	MaximumShared = 32
 )
 
@@ -80,10 +80,22 @@ func Run[T any](ctx context.Context, l *Limiter, key any, share bool, query func
 	if !share {
 		return runExclusive(ctx, l, query)
 	}
+	return runShared(ctx, l, key, MaximumAge(l.server.SessionCount()), query)
+}
+
+// RunOver is like Run for a query that visits a number of entries other than sessions.
+func RunOver[T any](ctx context.Context, l *Limiter, key any, entries int, query func() (T, error)) (T, error) {
+	if entries < ManySessions {
+		return runExclusive(ctx, l, query)
+	}
+	return runShared(ctx, l, key, MaximumAge(entries), query)
+}
+
+func runShared[T any](ctx context.Context, l *Limiter, key any, age time.Duration, query func() (T, error)) (T, error) {
 	result, first := l.join(key)
 	if first {
 		func() {
-			defer l.finish(key, result)
+			defer l.finish(key, result, age)
 			// Other requests wait for this scan too, so it is not canceled with this request.
 			result.value, result.err = runExclusive(context.WithoutCancel(ctx), l, query)
 		}()
@@ -136,8 +148,8 @@ func (l *Limiter) join(key any) (result *sharedResult, first bool) {
 	return result, true
 }
 
-// finish wakes the waiters. It drops the result after MaximumAge, or immediately if it is an error.
-func (l *Limiter) finish(key any, result *sharedResult) {
+// finish wakes the waiters. It drops the result at the given age, or immediately if it is an error.
+func (l *Limiter) finish(key any, result *sharedResult, age time.Duration) {
 	close(result.done)
 	if result.err != nil {
 		l.forget(key, result)
@@ -146,7 +158,7 @@ func (l *Limiter) finish(key any, result *sharedResult) {
 	l.mu.Lock()
 	result.finished = time.Now()
 	l.mu.Unlock()
-	time.AfterFunc(MaximumAge(l.server.SessionCount()), func() { l.forget(key, result) })
+	time.AfterFunc(age, func() { l.forget(key, result) })
 }
 
 func (l *Limiter) forget(key any, result *sharedResult) {
