@@ -272,14 +272,14 @@ func parseACL(name string, text []byte) ([]*aclRule, error) {
 		where := fmt.Sprintf("%s:%d", name, n)
 		rule, err := parseACLLine(line)
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", where, err))
+			wrong = append(wrong, &textfile.Error{File: name, Line: n, Err: err})
 			continue
 		}
 		rule.where, rule.text = where, line
 		rules = append(rules, rule)
 	}
 	if err := scanner.Err(); err != nil {
-		wrong = append(wrong, fmt.Errorf("%s:%d: %w", name, n+1, err))
+		wrong = append(wrong, &textfile.Error{File: name, Line: n + 1, Err: err})
 	}
 	return rules, errors.Join(wrong...)
 }

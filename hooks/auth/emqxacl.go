@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/erlang"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/topics"
@@ -53,7 +54,7 @@ func parseEMQXACL(name string, text []byte) (all []*aclRule, err error) {
 	for _, form := range forms {
 		rule := &aclRule{where: fmt.Sprintf("%s:%d", name, form.Line), text: erlang.Format(form.Term), emqx: new(emqxRule)}
 		if err := rule.parseTerm(form.Term); err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", rule.where, err))
+			wrong = append(wrong, &textfile.Error{File: name, Line: form.Line, Err: err})
 			continue
 		}
 		all = append(all, rule)

@@ -61,7 +61,7 @@ func (f *fileState) changed() bool { return f.watch.Settled(time.Time{}) }
 // readWhole reads a file that is expected to be small.
 func readWhole(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory", path)
+		return nil, textfile.About(fmt.Errorf("%s is a directory", path), path)
 	}
 	return textfile.ReadPEM(path) // the parser decodes it
 }

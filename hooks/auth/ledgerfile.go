@@ -28,7 +28,7 @@ func parseLedger(name string, data []byte) (*Ledger, error) {
 		err = l.validate()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, textfile.About(fmt.Errorf("%s: %w", name, err), name)
 	}
 	return l, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -23,7 +24,7 @@ type LedgerSource struct {
 // NewLedger creates a Source from a ledger, which is copied. name identifies it in errors and explanations.
 func NewLedger(name string, l *Ledger) (*LedgerSource, error) {
 	if err := l.validate(); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, textfile.About(fmt.Errorf("%s: %w", name, err), name)
 	}
 	s := &LedgerSource{name: name}
 	s.rules.Store(compileLedger(name, l))

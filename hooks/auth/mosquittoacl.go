@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/internal/topictemplate"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -59,7 +60,7 @@ func parseMosquittoACL(name string, text []byte) ([]*aclRule, error) {
 		rule, err := mosquittoRule(word, strings.TrimSpace(rest))
 		switch {
 		case err != nil:
-			wrong = append(wrong, fmt.Errorf("%s: %w", where, err))
+			wrong = append(wrong, &textfile.Error{File: name, Line: n, Err: err})
 		case word == "user":
 			user = strings.TrimSpace(rest)
 		case word == "pattern":

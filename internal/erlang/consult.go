@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // Form is a term of a file, and the line on which it begins.
@@ -27,7 +29,7 @@ func Consult(name, text string) ([]Form, error) {
 			p.line, err = line, errors.New("missing period after this term")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", name, p.line, err)
+			return nil, &textfile.Error{File: name, Line: p.line, Err: err}
 		}
 		all = append(all, Form{term, line})
 	}

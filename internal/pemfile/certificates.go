@@ -37,12 +37,12 @@ func Authorities(file string) (all []*x509.Certificate, err error) {
 		}
 		c, err := x509.ParseCertificate(b.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("load CA certificates: %s: certificate %d: %w", file, len(all)+1, err)
+			return nil, textfile.About(fmt.Errorf("load CA certificates: %s: certificate %d: %w", file, len(all)+1, err), file)
 		}
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load CA certificates: %s contains no PEM certificate", file)
+		return nil, textfile.About(fmt.Errorf("load CA certificates: %s contains no PEM certificate", file), file)
 	}
 	return all, nil
 }
@@ -68,7 +68,7 @@ func AuthoritiesIn(path string) ([]*x509.Certificate, error) {
 		all = append(all, some...)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load CA certificates: %s contains no files with hashed names; create them with openssl rehash %s", path, path)
+		return nil, textfile.About(fmt.Errorf("load CA certificates: %s contains no files with hashed names; create them with openssl rehash %s", path, path), path)
 	}
 	return all, nil
 }

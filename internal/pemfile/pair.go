@@ -24,7 +24,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		err = fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, diagnose(chain, key, err))
+		err = textfile.About(fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, diagnose(chain, key, err)), certFile, keyFile)
 	}
 	return pair, err
 }

@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 )
 
-// Error reports a line of a file that is not valid UTF-8.
+// Error reports what is wrong with a line of a file. This package returns it for invalid UTF-8.
 type Error struct {
 	File string
 	Line int // 1-based
@@ -31,6 +31,18 @@ func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line,
 
 // Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }
+
+// FilesError identifies the files that an error is about, whose message already names them.
+type FilesError struct {
+	error
+	Files []string
+}
+
+// Unwrap returns the underlying error.
+func (e FilesError) Unwrap() error { return e.error }
+
+// About returns a FilesError.
+func About(err error, files ...string) error { return FilesError{err, files} }
 
 // Read returns the text of a file as Decode does. An error about the file itself
 // has its full path.

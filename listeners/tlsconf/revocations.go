@@ -29,13 +29,13 @@ func loadCRLs(file string, authorities []*x509.Certificate, fromIntermediates bo
 			err = l.findSigner(authorities)
 		}
 		if err != nil && (!fromIntermediates || !errors.Is(err, errUnknownIssuer)) {
-			return nil, fmt.Errorf("load revocation list: %s: list %d: %w", file, i+1, err)
+			return nil, textfile.About(fmt.Errorf("load revocation list: %s: list %d: %w", file, i+1, err), file)
 		}
 		issuer := string(l.signed.RawIssuer)
 		all[issuer] = append(all[issuer], l)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("load revocation list: %s contains no CRL in PEM or DER format", file)
+		return nil, textfile.About(fmt.Errorf("load revocation list: %s contains no CRL in PEM or DER format", file), file)
 	}
 	return all, nil
 }

@@ -123,7 +123,7 @@ func ValidUsername(name string) error {
 // readFile reads a password file whole, if it is not absurdly large.
 func readFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && (info.IsDir() || info.Size() > maxFile) {
-		return nil, fmt.Errorf("password file %s is a directory or is larger than %d MiB", path, maxFile>>20)
+		return nil, textfile.About(fmt.Errorf("password file %s is a directory or is larger than %d MiB", path, maxFile>>20), path)
 	}
 	text, err := textfile.Read(path)
 	if e, ok := errors.AsType[*textfile.Error](err); ok {

@@ -36,9 +36,8 @@ func (f inputFile) isMissing() bool {
 
 // causes reports whether the file is missing and an error is about it.
 func (f inputFile) causes(err error) bool {
-	return f.isMissing() && slices.ContainsFunc(errorsIn(err), func(e error) bool {
-		failed, ok := e.(*fs.PathError) //nolint:errorlint // errorsIn has unwrapped it
-		return ok && filepath.Base(failed.Path) == filepath.Base(f.name)
+	return f.isMissing() && slices.ContainsFunc(ErrorsIn[*fs.PathError](err), func(failed *fs.PathError) bool {
+		return filepath.Base(failed.Path) == filepath.Base(f.name)
 	})
 }
 

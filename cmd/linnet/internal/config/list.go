@@ -120,6 +120,11 @@ func (c *Config) FileIsEmpty() bool {
 // ErrEmptyFile is the error for a configuration file that had content before.
 var ErrEmptyFile = errors.New("the configuration file is empty; restore it, or write a comment in it to use the defaults")
 
+// EmptyFileError returns ErrEmptyFile for the file that c is from.
+func (c *Config) EmptyFileError() error {
+	return Problem{At: c.SourceFile(), Text: ErrEmptyFile.Error(), cause: ErrEmptyFile}
+}
+
 // Read reads the list from the file that c is from. raw is the whole file.
 func (l List) Read(c *Config) (text *ListText, raw []byte, err error) {
 	if raw, err = c.ReadFile(); err != nil {

@@ -41,6 +41,9 @@ type Problem struct {
 	cause error // may be nil
 }
 
+// Place returns where the setting was given.
+func (p Problem) Place() Place { return p.place }
+
 // Unwrap returns the cause, if it is another error.
 func (p Problem) Unwrap() error { return p.cause }
 
@@ -72,30 +75,45 @@ func (ps Problems) Error() string {
 	return b.String()
 }
 
+// Unwrap returns the problems.
+func (ps Problems) Unwrap() (all []error) {
+	for _, p := range ps {
+		all = append(all, p)
+	}
+	return all
+}
+
+// Reworded returns an error that wraps another, but has its own message.
+func Reworded(err error, text string) error { return rewordedError{err, text} }
+
+type rewordedError struct {
+	err  error
+	text string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.err }
+
 type joinedErrors interface{ Unwrap() []error }
 
-// errorsIn returns an error and all that it wraps.
-func errorsIn(err error) (all []error) {
+// ErrorsIn is like errors.AsType, but returns all matches.
+func ErrorsIn[E error](err error) (all []E) {
 	for ; err != nil; err = errors.Unwrap(err) {
-		switch e := err.(type) { //nolint:errorlint // it visits the whole tree
-		case Problems:
-			for _, p := range e {
-				all = append(all, errorsIn(p)...)
-			}
-		case joinedErrors:
-			for _, one := range e.Unwrap() {
-				all = append(all, errorsIn(one)...)
+		if e, ok := err.(E); ok { //nolint:errorlint // it visits the whole tree
+			all = append(all, e)
+		}
+		if joined, ok := err.(joinedErrors); ok {
+			for _, one := range joined.Unwrap() {
+				all = append(all, ErrorsIn[E](one)...)
 			}
 		}
-		all = append(all, err)
 	}
 	return all
 }
 
 // StoredCauses returns the IDs of the stored changes that an error is about.
 func StoredCauses(err error) (ids []string) {
-	for _, e := range errorsIn(err) {
-		p, _ := e.(Problem) //nolint:errorlint // errorsIn has unwrapped it
+	for _, p := range ErrorsIn[Problem](err) {
 		if id, ok := strings.CutPrefix(p.place.File, StoredPlace); ok {
 			ids = append(ids, id)
 		}
@@ -106,10 +124,16 @@ func StoredCauses(err error) (ids []string) {
 // maxProblemText limits the text of a problem, in bytes: a value that is wrong may be a whole file.
 const maxProblemText = 3000
 
-// Add records a problem.
+// Add records a problem. An error among the arguments becomes its cause.
 func (ps *Problems) Add(at Place, key, format string, args ...any) {
 	text := textfile.Excerpt(fmt.Sprintf(format, args...), maxProblemText)
-	*ps = append(*ps, Problem{At: at.String(), Key: key, Text: text, place: at})
+	p := Problem{At: at.String(), Key: key, Text: text, place: at}
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			p.cause = err
+		}
+	}
+	*ps = append(*ps, p)
 }
 
 // Err returns the problems as an error in the order of the file, nil if there

@@ -43,10 +43,10 @@ func (s Secret) Reveal() (string, error) {
 	}
 	one, more, _ := strings.Cut(strings.TrimSuffix(string(text), "\n"), "\n")
 	if more != "" {
-		return "", fmt.Errorf("read secret: %s has more than one line; it must contain only the secret", s.file)
+		return "", textfile.About(fmt.Errorf("read secret: %s has more than one line; it must contain only the secret", s.file), s.file)
 	}
 	if one == "" {
-		return "", fmt.Errorf("read secret: %s is empty; it must contain the secret", s.file)
+		return "", textfile.About(fmt.Errorf("read secret: %s is empty; it must contain the secret", s.file), s.file)
 	}
 	return one, nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -192,13 +191,16 @@ func AsInputError(err error, edits []StoredChange) error {
 	if err == nil {
 		return nil
 	}
-	text := err.Error()
-	for _, s := range edits {
-		replacement := ""
-		if l := List(s.Key); slices.Contains(Lists, l) {
-			replacement = "the " + l.Noun() + "$1"
+	var positions []string
+	for _, p := range ErrorsIn[Problem](err) {
+		switch i := slices.IndexFunc(edits, func(s StoredChange) bool { return p.place.File == StoredPlace+s.ID() }); {
+		case i < 0, p.place.Line == 0:
+		case slices.Contains(Lists, List(edits[i].Key)):
+			p.place.File = "the " + List(edits[i].Key).Noun()
+			positions = append(positions, p.At+": ", p.place.String()+": ")
+		default:
+			positions = append(positions, p.At+": ", "")
 		}
-		text = regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(StoredPlace+s.ID(), ""))+`(:\d+:\d+: )`).ReplaceAllString(text, replacement)
 	}
-	return errors.New(text)
+	return Reworded(err, strings.NewReplacer(positions...).Replace(err.Error()))
 }

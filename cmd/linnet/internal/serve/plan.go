@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
 // plan is the result of preparing components for an instance.
@@ -64,18 +66,9 @@ func (p *plan) fail(key string, err error) {
 		return
 	}
 	for line := range strings.SplitSeq(err.Error(), "\n") {
-		p.report(p.config.KeyError(key, errorLine{line, err}))
+		p.report(p.config.KeyError(key, config.Reworded(err, line)))
 	}
 }
-
-// errorLine is one line of an error.
-type errorLine struct {
-	text string
-	of   error
-}
-
-func (e errorLine) Error() string { return e.text }
-func (e errorLine) Unwrap() error { return e.of }
 
 func (p *plan) warn(key, format string, args ...any) {
 	p.warnings = append(p.warnings, key+": "+fmt.Sprintf(format, args...))

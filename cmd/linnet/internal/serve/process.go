@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -132,7 +131,7 @@ func guarded(load func() (*config.Config, error)) func() (*config.Config, error)
 		}
 		if last != nil && !last.FileIsEmpty() && cfg.FileIsEmpty() {
 			if hasHistory := revisions.StampOf(last.Text()) != "" && cfg.DataDir == last.DataDir && !inCluster(last); !hasHistory {
-				return nil, fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
+				return nil, cfg.EmptyFileError()
 			}
 		}
 		last = cfg

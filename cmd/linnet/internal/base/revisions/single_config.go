@@ -92,7 +92,7 @@ func (h ConfigHistory) Changes(cfg *config.Config, stored config.StoredChanges) 
 	}
 	p, err := h.read(cfg.Text(), stored)
 	if errors.Is(err, ErrEmptied) {
-		err = fmt.Errorf("%s: %w", cfg.SourceFile(), config.ErrEmptyFile)
+		err = cfg.EmptyFileError()
 	}
 	return p.stored, err
 }

@@ -1,21 +1,23 @@
 package commands
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
-	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // withInstallationHint adds the remedy to an error that is caused by how the container image or the systemd unit runs
-// the program. It examines the text, because many errors are collected as text.
+// the program.
 func withInstallationHint(err error, in config.Installation, args []string) error {
 	if err == nil || in.DataDir == "" {
 		return err
 	}
-	denied, readOnly := strings.Contains(err.Error(), "permission denied"), strings.Contains(err.Error(), "read-only file system")
+	denied, readOnly := errors.Is(err, fs.ErrPermission), errors.Is(err, syserr.EROFS)
 	inImage, user := in.ImageRoot != "", fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid())
 	var hint string
 	switch {

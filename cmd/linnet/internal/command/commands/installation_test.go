@@ -2,6 +2,7 @@ package commands
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/syserr"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -115,19 +117,23 @@ func TestInstallationHints(t *testing.T) {
 	imageWith(t, "mosquitto/config/a")
 	mosquitto, image, unit := config.InstallationOf(os.Environ()), config.Installation{DataDir: "/data", ImageRoot: t.TempDir()}, config.Installation{DataDir: "/d"}
 	for _, tt := range []struct {
-		in                 config.Installation
-		command, err, want string
+		in      config.Installation
+		command string
+		err     error
+		want    string
 	}{
-		{config.Installation{}, "serve", "permission denied", ""},
-		{image, "serve", "address already in use", ""},
-		{image, "serve", "permission denied", "chown -R"},
-		{image, "serve", "read-only file system", "writable volume"},
-		{image, "/usr/sbin/mosquitto", "unknown command", "remove the container's command"},
-		{mosquitto, "serve", "permission denied", "--user 1883:1883"},
-		{unit, "serve", "permission denied", "install -d"},
-		{unit, "serve", "read-only file system", "ReadWritePaths="},
+		{config.Installation{}, "serve", fs.ErrPermission, ""},
+		{image, "serve", errors.New("the remote server says: permission denied"), ""},
+		{image, "serve", fs.ErrPermission, "chown -R"},
+		{image, "serve", syserr.EROFS, "writable volume"},
+		{image, "/usr/sbin/mosquitto", errors.New("unknown command"), "remove the container's command"},
+		{mosquitto, "serve", fs.ErrPermission, "--user 1883:1883"},
+		{unit, "serve", fs.ErrPermission, "install -d"},
+		{unit, "serve", syserr.EROFS, "ReadWritePaths="},
 	} {
-		_, hint, _ := strings.Cut(withInstallationHint(errors.New(tt.err), tt.in, []string{tt.command}).Error(), "hint:")
+		var problems config.Problems
+		problems.Add(config.Place{}, "data_dir", "%v", tt.err)
+		_, hint, _ := strings.Cut(withInstallationHint(problems, tt.in, []string{tt.command}).Error(), "hint:")
 		if !strings.Contains(hint, tt.want) || tt.want == "" && hint != "" {
 			t.Errorf("%v: got %q", tt, hint)
 		}

@@ -68,7 +68,7 @@ func (s *Setup) passwords() (admin, demo, source string, err error) {
 		text, err := textfile.Read(s.PasswordFile)
 		line, _, _ := strings.Cut(string(text), "\n")
 		if admin = strings.TrimRight(line, " \t\r"); admin == "" && err == nil {
-			err = fmt.Errorf("%s: the first line is empty; put the administrator's password there", s.PasswordFile)
+			err = textfile.About(fmt.Errorf("%s: the first line is empty; put the administrator's password there", s.PasswordFile), s.PasswordFile)
 		}
 		return admin, "", s.PasswordFile, err
 	case admin != "" && len(admin) < shortest:

@@ -19,14 +19,14 @@ func parseFile(name string, raw []byte) (object, error) {
 		return nil, err
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, fmt.Errorf("%s is empty; restore it, or delete it to start with a new administrator", name)
+		return nil, textfile.About(fmt.Errorf("%s is empty; restore it, or delete it to start with a new administrator", name), name)
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(struct{}))); ok {
-		return nil, fmt.Errorf("%s:%d: not valid JSON: %w", name, 1+bytes.Count(text[:syntax.Offset], []byte("\n")), syntax)
+		return nil, &textfile.Error{File: name, Line: 1 + bytes.Count(text[:syntax.Offset], []byte("\n")), Err: fmt.Errorf("not valid JSON: %w", syntax)}
 	}
 	file := parseObject(text)
 	if file["clients"] == nil && file["groups"] == nil && file["roles"] == nil && file["defaultaclaccess"] == nil {
-		return nil, fmt.Errorf("%s is not a dynamic security file: it has no clients, groups, roles or defaultACLAccess", name)
+		return nil, textfile.About(fmt.Errorf("%s is not a dynamic security file: it has no clients, groups, roles or defaultACLAccess", name), name)
 	}
 	return file, nil
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -91,7 +92,7 @@ func (s *Setup) importFile(ctx context.Context, db *userdb.DB, raw []byte) error
 			tx.SetMarker(indexMarker, int64(file.number("changeindex", 0))-committed))
 	})
 	if err != nil {
-		return fmt.Errorf("%s: %w; nothing was imported", s.File, err)
+		return textfile.About(fmt.Errorf("%s: %w; nothing was imported", s.File, err), s.File)
 	}
 	s.Logger.Info("imported dynamic security file; from now on, changes are stored only in the user database", "file", s.File,
 		"users", p.Created.Users, "groups", p.Created.Groups, "roles", p.Created.Roles, "replaced", p.Replaced.Users+p.Replaced.Groups+p.Replaced.Roles)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/suggest"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 // jsonFile is a JSON text whose errors are reported by file and line.
@@ -33,7 +34,7 @@ type jsonMember struct {
 func (f *jsonFile) errorAt(offset int64, format string, args ...any) error {
 	offset = min(offset, int64(len(f.text)))
 	line := 1 + bytes.Count(f.text[:offset], []byte("\n"))
-	return fmt.Errorf("%s:%d: %w", f.name, line, fmt.Errorf(format, args...))
+	return &textfile.Error{File: f.name, Line: line, Err: fmt.Errorf(format, args...)}
 }
 
 // object reads the members of the object at text[from:], after which there is

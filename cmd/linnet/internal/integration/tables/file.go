@@ -21,12 +21,12 @@ var (
 // readFile reads JSON if the file begins like JSON, else CSV.
 func readFile(c *config.Table) (*rows, error) {
 	if info, err := os.Stat(c.File); err == nil && info.Size() > maxBytes {
-		return nil, fmt.Errorf("%s: %w", c.File, errLarge)
+		return nil, textfile.About(fmt.Errorf("%s: %w", c.File, errLarge), c.File)
 	}
 	extension := strings.ToLower(filepath.Ext(c.File))
 	text, err := textfile.Read(c.File)
 	if _, isBinary := errors.AsType[*textfile.Error](err); isBinary && slices.Contains([]string{".xlsx", ".xls", ".ods", ".numbers"}, extension) {
-		return nil, fmt.Errorf("%s: %w", c.File, errWorkbook)
+		return nil, textfile.About(fmt.Errorf("%s: %w", c.File, errWorkbook), c.File)
 	} else if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func readFile(c *config.Table) (*rows, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.File, err)
+		return nil, textfile.About(fmt.Errorf("%s: %w", c.File, err), c.File)
 	}
 	return found, nil
 }

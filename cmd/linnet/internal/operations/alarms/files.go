@@ -1,17 +1,21 @@
 package alarms
 
 import (
+	"cmp"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/retry"
+	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -144,21 +148,45 @@ func (f *Files) read(all bool) {
 	f.found = found
 }
 
-var lineNumber = regexp.MustCompile(`^:\d+`)
-
-// locate returns the files and lines that an error mentions. The error itself may quote a secret, and alarms
+// locate returns the files and lines that an error is about. The error itself may quote a secret, and alarms
 // are published under $SYS.
 func (f *Files) locate(err error) string {
 	var places []string
+	lines := map[string]int{}
+	for _, e := range config.ErrorsIn[error](err) {
+		files, line := positionOf(e)
+		for _, file := range files {
+			lines[file] = cmp.Or(lines[file], line)
+		}
+	}
 	for _, path := range f.paths {
-		if _, after, ok := strings.Cut(err.Error(), path); ok {
-			places = append(places, path+lineNumber.FindString(after))
+		if line, found := lines[path]; line > 0 {
+			places = append(places, fmt.Sprintf("%s:%d", path, line))
+		} else if found {
+			places = append(places, path)
 		}
 	}
 	if places == nil {
 		return "the configuration or a file that it names"
 	}
 	return strings.Join(places, ", ")
+}
+
+// positionOf does not unwrap an error. The line is 0 if it is unknown.
+func positionOf(err error) (files []string, line int) {
+	switch e := err.(type) { //nolint:errorlint // the caller visits the whole tree
+	case config.Problem:
+		return []string{cmp.Or(e.Place().File, e.At)}, e.Place().Line
+	case *textfile.Error:
+		return []string{e.File}, e.Line
+	case *passwd.Error:
+		return []string{e.File}, e.Line
+	case *fs.PathError:
+		return []string{e.Path}, 0
+	case textfile.FilesError:
+		return e.Files, 0
+	}
+	return nil, 0
 }
 
 func (f *Files) state() fileState {

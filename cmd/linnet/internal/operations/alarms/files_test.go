@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/textfile"
 )
 
 func TestFiles(t *testing.T) {
@@ -42,7 +43,7 @@ func TestFiles(t *testing.T) {
 			Check: func(*config.Config) error {
 				checks.Add(1)
 				if text, _ := os.ReadFile(acl); len(text) > 0 {
-					return fmt.Errorf("%s:7: invalid line %s", acl, text)
+					return &textfile.Error{File: acl, Line: 7, Err: fmt.Errorf("invalid line %s", text)}
 				}
 				return nil
 			},

@@ -262,7 +262,7 @@ func (c *Configuration) validateLocked(cfg *config.Config, e *entry) (*config.Co
 		err = certificates.CheckCRLsAdvance(before, next)
 	}
 	if err != nil {
-		return nil, errors.New(strings.NewReplacer(originals...).Replace(err.Error()))
+		return nil, config.Reworded(err, strings.NewReplacer(originals...).Replace(err.Error()))
 	}
 	return next, nil
 }
