@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"strings"
@@ -24,6 +25,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/internal/health"
 	"github.com/linnetmq/linnet/hooks/storage/internal/space"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/syserr"
 )
 
 // Badger refuses keys with a prefix of its own, so all of ours get one too.
@@ -121,6 +123,11 @@ func openDB(o Options) (db *badger.DB, err error) {
 func openError(dir string, err error) error {
 	if strings.Contains(err.Error(), "Another process is using") || strings.Contains(err.Error(), "directory lock") {
 		return fmt.Errorf("open store: %s is in use by this or another linnet process; stop that process or choose another directory: %w", dir, kv.ErrLocked)
+	}
+	for _, cause := range []error{fs.ErrPermission, syserr.EROFS} { // Badger keeps only their text
+		if before, found := strings.CutSuffix(err.Error(), cause.Error()); found {
+			err = fmt.Errorf("%s%w", before, cause)
+		}
 	}
 	return fmt.Errorf("open store %s: %w", dir, damage(dir, nil, err))
 }
