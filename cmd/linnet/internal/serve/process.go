@@ -134,7 +134,7 @@ func guarded(load func() (*config.Config, error)) func() (*config.Config, error)
 				return nil, cfg.EmptyFileError()
 			}
 		}
-		last = cfg
+		last = new(*cfg) // a reload modifies cfg
 		return cfg, err
 	}
 }
