@@ -99,19 +99,27 @@ func (k *keptConnection) expectAllRetained() {
 func (s *session) refreshRetained(k *keptConnection) {
 	newest := s.server.awaited.position.seq
 	k.ticket.retainedSeq = min(k.ticket.retainedSeq, newest)
-	if s.lost.Load() != nil || !s.backlog.idle() || s.awaitsEarlierAcks() {
+	if s.lost.Load() != nil || s.isCatchingUp() {
 		newest = seqAtStart
 	}
-	s.subscriptions.all(func(sub *subscription) {
-		_, filter, shared := topics.SplitShare(sub.plain())
-		if k.ticket.retainedSeq < newest && !shared && sub.retainHandling != 2 {
-			cur := newCursor(sub, filter)
-			cur.refresh, cur.oldest, cur.newest = true, k.ticket.retainedSeq, newest
-			s.cursors.add(&cur, &s.subscriptions)
-		}
-	})
+	s.subscriptions.all(func(sub *subscription) { s.addRefresh(sub, k.ticket.retainedSeq, newest) })
 	if len(s.cursors) > 0 || s.queue.qos0 > 0 {
 		k.confirmRetainedAfter(confirmDelivered)
+	}
+}
+
+// isCatchingUp reports whether a resumed connection's QoS 1 and 2 messages are being queued, so that those with QoS 0
+// overtake them. s.mu is held.
+func (s *session) isCatchingUp() bool {
+	return s.backlog.resumed && (!s.backlog.idle() || s.awaitsEarlierAcks())
+}
+
+// addRefresh sends a subscription the retained messages after oldest and up to newest, once the queue is empty. s.mu is held.
+func (s *session) addRefresh(sub *subscription, oldest, newest uint64) {
+	if _, filter, shared := topics.SplitShare(sub.plain()); oldest < newest && !shared && sub.retainHandling != 2 {
+		cur := newCursor(sub, filter)
+		cur.refresh, cur.oldest, cur.newest = true, oldest, newest
+		s.cursors.add(&cur, &s.subscriptions)
 	}
 }
 

@@ -71,6 +71,9 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 	if cur != nil {
 		sess.client.kept().expectAllRetained()
 	}
+	if sub.qos > 0 && sess.isCatchingUp() {
+		sess.addRefresh(sub, sub.newest, seqAtStart)
+	}
 	if !sub.repeats(old) || cur.isStored() || sub.replay != nil || old.replay != nil {
 		sess.backlog.confirmed.invalidate()
 	}

@@ -480,3 +480,21 @@ func TestLimitsExtendWhileResumesProgress(t *testing.T) {
 		wills.Ping() // fails if there is a Will
 	})
 }
+
+// The QoS 1 value is queued behind what the failover has left, and the QoS 0 value overtakes it.
+func TestSubscriptionAfterAResumeEndsWithTheCurrentValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.Durable)
+		c.elect()
+		client := c.dialAt(0, device("c", 60))
+		client.Subscribe("jobs", 1)
+		c.leader.Publish("jobs", []byte("job"), false, 1)
+		job := mqtttest.Expect[*packets.Publish](client)
+		c.failOver()
+		client.Subscribe("state", 1)
+		c.leader.Publish("state", []byte("old"), true, 1)
+		c.leader.Publish("state", []byte("new"), true, 0)
+		client.Send(&packets.Puback{PacketID: job.PacketID})
+		expect(t, client, "new", "job", "old", "new")
+	})
+}
