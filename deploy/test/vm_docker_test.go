@@ -27,7 +27,8 @@ func newDocker(t *testing.T) *shell {
 // TestVMFirstRun follows the README to a dashboard login and a connected device.
 func TestVMFirstRun(t *testing.T) {
 	s := newDocker(t)
-	s.run(strings.Replace(s.manual("README.md", "Linnet", 2), " -it ", " -dit ", 1))
+	_, dockerRun, _ := strings.Cut(s.manual("README.md", "Linnet", 2), "\n") // the image is loaded already
+	s.run(strings.Replace(dockerRun, " -it ", " -dit ", 1))
 	banner := s.await("docker logs linnet | grep 'new password'")
 	password := regexp.MustCompile(`new password (\w+)`).FindStringSubmatch(banner)[1]
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
