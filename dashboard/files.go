@@ -106,7 +106,7 @@ func manualRedirect(path string) string {
 		return ""
 	}
 	up := ""
-	if _, name, nested := strings.Cut(source, "/"); nested {
+	if _, name, nested := strings.Cut(source, "/"); nested { //arch:ok not a topic
 		up, source = "../", name
 	}
 	page := source + ".html"
