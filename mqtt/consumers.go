@@ -370,14 +370,18 @@ var errWorkerQoS0 = protocolErrorf(packets.ErrImplementationSpecific, "the worke
 
 // grantShared returns the QoS that the session is granted for a full filter with $share. A consumer group refuses QoS 0,
 // which would empty its queue without acknowledgments and must not be raised [MQTT-3.8.4-8]. QoS 2 binds a message to one
-// session, so it is granted only if that session is stored, and no order depends on it.
+// session, so it is granted only if that session can hold it, and no order depends on it.
 func (s *session) grantShared(filter string, qos byte) (byte, error) {
 	switch q := s.server.shares.find(s.scoped(filter)).declaredQueue(); {
 	case q == nil:
 	case qos == 0:
 		return 0, errWorkerQoS0
-	case s.backlog == nil || q.isOrdered():
+	case !s.canHoldQoS2() || q.isOrdered():
 		return 1, nil
 	}
 	return qos, nil
 }
+
+// canHoldQoS2 reports whether the session outlives both a crash and its connection. The clean session of a kept connection
+// is stored too, but ends with that connection.
+func (s *session) canHoldQoS2() bool { return s.backlog != nil && s.durable() }

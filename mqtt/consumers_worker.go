@@ -113,7 +113,7 @@ func (w *worker) fits(m *heldMessage) bool {
 // qosFor returns the QoS at which the worker gets a message [MQTT-3.8.4-8]. See session.grantShared for QoS 2, which may
 // have been granted before the group was declared.
 func (w *worker) qosFor(m *heldMessage) byte {
-	if qos := min(m.msg.QoS, w.sub.qos); qos < 2 || w.session.backlog != nil && !m.lane.keyed {
+	if qos := min(m.msg.QoS, w.sub.qos); qos < 2 || w.session.canHoldQoS2() && !m.lane.keyed {
 		return qos
 	}
 	return 1

@@ -238,6 +238,25 @@ func TestEndedCleanSessionIsNotResumed(t *testing.T) {
 	})
 }
 
+// Its session is stored, but cannot hold a QoS 2 message after the connection has ended.
+func TestCleanWorkerReturnsItsMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, resume.All)
+		c.group = true
+		c.elect()
+		c.dialAt(0, device("publisher", 60)).Publish("f/data/a", "m", 2, false)
+		for _, id := range []string{"first", "second"} {
+			worker := c.dialAt(0, device(id, 0))
+			worker.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "$share/workers/f/data/#", QoS: 2}}})
+			granted := mqtttest.Expect[*packets.Suback](worker).Codes[0]
+			if pk := mqtttest.Expect[*packets.Publish](worker); granted != 1 || pk.QoS != 1 {
+				t.Errorf("%s was granted QoS %d, and got QoS %d", id, granted, pk.QoS)
+			}
+			worker.Close()
+		}
+	})
+}
+
 func TestConnectionGetsNoTicket(t *testing.T) {
 	sparkplug := device("c", 60)
 	sparkplug.Will.Topic = "spBv1.0/plant/NDEATH/c"
