@@ -22,6 +22,8 @@ type StoredChange struct {
 	// Fields has the fields that were changed, if the file has the entry too, each with a digest of the file's value at the
 	// time. The other fields follow the file.
 	Fields map[string]string `json:"fields,omitempty"`
+	// Socket is the protocol and address that the file had for a listener at the time. See checkListenerIDs.
+	Socket string `json:"socket,omitempty"`
 	// HadFile means that the broker had a configuration file. Starting it without one does not count as an edit.
 	HadFile bool `json:"had_file,omitempty"`
 	// Superseded means that the same values were edited in the file later. Reverting that edit does not restore the change.
@@ -137,6 +139,9 @@ func (all StoredChanges) with(s StoredChange, base *Config) StoredChanges {
 	all = slices.Clone(all)
 	s.Base, s.HadFile = base.digest(&s), base.SourceFile() != ""
 	s.Fields = base.changedFields(s)
+	if l := base.Listener(s.Name); l != nil && List(s.Key) == ListenerList {
+		s.Socket = l.socketName()
+	}
 	oldName, i := s.Replaces, all.index(s.Key, s.Name)
 	if i >= 0 && (oldName != "" || all[i].Superseded || s.Deleted) {
 		all, i = slices.Delete(all, i, i+1), -1

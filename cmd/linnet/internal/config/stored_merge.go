@@ -59,6 +59,9 @@ func (c *Config) WithoutStored() *Config {
 // that would make it invalid are skipped, so that a broker can start after any valid edit of its file.
 func (c *Config) WithStored(changes StoredChanges, check func(*Config) error) (*Config, error) {
 	base := c.WithoutStored()
+	if err := changes.checkListenerIDs(base); err != nil {
+		return nil, err
+	}
 	changes = changes.reconcile(base)
 	try := func(rejected map[string]error) (*Config, error) {
 		next, err := base.merge(changes, rejected)
