@@ -39,9 +39,6 @@ func (c *Config) NewListenerChange(id string, settings map[string]string) (Store
 	if settings["tls.internal_ca"] == "true" && l.ForClients() && !l.IsWebSocket() {
 		byDefault("tls.verify_client", Optional)
 	}
-	if settings["tls.internal_ca"] == "true" && settings["tls.verify_client"] != "" {
-		byDefault("tls.identity", CommonName)
-	}
 	blank := new(Listener)
 	blank.keys().reset()
 	blank.ID = id
@@ -53,12 +50,23 @@ func (c *Config) ListenerChange(l *Listener, settings map[string]string) (Stored
 	if c.Cluster.Address != "" {
 		return StoredChange{}, errListenersInCluster
 	}
+	if _, given := settings["tls.identity"]; !given && l.startsAcceptingDevices(settings) {
+		settings = maps.Clone(settings)
+		settings["tls.identity"] = CommonName
+	}
 	edited := *l
 	if _, given := settings["protocol"]; given && edited.Path == DefaultWSPath {
 		edited.Path = "" // it is filled in again if it applies
 	}
 	text, err := SetEntryValues(ListenerList, entryYAML(edited.keys(), ListenerList.in(c).fresh()), settings)
 	return StoredChange{Key: string(ListenerList), Name: l.ID, Text: text}, cmp.Or(err, l.checkEditable(settings), l.checkKeepsSocket(text))
+}
+
+// startsAcceptingDevices reports whether settings make a listener ask for certificates from the broker's CA.
+func (l *Listener) startsAcceptingDevices(settings map[string]string) bool {
+	internal, given := settings["tls.internal_ca"]
+	usesCA := internal == "true" || !given && l.TLS.InternalCA
+	return usesCA && l.TLS.CAFile == "" && l.TLS.VerifyClient == "" && settings["tls.verify_client"] != ""
 }
 
 // checkKeepsSocket returns an error if the text of a listener would create a Unix socket, or move or change that of l.

@@ -67,6 +67,22 @@ func TestNewListener(t *testing.T) {
 	}
 }
 
+func TestEditedListenerAcceptsDeviceCertificates(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ listener, settings, identity string }{
+		{"", "protocol=tls tls.internal_ca=true tls.verify_client=required", CommonName},
+		{"protocol: wss, tls: {internal_ca: true}", "tls.verify_client=required", CommonName},
+		{"protocol: tls, tls: {internal_ca: true}", "tls.verify_client=required tls.identity=", ""},
+		{"protocol: tls, tls: {internal_ca: true, verify_client: optional}", "tls.verify_client=required", ""},
+	} {
+		c := parseStored(t, "listeners: [{id: a, "+tt.listener+"}]", nil)
+		s, err := c.ListenerChange(c.Listener("a"), settingsOf(tt.settings))
+		if got := mustEdit(t, c, s).Listener("a").TLS.Identity; err != nil || got != tt.identity {
+			t.Errorf("%+v: identity %q, %v", tt, got, err)
+		}
+	}
+}
+
 // A listener's setting has the value that was last given to it, in the file or through the API (rule 1 of docs/concepts/configuration-rules.md).
 func TestListenersFollowTheLastEdit(t *testing.T) {
 	t.Parallel()
