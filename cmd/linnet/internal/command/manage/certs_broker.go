@@ -45,6 +45,7 @@ func (b *CertsBroker) call(ctx context.Context, method, path string, query url.V
 	if err != nil {
 		return err
 	}
+	defer api.printWarnings(b.std.Err)
 	return api.call(ctx, method, certificatesPath+path, query, in, out)
 }
 

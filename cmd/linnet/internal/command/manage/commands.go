@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -57,9 +58,7 @@ func apiCommand(use, short, long string, f *apiFlags, minArgs, maxArgs int, run 
 				return err
 			}
 			err = run(cmd.Context(), api, args)
-			for _, warning := range api.warnings {
-				cli.Eprintf(cmd.ErrOrStderr(), "linnet: warning: %s\n", printableText(warning))
-			}
+			api.printWarnings(cmd.ErrOrStderr())
 			if api.changedMember != "" {
 				notice := cmp.Or(api.memberNotice, "this command applies only to member %s; to apply it to another member, run it there")
 				cli.Eprintf(cmd.ErrOrStderr(), "linnet: "+notice+"\n", printable(api.changedMember))
@@ -199,5 +198,11 @@ func newShowListed(std cli.Streams, listPath, what string) *cobra.Command {
 func set(query url.Values, name, value string) {
 	if value != "" {
 		query.Set(name, value)
+	}
+}
+
+func (c *apiClient) printWarnings(to io.Writer) {
+	for _, warning := range c.warnings {
+		cli.Eprintf(to, "linnet: warning: %s\n", printableText(warning))
 	}
 }

@@ -87,7 +87,12 @@ type revokeInput struct {
 	Serial   string `query:"serial" maxLength:"100" doc:"Revoke only the certificate with this hexadecimal serial number."`
 }
 
-func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*body[apitypes.DeviceCertificateList], error) {
+type revokeOutput struct {
+	restext.Warnings
+	Body apitypes.DeviceCertificateList
+}
+
+func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*revokeOutput, error) {
 	if in.Username == "" && in.Serial == "" {
 		return nil, huma.Error422UnprocessableEntity("set username, serial or both")
 	}
@@ -95,7 +100,7 @@ func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*body[ap
 	for _, c := range revoked {
 		a.host.Audit(ctx, slog.String("revoked_"+c.Serial, c.Username))
 	}
-	return &body[apitypes.DeviceCertificateList]{apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
+	return &revokeOutput{*restext.Warn(a.whereUnrevocable()), apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
 }
 
 func (a *api) getCA(context.Context, *struct{}) (*body[apitypes.BrokerCA], error) {

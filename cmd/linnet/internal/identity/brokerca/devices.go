@@ -106,9 +106,27 @@ func (s *Service) whyUnusable(u *userdb.User, cert *x509.Certificate) (warnings 
 		warnings = append(warnings, "the user is disabled; enable it before the device connects")
 	}
 	cfg := s.config.Load()
-	identifies := func(id string) bool { l := cfg.Listener(id); return l != nil && l.TLS.Identity == config.CommonName }
-	if !slices.ContainsFunc(s.Accepting(cert), identifies) {
+	ignoresName := func(id string) bool { l := cfg.Listener(id); return l == nil || l.TLS.Identity != config.CommonName }
+	accepting := slices.DeleteFunc(s.Accepting(cert), ignoresName)
+	if len(accepting) == 0 {
 		warnings = append(warnings, "no listener accepts device certificates yet; add one with: linnet listeners add secure protocol=tls")
+	}
+	for _, id := range accepting {
+		if !cfg.Listener(id).TLS.IsInternal() {
+			warnings = append(warnings, "listener "+id+" has a server certificate from another CA; to connect there, the device must trust that CA instead of ca.pem")
+		}
+	}
+	return append(warnings, s.whereUnrevocable()...)
+}
+
+// whereUnrevocable names the listeners that get only a certificate's name from a proxy, and so cannot tell which CA has issued it.
+func (s *Service) whereUnrevocable() (warnings []string) {
+	cfg := s.config.Load()
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; !l.Secure() && l.TLS.Identity != "" {
+			warnings = append(warnings, "revoking has no effect on listener "+l.ID+", because its proxy verifies the certificates; "+
+				"if the proxy trusts the broker's CA, lock a device out with linnet users disable, or pass TLS through to the broker")
+		}
 	}
 	return warnings
 }
