@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 	"strconv"
+	"strings"
 
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
