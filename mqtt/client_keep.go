@@ -33,6 +33,7 @@ type keptConnection struct {
 
 	// See retained_refresh.go.
 	confirming atomic.Uint32
+	acksStored atomic.Bool
 	candidate  atomic.Uint64
 	timer      clock.Timer
 }

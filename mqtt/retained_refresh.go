@@ -11,6 +11,7 @@ import (
 // retained message up to which its node is known to have everything, and the next leader sends the later ones again.
 //
 // The number advances a while after a retained message was delivered with QoS 0, if nothing is pending for the client then.
+// That must also be true in the store, from which the next leader would repeat an older value.
 
 // How long after a subscription, and after another delivery, the ticket is updated.
 const (
@@ -54,25 +55,39 @@ func (k *keptConnection) Expire(instant) {
 	if c.Ending() {
 		return
 	}
-	if sess := c.session.Load(); sess == nil || !sess.confirmRetained(k) || !k.confirming.CompareAndSwap(confirmArmed, confirmIdle) {
+	if sess := c.session.Load(); sess == nil || !sess.confirmRetained(k) {
 		k.confirming.Store(confirmArmed)
 		k.arm(confirmDelivered)
 	}
 }
 
-// confirmRetained puts the candidate into the ticket, and returns false if a retained message may still be pending.
+// confirmRetained takes the next of two steps: it waits until the client's acknowledgments are stored, and then puts the
+// candidate into the ticket. It returns false if a retained message may still be pending, so that both must be repeated.
 func (s *session) confirmRetained(k *keptConnection) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, next := k.client, k.ticket
-	if s.online.Load() != c || s.mayHaveRetainedPending() || !c.out.isDrained() {
+	c, next, server, acksStored := k.client, k.ticket, s.server, k.acksStored.Swap(false)
+	if s.online.Load() != c || s.mayHaveRetainedPending() || !c.out.isDrained() || !server.repair.isClean() {
 		return false
+	}
+	if !acksStored {
+		server.options.Store.Begin().Commit(StoreLazy, k.continueConfirming)
+		return true
 	}
 	if next.retainedSeq = k.candidate.Load(); !c.keepStream().SendTicketInOrder(next.encode()) {
 		return false
 	}
 	k.ticket = next
-	return true
+	return k.confirming.CompareAndSwap(confirmArmed, confirmIdle)
+}
+
+// continueConfirming gets the result of the first step, on the store's goroutine.
+func (k *keptConnection) continueConfirming(err error) {
+	s, delay := k.client.server, confirmDelivered
+	if k.acksStored.Store(err == nil); err == nil {
+		delay = 0
+	}
+	s.deadlines.Set(&k.timer, s.clock.After(delay))
 }
 
 // mayHaveRetainedPending includes deliveries of QoS 1 and 2, since the next leader would send them after newer values. s.mu is held.

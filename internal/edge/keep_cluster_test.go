@@ -67,6 +67,7 @@ type term struct {
 	links   []*edge.Downlink
 	conns   []net.Conn
 	silent  atomic.Bool // its frames are lost
+	stalled atomic.Bool // its commits reach no quorum
 
 	mu     sync.Mutex
 	fenced bool
@@ -281,7 +282,9 @@ func (s termStore) Apply(b *kv.Batch, durable bool) error {
 	if space := s.space.Load(); s.leads() && (space == exhausted || space == full && b.Grows()) {
 		return kv.ErrNoSpace
 	}
-	<-time.After(s.latency)
+	for <-time.After(s.latency); s.stalled.Load() && s.leads(); {
+		<-time.After(10 * time.Millisecond)
+	}
 	s.mu.Lock()
 	err := kv.ErrFenced
 	if !s.fenced {

@@ -517,3 +517,29 @@ func TestSubscriptionAfterAResumeEndsWithTheCurrentValue(t *testing.T) {
 		expect(t, client, "new", "job", "old", "new")
 	})
 }
+
+// If the PUBACK of an older value is lost with the leader, the next one repeats that value. The current one must follow it,
+// whenever the PUBACK and the crash occur.
+func TestRepeatedValueIsFollowedByTheCurrentOne(t *testing.T) {
+	const step = 25 * time.Millisecond
+	for n := range time.Duration(60) {
+		ackAfter, crashAfter := 850*time.Millisecond+n/5*step, (1+n%5)*step
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, resume.Durable)
+			c.elect()
+			client := c.dialAt(0, device("c", 60))
+			client.Subscribe("state", 1)
+			c.leader.Publish("state", []byte("old"), true, 1)
+			c.leader.Publish("state", []byte("new"), true, 0)
+			old := mqtttest.Expect[*packets.Publish](client)
+			expect(t, client, "new")
+			<-time.After(ackAfter)
+			c.leader.stalled.Store(true)
+			client.Send(&packets.Puback{PacketID: old.PacketID})
+			<-time.After(crashAfter)
+			c.leader.crash()
+			c.elect()
+			expect(t, client, "old", "new")
+		})
+	}
+}
