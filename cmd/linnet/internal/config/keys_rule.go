@@ -185,7 +185,7 @@ func (t *RuleTarget) keys() Keys {
 			". Default: the bridge's setting."},
 		{
 			"alarm", AnyText(&t.Alarm, "", "a string such as sensor ${topic[1]} is silent"),
-			"Raise an alarm with this text, one for each topic. Everyone who can see the broker's health or read $SYS sees the text.",
+			"Raise an alarm with this text, one for each topic. The text appears in notifications, in the log, and for logins with the read scope.",
 		},
 		{
 			"alarm_duration", or(Duration(&t.AlarmDuration, 0, time.Minute, 366*day, time.Second), &t.AlarmDuration, "auto").defaulting("auto"),
