@@ -179,8 +179,9 @@ func (s *Server) loadStore() error {
 		}
 	}
 	s.deferredLoad.hasTotals = !state.At.IsZero()
+	restored, expired := len(state.Sessions)-len(s.pendingWills.byID), len(s.deferredLoad.expired) // Serve may change both from here on
 	s.storeLoaded.Store(true)
-	s.log.Info("restored", "sessions", len(state.Sessions)-len(s.pendingWills.byID), "expired", len(s.deferredLoad.expired),
+	s.log.Info("restored", "sessions", restored, "expired", expired,
 		"subscriptions", len(state.Subscriptions), "retained", retained, "took", time.Since(start).Round(time.Millisecond))
 	return nil
 }

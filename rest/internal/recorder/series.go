@@ -83,7 +83,7 @@ func (ts *series) takeSample(least time.Duration) bool {
 		retained: st.Retained, inflight: st.Inflight, queued: st.Queued, queuedBytes: st.QueuedBytes, memory: st.MemoryAlloc,
 		messagesIn: st.MessagesReceived, messagesOut: st.MessagesSent, dropped: st.MessagesDropped,
 		packetsIn: st.PacketsReceived, bytesIn: st.BytesReceived, bytesOut: st.BytesSent, withheld: st.Withheld(),
-		refused: ts.refused.Load(), internal: ts.internal.count(ts.server),
+		refused: ts.refused.Load(), internal: ts.internal.count(ts.server, int(st.ClientsConnected+st.ClientsDisconnected)),
 	}
 	if ts.diskFree != nil {
 		s.diskFree = ts.diskFree()
@@ -117,9 +117,10 @@ type internalCounter struct {
 // sessionsPerSample limits the average cost of counting: a larger broker is scanned less often.
 const sessionsPerSample = 1000
 
-func (c *internalCounter) count(s *mqtt.Server) int64 {
+// count does not ask the server for its sessions, which would load the store while the server is being set up.
+func (c *internalCounter) count(s *mqtt.Server, sessions int) int64 {
 	if c.skip--; c.skip < 0 {
-		c.connected, c.skip = 0, s.SessionCount()/sessionsPerSample
+		c.connected, c.skip = 0, sessions/sessionsPerSample
 		for cl := range s.Clients() {
 			if id := cl.ID(); strings.HasPrefix(id, "linnet:") && !strings.HasPrefix(id, "linnet:member:") { // Stats omits links between members
 				c.connected++
