@@ -203,7 +203,7 @@ func faults(res *loadgen.Result) string {
 	for _, f := range []struct {
 		name string
 		n    int64
-	}{{"lost", res.Lost}, {"disordered", res.Disordered}, {"repeated", repeated(res)}, {"corrupt", res.Corrupt}, {"unacknowledged", res.Unacknowledged}} {
+	}{{"lost", res.Lost}, {"disordered", res.OrderViolations()}, {"repeated", repeated(res)}, {"corrupt", res.Corrupt}, {"unacknowledged", res.Unacknowledged}} {
 		if f.n > 0 {
 			all = append(all, fmt.Sprintf("%s %d", f.name, f.n))
 		}

@@ -206,3 +206,12 @@ func TestNumbersForPeople(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlySharedSubscriptionsMayReorder(t *testing.T) {
+	t.Parallel()
+	for pattern, want := range map[string]bool{"p2p": false, "offline": false, "shared": true, "fleet": true} {
+		if got := (&Result{Pattern: pattern, Disordered: 1}).OK(); got != want {
+			t.Errorf("%s: OK is %t, want %t", pattern, got, want)
+		}
+	}
+}

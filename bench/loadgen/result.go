@@ -65,8 +65,17 @@ type Figure struct {
 // OK reports whether the run completed and the broker lost, duplicated,
 // reordered and altered nothing. At QoS 1 the protocol permits duplicates.
 func (r *Result) OK() bool {
-	return r.Error == "" && r.Lost == 0 && r.Disordered == 0 && r.Corrupt == 0 && r.Unacknowledged == 0 &&
+	return r.Error == "" && r.Lost == 0 && r.OrderViolations() == 0 && r.Corrupt == 0 && r.Unacknowledged == 0 &&
 		(r.Duplicates == 0 || r.QoS == 1)
+}
+
+// OrderViolations is Disordered, except for a shared subscription. MQTT does not order that (MQTT 5.0, 4.6), so an idle
+// subscriber may take over the older messages of a slow one.
+func (r *Result) OrderViolations() int64 {
+	if r.Pattern == "shared" || r.Pattern == "fleet" {
+		return 0
+	}
+	return r.Disordered
 }
 
 // Figure returns the value of the named metric, or 0 if the pattern has none.
