@@ -99,7 +99,7 @@ func TestSharedMessagesOfAnEndedSession(t *testing.T) {
 // no space for that, it stays where it is.
 func TestSharedMessagesStayWhereTheDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
+		sc := newScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: mqtt.Sticky}) // nothing moves before it leaves
 		leaves, pub := sc.busyMember("leaves", sharedT, 2)
 		want := publishMany(t, pub, "t", "m", 700, 2)
 		stays := sc.connect("stays")
