@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // mesh is several members in fake time, each with a disk, and a wire between each two:
@@ -290,11 +291,7 @@ func (w *wire) carry(from, to net.Conn) {
 	})
 	lost := false
 	for p := range parts {
-		// A timer that is due runs on its reader's thread. Two of those at once in one bubble share a
-		// context of the race detector, which crashes (runtime.timer.maybeRunChan, Go 1.26).
-		if left := time.Until(p.due); left > 0 {
-			<-time.After(left)
-		}
+		faketime.Wait(time.Until(p.due))
 		w.set(func() { w.lossy = w.lossy || w.silent; lost = lost || w.lossy })
 		if !lost {
 			to.Write(p.b)

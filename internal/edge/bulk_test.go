@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/edgetest"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // wire is the edge's end of a link that counts, and may limit, what the leader sends.
@@ -34,7 +35,7 @@ func (w *wire) options(o edge.UplinkOptions) edgetest.Options {
 func (w *wire) Read(b []byte) (int, error) {
 	n, err := w.Conn.Read(b)
 	w.received.Add(int64(n))
-	<-time.After(time.Duration(n)*w.perByte + time.Duration(w.stall.Swap(0)))
+	faketime.Wait(time.Duration(n)*w.perByte + time.Duration(w.stall.Swap(0)))
 	return n, err
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/test/edgetest"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // holdTime is how long the nodes of these tests hold a connection without a leader.
@@ -188,7 +189,7 @@ func (c *cluster) carryFrames(l *term, from, to net.Conn, lost *atomic.Bool) {
 		}
 	})
 	for next := range inTransit {
-		if <-time.After(time.Until(next.due)); l.silent.Load() || lost.Load() {
+		if faketime.Wait(time.Until(next.due)); l.silent.Load() || lost.Load() {
 			continue
 		}
 		if _, err := to.Write(next.frame); err == nil && c.onFrame.Load() != nil {
@@ -282,7 +283,7 @@ func (s termStore) Apply(b *kv.Batch, durable bool) error {
 	if space := s.space.Load(); s.leads() && (space == exhausted || space == full && b.Grows()) {
 		return kv.ErrNoSpace
 	}
-	for <-time.After(s.latency); s.stalled.Load() && s.leads(); {
+	for faketime.Wait(s.latency); s.stalled.Load() && s.leads(); {
 		<-time.After(10 * time.Millisecond)
 	}
 	s.mu.Lock()
@@ -291,7 +292,7 @@ func (s termStore) Apply(b *kv.Batch, durable bool) error {
 		err = s.KV.Apply(b, durable)
 	}
 	s.mu.Unlock()
-	if <-time.After(s.latency); !s.leads() {
+	if faketime.Wait(s.latency); !s.leads() {
 		return kv.ErrFenced
 	}
 	return err

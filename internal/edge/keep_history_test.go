@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/faketime"
 	"github.com/linnetmq/linnet/test/need"
 	"github.com/linnetmq/linnet/test/steady"
 )
@@ -87,7 +88,7 @@ func runKeepHistory(t *testing.T, seed uint64) (kept uint64) {
 			}
 		}
 	}
-	<-time.After(time.Duration(r.IntN(2)) * (willDelay + 5*time.Second))
+	faketime.Wait(time.Duration(r.IntN(2)) * (willDelay + 5*time.Second))
 	if err := fleet.Check(); err != nil {
 		t.Error(err)
 	}
@@ -125,7 +126,7 @@ func (c *cluster) replaceLeaderAfter(frames int, r *rand.Rand, fleet *steady.Fle
 	}))
 	step := func() {
 		fleet.Step()
-		<-time.After([]time.Duration{0, 0, time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 200 * time.Millisecond}[r.IntN(5+r.IntN(8)/7)])
+		faketime.Wait([]time.Duration{0, 0, time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 200 * time.Millisecond}[r.IntN(5+r.IntN(8)/7)])
 	}
 	for running := true; running; {
 		select {

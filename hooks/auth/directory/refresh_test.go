@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // slow is a Backend that begins to take its time.
@@ -18,7 +19,7 @@ type slow struct {
 }
 
 func (b *slow) Lookup(ctx context.Context, r *auth.Request) (*User, error) {
-	<-time.After(time.Duration(b.takes.Load()))
+	faketime.Wait(time.Duration(b.takes.Load()))
 	return b.fake.Lookup(ctx, r)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
 // source is a Source whose users have their own name as password.
@@ -33,7 +34,7 @@ func (s *source) Verify(username string, password []byte) (ok, known bool, err e
 		s.verify(username)
 	}
 	if s.takes > 0 {
-		<-time.After(s.takes)
+		faketime.Wait(s.takes)
 	}
 	if username == "down" {
 		return false, false, errDown

@@ -20,9 +20,10 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/faketime"
 )
 
-func wait(d time.Duration) { <-time.After(d) }
+func wait(d time.Duration) { faketime.Wait(d) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
