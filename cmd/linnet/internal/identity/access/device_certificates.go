@@ -1,8 +1,11 @@
 package access
 
 import (
+	"fmt"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // hasDeviceCertificate reports whether the client has presented a certificate from the broker's CA.
@@ -24,6 +27,21 @@ func checkDeviceCertificate(p *principal) error {
 		return refuse("the certificate is no longer valid, because the user database has no user %.200q", owner)
 	case !p.user.HasCertificate(serial):
 		return refuse("certificate %s was revoked; issue another with linnet certs add", serial)
+	}
+	return nil
+}
+
+// checkProxiedName refuses a name that a proxy has taken from a certificate, if that may be a revoked one from the broker's CA.
+func (a *policy) checkProxiedName(p *principal) error {
+	cert := p.request.Certificate
+	if isOnlyName := cert != nil && cert.Raw == nil; !isOnlyName || a.userDB == nil {
+		return nil
+	}
+	switch revoked, err := a.userDB.HasRevokedCertificate(cert.Subject.CommonName); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
+	case revoked:
+		return refuse("a certificate of %.200q was revoked, and the proxy does not say which one this is; pass TLS through to the broker, or use another name", cert.Subject.CommonName)
 	}
 	return nil
 }

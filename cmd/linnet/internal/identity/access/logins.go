@@ -29,7 +29,7 @@ func (a *policy) admit(p *principal) error {
 		}
 		return nil
 	}
-	if err := cmp.Or(checkDeviceCertificate(p), a.checkStatus(p), a.checkMethod(p)); err != nil {
+	if err := cmp.Or(checkDeviceCertificate(p), a.checkStatus(p), a.checkMethod(p), a.checkProxiedName(p)); err != nil {
 		return err
 	}
 	return a.assignTenant(p)

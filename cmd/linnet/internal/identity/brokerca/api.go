@@ -100,7 +100,7 @@ func (a *api) revokeCertificates(ctx context.Context, in *revokeInput) (*revokeO
 	for _, c := range revoked {
 		a.host.Audit(ctx, slog.String("revoked_"+c.Serial, c.Username))
 	}
-	return &revokeOutput{*restext.Warn(a.whereUnrevocable()), apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
+	return &revokeOutput{*restext.Warn(a.proxyWarnings()), apitypes.DeviceCertificateList{Certificates: revoked}}, a.problem(err)
 }
 
 func (a *api) getCA(context.Context, *struct{}) (*body[apitypes.BrokerCA], error) {

@@ -95,7 +95,7 @@ func record(ctx context.Context, db *userdb.DB, username string, c userdb.Certif
 		if u.LoginMethod == userdb.ByPassword {
 			return invalid("username", "the user may log in only with a password; change its login method first")
 		}
-		return tx.SetCertificates(username, append(slices.DeleteFunc(u.Certificates, isLongExpired), c))
+		return tx.AddCertificate(u, c, isLongExpired)
 	})
 	return u, err
 }
@@ -106,6 +106,9 @@ func (s *Service) whyUnusable(u *userdb.User, cert *x509.Certificate) (warnings 
 		warnings = append(warnings, "the user is disabled; enable it before the device connects")
 	}
 	cfg := s.config.Load()
+	if cfg.Tenants.Enabled && u.Tenant == "" && !u.Operator && !slices.Contains(cfg.Tenants.Operators, u.Name) {
+		warnings = append(warnings, "the user has no tenant; unless its listener has one, assign one, or mark the user as an operator")
+	}
 	ignoresName := func(id string) bool { l := cfg.Listener(id); return l == nil || l.TLS.Identity != config.CommonName }
 	accepting := slices.DeleteFunc(s.Accepting(cert), ignoresName)
 	if len(accepting) == 0 {
@@ -116,16 +119,16 @@ func (s *Service) whyUnusable(u *userdb.User, cert *x509.Certificate) (warnings 
 			warnings = append(warnings, "listener "+id+" has a server certificate from another CA; to connect there, the device must trust that CA instead of ca.pem")
 		}
 	}
-	return append(warnings, s.whereUnrevocable()...)
+	return append(warnings, s.proxyWarnings()...)
 }
 
-// whereUnrevocable names the listeners that get only a certificate's name from a proxy, and so cannot tell which CA has issued it.
-func (s *Service) whereUnrevocable() (warnings []string) {
+// proxyWarnings names the listeners that get only a certificate's name from a proxy, and so cannot tell a user's certificates apart.
+func (s *Service) proxyWarnings() (warnings []string) {
 	cfg := s.config.Load()
 	for i := range cfg.Listeners {
 		if l := &cfg.Listeners[i]; !l.Secure() && l.TLS.Identity != "" {
-			warnings = append(warnings, "revoking has no effect on listener "+l.ID+", because its proxy verifies the certificates; "+
-				"if the proxy trusts the broker's CA, lock a device out with linnet users disable, or pass TLS through to the broker")
+			warnings = append(warnings, "listener "+l.ID+" gets only a name from its proxy, so it refuses all certificates of a user once one is revoked; "+
+				"to avoid that, pass TLS through to the broker")
 		}
 	}
 	return warnings

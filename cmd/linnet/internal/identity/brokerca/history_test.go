@@ -8,8 +8,10 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,8 +38,9 @@ import (
 const (
 	secret = "a secret of at least thirty-two bytes"
 	// The second listener trusts a copy of the CA's certificate.
-	ownListener  = "  - {id: own, protocol: tls, address: '127.0.0.1:0', tls: {internal_ca: true, verify_client: optional, identity: common_name}}\n"
-	fileListener = "  - {id: file, protocol: tls, address: '127.0.0.1:0', tls: {internal_ca: true, client_ca_file: %q, verify_client: required, identity: common_name}}\n"
+	ownListener     = "  - {id: own, protocol: tls, address: '127.0.0.1:0', tls: {internal_ca: true, verify_client: optional, identity: common_name}}\n"
+	fileListener    = "  - {id: file, protocol: tls, address: '127.0.0.1:0', tls: {internal_ca: true, client_ca_file: %q, verify_client: required, identity: common_name}}\n"
+	proxiedListener = "  - {id: proxied, address: '127.0.0.1:0', proxy_protocol: true, proxy_trusted: [127.0.0.1/32], operators: true, tls: {identity: common_name, require_user: true}}\n"
 )
 
 // broker has the parts that decide about device certificates.
@@ -87,6 +90,11 @@ func (b *broker) start(listenerLines string) {
 	cfg, certs := b.open(listenerLines)
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
+		if !l.Secure() {
+			proxied := &listeners.Config{ProxyProtocol: true, ProxyCertificates: true, ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
+			b.check(b.server.AddListener(listeners.NewTCP(l.ID, l.Address, proxied)))
+			continue
+		}
 		live, err := certificates.NewWithTickets(nil, l, nil, b.service.Listeners, func() {}, b.service.Log)
 		b.check(err)
 		certs.Put(l.ID, live)
@@ -125,14 +133,33 @@ type device struct {
 	clients map[string]*mqtttest.Client
 }
 
-// connect returns nil if the login is refused. With a username, it also sends a password.
-func (b *broker) connect(d *device, l mqtt.Listener, username string) *mqtttest.Client {
+// dialAsProxy sends a PROXY header of version 2, with the common name of a verified certificate.
+func (b *broker) dialAsProxy(d *device, l mqtt.Listener) net.Conn {
+	conn, err := new(net.Dialer).DialContext(b.t.Context(), "tcp", l.Address())
+	b.check(err)
+	withLength := func(s string) string { return string([]byte{0, byte(len(s))}) + s }
+	const start, addresses = "\r\n\r\n\x00\r\nQUIT\n\x21\x11", "\x7f\x00\x00\x01\x7f\x00\x00\x01\x10\x00\x10\x01"
+	_, err = conn.Write([]byte(start + withLength(addresses+"\x20"+withLength("\x07\x00\x00\x00\x00\x22"+withLength(d.Username)))))
+	b.check(err)
+	return conn
+}
+
+func (b *broker) dial(d *device, l mqtt.Listener) net.Conn {
+	if l.ID() == "proxied" {
+		return b.dialAsProxy(d, l)
+	}
 	pair, err := tls.X509KeyPair([]byte(d.Certificate), []byte(d.PrivateKey))
 	b.check(err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(d.CACertificate))
 	conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}}).DialContext(b.t.Context(), "tcp", l.Address())
 	b.check(err)
+	return conn
+}
+
+// connect returns nil if the login is refused. With a username, it also sends a password.
+func (b *broker) connect(d *device, l mqtt.Listener, username string) *mqtttest.Client {
+	conn := b.dial(d, l)
 	b.t.Cleanup(func() { conn.Close() })
 	c := mqtttest.NewClient(b.t, conn, packets.V5)
 	pk := mqtttest.Connect(l.ID() + d.Serial)
@@ -151,6 +178,7 @@ func (b *broker) connect(d *device, l mqtt.Listener, username string) *mqtttest.
 type modelUser struct {
 	exists, disabled bool
 	serials          []string
+	issued           int // also to earlier users with the name
 }
 
 // tenantOf has the users of the model. "" stands for an operator.
@@ -186,11 +214,12 @@ func (h *history) play(r *rand.Rand, event string) {
 		u.disabled = false
 	case "delete":
 		expect(u.exists, "DELETE /user-database/users/"+name, "", nil)
-		u = modelUser{}
+		u = modelUser{issued: u.issued}
 	case "issue":
 		d := &device{clients: map[string]*mqtttest.Client{}}
 		if expect(u.exists, "POST /certificates", `{"username":"`+name+`"}`, &d.IssuedCertificate); u.exists {
 			h.devices, u.serials = append(h.devices, d), append(slices.Clone(u.serials), d.Serial)
+			u.issued++
 		}
 	case "revoke":
 		expect(len(u.serials) > 0, "DELETE /certificates?username="+name, "", nil)
@@ -227,8 +256,11 @@ func (h *history) restart(event string) {
 func (h *history) verify() {
 	for _, d := range h.devices {
 		u := h.users[d.Username]
-		valid := slices.Contains(u.serials, d.Serial) && !u.disabled
 		for _, l := range h.server.Listeners() {
+			valid := slices.Contains(u.serials, d.Serial) && !u.disabled
+			if l.ID() == "proxied" {
+				valid = u.exists && !u.disabled && len(u.serials) == u.issued
+			}
 			if c := d.clients[l.ID()]; c != nil && valid {
 				c.Ping()
 				continue
@@ -269,7 +301,7 @@ func TestCertificateWorksWhileItsUserListsIt(t *testing.T) {
 			file, r := filepath.Join(t.TempDir(), "ca.pem"), rand.New(rand.NewPCG(seed, 0))
 			h.call("GET /certificates/ca", "", &ca)
 			h.check(os.WriteFile(file, []byte(ca.Certificate), 0o600))
-			h.listeners = ownListener + fmt.Sprintf(fileListener, file)
+			h.listeners = ownListener + fmt.Sprintf(fileListener, file) + proxiedListener
 			for len(h.devices) == 0 {
 				h.play(r, "import")
 				h.play(r, "issue")

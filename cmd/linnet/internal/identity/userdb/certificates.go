@@ -43,6 +43,39 @@ func (tx *Tx) SetCertificates(username string, all []Certificate) error {
 	return tx.store(key, current, r)
 }
 
+// issuedMarker begins the names of the markers that count a username's certificates, including the revoked ones. They
+// outlast the user. They are written when a certificate is issued, so that revoking needs no space.
+const issuedMarker = "certificates:"
+
+// AddCertificate adds a certificate to those of a user, and drops the obsolete ones without revoking them.
+func (tx *Tx) AddCertificate(u *User, c Certificate, isObsolete func(Certificate) bool) error {
+	issued, _, err := tx.Marker(issuedMarker + u.Name)
+	if err != nil {
+		return err
+	}
+	all := append(slices.DeleteFunc(slices.Clone(u.Certificates), isObsolete), c)
+	if err := tx.SetCertificates(u.Name, all); err != nil {
+		return err
+	}
+	return tx.SetMarker(issuedMarker+u.Name, issued+int64(len(all)-len(u.Certificates)))
+}
+
+// HasRevokedCertificate reports whether a certificate for a username was ever revoked, or deleted with its user.
+func (db *DB) HasRevokedCertificate(username string) (bool, error) {
+	db.view.RLock()
+	defer db.view.RUnlock()
+	issued, found, err := readMarker(db.getLocked, issuedMarker+username)
+	if !found || err != nil {
+		return false, err
+	}
+	raw, err := db.getLocked(userPrefix + username)
+	if raw == nil || err != nil {
+		return true, err
+	}
+	r, err := decode(userPrefix+username, raw)
+	return err != nil || issued > int64(len(r.Certificates)), err
+}
+
 // EachCertificateUser calls visit for the users that a query selects and that have certificates, until it returns false. The
 // query's Limit and Offset count all users. Only Name, Tenant, Disabled and Certificates are set.
 func (db *DB) EachCertificateUser(ctx context.Context, q Query, visit func(*User) bool) error {
