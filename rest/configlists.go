@@ -151,7 +151,7 @@ func fileProblem(err error) error {
 	case errors.Is(err, restext.ErrNotReplicated):
 		return huma.Error503ServiceUnavailable(err.Error())
 	case errors.Is(err, ErrBadRule), errors.Is(err, restext.ErrBadEntry):
-		return huma.Error422UnprocessableEntity(err.Error())
+		return restext.Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }

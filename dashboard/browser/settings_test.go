@@ -15,6 +15,7 @@ func TestSettingsAndAccounts(t *testing.T) {
 	p.fill("Maximum clients", "many")
 	p.click("Save")
 	p.see(".pinned", `"many" is not valid`)
+	p.until("the marked field", `all('[aria-invalid=true]').map((e) => e.name).join() === 'limits.maximum_clients'`)
 	p.fill("Maximum clients", "4321")
 	p.click("Save")
 	p.see("[data-key='limits.maximum_clients']", "Source: stored")

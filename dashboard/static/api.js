@@ -8,10 +8,14 @@ export class APIError extends Error {
   /**
    * @param {number} status 0: no response
    * @param {string} text
+   * @param {API.ErrorDetail[]} errors of single parameters
+   * @param {string[]} settings the paths of those that are not valid
    */
-  constructor(status, text) {
-    super(text);
+  constructor(status, text, errors = [], settings = []) {
+    super([text, ...errors.map((e) => `${e.location}: ${e.message}`)].join('; '));
     this.status = status;
+    this.detail = text;
+    this.settings = settings;
   }
 }
 
@@ -83,7 +87,7 @@ export async function request(method, url, { body, signal, headers = {}, tagged 
   for (const text of response.headers.get('Linnet-Warning')?.split(',') ?? []) connection.dispatchEvent(new CustomEvent('warning', { detail: decodeURIComponent(text) }));
   if (response.ok) return tagged ? { value: answer, etag: response.headers.get('ETag'), headers: response.headers } : answer;
   if (response.status === 401 && url !== 'login') tell('logged-out');
-  throw new APIError(response.status, await detail(response));
+  throw await errorFrom(response);
 }
 
 /**
@@ -103,13 +107,13 @@ async function parse(response) {
 const fromProxy = ({ status, headers }) => status >= 502 && status <= 504 && !headers.get('Content-Type')?.includes('json');
 
 /** @param {Response} response */
-export async function detail(response) {
+export async function errorFrom(response) {
   try {
     const problem = await response.json();
-    const errors = (problem.errors ?? []).map((/** @type {API.ErrorDetail} */ e) => `${e.location}: ${e.message}`);
-    return [problem.detail || problem.title, ...errors].join('; ');
+    const settings = response.headers.get('Linnet-Invalid-Setting')?.split(',').map((path) => decodeURIComponent(path.trim()));
+    return new APIError(response.status, problem.detail || problem.title, problem.errors ?? [], settings);
   } catch {
-    return response.statusText || `status ${response.status}`;
+    return new APIError(response.status, response.statusText || `status ${response.status}`);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { APIError, connection, member } from './api.js';
 import { h } from './dom.js';
-import { formError } from './format.js';
+import { capitalize, formError } from './format.js';
 
 /**
  * Shows a dialog, and resolves to whether it was confirmed. Confirming requires valid fields.
@@ -88,7 +88,7 @@ export async function confirmDisconnect(request) {
     return await request({});
   } catch (err) {
     if (!(err instanceof APIError) || err.status !== 428) throw err;
-    if (!await ask('Disconnect clients?', `${err.message.replace(/^t(.*?);.*/, 'T$1')}.`, 'Disconnect and continue')) throw new Error('Nothing was changed.', { cause: err });
+    if (!await ask('Disconnect clients?', `${capitalize(err.detail)}.`, 'Disconnect and continue')) throw new Error('Nothing was changed.', { cause: err });
     return request({ disconnect: true });
   }
 }

@@ -131,7 +131,7 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
       if (member.own) notice(`This change applies to member ${member.own} only, not to the other members.`);
     } catch (err) {
       put(wrong, entryError(err, input.element));
-      markInvalid(input.element, wrong.textContent ?? '');
+      markInvalid(input.element, err);
       if (err instanceof APIError && err.status === 412) await showTheirs().catch(() => {}); // the original error stays visible
     } finally {
       buttons.disabled = false;
@@ -152,8 +152,8 @@ export function entryEditor({ list, file, written, example, signal, changed, lay
   return {
     text: input.text,
     current,
-    /** @param {string} error */
-    mark: (error) => markInvalid(input.element, error),
+    /** @param {unknown} [err] */
+    mark: (err) => markInvalid(input.element, err),
     /** Replaces the text with a template, unless the user wants to keep their edits. @param {string} next */
     async replace(next) {
       if (touched && !await ask('Replace your changes?', `What you have entered for this ${noun} will be lost.`, 'Replace')) return false;

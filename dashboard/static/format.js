@@ -130,3 +130,6 @@ export const cut = (text, most) => (text.length <= most ? text : `${text.slice(0
  * @param {unknown} err
  */
 export const formError = (err) => (err instanceof Error ? err.message : String(err)).replace(/(?:the [a-z ]+|stored change \S+?):\d+:\d+: /g, '').replace(/\b(?:bridges|history|consumers|listeners)\[\d+\]\./g, '');
+
+/** @param {string} text */
+export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);

@@ -11,6 +11,7 @@ import (
 	"github.com/expr-lang/expr/file"
 
 	"github.com/linnetmq/linnet/hooks/rules/internal/value"
+	"github.com/linnetmq/linnet/internal/errinfo"
 )
 
 // site is a part of an expression that can fail.
@@ -25,9 +26,10 @@ type site struct {
 // evalError is the reason why an expression cannot be evaluated for a message. Its text contains none of the
 // message's values, so that messages that fail alike are counted together.
 type evalError struct {
-	text  string
-	cause error
-	kinds kinds
+	text           string // option, a colon and reason
+	option, reason string
+	cause          error
+	kinds          kinds
 }
 
 // kinds holds the kinds of the first operands.
@@ -36,6 +38,11 @@ type kinds [3]value.Kind
 func (p *evalError) Error() string { return p.text }
 
 func (p *evalError) Unwrap() error { return p.cause }
+
+// Setting implements errinfo.Setting.
+func (p *evalError) Setting() (path, reason string) { return p.option, p.reason }
+
+var _ errinfo.Setting = (*evalError)(nil)
 
 // isMissing reports whether an expression has failed because a value is missing.
 func isMissing(err error) bool {
@@ -59,7 +66,8 @@ func (s *site) fail(cause error, values ...any) error {
 		return p
 	}
 	where := &file.Error{Location: s.node.Location(), Message: s.explain(cause, k)}
-	p := &evalError{text: s.option + ": " + located(where.Bind(s.source)).Error(), cause: cause, kinds: k}
+	reason := located(where.Bind(s.source)).Error()
+	p := &evalError{text: s.option + ": " + reason, option: s.option, reason: reason, cause: cause, kinds: k}
 	s.last.Store(p)
 	return p
 }

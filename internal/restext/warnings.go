@@ -15,10 +15,13 @@ type Warnings struct {
 	Warnings string `header:"Linnet-Warning" doc:"Why the change may not have the intended effect, as a comma-separated list of percent-encoded messages."`
 }
 
-// Warn returns a response with the messages, shortened to fit the 4 KiB that proxies allow for headers.
+// headerRoom is what a list may take of the 4 KiB that proxies allow for headers.
+const headerRoom = 2500
+
+// Warn returns a response with as many of the messages as fit.
 func Warn(messages []string) *Warnings {
 	var encoded []string
-	room := 2500
+	room := headerRoom
 	for _, m := range messages {
 		text := strings.ReplaceAll(url.PathEscape(m), "%20", " ")
 		if room -= len(text); room < 0 {

@@ -1,5 +1,6 @@
 // Form controls that are generated from the configuration's schema.
 
+import { APIError } from '../api.js';
 import { h, put } from '../dom.js';
 import { formError } from '../format.js';
 
@@ -121,10 +122,10 @@ function sections(f, path, value, layout, set) {
 /**
  * Marks the controls that an error names, and opens the sections around them.
  * @param {Element} form
- * @param {string} error "" clears the marks
+ * @param {unknown} [err] omit it to clear the marks
  */
-export function markInvalid(form, error) {
-  const paths = [...error.replace(/\[\d+\]/g, '').matchAll(/([\w.]+):/g)].map(([, path = '']) => path.replace(/^(bridges|history)\./, ''));
+export function markInvalid(form, err) {
+  const paths = err instanceof APIError ? err.settings.map((path) => path.replace(/^\w+\[\d+\]\.|\[\d+\]/g, '')) : []; // an entry's form has relative names
   for (const input of form.querySelectorAll('[name]')) {
     const invalid = paths.includes(input.getAttribute('name') ?? '');
     input.setAttribute('aria-invalid', String(invalid));

@@ -26,7 +26,7 @@ function outputOf({ message, output, filters }) {
 }
 
 /**
- * @param {{current: () => Promise<string>, mark: (error: string) => void}} editor
+ * @param {{current: () => Promise<string>, mark: (err?: unknown) => void}} editor
  * @param {string | undefined} replaces the name of the bridge that is being edited
  * @param {boolean} maySend
  * @param {AbortSignal} signal
@@ -55,14 +55,14 @@ export function bridgePreview(editor, replaces, maySend, signal) {
       if (outdated) return;
       [settled, listen] = [Boolean(message) || !filters, 2];
       sendButton.disabled = !found.output || Boolean(found.output.error);
-      editor.mark('');
+      editor.mark();
       put(shown, outputOf(found));
       if (!settled && Date.now() - began > 1000) refresh(); // a pause in listening could miss a rare message
     } catch (err) {
       if (own.signal.aborted) return;
       settled = true;
       put(shown, errorText(new Error(formError(err))));
-      editor.mark(shown.textContent ?? '');
+      editor.mark(err);
     }
   }, 500);
 

@@ -102,7 +102,7 @@ export function settingsForm(key, focus) {
     }
     const submit = () => attempt(() => save().catch((err) => {
       put(state, errorText(err));
-      markInvalid(card, err.message);
+      markInvalid(card, err);
     }));
     put(card, editor.element, list.runtime_changes && h('div', { class: 'actions pinned' },
       h('button', { type: 'button', class: 'main', onclick: submit }, 'Save'), h('button', { type: 'button', onclick: reload }, 'Discard'), state));

@@ -1,6 +1,6 @@
 // Import and export of the user database. The browser streams both, so the page never holds the file.
 
-import { connection, detail } from '../api.js';
+import { connection, errorFrom } from '../api.js';
 import { ask, notice } from '../dialog.js';
 import { h, put } from '../dom.js';
 import { counted, visible } from '../format.js';
@@ -33,7 +33,7 @@ async function upload(file, format, query, progress) {
   const { status, statusText, responseText } = request;
   if (status === 200) return JSON.parse(responseText);
   if (status === 401) connection.dispatchEvent(new Event('logged-out'));
-  const cause = status ? await detail(new Response(responseText, { status, statusText })) : 'the connection was lost, or the file could not be read';
+  const cause = status ? (await errorFrom(new Response(responseText, { status, statusText }))).message : 'the connection was lost, or the file could not be read';
   throw new Error(status >= 400 && status < 500 ? `Import failed: ${cause}` : `The import was not confirmed: ${cause}. Either all of the file was imported, or none of it.`);
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/topics"
@@ -82,8 +83,10 @@ func (r *Rule) outcome(e *rules.Example) rest.RuleOutcome {
 	o := rest.RuleOutcome{Rule: r.Name, Message: shown(&e.Message), Later: e.Later, Result: "stays", Makes: []rest.RuleOutput{}}
 	for _, s := range e.Steps {
 		step := rest.RuleStep{Key: s.Option, Expression: s.Expression, Depth: s.Depth, Value: s.Value}
-		if s.Err != nil {
-			step.Error = strings.TrimPrefix(s.Err.Error(), s.Option+": ")
+		if e, ok := errors.AsType[errinfo.Setting](s.Err); ok {
+			_, step.Error = e.Setting()
+		} else if s.Err != nil {
+			step.Error = s.Err.Error()
 		}
 		o.Steps = append(o.Steps, step)
 	}

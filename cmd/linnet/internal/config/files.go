@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/errinfo"
 )
 
 // inputFile is a file that must exist, and the key that names it.
@@ -36,7 +38,7 @@ func (f inputFile) isMissing() bool {
 
 // causes reports whether the file is missing and an error is about it.
 func (f inputFile) causes(err error) bool {
-	return f.isMissing() && slices.ContainsFunc(ErrorsIn[*fs.PathError](err), func(failed *fs.PathError) bool {
+	return f.isMissing() && slices.ContainsFunc(errinfo.All[*fs.PathError](err), func(failed *fs.PathError) bool {
 		return filepath.Base(failed.Path) == filepath.Base(f.name)
 	})
 }

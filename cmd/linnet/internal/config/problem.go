@@ -2,11 +2,11 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/internal/textfile"
 )
 
@@ -43,6 +43,11 @@ type Problem struct {
 
 // Place returns where the setting was given.
 func (p Problem) Place() Place { return p.place }
+
+// Setting implements errinfo.Setting.
+func (p Problem) Setting() (path, reason string) { return p.Key, p.Text }
+
+var _ errinfo.Setting = Problem{}
 
 // Unwrap returns the cause, if it is another error.
 func (p Problem) Unwrap() error { return p.cause }
@@ -94,26 +99,9 @@ type rewordedError struct {
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.err }
 
-type joinedErrors interface{ Unwrap() []error }
-
-// ErrorsIn is like errors.AsType, but returns all matches.
-func ErrorsIn[E error](err error) (all []E) {
-	for ; err != nil; err = errors.Unwrap(err) {
-		if e, ok := err.(E); ok { //nolint:errorlint // it visits the whole tree
-			all = append(all, e)
-		}
-		if joined, ok := err.(joinedErrors); ok {
-			for _, one := range joined.Unwrap() {
-				all = append(all, ErrorsIn[E](one)...)
-			}
-		}
-	}
-	return all
-}
-
 // StoredCauses returns the IDs of the stored changes that an error is about.
 func StoredCauses(err error) (ids []string) {
-	for _, p := range ErrorsIn[Problem](err) {
+	for _, p := range errinfo.All[Problem](err) {
 		if id, ok := strings.CutPrefix(p.place.File, StoredPlace); ok {
 			ids = append(ids, id)
 		}

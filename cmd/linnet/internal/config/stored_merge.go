@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/errinfo"
 )
 
 // storedState records how stored changes were merged into a configuration. It is never modified.
@@ -195,7 +197,7 @@ func AsInputError(err error, edits []StoredChange) error {
 		return nil
 	}
 	var positions []string
-	for _, p := range ErrorsIn[Problem](err) {
+	for _, p := range errinfo.All[Problem](err) {
 		switch i := slices.IndexFunc(edits, func(s StoredChange) bool { return p.place.File == StoredPlace+s.ID() }); {
 		case i < 0, p.place.Line == 0:
 		case slices.Contains(Lists, List(edits[i].Key)):

@@ -214,6 +214,7 @@ type apiClient struct {
 type apiError struct {
 	status int
 	text   string
+	detail string // text without the errors of single parameters
 	code   string // see restext.CodeHeader
 }
 
@@ -334,6 +335,7 @@ func errorFrom(resp *http.Response) error {
 			p.Detail = textfile.Excerpt(line, 200) + "; is this the management API?" // another server, or port
 		}
 	}
+	detail := p.Detail
 	for _, e := range p.Errors {
 		p.Detail += "; " + strings.TrimSpace(e.Location+" "+e.Message)
 	}
@@ -343,9 +345,9 @@ func errorFrom(resp *http.Response) error {
 			p.Detail = "the management API rejected the credentials; check --api-key and --data"
 		}
 	case http.StatusUnprocessableEntity:
-		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, resp.Header.Get(restext.CodeHeader)})
+		return cli.WrongUsage(&apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(restext.CodeHeader)})
 	}
-	return &apiError{resp.StatusCode, p.Detail, resp.Header.Get(restext.CodeHeader)}
+	return &apiError{resp.StatusCode, p.Detail, detail, resp.Header.Get(restext.CodeHeader)}
 }
 
 func isNotFound(err error) bool { return hasStatus(err, http.StatusNotFound) }

@@ -176,8 +176,7 @@ func (c *apiClient) callAsking(ctx context.Context, std cli.Streams, yes bool, m
 		if !ok || e.status != http.StatusPreconditionRequired {
 			return err
 		}
-		fact, _, _ := strings.Cut(e.text, ";")
-		if !std.Confirm("linnet: " + printable(fact) + ". Continue?") {
+		if !std.Confirm("linnet: " + printable(e.detail) + ". Continue?") {
 			return errors.New("nothing was changed; use --yes to disconnect clients without confirmation")
 		}
 	}

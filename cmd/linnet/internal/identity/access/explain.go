@@ -115,7 +115,10 @@ func (a *policy) explainRequest(ctx context.Context, r *auth.Request, fullID, ac
 // checkAfterACL runs the checks that can refuse a PUBLISH that the ACL allows.
 func (a *policy) checkAfterACL(cl *mqtt.Client, topic string) (err error) {
 	if a.commands != nil && topic == dynsec.Topic {
-		return a.commands.Authorize(cl)
+		if err = a.commands.Authorize(cl); errors.Is(err, packets.ErrNotAuthorized) {
+			return &packets.Error{Code: packets.ErrNotAuthorized, Detail: dynsec.NeedsRule}
+		}
+		return err
 	}
 	if a.rewriter != nil {
 		_, err = a.rewriter.OnPublish(cl, &packets.Publish{Topic: a.server.Prefixes().ParseName(topic).Topic})
@@ -125,9 +128,11 @@ func (a *policy) checkAfterACL(cl *mqtt.Client, topic string) (err error) {
 
 // denied ends an explanation with a check other than the ACL.
 func denied(e auth.Explanation, why error) auth.Explanation {
-	text := strings.TrimPrefix(why.Error(), packets.ErrNotAuthorized.Error()+": ")
+	text := why.Error()
 	if detailed, ok := errors.AsType[*packets.Error](why); ok {
 		text = detailed.Detail
+	} else if r, ok := errors.AsType[refusal](why); ok {
+		text = string(r)
 	}
 	return auth.Explanation{Decision: mqtt.Deny, Rule: text, Steps: append(e.Steps, auth.Step{Rule: "broker", Decision: mqtt.Deny, Why: text})}
 }

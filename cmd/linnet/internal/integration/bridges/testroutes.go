@@ -52,7 +52,7 @@ func draftProblem(err error) error {
 	case errors.Is(err, restext.ErrNoEntry):
 		return huma.Error404NotFound(err.Error())
 	case errors.Is(err, restext.ErrBadEntry):
-		return huma.Error422UnprocessableEntity(err.Error())
+		return restext.Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }
@@ -82,11 +82,11 @@ func (a *testAPI) preview(ctx context.Context, in *body[bridgePreviewRequest]) (
 		return nil, draftProblem(err)
 	}
 	if b, err = b.WithoutSavedSecrets(in.Body.Text); err != nil {
-		return nil, huma.Error422UnprocessableEntity(err.Error())
+		return nil, restext.Invalid(err)
 	}
 	p, err := a.Bridges.NewPreviewer(&b)
 	if err != nil {
-		return nil, huma.Error422UnprocessableEntity(err.Error())
+		return nil, restext.Invalid(err)
 	}
 	out := bridgePreview{Filters: append([]string{}, p.Filters...), Message: in.Body.Message}
 	if out.Message == nil && len(p.Filters) > 0 {
@@ -139,7 +139,7 @@ func (t Tester) bridgeFor(in *testMessageRequest) (b config.Bridge, masked strin
 		return b, "", draftProblem(err)
 	}
 	if masked, err = maskedBridge(in.Text); err != nil {
-		return b, "", huma.Error422UnprocessableEntity(err.Error())
+		return b, "", restext.Invalid(err)
 	}
 	return b, masked, nil
 }

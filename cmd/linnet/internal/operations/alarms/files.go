@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
+	"github.com/linnetmq/linnet/internal/errinfo"
 	"github.com/linnetmq/linnet/internal/filewatch"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/textfile"
@@ -153,7 +154,7 @@ func (f *Files) read(all bool) {
 func (f *Files) locate(err error) string {
 	var places []string
 	lines := map[string]int{}
-	for _, e := range config.ErrorsIn[error](err) {
+	for _, e := range errinfo.All[error](err) {
 		files, line := positionOf(e)
 		for _, file := range files {
 			lines[file] = cmp.Or(lines[file], line)

@@ -84,9 +84,9 @@ func problem(err error) error {
 	case errors.Is(err, errChangedMeanwhile):
 		return huma.Error412PreconditionFailed(err.Error())
 	case errors.As(err, new(DisconnectError)):
-		return huma.NewError(http.StatusPreconditionRequired, err.Error())
+		return huma.NewError(http.StatusPreconditionRequired, err.Error(), &huma.ErrorDetail{Location: "query.disconnect", Message: "must be true to make the change anyway"})
 	case errors.Is(err, restext.ErrBadEntry):
-		return huma.Error422UnprocessableEntity(err.Error())
+		return restext.Invalid(err)
 	}
 	return huma.Error409Conflict(err.Error())
 }

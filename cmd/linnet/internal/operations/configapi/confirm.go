@@ -15,13 +15,13 @@ type Confirmation struct {
 // DisconnectError means that a change was not made, because it would disconnect this many clients.
 type DisconnectError int
 
-// Error states the fact before its semicolon, which is the part that the commands and the dashboard show.
+// Error is what the commands and the dashboard show before they ask.
 func (n DisconnectError) Error() string {
 	clients := fmt.Sprintf("%d clients", int(n))
 	if n == 1 {
 		clients = "1 client"
 	}
-	return "this change would disconnect " + clients + "; to make it anyway, set disconnect=true"
+	return "this change would disconnect " + clients
 }
 
 // EditFunc saves and applies the changes that derive returns. No other change happens in between.
