@@ -93,6 +93,9 @@ rules: [{name: crates, filters: [greenhouse/+/harvest], when: 'int(payload) > 1'
 		name, text, _ := strings.Cut(want, ":")
 		p.see("[data-alarm="+name+"]", text)
 	}
+	p.see("[data-alarm=messages_lost]", "Use the Dropped page to see the affected clients.")
+	p.see("[data-alarm=rule_failing] a[href='#/rules']", "the Rules page")
+	p.see("[data-alarm=restart_required]", "Run linnet reload --restart")
 	noError(t, os.WriteFile(acl, []byte("deny clentid guest 3 #\n"), 0o600))
 	p.see("[data-alarm=file_invalid]", acl+":1")
 	p.verdictPicture("phone", 390)

@@ -1,8 +1,9 @@
 // The health verdict. It shows the broker's alarms and adds no judgment of its own, so that it agrees with
 // the commands, the notifications and the metrics.
 
+import { advice } from './advice.js';
 import { h } from './dom.js';
-import { alarmText, counted, moment, visible } from './format.js';
+import { alarmText, capitalize, counted, moment, visible } from './format.js';
 import { to, toClient } from './route.js';
 
 /**
@@ -25,14 +26,14 @@ const shownPerName = 3;
 /** An alarm's text, a link to the details, and the remedy. @param {API.Alarm} a */
 export const describe = (a, notReady = false) => [
   h('span', {}, notReady ? `Not ready: ${alarmText(a)}. ` : sentence(a.client ? visible(a.text) : alarmText(a), a.subject), link(a)),
-  h('small', {}, a.help ? sentence(visible(a.help), 'linnet') : '', `Active since ${moment(a.since)}.`),
+  h('small', {}, a.help ? advice(a, visible(a.help)) : '', `Active since ${moment(a.since)}.`),
 ];
 
 /**
  * @param {string} text
  * @param {string} [name] keeps its case if it is the first word
  */
-const sentence = (text, name) => `${name && text.startsWith(name) ? text : text.charAt(0).toUpperCase() + text.slice(1)}${text.endsWith('.') ? '' : '.'} `;
+const sentence = (text, name) => `${name && text.startsWith(name) ? text : capitalize(text)}${text.endsWith('.') ? '' : '.'} `;
 
 /**
  * A link to the page with the details of an alarm.
