@@ -76,14 +76,16 @@ func TestWhyAfterARefusedPublish(t *testing.T) {
 	t.Parallel()
 	hook := new(refusesPublishes)
 	a := newTestAPIWith(t, mqtttest.NewServerWith(t, &mqtt.Options{}, hook))
-	a.lasting("c").Subscribe("#", 1)
-	publisher := a.lasting("p")
+	subscriber, publisher := a.lasting("c"), a.lasting("p")
+	subscriber.Subscribe("#", 1)
 	a.lasting("other")
 	verdicts := map[string]string{"accepted": "delivered", "acl": "delivered", "invalid": "perhaps", "forbidden": "perhaps", "ignored": "perhaps"}
 	for topic := range verdicts {
 		publisher.Send(&packets.Publish{Topic: topic, QoS: 1, PacketID: 1})
 		mqtttest.Expect[*packets.Puback](publisher)
 	}
+	subscriber.Message() // left in flight, it would change the verdicts after noticeableLag
+	subscriber.Ping()
 	hook.allowed.Store(true)
 	for topic, verdict := range verdicts {
 		for query, verdict := range map[string]string{"client_id=c&publisher=p": verdict, "publisher=p": verdict, "client_id=c&publisher=other": "delivered"} {
