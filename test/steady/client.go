@@ -116,10 +116,12 @@ func (c *Client) write(conn net.Conn, out <-chan outgoing, ended <-chan struct{}
 		case <-ended:
 			return
 		}
-		select {
-		case <-time.After(time.Until(next.at)):
-		case <-ended:
-			return
+		if delay := time.Until(next.at); delay > 0 { // see faketime.Wait
+			select {
+			case <-time.After(delay):
+			case <-ended:
+				return
+			}
 		}
 		if next.before != nil {
 			c.mu.Lock()
