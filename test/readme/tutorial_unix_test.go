@@ -47,7 +47,11 @@ func TestFleetTutorial(t *testing.T) {
 	database := databases[slices.IndexFunc(databases, func(s *testdb.Server) bool { return s.Name == "postgresql" })]
 	defer database.End()
 	database.Use(t)
-	runTutorial(t, "fleet.md", map[string]string{"linnet:PASSWORD@localhost/fleet": "mqtt:unused@" + database.Address() + "/postgres"}, `
+	runTutorial(t, "fleet.md", map[string]string{
+		"linnet:PASSWORD@localhost/fleet": "mqtt:unused@" + database.Address() + "/postgres",
+		// On a busy machine, a transfer can fail or an election can undo it. So it is repeated along with its check.
+		" || true   # it may be the leader already\n": " >> transfer.log 2>&1; ",
+	}, `
 last=$(psql $DATABASE -Atc 'SELECT max(kwh) + 3 FROM readings')   # a reading from after the failover
 psql $DATABASE -Atc "SELECT 'complete' FROM readings WHERE kwh <= $last HAVING count(*) = $last"   # prints: complete
 diff -s <(awk '!seen[$2]++ { print $2 }' worker.log | head -$last) <(seq $last)   # prints: identical
