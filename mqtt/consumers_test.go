@@ -64,8 +64,18 @@ func withGroup(t *testing.T, server *mqtt.Options, o mqtt.ConsumerGroupOptions, 
 func (sc *groupScenario) worker(clientID string, window uint16, qos byte) *mqtttest.Client {
 	sc.t.Helper()
 	c := sc.connectLimited(clientID, window)
-	c.Subscribe(groupFilter, qos)
+	sc.join(c, qos)
 	return c
+}
+
+// join subscribes a client to the group, and waits until it is a worker. It first waits for the dispatcher, since a
+// pending pass could send the backlog ahead of the SUBACK.
+func (sc *groupScenario) join(c *mqtttest.Client, qos byte) packets.Code {
+	sc.t.Helper()
+	synctest.Wait()
+	granted := c.Subscribe(groupFilter, qos)
+	synctest.Wait()
+	return granted
 }
 
 func (sc *groupScenario) fill(topic string, n int) (payloads []string) {
@@ -113,7 +123,7 @@ func TestConsumerGroupKeepsMessagesWithoutWorkers(t *testing.T) {
 			t.Errorf("after a crash: %+v", info)
 		}
 		c := sc.connectClean("new")
-		c.Subscribe(groupFilter, 1)
+		sc.join(c, 1)
 		expectMessages(t, c, want...)
 		advance(2 * time.Second)
 		if info := sc.info(); info.Messages != 0 || info.Completed != 1200 || len(info.Workers) != 1 || info.Workers[0].Completed != 1200 || info.OldestAge != 0 {
@@ -132,6 +142,7 @@ func TestLateAcknowledgmentAfterARestartRemovesNoOtherMessage(t *testing.T) {
 		w.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](w).PacketID})
 		late := mqtttest.Expect[*packets.Publish](w)
 		w.Ping()
+		synctest.Wait() // another goroutine may be applying the PUBACK
 		sc.publish("t/a", "syncs the acknowledgment", 1)
 		sc.crash(sc.declaration)
 		w = sc.connectLimited("w", 2)
@@ -166,7 +177,7 @@ func TestLateAcknowledgmentAfterDrainingAFullStore(t *testing.T) {
 		w.Ping()
 		sc.endSession("w")
 		next := sc.connectClean("next")
-		next.Subscribe(groupFilter, 1)
+		sc.join(next, 1)
 		expectMessages(t, next, all[reserved+1])
 		advance(time.Second)
 		_ = sc.Notebook("$workers").Range("", "", func(string, []byte) bool {
@@ -255,8 +266,7 @@ func TestConsumerGroupSurvivesWorkersThatAlwaysCrash(t *testing.T) {
 		sc.fill("t/a", 50)
 		for range 100 {
 			c := sc.connectClean("w")
-			c.Subscribe(groupFilter, 1)
-			synctest.Wait()
+			sc.join(c, 1)
 			c.Close()
 			synctest.Wait()
 		}
@@ -304,7 +314,7 @@ func TestConsumerGroupDeadLettersWhatFitsNoWorker(t *testing.T) {
 		pk := cleanConnect(packets.V5, "small")
 		pk.Properties.MaximumPacketSize = 200
 		c, large := mqtttest.Dial(t, sc.Server, pk), strings.Repeat("x", 200)
-		c.Subscribe(groupFilter, 1)
+		sc.join(c, 1)
 		sc.publish("t/a", large, 1)
 		sc.publish("t/a", "small", 1)
 		expectMessages(t, c, "small")
@@ -322,7 +332,7 @@ func TestConsumerGroupAtQoS2(t *testing.T) {
 		sent := mqtttest.Expect[*packets.Publish](first)
 		sc.crash(sc.declaration)
 		other := sc.connectClean("other")
-		if granted := other.Subscribe(groupFilter, 2); granted != packets.CodeGrantedQoS1 {
+		if granted := sc.join(other, 2); granted != packets.CodeGrantedQoS1 {
 			t.Errorf("a session that is not stored was granted %v", granted)
 		}
 		expectMessages(t, other, "free")
@@ -333,7 +343,7 @@ func TestConsumerGroupAtQoS2(t *testing.T) {
 		other.Ping()
 	})
 	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByClient}, func(t *testing.T, sc *groupScenario) {
-		if granted := sc.connect("w").Subscribe(groupFilter, 2); granted != packets.CodeGrantedQoS1 {
+		if granted := sc.join(sc.connect("w"), 2); granted != packets.CodeGrantedQoS1 {
 			t.Errorf("an ordered group granted %v", granted)
 		}
 	})
@@ -379,7 +389,7 @@ func TestConsumerGroupHasNoWorkersAtQoS0(t *testing.T) {
 		if info := sc.info(); info.Messages != 3 || len(info.Workers) != 0 {
 			t.Errorf("%+v", info)
 		}
-		earlier.Subscribe(groupFilter, 1)
+		sc.join(earlier, 1)
 		expectMessages(t, earlier, want...)
 	})
 }
@@ -439,7 +449,7 @@ func TestDeclaringAGroupInUseLosesNothing(t *testing.T) {
 		sc.offline("offline", groupFilter, 1)
 		want := sc.fill("t/a", 700)
 		connected := mqtttest.Dial(t, sc.Server, withReceiveMaximum(cleanConnect(packets.V5, "connected"), 1))
-		connected.Subscribe(groupFilter, 1)
+		sc.join(connected, 1)
 		advance(time.Second)
 		if err := sc.Attach(sc.Server.Server); err != nil {
 			t.Fatal(err)
@@ -476,6 +486,7 @@ func TestConsumerGroupLifeCycle(t *testing.T) {
 		sc.fill("t/purged", 3)
 		inflight := mqtttest.Expect[*packets.Publish](c)
 		sc.endSession(sc.info().ClientID)
+		synctest.Wait() // the dispatcher drops the messages that it holds
 		c.Send(&packets.Puback{PacketID: inflight.PacketID})
 		expectMessages(t, c, sc.fill("t/after", 1)...)
 		if info := sc.info(); info.Dropped["session_ended"] != 2 || info.Messages != 0 {
@@ -527,6 +538,7 @@ func TestConsumerGroupOfATenant(t *testing.T) {
 			t.Errorf("the tenant uses %d bytes: %+v", used, info)
 		}
 		w := sc.login("a", "w")
+		synctest.Wait() // see groupScenario.join
 		w.Subscribe("$share/g/#", 1)
 		if got := mqtttest.Expect[*packets.Publish](w); got.Topic != "t" {
 			t.Errorf("the worker got %q", got.Topic)
