@@ -90,7 +90,10 @@ func TestHashTopicAgreesAmongMembers(t *testing.T) {
 
 func TestHashClientSpreadsThePublishersOfAnotherMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.SharedStrategy = mqtt.HashClient }, "a", "b")
+		m := newMeshWith(t, func(_ string, o *mqtt.Options) {
+			o.SharedStrategy = mqtt.HashClient
+			o.Capabilities.InitialInflight = openWindow.InitialInflight // a full window could separate a publisher's messages
+		}, "a", "b")
 		workers := m.workers("b", "b")
 		for i := range 50 {
 			pub := m.clean("a", fmt.Sprint("pub", i))

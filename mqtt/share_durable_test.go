@@ -137,7 +137,7 @@ func TestMovesWithAnUnknownOutcome(t *testing.T) {
 
 func moveIntoTheUnknown(t *testing.T, qos byte, stored bool, crash string) {
 	t.Helper()
-	sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: openWindow})
+	sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: openWindow, SharedStrategy: mqtt.Sticky}) // nothing moves once both are connected
 	leaves, pub := sc.busyMember("leaves", sharedT, qos)
 	want := publishMany(t, pub, "t", "m", 20, qos)
 	stays := sc.connect("stays")

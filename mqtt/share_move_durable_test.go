@@ -123,6 +123,7 @@ func TestSharedMessagesAreNotMovedNeedlesslyFromAFullQueue(t *testing.T) {
 		for range 6 {
 			publish(t, s, "a/t", "x", 1, false)
 		}
+		synctest.Wait() // otherwise a message could move ahead of the SUBACK
 		dial(t, s, packets.V5, "connected").Subscribe(shared, 1)
 		rules.denied.Store(true)
 		s.RecheckAccess()
