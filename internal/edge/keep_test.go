@@ -126,6 +126,7 @@ func TestConnectionIsNotResumed(t *testing.T) {
 				}
 				c.link(c.nodes[0])
 				client.ExpectClosed()
+				synctest.Wait() // the node counts a connection after closing it
 				if closed := c.nodes[0].Stats().Closed; !maps.Equal(closed, map[resume.Reason]uint64{tt.want: 1}) {
 					t.Errorf("closed %v, want %v", closed, tt.want)
 				}
@@ -247,6 +248,7 @@ func TestCleanWorkerReturnsItsMessage(t *testing.T) {
 		c.dialAt(0, device("publisher", 60)).Publish("f/data/a", "m", 2, false)
 		for _, id := range []string{"first", "second"} {
 			worker := c.dialAt(0, device(id, 0))
+			synctest.Wait() // otherwise the returned message could precede the SUBACK
 			worker.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "$share/workers/f/data/#", QoS: 2}}})
 			granted := mqtttest.Expect[*packets.Suback](worker).Codes[0]
 			if pk := mqtttest.Expect[*packets.Publish](worker); granted != 1 || pk.QoS != 1 {
