@@ -25,6 +25,10 @@ sys: {interval: "off"}
 log: {level: error}
 `
 
+// minimumRunTime lets the broker reread its configuration, which it does once, two seconds after it starts. That costs
+// as much as 7,000 messages, so it must be part of every run, including the idle one that is subtracted.
+const minimumRunTime = 5 * time.Second
+
 // countInstructions runs a broker for one scenario, and returns the instructions of the whole process.
 func countInstructions(ctx context.Context, linnet string, s scenario) (int64, error) {
 	linnet, err := filepath.Abs(linnet)
@@ -54,7 +58,9 @@ func countInstructions(ctx context.Context, linnet string, s scenario) (int64, e
 		return 0, err
 	}
 	if err = p.AwaitListening(ctx, "tcp", address); err == nil {
+		checked := time.After(minimumRunTime)
 		err = s.run(ctx, address)
+		<-checked
 	}
 	if err := errors.Join(err, p.Stop(os.Interrupt, time.Minute)); err != nil {
 		return 0, fmt.Errorf("%w\n%s", err, p.Log())
