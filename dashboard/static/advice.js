@@ -11,10 +11,12 @@ import { to, toClient } from './route.js';
  * @type {[RegExp, ((alarm: API.Alarm, argument: string) => Place)?][]}
  */
 const commands = [
-  [/^alarms test/, () => ['Send test notification', to(['alarms'])]],
-  [/^backup/, () => ['the Backups page', to(['backups'])]],
+  [/^alarms test/, () => ['Send test notification on the Alarms page', to(['alarms'])]],
+  [/^backup/, () => ['Create archive on the Backups page', to(['backups'])]],
   [/^bans add/, () => ['the Bans page', to(['bans'])]],
-  [/^(?:bridges refused consumers:\S+|consumers(?: add| (?:status|delete) \S+)?)/, () => ['the Consumer groups page', to(['consumers'])]],
+  [/^consumers delete (\S+)/, (_, name) => ['Delete in the group’s editor', to(['edit-consumer', name])]],
+  [/^(?:bridges refused consumers:|consumers status )(\S+)/, (_, name) => ['the group’s page', to(['consumers', name])]],
+  [/^consumers(?: add)?/, () => ['the Consumer groups page', to(['consumers'])]],
   [/^(?:bridges(?: (?:refused|try) \S+)?|sources)/, () => ['the Bridges page', to(['bridges'])]],
   [/^sessions --sort queued/, () => ['the Clients page', to(['clients'], { sort: 'queued' })]],
   [/^sessions delete '?([^']+)'?$/, (_, id) => ['Delete session on the queue’s page', toClient(id)]],
@@ -28,7 +30,7 @@ const commands = [
   [/^delayed delete/, () => ['the buttons on the Delayed page', to(['delayed'])]],
   [/^drops/, () => ['the Dropped page', to(['dropped'])]],
   [/^reload --/],
-  [/^reload/, () => ['Reload configuration', to(['server'])]],
+  [/^reload/, () => ['Reload configuration on the Server page', to(['server'])]],
   [/^rules/, () => ['the Rules page', to(['rules'])]],
   [/^why/, () => ['the Diagnose page', to(['why'])]],
 ];

@@ -190,7 +190,7 @@ func storedDraft(list config.List, c restext.EntryChange, cfg *config.Config) (d
 		s.Text = d.text.Entries()[0].Text
 	}
 	if s.Name != c.Name && slices.Contains(names, d.name) {
-		return nil, d.explain(list, c, fmt.Errorf("name: the name %s is already used by another %s", d.name, list.Noun()))
+		return nil, d.explain(list, c, config.Problem{Key: "name", Text: "the name " + d.name + " is already used by another " + list.Noun()})
 	}
 	d.edits = []config.StoredChange{s}
 	d.next, err = edited(cfg, s)
