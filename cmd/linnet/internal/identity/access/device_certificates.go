@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
@@ -37,11 +38,12 @@ func (a *policy) checkProxiedName(p *principal) error {
 	if isOnlyName := cert != nil && cert.Raw == nil; !isOnlyName || a.userDB == nil {
 		return nil
 	}
-	switch revoked, err := a.userDB.HasRevokedCertificate(cert.Subject.CommonName); {
+	switch until, err := a.userDB.RevokedUntil(cert.Subject.CommonName); {
 	case err != nil:
 		return fmt.Errorf("%w: %w", packets.ErrServerUnavailable, err)
-	case revoked:
-		return refuse("a certificate of %.200q was revoked, and the proxy does not say which one this is; pass TLS through to the broker, or use another name", cert.Subject.CommonName)
+	case !time.Now().After(until):
+		return refuse("a certificate of %.200q that expires on %s was revoked, and the proxy does not say which one this is; pass TLS through to the broker, or use another name",
+			cert.Subject.CommonName, until.Format(time.DateOnly))
 	}
 	return nil
 }

@@ -95,7 +95,10 @@ func record(ctx context.Context, db *userdb.DB, username string, c userdb.Certif
 		if u.LoginMethod == userdb.ByPassword {
 			return invalid("username", "the user may log in only with a password; change its login method first")
 		}
-		return tx.AddCertificate(u, c, isLongExpired)
+		if err := tx.SetCertificates(username, append(slices.DeleteFunc(u.Certificates, isLongExpired), c)); err != nil {
+			return err
+		}
+		return tx.RecordIssued(username)
 	})
 	return u, err
 }
@@ -127,8 +130,8 @@ func (s *Service) proxyWarnings() (warnings []string) {
 	cfg := s.config.Load()
 	for i := range cfg.Listeners {
 		if l := &cfg.Listeners[i]; !l.Secure() && l.TLS.Identity != "" {
-			warnings = append(warnings, "listener "+l.ID+" gets only a name from its proxy, so it refuses all certificates of a user once one is revoked; "+
-				"to avoid that, pass TLS through to the broker")
+			warnings = append(warnings, "listener "+l.ID+" gets only a name from its proxy, so it refuses all certificates of a user until the revoked ones have expired; "+
+				"when you renew one, let the old one expire, or pass TLS through to the broker")
 		}
 	}
 	return warnings

@@ -81,10 +81,14 @@ func (s *Service) scanIfDue(ctx context.Context) {
 // Alarms reports the device certificates that expire soon, and the end of the CA.
 func (s *Service) Alarms() (all []rest.Alarm) {
 	if c := s.expiry.last.Load(); c != nil && c.first != "" {
+		revoke := "then revoke the old ones"
+		if s.proxyWarnings() != nil {
+			revoke = "revoke the old ones only after they have expired, because a proxy cannot tell them apart"
+		}
 		all = append(all, rest.Alarm{
 			Name: "device_certificates",
 			Text: fmt.Sprintf("device certificates are running out (%d soon, %d expired); the first is that of user %q, on %s", c.expiring, c.expired, c.first, c.firstEnd.Format(time.DateOnly)),
-			Help: "issue and install new certificates, and then revoke the old ones; linnet certs list --expiring lists them",
+			Help: "issue and install new certificates, and " + revoke + "; linnet certs list --expiring lists them",
 		})
 	}
 	if served := s.Listeners.Internal(); served != nil && time.Until(served.Root.NotAfter) < caWarningPeriod {

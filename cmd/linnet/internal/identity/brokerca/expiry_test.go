@@ -75,3 +75,23 @@ func TestRenewalAndAlarm(t *testing.T) {
 		}
 	})
 }
+
+func TestRevocationIsRememberedUntilTheLastCertificateExpires(t *testing.T) {
+	t.Parallel()
+	b := &broker{t: t, disk: bridgetest.NewDisk()}
+	b.open(ownListener)
+	defer b.stop()
+	var want time.Time
+	for _, days := range []string{"2", "30", "1", "3"} {
+		var d device
+		b.call("POST /user-database/users", userJSON("pump", false), nil)
+		b.call("POST /certificates", `{"username":"pump","days":`+days+`}`, &d.IssuedCertificate)
+		if until, err := b.service.Users().RevokedUntil("pump"); err != nil || d.Serial == "" || !until.Equal(want) {
+			t.Fatalf("after issuing %q for %s days: %v, %v, want %v", d.Serial, days, until, err, want)
+		}
+		b.call("DELETE /user-database/users/pump", "", nil)
+		if d.Expires.After(want) {
+			want = d.Expires
+		}
+	}
+}

@@ -3,7 +3,7 @@
 //
 // A device certificate logs in as its user exactly as long as the user's record lists it. It is listed before it is returned,
 // and a revocation returns once the user's clients have been checked. Nothing lists it again, except a restore of an older backup.
-// Where a proxy forwards only the name, that name is refused once any of its certificates is no longer listed.
+// Where a proxy forwards only the name, that name is refused while any of its unexpired certificates is not listed.
 package brokerca
 
 import (

@@ -2,6 +2,7 @@ package userdb
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -43,37 +44,59 @@ func (tx *Tx) SetCertificates(username string, all []Certificate) error {
 	return tx.store(key, current, r)
 }
 
-// issuedMarker begins the names of the markers that count a username's certificates, including the revoked ones. They
-// outlast the user. They are written when a certificate is issued, so that revoking needs no space.
-const issuedMarker = "certificates:"
+// issuedPrefix begins the keys of the markers that repeat a username's certificates, along with the revoked one that expires
+// last. They outlast the user. They are written when a certificate is issued, so that revoking needs no space.
+const issuedPrefix = markerPrefix + "certificates:"
 
-// AddCertificate adds a certificate to those of a user, and drops the obsolete ones without revoking them.
-func (tx *Tx) AddCertificate(u *User, c Certificate, isObsolete func(Certificate) bool) error {
-	issued, _, err := tx.Marker(issuedMarker + u.Name)
-	if err != nil {
+// RecordIssued must follow a SetCertificates that has added a certificate.
+func (tx *Tx) RecordIssued(username string) error {
+	listed, err := certificatesIn(tx.get, userPrefix+username)
+	revoked, errRevoked := lastRevoked(tx.get, username)
+	current, errMarker := tx.get(issuedPrefix + username)
+	if err := cmp.Or(err, errRevoked, errMarker); err != nil {
 		return err
 	}
-	all := append(slices.DeleteFunc(slices.Clone(u.Certificates), isObsolete), c)
-	if err := tx.SetCertificates(u.Name, all); err != nil {
-		return err
+	if revoked.Serial != "" {
+		listed = append(listed, revoked)
 	}
-	return tx.SetMarker(issuedMarker+u.Name, issued+int64(len(all)-len(u.Certificates)))
+	return tx.store(issuedPrefix+username, current, &record{Certificates: listed})
 }
 
-// HasRevokedCertificate reports whether a certificate for a username was ever revoked, or deleted with its user.
-func (db *DB) HasRevokedCertificate(username string) (bool, error) {
+// RevokedUntil returns when the last of a username's certificates expires that were revoked, or deleted with their
+// user. It is zero if there are none.
+func (db *DB) RevokedUntil(username string) (time.Time, error) {
 	db.view.RLock()
 	defer db.view.RUnlock()
-	issued, found, err := readMarker(db.getLocked, issuedMarker+username)
-	if !found || err != nil {
-		return false, err
+	c, err := lastRevoked(db.getLocked, username)
+	return c.Expires, err
+}
+
+func lastRevoked(get getter, username string) (last Certificate, err error) {
+	issued, err := certificatesIn(get, issuedPrefix+username)
+	if issued == nil {
+		return last, err
 	}
-	raw, err := db.getLocked(userPrefix + username)
+	var user Status
+	user.Certificates, err = certificatesIn(get, userPrefix+username)
+	for _, c := range issued {
+		if !user.HasCertificate(c.Serial) && c.Expires.After(last.Expires) {
+			last = c
+		}
+	}
+	return last, err
+}
+
+// certificatesIn returns the certificates of a record, which need not exist.
+func certificatesIn(get getter, key string) ([]Certificate, error) {
+	raw, err := get(key)
 	if raw == nil || err != nil {
-		return true, err
+		return nil, err
 	}
-	r, err := decode(userPrefix+username, raw)
-	return err != nil || issued > int64(len(r.Certificates)), err
+	r, err := decode(key, raw)
+	if err != nil {
+		return nil, err
+	}
+	return r.Certificates, nil
 }
 
 // EachCertificateUser calls visit for the users that a query selects and that have certificates, until it returns false. The
