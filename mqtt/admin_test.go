@@ -148,6 +148,7 @@ func TestSessionInDetail(t *testing.T) {
 			mqtttest.Expect[*packets.Publish](c)
 		}
 		mqtttest.Expect[*packets.Pubrec](c)
+		synctest.Wait() // bytes are counted after they are written
 		got, ok := s.Session("c")
 		if !ok || !got.Connected || got.Username != "ann" || got.Version != packets.V5 || got.Listener != "memory" ||
 			got.KeepAlive != 2*time.Hour || got.CleanStart || got.Subscriptions != 1 || !got.ConnectedAt.Equal(start) ||
