@@ -73,6 +73,14 @@ func (m *configModel) edited(file string, values settings) settings {
 	return values.changed(m.anyOf(configKeys...), 0).changed(m.anyOf(configKeys...), m.next())
 }
 
+var stampLine = regexp.MustCompile(`(?m)^# linnet: keep this line.*\n`)
+
+// write edits a file in place, so it keeps the line with which the broker has marked its own changes.
+func (m *configModel) write(n *configNode, file, text string) {
+	before, _ := os.ReadFile(filepath.Join(n.WorkDir, file)) // a new node has none yet
+	m.configSite.write(n, file, text+string(stampLine.Find(before)))
+}
+
 func (m *configModel) save(n *configNode, file string, values settings) {
 	m.write(n, file, m.render(file, values))
 	if f := m.disk[n][file]; !maps.Equal(f.values, values) {
