@@ -106,6 +106,7 @@ var events = map[string]func(*world){
 		switch {
 		case w.copied == nil && StampOf(w.file) != "":
 			w.copied = w.file
+		case bytes.Equal(w.copied, w.file): // nothing on disk changes, so no broker could tell
 		case w.copied != nil && StampOf(w.accepted) != "":
 			if w.file = w.copied; w.isYAML() {
 				w.deployed = valuesIn(w.copied)
