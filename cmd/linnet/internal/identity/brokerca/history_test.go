@@ -210,8 +210,8 @@ func (h *history) play(r *rand.Rand, event string) {
 		u.exists, u.disabled = true, event == "disable"
 		expect(true, "POST /user-database/import", `{"user":`+userJSON(name, u.disabled)+"}", nil)
 	case "replace":
-		expect(u.exists, "PUT /user-database/users/"+name, userJSON(name, false), nil)
-		u.disabled = false
+		expect(true, "PUT /user-database/users/"+name, userJSON(name, false), nil)
+		u.exists, u.disabled = true, false
 	case "delete":
 		expect(u.exists, "DELETE /user-database/users/"+name, "", nil)
 		u = modelUser{issued: u.issued}
