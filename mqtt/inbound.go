@@ -303,7 +303,7 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	c.handling.Lock()
 	defer c.handling.Unlock()
 	if c.stopReason() != nil {
-		return len(b), nil
+		return 0, nil
 	}
 	used, err = in.handlePackets(b)
 	if in.link != nil {

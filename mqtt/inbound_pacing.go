@@ -54,7 +54,7 @@ func (in *inbound) processHeld(err error) error {
 			err = in.processInput(0)
 		}
 	}
-	if in.held && in.session() != nil {
+	if in.session() != nil && (in.held || in.client.stopReason() != nil) { // it may have stopped after the last part was admitted
 		in.reportUnread()
 	}
 	return err

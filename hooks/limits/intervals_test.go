@@ -127,6 +127,42 @@ func TestNoIntervalExceedsATenantsRate(t *testing.T) {
 	}
 }
 
+// A connection is closed at the instant at which its next message is admitted, which may be its last one.
+func TestThrottledConnectionIsClosedDuringAdmission(t *testing.T) {
+	t.Parallel()
+	for _, sent := range []int{6, 7} {
+		synctest.Test(t, func(t *testing.T) {
+			s := memory(t, limits.Options{Messages: limits.Rate{PerSecond: 5}})
+			if err := s.AddHook(closeOnAdmission{s.Server, time.Now()}, nil); err != nil {
+				t.Fatal(err)
+			}
+			a := recordArrivals(t, s)
+			mqtttest.Dial(t, s, mqtttest.Connect("c")).Send(messages(sent)...)
+			<-time.After(time.Minute)
+			if routed, dropped := a.check(t), int(s.Stats().Dropped["throttled"]); routed != 5 || dropped != sent-5 {
+				t.Errorf("sent %d, routed %d, dropped %d", sent, routed, dropped)
+			}
+		})
+	}
+}
+
+// closeOnAdmission disconnects a client when input that had to wait is admitted.
+type closeOnAdmission struct {
+	server *mqtt.Server
+	start  time.Time
+}
+
+func (closeOnAdmission) Paces(*mqtt.Client) bool { return true }
+
+func (closeOnAdmission) OnPublished(*mqtt.Client, *packets.Publish) {} // a hook needs one public method
+
+func (h closeOnAdmission) Admit(c *mqtt.Client, input []byte) (int, time.Duration) {
+	if time.Now().After(h.start) {
+		h.server.Disconnect(c.ID(), packets.ErrAdministrativeAction, "")
+	}
+	return len(input), 0
+}
+
 // The messages arrive in the same read as the CONNECT.
 func TestBacklogOfAThrottledConnection(t *testing.T) {
 	t.Parallel()
