@@ -64,7 +64,10 @@ var errSessionOfMember = protocolErrorf(packets.ErrNotAuthorized, "the session b
 
 // deleteSession ends a session and closes its connection with the given reason.
 func (s *Server) deleteSession(sess *session, reason error) {
-	c := sess.current()
+	sess.mu.Lock()
+	c := sess.client
+	sess.deletedOnline = sess.deletedOnline || c != nil
+	sess.mu.Unlock()
 	if c != nil {
 		c.stop(reason)
 	}

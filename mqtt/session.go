@@ -53,6 +53,7 @@ type session struct {
 	mu               sync.Mutex
 	version          packets.Version // of the last connection
 	ending           bool            // it ends with the connection that just detached; nobody may attach
+	deletedOnline    bool            // deleteSession has closed its connection, whose OnDisconnect reports the end
 	ended            bool
 	offlineCounted   bool // it is counted as offline in Stats
 	runningCallbacks bool // a goroutine is running callbacks

@@ -23,7 +23,9 @@ func (s *Server) disconnected(c *Client, reason error) {
 	if c.will.Load() == nil { // otherwise the Will is waiting for the client to reconnect
 		s.deleteWill(c)
 	}
-	ends = ends || !held && sess.hasEnded()
+	sess.mu.Lock()
+	ends = ends || sess.deletedOnline || !held && sess.ended
+	sess.mu.Unlock()
 	if errors.Is(reason, errDisconnected) {
 		reason = nil
 	}
