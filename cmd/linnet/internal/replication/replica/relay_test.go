@@ -105,15 +105,17 @@ func TestClientsOfAFrozenLeader(t *testing.T) {
 func TestLeaderChangesWhileDialling(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		leads, never := "a:1", make(chan struct{})
+		var leads atomic.Value
+		leads.Store("a:1")
+		never := make(chan struct{})
 		client, here := net.Pipe()
 		there, leader := net.Pipe()
 		r := &relay{
 			ctx:    t.Context(),
-			leader: func() (string, <-chan struct{}) { return leads, never },
+			leader: func() (string, <-chan struct{}) { return leads.Load().(string), never },
 			dialLeader: func(context.Context) (string, net.Conn, error) {
-				leads = "b:1"
-				return leads, there, nil
+				leads.Store("b:1")
+				return "b:1", there, nil
 			},
 		}
 		ended := make(chan error, 1)
