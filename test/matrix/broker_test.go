@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,7 @@ type broker struct {
 	redis   *redis.Client // nil unless the store is there
 
 	certificates map[string]tls.Certificate // from the broker's CA, by user
+	proxied      string                     // the address of the listener behind a proxy, if any
 
 	edgeURLs               map[string]string // of the edge node, if there is one
 	urls                   map[string]string // by scheme
@@ -103,6 +105,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 	}
 	if ctl.hasOwnListener("") {
 		text = ctl.withListeners(text)
+	}
+	if strings.Contains(ctl.name, behindProxy) {
+		text = b.withProxiedListener(text)
 	}
 	if ctl.retention != 0 {
 		text = withRetain(text)
@@ -185,7 +190,7 @@ func loggedURLs(log string) (urls map[string]string, admin string) {
 		}
 		_ = json.Unmarshal([]byte(line), &ready) // the first line may be cut off
 		admin = cmp.Or(strings.TrimSuffix(ready.Admin, "/"), admin)
-		for _, text := range ready.URLs {
+		for _, text := range slices.Backward(ready.URLs) { // the first of each scheme counts
 			if u, err := url.Parse(text); err == nil {
 				urls[u.Scheme] = text
 			}

@@ -128,7 +128,7 @@ func (c *cell) dial(o client.Options) *client.Client {
 	if c.b.ctl.hasOwnListener(o.Username) {
 		c.useOwnListener(&o)
 	}
-	conn, err := client.Dial(c.context(), o)
+	conn, err := c.dialOrProxy(o)
 	if err != nil {
 		return nil
 	}

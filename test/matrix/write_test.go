@@ -286,7 +286,7 @@ func runWriters(t *testing.T, ctl *control, restart bool, window time.Duration) 
 
 // effect returns what a control must do to the way.
 func (w *writeWay) effect(ctl *control) effect {
-	for _, name := range []string{ctl.name, strings.TrimSuffix(ctl.name, withRestart)} {
+	for _, name := range []string{ctl.name, strings.TrimSuffix(strings.TrimSuffix(ctl.name, withRestart), behindProxy)} {
 		if e, found := w.documented[name]; found {
 			return e
 		}
