@@ -34,8 +34,8 @@ type world struct {
 	broker
 	file, accepted, copied []byte // on disk, the last that was not refused, and one that the operator has kept
 	deployed, want         values
-	byAPI                  [3]bool
-	last                   int // no value is used twice, except by the event that reverts one
+	saved                  [3]bool // in the file, by the API
+	last                   int     // no value is used twice, except by the event that reverts one
 	refused                bool
 	history                string
 }
@@ -61,12 +61,31 @@ func (w *world) expect(key, value int) {
 	}
 }
 
-func (w *world) deploy(key, value int) {
-	if value != w.deployed[key] {
-		w.expect(key, value)
+// replaceFile is rule 2: a deployment changes what differs from the version that the broker had before. Where the API has
+// saved a value in the file, that version is the last deployment, and an older copy changes nothing. A password file is always
+// compared with the last deployment.
+func (w *world) replaceFile(file []byte) {
+	next, current := valuesIn(file), valuesIn(w.file)
+	if w.isYAML() && w.deployed[1] == 0 { // the account is added again
+		w.want[1] = next[1]
 	}
-	w.deployed[key] = value
-	w.file = w.render(w.deployed)
+	for key, before := range w.deployed {
+		if w.isYAML() && !w.saved[key] {
+			before = current[key]
+		}
+		if outdated := w.saved[key] && StampOf(file) != ""; next[key] != before && !outdated {
+			w.expect(key, next[key])
+		}
+	}
+	if w.file, w.deployed = file, next; w.isYAML() {
+		w.saved = [3]bool{}
+	}
+}
+
+func (w *world) deploy(key, value int) {
+	v := w.deployed
+	v[key] = value
+	w.replaceFile(w.render(v))
 }
 
 func (w *world) editInPlace(key, value int) {
@@ -75,7 +94,7 @@ func (w *world) editInPlace(key, value int) {
 	case w.refused, v[key] == value, v[key] == 0 && w.isYAML():
 	case stamp == "":
 		w.deploy(key, value)
-	case w.byAPI[key] && w.copied == nil: // a redeployment may revert the edits of other settings
+	case w.copied == nil && (w.isYAML() || w.saved[key]):
 		w.expect(key, value)
 		v[key] = value
 		w.file = fmt.Appendf(w.render(v), "%s%s\n", StampPrefix, stamp)
@@ -83,13 +102,19 @@ func (w *world) editInPlace(key, value int) {
 }
 
 func (w *world) changeByAPI(key, value int) {
-	if w.refused || w.isYAML() && key > 0 && w.want[1] == 0 {
+	isAccount, before := w.isYAML() && key > 0, w.file
+	if w.refused || isAccount && w.want[1] == 0 {
 		return
 	}
-	if w.want[key], w.byAPI[key] = value, true; w.isYAML() && value == 0 {
+	if w.want[key] = value; isAccount && value == 0 {
 		w.want[2] = 0
 	}
-	w.broker, w.file = w.callAPI(w.file, key, w.want)
+	if w.broker, w.file = w.callAPI(w.file, key, w.want); bytes.Equal(w.file, before) {
+		return // it is a stored change
+	}
+	if w.saved[key] = true; isAccount {
+		w.saved[1], w.saved[2] = true, true
+	}
 }
 
 var events = map[string]func(*world){
@@ -107,10 +132,10 @@ var events = map[string]func(*world){
 		case w.copied == nil && StampOf(w.file) != "":
 			w.copied = w.file
 		case bytes.Equal(w.copied, w.file): // nothing on disk changes, so no broker could tell
+		case w.copied != nil && w.isYAML():
+			w.replaceFile(w.copied)
 		case w.copied != nil && StampOf(w.accepted) != "":
-			if w.file = w.copied; w.isYAML() {
-				w.deployed = valuesIn(w.copied)
-			}
+			w.file = w.copied
 		}
 	},
 	"empty": func(w *world) {
@@ -132,7 +157,7 @@ func search(first broker, start values, length int) (states int, broken string) 
 				w := from
 				w.history += name + "; "
 				events[name](&w)
-				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.byAPI})
+				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.saved})
 				if seen[key] {
 					continue
 				}
@@ -262,9 +287,11 @@ func TestRulesWithWritableFiles(t *testing.T) {
 		{"configuration file", yamlBroker{}, values{1, 2, 3}, need.Size(3, 5), false},
 		{"configuration file of release 0.5", yamlBroker{Forgetful: true}, values{1, 2, 3}, 2, true},
 	} {
-		states, broken := search(tt.broker, tt.start, tt.length)
-		if t.Logf("%s: %d states; %s", tt.name, states, broken); (broken != "") != tt.breaks {
-			t.Errorf("%s: want a broken rule: %t", tt.name, tt.breaks)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			states, broken := search(tt.broker, tt.start, tt.length)
+			if t.Logf("%d states; %s", states, broken); (broken != "") != tt.breaks {
+				t.Errorf("want a broken rule: %t", tt.breaks)
+			}
+		})
 	}
 }
