@@ -174,7 +174,7 @@ func (a *Access) keys() Keys {
 		{"initial_users_file", without(committed, File(&a.InitialUsersFile, "")), "JSON Lines file, as written by linnet users export, to import at startup if " +
 			"the user database is empty. It is imported only once, and can then be deleted. Requires user_database."},
 		{"dynamic_security", Group(a.DynamicSecurity.keys()), "Manage the user database with the commands of Mosquitto's dynamic security plugin. " +
-			"See docs/reference/access-reference.md."},
+			"See docs/migrate/dynamic-security.md."},
 		{"acl_file", with(sameContent, File(&a.ACLFile, "")), "ACL file in the five-column, Mosquitto or EMQX format. Anything that no ACL rule allows is denied. " +
 			reloadedDoc},
 		{

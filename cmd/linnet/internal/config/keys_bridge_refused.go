@@ -24,7 +24,7 @@ func (r *BridgeRefused) keys() Keys {
 		},
 		{"maximum_messages", Number(&r.MaximumMessages, 10_000, 0, 1_000_000), "Maximum number of messages in the dead-letter queue. Above the " +
 			"limit, the oldest are discarded, except for suspected poison messages. If the target refuses every message, the bridge pauses instead of discarding."},
-		{"maximum_bytes", Size(&r.MaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Maximum total size of the queued messages."},
+		{"maximum_bytes", Size(&r.MaximumBytes, 64<<20, 1<<10, math.MaxInt64), "Maximum total size of the dead letters."},
 		{
 			"topic", Checked(&r.Topic, "", "a topic such as refused/warehouse, without wildcards or a leading $", refusedTopic),
 			"Topic to which each dead-lettered message is also published, as JSON that includes the reason. Another bridge can forward this topic to a file or any other target.",

@@ -38,7 +38,7 @@ func (r *BridgeRocketMQ) keys() Keys {
 		"Message body", "raw is the payload as published, with metadata in properties; json is the webhook JSON format.", "raw", "json",
 	), Keys{
 		{"access_key", AnyText(&r.AccessKey, "", "a string"), "RocketMQ access key (username). Default: no authentication."},
-	}, secret("secret_key", &r.SecretKey, "Password for username."), r.BridgeEncryption.keys())
+	}, secret("secret_key", &r.SecretKey, "Secret for access_key."), r.BridgeEncryption.keys())
 }
 
 func (r *BridgeRocketMQ) validate(v *validation, path string) {

@@ -10,7 +10,6 @@ const maxHosts = 100
 
 // managedKeys are the TLS settings that need no files.
 func (c *Certificates) managedKeys() Keys {
-	key := secret("key_pem", &c.KeyPEM, "Private key for cert_pem, in PEM.")[0]
 	return Keys{
 		{
 			"internal_ca", with(transport, Boolean(&c.InternalCA, false)),
@@ -22,7 +21,7 @@ func (c *Certificates) managedKeys() Keys {
 			"Names and addresses that the server certificate from the broker's CA is valid for. Required in a cluster. Default: the host's name and IPv4 addresses, and localhost.",
 		},
 		{"cert_pem", with(neutral, AnyText(&c.CertPEM, "", "certificates in PEM")), "The server certificate and its intermediate certificates in PEM, instead of cert_file."},
-		{key.Name, with(neutral, key.Value), key.doc},
+		{"key_pem", with(neutral, inlineSecret(&c.KeyPEM)), "Private key for cert_pem, in PEM. The value is never logged or displayed."},
 	}
 }
 

@@ -21,7 +21,7 @@ func (p *Payload) keys() Keys {
 			"format", Choice(&p.Format, "", "cbor", "msgpack", "protobuf", "sparkplug"),
 			"Payload encoding. Default: protobuf if schema_file is set.",
 		},
-		{"schema_file", File(&p.Schema, ""), "Protobuf schema: a .proto file, with its imports in the same directory, or a descriptor set."},
+		{"schema_file", File(&p.Schema, ""), "Protobuf schema: a .proto file, with its imports in the same or a parent directory, or a descriptor set."},
 		{"message", AnyText(&p.Message, "", "a name such as plant.Reading"), "Protobuf message type of the payloads. Default: the only type in the schema."},
 	}
 }

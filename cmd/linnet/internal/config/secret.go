@@ -82,13 +82,7 @@ var secretVariable = regexp.MustCompile(`^([A-Za-z_]\w*)?$`)
 // secret creates the keys of a secret: the name itself, and its variants ending
 // in _file and _env.
 func secret(name string, p *Secret, doc string) Keys {
-	open := &Scalar{
-		typeName: "secret", want: "a string", secret: true,
-		read:   func(text string) error { p.text = text; return p.checkExclusive() },
-		write:  p.redacted,
-		reveal: func() string { return p.text },
-		schema: func() schema { return schema{"type": "string"} },
-	}
+	open := inlineSecret(p)
 	twin := File(&p.file, "")
 	twin.read = func(text string) error { p.file = text; return p.checkExclusive() }
 	twin.want = "a path; set either " + name + " or " + name + "_file, not both, and neither with " + name + "_env"
@@ -105,6 +99,16 @@ func secret(name string, p *Secret, doc string) Keys {
 		{name, open, doc + " The value is never logged or displayed."},
 		{name + "_file", twin, "File that contains the value of " + name + " on a single line."},
 		{name + "_env", variable, "Environment variable that contains the value of " + name + "."},
+	}
+}
+
+func inlineSecret(p *Secret) *Scalar {
+	return &Scalar{
+		typeName: "secret", want: "a string", secret: true,
+		read:   func(text string) error { p.text = text; return p.checkExclusive() },
+		write:  p.redacted,
+		reveal: func() string { return p.text },
+		schema: func() schema { return schema{"type": "string"} },
 	}
 }
 
