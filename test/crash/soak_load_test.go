@@ -22,11 +22,20 @@ const (
 	soakExpiry   = 30 // seconds, for sessions and retained messages
 )
 
-// soakLoad is a stream of devices that never return, and the target of the bridge that forwards their messages.
+// Each of these must get every acknowledged message.
+const (
+	soakTarget = "the HTTP bridge's target"
+	soakRemote = "the remote broker"
+	soakWorker = "a worker"
+)
+
+type soakArrival struct{ receiver, message string }
+
+// soakLoad is a stream of devices that never return, and the receivers of their messages.
 type soakLoad struct {
 	mu           sync.Mutex
-	arrived      map[string]bool // by message ID
-	acknowledged []string        // since takeAcknowledged
+	arrived      map[soakArrival]bool
+	acknowledged []string // since takeAcknowledged
 }
 
 // run connects new devices of a user until ctx ends. They can fail, because nodes are killed.
@@ -84,11 +93,15 @@ func (l *soakLoad) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
+	for _, message := range strings.Fields(string(body)) {
+		l.arrive(soakTarget, message)
+	}
+}
+
+func (l *soakLoad) arrive(receiver, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, message := range strings.Fields(string(body)) {
-		l.arrived[message] = true
-	}
+	l.arrived[soakArrival{receiver, message}] = true
 }
 
 func (l *soakLoad) takeAcknowledged() (messages []string) {
@@ -102,8 +115,10 @@ func (l *soakLoad) checkArrivals(messages []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, message := range messages {
-		if !l.arrived[message] {
-			return fmt.Errorf("the acknowledged message %s has not reached the bridge's target", message)
+		for _, receiver := range []string{soakTarget, soakRemote, soakWorker} {
+			if !l.arrived[soakArrival{receiver, message}] {
+				return fmt.Errorf("the acknowledged message %s has not reached %s", message, receiver)
+			}
 		}
 	}
 	return nil
