@@ -131,7 +131,10 @@ const (
 // only those with a backlog count. It starts at a random subscriber, to avoid scanning the same busy ones
 // every time.
 func (g *shareGroup) ready(except *session, durable bool, topic string) (best readiness) {
-	if g.queue.Load() != nil {
+	if q := g.queue.Load(); q != nil {
+		if q.session.lacksSpace() {
+			return readyLater
+		}
 		return readyNow
 	}
 	slots := g.connected(&except.server.shares)
@@ -144,7 +147,7 @@ func (g *shareGroup) ready(except *session, durable bool, topic string) (best re
 		if m == nil || m.session == except || !m.isConnected() || durable && !m.hasBacklog() || !m.delivers(topic) {
 			continue
 		}
-		if !m.busy() {
+		if !m.busy() && !m.lacksSpace() {
 			return readyNow
 		}
 		best = readyLater
@@ -223,7 +226,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	}
 	draining := g.drainingSince.Load() != 0 // a message that skipped a busy subscriber would be out of order
 	online := func(m *subscription) bool {
-		return m.isConnected() && (!among.connected || draining || !m.busy()) && able(m)
+		return m.isConnected() && (!among.connected || (draining || !m.busy()) && !m.lacksSpace()) && able(m)
 	}
 	resumes := func(m *subscription) bool { return !again && m.session.awaitsResume() && able(m) }
 	keeps := func(m *subscription) bool { return m.qos > 0 && able(m) || m.qos == 0 && resumes(m) }
@@ -280,6 +283,11 @@ func (g *shareGroup) chooseWithRoom(c *choice, able, hasRoom func(*subscription)
 func (sub *subscription) busy() bool {
 	return sub.qos > 0 && sub.session.queueLevel.Load() == levelBusy
 }
+
+// lacksSpace reports whether a move to the session would probably fail, because the store is full.
+func (s *session) lacksSpace() bool { return s.backlog != nil && s.server.repair.wasFull.Load() }
+
+func (sub *subscription) lacksSpace() bool { return sub.qos > 0 && sub.session.lacksSpace() }
 
 // hasRoom reports whether the subscriber's queue has room for a message. The caller must hold no session
 // lock.

@@ -149,8 +149,8 @@ func (s *session) mayReceive(g *shareGroup, topic string) bool {
 }
 
 // finishMove handles the result of a move's commit. If nothing changed because the store was full or down,
-// the message stays at its source. If the outcome is unknown, the move is retried from all possible locations
-// once the store has recovered.
+// the message stays at its source until a subscriber has room again. If the outcome is unknown, the move is retried from
+// all possible locations once the store has recovered.
 func (s *Server) finishMove(m *move, err error) {
 	if err == nil || !m.lost {
 		for _, k := range m.sources {
@@ -166,6 +166,7 @@ func (s *Server) finishMove(m *move, err error) {
 	}
 	m.lost = false
 	if !unknownOutcome(err) && s.returnToSource(m) {
+		s.redistributor.add(m.from, true)
 		return
 	}
 	switch {

@@ -131,3 +131,30 @@ func TestSharedMessagesAreNotMovedNeedlesslyFromAFullQueue(t *testing.T) {
 		expectRest(t, d, s)
 	})
 }
+
+// Moves that a full store has refused are repeated once it has space, and only rarely until then.
+func TestRefusedMovesAreRetried(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		leaves := sc.connect("leaves")
+		leaves.Subscribe(sharedT, 1)
+		sc.publish("t", "m", 1)
+		expectPublish(t, leaves, "m")
+		stays := sc.connect("stays")
+		stays.Subscribe(sharedT, 1)
+		advance(time.Second)
+		sc.fail(kv.ErrNoSpace)
+		before := sc.syncs.Load()
+		leaves.Close()
+		advance(22 * time.Second)
+		if n := sc.syncs.Load() - before; n > 15 {
+			t.Errorf("%d attempts to write to the full store", n)
+		}
+		stays.Ping()
+		sc.fail(nil)
+		advance(10 * time.Second)
+		expectMessages(t, stays, "m")
+		sc.expect("leaves")
+	})
+}
