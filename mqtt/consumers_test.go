@@ -562,3 +562,33 @@ func TestConsumerGroupsAreRefusedWithMembers(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// slowCheck makes the delivery check for t/slow wait until it is closed.
+type slowCheck chan struct{}
+
+func (c *slowCheck) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
+	return func(topic string) bool {
+		if topic == "t/slow" {
+			<-*c
+		}
+		return true
+	}
+}
+
+func TestPurgeStopsADispatchInProgress(t *testing.T) {
+	t.Parallel()
+	var check slowCheck
+	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+		check = make(slowCheck)
+		sc.fill("t/slow", 3)
+		c := sc.worker("w", 10, 1)
+		sc.endSession(sc.info().ClientID)
+		close(check)
+		synctest.Wait()
+		expectMessages(t, c, sc.fill("t/after", 1)...)
+		if info := sc.info(); info.Dropped["session_ended"] != 3 {
+			t.Errorf("%+v", info)
+		}
+		sc.expectAccounted()
+	}, &check)
+}

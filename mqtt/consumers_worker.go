@@ -163,6 +163,8 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 func (w *worker) hasRoom(qos byte) bool {
 	s, c := w.session, w.client
 	switch {
+	case w.queue.group.Load() == nil: // the group was purged or removed during this pass
+		return false
 	case w.gone.Load() || !s.subscriptions.has(w.sub) || len(s.resend) > 0:
 		return false
 	case qos == 2:
