@@ -3,13 +3,28 @@ package matrix
 import (
 	"fmt"
 	"net/http"
+
+	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/packets"
 )
 
 func init() {
 	readWays = append(readWays,
 		readWay{name: "consumer group", filters: []string{"$share/USER/m/USER/#"}, before: declareGroup, live: subscribe},
 		readWay{name: "consumer group, without workers", filters: []string{"$share/USER/m/USER/#"}, before: declareGroup, after: subscribe},
+		readWay{name: "consumer group, after a refusal at QoS 0", filters: []string{"$share/USER/m/USER/#"}, before: declareGroup, after: tryQoS0First},
 	)
+}
+
+// tryQoS0First subscribes at QoS 0, which must be refused under every control, and then gets the backlog at QoS 1.
+func tryQoS0First(c *cell, w *readWay) {
+	if !c.connect(client.Options{}) {
+		return
+	}
+	if codes, err := c.client.Subscribe(c.context(), w.properties, packets.Subscription{Filter: c.filters[0]}); err == nil && !codes[0].Failed() {
+		c.b.t.Errorf("%s: the subscription was granted", w.name)
+	}
+	c.subscribe(c.client, w.properties, c.filters...)
 }
 
 // declareGroup declares the shared subscription that the cell's subscription results in. A group does not follow queues.policy.
