@@ -89,7 +89,7 @@ func newBench(ctx context.Context, cfg Config) (*bench, error) {
 	}
 	b.res = &Result{
 		Pattern: cfg.Pattern, URL: cfg.URL, Version: byte(cfg.Version), QoS: cfg.QoS, Size: cfg.Size,
-		Publishers: cfg.Publishers, Subscribers: cfg.Subscribers,
+		Publishers: cfg.Publishers, Subscribers: cfg.Subscribers, Ordered: cfg.Ordered,
 	}
 	b.broker, err = newProcess(cfg.PID)
 	return b, err

@@ -258,6 +258,8 @@ func TestFaultsAreFound(t *testing.T) {
 		{"loss in a queue", dropEvery100th, "offline -count 1000", func(r Result) int64 { return r.Lost }, 10},
 		{"disorder", swap, "p2p -clients 1 -count 1000", func(r Result) int64 { return r.Disordered }, 10},
 		{"disorder at QoS 2", swap, "p2p -clients 1 -count 1000 -qos 2", func(r Result) int64 { return r.Disordered }, 10},
+		{"disorder in a shared subscription", swap, "shared -publishers 1 -subscribers 1 -count 1000 -qos 1", func(r Result) int64 { return r.Disordered }, 10},
+		{"disorder in a fleet", swap, "fleet -publishers 1 -subscribers 1 -count 100", func(r Result) int64 { return r.Disordered }, 1},
 		{"repetition", repeat, "p2p -clients 1 -count 1000", func(r Result) int64 { return r.Duplicates }, 10},
 		{"alteration", alter, "p2p -clients 1 -count 1000 -size 100", func(r Result) int64 { return r.Corrupt }, 10},
 	}

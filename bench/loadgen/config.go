@@ -94,6 +94,8 @@ type Config struct {
 	Offline bool
 	// ShareName is that of a fleet's backend, for a broker that has declared it. The default is a random one.
 	ShareName string
+	// Ordered specifies that the broker keeps each publisher's order in a shared subscription, so that reordering is a fault.
+	Ordered bool
 	// PID identifies the broker's process, whose CPU time and memory are reported. 0 disables that.
 	PID int
 	// Progress, if not nil, receives one line per second.

@@ -66,6 +66,9 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	if s.name == "wildcard" {
 		fs.IntVar(&c.Topics, "topics", 0, "number of random topics per publisher (default 1000)")
 	}
+	if s.name == "shared" || s.name == "fleet" {
+		fs.BoolVar(&c.Ordered, "ordered", false, "fail on reordering even with several subscribers; for an ordered consumer group, or a sticky or hash strategy")
+	}
 	if s.name == "fleet" {
 		fs.BoolVar(&c.Random, "random", false, "send at random times instead of evenly")
 		fs.BoolVar(&c.Offline, "offline", false, "add a durable subscriber that is offline, so that every message must be stored")

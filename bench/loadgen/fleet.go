@@ -24,9 +24,9 @@ type fleet struct {
 	devices  []fleetClient
 	backends []fleetClient
 
-	arrived                                                 []atomic.Bool // by message number
-	sent, acked, delivered, duplicates, corrupt, reconnects atomic.Int64
-	reconnecting                                            sync.WaitGroup
+	arrived                                                             []atomic.Bool // by message number
+	sent, acked, delivered, duplicates, disordered, corrupt, reconnects atomic.Int64
+	reconnecting                                                        sync.WaitGroup
 }
 
 // fleetClient is a device, or a connection of the backend.
@@ -142,7 +142,7 @@ func (f *fleet) measure() {
 	f.rate(max(0, sent-warmup), from, f.sample())
 	res.Published, res.Expected, res.Duplicates, res.Corrupt = sent, sent, f.duplicates.Load(), f.corrupt.Load()
 	res.Received, res.Lost, res.Unacknowledged = f.delivered.Load()+res.Duplicates, sent-f.delivered.Load(), sent-f.acked.Load()
-	res.Latency = f.recorder.latency()
+	res.Disordered, res.Latency = f.disordered.Load(), f.recorder.latency()
 	if l := f.acks.latency(); l != nil {
 		res.addMetric("acknowledgement p50", l.P50, "us")
 		res.addMetric("acknowledgement p99", l.P99, "us")
@@ -210,6 +210,19 @@ type fleetHandler struct {
 	client *fleetClient
 	conn   *conn
 	acks   []byte
+	newest []uint32 // by device, the highest message number received
+}
+
+// checkOrder counts a message that arrives after a later one of its device.
+func (h *fleetHandler) checkOrder(number uint32) {
+	if h.newest == nil {
+		h.newest = make([]uint32, len(h.f.devices))
+	}
+	if newest := &h.newest[int(number)%len(h.newest)]; number < *newest {
+		h.f.disordered.Add(1)
+	} else {
+		*newest = number
+	}
 }
 
 func (h *fleetHandler) packet(first byte, body []byte) error {
@@ -231,6 +244,7 @@ func (h *fleetHandler) packet(first byte, body []byte) error {
 		case f.arrived[s.number].Swap(true):
 			f.duplicates.Add(1)
 		default:
+			h.checkOrder(s.number)
 			f.record(0, []int64{f.now() - s.due})
 			f.delivered.Add(1)
 		}

@@ -209,9 +209,20 @@ func TestNumbersForPeople(t *testing.T) {
 
 func TestOnlySharedSubscriptionsMayReorder(t *testing.T) {
 	t.Parallel()
-	for pattern, want := range map[string]bool{"p2p": false, "offline": false, "shared": true, "fleet": true} {
-		if got := (&Result{Pattern: pattern, Disordered: 1}).OK(); got != want {
-			t.Errorf("%s: OK is %t, want %t", pattern, got, want)
+	for _, tt := range []struct {
+		result Result
+		ok     bool
+	}{
+		{Result{Pattern: "p2p", Subscribers: 2, QoS: 1}, false},
+		{Result{Pattern: "offline", Subscribers: 2, QoS: 1}, false},
+		{Result{Pattern: "shared", Subscribers: 2, QoS: 1}, true},
+		{Result{Pattern: "shared", Subscribers: 2}, false},
+		{Result{Pattern: "shared", Subscribers: 1, QoS: 1}, false},
+		{Result{Pattern: "fleet", Subscribers: 2, QoS: 1}, true},
+		{Result{Pattern: "fleet", Subscribers: 2, QoS: 1, Ordered: true}, false},
+	} {
+		if tt.result.Disordered = 1; tt.result.OK() != tt.ok {
+			t.Errorf("OK is %t for %+v", !tt.ok, tt.result)
 		}
 	}
 }

@@ -10,6 +10,7 @@ type Result struct {
 	Security    string `json:"security,omitempty"` // TLS version and group
 	Publishers  int    `json:"publishers"`
 	Subscribers int    `json:"subscribers"`
+	Ordered     bool   `json:"ordered,omitempty"` // see Config.Ordered
 
 	// Verification counters for the whole run. Every published message must arrive at each receiver once,
 	// unaltered, and in its publisher's order.
@@ -69,10 +70,10 @@ func (r *Result) OK() bool {
 		(r.Duplicates == 0 || r.QoS == 1)
 }
 
-// OrderViolations is Disordered, except for a shared subscription. MQTT does not order that (MQTT 5.0, 4.6), so an idle
-// subscriber may take over the older messages of a slow one.
+// OrderViolations is Disordered, except for QoS 1 and 2 messages that several subscribers share. MQTT does not order those
+// (MQTT 5.0, 4.6), so unless Ordered is set, an idle subscriber may take over the older messages of a slow one.
 func (r *Result) OrderViolations() int64 {
-	if r.Pattern == "shared" || r.Pattern == "fleet" {
+	if (r.Pattern == "shared" || r.Pattern == "fleet") && r.Subscribers > 1 && r.QoS > 0 && !r.Ordered {
 		return 0
 	}
 	return r.Disordered
