@@ -282,7 +282,6 @@ func (g *ConsumerGroup) attach(sess *session) {
 		}
 	}
 	q.findWorkers()
-	s.redistributor.addGroups([]*shareGroup{share})
 }
 
 // SetOptions replaces the options, except for Filter and Tenant, which must stay the same. The limits also apply to the
@@ -340,9 +339,7 @@ func (sh *shares) declare(key string, q *groupQueue, make func() *shareGroup) (g
 		g, first = make(), true
 		sh.groups[key] = g
 	}
-	g.beginAdoption()
-	q.share.Store(g)
-	g.queue.Store(q)
+	q.server.redistributor.declare(g, q)
 	return g, first
 }
 

@@ -276,6 +276,14 @@ func (rt *route) groupRefuses(pub *publication) bool {
 	})
 }
 
+// queueInMemory returns the oldest part of the session's queue of QoS 1 and 2 messages. s.mu is held.
+func (s *session) queueInMemory() *queue {
+	if s.backlog != nil {
+		return &s.backlog.loaded
+	}
+	return &s.queue
+}
+
 // takeLocked appends up to n messages from the front of the queue to list, and holds them. It drops expired ones even
 // if n is 0; more reports whether it may have left some of those. s.mu is held.
 func (q *groupQueue) takeLocked(list []*heldMessage, n int) (_ []*heldMessage, more bool) {

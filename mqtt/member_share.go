@@ -25,7 +25,7 @@ func (l *link) joinGroup(sub *subscription) {
 		l.recv.groups = with(l.recv.groups, sub.filter)
 	}
 	if sub.weight() > 0 && sub.group != nil {
-		s.redistributor.addGroups([]*shareGroup{sub.group})
+		s.redistributor.addGroup(sub.group)
 	}
 }
 

@@ -47,8 +47,8 @@ type session struct {
 	sendsRetained atomic.Bool
 	// queueLevel approximates the queue length for lock-free readers. unlock updates it.
 	queueLevel atomic.Uint32
-	// watchedForRebalance reports whether the redistributor will visit the session while it is online.
-	watchedForRebalance atomic.Bool
+	// visitsLater reports whether the session is in redistributor.later.
+	visitsLater atomic.Bool
 
 	mu               sync.Mutex
 	version          packets.Version // of the last connection

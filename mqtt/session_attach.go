@@ -113,10 +113,7 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.expiresAt = s.expiryFrom(now)
 	s.setWill(cmp.Or(will, s.will)) // a session merge may have added a Will meanwhile
 	s.scheduleLocked()
-	s.drainShared(now)
-	if _, more := s.redistributeLoaded(make(readinessCache)); more {
-		s.server.redistributor.add(s, true)
-	}
+	s.releaseShared()
 	s.storeOffline()
 	return true, false
 }

@@ -158,7 +158,7 @@ func (s *Server) joinShare(sub, old *subscription) {
 	if first {
 		s.index.Put(g.filter, g.key, g.entry)
 	} else if old == nil && sub.session.online.Load() != nil { // requestShared follows
-		g.beginDrain(s, sub.at)
+		g.keepOrder(s, sub.at)
 	}
 }
 

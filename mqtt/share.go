@@ -13,9 +13,7 @@ import (
 // (shareGroup.pick). Connected subscribers with room in their queue are preferred. If none is connected, a
 // QoS 1 or 2 message is queued for an offline one.
 //
-// A queued message is not bound to its subscriber. When that subscriber goes offline or its session ends, or
-// another one connects, the message moves to a connected subscriber. The exception is a QoS 2 message that
-// may have been sent [MQTT-4.8.2-4].
+// A queued message is not bound to its subscriber, and moves when there is a better place for it.
 //
 // A declared group has its own queue instead, and picks a subscriber only when one has room (consumers.go).
 //
@@ -23,7 +21,7 @@ import (
 //	share_subscribers.go   the lock-free table of a group's subscribers
 //	share_connected.go     a cache of the connected ones
 //	share_redistribute.go  deciding which queued messages move
-//	share_rebalance.go     the same for connected subscribers, and for the hash strategies
+//	share_schedule.go      when to look for such messages
 //	share_move.go          moving one message, atomically in the store
 //	member_share.go        groups with subscribers on several members
 
@@ -44,6 +42,8 @@ const (
 	HashTopic
 )
 
+func (s ShareStrategy) hashes() bool { return s == HashClient || s == HashTopic }
+
 // shareGroup is one shared subscription: a ShareName and a filter, with the subscriptions of its subscribers.
 // It is a single entry in the topic index.
 type shareGroup struct {
@@ -54,8 +54,8 @@ type shareGroup struct {
 	id     uint64        // 48 bits, identical on all members
 
 	queue         atomic.Pointer[groupQueue] // nil unless it is declared as a consumer group
-	adopting      atomic.Pointer[[]*session] // those that may have a backlog from before the declaration, or nil
-	drainingSince atomic.Int64               // an instant, or 0; see beginDrain
+	handoverSince atomic.Int64               // an instant, or 0 if there is no handover; see redistributor
+	unplaced      atomic.Int64               // its messages that have left a session and not reached the next one
 
 	peers     atomic.Int64 // how many of its subscribers represent peers
 	placement atomic.Pointer[placement]
@@ -224,7 +224,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 		return (!among.durable || m.hasBacklog()) && m.delivers(topic) &&
 			(qos == 0 || m.session.openQueue() == nil)
 	}
-	draining := g.drainingSince.Load() != 0 // a message that skipped a busy subscriber would be out of order
+	draining := g.inHandover() && pub.router.server.current.Load().SharedStrategy.hashes() // a message that skipped a busy subscriber would be out of order
 	online := func(m *subscription) bool {
 		return m.isConnected() && (!among.connected || (draining || !m.busy()) && !m.lacksSpace()) && able(m)
 	}
@@ -234,7 +234,7 @@ func (g *shareGroup) pickAmong(pub *publication, origin, topic string, qos byte,
 	hasRoom := func(m *subscription) bool { return m.hasRoom(among.size, moves) }
 	c := choice{server: s, start: g.start(s.current.Load().SharedStrategy, pub.arrived), origin: origin, topic: topic, arrived: pub.arrived}
 	if qos > 0 && !again && !among.fitting && draining {
-		if m := g.formerSubscriber(&c, keeps); m != nil && hasRoom(m) {
+		if m := g.formerSubscriber(&c, keeps); m != nil && !m.isConnected() && hasRoom(m) {
 			return m
 		}
 	}
@@ -351,6 +351,23 @@ type choice struct {
 	arrived       bool // the message arrived over a link
 }
 
+// key returns what the hash strategies keep together.
+func (c *choice) key() string {
+	if c.server.current.Load().SharedStrategy == HashTopic {
+		return c.topic
+	}
+	return c.origin
+}
+
+// formerSubscriber returns the subscriber that got a key's messages before the handover began, ignoring offline ones that
+// have none left.
+func (g *shareGroup) formerSubscriber(c *choice, able func(*subscription) bool) *subscription {
+	since := instant(g.handoverSince.Load())
+	return rendezvous(c.server.shares.seed, g.subscribers.slots(), c.key(), func(m *subscription) bool {
+		return (m.session.mayHaveShared() || m.isConnected() && m.since < since) && able(m)
+	})
+}
+
 // start returns the index at which the search starts. It is called once per message.
 func (g *shareGroup) start(strategy ShareStrategy, arrived bool) uint64 {
 	switch strategy {
@@ -382,14 +399,10 @@ func (g *shareGroup) chooseLocal(c *choice, able func(*subscription) bool) *subs
 			return m
 		}
 	case HashClient, HashTopic:
-		key := c.origin
-		if strategy == HashTopic {
-			key = c.topic
-		}
 		if c.connected {
 			slots = g.connected(&c.server.shares)
 		}
-		return rendezvous(c.server.shares.seed, slots, key, able)
+		return rendezvous(c.server.shares.seed, slots, c.key(), able)
 	case RoundRobin, Random:
 	}
 	m := roundRobin(slots, c.start, fewSubscribers, able)

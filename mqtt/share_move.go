@@ -28,40 +28,12 @@ func (s *session) startMove(m *move) {
 		m.sources = []durableDelivery{{s, m.delivery.seq}}
 		s.backlog.moving.add(m.delivery.seq)
 	}
-	s.later(func() { s.server.move(m) })
-}
-
-// moveLoaded moves the shared messages in memory that wanted selects, oldest first: unsent ones and, without a connection,
-// QoS 1 messages that have no PUBACK. QoS 2 messages that were sent stay [MQTT-4.8.2-4]. to is nil for any subscriber.
-//
-// A failed move cannot return to a connected session, so that moves one batch at a time, and none while the store has
-// problems. s.mu is held.
-func (s *session) moveLoaded(to *session, wanted func(*delivery) bool) (moved bool) {
-	b, repair := s.backlog, &s.server.repair
-	movable := func(d *delivery) bool { return d.group != nil && !b.sentEarlier(d) && !b.commitPending(d) && wanted(d) }
-	start := func(d delivery) {
-		moved = true
-		s.startMove(&move{delivery: d, to: to})
-	}
-	if s.client == nil {
-		for _, d := range s.window.ordered() {
-			if d.qos == 1 && movable(d) {
-				s.countInflight(-1, *d)
-				start(*d)
-				s.window.remove(d)
-			}
-		}
-	} else if b != nil && len(b.moving) > 0 || !repair.isClean() || repair.wasFull.Load() {
-		return false
-	}
-	dequeued := func(d delivery) {
-		s.countQueued(-1, d)
-		start(d)
-	}
-	if s.queue.dropWhere(movable, dequeued); b != nil {
-		b.loaded.dropWhere(movable, dequeued)
-	}
-	return moved
+	g := m.delivery.group
+	g.unplaced.Add(1)
+	s.later(func() {
+		defer g.unplaced.Add(-1)
+		s.server.move(m)
+	})
 }
 
 // reassignCommitted moves a delivery whose commit has just finished to another subscriber, if its session
@@ -83,7 +55,7 @@ func (s *session) reassignCommitted(seq uint64) {
 	if !s.ended {
 		ready = d.group.ready(s, s.backlog.needsDurable(&d), d.msg.Topic)
 	}
-	if ready == readyNow && !s.ended && (d.group.drainingSince.Load() != 0 || d.group.isPaused()) { // it must not overtake the backlog
+	if ready == readyNow && !s.ended && d.group.inHandover() { // it must not overtake the backlog
 		ready = readyLater
 	}
 	switch ready {

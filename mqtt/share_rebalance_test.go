@@ -39,6 +39,23 @@ func TestIdleSubscriberTakesOverABacklog(t *testing.T) {
 	}
 }
 
+func TestBacklogIsTakenOverFromBehindMessagesToResend(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		stuck := sc.connectLimited("stuck", 2)
+		stuck.Subscribe(sharedT, 1)
+		want := publishMany(t, sc.connectClean("pub"), "t", "m", 10, 1)
+		stuck.Close()
+		synctest.Wait()
+		sc.connectLimited("stuck", 1)
+		idle := sc.connect("idle")
+		synctest.Wait()
+		idle.Subscribe(sharedT, 1)
+		expectOnce(t, idle, want[2:])
+	})
+}
+
 func TestStoredBacklogIsNotRebalancedIntoMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,284 @@
+package mqtt_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// Subscribers of an undeclared group come and go, acknowledge slowly, and lose their sessions. ACLs change, the disk fills
+// up, and the server crashes. With every strategy:
+//
+//   - No message is lost, and none is with two subscribers at once. Only a crash repeats an acknowledged one.
+//   - No message stays with an offline subscriber while another is idle.
+//   - With RoundRobin and Random, none stays queued for a connected one either.
+func TestUndeclaredGroupHistories(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Size(40, 2000)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newSharedHistory(t, seed, mqtt.ShareStrategy(seed%5))
+				h.offline("spare", groupFilter, 1) // the group ends with its last session
+				for range 60 {
+					h.step(h.subscribers[h.random.IntN(len(h.subscribers))])
+				}
+				h.finish()
+			})
+		})
+	}
+}
+
+// With a hash strategy, the subscribers that replace offline ones get each key's backlog before its newer messages.
+func TestHistoriesOfRedeployingAnUndeclaredGroup(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(need.Size(20, 1000)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := newSharedHistory(t, seed, []mqtt.ShareStrategy{mqtt.HashClient, mqtt.HashTopic}[seed%2])
+				h.ordered = true
+				for i := range 1 + h.random.IntN(3) {
+					h.offline(fmt.Sprint("old", i), groupFilter, 1)
+				}
+				h.publishSome(h.random.IntN(60))
+				for range 40 {
+					switch w, n := h.subscribers[h.random.IntN(len(h.subscribers))], h.random.IntN(8); {
+					case n < 3:
+						h.publishSome(1 + n)
+					case n < 6:
+						h.acknowledgeAll(w)
+					case n < 7:
+						h.join(w)
+					default:
+						h.pass(13 * time.Millisecond)
+					}
+				}
+				h.finish()
+			})
+		})
+	}
+}
+
+type sharedHistory struct {
+	*scenario
+	random                   *rand.Rand
+	stored, ordered, crashed bool
+	acl                      *workerACL
+	devices                  [4]*mqtttest.Client // message n is from device n%4, which has its own topic
+	subscribers              []*sharedSubscriber
+	finished                 []bool // by the number of the message
+	events                   []string
+}
+
+type sharedSubscriber struct {
+	id       string
+	line     *line
+	inflight []*packets.Publish
+	newest   [4]int // by device
+}
+
+func newSharedHistory(t *testing.T, seed uint64, strategy mqtt.ShareStrategy) *sharedHistory {
+	t.Helper()
+	h := &sharedHistory{
+		scenario: &scenario{disk: newDisk(), t: t, version: packets.V5, options: quiet()}, random: rand.New(rand.NewPCG(seed, 5)),
+		stored: seed%3 != 0, acl: new(workerACL), subscribers: []*sharedSubscriber{{id: "w0"}, {id: "w1"}, {id: "w2"}},
+	}
+	h.options.SharedStrategy = strategy
+	h.options.Capabilities.MaximumQueueMessages = 8 // durable sessions are busy from here on, but not full
+	h.startServer()
+	return h
+}
+
+func (h *sharedHistory) startServer() {
+	h.Server = h.serveIf(h.t, h.stored, h.options, h.acl)
+	for i := range h.devices {
+		h.devices[i] = h.connectClean(fmt.Sprint("d", i))
+	}
+}
+
+func (h *sharedHistory) logf(format string, args ...any) {
+	h.events = append(h.events, fmt.Sprintf(format, args...))
+}
+
+func (h *sharedHistory) fault(format string, args ...any) {
+	h.t.Helper()
+	h.t.Fatalf("%s\nstrategy %d, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.options.SharedStrategy, h.stored, strings.Join(h.events, "; "))
+}
+
+func (h *sharedHistory) step(w *sharedSubscriber) {
+	switch n := h.random.IntN(40); {
+	case n < 7:
+		h.publishSome(1 + h.random.IntN(12))
+	case n < 19:
+		h.acknowledgeAll(w)
+	case n < 26:
+		h.join(w)
+	case n < 30:
+		h.leave(w)
+	case n < 31:
+		h.leave(w)
+		h.logf("its session is deleted")
+		_ = h.DeleteSession(w.id) // it may have none
+	case n < 32 && h.subscribers[0].line != nil && len(h.subscribers[0].inflight) == 0:
+		h.acl.on.Store(!h.acl.on.Load())
+		h.logf("the ACL is on: %t", h.acl.on.Load())
+		h.RecheckAccess()
+	case n < 38 || !h.stored:
+		h.drainWith(w)
+	case n < 39:
+		h.logf("the disk is full")
+		h.fail(kv.ErrNoSpace)
+		h.leave(w)
+		h.fail(nil)
+		h.pass(time.Minute + 7*time.Second) // the store is repaired
+	default:
+		h.logf("crash")
+		h.mu.Lock()
+		h.servers++
+		h.mu.Unlock()
+		h.Close()
+		for _, w := range h.subscribers {
+			w.disconnect()
+		}
+		h.crashed = true
+		h.startServer()
+	}
+	h.settle()
+}
+
+func (h *sharedHistory) publishSome(count int) {
+	h.logf("publish %d from %d", count, len(h.finished))
+	for range count {
+		n := len(h.finished)
+		h.finished = append(h.finished, false)
+		h.devices[n%4].Publish(fmt.Sprint("t/", n%4), strconv.Itoa(n), 1, false)
+		h.settle()
+	}
+}
+
+func (h *sharedHistory) send(w *sharedSubscriber, pk packets.Packet) {
+	b, err := pk.Append(nil, packets.V5)
+	if err == nil {
+		_, err = w.line.conn.Write(b)
+	}
+	if err != nil {
+		h.fault("%s: %v", w.id, err)
+	}
+	h.settle()
+}
+
+func (h *sharedHistory) join(w *sharedSubscriber) {
+	if w.line != nil {
+		return
+	}
+	h.logf("%s joins", w.id)
+	w.line = &line{conn: h.Conn(h.t)}
+	go w.line.read(packets.V5)
+	h.send(w, withReceiveMaximum(durableConnect(packets.V5, w.id), uint16(1+h.random.IntN(4))))
+	h.send(w, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
+}
+
+func (w *sharedSubscriber) disconnect() {
+	if w.line != nil {
+		_ = w.line.conn.Close() // the server may have closed it first
+	}
+	w.line, w.inflight = nil, nil
+}
+
+func (h *sharedHistory) leave(w *sharedSubscriber) {
+	h.logf("%s leaves", w.id)
+	w.disconnect()
+	h.settle()
+}
+
+func (h *sharedHistory) acknowledgeAll(w *sharedSubscriber) {
+	for range len(w.inflight) {
+		pk := w.inflight[0]
+		w.inflight, h.finished[numberOfPayload(pk)] = w.inflight[1:], true
+		h.logf("%s acknowledges %s", w.id, pk.Payload)
+		h.send(w, &packets.Puback{PacketID: pk.PacketID})
+	}
+}
+
+func (h *sharedHistory) pass(d time.Duration) {
+	advance(d)
+	h.settle()
+}
+
+func (h *sharedHistory) isInflight(n int) bool {
+	return slices.ContainsFunc(h.subscribers, func(w *sharedSubscriber) bool {
+		return slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return numberOfPayload(pk) == n })
+	})
+}
+
+func (h *sharedHistory) settle() {
+	synctest.Wait()
+	for _, w := range h.subscribers {
+		for _, pk := range w.line.take() {
+			if pk, ok := pk.(*packets.Publish); ok {
+				h.receive(w, pk)
+			}
+		}
+	}
+}
+
+func (h *sharedHistory) receive(w *sharedSubscriber, pk *packets.Publish) {
+	n := numberOfPayload(pk)
+	h.logf("%s gets %d", w.id, n)
+	if h.isInflight(n) || h.finished[n] && !h.crashed {
+		h.fault("%d was repeated", n)
+	}
+	if h.ordered && n < w.newest[n%4] {
+		h.fault("%s got %d after %d", w.id, n, w.newest[n%4])
+	}
+	w.inflight, w.newest[n%4] = append(w.inflight, pk), n
+}
+
+// drainWith has one subscriber acknowledge until it stays idle, and checks that nothing is left that it should get.
+func (h *sharedHistory) drainWith(w *sharedSubscriber) {
+	h.join(w)
+	for idle := false; !idle; idle = len(w.inflight) == 0 {
+		for len(w.inflight) > 0 {
+			h.acknowledgeAll(w)
+		}
+		h.pass(2503 * time.Millisecond)
+	}
+	var waiting []int
+	for n, finished := range h.finished {
+		if denied := h.acl.on.Load() && w.id == "w0" && n%4 == 0; !finished && !denied && !h.isInflight(n) {
+			waiting = append(waiting, n)
+		}
+	}
+	bound := 0 // to connected subscribers that have no room
+	for _, other := range h.subscribers {
+		if len(other.inflight) == 0 {
+			continue
+		}
+		info, _ := h.Session(other.id)
+		bound += info.Inflight - len(other.inflight) // sent on an earlier connection, which had a larger window [MQTT-4.4.0-1]
+		if h.options.SharedStrategy >= mqtt.Sticky {
+			bound += info.Queued
+		}
+	}
+	if len(waiting) > bound {
+		h.fault("%s is idle, but %v are queued or lost, and only %d are bound to others", w.id, waiting, bound)
+	}
+}
+
+func (h *sharedHistory) finish() {
+	for slices.Contains(h.finished, false) {
+		for _, w := range h.subscribers {
+			h.drainWith(w)
+		}
+	}
+}
