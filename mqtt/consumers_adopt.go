@@ -31,6 +31,7 @@ func (g *shareGroup) isPaused() bool {
 // s.mu is held.
 func (s *session) awaitsAdoption(d *delivery) (waits bool) {
 	if waits = d.group.isPaused() && d.qos > 0 && !s.backlog.sentEarlier(d); waits {
+		s.predatesGroup.Store(true)
 		s.server.redistributor.add(s, true)
 	}
 	return waits

@@ -49,6 +49,8 @@ type session struct {
 	queueLevel atomic.Uint32
 	// visitsLater reports whether the session is in redistributor.later.
 	visitsLater atomic.Bool
+	// predatesGroup reports whether it may have messages from before a consumer group was declared.
+	predatesGroup atomic.Bool
 
 	mu               sync.Mutex
 	version          packets.Version // of the last connection

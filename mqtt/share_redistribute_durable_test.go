@@ -125,3 +125,37 @@ func TestSharedMessagesBehindAnExpiredOne(t *testing.T) {
 		expectMessages(t, c, "long")
 	})
 }
+
+func TestHandoverDoesNotReadTheBacklogOfAnotherGroup(t *testing.T) {
+	t.Parallel()
+	for name, strategy := range map[string]mqtt.ShareStrategy{"declaration": mqtt.RoundRobin, "join": mqtt.HashTopic} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sc := newScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: strategy})
+				const other = "$share/other/x"
+				sc.offline("behind", other, 1)
+				publishMany(t, sc.connectClean("pub"), "x", "m", 1500, 1)
+				if name == "declaration" {
+					sc.connectLimited("behind", 1)
+				}
+				synctest.Wait()
+				sc.connectLimited("stuck", 1).Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: other, QoS: 1}}})
+				first, second := sc.connectClean("first"), sc.connectClean("second")
+				first.Subscribe(sharedT, 1)
+				advance(5 * time.Second)
+				synctest.Wait()
+
+				before := sc.scans.Load()
+				if name == "join" {
+					second.Subscribe(sharedT, 1)
+				} else if _, err := sc.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "t", Order: mqtt.OrderByTopic}); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				if n := sc.scans.Load() - before; n > 0 {
+					t.Errorf("the store was scanned %d times", n)
+				}
+			})
+		})
+	}
+}

@@ -57,6 +57,7 @@ func (r *redistributor) declare(g *shareGroup, q *groupQueue) {
 	defer r.mu.Unlock()
 	for _, m := range g.subscribers.all() {
 		g.handoverSince.Store(1)
+		m.session.predatesGroup.Store(true)
 		r.now = with(r.now, m.session)
 	}
 	q.share.Store(g)
@@ -90,11 +91,11 @@ func (r *redistributor) run() {
 	var handovers []*shareGroup
 	for due := false; ; {
 		start := r.server.clock.Now()
-		sessions, begun := r.take(due)
-		progress := len(begun) > 0
+		sessions, begun, adopts := r.take(due)
+		progress := adopts
 		handovers = append(slices.DeleteFunc(handovers, func(g *shareGroup) bool { return slices.Contains(begun, g) }), begun...)
-		var open []*shareGroup // the handovers that nothing has delayed, in a round that leaves out no session
-		if due || progress {
+		open := begun // the handovers that nothing has delayed, in a round that leaves out none of their sessions
+		if due || adopts {
 			open = slices.Clone(handovers)
 		}
 		for sess := range sessions {
@@ -129,9 +130,9 @@ func (r *redistributor) run() {
 	}
 }
 
-// take returns the sessions to visit, and the added groups that have a handover. It includes the postponed sessions if there
-// are such groups, or if due is set.
-func (r *redistributor) take(due bool) (sessions map[*session]struct{}, begun []*shareGroup) {
+// take returns the sessions to visit, and the added groups that have a handover. It includes the postponed sessions if due
+// is set, or if one of those groups adopts a backlog, which a former subscriber may have.
+func (r *redistributor) take(due bool) (sessions map[*session]struct{}, begun []*shareGroup, adopts bool) {
 	r.mu.Lock()
 	groups, sessions := r.groups, r.now
 	r.groups, r.now = nil, nil
@@ -141,7 +142,7 @@ func (r *redistributor) take(due bool) (sessions map[*session]struct{}, begun []
 		}
 	}
 	var later []*session
-	if due || begun != nil {
+	if adopts = slices.ContainsFunc(begun, (*shareGroup).isPaused); due || adopts {
 		later, r.later = r.later, nil
 	}
 	r.mu.Unlock()
@@ -156,7 +157,7 @@ func (r *redistributor) take(due bool) (sessions map[*session]struct{}, begun []
 			}
 		}
 	}
-	return sessions, begun
+	return sessions, begun, adopts
 }
 
 // endHandover ends a group's handover, unless the group was added again during the round.
@@ -192,7 +193,11 @@ func (g *shareGroup) keepOrder(s *Server, at instant) (begun bool) {
 
 // mayDelayHandover reports whether a handover must know what the session has in the store. s.mu is held.
 func (s *session) mayDelayHandover(g *shareGroup) bool {
-	return g.isPaused() || s.client == nil && s.subscriptions.get(g.entry.filter) != nil
+	subscribed := s.subscriptions.get(g.entry.filter) != nil
+	if g.isPaused() {
+		return subscribed || s.predatesGroup.Load()
+	}
+	return subscribed && s.client == nil
 }
 
 // mayHaveShared reports whether the session is offline and may have queued messages.

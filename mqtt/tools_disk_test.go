@@ -20,6 +20,7 @@ type disk struct {
 	memory  *memory.Store
 	syncs   atomic.Int64 // writes that had to be durable
 	refused atomic.Int64 // reads that failed
+	scans   atomic.Int64 // reads of a range
 
 	mu      sync.Mutex
 	servers int // only the newest one writes: those before it have crashed
@@ -186,6 +187,7 @@ func (h *handle) Apply(b *kv.Batch, durable bool) error {
 }
 
 func (h *handle) Range(from, to []byte, reverse bool, f func(k, v []byte) bool) error {
+	h.disk.scans.Add(1)
 	h.disk.mu.Lock()
 	unread, held := h.disk.unread, h.disk.held
 	h.disk.mu.Unlock()
