@@ -67,7 +67,7 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 		fs.IntVar(&c.Topics, "topics", 0, "number of random topics per publisher (default 1000)")
 	}
 	if s.name == "shared" || s.name == "fleet" {
-		fs.BoolVar(&c.Ordered, "ordered", false, "fail on reordering even with several subscribers; for an ordered consumer group, or a sticky or hash strategy")
+		fs.BoolVar(&c.Ordered, "ordered", false, "fail on reordering even with several subscribers; for an ordered consumer group")
 	}
 	if s.name == "fleet" {
 		fs.BoolVar(&c.Random, "random", false, "send at random times instead of evenly")
