@@ -166,8 +166,7 @@ listeners:
   #     # The server certificate and its intermediate certificates in PEM, instead of cert_file. Allowed:
   #     # certificates in PEM.
   #     cert_pem: ""
-  #     # Private key for cert_pem, in PEM. The value is never logged or displayed. Allowed: a string; set
-  #     # either key_pem or key_pem_file, not both, and neither with key_pem_env.
+  #     # Private key for cert_pem, in PEM. The value is never logged or displayed.
   #     key_pem: ""
   #     # PEM file with the server certificate and its intermediate certificates.
   #     cert_file: ""
@@ -292,7 +291,7 @@ access:
   # is imported only once, and can then be deleted. Requires user_database.
   #initial_users_file: ""
   # Manage the user database with the commands of Mosquitto's dynamic security plugin. See
-  # docs/reference/access-reference.md.
+  # docs/migrate/dynamic-security.md.
   dynamic_security:
     # Accept commands on $CONTROL/dynamic-security/v1 from clients that a rule in the user database allows to
     # publish there. Requires user_database.
@@ -1451,7 +1450,8 @@ sparkplug: false
   #   # Payload encoding. Default: protobuf if schema_file is set. Allowed: cbor, msgpack, protobuf or
   #   # sparkplug.
   #   format: ""
-  #   # Protobuf schema: a .proto file, with its imports in the same directory, or a descriptor set.
+  #   # Protobuf schema: a .proto file, with its imports in the same or a parent directory, or a descriptor
+  #   # set.
   #   schema_file: ""
   #   # Protobuf message type of the payloads. Default: the only type in the schema. Allowed: a name such as
   #   # plant.Reading.
@@ -1554,7 +1554,7 @@ sparkplug: false
   #     # except for suspected poison messages. If the target refuses every message, the bridge pauses instead
   #     # of discarding. Allowed: an integer from 0 to 1000000.
   #     maximum_messages: 10000
-  #     # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
+  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
   #     maximum_bytes: 64MiB
   #     # Topic to which each dead-lettered message is also published, as JSON that includes the reason.
   #     # Another bridge can forward this topic to a file or any other target. Allowed: a topic such as
@@ -1814,7 +1814,7 @@ sparkplug: false
   #     payload: ""
   #     # RocketMQ access key (username). Default: no authentication.
   #     access_key: ""
-  #     # Password for username. The value is never logged or displayed. Allowed: a string; set either
+  #     # Secret for access_key. The value is never logged or displayed. Allowed: a string; set either
   #     # secret_key or secret_key_file, not both, and neither with secret_key_env.
   #     secret_key: ""
   #     # File that contains the value of secret_key on a single line.
@@ -2072,7 +2072,7 @@ sparkplug: false
   #     # except for suspected poison messages. If the target refuses every message, the bridge pauses instead
   #     # of discarding. Allowed: an integer from 0 to 1000000.
   #     maximum_messages: 10000
-  #     # Maximum total size of the queued messages. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
+  #     # Maximum total size of the dead letters. Allowed: a size of at least 1KiB, such as 64KiB or 1MiB.
   #     maximum_bytes: 64MiB
   #     # Topic to which each dead-lettered message is also published, as JSON that includes the reason.
   #     # Another bridge can forward this topic to a file or any other target. Allowed: a topic such as
