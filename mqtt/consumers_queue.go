@@ -303,7 +303,7 @@ func (q *groupQueue) takeLocked(list []*heldMessage, n int) (_ []*heldMessage, m
 			break
 		}
 	}
-	if b != nil && b.needsRefillAt(maximumLoaded-1) && (n > 0 || !s.server.memory.mustSpill()) { // the next part is read while this one is sent
+	if b != nil && b.needsRefill() && (n > 0 || !s.server.memory.mustSpill()) {
 		s.startRefill()
 	}
 	return list, more

@@ -17,7 +17,7 @@ type worker struct {
 	gone    atomic.Bool // its session has lost the connection; set under session.mu
 
 	// session.mu guards these.
-	loans        map[uint32]*heldMessage // by packet identifier; maps have no fast path for 16 bits
+	loans        map[uint16]*heldMessage // by packet identifier
 	completed    int64
 	oldestSeq    uint64 // of its oldest unacknowledged message at the last check; 0 if there was none
 	waitingSince instant
@@ -44,7 +44,7 @@ const (
 
 // addWorker registers a worker with its session.
 func (q *groupQueue) addWorker(s *session, c *Client) *worker {
-	w := &worker{queue: q, session: s, client: c, loans: make(map[uint32]*heldMessage)}
+	w := &worker{queue: q, session: s, client: c, loans: make(map[uint16]*heldMessage)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.gone.Store(s.online.Load() != c); !w.gone.Load() {
@@ -154,7 +154,7 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	slot, _ := s.enterWindow(d)
 	s.countInflight(1, d)
 	s.outstanding++
-	w.loans[uint32(slot.packetID)] = m
+	w.loans[slot.packetID] = m
 	s.transmit(w.client, slot, false, nil)
 	return true
 }
@@ -195,11 +195,11 @@ func (w *worker) flush(r *router) {
 // loan. s.mu is held.
 func (s *session) endLoan(id uint16, why deadLetterCause) bool {
 	for _, w := range s.workerList() {
-		m := w.loans[uint32(id)]
+		m := w.loans[id]
 		if m == nil {
 			continue
 		}
-		delete(w.loans, uint32(id))
+		delete(w.loans, id)
 		if why == notDead {
 			w.completed++
 			w.queue.report(result{message: m, worker: w, outcome: outcomeAcknowledged}) // the reader dispatches next
@@ -249,7 +249,7 @@ func (s *session) recallLoans() {
 	for _, w := range s.workerList() {
 		results := make([]result, 0, len(w.loans))
 		for id, m := range w.loans {
-			s.removeLoan(s.window.find(uint16(id)))
+			s.removeLoan(s.window.find(id))
 			s.countQueued(1, m.delivery)
 			results = append(results, result{message: m, worker: w, outcome: outcomeReturned})
 		}
@@ -265,7 +265,7 @@ func (s *session) recallLoans() {
 // the oldest. s.mu is held.
 func (w *worker) unacknowledged() (n int, oldest uint64) {
 	w.session.window.all(func(d *delivery) {
-		if d.state == awaitAck && (w.loans[uint32(d.packetID)] != nil || d.group.declaredQueue() == w.queue) {
+		if d.state == awaitAck && (w.loans[d.packetID] != nil || d.group.declaredQueue() == w.queue) {
 			if n++; n == 1 || d.seq < oldest {
 				oldest = d.seq
 			}

@@ -196,12 +196,9 @@ func (b *backlog) spill() {
 }
 
 // needsRefill reports whether more deliveries should and can be loaded.
-func (b *backlog) needsRefill() bool { return b.needsRefillAt(minimumLoaded) }
-
-// needsRefillAt is needsRefill with another minimum number of deliveries.
-func (b *backlog) needsRefillAt(minimum int) bool {
+func (b *backlog) needsRefill() bool {
 	return b.spilled > 0 && !b.refilling && b.from < b.stable &&
-		b.loaded.len <= minimum && b.loaded.bytes <= minimumLoadedBytes
+		b.loaded.len <= minimumLoaded && b.loaded.bytes <= minimumLoadedBytes
 }
 
 // pendingSeqs returns the sequence numbers of the spilled deliveries whose commit has not finished.
