@@ -19,7 +19,7 @@ sized_tests() {
 run() {
 	case $1 in
 	regression | fuzz) make "$1" ;;
-	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|ConsumerGroupHistories|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
+	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|GroupHistories|HistoriesOf.*Group|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
 		local status=0
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt || status=1
