@@ -10,8 +10,8 @@ import (
 )
 
 // Every sync ends, whoever else wants one, and one of several at a time is done aside.
+// It is not parallel, because another test could occupy the process's only queue throughout.
 func TestData(t *testing.T) {
-	t.Parallel()
 	var aside atomic.Int32
 	var wg sync.WaitGroup
 	for range 4 {
