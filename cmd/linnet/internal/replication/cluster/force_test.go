@@ -186,7 +186,9 @@ func TestForcedWhileOthersRestart(t *testing.T) {
 	cut := time.Now()
 	leader := g.write("b", 10)
 	peers := []int{(forced + 1) % 3, (forced + 2) % 3}
-	eventually(t, "a note of service", func() bool { return g.nodes[leader].served.Load() > cut.UnixNano() })
+	for _, i := range peers { // either may meet the forced node before the other has started
+		eventually(t, "a note of service", func() bool { return g.nodes[i].served.Load() > cut.UnixNano() })
+	}
 	g.stop(peers...)
 	l.isolate(o.Address, false)
 	g.start(0, 1, 2)
