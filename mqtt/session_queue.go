@@ -142,16 +142,6 @@ func (q *queue) takeQoS0() delivery {
 	return q.take(q.qos0From)
 }
 
-// find returns the oldest delivery that f selects, or nil.
-func (q *queue) find(f func(*delivery) bool) *delivery {
-	for p := q.first; p < q.next; p++ {
-		if d := q.at(p); d.msg != nil && f(d) {
-			return d
-		}
-	}
-	return nil
-}
-
 // dropWhere removes every delivery that drop selects.
 func (q *queue) dropWhere(drop func(*delivery) bool, dropped func(delivery)) {
 	for p := q.first; p < q.next && q.len > 0; p++ {
