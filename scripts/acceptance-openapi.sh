@@ -25,6 +25,7 @@ done
 LINNET_API=$(cat linnet-data/admin-url)
 LINNET_KEY=$("$linnet" keys create generated --scope admin)
 export LINNET_API LINNET_KEY
+"$linnet" listeners add secure protocol=tls address=127.0.0.1:0 >/dev/null # creates the CA that the clients request
 curl -fsS --compressed -H "Authorization: Bearer $LINNET_KEY" -o openapi.json "$LINNET_API/api/v1/openapi.json"
 
 mvn -q -B dependency:copy -Dartifact=org.openapitools:openapi-generator-cli:$generator -DoutputDirectory=. >/dev/null

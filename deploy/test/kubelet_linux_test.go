@@ -248,7 +248,9 @@ func (p *podRunner) environment(c *corev1.Container) (env, args []string) {
 	}
 	for _, from := range c.EnvFrom {
 		data, _ := p.read("secrets", from.SecretRef.Name)
-		maps.Copy(values, data)
+		for key, value := range data {
+			values[from.Prefix+key] = value
+		}
 	}
 	for _, v := range c.Env {
 		optional := func(resource, name, key string) {
