@@ -199,6 +199,16 @@ func TestChartUsers(t *testing.T) {
 	}
 }
 
+func TestChartWithoutUsers(t *testing.T) {
+	all, err := render(t, "linnet", "auth: {users: {linnet: false}}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if file := string(all.secrets[2].Data["users"]); file != "# no users\n" {
+		t.Errorf("got %q, want a comment, because the broker ignores an emptied file", file)
+	}
+}
+
 func TestChartRefuses(t *testing.T) {
 	for values, want := range map[string]string{
 		"replicas: 2": "replicas", "replicaCount: 3": "replicaCount", "auth: {users: {'a:b': c}}": "a:b",

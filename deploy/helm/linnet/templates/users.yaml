@@ -23,5 +23,6 @@ data:
   password-{{ $user }}: {{ $password | b64enc | quote }}
   {{- end }}
   {{- end }}
-  users: {{ $lines | b64enc | quote }}
+  {{- /* The broker ignores a file that has become empty, and would keep the removed users. */}}
+  users: {{ $lines | default "# no users\n" | b64enc | quote }}
 {{- end }}
