@@ -27,8 +27,9 @@ func newDocker(t *testing.T) *shell {
 // TestVMFirstRun follows the README to a dashboard login and a connected device.
 func TestVMFirstRun(t *testing.T) {
 	s := newDocker(t)
-	_, dockerRun, _ := strings.Cut(s.manual("README.md", "Linnet", 2), "\n") // the image is loaded already
-	s.run(strings.Replace(dockerRun, " -it ", " -dit ", 1))
+	s.run("docker rmi " + image) // only the tag latest, which the README's commands must provide
+	const built = "mkdir -p bin && ln -s /files/new bin/dist"
+	s.run(strings.NewReplacer("scripts/dist.sh linux/amd64", built, " -it ", " -dit ").Replace(s.manual("README.md", "Linnet", 2)))
 	banner := s.await("docker logs linnet | grep 'new password'")
 	password := regexp.MustCompile(`new password (\w+)`).FindStringSubmatch(banner)[1]
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
