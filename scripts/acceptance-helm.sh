@@ -20,5 +20,5 @@ CHART=$(realpath "${CHART:-$(ls "$NEW"/linnet-*.tgz)}")
 export ARCH NEW OLD CHART LINNET_TEST_APART=1
 # shellcheck disable=SC2016 # for the inner shell
 echo 'mount -t tmpfs tmpfs /run; ip link set lo up; "$@"; exit' >"$work/apart" # the shell stays, to reap orphans
-go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 40m -v -run '^TestHelm' \
+go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 60m -v -run '^TestHelm' \
 	-exec "unshare --net --pid --mount-proc --kill-child sh -e $work/apart" "$@" .

@@ -41,4 +41,4 @@ printf '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger =
 printf '[containers]\ndefault_ulimits = ["nofile=%s", "nproc=4096:4096"]\n' "$(ulimit -Hn):$(ulimit -Hn)" >>"$CONTAINERS_CONF"
 # shellcheck disable=SC2016 # for the inner shell
 echo 'mount -t tmpfs tmpfs /run; ip link set lo up; exec "$@"' >"$work/apart"
-go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 60m -v -skip '^Test(VM|App|Windows|Helm)' -exec "unshare --net --mount sh -e $work/apart" "$@" .
+go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 90m -v -skip '^Test(VM|App|Windows|Helm)' -exec "unshare --net --mount sh -e $work/apart" "$@" .

@@ -59,7 +59,7 @@ until grep -qs 'agent is ready' "$work/console"; do
 done
 
 test=(env "LINNET_TEST_VM=$work" "NEW=$(realpath "$NEW")" "OLD=$(realpath "$RELEASE_0_4")"
-	go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 90m -v -run '^TestVM')
+	go test -C deploy/test -tags acceptance -vet=off -count 1 -timeout 120m -v -run '^TestVM')
 if [ "${1:-}" = --hold ]; then
 	echo "${test[*]}"
 	wait $qemu

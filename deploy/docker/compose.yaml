@@ -1,7 +1,8 @@
 # A single broker with password authentication. Run in this file's directory:
 #
-#   docker compose run --rm linnet passwd add /data/users alice
-#   docker compose up -d
+#   echo LINNET_ACCESS_PASSWORD_FILE= >> .env    # only for a new broker
+#   docker compose up -d --wait
+#   docker compose exec linnet linnet users add alice
 #   docker compose exec linnet linnet accounts add maria --scope admin    # for http://127.0.0.1:8081/
 #
 # Other settings can also be set as environment variables; see docs/reference/deployment-reference.md.
@@ -12,7 +13,8 @@ services:
     image: ghcr.io/linnetmq/linnet:${LINNET_VERSION:-latest}
     restart: unless-stopped
     environment:
-      LINNET_ACCESS_PASSWORD_FILE: /data/users
+      # An empty value in .env turns off the password file, for a broker with the user database.
+      LINNET_ACCESS_PASSWORD_FILE: ${LINNET_ACCESS_PASSWORD_FILE-/data/users}
       LINNET_ADMIN_ADDRESS: ":8081"
     ports:
       - "1883:1883"

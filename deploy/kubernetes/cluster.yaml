@@ -6,7 +6,7 @@
 #   kubectl create secret generic linnet-machines --from-file machines
 #   kubectl apply -f deploy/kubernetes/cluster.yaml
 #
-# Until you configure authentication or an ACL, each broker accepts only clients in its own
+# Until you add a user with "linnet users add", each broker accepts only clients in its own
 # pod; see docs/scale/cluster-deployment.md. Settings shared by all nodes are environment variables in the
 # ConfigMap.
 apiVersion: v1

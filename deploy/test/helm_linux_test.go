@@ -12,7 +12,7 @@ import (
 const helmFunctions = `
 kubectl() {
 	[ "$1" = exec ] || { command kubectl "$@"; return; }
-	shift; [ "$1" != -i ] || shift
+	shift; [[ $1 != -i* ]] || shift
 	sh "pods/$1/exec" "${@:3}"
 }
 sleep() { command sleep $(($1 / 6)); }
@@ -42,7 +42,7 @@ func TestHelm(t *testing.T) {
 	startKubelet(plane)
 	for name, scenario := range map[string]func(*shell){
 		"growth": helmGrowth, "checks": helmChecks, "recovery": helmRecovery, "edge": helmEdge, "template": helmTemplate, "production": helmProduction,
-		"secrets": helmSecrets, "canceled": helmCanceledGrowth,
+		"secrets": helmSecrets, "canceled": helmCanceledGrowth, "guide": helmGuide,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -71,6 +71,17 @@ func (s *shell) refused(script string, want ...string) {
 	if s.fails(script, want...); s.run(state) != before {
 		s.Fatalf("%s\nchanged the pods", script)
 	}
+}
+
+// helmGuide follows the manual to a user in the user database, who must survive an upgrade.
+func helmGuide(s *shell) {
+	commands := strings.Replace(s.manual("docs/scale/helm.md", "Helm chart", 0), "oci://ghcr.io/linnetmq/charts/linnet", "$CHART --set minReadySeconds=3", 1)
+	s.run("exec <<<long-enough; " + commands)
+	const host = " -h $(address linnet-0)"
+	s.leave(guideUser + host)
+	s.run(helmUpgrade + "--set config.log.level=debug; kubectl rollout status statefulset/linnet")
+	s.find(guideUser + host)
+	s.fails("mosquitto_pub -t a -m b"+host, "Connection Refused")
 }
 
 // helmGrowth grows a single broker of chart 0.4 to three and five nodes.

@@ -140,6 +140,39 @@ func (k kubernetes) empty() {
 	k.run("kubectl get -o name statefulset,deployment,hpa,service,configmap,secret,poddisruptionbudget >left; ! grep linnet left")
 }
 
+// follow runs the commands of a guide, and starts the pods where it waits for them.
+func (k kubernetes) follow(commands string, pods ...int) {
+	k.Helper()
+	withPodman := strings.NewReplacer("kubectl exec -it", "podman exec -i", "kubectl exec", "podman exec", " -- ", " ")
+	for line := range strings.Lines(strings.TrimSpace(commands)) {
+		if strings.Contains(line, "kubectl rollout status statefulset/linnet") {
+			k.restart(pods...)
+		} else {
+			k.run("PATH=$PWD:$PATH; <<<long-enough " + withPodman.Replace(line))
+		}
+	}
+}
+
+// TestManifestsGuide follows the manual to a single broker and to a new cluster, both with the user database.
+func TestManifestsGuide(t *testing.T) {
+	const page = "docs/scale/cluster-deployment.md"
+	k := newKubernetes(t)
+	k.run(`cp "$DEPLOY"/kubernetes/*.yaml .`)
+	k.follow(k.manual(page, "Without Helm", 0), 0)
+	k.leave(guideUser + " -h " + address(0))
+	k.restart(0)
+	k.find(guideUser + " -h " + address(0))
+	k.fails("mosquitto_pub -t a -n -h "+address(0), "Connection Refused")
+	k.run("kubectl delete -f linnet.yaml; podman rm -f linnet-0; rm -r linnet-0")
+
+	k.follow(k.manual(page, "Deploying a cluster", 1), 0, 1, 2)
+	k.leave(guideUser + " -h " + address(2))
+	k.run("podman kill linnet-0")
+	k.find(guideUser + " -h " + address(1))
+	k.fails("mosquitto_pub -t a -n -h "+address(1), "Connection Refused")
+}
+
+// TestManifests upgrades and grows an installation that has a password file.
 func TestManifests(t *testing.T) {
 	k := newKubernetes(t)
 	k.run(`cp "$DEPLOY"/kubernetes/*.yaml .; kubectl apply -f linnet.yaml`)

@@ -107,20 +107,34 @@ func TestVMMosquittoVolumes(t *testing.T) {
 
 func TestVMCompose(t *testing.T) {
 	s := newDocker(t)
+	check := strings.Replace(s.manual("docs/guides/containers.md", "Check the broker", 0), "docker exec", "docker compose exec", 1)
+	composeAndRestore(s, s.manual("docs/guides/containers.md", "Container", 1)+check, guideUser)
+	s.run("docker compose exec linnet linnet users", "alice", "carol")
+}
+
+// TestVMComposePasswordFile follows the guide of release 0.5.0.
+func TestVMComposePasswordFile(t *testing.T) {
+	composeAndRestore(newDocker(t), `docker compose run --rm linnet passwd add /data/users alice
+		docker compose up -d --wait
+		docker compose exec linnet linnet accounts add maria --scope admin`, carol)
+}
+
+// composeAndRestore sets up compose.yaml with the given commands, and checks with a login that a backup can be restored.
+func composeAndRestore(s *shell, commands, login string) {
 	s.run(`cp /files/compose.yaml .; echo LINNET_VERSION=latest >.env; echo 'services: {linnet: {env_file: .env}}' >compose.override.yaml`)
-	for line := range strings.Lines(s.manual("docs/guides/containers.md", "Container", 1)) {
+	for line := range strings.Lines(commands) {
 		s.run("<<<long-enough " + line)
 	}
 	s.run(addCarol + "-u maria:long-enough")
-	s.leave(carol)
+	s.leave(login)
 	s.fails("mosquitto_pub -t a -m b", "Connection Refused")
 	s.run(s.manual("docs/guides/backup.md", "With Compose", 0))
-	s.overwrite(carol)
+	s.overwrite(login)
 	restore := s.manual("docs/guides/backup.md", "With Compose", 1)
 	s.run(restore)
-	s.find(carol)
+	s.find(login)
 	s.run("docker compose down --volumes\n" + restore)
-	s.find(carol)
+	s.find(login)
 	s.run("curl -fsSu maria:long-enough http://127.0.0.1:8081/api/v1/stats")
 }
 

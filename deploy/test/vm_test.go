@@ -96,6 +96,9 @@ func (s *shell) overwrite(flags string) {
 	s.await("mosquitto_pub -i durable -q 1 -r -t retained -m overwritten " + flags)
 }
 
+// guideUser is the user that the guides add.
+const guideUser = "-u alice -P long-enough"
+
 // carol is a user with a password that the API accepts.
 const (
 	carol    = "-u carol -P long-enough"
