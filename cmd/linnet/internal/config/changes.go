@@ -70,25 +70,7 @@ func (c *Config) Keep(old *Config) {
 	if ListenersNeedRestart(old, c) != "" {
 		c.Listeners = slices.Clone(old.Listeners)
 	}
-	values := map[string]Value{}
-	old.keys().walk("", func(path string, k *Key) { values[path] = k.Value })
-	c.keys().walk("", func(path string, k *Key) {
-		if !waits(path) || strings.Contains(path, "[") {
-			return
-		}
-		switch v := k.Value.(type) {
-		case *mappingList:
-			if from, ok := values[path].(*mappingList); ok {
-				v.copyFrom(from)
-			}
-		case *Scalar:
-			v.copy(values[path])
-		case *stringList:
-			if from, ok := values[path].(*stringList); ok {
-				*v.p = *from.p
-			}
-		}
-	})
+	c.keys().copySelected(old.keys(), waits)
 }
 
 // copy takes over the value of another scalar of the same key.

@@ -28,13 +28,13 @@ func (l *Listener) needsReconnect(other *Listener) bool {
 }
 
 func (l *Listener) differsIn(other *Listener, p property) bool {
-	return valuesUnder(l.keys(), "", p.ofListener) != valuesUnder(other.keys(), "", p.ofListener)
+	return valuesUnder(l.keys(), p.ofListener) != valuesUnder(other.keys(), p.ofListener)
 }
 
-// valuesUnder returns a string that differs when the value of a selected setting does. path is that of ks.
-func valuesUnder(ks Keys, path string, selected func(path string) bool) string {
+// valuesUnder returns a string that differs when the value of a selected setting does.
+func valuesUnder(ks Keys, selected func(path string) bool) string {
 	var values []string
-	ks.walk(path, func(path string, k *Key) {
+	ks.walk("", func(path string, k *Key) {
 		if selected(path) {
 			values = append(values, comparisonKey(k.Value))
 		}

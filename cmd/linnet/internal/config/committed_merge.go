@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 )
@@ -21,13 +20,7 @@ func MergeSettings(before, after, cluster []byte) (*Config, error) {
 	isEdited := func(path string) bool {
 		return edited[fieldOf(path)] && committed.of(path) && !slices.Contains(storedLists, List(path))
 	}
-	c.keys().copySelected(to.keys(), isEdited)
-	maps.DeleteFunc(c.positions, func(path string, _ Place) bool { return isEdited(path) })
-	for path, place := range to.positions {
-		if isEdited(path) {
-			c.positions[path] = place
-		}
-	}
+	c.copySettings(to, isEdited)
 	return c, errors.Join(
 		mergeEntries(from.Listeners, to.Listeners, &c.Listeners, (*Listener).keys, "id"),
 		mergeEntries(from.History, to.History, &c.History, (*MessageHistory).keys, "name"),

@@ -138,15 +138,20 @@ func (c *Config) nameSharedFiles(files []SharedFile) {
 
 // copyCommitted matches listeners by ID, and neither adds nor removes any.
 func (c *Config) copyCommitted(from *Config) {
-	c.keys().copySelected(from.keys(), committed.of)
+	c.copySettings(from, committed.of)
 	for i := range c.Listeners {
 		if l := from.Listener(c.Listeners[i].ID); l != nil {
 			c.Listeners[i].keys().copySelected(l.keys(), isCommittedForListener)
 		}
 	}
-	maps.DeleteFunc(c.positions, func(path string, _ Place) bool { return committed.of(path) })
+}
+
+// copySettings copies the selected settings along with their positions.
+func (c *Config) copySettings(from *Config, selected func(path string) bool) {
+	c.keys().copySelected(from.keys(), selected)
+	maps.DeleteFunc(c.positions, func(path string, _ Place) bool { return selected(path) })
 	for path, place := range from.positions {
-		if committed.of(path) {
+		if selected(path) {
 			c.positions[path] = place
 		}
 	}

@@ -74,9 +74,7 @@ func (l List) Names(c *Config) (all []string) {
 func (l List) values(c *Config) (all []string) {
 	list := l.in(c)
 	for i := range list.length() {
-		var values []string
-		list.at(i).walk("", func(_ string, k *Key) { values = append(values, comparisonKey(k.Value)) })
-		all = append(all, fmt.Sprintf("%q", values))
+		all = append(all, valuesUnder(list.at(i), func(string) bool { return true }))
 	}
 	return all
 }

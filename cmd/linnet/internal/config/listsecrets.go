@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -86,7 +85,7 @@ func (t *ListText) Masked(i int) (string, error) {
 	e := &t.entries[i]
 	root, secrets, err := t.parseEntry(e.Text)
 	if err != nil {
-		root = copyNode(e.node, false)
+		root = copyNode(e.node)
 		secrets = secretsIn(root, "", t.list.in(t.config).fresh())
 	}
 	if len(secrets) == 0 {
@@ -168,11 +167,5 @@ var destinationKeys = []string{"server", "addresses", "brokers", "endpoint", "en
 
 // destination returns a string that differs when one of destinationKeys does.
 func (b *Bridge) destination() string {
-	var values []string
-	b.keys().walk("", func(_ string, k *Key) {
-		if slices.Contains(destinationKeys, k.Name) {
-			values = append(values, comparisonKey(k.Value))
-		}
-	})
-	return fmt.Sprintf("%q", values)
+	return valuesUnder(b.keys(), func(path string) bool { return slices.Contains(destinationKeys, lastName(path)) })
 }

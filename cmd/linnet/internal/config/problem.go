@@ -54,14 +54,8 @@ func (p Problem) Unwrap() error { return p.cause }
 
 // Error returns the problem as one line.
 func (p Problem) Error() string {
-	var b strings.Builder
-	for _, part := range []string{p.At, p.Key, p.Text} {
-		if part != "" && b.Len() > 0 {
-			b.WriteString(": ")
-		}
-		b.WriteString(part)
-	}
-	return b.String()
+	parts := slices.DeleteFunc([]string{p.At, p.Key, p.Text}, func(part string) bool { return part == "" })
+	return strings.Join(parts, ": ")
 }
 
 // Problems are all validation errors of a configuration.

@@ -22,45 +22,27 @@ type Entry struct {
 }
 
 // Reference lists every key in the order of the file.
-func Reference() []Entry {
-	reference.once.Do(func() { reference.entries = buildReference() })
-	return slices.Clone(reference.entries)
-}
+func Reference() []Entry { return slices.Clone(reference()) }
 
-var reference struct {
-	once    sync.Once
-	entries []Entry
-}
+var reference = sync.OnceValue(buildReference)
 
 func buildReference() []Entry {
 	var all []Entry
-	var add func(path string, ks Keys)
-	add = func(path string, ks Keys) {
-		for i := range ks {
-			k := &ks[i]
-			e := Entry{
-				Key: join(path, k.Name), Type: typeOf(k.Value), Allowed: allowed(k.Value),
-				Change: "reload", Doc: k.doc, Default: defaultText(k.Value),
-			}
-			if restart.of(e.Key) {
-				e.Change = "restart"
-			}
-			e.Environment = strings.ReplaceAll(environmentName(e.Key), "[N]", "_N")
-			switch v := k.Value.(type) {
-			case *group:
-				e.Holds = true
-				all = append(all, e)
-				add(e.Key, v.keys)
-			case *mappingList:
-				e.Holds = true
-				all = append(all, e)
-				add(e.Key+"[N]", v.fresh())
-			default:
-				all = append(all, e)
-			}
+	var add func(path string, k *Key)
+	add = func(path string, k *Key) {
+		e := Entry{
+			Key: path, Type: typeOf(k.Value), Allowed: allowed(k.Value), Holds: !isSetting(k),
+			Change: "reload", Doc: k.doc, Default: defaultText(k.Value), Environment: environmentName(path),
+		}
+		if restart.of(path) {
+			e.Change = "restart"
+		}
+		all = append(all, e)
+		if list, ok := k.Value.(*mappingList); ok {
+			list.fresh().walk(path+"[N]", add)
 		}
 	}
-	add("", Default().keys())
+	new(Config).keys().walk("", add)
 	return all
 }
 

@@ -106,7 +106,7 @@ func inlineSecret(p *Secret) *Scalar {
 	return &Scalar{
 		typeName: "secret", want: "a string", secret: true,
 		read:   func(text string) error { p.text = text; return p.checkExclusive() },
-		write:  p.redacted,
+		write:  func() string { return NewSecret(p.text).String() },
 		reveal: func() string { return p.text },
 		schema: func() schema { return schema{"type": "string"} },
 	}
@@ -120,13 +120,6 @@ func (s *Secret) checkExclusive() error {
 		return errTwice
 	}
 	return nil
-}
-
-func (s *Secret) redacted() string {
-	if s.text == "" {
-		return ""
-	}
-	return hiddenText
 }
 
 var (

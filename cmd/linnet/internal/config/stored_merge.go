@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -50,12 +51,7 @@ func (c *Config) StoredStatus() (all []StoredStatus) {
 }
 
 // WithoutStored returns what the file, the environment and the flags specify. The caller must not modify it.
-func (c *Config) WithoutStored() *Config {
-	if c.stored.base != nil {
-		return c.stored.base
-	}
-	return c
-}
+func (c *Config) WithoutStored() *Config { return cmp.Or(c.stored.base, c) }
 
 // WithStored returns the effective configuration: WithoutStored with the changes on top, validated by check. Changes
 // that would make it invalid are skipped, so that a broker can start after any valid edit of its file.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/suggest"
@@ -61,10 +62,8 @@ func suggestKey(path, name string, known []string) string {
 // foreignKey is what the table has for a key, "" if nothing.
 func foreignKey(path string) string {
 	for _, f := range foreignKeys {
-		for key := range strings.FieldsSeq(f.keys) {
-			if key == path {
-				return f.answer
-			}
+		if slices.Contains(strings.Fields(f.keys), path) {
+			return f.answer
 		}
 	}
 	return ""

@@ -11,18 +11,12 @@ func usesAnchors(n *yaml.Node) bool {
 	return n.Anchor != "" || n.Kind == yaml.AliasNode || slices.ContainsFunc(n.Content, usesAnchors)
 }
 
-// copyNode returns a deep copy. With expand, aliases are replaced by their values; n must then have been decoded
-// successfully, which rules out cycles.
-func copyNode(n *yaml.Node, expand bool) *yaml.Node {
-	for expand && n.Kind == yaml.AliasNode {
-		n = n.Alias
-	}
+// copyNode returns a deep copy. It does not follow aliases.
+func copyNode(n *yaml.Node) *yaml.Node {
 	c := *n
-	if c.Content = nil; expand {
-		c.Anchor = ""
-	}
+	c.Content = nil
 	for _, child := range n.Content {
-		c.Content = append(c.Content, copyNode(child, expand))
+		c.Content = append(c.Content, copyNode(child))
 	}
 	return &c
 }
