@@ -113,7 +113,7 @@ func (in *instance) startAdmin() (*admin, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m := r.replica(); m != nil && m.SecretIsNew() {
+	if m := r.process.replica; m != nil && m.SecretIsNew() {
 		made = true
 	}
 	a.secret, a.secretIsNew = secret, made
@@ -126,7 +126,7 @@ func (in *instance) startAdmin() (*admin, error) {
 	}
 	options := rest.Options{
 		Server: srv, Secret: secret, Local: access.LocalRequests(log.Logger), From: listeners.ClientOf, Keys: keys,
-		Version: cli.Release(), Metrics: r.replica().WithNodeMetrics(page), Profiles: profiles(), Connect: own.Dial,
+		Version: cli.Release(), Metrics: r.process.replica.WithNodeMetrics(page), Profiles: profiles(), Connect: own.Dial,
 		Audit:     slog.New(slog.NewJSONHandler(cli.PlainJSON(a.audit), cli.LogOptions(slog.LevelInfo))),
 		AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}

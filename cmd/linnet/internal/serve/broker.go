@@ -64,7 +64,7 @@ func prepareServer(p *plan) startFunc {
 	cfg, log := p.config, p.log.Logger
 	others, err := members.New(cfg, log)
 	p.fail("members", err)
-	opts := options(cfg, log)
+	opts := ServerOptions(cfg, log)
 	opts.Members = others.Options(cfg)
 	opts.Store, opts.Lease, opts.WallClock = p.store, p.env.lease, p.env.clock
 	p.env.acme = &p.acme
@@ -79,7 +79,7 @@ func prepareServer(p *plan) startFunc {
 			reload: func(next *config.Config) (change, error) {
 				return change{commit: func() error {
 					watched.follow(next.Metrics.Topics)
-					return b.SetOptions(options(next, log))
+					return b.SetOptions(ServerOptions(next, log))
 				}}, nil
 			},
 			alarms: []alarms.Source{

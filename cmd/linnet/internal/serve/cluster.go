@@ -213,7 +213,7 @@ func (in *instance) follow(ctx context.Context) (lead *cluster.Term, next *resta
 	cfg = in.config
 	stopAlarms := p.watchLeader(cfg, m, log)
 	defer func() { stopAlarms() }()
-	service := notifyFollowing(p.systemd, func() { m.Status() }, log)
+	service := notifyStart(p.systemd, followingStatus, func() { m.Status() }, log)
 	gateway := &gatewayReloader{instance: in, service: service, update: accepting.Update}
 	restarts, stopRestarts := gateway.acceptRestarts(m.SetControl)
 	defer stopRestarts()

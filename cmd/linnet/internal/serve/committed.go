@@ -10,9 +10,9 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// committed returns the cluster's configuration, or nil unless this is a data node. p may be nil.
+// committed returns the cluster's configuration, or nil unless this is a data node.
 func (p *process) committed() *replica.Configuration {
-	if p == nil || p.replica == nil {
+	if p.replica == nil {
 		return nil
 	}
 	return p.replica.Committed

@@ -41,7 +41,7 @@ func (in *instance) runEdge(ctx context.Context) (next *restartRequest, started 
 		log.Info("running as an edge node after a reload", "join", cfg.Cluster.Join)
 	}
 	in.notifyReady(log)
-	service := notifyFollowing(in.systemd, func() { serving.Clients() }, log)
+	service := notifyStart(in.systemd, followingStatus, func() { serving.Clients() }, log)
 	gateway := &gatewayReloader{instance: in, service: service, update: serving.Update}
 	restarts, stopRestarts := gateway.acceptRestarts(in.edge.SetControl)
 	defer stopRestarts()

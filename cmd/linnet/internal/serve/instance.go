@@ -151,7 +151,7 @@ func (in *instance) announceReady() *service {
 		}
 	}
 	in.crashUnreported = false
-	return notifyStart(in.systemd, in.broker.Server, in.log.Logger)
+	return notifyStart(in.systemd, "serving clients", func() { in.broker.Stats() }, in.log.Logger)
 }
 
 // await handles reloads until the instance must end. It returns the restart request, or nil to exit.

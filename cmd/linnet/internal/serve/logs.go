@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
@@ -109,11 +108,9 @@ func (w bothWriters) Write(line []byte) (int, error) {
 
 // setLevel sets the lowest level that is logged.
 func (l *logs) setLevel(word string) error {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(strings.ToUpper(word))); err != nil {
+	if err := l.level.UnmarshalText([]byte(word)); err != nil {
 		return errors.New("invalid log level " + word + "; use debug, info, warn or error")
 	}
-	l.level.Set(level)
 	return nil
 }
 

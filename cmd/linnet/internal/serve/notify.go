@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/wholefile"
-	"github.com/linnetmq/linnet/mqtt"
 )
 
 // notifier reports the service's state to systemd (sd_notify). Without systemd, whose socket NOTIFY_SOCKET
@@ -56,21 +55,12 @@ type service struct {
 	log *slog.Logger
 }
 
-// notifyStart reports to systemd that the broker is ready, and starts watchdog pings that continue as long as
-// its statistics can be read. The caller calls end before it shuts the broker down.
-func notifyStart(n *notifier, srv *mqtt.Server, log *slog.Logger) *service {
+// notifyStart reports to systemd that the broker or node is ready, and starts watchdog pings that continue as long as
+// probe, which takes its locks, returns. The caller calls end before it shuts down.
+func notifyStart(n *notifier, status string, probe func(), log *slog.Logger) *service {
 	s := &service{n, log}
-	s.check(s.ready("serving clients"))
-	s.close()                                                            // stop the pings that pause started
-	s.watch(func(context.Context) error { _ = srv.Stats(); return nil }) // it takes the server's locks
-	return s
-}
-
-// notifyFollowing is like notifyStart for a node of a cluster that does not lead. probe takes the node's locks.
-func notifyFollowing(n *notifier, probe func(), log *slog.Logger) *service {
-	s := &service{n, log}
-	s.check(s.ready(followingStatus))
-	s.close()
+	s.check(s.ready(status))
+	s.close() // stop the pings that pause started
 	s.watch(func(context.Context) error { probe(); return nil })
 	return s
 }
@@ -131,9 +121,6 @@ func (n *notifier) reloaded(result error) error {
 	}
 	return wholefile.Replace(filepath.Join(dir, "reload-result"), text, wholefile.Own)
 }
-
-// environment returns the variables that a successor process needs to notify systemd.
-func (n *notifier) environment() []string { return n.env }
 
 // successor reports that another process is now the service's main process, and is
 // serving: what that process reported earlier is ignored.

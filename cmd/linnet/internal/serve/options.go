@@ -23,8 +23,8 @@ func topicDurabilities(cfg *config.Store) (all []mqtt.TopicDurability) {
 	return all
 }
 
-// options converts a configuration to server options.
-func options(cfg *config.Config, log *slog.Logger) *mqtt.Options {
+// ServerOptions returns the server options for a configuration, without a store.
+func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options {
 	l := &cfg.Limits
 	return &mqtt.Options{
 		Logger:                   log,
@@ -154,6 +154,3 @@ func sysSeconds(d time.Duration) int64 {
 	}
 	return int64(d / time.Second)
 }
-
-// ServerOptions returns the server options for a configuration, without a store.
-func ServerOptions(cfg *config.Config, log *slog.Logger) *mqtt.Options { return options(cfg, log) }

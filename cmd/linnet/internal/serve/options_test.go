@@ -93,7 +93,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 			},
 		},
 	}
-	got := mqtt.New(options(cfg, nil)).Options()
+	got := mqtt.New(ServerOptions(cfg, nil)).Options()
 	got.Logger, got.Version = nil, ""
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("have %+v\nwant %+v", got, want)
@@ -107,7 +107,7 @@ func TestListenerMaximumQoS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := options(cfg, nil).ListenerMaximumQoS; !maps.Equal(got, map[string]byte{"one": 0}) {
+	if got := ServerOptions(cfg, nil).ListenerMaximumQoS; !maps.Equal(got, map[string]byte{"one": 0}) {
 		t.Errorf("have %v", got)
 	}
 }
@@ -115,7 +115,7 @@ func TestListenerMaximumQoS(t *testing.T) {
 // The defaults of the configuration are those of the library.
 func TestDefaultsAreTheLibrarys(t *testing.T) {
 	t.Parallel()
-	got, want := mqtt.New(options(config.Default(), nil)).Options(), mqtt.New(nil).Options()
+	got, want := mqtt.New(ServerOptions(config.Default(), nil)).Options(), mqtt.New(nil).Options()
 	got.Logger, want.Logger, got.Version = nil, nil, ""
 	got.ArrivingPerAddress = 0 // the program goes by the files that it may open
 

@@ -25,7 +25,7 @@ type reloader struct {
 	components []reloadFunc
 	logs       *logs
 	changes    changeStore
-	process    *process // nil if restarts are not available
+	process    *process
 	metrics    *reloadMetrics
 	server     *mqtt.Server                                 // set by prepareStoredChanges
 	protect    func(*config.Config) (*config.Config, error) // see prepareProtection; may be nil
@@ -145,7 +145,7 @@ func (r *reloader) reloadLocked() (done rest.Reloaded, err error) {
 	if err != nil {
 		return done, err
 	}
-	if r.replica() != nil {
+	if r.process.replica != nil {
 		return r.reloadCluster(next)
 	}
 	if done, err = r.switchTo(next); err == nil {
@@ -290,17 +290,9 @@ func (r *reloader) config() *config.Config {
 
 // clusterAPI returns the cluster operations for the management API, or nil without a cluster.
 func (r *reloader) clusterAPI() rest.Cluster {
-	return r.replica().ClusterAPI(func(machine string) {
+	return r.process.replica.ClusterAPI(func(machine string) {
 		r.process.requestRestart(restartRequest{config: r.config(), cause: handover, leader: machine})
 	})
-}
-
-// replica returns the local cluster node, or nil without a cluster.
-func (r *reloader) replica() *replica.Replica {
-	if r.process == nil {
-		return nil
-	}
-	return r.process.replica
 }
 
 // Manage adds the configuration, reload, restart and upgrade operations to the API's options.
@@ -313,8 +305,6 @@ func (r *reloader) Manage(o *rest.Options) {
 		}
 		return r.reload(byReload)
 	}
-	if r.process != nil {
-		o.Restart, o.Upgrade = r.process.restart, r.process.upgrade
-		replica.PassBackRelayed(o)
-	}
+	o.Restart, o.Upgrade = r.process.restart, r.process.upgrade
+	replica.PassBackRelayed(o)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/test/testport"
 )
@@ -107,6 +108,7 @@ func TestReloadOfHalfAFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := &reloader{logs: &logs{Logger: slog.New(slog.DiscardHandler)}, metrics: newReloadMetrics(), current: parsed(t, whole)}
+			r.process, r.changes = new(process), datadir.ChangesIn(t.TempDir())
 			next := []string{tt.first, tt.second}
 			r.load = func() (*config.Config, error) {
 				text := next[0]

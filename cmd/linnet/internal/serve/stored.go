@@ -117,9 +117,6 @@ func (r *reloader) loadNext() (*config.Config, error) {
 
 // saveStored comes before the components, because applying a change can delete messages.
 func (r *reloader) saveStored(next *config.Config) (change, error) {
-	if r.changes == nil {
-		return change{}, nil
-	}
 	return change{try: func() error {
 		if saved, err := r.changes.Load(); err == nil && saved.Equal(next.Stored()) {
 			return nil

@@ -91,7 +91,7 @@ func (p *platform) check(err error) {
 
 func (p *platform) start() {
 	log := slog.New(slog.DiscardHandler)
-	o := options(p.config, log)
+	o := ServerOptions(p.config, log)
 	o.Store, o.SysTopicResendInterval = p.disk.Options(p.t).Store, -1
 	p.server, p.plain = mqtt.New(o), listeners.NewMemory("plain")
 	keys, err := rest.OpenKeys(filepath.Join(p.config.DataDir, "keys"))

@@ -205,7 +205,7 @@ func (p *process) startSuccessor() (child *exec.Cmd, err error) {
 		return nil, err
 	}
 	cmd := p.successor(context.Background(), string(text))
-	cmd.Env = append(cmd.Env, p.systemd.environment()...)
+	cmd.Env = append(cmd.Env, p.systemd.env...)
 	cmd.ExtraFiles, cmd.Stdin, cmd.Stdout, cmd.Stderr = files, os.Stdin, os.Stdout, os.Stderr
 	err = cmd.Start()
 	for _, f := range files {
