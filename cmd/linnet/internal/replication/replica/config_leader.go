@@ -129,33 +129,27 @@ func (c *Configuration) Commit(cfg *config.Config, p Proposal) (next *config.Con
 	if err != nil {
 		return nil, nil, err
 	}
-	if changed == nil {
-		if next, err = c.effectiveLocked(cfg); err != nil {
-			return nil, nil, errors.Join(err, c.installLocked(c.current))
+	undoLocked := func() error { return c.installLocked(c.current) }
+	if changed != nil {
+		if next, err = c.validateLocked(cfg, e); err == nil {
+			err = c.current.CheckStoredStayActive(next)
 		}
-		return next, func() error {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			return c.installLocked(c.current)
-		}, nil
-	}
-	if next, err = c.validateLocked(cfg, e); err == nil {
-		err = c.current.CheckStoredStayActive(next)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	e.Changes = next.Stored().Encode() // the file may have superseded some
-	if err := c.commitLocked(e, p.Cause); err != nil {
-		return nil, nil, err
+		if err != nil {
+			return nil, nil, err
+		}
+		e.Changes = next.Stored().Encode() // the file may have superseded some
+		if err := c.commitLocked(e, p.Cause); err != nil {
+			return nil, nil, err
+		}
+		undoLocked = func() error { return c.revertLocked(e, old) }
 	}
 	if next, err = c.effectiveLocked(cfg); err != nil {
-		return nil, nil, errors.Join(err, c.revertLocked(e, old))
+		return nil, nil, errors.Join(err, undoLocked())
 	}
 	return next, func() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.revertLocked(e, old)
+		return undoLocked()
 	}, nil
 }
 

@@ -343,13 +343,7 @@ func (c *Configuration) send(ctx context.Context, p Proposal) (result proposalRe
 func (c *Configuration) serveProposals() {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for {
-		conn, err := c.node.Proposals().Accept()
-		if err != nil {
-			return
-		}
-		wg.Go(func() { c.answer(conn) })
-	}
+	serveEach(c.node.Proposals(), &wg, c.answer)
 }
 
 func (c *Configuration) answer(conn net.Conn) {

@@ -17,17 +17,11 @@ const linksEndpoint = "\x00links"
 
 // dispatchLinks passes the links of other nodes to the running broker, until the Node is closed.
 func (m *Replica) dispatchLinks() {
-	for {
-		conn, err := m.Links().Accept()
-		if err != nil {
-			return
+	serveEach(m.Links(), &m.wg, func(conn net.Conn) {
+		if !m.Endpoints.deliver(linksEndpoint, conn) {
+			_ = conn.Close()
 		}
-		m.wg.Go(func() {
-			if !m.Endpoints.deliver(linksEndpoint, conn) {
-				_ = conn.Close()
-			}
-		})
-	}
+	})
 }
 
 // downlinks are the links that the leader is serving.
@@ -111,9 +105,7 @@ func (m *Replica) ServeLinks(b Broker, log *slog.Logger) (stop func()) {
 		}
 	})
 	wg.Go(func() {
-		for conn, err := links.Accept(); err == nil; conn, err = links.Accept() {
-			wg.Go(func() { m.serveLink(ctx, conn, b, log) })
-		}
+		serveEach(links, &wg, func(conn net.Conn) { m.serveLink(ctx, conn, b, log) })
 	})
 	return func() {
 		cancel()

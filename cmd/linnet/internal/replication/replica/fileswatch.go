@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -34,9 +33,6 @@ func (c *Files) Follow(cfg *config.Config, check func(*config.Config) error) (st
 // Lead uploads the files now and whenever they change, until stop is called. check is as for Follow, because
 // this node may be restarted.
 func (c *Files) Lead(cfg func() *config.Config, check func(*config.Config) error) (stop func()) {
-	if c == nil {
-		return func() {}
-	}
 	var logged lastError
 	return c.poll(cfg, check, func(changed bool) bool {
 		if changed || logged != "" {
@@ -87,23 +83,9 @@ func (c *Files) poll(cfg func() *config.Config, check func(*config.Config) error
 		}
 	}
 	pollOnce()
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				pollOnce()
-			case <-done:
-				pollOnce() // pick up manual edits made just before a restart
-				return
-			}
-		}
-	})
+	stopPolling := every(time.Second, pollOnce)
 	return func() {
-		close(done)
-		wg.Wait()
+		stopPolling()
+		pollOnce() // pick up manual edits made just before a restart
 	}
 }

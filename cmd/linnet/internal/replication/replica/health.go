@@ -4,17 +4,13 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Alarms returns the cluster's problems, or none if there is no cluster.
+// Alarms returns the cluster's problems.
 func (m *Replica) Alarms() (all []rest.Alarm) {
-	if m == nil {
-		return nil
-	}
 	s := m.state()
 	all = divergenceAlarms(m.Status())
 	add := func(subject string, problems []string) {
@@ -51,39 +47,22 @@ const redundancyInterval = 5 * time.Second
 // watchRedundancy warns when the loss of one more node would end the service, until stop is
 // called.
 func watchRedundancy(state func() rest.ClusterState, log *slog.Logger) (stop func()) {
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		tick := time.NewTicker(redundancyInterval)
-		defer tick.Stop()
-		for warned := false; ; {
-			select {
-			case <-tick.C:
-			case <-done:
-				return
-			}
-			s := state()
-			if bare := s.Spare == 0; bare != warned {
-				warned = bare
-				if bare {
-					log.Warn("cluster cannot tolerate another node failure", "problems", strings.Join(clusterWarnings(s), ". "))
-				} else {
-					log.Info("cluster redundancy restored", "spare", s.Spare)
-				}
+	warned := false
+	return every(redundancyInterval, func() {
+		s := state()
+		if bare := s.Spare == 0; bare != warned {
+			warned = bare
+			if bare {
+				log.Warn("cluster cannot tolerate another node failure", "problems", strings.Join(clusterWarnings(s), ". "))
+			} else {
+				log.Info("cluster redundancy restored", "spare", s.Spare)
 			}
 		}
 	})
-	return func() {
-		close(done)
-		wg.Wait()
-	}
 }
 
-// Watch runs watchRedundancy while this node leads; it does nothing if there is no cluster.
+// Watch runs watchRedundancy while this node leads.
 func (m *Replica) Watch(log *slog.Logger) (stop func()) {
-	if m == nil {
-		return func() {}
-	}
 	return watchRedundancy(m.state, log)
 }
 

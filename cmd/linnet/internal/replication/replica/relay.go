@@ -231,24 +231,18 @@ func (*endpoint) Addr() net.Addr { return &net.TCPAddr{} }
 func (d *Endpoints) dispatch(clients net.Listener, log func() *slog.Logger) {
 	defer d.wg.Wait()
 	var said sync.Once
-	for {
-		conn, err := clients.Accept()
-		if err != nil {
-			return
+	serveEach(clients, &d.wg, func(conn net.Conn) {
+		_ = conn.SetReadDeadline(time.Now().Add(relayTimeout)) // on error the next read fails
+		listener, client, err := ReadRelayHeader(conn)
+		if errors.Is(err, errRelayHeader) {
+			said.Do(func() {
+				log().Error("cannot serve clients proxied by another node", "remote", conn.RemoteAddr().String(), "err", err)
+			})
 		}
-		d.wg.Go(func() {
-			_ = conn.SetReadDeadline(time.Now().Add(relayTimeout)) // on error the next read fails
-			listener, client, err := ReadRelayHeader(conn)
-			if errors.Is(err, errRelayHeader) {
-				said.Do(func() {
-					log().Error("cannot serve clients proxied by another node", "remote", conn.RemoteAddr().String(), "err", err)
-				})
-			}
-			if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliverACME(client) && !d.deliver(listener, client) {
-				_ = conn.Close()
-			}
-		})
-	}
+		if err != nil || conn.SetReadDeadline(time.Time{}) != nil || !d.deliverACME(client) && !d.deliver(listener, client) {
+			_ = conn.Close()
+		}
+	})
 }
 
 // deliver passes a client to its endpoint, waiting up to relayTimeout for the broker to serve. It returns

@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,22 +31,20 @@ const (
 // errShed closes a connection. ErrInterrupted delays the Will, so that the client has time to reconnect.
 var errShed = fmt.Errorf("%w: the leader is moving its clients to other nodes: %w", mqtt.ErrInterrupted, packets.ErrServerBusy)
 
-// Shed applies cluster.shed_clients while this node leads, until stop is called. m may be nil.
+// Shed applies cluster.shed_clients while this node leads, until stop is called.
 func (m *Replica) Shed(current func() *config.Config, server *mqtt.Server, log *slog.Logger) (stop func()) {
 	cfg := current()
-	if m == nil || cfg.Cluster.Shed != config.ShedBusy && cfg.Cluster.Shed != config.ShedAlways {
+	if cfg.Cluster.Shed != config.ShedBusy && cfg.Cluster.Shed != config.ShedAlways {
 		return func() {}
 	}
 	s := &shedder{
 		always: cfg.Cluster.Shed == config.ShedAlways, status: m.Status, shedding: &m.shedding, log: log,
 		clients: func() []sheddable { return directClients(current(), server) },
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { s.run(ctx) })
+	stopSteps := every(shedInterval, s.step)
 	return func() {
-		cancel()
-		wg.Wait()
+		stopSteps()
+		s.shedding.Store(false)
 	}
 }
 
@@ -86,20 +82,6 @@ type shedder struct {
 	elapsed  time.Duration // since shedding began
 	pending  []sheddable   // the clients that are still to be disconnected
 	each     int           // how many of them in an interval
-}
-
-func (s *shedder) run(ctx context.Context) {
-	defer s.shedding.Store(false)
-	tick := time.NewTicker(shedInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			s.step()
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // step is called once in each shedInterval.
