@@ -102,11 +102,11 @@ func (d *Dir) RecordRelease() error {
 	if recordedRelease(d.path) == CurrentRelease() {
 		return nil
 	}
-	return writeRelease(d.path, CurrentRelease())
+	return writeRelease(d.path, CurrentRelease(), wholefile.Own)
 }
 
-func writeRelease(dir string, r Release) error {
-	return wholefile.Replace(filepath.Join(dir, releaseFile), []byte(r+"\n"), wholefile.Public)
+func writeRelease(dir string, r Release, permissions wholefile.Permissions) error {
+	return wholefile.Replace(filepath.Join(dir, releaseFile), []byte(r+"\n"), permissions)
 }
 
 // PreserveRelease records an inferred release. Call it, or Open, before opening the store, which overwrites the evidence.
@@ -116,7 +116,8 @@ func PreserveRelease(dir string) {
 	}
 	_ = Remove(filepath.Join(dir, releaseFile)) // also keeps a symbolic link from redirecting the write
 	if r := inferRelease(dir); r != UnknownRelease {
-		_ = writeRelease(dir, r) // a full disk must not prevent a start
+		// The broker's user must be able to read what a command of root writes. A full disk must not prevent a start.
+		_ = writeRelease(dir, r, wholefile.Public)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
 // TestLastRelease runs random sequences of upgrades, rollbacks, crashes and offline commands.
@@ -39,7 +41,7 @@ func TestLastRelease(t *testing.T) {
 				d, err := Open(dir)
 				if check(err); event != "command" {
 					want = "7.10"
-					check(writeRelease(dir, want))
+					check(writeRelease(dir, want, wholefile.Own))
 				}
 				if want != UnknownRelease {
 					openStore("33554432")
