@@ -72,16 +72,21 @@ func (all StoredChanges) WithNamesOf(edits []StoredChange) StoredChanges {
 	return all
 }
 
-// Replayed adds changes as if they had been stored while the file had one text, instead of being saved in another.
-func (all StoredChanges) Replayed(saved StoredChanges, name string, deployed, written []byte) StoredChanges {
-	from, _ := parsePartly(name, deployed, nil) // a variable of an !env value may be gone
+// Replayed returns the changes for an earlier text of the file that keep the saved settings and entries as they are with
+// the written text.
+func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, written []byte) StoredChanges {
+	from, _ := parsePartly(name, earlier, nil) // a variable of an !env value may be gone
 	to, _ := parsePartly(name, written, nil)
 	if from == nil || to == nil {
 		return all
 	}
-	to, _ = to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
+	inEffect, _ := to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
 	for _, s := range saved {
-		if s = to.valueFor(s); !from.contains(&s) || all.index(s.Key, s.Name) >= 0 {
+		switch s = inEffect.valueFor(s); {
+		case from.digest(&s) == to.digest(&s): // a stored change applies to both texts
+		case from.contains(&s):
+			all = slices.DeleteFunc(slices.Clone(all), func(other StoredChange) bool { return other.ID() == s.ID() })
+		default:
 			all = all.with(s, from)
 		}
 	}

@@ -88,7 +88,7 @@ func withLostChanges(cfg *config.Config, dataDir string, stored config.StoredCha
 
 // recordFile updates the history of the configuration file, once the stored changes of cfg are saved.
 func recordFile(cfg *config.Config, log *logs) {
-	if err := revisions.RecordApplied(cfg); err != nil {
+	if err := revisions.Record(cfg, revisions.ConfigHistory.Applied); err != nil {
 		log.Warn("cannot record the history of the configuration file", "err", err)
 	}
 }
@@ -121,8 +121,17 @@ func (r *reloader) saveStored(next *config.Config) (change, error) {
 		if saved, err := r.changes.Load(); err == nil && saved.Equal(next.Stored()) {
 			return nil
 		}
-		return r.changes.Save(next.Stored())
+		return r.writeStored(next)
 	}}, nil
+}
+
+func (r *reloader) writeStored(cfg *config.Config) error {
+	if !inCluster(cfg) {
+		if err := revisions.Record(cfg, revisions.ConfigHistory.Storing); err != nil {
+			return fmt.Errorf("record the history of the configuration file: %w", err)
+		}
+	}
+	return r.changes.Save(cfg.Stored())
 }
 
 // adoptStored logs the stored changes at startup, and records those that the file has superseded.
@@ -131,7 +140,7 @@ func (r *reloader) adoptStored() {
 	defer r.mu.Unlock()
 	saved, err := r.changes.Load()
 	if err == nil && !saved.Equal(r.current.Stored()) {
-		err = r.changes.Save(r.current.Stored())
+		err = r.writeStored(r.current)
 	}
 	if err != nil { // the next reload or start comes to the same result
 		r.logs.Warn("cannot update the stored changes", "err", err)

@@ -92,7 +92,7 @@ func (p *Part) merge(name string, f Proposed, version uint64) (Revision, error) 
 	case f.Base.Digest == p.Digest:
 		return f.Revision, nil
 	case name == configFile: // config.Config.WithStored applies the changes that it lacks, except to the fields that it edits
-		p.saved, p.stored = nil, p.stored.Replayed(p.saved, name, f.Base.Content, p.Content)
+		p.stored = p.stored.Replayed(p.saved, name, f.Base.Content, p.Content)
 		return f.Revision, nil
 	case name == Settings:
 		merged, err := config.MergeSettings(f.Base.Content, f.Content, p.Content)

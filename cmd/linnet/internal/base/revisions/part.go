@@ -36,7 +36,7 @@ type Part struct {
 	Listeners map[string]*config.ListenerAccess `json:"listeners,omitempty"`
 
 	Content []byte `json:"-"`
-	// The API's changes to a configFile: the names of those that are in Content, and those that apply on top of it.
+	// The API's changes to a configFile: the names of those that it has saved in the file, and those that apply on top of Content.
 	saved, stored config.StoredChanges
 }
 

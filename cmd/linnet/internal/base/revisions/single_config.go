@@ -16,17 +16,20 @@ import (
 // maxEarlier bounds ConfigHistory.Earlier.
 const maxEarlier = 16
 
-// ConfigHistory is a single broker's record of its configuration file. The broker stamps the file when it saves a change
-// there, which shows what the next content was edited from. No method modifies it.
+// ConfigHistory is a single broker's record of its configuration file. The broker stamps the file when it saves a setting or
+// entry there. From then on, a file changes only those of its fields that differ from the last version with the same stamp.
+// No method modifies it.
 type ConfigHistory struct {
 	Path   string `json:"path"`             // absolute
 	Digest string `json:"digest,omitempty"` // of the content in effect
 	Stamp  uint64 `json:"stamp,omitempty"`  // the highest that the file has had
-	// Saved names the settings and entries that the API has changed in the file. Their values are in Written.
+	// Saved names the settings and entries that the API has ever changed in the file.
 	Saved   config.StoredChanges `json:"saved,omitempty"`
-	Written []byte               `json:"written,omitempty"` // the last content with the current stamp
-	// Earlier has the deployed content, followed by the latest of those with older stamps.
+	Written []byte               `json:"written,omitempty"` // the content in effect, unless Saved is empty
+	// Earlier has the last content with each stamp, or without one. The stamp of the last deployment comes first.
 	Earlier [][]byte `json:"earlier,omitempty"`
+	// Merged identifies a new content and its stored changes, from before those are saved until the content is recorded.
+	Merged string `json:"merged,omitempty"`
 }
 
 // LoadConfigHistory reads the history in a data directory, which is empty if there is none.
@@ -40,10 +43,10 @@ func (h ConfigHistory) Save(dataDir string) error {
 	return save(filepath.Join(dataDir, datadir.ConfigHistoryFile), h)
 }
 
-// RecordApplied saves the result of Applied in the data directory of a configuration.
-func RecordApplied(cfg *config.Config) error {
+// Record updates the history in the data directory of a configuration with ConfigHistory.Storing or ConfigHistory.Applied.
+func Record(cfg *config.Config, update func(ConfigHistory, *config.Config) ConfigHistory) error {
 	h, err := LoadConfigHistory(cfg.DataDir)
-	if next := h.Applied(cfg); err == nil && !reflect.DeepEqual(next, h) {
+	if next := update(h, cfg); err == nil && !reflect.DeepEqual(next, h) {
 		return next.Save(cfg.DataDir)
 	}
 	return err
@@ -55,7 +58,28 @@ func (h ConfigHistory) isOf(cfg *config.Config) bool {
 
 // isReplacedBy reports whether a content is not an edit of Written. A later stamp means that the history is from a backup.
 func (h ConfigHistory) isReplacedBy(content []byte) bool {
-	return StampOf(content) != StampOf(h.Written) && stampNumber(content) <= h.Stamp
+	return len(h.Saved) > 0 && StampOf(content) != StampOf(h.Written) && stampNumber(content) <= h.Stamp
+}
+
+func hasStampOf(content []byte) func([]byte) bool {
+	return func(other []byte) bool { return StampOf(other) == StampOf(content) }
+}
+
+// earlierWith returns Earlier with a content. To make room, it drops the oldest stamp other than the deployed one.
+func (h ConfigHistory) earlierWith(content []byte) [][]byte {
+	all := slices.Clone(h.Earlier)
+	if i := slices.IndexFunc(all, hasStampOf(content)); i >= 0 {
+		all[i] = content
+		return all
+	}
+	for len(all) >= maxEarlier {
+		oldest := 1
+		if StampOf(all[oldest]) == "" {
+			oldest++
+		}
+		all = slices.Delete(all, oldest, oldest+1)
+	}
+	return append(all, content)
 }
 
 // configRevision does not distinguish between empty files.
@@ -66,15 +90,15 @@ func configRevision(content []byte) Revision {
 	return Of(content)
 }
 
-// baseOf returns the revision that a content was edited from.
+// baseOf returns the revision that a content was edited from, which has no digest if it is unknown.
 func (h ConfigHistory) baseOf(content []byte) Revision {
-	switch i := slices.IndexFunc(h.Earlier, func(old []byte) bool { return StampOf(old) == StampOf(content) }); {
-	case len(h.Saved) == 0, len(h.Earlier) == 0, !h.isReplacedBy(content):
+	switch i := slices.IndexFunc(h.Earlier, hasStampOf(content)); {
+	case len(h.Earlier) == 0, !h.isReplacedBy(content):
 		return Revision{h.Written, h.Digest}
 	case i >= 0, StampOf(content) == "":
 		return configRevision(h.Earlier[max(i, 0)])
 	}
-	return Of(content) // a copy from an unknown time has no edits that could be recognized
+	return Revision{}
 }
 
 // read returns the part that results from a content of the file.
@@ -85,16 +109,33 @@ func (h ConfigHistory) read(content []byte, stored config.StoredChanges) (Part, 
 }
 
 // Changes returns the stored changes for a configuration that was just loaded, with those that its file has lost. It
-// fails if the file has become empty.
+// fails if the file has become empty, or is a copy of an unknown version.
 func (h ConfigHistory) Changes(cfg *config.Config, stored config.StoredChanges) (config.StoredChanges, error) {
-	if !h.isOf(cfg) {
+	if !h.isOf(cfg) || h.Merged == mergeID(cfg, stored) {
 		return stored, nil
 	}
 	p, err := h.read(cfg.Text(), stored)
-	if errors.Is(err, ErrEmptied) {
+	switch {
+	case errors.Is(err, ErrEmptied):
 		err = cfg.EmptyFileError()
+	case errors.Is(err, ErrMissedCommit):
+		err = fmt.Errorf("%s: %w, and is too old to be merged; to apply it although that may revert changes from the API, delete its line %q",
+			cfg.SourceFile(), err, StampPrefix+StampOf(cfg.Text()))
 	}
 	return p.stored, err
+}
+
+func mergeID(cfg *config.Config, stored config.StoredChanges) string {
+	return Digest(append(stored.Encode(), cfg.Text()...))
+}
+
+// Storing returns the history before the stored changes of a configuration are saved. Once they are, they no longer apply to
+// Written, so a start after a crash must not merge them again.
+func (h ConfigHistory) Storing(cfg *config.Config) ConfigHistory {
+	if h.isOf(cfg) && h.isReplacedBy(cfg.Text()) {
+		h.Merged = mergeID(cfg, cfg.Stored())
+	}
+	return h
 }
 
 // Applied returns the history once a configuration is in effect, and the result of Changes has been stored.
@@ -102,16 +143,19 @@ func (h ConfigHistory) Applied(cfg *config.Config) ConfigHistory {
 	if cfg.SourceFile() == "" {
 		return h
 	}
-	if wasMoved := h.Written != nil && StampOf(cfg.Text()) == StampOf(h.Written); !h.isOf(cfg) && !wasMoved { // as by a restore
+	if wasMoved := StampOf(h.Written) != "" && StampOf(cfg.Text()) == StampOf(h.Written); !h.isOf(cfg) && !wasMoved { // as by a restore
 		h = ConfigHistory{Stamp: h.Stamp}
 	}
 	p, _ := h.read(cfg.Text(), nil) // after an error it is unchanged
 	next := ConfigHistory{Path: absolute(cfg.SourceFile()), Digest: p.Digest, Stamp: max(h.Stamp, stampNumber(cfg.Text()))}
-	if len(p.saved) > 0 {
-		next.Saved, next.Written, next.Earlier = p.saved, p.Content, slices.Clone(h.Earlier)
+	if len(h.Saved) == 0 {
+		return next
 	}
-	if len(next.Earlier) > 0 && isBlank(next.Earlier[0]) && p.Digest != h.Digest {
-		next.Earlier[0] = []byte("#\n") // it was edited in place, so an empty file is no longer a mere redeployment
+	next.Saved, next.Written, next.Earlier = h.Saved, p.Content, slices.Clone(h.Earlier)
+	if h.isReplacedBy(p.Content) {
+		next.Earlier = slices.Insert(slices.DeleteFunc(h.earlierWith(h.Written), hasStampOf(p.Content)), 0, p.Content)
+	} else if i := slices.IndexFunc(h.Earlier, isBlank); i >= 0 && p.Digest != h.Digest {
+		next.Earlier[i] = []byte("#\n") // it was edited in place, so an empty file is no longer a mere redeployment
 	}
 	return next
 }
@@ -119,11 +163,20 @@ func (h ConfigHistory) Applied(cfg *config.Config) ConfigHistory {
 // Edited returns the history after the API has saved edits in the file, which turned one configuration into another.
 func (h ConfigHistory) Edited(from, to *config.Config, edits []config.StoredChange) ConfigHistory {
 	h = h.Applied(from)
-	if h.Earlier = append(slices.Clone(h.Earlier), from.Text()); len(h.Earlier) > maxEarlier {
-		h.Earlier = slices.Delete(h.Earlier, 1, 2)
-	}
+	h.Earlier = h.earlierWith(from.Text())
 	h.Digest, h.Stamp, h.Written, h.Saved = Digest(to.Text()), stampNumber(to.Text()), to.Text(), h.Saved.WithNamesOf(edits)
 	return h
+}
+
+// MayHaveRememberKey reports whether one of the contents may have the value of access.remember_key.
+func (h ConfigHistory) MayHaveRememberKey() bool {
+	return slices.ContainsFunc(append([][]byte{h.Written}, h.Earlier...), func(content []byte) bool {
+		if !bytes.Contains(content, []byte("remember_key")) {
+			return false
+		}
+		cfg, err := config.Parse(h.Path, content)
+		return err != nil || cfg.Access.RememberKey.Inline() != ""
+	})
 }
 
 // Restamped returns the content of a YAML file with the next stamp as its last line.

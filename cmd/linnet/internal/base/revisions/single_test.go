@@ -5,6 +5,7 @@ package revisions
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -34,7 +35,8 @@ type world struct {
 	broker
 	file, accepted, copied []byte // on disk, the last that was not refused, and one that the operator has kept
 	deployed, want         values
-	saved                  [3]bool // in the file, by the API
+	likeCopy               values  // of the last file with the stamp of the copy
+	byAPI                  [3]bool // it has ever changed the setting, entry or user
 	last                   int     // no value is used twice, except by the event that reverts one
 	refused                bool
 	history                string
@@ -61,25 +63,28 @@ func (w *world) expect(key, value int) {
 	}
 }
 
-// replaceFile is rule 2: a deployment changes what differs from the version that the broker had before. Where the API has
-// saved a value in the file, that version is the last deployment, and an older copy changes nothing. A password file is always
-// compared with the last deployment.
+// replaceFile is rule 2. For a user, and for a setting or entry that the API has changed, a file's own edits are what
+// differs from the last version with the same stamp. The rest of a YAML file has only one writer, so it applies as it is.
 func (w *world) replaceFile(file []byte) {
-	next, current := valuesIn(file), valuesIn(w.file)
-	if w.isYAML() && w.deployed[1] == 0 { // the account is added again
-		w.want[1] = next[1]
+	next, base := valuesIn(file), w.deployed
+	if StampOf(file) != "" {
+		base = w.likeCopy
+	} else {
+		w.deployed = next
 	}
-	for key, before := range w.deployed {
-		if w.isYAML() && !w.saved[key] {
-			before = current[key]
-		}
-		if outdated := w.saved[key] && StampOf(file) != ""; next[key] != before && !outdated {
+	for key := range next {
+		if next[key] != base[key] || w.isYAML() && !w.byAPI[key] {
 			w.expect(key, next[key])
 		}
 	}
-	if w.file, w.deployed = file, next; w.isYAML() {
-		w.saved = [3]bool{}
-	}
+	w.file = file
+}
+
+// withValue returns a stamped file with one value replaced.
+func (w *world) withValue(file []byte, key, value int) []byte {
+	v := valuesIn(file)
+	v[key] = value
+	return fmt.Appendf(w.render(v), "%s%s\n", StampPrefix, StampOf(file))
 }
 
 func (w *world) deploy(key, value int) {
@@ -94,26 +99,23 @@ func (w *world) editInPlace(key, value int) {
 	case w.refused, v[key] == value, v[key] == 0 && w.isYAML():
 	case stamp == "":
 		w.deploy(key, value)
-	case w.copied == nil && (w.isYAML() || w.saved[key]):
+	case w.isYAML(), w.copied == nil && w.byAPI[key]:
 		w.expect(key, value)
-		v[key] = value
-		w.file = fmt.Appendf(w.render(v), "%s%s\n", StampPrefix, stamp)
+		w.file = w.withValue(w.file, key, value)
 	}
 }
 
 func (w *world) changeByAPI(key, value int) {
-	isAccount, before := w.isYAML() && key > 0, w.file
+	isAccount := w.isYAML() && key > 0
 	if w.refused || isAccount && w.want[1] == 0 {
 		return
 	}
 	if w.want[key] = value; isAccount && value == 0 {
 		w.want[2] = 0
 	}
-	if w.broker, w.file = w.callAPI(w.file, key, w.want); bytes.Equal(w.file, before) {
-		return // it is a stored change
-	}
-	if w.saved[key] = true; isAccount {
-		w.saved[1], w.saved[2] = true, true
+	w.broker, w.file = w.callAPI(w.file, key, w.want)
+	if w.byAPI[key] = true; isAccount {
+		w.byAPI[1], w.byAPI[2] = true, true
 	}
 }
 
@@ -131,11 +133,16 @@ var events = map[string]func(*world){
 		switch {
 		case w.copied == nil && StampOf(w.file) != "":
 			w.copied = w.file
-		case bytes.Equal(w.copied, w.file): // nothing on disk changes, so no broker could tell
 		case w.copied != nil && w.isYAML():
 			w.replaceFile(w.copied)
 		case w.copied != nil && StampOf(w.accepted) != "":
 			w.file = w.copied
+		}
+	},
+	"edit 1 in the copy, and deploy it": func(w *world) {
+		if w.isYAML() && valuesIn(w.copied)[1] != 0 {
+			w.copied = w.withValue(w.copied, 1, w.next())
+			w.replaceFile(w.copied)
 		}
 	},
 	"empty": func(w *world) {
@@ -145,19 +152,25 @@ var events = map[string]func(*world){
 	},
 }
 
-// search tries all sequences of events up to a length, and returns the first that breaks a rule.
-func search(first broker, start values, length int) (states int, broken string) {
+// search tries all sequences of events up to a length that follow a prefix, and returns the first that breaks a rule.
+func search(first broker, start values, prefix []string, length int) (states int, broken string) {
 	w := world{broker: first, deployed: start, want: start, last: 3, file: first.render(start)}
 	w.broker, w.file, _, _ = w.read(w.file)
 	seen, level := map[string]bool{}, []world{w}
-	for range length {
+	for i := range len(prefix) + length {
+		names := slices.Sorted(maps.Keys(events))
+		if i < len(prefix) {
+			names = prefix[i : i+1]
+		}
 		var next []world
 		for _, from := range level {
-			for _, name := range slices.Sorted(maps.Keys(events)) {
+			for _, name := range names {
 				w := from
 				w.history += name + "; "
-				events[name](&w)
-				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.saved})
+				if events[name](&w); w.copied != nil && StampOf(w.file) == StampOf(w.copied) {
+					w.likeCopy = valuesIn(w.file)
+				}
+				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.likeCopy, w.byAPI})
 				if seen[key] {
 					continue
 				}
@@ -247,6 +260,10 @@ func (b yamlBroker) read(file []byte) (broker, []byte, values, bool) {
 		b.History = ConfigHistory{}
 	}
 	cfg := b.load(file)
+	if !b.Stored.Equal(cfg.Stored()) { // the broker crashes once it has saved them
+		b.History, b.Stored = b.History.Storing(cfg), must(config.DecodeStored(cfg.Stored().Encode()))
+		cfg = b.load(file)
+	}
 	b.Stored, b.History = cfg.Stored(), b.History.Applied(cfg)
 	return b, file, valuesIn([]byte(cfg.File())), false
 }
@@ -279,19 +296,58 @@ func TestRulesWithWritableFiles(t *testing.T) {
 		name   string
 		broker broker
 		start  values
+		prefix []string
 		length int
 		breaks bool
 	}{
-		{"password file", passwordBroker{History: users}, values{1, 2}, need.Size(4, 6), false},
-		{"password file of release 0.5", passwordBroker{users, true}, values{1, 2}, 2, true},
-		{"configuration file", yamlBroker{}, values{1, 2, 3}, need.Size(3, 5), false},
-		{"configuration file of release 0.5", yamlBroker{Forgetful: true}, values{1, 2, 3}, 2, true},
+		{"password file", passwordBroker{History: users}, values{1, 2}, nil, need.Size(4, 6), false},
+		{"password file of release 0.5", passwordBroker{users, true}, values{1, 2}, nil, 2, true},
+		{"configuration file", yamlBroker{}, values{1, 2, 3}, nil, need.Size(3, 5), false},
+		{"configuration file with a copy", yamlBroker{}, values{1, 2, 3}, []string{"API changes 2", "copy, or deploy the copy"}, need.Size(3, 4), false},
+		{"configuration file of release 0.5", yamlBroker{Forgetful: true}, values{1, 2, 3}, nil, 2, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			states, broken := search(tt.broker, tt.start, tt.length)
+			states, broken := search(tt.broker, tt.start, tt.prefix, tt.length)
 			if t.Logf("%d states; %s", states, broken); (broken != "") != tt.breaks {
 				t.Errorf("want a broken rule: %t", tt.breaks)
 			}
 		})
+	}
+}
+
+func TestOnlyAForgottenCopyIsRefused(t *testing.T) {
+	t.Parallel()
+	original := yamlBroker{}.render(values{1, 2, 3})
+	b, deployed := yamlBroker{}.callAPI(original, 0, values{4})
+	b, forgotten := b.callAPI(deployed, 2, values{4, 2, 5})
+	b, file, _, _ := b.read(deployed)
+	for i := range maxEarlier {
+		b, file = b.callAPI(file, 0, values{10 + i})
+	}
+	want := values{10 + maxEarlier - 1, 2, 5}
+	for _, known := range [][]byte{original, deployed} {
+		if _, _, got, _ := b.read(known); got != want {
+			t.Errorf("got %v, want %v, after deploying:\n%s", got, want, known)
+		}
+	}
+	last, _ := b.(yamlBroker)
+	if n := len(last.History.Earlier); n > maxEarlier {
+		t.Errorf("the history has %d earlier contents", n)
+	}
+	if _, err := last.History.Changes(must(config.Parse("/missing/linnet.yaml", forgotten)), last.Stored); !errors.Is(err, ErrMissedCommit) {
+		t.Errorf("the forgotten copy gives %v", err)
+	}
+}
+
+func TestMayHaveRememberKey(t *testing.T) {
+	t.Parallel()
+	for earlier, want := range map[string]bool{
+		"access: {remember_key: a-secret-of-some-length}": true,
+		"access: {remember_key_file: key}":                false,
+		"# remember_key: a comment":                       false,
+	} {
+		if got := (ConfigHistory{Earlier: [][]byte{[]byte(earlier)}}).MayHaveRememberKey(); got != want {
+			t.Errorf("%s: got %t", earlier, got)
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/revisions"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/payload"
 )
@@ -203,12 +204,18 @@ func (c *collection) filesOf(key, path string) (files []string, err error) {
 	return append(files, path), err
 }
 
+// historyMayHaveRememberKey also covers a key that has since been moved out of the configuration file.
+func (c *collection) historyMayHaveRememberKey() bool {
+	h, err := revisions.LoadConfigHistory(c.dataDir)
+	return err != nil || h.MayHaveRememberKey()
+}
+
 // addData adds the broker's own files.
 func (c *collection) addData() error {
 	entries, err := os.ReadDir(c.dataDir)
 	for _, file := range entries {
 		e, _ := datadir.Lookup(file.Name())
-		hasRememberKey := e.Name == datadir.ConfigHistoryFile && c.config.Access.RememberKey.Inline() != ""
+		hasRememberKey := e.Name == datadir.ConfigHistoryFile && c.historyMayHaveRememberKey()
 		if !e.Is(datadir.Archived) || e.Name == datadir.ChangesFile || hasRememberKey {
 			continue
 		}
