@@ -16,14 +16,19 @@ sized_tests() {
 	echo "^($(git grep -l 'need\.Size' -- "$@" | xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"
 }
 
+with_own_store='BatchedHistories|GroupHistories|HistoriesOf.*Group|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
+histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|BridgeHistories|KeptConnectionHistories|LimitsExtend"
+configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
+
 run() {
 	case $1 in
 	regression | fuzz) make "$1" ;;
-	histories) long 'AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|BatchedHistories|GroupHistories|HistoriesOf.*Group|HistoriesWithBatching|BridgeHistories|KeptConnectionHistories|LimitsExtend' ./mqtt ./hooks/bridge/broker ./internal/edge ;;
+	histories) long "$histories" ./mqtt ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
-		local status=0
-		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" ./mqtt || status=1
-		long "$(sized_tests topics hooks cmd rest internal)" ./topics ./hooks/... ./cmd/... ./rest/... ./internal/... || status=1
+		local status=0 packages
+		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" -skip "$with_own_store" ./mqtt || status=1
+		mapfile -t packages < <(git grep -l 'need\.Size' -- topics hooks cmd rest internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
+		long "$(sized_tests "${packages[@]}")" -skip "$histories|$configuration" "${packages[@]}" || status=1
 		long . ./hooks/storage/... || status=1
 		long '^Test(CutConnections|Kill|PowerCut|DamagedFiles)$' ./test/crash && return $status
 		;;
@@ -32,7 +37,7 @@ run() {
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
 	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup' ./test/crash &&
 		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
-	configuration) long 'CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)' ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
+	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
 	upgrade) long 'TestUpgrade|TestFormatRises|TestInstallations' ./test/crash ./test/released/... ;;
 	soak) long TestSoak -tags acceptance ./test/crash ;;
