@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -72,6 +73,28 @@ func (all StoredChanges) WithNamesOf(edits []StoredChange) StoredChanges {
 	return all
 }
 
+// WithoutAdoptedRenames forgets the former names that the file of c no longer has.
+func (all StoredChanges) WithoutAdoptedRenames(c *Config) StoredChanges {
+	all = slices.Clone(all)
+	for i, s := range all {
+		if s.Replaces != "" && !slices.Contains(List(s.Key).Names(c.WithoutStored()), s.Replaces) {
+			all[i].Replaces = ""
+		}
+	}
+	return all
+}
+
+// inListOrder sorts changes by the positions of their entries in c.
+func (c *Config) inListOrder(changes StoredChanges) StoredChanges {
+	positions := map[string]int{}
+	for _, s := range changes {
+		if s.isEntry() {
+			positions[s.ID()] = slices.Index(List(s.Key).Names(c), s.Name)
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(changes), func(a, b StoredChange) int { return positions[a.ID()] - positions[b.ID()] })
+}
+
 // Replayed returns the changes for an earlier text of the file that keep the saved settings and entries as they are with
 // the written text.
 func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, written []byte) StoredChanges {
@@ -81,7 +104,7 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 		return all
 	}
 	inEffect, _ := to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
-	for _, s := range saved {
+	for _, s := range inEffect.inListOrder(saved) {
 		switch s = inEffect.valueFor(s); {
 		case from.digest(&s) == to.digest(&s): // a stored change applies to both texts
 		case from.contains(&s):
@@ -91,4 +114,21 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 		}
 	}
 	return all
+}
+
+// CheckReplayed is like CheckEnvTags for the changes that Replayed has taken from the written text, and that the file of c lacks.
+func (c *Config) CheckReplayed(before, after StoredChanges, written []byte) error {
+	last, _ := parsePartly(c.FileName, written, nil) // as in Replayed
+	if last == nil {
+		return nil
+	}
+	for _, s := range after {
+		i := before.index(s.Key, s.Name)
+		isReplayed := i < 0 || before[i].Text != s.Text
+		if isReplayed && !s.Deleted && slices.Contains(last.tagged, s.ID()) && !c.WithoutStored().contains(&s) {
+			return fmt.Errorf("%s lacks changes to %s, which cannot be stored because it uses !env; add them to the file, or run: linnet config reset --data %s %[2]s",
+				c.SourceFile(), s.ID(), c.DataDir)
+		}
+	}
+	return nil
 }

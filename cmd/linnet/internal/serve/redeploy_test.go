@@ -62,6 +62,50 @@ func TestRedeployingAWritableFileKeepsChanges(t *testing.T) {
 	}
 }
 
+func TestRepeatedDeploymentsKeepTheOrderOfRules(t *testing.T) {
+	t.Parallel()
+	rule := func(name string) string { return "{name: " + name + ", filters: [a], to: [{publish: x}]}" }
+	f := (&deployment{"l.yaml", deployedRules + deployedBridge, 0o600, nil}).start(t)
+	adopted := strings.Replace(deployedRules, "name: a", "name: d", 1) + deployedBridge
+	mustSucceed(t,
+		f.changeRule(rest.RuleChange{Name: "a", Text: rule("d")}),
+		f.deploy(adopted),
+		f.changeRule(rest.RuleChange{Name: "d", Text: rule("e")}),
+		f.changeRule(rest.RuleChange{Text: rule("f")}),
+		f.changeRule(rest.RuleChange{Text: rule("a")}),
+		f.deploy(adopted))
+	if got := config.RuleList.Names(f.reloader.config()); !slices.Equal(got, []string{"e", "b", "c", "f", "a"}) {
+		t.Errorf("the rules are %v", got)
+	}
+}
+
+func TestReloadNamesTheChangesThatItKeeps(t *testing.T) {
+	t.Parallel()
+	r := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t).reloader
+	_, err := r.changeSettings(map[string]string{"limits.maximum_clients": "7"})
+	mustSucceed(t, err, os.WriteFile(r.config().FileName, []byte(deployedBridge), 0o600))
+	for _, want := range [][]string{{"limits.maximum_clients"}, nil} {
+		if done, err := r.reload(byReload); err != nil || !slices.Equal(done.Kept, want) {
+			t.Errorf("got %v, %v, want %v", done.Kept, err, want)
+		}
+	}
+}
+
+func TestDeploymentNeverStoresAnExpandedValue(t *testing.T) {
+	t.Parallel()
+	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)
+	mustSucceed(t, f.changeRule(rest.RuleChange{Text: "{name: r, filters: [a], to: [{publish: plain}]}"}))
+	edited := strings.Replace(string(f.reloader.config().Text()), "plain", `!env "~/expanded"`, 1)
+	mustSucceed(t, f.deploy(edited))
+	if err := f.deploy(deployedBridge); err == nil || !strings.Contains(err.Error(), "rules/r, which cannot be stored") {
+		t.Fatalf("the reload returns %v", err)
+	}
+	unstamped, _, _ := strings.Cut(edited, revisions.StampPrefix)
+	if mustSucceed(t, f.deploy(unstamped)); len(f.reloader.config().Stored()) > 0 {
+		t.Errorf("the broker has stored %v", f.reloader.config().Stored())
+	}
+}
+
 func TestChangeThatADeploymentInvalidatesCanBeReset(t *testing.T) {
 	t.Parallel()
 	f := (&deployment{"l.yaml", deployedBridge, 0o600, nil}).start(t)

@@ -13,8 +13,11 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
 
-// maxEarlier bounds ConfigHistory.Earlier.
-const maxEarlier = 16
+// ConfigHistory.Earlier has room for at least this many contents, and for this many bytes.
+const (
+	earlierCount = 16
+	earlierBytes = 1 << 20
+)
 
 // ConfigHistory is a single broker's record of its configuration file. The broker stamps the file when it saves a setting or
 // entry there. From then on, a file changes only those of its fields that differ from the last version with the same stamp.
@@ -26,7 +29,7 @@ type ConfigHistory struct {
 	// Saved names the settings and entries that the API has ever changed in the file.
 	Saved   config.StoredChanges `json:"saved,omitempty"`
 	Written []byte               `json:"written,omitempty"` // the content in effect, unless Saved is empty
-	// Earlier has the last content with each stamp, or without one. The stamp of the last deployment comes first.
+	// Earlier has the last content with each stamp, or without one. The one that the operator has supplied last comes first.
 	Earlier [][]byte `json:"earlier,omitempty"`
 	// Merged identifies a new content and its stored changes, from before those are saved until the content is recorded.
 	Merged string `json:"merged,omitempty"`
@@ -65,14 +68,14 @@ func hasStampOf(content []byte) func([]byte) bool {
 	return func(other []byte) bool { return StampOf(other) == StampOf(content) }
 }
 
-// earlierWith returns Earlier with a content. To make room, it drops the oldest stamp other than the deployed one.
+// earlierWith returns Earlier with a content. To make room, it drops the oldest stamp other than the first.
 func (h ConfigHistory) earlierWith(content []byte) [][]byte {
 	all := slices.Clone(h.Earlier)
 	if i := slices.IndexFunc(all, hasStampOf(content)); i >= 0 {
 		all[i] = content
 		return all
 	}
-	for len(all) >= maxEarlier {
+	for len(all) >= earlierCount && len(slices.Concat(all...))+len(content) > earlierBytes {
 		oldest := 1
 		if StampOf(all[oldest]) == "" {
 			oldest++
@@ -109,13 +112,15 @@ func (h ConfigHistory) read(content []byte, stored config.StoredChanges) (Part, 
 }
 
 // Changes returns the stored changes for a configuration that was just loaded, with those that its file has lost. It
-// fails if the file has become empty, or is a copy of an unknown version.
+// fails if the file has become empty, or cannot be merged.
 func (h ConfigHistory) Changes(cfg *config.Config, stored config.StoredChanges) (config.StoredChanges, error) {
 	if !h.isOf(cfg) || h.Merged == mergeID(cfg, stored) {
 		return stored, nil
 	}
 	p, err := h.read(cfg.Text(), stored)
 	switch {
+	case err == nil && h.isReplacedBy(cfg.Text()):
+		err = cfg.CheckReplayed(stored, p.stored, h.Written)
 	case errors.Is(err, ErrEmptied):
 		err = cfg.EmptyFileError()
 	case errors.Is(err, ErrMissedCommit):
@@ -151,10 +156,14 @@ func (h ConfigHistory) Applied(cfg *config.Config) ConfigHistory {
 	if len(h.Saved) == 0 {
 		return next
 	}
-	next.Saved, next.Written, next.Earlier = h.Saved, p.Content, slices.Clone(h.Earlier)
+	next.Saved, next.Written, next.Earlier = h.Saved, p.Content, h.Earlier
+	if p.Digest == h.Digest {
+		return next
+	}
+	next.Earlier = slices.Insert(slices.DeleteFunc(h.earlierWith(h.Written), hasStampOf(p.Content)), 0, p.Content)
 	if h.isReplacedBy(p.Content) {
-		next.Earlier = slices.Insert(slices.DeleteFunc(h.earlierWith(h.Written), hasStampOf(p.Content)), 0, p.Content)
-	} else if i := slices.IndexFunc(h.Earlier, isBlank); i >= 0 && p.Digest != h.Digest {
+		next.Saved = h.Saved.WithoutAdoptedRenames(cfg)
+	} else if i := slices.IndexFunc(next.Earlier, isBlank); i > 0 {
 		next.Earlier[i] = []byte("#\n") // it was edited in place, so an empty file is no longer a mere redeployment
 	}
 	return next

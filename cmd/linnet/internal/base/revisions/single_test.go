@@ -317,21 +317,22 @@ func TestRulesWithWritableFiles(t *testing.T) {
 
 func TestOnlyAForgottenCopyIsRefused(t *testing.T) {
 	t.Parallel()
-	original := yamlBroker{}.render(values{1, 2, 3})
+	original := fmt.Appendf(nil, "#%*s\n%s", earlierBytes/earlierCount, "long", yamlBroker{}.render(values{1, 2, 3}))
 	b, deployed := yamlBroker{}.callAPI(original, 0, values{4})
+	b, deployed, _, _ = b.read(append([]byte("# from version control\n"), deployed...))
 	b, forgotten := b.callAPI(deployed, 2, values{4, 2, 5})
-	b, file, _, _ := b.read(deployed)
-	for i := range maxEarlier {
+	file := forgotten
+	for i := range earlierCount {
 		b, file = b.callAPI(file, 0, values{10 + i})
 	}
-	want := values{10 + maxEarlier - 1, 2, 5}
+	want := values{10 + earlierCount - 1, 2, 5}
 	for _, known := range [][]byte{original, deployed} {
 		if _, _, got, _ := b.read(known); got != want {
-			t.Errorf("got %v, want %v, after deploying:\n%s", got, want, known)
+			t.Errorf("got %v, want %v, with the stamp %q", got, want, StampOf(known))
 		}
 	}
 	last, _ := b.(yamlBroker)
-	if n := len(last.History.Earlier); n > maxEarlier {
+	if n := len(last.History.Earlier); n > earlierCount {
 		t.Errorf("the history has %d earlier contents", n)
 	}
 	if _, err := last.History.Changes(must(config.Parse("/missing/linnet.yaml", forgotten)), last.Stored); !errors.Is(err, ErrMissedCommit) {

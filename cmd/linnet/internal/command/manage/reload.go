@@ -50,6 +50,9 @@ func warnOutdated(std cli.Streams, done *rest.Reloaded) {
 
 func showReloaded(std cli.Streams, done *rest.Reloaded) error {
 	warnOutdated(std, done)
+	for _, id := range done.Kept {
+		_, _ = fmt.Fprintf(std.Err, "warning: the file lacks the run-time change %q, which stays in effect; discard it with linnet config reset\n", id)
+	}
 	if len(done.Changed)+len(done.WaitingForRestart) == 0 {
 		_, err := fmt.Fprintln(std.Out, "no settings changed")
 		return err
