@@ -36,7 +36,8 @@ rm "$root"/usr/lib/systemd/system-generators/* "$units"/multi-user.target.wants/
 echo '127.0.0.1 localhost' >"$root/etc/hosts"
 echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
 echo vm >"$root/etc/hostname"
-mke2fs -q -t ext4 -d "$root" "$work/disk" 8G >/dev/null
+uuid=$(cat /proc/sys/kernel/random/uuid) # the kernel names the two disks in any order
+mke2fs -q -t ext4 -U "$uuid" -d "$root" "$work/disk" 8G >/dev/null
 
 # The tests write the release files to the second disk. With norandmaps, QEMU translates each program only once.
 # With -icount, the machine's clock counts instructions, so that cluster nodes do not time out on a busy host.
@@ -46,12 +47,12 @@ qemu-system-x86_64 -m 3072 -icount shift=1 -nic none -display none -monitor none
 	-kernel "$root"/boot/vmlinuz-* -initrd "$root"/boot/initrd.img-* -device nvme,serial=1 \
 	-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme-ns,drive=disk \
 	-drive "file=$work/files,format=raw,if=none,id=files" -device nvme-ns,drive=files \
-	-append 'root=/dev/nvme0n1 rw console=ttyS0 quiet no_timer_check panic=-1 mitigations=off norandmaps nvme_core.multipath=0 systemd.default_timeout_start_sec=900' &
+	-append "root=UUID=$uuid rw console=ttyS0 quiet no_timer_check panic=-1 mitigations=off norandmaps nvme_core.multipath=0 systemd.default_timeout_start_sec=900" &
 qemu=$!
 deadline=$((SECONDS + 900))
 until grep -qs 'agent is ready' "$work/console"; do
 	if ! kill -0 $qemu || [ $SECONDS -gt $deadline ]; then
-		tail -n 30 "$work/console" >&2
+		tail -n 60 "$work/console" >&2
 		echo "$0: the virtual machine did not start" >&2
 		exit 1
 	fi

@@ -40,7 +40,7 @@ func newVM(t *testing.T) *shell {
 		compose, _ := filepath.Abs("../docker")
 		host.run(`mkdir new old; ln -s "$NEW"/linnet_*_{amd64.deb,image_amd64.tar} new; ln -s "$OLD"/linnet_*_{amd64.deb,image_amd64.tar} old
 			cp "` + compose + `"/*.yaml .; tar -ch ./* | dd of="$LINNET_TEST_VM/files" bs=1M conv=notrunc`)
-		t.Log(s.run("rm -rf /files; mkdir /files; tar -C /files -b 2048 -mxf /dev/nvme0n2; dpkg-query -W systemd docker.io docker-compose mosquitto"))
+		t.Log(s.run("rm -rf /files; mkdir /files; tar -C /files -b 2048 -mxf /dev/files; dpkg-query -W systemd docker.io docker-compose mosquitto"))
 		filesCopied = true
 	}
 	s.run("rm -r /test")
