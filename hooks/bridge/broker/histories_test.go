@@ -75,6 +75,34 @@ func TestBridgeHistories(t *testing.T) {
 	}
 }
 
+// The remote broker ignores a QoS 2 message that it has received before, but may apply an earlier message again.
+func TestLastRetainedValueSurvivesACutAtEachPacket(t *testing.T) {
+	t.Parallel()
+	urls := []string{"quic://first.invalid:1", "quic://second.invalid:1"}
+	for addresses := 1; addresses <= 2; addresses++ {
+		for qos := range byte(3) {
+			synctest.Test(t, func(t *testing.T) {
+				cloud := newCloud(t)
+				s := newSite(t, cloud.dial, broker.Options{Version: packets.V5, RoundRobin: true, URLs: urls[:addresses], Inflight: 20})
+				s.settle()
+				for gap := range 8 {
+					for packet := 1; packet <= 8; packet++ {
+						s.failAt(packet, false)
+						s.write("out/t", "old", qos)
+						wait(time.Duration(gap) * latency / 2)
+						s.write("out/t", "new", 2)
+						wait(10 * latency)
+						s.repair()
+						if wait(2 * time.Second); cloud.value("out/t") != "new" {
+							t.Errorf("%d addresses, QoS %d, gap %d, packet %d: the cloud has %q", addresses, qos, gap, packet, cloud.value("out/t"))
+						}
+					}
+				}
+			})
+		}
+	}
+}
+
 func newHistory(t *testing.T, o broker.Options, seed uint64) *history {
 	h := &history{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), options: o, cloud: newCloud(t)}
 	o.Inflight = cmp.Or(o.Inflight, 20) // a start releases each packet identifier, and faults must also hit what follows

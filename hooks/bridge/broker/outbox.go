@@ -25,7 +25,7 @@ type outbound struct {
 	received bool   // PUBREC has arrived; PUBREL and PUBCOMP remain [MQTT-4.3.3-5]
 	parked   bool   // it was returned to the bridge; see outbox.park
 	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone
-	outdated bool   // a later message on its topic is retained there and must not be replaced
+	outdated bool   // a later message on its topic may be retained there and must not be replaced
 
 	earlier, later *outbound // if it is retained, its neighbors among the unfinished retained messages on its topic
 }
@@ -112,6 +112,9 @@ func (b *outbox) park() (all []*outbound) {
 func (b *outbox) rewind() {
 	b.resend, b.alone = nil, nil
 	for _, f := range b.slots {
+		if f != nil && f.sentQoS == 2 { // if it has arrived, sending it again has no effect
+			f.outdateEarlier()
+		}
 		if f != nil && !f.parked {
 			b.resend = append(b.resend, f)
 		}

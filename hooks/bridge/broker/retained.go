@@ -30,7 +30,7 @@ func (b *outbox) untrackRetained(f *outbound) {
 	f.earlier, f.later = nil, nil
 }
 
-// outdateEarlier records that the remote broker has retained f.
+// outdateEarlier records that the remote broker has retained f, or may have.
 func (f *outbound) outdateEarlier() {
 	for x := f.earlier; x != nil && !x.outdated; x = x.earlier {
 		x.outdated = true
