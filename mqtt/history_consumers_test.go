@@ -95,6 +95,7 @@ type groupWorker struct {
 	inflight []*packets.Publish
 	own      []*packets.Publish // in flight for its other subscription
 	late     []*packets.Publish // at QoS 1, left unacknowledged by earlier connections of its session
+	returned []*packets.Publish // in flight when its last connection ended
 	qos0     []*qos0Delivery    // on this connection
 }
 
@@ -417,7 +418,7 @@ func (h *groupHistory) forget(w *groupWorker) {
 		h.messages[numberOfPayload(pk)].returns++
 	}
 	w.late = slices.DeleteFunc(slices.Concat(w.late, w.inflight, w.own), func(pk *packets.Publish) bool { return pk.QoS != 1 })
-	w.line, w.inflight, w.own, w.qos0 = nil, nil, nil, nil
+	w.line, w.returned, w.inflight, w.own, w.qos0 = nil, w.inflight, nil, nil, nil
 }
 
 // answer acknowledges one of the worker's messages, usually the oldest.
@@ -585,6 +586,9 @@ func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
 		h.fault("%s got %d at QoS %d", w.id, n, pk.QoS)
 	}
 	for i, earlier := range h.messages[:n] {
+		if w.line == nil && slices.ContainsFunc(w.returned, func(had *packets.Publish) bool { return numberOfPayload(had) == i }) {
+			continue // both came on the connection that has just ended
+		}
 		if earlier.key == m.key && !earlier.finished && earlier.returns < rejected && h.holder(func(j int) bool { return i == j }) == nil {
 			earlier.overtaken = fmt.Sprintf("%s got %d before %d", w.id, n, i)
 		}
