@@ -16,8 +16,8 @@ sized_tests() {
 	echo "^($(git grep -l 'need\.Size' -- "$@" | xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"
 }
 
-with_own_store='BatchedHistories|GroupHistories|HistoriesOf.*Group|HistoriesWithBatching' # these need no second run with LINNET_TEST_STORE
-histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|BridgeHistories|KeptConnectionHistories|LimitsExtend"
+with_own_store='BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
+histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
 run() {
