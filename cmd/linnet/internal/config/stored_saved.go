@@ -106,7 +106,7 @@ func (all StoredChanges) Replayed(saved StoredChanges, name string, earlier, wri
 	inEffect, _ := to.merge(all.reconcile(to), nil) // the caller reports a change that is not valid
 	for _, s := range inEffect.inListOrder(saved) {
 		switch s = inEffect.valueFor(s); {
-		case from.digest(&s) == to.digest(&s): // a stored change applies to both texts
+		case from.digest(&s) == to.digest(&s): // a stored change applies to both versions
 		case from.contains(&s):
 			all = slices.DeleteFunc(slices.Clone(all), func(other StoredChange) bool { return other.ID() == s.ID() })
 		default:
