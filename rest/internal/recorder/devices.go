@@ -55,6 +55,7 @@ type departure struct {
 	// Unexpected is set if a connection of lastingTime or more has ended, and neither the client nor an operator asked for that.
 	Unexpected bool `json:"unexpected,omitzero"`
 
+	byRestart          bool // the client was still connected when the previous run ended
 	byAge, replaceable *list.Element
 }
 

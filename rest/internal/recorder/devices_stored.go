@@ -31,8 +31,6 @@ type deviceRecord struct {
 	Known       bool       `json:"known,omitzero"`
 	Left        *departure `json:"left,omitempty"`
 	LastMessage int64      `json:"last_message,omitzero"`
-
-	wasConnected bool
 }
 
 func (l *deviceLog) load(book *mqtt.Notebook) error {
@@ -43,8 +41,8 @@ func (l *deviceLog) load(book *mqtt.Notebook) error {
 	}
 	var records []*deviceRecord
 	err = errors.Join(err, readNotes(book, devicePrefix, func(r *deviceRecord) {
-		if r.wasConnected = r.Left == nil; r.wasConnected {
-			r.Left = &departure{At: alive.At, Reason: reason, Unexpected: true}
+		if r.Left == nil {
+			r.Left = &departure{At: alive.At, Reason: reason, Unexpected: true, byRestart: true}
 		}
 		records = append(records, r)
 	}))
@@ -79,7 +77,7 @@ func (l *deviceLog) restoreLocked(r *deviceRecord) {
 		}
 	}
 	d.lastMessage, d.stored = max(d.lastMessage, r.LastMessage), storedOutdated
-	if r.wasConnected {
+	if r.Left.byRestart {
 		l.dirty[d.id] = struct{}{}
 		if d.known == r.Known && d.username == r.Username {
 			d.stored = storedConnected
@@ -128,5 +126,5 @@ func (l *deviceLog) takeRecord(id string) (r deviceRecord, ok bool) {
 
 // mayReturnLocked reports whether a device has left with the previous run, which was only a short time ago.
 func (l *deviceLog) mayReturnLocked(d *device) bool {
-	return !d.left.At.After(l.loadedAt) && time.Since(l.loadedAt) < returnTime
+	return d.left.byRestart && time.Since(l.loadedAt) < returnTime
 }

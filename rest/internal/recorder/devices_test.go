@@ -227,6 +227,27 @@ func TestMessagesAndReconnectsCauseNoWrite(t *testing.T) {
 	})
 }
 
+func TestDisconnectBeforeTheRecordsAreLoaded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		f.connect("pump", "pump")
+		f.save()
+		f.start()
+		c, published := f.connect("pump", "pump"), time.Now()
+		c.Publish("t", "x", 1, false)
+		c.Disconnect(packets.CodeSuccess)
+		f.wait(time.Second)
+		f.load()
+		f.save()
+		f.start()
+		f.load()
+		if got, _ := f.r.Device("pump"); !got.LastMessageAt.Equal(published) {
+			t.Errorf("the entry is %+v, want a last message at %v", got, published)
+		}
+	})
+}
+
 func TestKnownDevicesAreEvictedLast(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
