@@ -334,5 +334,5 @@ func selectCases(all []testCase, list string) ([]testCase, error) {
 		}
 	}
 	i := -1
-	return slices.DeleteFunc(all, func(testCase) bool { i++; return !chosen[i] }), nil
+	return slices.DeleteFunc(slices.Clone(all), func(testCase) bool { i++; return !chosen[i] }), nil
 }

@@ -202,13 +202,18 @@ func TestCasesAreWhole(t *testing.T) {
 
 func TestSelectCases(t *testing.T) {
 	t.Parallel()
-	chosen, err := selectCases(cases(times{duration: time.Second, idle: time.Second}), "200k retained of 64 B;p2p QoS 2, 256 B, 10 pairs;retained")
+	all := cases(times{duration: time.Second, idle: time.Second})
+	first := all[0].Name
+	chosen, err := selectCases(all, "200k retained of 64 B;p2p QoS 2, 256 B, 10 pairs;retained")
 	var names []string
 	for _, c := range chosen {
 		names = append(names, c.Name)
 	}
 	if got := strings.Join(names, ";"); err != nil || got != "p2p QoS 2, 256 B, 10 pairs;200k retained of 64 B;200k retained of 64 B, on disk" {
 		t.Errorf("chosen %q, error %v", got, err)
+	}
+	if all[0].Name != first {
+		t.Errorf("the list of all cases, from which the page is written, starts with %q instead of %q", all[0].Name, first)
 	}
 }
 
