@@ -46,7 +46,8 @@ func fleetCase(name string, devices int, rate float64, targets ...target) testCa
 var fleetSection = section{
 	title: "A fleet of devices", brokers: fleetBrokers,
 	about: "15,000 devices with TLS, passwords and durable sessions send 5,000 single QoS 1 messages per second, and five of them reconnect each second. " +
-		"A backend with four durable sessions receives the messages through a shared subscription. Only Linnet delays the PUBACK until a message is on disk or the backend has acknowledged it.",
+		"A backend with four durable sessions receives the messages through a shared subscription. Only Linnet delays the PUBACK until a message is on disk or the backend has acknowledged it. " +
+		"By default, a run takes two minutes. See the [notes on these results](../reference/benchmarks-features.md#a-fleet-of-tls-devices).",
 	rows: []pageRow{
 		{"CPU µs per message", durableFleet, cpu},
 		{"Median delivery latency in µs", durableFleet, p50},
