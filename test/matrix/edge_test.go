@@ -24,9 +24,9 @@ cluster: {join: [%q]}
 `
 
 // startEdge starts an edge node, and configures the broker, which has not started yet, as its data node. The edge node
-// keeps running while the broker restarts. Both run with the race detector.
+// keeps running while the broker restarts. Both run with the race detector, unless the test needs another build.
 func (b *broker) startEdge() {
-	if *otherProgram == "" {
+	if *otherProgram == "" && !b.ctl.customHook {
 		b.process.Program, b.process.Env = program.Raced(b.t), []string{"GORACE=halt_on_error=1 atexit_sleep_ms=0"}
 	}
 	peer := testport.Address(b.t)
