@@ -1,5 +1,9 @@
 // Formatting of numbers, times and untrusted strings.
 
+import { now } from './request.js';
+
+export { now };
+
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
 const clock = new Intl.DateTimeFormat('en-GB', { hour: '2-digit', minute: '2-digit', second: '2-digit' });
@@ -55,20 +59,6 @@ export function duration(seconds) {
   if (seconds < 86400) return `${Math.floor(seconds / 3600)} h ${Math.floor((seconds % 3600) / 60)} min`;
   return `${whole.format(Math.floor(seconds / 86400))} d ${Math.floor((seconds % 86400) / 3600)} h`;
 }
-
-let ahead = 0; // offset of the broker's clock from the browser's, in milliseconds
-
-/**
- * Records the broker's clock offset, because its timestamps use its own clock.
- * @param {string | null} date the Date header of a fresh response
- */
-export function setClock(date) {
-  const off = Date.parse(date ?? '') - Date.now();
-  if (Math.abs(off - ahead) > 2000) ahead = Math.abs(off) > 2000 ? off : 0; // the header has a resolution of one second
-}
-
-/** The current time on the broker's clock. */
-export const now = () => Date.now() + ahead;
 
 /**
  * The time elapsed since a timestamp.

@@ -1,7 +1,7 @@
 // The login form.
 
-import { APIError, request } from './api.js';
 import { h, put } from './dom.js';
+import { APIError, request } from './request.js';
 
 /** @typedef {{name: string, scopes: string[], tenant?: string, proxy?: boolean}} Who */
 
