@@ -200,6 +200,23 @@ func TestCasesAreWhole(t *testing.T) {
 	}
 }
 
+func TestPageShowsUncertainResults(t *testing.T) {
+	t.Parallel()
+	r := sampled()
+	c, col := r.named(t, "connect"), columnNamed(connected)
+	r.Results = nil
+	r.add("one", c.Name, &loadgen.Result{MessagesPerSecond: 1000})
+	r.add("two", c.Name, &loadgen.Result{MessagesPerSecond: 2000})
+	if got := r.ratioCell(c, col); got != "0.5, one run" {
+		t.Errorf("a single run: %s", got)
+	}
+	r.add("one", c.Name, &loadgen.Result{MessagesPerSecond: 900})
+	r.add("one", c.Name, &loadgen.Result{MessagesPerSecond: 50_000})
+	if got := r.comparisonCell("one", c, col); got != "1,000, from 900 to 50,000" {
+		t.Errorf("an outlier: %s", got)
+	}
+}
+
 func TestSelectCases(t *testing.T) {
 	t.Parallel()
 	all := cases(times{duration: time.Second, idle: time.Second})

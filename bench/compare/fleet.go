@@ -58,6 +58,8 @@ var fleetSection = section{
 		{"3,000 devices and an offline subscriber, so that Linnet syncs every message: CPU µs per message", syncedFleet, cpu},
 		{"The same: median delivery latency in µs", syncedFleet, p50},
 		{"The same: p99 delivery latency in µs", syncedFleet, p99},
+		{"The same: p99 time to PUBACK in µs", syncedFleet, queuedP99},
 		{"1,000 devices and 1,000 messages per second: CPU µs per message", smallFleet, cpu},
+		{"The same: memory in MB", smallFleet, memory},
 	},
 }

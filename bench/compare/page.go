@@ -94,7 +94,7 @@ queue limits. Message rates are measured for about %s.
   noise, which means that the ranges overlap.
 - Parentheses mean that messages were lost, duplicated or reordered, or that a run failed. Such a result is never bold, but counts for the ratio.
   A dash means that no run completed.
-- *n* is the number of runs where there were fewer. A single run has no range, so a ratio near 1 may be noise.
+- *n* is the number of runs where there were fewer. A single run of a timed case is not ranked, because its noise is unknown.
 
 `
 
@@ -204,8 +204,10 @@ func (r *report) comparisonCell(broker string, c *testCase, col column) string {
 		text = "**" + text + "**"
 	}
 	all := r.values(broker, c.Name, col)
-	if len(all) > 1 {
-		text += fmt.Sprintf(" ±%.0f%%", 50*(slices.Max(all)-slices.Min(all))/v)
+	if low, high := slices.Min(all), slices.Max(all); high-low > 2*v { // more than ±100%
+		text += fmt.Sprintf(", from %s to %s", col.text(low), col.text(high))
+	} else if len(all) > 1 {
+		text += fmt.Sprintf(" ±%.0f%%", 50*(high-low)/v)
 	}
 	if !c.Once && len(all) < r.usualRuns() {
 		text += fmt.Sprintf(", n=%d", len(all))
@@ -222,6 +224,8 @@ func (r *report) ratioCell(c *testCase, col column) string {
 	}
 	ours, theirs, rank := r.values(r.own(c), c.Name, col), r.values(name, c.Name, col), "behind"
 	switch {
+	case !c.Once && len(ours) == 1:
+		rank = "one run"
 	case slices.Min(ours) <= slices.Max(theirs) && slices.Min(theirs) <= slices.Max(ours):
 		rank = "within noise"
 	case (own < other) == col.less:
