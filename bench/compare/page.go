@@ -94,7 +94,7 @@ queue limits. Message rates are measured for about %s.
   noise, which means that the ranges overlap.
 - Parentheses mean that messages were lost, duplicated or reordered, or that a run failed. Such a result is never bold, but counts for the ratio.
   A dash means that no run completed.
-- *n* is the number of runs where there were fewer. A single run of a timed case is not ranked, because its noise is unknown.
+- *n* is the number of runs, if a case had fewer than usual. The noise of a single run is unknown, so its ratio says "one run".
 
 `
 
