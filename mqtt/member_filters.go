@@ -177,8 +177,6 @@ func (l *link) finishFilterSync() {
 	l.session.forPeer().leaveGroups(l.recv.groups)
 	l.recv.groups = nil
 	l.filtersSynced.Store(true)
-	if l.recv.hadFilters {
-		m.server.spawn(func() { m.peerFilters.RemoveStale(l.bit, l.number) })
-	}
+	m.server.spawn(func() { m.peerFilters.RemoveStale(l.bit, l.number) })
 	m.recheckReady()
 }

@@ -178,7 +178,6 @@ func (l *link) up(hasFlags bool) {
 		l.client.kill(errMemberRemoved)
 		return
 	}
-	l.recv.hadFilters = m.peerFilters.Len(l.bit) > 0
 	m.server.log.Info("member linked", "member", l.name, "remote", l.client.conn.RemoteAddr().String())
 }
 

@@ -93,7 +93,6 @@ type receiveState struct {
 	// resends them all. See member_degraded.go.
 	degraded atomic.Bool
 
-	hadFilters    bool                // we have filters from earlier links
 	groups        map[string]struct{} // the shared subscriptions advertised before the first PINGRESP
 	to            route               // reused for each message
 	storeWritable bool                // the store was found writable during this read

@@ -3,6 +3,7 @@ package interest
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -163,5 +164,44 @@ func TestRemoteMatchFollowsChanges(t *testing.T) {
 	expect(4)
 	if remote.Len(1) != 0 || remote.Len(4) != 1 {
 		t.Errorf("%d and %d filters", remote.Len(1), remote.Len(4))
+	}
+}
+
+// Remote holds the same filters as a map, in whatever order links add and remove them. Its count of stale filters is
+// exact: a count that is too low would keep them, and one that is too high would search the index for nothing.
+func TestRemoteHistories(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var remote Remote
+		models := []map[string]uint32{{}, {}} // for each peer, the link of each filter
+		for step := range uint32(200) {
+			i := random.IntN(len(models))
+			model, peer := models[i], uint32(1)<<i
+			filter, link := fmt.Sprint("a/", random.IntN(4)), step/20+random.Uint32N(2)
+			switch random.IntN(6) {
+			case 0:
+				remote.RemoveStale(peer, link)
+				maps.DeleteFunc(model, func(_ string, on uint32) bool { return on < link })
+			case 1:
+				remote.Remove(filter, peer, link+1)
+				maps.DeleteFunc(model, func(f string, on uint32) bool { return f == filter && on <= link })
+			default:
+				remote.Add(filter, peer, link)
+				model[filter] = link
+			}
+			matched, stale := 0, 0
+			for topic, on := range model {
+				if remote.Match(topic, new(Cache))&peer != 0 {
+					matched++
+				}
+				if on < remote.latest[i].number {
+					stale++
+				}
+			}
+			if matched != len(model) || remote.Len(peer) != len(model) || remote.latest[i].stale != stale {
+				t.Fatalf("seed %d, step %d: %d filters, %d matched, latest link %+v; want %v", seed, step, remote.Len(peer), matched, remote.latest[i], model)
+			}
+		}
 	}
 }
