@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -54,11 +53,16 @@ func sessionScan(s sessionCounter, period time.Duration, scan Source) Source {
 	return cachedFor(func() time.Duration { return max(period, time.Duration(s.SessionCount())*scanIntervalPerSession) }, scan)
 }
 
-// firstSessions returns the first page of sessions, without the broker's own, which have other alarms.
+// firstSessions is like firstPage, but skips the scan if the statistics show that no client is behind.
 func firstSessions(s *mqtt.Server, order mqtt.SessionOrder, connected *bool) []mqtt.SessionInfo {
 	if st := s.Stats(); st.Queued == 0 && (st.Inflight == 0 || order == mqtt.SessionsByQueued) {
-		return nil // no client is behind
+		return nil
 	}
+	return firstPage(s, order, connected)
+}
+
+// firstPage returns the first page of sessions, without the broker's own, which have other alarms.
+func firstPage(s *mqtt.Server, order mqtt.SessionOrder, connected *bool) []mqtt.SessionInfo {
 	page, _ := s.Sessions(mqtt.SessionQuery{Order: order, Connected: connected}) // only a cursor can be invalid
 	return slices.DeleteFunc(page.Sessions, func(c mqtt.SessionInfo) bool { return strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix) })
 }
@@ -175,11 +179,12 @@ func (p *queueProgress) update(c *mqtt.SessionInfo, limit time.Duration) time.Du
 
 // Queues reports the longest queues, of connected and offline clients, if they are nearly full.
 func Queues(s *mqtt.Server) Source {
-	// After a restart, the statistics that firstSessions relies on lack the stored queues until those have been opened.
-	openQueues := sync.OnceFunc(func() { _, _ = s.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsByQueued, Limit: 1}) })
+	// After a restart, the statistics that firstSessions relies on lack the stored queues until a scan has opened those.
+	scan := firstPage
 	return sessionScan(s, scanInterval, func() (all []rest.Alarm) {
-		openQueues()
-		for _, c := range firstSessions(s, mqtt.SessionsByQueued, nil) {
+		longest := scan(s, mqtt.SessionsByQueued, nil)
+		scan = firstSessions
+		for _, c := range longest {
 			used := max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
 			limits := "the limits under queues"
 			if tenant, _ := mqtt.SplitClientID(c.ClientID); tenant != "" && s.Tenants() != nil {
