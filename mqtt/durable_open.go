@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"runtime"
+	"slices"
 
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
@@ -11,16 +12,61 @@ import (
 
 // openStoredQueues opens all queues, so that they count in the statistics and against the limits. Serve starts it.
 func (s *Server) openStoredQueues() {
+	s.listStoredQueues()
+	defer s.storedQueues.Store(nil)
 	s.registry.each(func(sess *session) bool {
 		_ = sess.openQueue() // a failure is logged
-		runtime.Gosched()    // reconnecting clients come first
-		select {
-		case <-s.stopping:
-			return false
-		default:
-			return true
+		if b := sess.backlog; b != nil && !s.wasEmpty(b.sessionID) {
+			runtime.Gosched() // reconnecting clients come before the next search of the store
 		}
+		return !s.isStopping()
 	})
+}
+
+func (s *Server) isStopping() bool {
+	select {
+	case <-s.stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+// listStoredQueues sets s.storedQueues if the store can list its queues. Most queues of a large fleet are empty, and the
+// list saves a search of the store for each of those. It gives up after as many deliveries as there are sessions, so
+// that the list does not cost more than it can save.
+func (s *Server) listStoredQueues() {
+	lister, ok := s.options.Store.(hookext.QueueLister)
+	if !ok {
+		return
+	}
+	var sessions []uint64
+	limit := s.SessionCount()
+	complete := lister.ListQueues(s.options.Store, func(session uint64) bool {
+		sessions = append(sessions, session)
+		return len(sessions) <= limit && !s.isStopping()
+	})
+	if complete {
+		s.storedQueues.Store(new(slices.Compact(sessions)))
+	}
+}
+
+// wasEmpty reports whether a session's stored queue is known to have been empty when the queues were listed.
+func (s *Server) wasEmpty(session uint64) bool {
+	sessions := s.storedQueues.Load()
+	if sessions == nil {
+		return false
+	}
+	_, listed := slices.BinarySearch(*sessions, session)
+	return !listed
+}
+
+// unopenedQueueEnds is Store.QueueEnds for a queue that has not been opened, to which nothing can have been added.
+func (s *Server) unopenedQueueEnds(session uint64) (first, last StoredReference, err error) {
+	if s.wasEmpty(session) {
+		return first, last, nil
+	}
+	return s.options.Store.QueueEnds(session)
 }
 
 // openQueueLocked reads the bounds and size of the stored queue, the first time the backlog is needed after a restart.
@@ -30,7 +76,7 @@ func (s *session) openQueueLocked() error {
 	if b == nil || b.opened.Load() {
 		return nil
 	}
-	first, last, err := s.server.options.Store.QueueEnds(b.sessionID)
+	first, last, err := s.server.unopenedQueueEnds(b.sessionID)
 	if err != nil {
 		return err
 	}

@@ -91,6 +91,8 @@ type Server struct {
 	stopped      chan struct{}    // closed when shutdown is complete
 	goroutines   *workerpool.Pool // every goroutine of the server
 	bursts       bursts
+
+	storedQueues atomic.Pointer[[]uint64] // while queues are opened: the sessions with stored deliveries, sorted; or nil
 	parkOnce     sync.Once
 	parker       atomic.Pointer[parker] // nil until the first raw socket
 	spawnMu      sync.RWMutex           // keeps spawn from starting a goroutine while finishClose waits for them

@@ -76,6 +76,25 @@ func (s *Store) CountQueue(session uint64, limit int) (count int, last uint64, e
 	return count, last, err
 }
 
+var _ hookext.QueueLister = (*Store)(nil)
+
+// ListQueues calls f with the session of each stored delivery, in ascending order, and reports whether f has seen them
+// all. The server uses it to skip empty queues after a restart. It stops when f returns false, and at an error or damage,
+// which it leaves to QueueEnds to report. It lists nothing unless store is s itself: a type that embeds s inherits this
+// method, but may keep its queues elsewhere.
+func (s *Store) ListQueues(store any, f func(session uint64) bool) (complete bool) {
+	if store != s {
+		return false
+	}
+	complete = true
+	from, to := prefixRange(prefixReference)
+	err := s.committer.Range(from, to, false, func(key, _ []byte) bool {
+		complete = len(key) == referenceKeySize && f(numberIn(key))
+		return complete
+	})
+	return complete && err == nil
+}
+
 // queueEnd decodes the reference at key, without its message.
 func (d *decoder) queueEnd(key []byte, r *mqtt.StoredReference) error {
 	if len(key) != referenceKeySize {

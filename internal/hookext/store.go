@@ -17,3 +17,10 @@ type QueueCounter interface {
 	// CountQueue counts up to limit of a session's first deliveries, and returns the place of the last one counted.
 	CountQueue(session uint64, limit int) (count int, last uint64, err error)
 }
+
+// QueueLister is a Store that can find the queues that are not empty.
+type QueueLister interface {
+	// ListQueues calls f with the session of each stored delivery, in ascending order, until f returns false. It
+	// reports whether f has seen them all. store is the Store that the server was given.
+	ListQueues(store any, f func(session uint64) bool) (complete bool)
+}
