@@ -54,6 +54,7 @@ func TestAppHomeAssistant(t *testing.T) {
 	h.await("grep -x '100 unavailable' states")
 	h.serve()
 	h.await("grep -x '100 on' states")
+	h.run(`[ "$(mosquitto_sub -t "lamp/+" --retained-only -C 100 -W 60` + h.login + ` | grep -cx ON)" = 100 ]`) // Home Assistant may show cached states
 	h.run(fmt.Sprintf("kill -USR1 %d; %s -C 1", pid, device), "set/7 OFF")
 	h.await("./linnet subscriptions --topic lamp/7 | grep -w lamp/7") // Home Assistant shows the previous states before it resubscribes
 	h.run("mosquitto_pub -t lamp/7 -m OFF" + h.login)
