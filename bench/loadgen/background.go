@@ -101,8 +101,13 @@ func (a *background) churn() error {
 	if err != nil {
 		return err
 	}
+	// Wait for the first one, or a short measurement could end before the churn has begun.
+	if err := c.subscribe(packetID(0), a.b.cfg.QoS, a.b.cfg.topic("new0")); err != nil {
+		return err
+	}
+	a.granted.Add(1)
 	a.b.serve(c, &subacks{granted: &a.granted})
-	p, sent := newPace(a.b.cfg.Churn, 0, 1, a.b.now()), int64(0)
+	p, sent := newPace(a.b.cfg.Churn, 0, 1, a.b.now()), int64(1)
 	a.every(time.Millisecond, func() error {
 		var buf []byte
 		for n := p.due(a.b.now()); sent < n && len(buf) < batchSize; sent++ {
