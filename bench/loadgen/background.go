@@ -101,13 +101,8 @@ func (a *background) churn() error {
 	if err != nil {
 		return err
 	}
-	// Wait for the first one, or a short measurement could end before the churn has begun.
-	if err := c.subscribe(packetID(0), a.b.cfg.QoS, a.b.cfg.topic("new0")); err != nil {
-		return err
-	}
-	a.granted.Add(1)
 	a.b.serve(c, &subacks{granted: &a.granted})
-	p, sent := newPace(a.b.cfg.Churn, 0, 1, a.b.now()), int64(1)
+	p, sent := newPace(a.b.cfg.Churn, 0, 1, a.b.now()), int64(0)
 	a.every(time.Millisecond, func() error {
 		var buf []byte
 		for n := p.due(a.b.now()); sent < n && len(buf) < batchSize; sent++ {
@@ -119,7 +114,18 @@ func (a *background) churn() error {
 		}
 		return c.write(buf)
 	})
+	a.awaitChurn()
 	return nil
+}
+
+// awaitChurn waits up to Config.IdleTimeout for the first SUBACK, because a short measurement could end before it.
+func (a *background) awaitChurn() {
+	deadline := a.b.now() + int64(a.b.cfg.IdleTimeout)
+	for a.granted.Load() == 0 && a.b.now() < deadline {
+		if !a.b.pause(time.Millisecond) {
+			return
+		}
+	}
 }
 
 // every calls f at an interval until the background load stops. An error from f fails the run.
