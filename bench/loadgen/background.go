@@ -114,18 +114,21 @@ func (a *background) churn() error {
 		}
 		return c.write(buf)
 	})
-	a.awaitChurn()
-	return nil
+	return a.awaitChurn()
 }
 
 // awaitChurn waits up to Config.IdleTimeout for the first SUBACK, because a short measurement could end before it.
-func (a *background) awaitChurn() {
+func (a *background) awaitChurn() error {
 	deadline := a.b.now() + int64(a.b.cfg.IdleTimeout)
-	for a.granted.Load() == 0 && a.b.now() < deadline {
+	for a.granted.Load() == 0 {
+		if a.b.now() > deadline {
+			return fmt.Errorf("subscription churn: the broker sent no SUBACK within %v", a.b.cfg.IdleTimeout)
+		}
 		if !a.b.pause(time.Millisecond) {
-			return
+			return a.b.failure
 		}
 	}
+	return nil
 }
 
 // every calls f at an interval until the background load stops. An error from f fails the run.

@@ -351,6 +351,25 @@ func TestNothingAcknowledged(t *testing.T) {
 	}
 }
 
+// churnGate holds the subscriptions of -churn until it is closed.
+type churnGate <-chan struct{}
+
+func (g churnGate) OnPacketRead(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
+	if s, ok := pk.(*packets.Subscribe); ok && strings.Contains(s.Subscriptions[0].Filter, "new") {
+		<-g
+	}
+	return pk, nil
+}
+
+func TestUnansweredChurnFailsTheRun(t *testing.T) {
+	t.Parallel()
+	url := startTCP(t, churnGate(t.Context().Done()))
+	res, code, _ := run(t, "p2p", "-clients", "1", "-count", "10", "-churn", "100", "-patience", "200ms", url)
+	if code != 1 || !strings.Contains(res.Error, "no SUBACK") {
+		t.Errorf("exit code %d, error %q", code, res.Error)
+	}
+}
+
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	for _, cfg := range []Config{
