@@ -23,6 +23,14 @@ func (c column) text(v float64) string {
 	return fmt.Sprintf(c.format, v)
 }
 
+// rounded formats a positive value with at most three significant digits, because more would be noise.
+func (c column) rounded(v float64) string {
+	last := int(math.Floor(math.Log10(v))) - 2
+	unit := math.Pow10(last)
+	c.format = min(c.format, fmt.Sprintf("%%.%df", max(-last, 0))) // the format with fewer decimals
+	return c.text(math.Round(v/unit) * unit)
+}
+
 // Names of columns.
 const (
 	rate       = "msg/s"

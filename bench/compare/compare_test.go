@@ -151,6 +151,19 @@ func TestPage(t *testing.T) {
 	}
 }
 
+func TestRounded(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		column string
+		value  float64
+		want   string
+	}{{cpu, 113.4, "113"}, {cpu, 82.46, "82.5"}, {cpu, 1.234, "1.23"}, {cpu, 0.1234, "0.12"}, {rate, 57_649, "57,600"}, {rate, 12.3, "12"}} {
+		if got := columnNamed(tt.column).rounded(tt.value); got != tt.want {
+			t.Errorf("%s of %v is %q, want %q", tt.column, tt.value, got, tt.want)
+		}
+	}
+}
+
 func TestUsualRuns(t *testing.T) {
 	r := new(report)
 	if got := r.usualRuns(); got != 0 {

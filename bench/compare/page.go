@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -195,8 +194,7 @@ func (r *report) comparisonCell(broker string, c *testCase, col column) string {
 	if !ok || v <= 0 {
 		return "-"
 	}
-	unit := math.Pow(10, math.Floor(math.Log10(v))-2) // more than three digits would be noise
-	text := col.text(math.Round(v/unit) * unit)
+	text := col.rounded(v)
 	switch {
 	case r.faultsOf(broker, c.Name) != "":
 		text = "(" + text + ")"
