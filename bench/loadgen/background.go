@@ -119,14 +119,12 @@ func (a *background) churn() error {
 
 // awaitChurn waits up to Config.IdleTimeout for the first SUBACK, because a short measurement could end before it.
 func (a *background) awaitChurn() error {
-	deadline := a.b.now() + int64(a.b.cfg.IdleTimeout)
-	for a.granted.Load() == 0 {
-		if a.b.now() > deadline {
-			return fmt.Errorf("subscription churn: the broker sent no SUBACK within %v", a.b.cfg.IdleTimeout)
-		}
-		if !a.b.pause(time.Millisecond) {
-			return a.b.failure
-		}
+	a.b.await(a.granted.Load, 1)
+	if a.b.hasFailed() {
+		return a.b.failure
+	}
+	if a.granted.Load() == 0 {
+		return fmt.Errorf("subscription churn: the broker sent no SUBACK within %v", a.b.cfg.IdleTimeout)
 	}
 	return nil
 }
