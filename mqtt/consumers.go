@@ -37,6 +37,7 @@ import (
 //
 //	consumers.go              options and life cycle
 //	consumers_queue.go        adding messages to the queue, and taking them from it
+//	consumers_lanes.go        the messages that have been taken, by key
 //	consumers_dispatch.go     deciding which worker gets which message
 //	consumers_worker.go       a worker's session: sending, acknowledgments, timeouts
 //	consumers_packet_ids.go   keeping a late PUBACK from removing another message
