@@ -23,8 +23,9 @@ import (
 //     cannot be acknowledged, and is kept until it is sent, unless UpgradeQoS is set.
 //   - With an order, the unacknowledged messages of a key are with at most one worker, and no message is sent before the
 //     earlier ones of its key are acknowledged or with the same worker.
-//   - An outage of the workers' back end, of any length, dead-letters nothing unless they reject messages, or continue
-//     to acknowledge some. Once they are healthy, they are back at their full rate within a few rounds.
+//   - An outage of the workers' back end, of any length, dead-letters nothing that they do not reject. It is an outage
+//     if they acknowledge nothing, or less than half of the messages while several topics fail. Once they are healthy,
+//     they are back at their full rate within a few rounds.
 //   - A poison message holds up only its own key, as far as the group reads ahead, and Info reports it.
 //   - A late acknowledgment completes no other message, until the packet identifiers have wrapped around.
 //

@@ -417,6 +417,10 @@ func (w *worker) keepsKeys() bool { return w.unconfirmed || w.startsAt != 0 }
 // offer gives a lane's next message to a worker, or else marks that worker as having no room.
 func (q *groupQueue) offer(r *router, l *lane, w *worker) {
 	m := l.first
+	if m.level == strikeLevel && w.mustTakeOverdue() {
+		w.tookOverdue, w.catchUp = true, q.countUnblamed()
+		return
+	}
 	if m.level > 0 && !w.fitsBatch(m) {
 		w.draining = true
 		return

@@ -27,6 +27,8 @@ const (
 	extraStrikes = 15
 	// unreliableTime is how long that is so after a message has failed alone and then succeeded.
 	unreliableTime = 5 * time.Minute
+	// outageTopics is how many other topics must be failing for an outage that spares some messages.
+	outageTopics = 2
 	// maximumSources limits the topics, and the publishers, whose failures are remembered.
 	maximumSources = 10_000
 )
@@ -44,6 +46,7 @@ var batchSizes = [strikeLevel + 1]int{maximumLoans, 256, 64, 16, 4, 1, 1}
 // suspicion is what speaks against a message, a topic or a publisher.
 type suspicion struct {
 	failures   int
+	returned   int // of a topic: how many messages have come back in those and other failures
 	level      blameLevel
 	after      uint64 // the number of the group's last loan at the first failure, or the last one that was blamed on it
 	connection uint64 // the firstLoan of the last connection that failed
@@ -84,10 +87,19 @@ func (all sources) fail(name string, w *worker, level blameLevel) {
 	all[strings.Clone(name)] = s // the name may share its memory with a payload
 }
 
+// countReturned counts a message that has come back, if its source has failed.
+func (all sources) countReturned(name string) {
+	if s, known := all[name]; known {
+		s.returned++
+		all[strings.Clone(name)] = s
+	}
+}
+
 // failureRecord is what is known about a message that has come back. The dispatcher owns it.
 type failureRecord struct {
 	suspicion
 	strikes           int
+	successesBefore   uint64 // those of the group at its first failure
 	failedAlone       bool
 	workerMayBeBroken bool // its last worker had acknowledged nothing, unlike another one
 	// confirmed reports that it has timed out, or failed as a connection's first message. Otherwise the workers may just
@@ -101,14 +113,16 @@ type poisonState struct {
 	failing                        map[*heldMessage]struct{}
 	failedTopics, failedPublishers sources
 	lastLoan                       uint64 // loans are numbered from 1
+	successes                      uint64
 	unreliableUntil                instant
 }
 
 // workerEvidence is a worker's part of the rule. The dispatcher owns it.
 type workerEvidence struct {
-	acknowledged int
-	firstLoan    uint64
-	newestAcked  uint64 // the highest number of a loan that it has acknowledged
+	acknowledged  int
+	firstLoan     uint64
+	joinedHealthy bool   // another worker was healthy at its first loan
+	newestAcked   uint64 // the highest number of a loan that it has acknowledged
 }
 
 func (m *heldMessage) attempts() int {
@@ -137,7 +151,13 @@ func (q *groupQueue) updateLevel(m *heldMessage) {
 func (w *worker) recordLoan(m *heldMessage) {
 	w.queue.lastLoan++
 	m.loan = w.queue.lastLoan
-	w.firstLoan = cmp.Or(w.firstLoan, m.loan)
+	if w.firstLoan == 0 {
+		w.firstLoan, w.joinedHealthy = m.loan, w.queue.hasHealthyWorker()
+	}
+}
+
+func (q *groupQueue) hasHealthyWorker() bool {
+	return slices.ContainsFunc(q.workers, func(w *worker) bool { return w.acknowledged > 0 })
 }
 
 func (w *worker) recordSuccess(m *heldMessage) {
@@ -150,6 +170,7 @@ func (w *worker) recordSuccess(m *heldMessage) {
 	if m.failures != nil && m.failures.failedAlone {
 		q.unreliableUntil = q.server.clock.After(unreliableTime)
 	}
+	q.successes++
 	w.acknowledged++
 	w.newestAcked = max(w.newestAcked, m.loan)
 }
@@ -170,7 +191,7 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 	lost = w.possibleCauses(lost)
 	q.planRetries(w, lost)
 	alone, hadFailing := len(lost) == 1, len(q.failing) > 0
-	mayBeBroken := w.acknowledged == 0 && slices.ContainsFunc(q.workers, func(other *worker) bool { return other.acknowledged > 0 })
+	mayBeBroken := w.acknowledged == 0 && (w.joinedHealthy || q.hasHealthyWorker())
 	for i, m := range lost {
 		level := splitLevel(len(lost))
 		if alone {
@@ -184,13 +205,14 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 			q.failedTopics.fail(m.msg.Topic, w, level)
 			q.failedPublishers.fail(m.msg.Origin, w, level)
 		}
+		q.failedTopics.countReturned(m.msg.Topic)
 		if m.failures == nil {
-			m.failures = new(failureRecord)
+			m.failures = &failureRecord{successesBefore: q.successes}
 		}
 		f := m.failures
 		blamed := f.fail(w, level)
 		if blamed && alone {
-			f.strikes++
+			q.strike(m)
 		}
 		f.failedAlone = f.failedAlone || (alone && hadFailing)
 		f.workerMayBeBroken = alone && mayBeBroken
@@ -202,6 +224,31 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 	if oldest := lost[0]; !hadFailing && oldest.isFailing() { // waiting for evidence would cost one more failure
 		oldest.failures.level = max(oldest.failures.level, suspectLevel)
 	}
+}
+
+// strike counts a failure for which the message alone is blamed. An outage leaves it with just one.
+func (q *groupQueue) strike(m *heldMessage) {
+	if q.isMostlyFailing(m) {
+		m.failures.strikes = 0
+	}
+	m.failures.strikes++
+}
+
+// isMostlyFailing reports whether the successes since a message's first failure are no evidence, because more messages of
+// other topics have failed, or wait behind one that has. Workers may acknowledge heartbeats while their database is down.
+func (q *groupQueue) isMostlyFailing(m *heldMessage) bool {
+	topics, heldUp := make(map[string]struct{}), 0
+	for _, l := range slices.Concat(q.waitingLanes, q.blamedLanes) {
+		if l.first == nil || l == m.lane {
+			continue
+		}
+		topic := l.first.msg.Topic
+		if topic != m.msg.Topic && l.first.attempts()+q.failedTopics[topic].failures > 0 {
+			topics[topic] = struct{}{}
+			heldUp += l.waiting()
+		}
+	}
+	return len(topics) >= outageTopics && uint64(heldUp) > q.successes-m.failures.successesBefore
 }
 
 // splitLevel returns the lowest level that divides a batch of n messages.

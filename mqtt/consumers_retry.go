@@ -31,6 +31,7 @@ const (
 type retryState struct {
 	blamedLanes []*lane // those whose first message has a level
 	catchUpFrom instant // connections that join from then on take step 2; 0 while nothing is retried
+	caughtUp    uint64  // how many messages had been admitted when step 2 last ended
 	arrivals    uint64  // how many messages had been queued in all when the last worker joined
 	idleFrom    instant // when publishing counts as ended, unless that number changes
 	// isolates reports that a failure stops a worker, so that it must not have blamed and other messages together.
@@ -45,9 +46,10 @@ type workerRetries struct {
 	lentBlamed  int
 	catchUp     int // how many messages are left in step 2, at most
 
-	batchLevel blameLevel // of its blamed loans
-	cleared    int        // how many of that level it has acknowledged
-	draining   bool       // in this pass, the next blamed message waits for it to finish its loans
+	cleared     [strikeLevel + 1]int // how many messages of each level it has acknowledged
+	batchLimit  int                  // the lowest batchSize of its blamed loans
+	draining    bool                 // in this pass, the next blamed message waits for it to finish its loans
+	tookOverdue bool                 // see mustTakeOverdue
 }
 
 // countLoan counts a loan that begins (1) or ends (-1). The message's level and attempts must not change in between.
@@ -62,11 +64,16 @@ func (w *worker) countLoan(m *heldMessage, n int) {
 	w.lentBlamed += n
 	switch {
 	case n < 0:
-		w.cleared++ // or else the connection has ended
-	case m.level != w.batchLevel:
-		w.batchLevel, w.cleared = m.level, 0
+		w.cleared[m.level]++ // or else the connection has ended
+	case w.lentBlamed == 1:
+		w.batchLimit = w.batchSize(m)
+	default:
+		w.batchLimit = min(w.batchLimit, w.batchSize(m))
 	}
 }
+
+// batchSize returns how many blamed messages the worker may have while it has this one.
+func (w *worker) batchSize(m *heldMessage) int { return max(batchSizes[m.level], w.cleared[m.level]) }
 
 // isProbing reports whether the worker has yet to show that it can process anything.
 func (w *worker) isProbing() bool { return w.acknowledged == 0 && len(w.queue.failing) > 0 }
@@ -102,7 +109,7 @@ func (w *worker) fitsBatch(m *heldMessage) bool {
 	if w.lentBlamed == 0 {
 		return w.lent == 0 || !w.queue.isolates
 	}
-	return m.level == w.batchLevel && w.lentBlamed < max(batchSizes[m.level], w.cleared)
+	return w.lentBlamed < min(w.batchLimit, w.batchSize(m))
 }
 
 // planRetries adapts the retries to the way in which a worker has failed.
@@ -139,6 +146,28 @@ func (w *worker) beginCatchUp(now instant) {
 	}
 }
 
+// mustTakeOverdue reports whether the worker must return to step 2 before a retry that is likely to end its connection. The
+// last run of that step has left out the messages that were behind a suspect or with a broken worker.
+func (w *worker) mustTakeOverdue() bool {
+	q := w.queue
+	isIdle := q.server.clock.Now() >= q.idleFrom // the backlog is then needed for probes
+	if w.tookOverdue || w.lentBlamed > 0 || w.isProbing() || isIdle {
+		return false
+	}
+	return slices.ContainsFunc(q.waitingLanes, func(l *lane) bool { return l.isFree() && l.first.number <= q.caughtUp })
+}
+
+// countUnblamed returns how many messages are queued for keys without blame.
+func (q *groupQueue) countUnblamed() int {
+	q.session.mu.Lock()
+	n := q.session.queued()
+	q.session.mu.Unlock()
+	for _, l := range q.waitingLanes {
+		n += l.waiting()
+	}
+	return n
+}
+
 // advanceCatchUp counts messages of step 2.
 func (w *worker) advanceCatchUp(n int) {
 	if w.catchUp == 0 {
@@ -147,6 +176,7 @@ func (w *worker) advanceCatchUp(n int) {
 	w.catchUp -= n
 	if q := w.queue; w.catchUp == 0 {
 		q.catchUpFrom = q.server.clock.After(quickRetryTime)
+		q.caughtUp = q.admitted
 		q.budget = 0 // the next pass begins with step 3
 	}
 }
@@ -160,7 +190,8 @@ func (w *worker) endPass() {
 	}
 }
 
-// separateBlamed moves the blamed lanes from waitingLanes to blamedLanes. The sources of suspects take turns.
+// separateBlamed moves the blamed lanes from waitingLanes to blamedLanes. Within a level, the sources with the fewest
+// failures come first.
 func (q *groupQueue) separateBlamed() {
 	type turn struct {
 		lane     *lane
@@ -169,11 +200,9 @@ func (q *groupQueue) separateBlamed() {
 	var turns []turn
 	q.waitingLanes = slices.DeleteFunc(q.waitingLanes, func(l *lane) bool {
 		q.updateLevel(l.first)
-		if l.first.level >= suspectLevel {
+		if l.first.level > 0 {
 			topic, publisher := q.sourcesOf(l.first)
-			turns = append(turns, turn{l, topic.failures + publisher.failures})
-		} else if l.first.level > 0 {
-			turns = append(turns, turn{lane: l})
+			turns = append(turns, turn{l, topic.returned + publisher.failures})
 		}
 		return l.first.level > 0
 	})

@@ -18,7 +18,8 @@ import (
 // several times or fails at random, workers are redeployed, one may be broken throughout, and one device or many send
 // malformed readings. The promises are:
 //
-//   - Every valid reading is stored, each key's in order, and none becomes a dead letter.
+//   - Every valid reading is stored, each key's in order, and none becomes a dead letter. That also holds if the workers
+//     acknowledge heartbeats during an outage, which need no database.
 //   - After an outage, the backlog takes only a few more rounds of acknowledgments than it would at the full rate.
 //   - Other keys are served while malformed readings are queued, and those become dead letters if other traffic continues.
 //     Only a failure reveals a malformed reading, so others may wait for two failures per affected key, but not for the retries.
@@ -39,6 +40,7 @@ func TestHistoriesOfFailingGroupWorkers(t *testing.T) {
 				for _, i := range b.random.Perm(len(events)) {
 					events[i]()
 				}
+				b.outageWithHeartbeats()
 			})
 		})
 	}
@@ -79,6 +81,7 @@ type reading struct {
 	topic           string
 	round           int
 	malformed, done bool
+	heartbeat       bool
 }
 
 type backEndWorker struct {
@@ -178,6 +181,22 @@ func (b *backEnd) expectRecovery(extraRounds int) {
 	if left := len(b.pending()); left > 0 {
 		b.fault("%d of %d readings are left after the outage", left, backlog)
 	}
+}
+
+// outageWithHeartbeats is an outage during which a quarter of the messages succeed.
+func (b *backEnd) outageWithHeartbeats() {
+	advance(6 * time.Minute) // the group no longer expects random failures
+	b.down = true
+	devices := []int{3, 6}[b.random.IntN(2)]
+	for i := range 100 {
+		for j := range 3 {
+			b.publishReading(&reading{topic: fmt.Sprint("t/", (3*i+j)%devices), round: b.now})
+		}
+		b.publishReading(&reading{topic: fmt.Sprint("t/status", i%devices), round: b.now, heartbeat: true})
+		b.round()
+	}
+	b.down = false
+	b.expectRecovery(fewRounds + doublingRounds)
 }
 
 // unreliableDatabase is an outage after which half of all commits fail for a while.
@@ -295,13 +314,14 @@ func (b *backEnd) receive(w *backEndWorker) (connected bool) {
 
 func (b *backEnd) process(w *backEndWorker) {
 	isMalformed := func(pk *packets.Publish) bool { return b.readings[numberOfPayload(pk)].malformed && !b.tolerant }
+	mustWait := func(pk *packets.Publish) bool { return b.down && !b.readings[numberOfPayload(pk)].heartbeat }
 	switch {
 	case len(w.work) == 0:
 		return
 	case w.broken, b.style == batches && slices.ContainsFunc(w.work, isMalformed):
 		w.exit()
 		return
-	case b.down && b.style != crashes:
+	case b.style != crashes && slices.ContainsFunc(w.work, mustWait):
 		return
 	case b.style == rollsBack && slices.ContainsFunc(w.work, isMalformed):
 		w.work = nil
@@ -309,7 +329,7 @@ func (b *backEnd) process(w *backEndWorker) {
 	}
 	var acks []packets.Packet
 	for ; len(w.work) > 0; w.work = w.work[1:] {
-		if pk := w.work[0]; !b.down && !isMalformed(pk) {
+		if pk := w.work[0]; !mustWait(pk) && !isMalformed(pk) {
 			acks = append(acks, b.store(w, pk))
 		} else if b.style == crashes || b.style == hangs {
 			break
