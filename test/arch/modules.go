@@ -3,7 +3,7 @@ package arch
 // modules confines each third-party module, or a part of it, to the packages that use it.
 var modules = []struct{ root, users patterns }{
 	{"github.com/HdrHistogram/hdrhistogram-go", "bench/loadgen"},
-	{"github.com/KimMachineGun/automemlimit", "~/serve"},
+	{"github.com/KimMachineGun/automemlimit", "~/serve ~/base/footprint"},
 	{"github.com/bufbuild/protocompile", "internal/payload"},
 	{"github.com/cockroachdb/pebble/v2", "hooks/storage/pebble"},
 	{"github.com/cockroachdb/pebble/v2/vfs", "~/operations/* ~/replication/cluster ~/replication/members test/crash"},

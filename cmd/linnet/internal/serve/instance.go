@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
@@ -33,6 +34,7 @@ type instance struct {
 	running  []running // the started components
 	reload   *reloader
 	api      *admin
+	pacer    *footprint.Pacer
 	cleanups []func() error // run in reverse order by close
 }
 
@@ -42,7 +44,6 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	cfg = refreshStored(cfg)
 	in := &instance{process: p, config: cfg, cause: why, env: environment{sockets: p.sockets}}
 	defer func() { err = errors.Join(err, in.close()) }()
-	defer allocateBallast()()
 	select {
 	case <-in.restarts: // discard a late request for the previous instance
 	default:
@@ -50,6 +51,8 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	if err := in.start(hostStage); err != nil {
 		return nil, false, err
 	}
+	in.pacer = footprint.StartPacer(footprint.Allowed(cfg.Limits.MemoryBudget))
+	in.stopOnClose(in.pacer.Stop)
 	if cfg.Cluster.IsEdge() {
 		return in.runEdge(ctx)
 	}
@@ -122,7 +125,7 @@ func (in *instance) startServing() (next *restartRequest, err error) {
 
 // serve loads the stored state and starts serving.
 func (in *instance) serve() error {
-	restore := relaxGC()
+	restore := in.pacer.Relax()
 	err := in.broker.Serve()
 	restore()
 	if err != nil {

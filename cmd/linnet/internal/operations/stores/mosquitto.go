@@ -43,7 +43,7 @@ func importMosquittoDB(cfg *config.Config, dir string, log *slog.Logger) error {
 	}
 	RemovePartial(log, cfg.DataDir) // without a store, no backup can be in progress
 	err := storage.Build(dir, func(partial string) error {
-		open, _, err := opener(&cfg.Store, partial, log)
+		open, _, err := opener(cfg, partial, log)
 		if err != nil {
 			return err
 		}

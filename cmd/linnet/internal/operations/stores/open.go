@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/badger"
@@ -50,7 +51,7 @@ func Prepare(cfg *config.Config) (open func(*slog.Logger) (mqtt.Store, error), e
 		return nil, fmt.Errorf("the store was moved to Redis; set store.engine to redis, or delete %s to start with an empty store", filepath.Join(cfg.DataDir, datadir.RedisMarkerFile))
 	}
 	dir := filepath.Join(cfg.DataDir, datadir.StoreDir)
-	if _, _, err := opener(&cfg.Store, dir, nil); err != nil {
+	if _, _, err := opener(cfg, dir, nil); err != nil {
 		return nil, err
 	}
 	return func(log *slog.Logger) (mqtt.Store, error) { return openDir(cfg, dir, log) }, checkImportReadable(cfg)
@@ -58,7 +59,7 @@ func Prepare(cfg *config.Config) (open func(*slog.Logger) (mqtt.Store, error), e
 
 // openDir opens a store that is kept in files.
 func openDir(cfg *config.Config, dir string, log *slog.Logger) (mqtt.Store, error) {
-	open, name, err := opener(&cfg.Store, dir, log)
+	open, name, err := opener(cfg, dir, log)
 	if err != nil {
 		return nil, err
 	}
@@ -150,19 +151,20 @@ func Close(s mqtt.Store) error {
 
 // opener returns a function that opens the store's engine, and a description of its location. It returns an
 // error for a directory with the files of another engine.
-func opener(cfg *config.Store, dir string, log *slog.Logger) (open func() (kv.KV, error), name string, err error) {
-	if existing, err := findEngine(dir); err == nil && existing.Name != cfg.Engine {
-		return nil, "", fmt.Errorf("the store in %s uses the %s engine, not %s; set store.engine to %s, run linnet store convert, or move the directory away to start with an empty store", dir, existing.Name, cfg.Engine, existing.Name)
+func opener(cfg *config.Config, dir string, log *slog.Logger) (open func() (kv.KV, error), name string, err error) {
+	if existing, err := findEngine(dir); err == nil && existing.Name != cfg.Store.Engine {
+		return nil, "", fmt.Errorf("the store in %s uses the %s engine, not %s; set store.engine to %s, run linnet store convert, or move the directory away to start with an empty store", dir, existing.Name, cfg.Store.Engine, existing.Name)
 	}
-	switch cfg.Engine { // the engines that take a logger
+	switch cfg.Store.Engine { // the engines that take a logger
 	case config.Pebble:
-		o := pebble.Options{Dir: dir, Logger: log, MaximumBytes: uint64(cfg.Maximum)}
+		o := pebble.Options{Dir: dir, Logger: log, MaximumBytes: uint64(cfg.Store.Maximum)}
+		o.MemTableSize, o.CacheSize = footprint.Allowed(cfg.Limits.MemoryBudget).StoreBuffers(o.MaximumBytes)
 		return func() (kv.KV, error) { return engineOf(pebble.Open(o)) }, dir, nil
 	case config.Badger:
 		o := badger.Options{Dir: dir, Logger: log}
 		return func() (kv.KV, error) { return engineOf(badger.Open(o)) }, dir, nil
 	}
-	return func() (kv.KV, error) { return Engines[cfg.Engine].Open(dir) }, dir, nil
+	return func() (kv.KV, error) { return Engines[cfg.Store.Engine].Open(dir) }, dir, nil
 }
 
 // diskHangThreshold is how long a write must take for the disk to count as hung: a busy one may need

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/peerconn"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
@@ -138,7 +139,7 @@ func (n *Node) openFiles() error {
 	}
 	var err error
 	// Deletions also need a little space in the log. The leader keeps a larger reserve.
-	n.db, err = pebble.Open(pebble.Options{Dir: filepath.Join(o.Dir, logDir), Reserve: max(o.Reserve/4, 1), Sequential: true, Logger: o.Logger, FS: o.fs})
+	n.db, err = pebble.Open(o.sized(pebble.Options{Dir: filepath.Join(o.Dir, logDir), Reserve: max(o.Reserve/4, 1), Sequential: true, Logger: o.Logger, FS: o.fs}))
 	if err != nil {
 		return err
 	}
@@ -171,8 +172,14 @@ func (n *Node) openFiles() error {
 	if last != nil {
 		n.compaction.index = last.Index
 	}
-	n.state, err = openState(o.Dir, pebble.Options{Reserve: o.Reserve, MaximumBytes: o.MaximumBytes, Logger: o.Logger, FS: o.fs}, n.fail)
+	n.state, err = openState(o.Dir, o.sized(pebble.Options{Reserve: o.Reserve, MaximumBytes: o.MaximumBytes, Logger: o.Logger, FS: o.fs}), n.fail)
 	return err
+}
+
+// sized gives a store the buffers that this node can afford.
+func (o Options) sized(store pebble.Options) pebble.Options {
+	store.MemTableSize, store.CacheSize = footprint.Allowed(o.MemoryBudget).StoreBuffers(store.MaximumBytes)
+	return store
 }
 
 func (n *Node) closeFiles() (err error) {

@@ -55,6 +55,9 @@ type Options struct {
 	// MaximumBytes bounds the store's files on each node, as in pebble.Options.
 	MaximumBytes uint64
 
+	// MemoryBudget is the broker's budget, or 0. A small one shrinks the buffers of the log and the store.
+	MemoryBudget int64
+
 	Logger *slog.Logger // nil: none
 
 	// For tests.

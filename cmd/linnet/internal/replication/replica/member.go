@@ -100,7 +100,7 @@ func Options(cfg *config.Config) (cluster.Options, error) {
 	c := &cfg.Cluster
 	o := cluster.Options{
 		Address: c.Address, Listen: c.Listen, Machines: c.Machines, Dir: filepath.Join(cfg.DataDir, datadir.ClusterDir), Release: cli.Release(),
-		MaximumBytes: uint64(cfg.Store.Maximum), AllowJoin: c.AllowJoin,
+		MaximumBytes: uint64(cfg.Store.Maximum), MemoryBudget: cfg.Limits.MemoryBudget, AllowJoin: c.AllowJoin,
 	}
 	if cfg.Store.Engine != config.Pebble {
 		return o, errors.New("cluster nodes require the pebble engine; remove store.engine from the configuration")
