@@ -68,8 +68,9 @@ type parker struct {
 	mu             sync.Mutex
 	slots          socket.Table[*Client]
 	awake          map[*Client]struct{}
-	wave           int // parks since memory was last returned to the operating system
-	waveAtLastScan int // value of wave at the previous scan
+	wave           int         // parks since memory was last returned to the operating system
+	waveAtLastScan int         // value of wave at the previous scan
+	pausedScans    *time.Timer // the timer of scanLoop while that has nothing to do; otherwise nil
 }
 
 // startParker starts the parker for the first raw socket. Until then a server has neither the poller nor its
@@ -157,9 +158,33 @@ func (p *parker) scanLoop() {
 		if !p.hasTraffic() && p.releaseMemory(asked, p.server.SessionCount()) {
 			awake = nil
 		}
-		timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.Now()-begin)))
+		if !p.pauseScans(timer, p.server.SessionCount()) {
+			timer.Reset(pauseAfter(parkInterval, time.Duration(p.server.clock.Now()-begin)))
+		}
 	}
 }
+
+// pauseScans reports whether there is neither a connection to park nor memory to release. If so, resumeScansLocked
+// starts the timer again.
+func (p *parker) pauseScans(timer *time.Timer, sessions int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.awake) > 0 || p.hasWaveLocked(sessions) {
+		return false
+	}
+	p.pausedScans = timer
+	return true
+}
+
+func (p *parker) resumeScansLocked() {
+	if p.pausedScans != nil {
+		p.pausedScans.Reset(parkInterval)
+		p.pausedScans = nil
+	}
+}
+
+// hasWaveLocked reports whether enough connections have parked to be worth a garbage collection.
+func (p *parker) hasWaveLocked(sessions int) bool { return p.wave >= max(waveSize, sessions/4) }
 
 // requestParkAll asks all idle connections that are awake to park. list is scratch space, which it returns
 // for reuse.
@@ -189,7 +214,12 @@ func (p *parker) appendAwake(list []*Client) []*Client {
 func (p *parker) markAwake(c *Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.markAwakeLocked(c)
+}
+
+func (p *parker) markAwakeLocked(c *Client) {
 	p.awake[c] = struct{}{}
+	p.resumeScansLocked()
 }
 
 // minimumTraffic is the number of messages between two scans that postpones releaseMemory, whose collections would
@@ -210,7 +240,7 @@ func (p *parker) hasTraffic() bool {
 // over. The cost of a collection grows with the number of sessions, so the size of a wave does too.
 func (p *parker) releaseMemory(asked, sessions int) (over bool) {
 	p.mu.Lock()
-	over = asked == 0 && p.wave >= max(waveSize, sessions/4) && p.wave == p.waveAtLastScan
+	over = asked == 0 && p.hasWaveLocked(sessions) && p.wave == p.waveAtLastScan
 	if over {
 		p.wave = 0
 	}
@@ -344,12 +374,13 @@ func (p *parker) claimSlot(fd int32, c *Client, fresh bool) (generation uint32) 
 	defer p.mu.Unlock()
 	generation = p.slots.Register(fd, c)
 	if c.reader.Load() != nil {
-		p.awake[c] = struct{}{}
+		p.markAwakeLocked(c)
 		return generation
 	}
 	delete(p.awake, c)
 	if fresh && len(p.awake) >= minimumAwakeForWave || c.parks < firstParks {
 		p.wave++
+		p.resumeScansLocked()
 	}
 	c.parks = min(c.parks+1, firstParks)
 	return generation

@@ -299,11 +299,12 @@ func (p *parker) reclaimSlot(e socket.Event, c *Client, markAwake bool) bool {
 		return false
 	}
 	if markAwake {
-		p.awake[c] = struct{}{}
+		p.markAwakeLocked(c)
 	}
 	if c.parks < firstParks && c.reader.Load() == nil {
 		c.parks++
 		p.wave++
+		p.resumeScansLocked()
 	}
 	slot.Client = c
 	c.parked.Store(true)
