@@ -23,10 +23,13 @@ const retired = -1
 // Timers runs timers on a single goroutine, so their owners must not block. Its lock is a leaf lock.
 type Timers struct {
 	clock Clock
-	wake  chan struct{} // capacity 1; signals that the earliest timer has changed
+	wake  chan struct{} // capacity 1; signals that wakeAt has become earlier
 
 	mu   sync.Mutex
 	heap timerHeap
+	// wakeAt is when Run next looks at the heap. It stays when its timer is stopped or postponed, as each CONNECT timeout
+	// is, so that the next such timer need not wake Run.
+	wakeAt Instant
 }
 
 // NewTimers returns an empty set of timers. They fire only while Run is running.
@@ -47,9 +50,10 @@ func (ts *Timers) Set(t *Timer, at Instant) {
 	} else {
 		heap.Push(&ts.heap, t)
 	}
-	first := ts.heap[0] == t
+	earlier := at < ts.wakeAt
+	ts.wakeAt = min(ts.wakeAt, at)
 	ts.mu.Unlock()
-	if first {
+	if earlier {
 		select {
 		case ts.wake <- struct{}{}:
 		default:
@@ -91,24 +95,32 @@ func (ts *Timers) Run(done <-chan struct{}) {
 	}
 }
 
-// expireDue fires the timers that are due, and returns the time until the next one.
+// expireDue fires the timers that are due, and returns how long Run may sleep.
 func (ts *Timers) expireDue() time.Duration {
 	for {
 		now := ts.clock.Now()
 		ts.mu.Lock()
-		if len(ts.heap) == 0 {
+		if len(ts.heap) == 0 || ts.heap[0].at > now {
+			wait := ts.planWakeLocked(now)
 			ts.mu.Unlock()
-			return time.Hour
+			return wait
 		}
 		first := ts.heap[0]
-		if wait := time.Duration(first.at - now); wait > 0 {
-			ts.mu.Unlock()
-			return min(wait, time.Hour)
-		}
 		heap.Pop(&ts.heap)
 		ts.mu.Unlock()
 		first.Owner.Expire(now)
 	}
+}
+
+// planWakeLocked updates wakeAt when no timer is due, and returns the time until then.
+func (ts *Timers) planWakeLocked(now Instant) time.Duration {
+	if ts.wakeAt <= now {
+		ts.wakeAt = now + Instant(time.Hour)
+	}
+	if len(ts.heap) > 0 {
+		ts.wakeAt = min(ts.wakeAt, ts.heap[0].at)
+	}
+	return time.Duration(ts.wakeAt - now)
 }
 
 type timerHeap []*Timer

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -38,5 +39,57 @@ func TestTimersFireInOrder(t *testing.T) {
 		if want := []string{"first", "second", "third"}; !slices.Equal(fired, want) {
 			t.Errorf("fired %q, want %q", fired, want)
 		}
+	})
+}
+
+func TestConnectTimeoutsShareOneWakeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, wakes := New(nil), 0
+		timers := NewTimers(c)
+		timers.expireDue()
+		for range 100 {
+			timer := new(Timer)
+			timers.Set(timer, c.After(10*time.Second))
+			timers.Set(timer, c.After(time.Minute))
+			select {
+			case <-timers.wake:
+				wakes++
+				timers.expireDue()
+			case <-time.After(time.Millisecond):
+			}
+		}
+		if wakes != 1 {
+			t.Errorf("%d wake-ups, want 1", wakes)
+		}
+	})
+}
+
+func TestRescheduledTimersFireOnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, done, rng := New(nil), make(chan struct{}), rand.New(rand.NewPCG(1, 2))
+		timers := NewTimers(c)
+		var wg sync.WaitGroup
+		wg.Go(func() { timers.Run(done) })
+		var all [4]Timer
+		for i := range all {
+			all[i].Owner = ownerFunc(func(now Instant) {
+				if at, _ := timers.When(&all[i]); at != now {
+					t.Errorf("a timer for %d fired at %d", at, now)
+				}
+			})
+		}
+		for range 2000 {
+			timers.Stop(&all[rng.IntN(len(all))])
+			timers.Set(&all[rng.IntN(len(all))], c.After(time.Second<<rng.IntN(14)))
+			<-time.After(time.Second << rng.IntN(12))
+			synctest.Wait()
+			for i := range all {
+				if at, set := timers.When(&all[i]); set && at <= c.Now() {
+					t.Errorf("a timer for %d has not fired at %d", at, c.Now())
+				}
+			}
+		}
+		close(done)
+		wg.Wait()
 	})
 }
