@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 
 	"github.com/linnetmq/linnet/internal/conninfo"
@@ -44,21 +45,35 @@ func Listener(l net.Listener) (net.Listener, error) {
 
 // Accept waits for the next connection, a *Conn.
 func (l *listener) Accept() (net.Conn, error) {
-	var fd int
-	var from syscall.Sockaddr
-	var err error
-	closed := l.raw.Read(func(listening uintptr) bool {
-		fd, from, err = accept(int(listening))
-		return !errors.Is(err, syscall.EAGAIN)
-	})
+	call, _ := acceptCalls.Get().(*acceptCall) // the pool holds nothing else
+	defer acceptCalls.Put(call)
+	closed := l.raw.Read(call.onReady)
 	switch {
 	case closed != nil: // a file reports this with a different error
 		return nil, net.ErrClosed
-	case err != nil:
-		return nil, os.NewSyscallError("accept4", err)
+	case call.err != nil:
+		return nil, os.NewSyscallError("accept4", call.err)
 	}
-	return &Conn{fd: int32(fd), remote: addrPort(from)}, nil
+	return &Conn{fd: int32(call.fd), remote: addrPort(call.from)}, nil
 }
+
+// acceptCall is one call of Accept with its prebound callback.
+type acceptCall struct {
+	onReady func(listening uintptr) bool
+
+	fd   int
+	from syscall.Sockaddr
+	err  error
+}
+
+var acceptCalls = sync.Pool{New: func() any {
+	c := new(acceptCall)
+	c.onReady = func(listening uintptr) bool {
+		c.fd, c.from, c.err = accept(int(listening))
+		return !errors.Is(c.err, syscall.EAGAIN)
+	}
+	return c
+}}
 
 // accept accepts one connection, skipping any that were aborted while in the backlog.
 func accept(listening int) (fd int, from syscall.Sockaddr, err error) {

@@ -3,6 +3,7 @@ package socket
 import (
 	"errors"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"unsafe"
@@ -51,13 +52,29 @@ func (p *Poller) arm(fd int32, generation, trigger uint32, again bool) error {
 	if again {
 		op = syscall.EPOLL_CTL_MOD
 	}
-	event := syscall.EpollEvent{Events: syscall.EPOLLIN | syscall.EPOLLRDHUP | trigger, Fd: fd, Pad: int32(generation)}
-	var err error
-	closed := p.raw.Control(func(epoll uintptr) {
-		err = os.NewSyscallError("epoll_ctl", syscall.EpollCtl(int(epoll), op, int(fd), &event))
-	})
-	return errors.Join(closed, err)
+	call, _ := armCalls.Get().(*armCall) // the pool holds nothing else
+	defer armCalls.Put(call)
+	call.op, call.event = op, syscall.EpollEvent{Events: syscall.EPOLLIN | syscall.EPOLLRDHUP | trigger, Fd: fd, Pad: int32(generation)}
+	if err := p.raw.Control(call.onControl); err != nil {
+		return err
+	}
+	return os.NewSyscallError("epoll_ctl", call.err)
 }
+
+// armCall is one call of arm with its prebound callback, so that a call allocates nothing.
+type armCall struct {
+	onControl func(epoll uintptr)
+
+	op    int
+	event syscall.EpollEvent
+	err   error
+}
+
+var armCalls = sync.Pool{New: func() any {
+	c := new(armCall)
+	c.onControl = func(epoll uintptr) { c.err = syscall.EpollCtl(int(epoll), c.op, int(c.event.Fd), &c.event) }
+	return c
+}}
 
 // remove undoes arm.
 func (p *Poller) remove(fd int32) {

@@ -31,14 +31,19 @@ func (p *Pool) Go(f func()) {
 	select {
 	case p.work <- f:
 	default:
-		p.workers.Go(func() {
-			for f != nil {
-				f()
-				f = nil // do not keep its references alive until the next one
-				f = p.next()
-			}
-		})
+		p.start(f)
 	}
+}
+
+// start starts a worker. It is a separate function because its f lives on the heap.
+func (p *Pool) start(f func()) {
+	p.workers.Go(func() {
+		for f != nil {
+			f()
+			f = nil // do not keep its references alive until the next one
+			f = p.next()
+		}
+	})
 }
 
 // next waits for work, and returns nil if enough others are already waiting.
