@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"runtime/debug"
 
 	"golang.org/x/crypto/argon2"
 )
@@ -31,7 +32,12 @@ func (h *argon2id) matches(password []byte) bool {
 }
 
 func (h *argon2id) derive(password []byte, length uint32) []byte {
-	defer hashMemory.reserve(int64(h.memory) << 10)()
+	size := int64(h.memory) << 10
+	defer hashMemory.reserve(size)()
+	if hashMemory.isExceededBy(size) { // there is no room for garbage beside the hash, or for the hash as garbage
+		debug.FreeOSMemory()
+		defer debug.FreeOSMemory()
+	}
 	return argon2.IDKey(password, h.salt, h.time, h.memory, h.threads, length)
 }
 

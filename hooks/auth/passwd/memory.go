@@ -25,6 +25,9 @@ func newMemoryBudget(limit func() int64) *memoryBudget {
 	return &memoryBudget{limit: limit, changed: sync.NewCond(new(sync.Mutex))}
 }
 
+// isExceededBy reports whether a hash is larger than the whole budget.
+func (b *memoryBudget) isExceededBy(bytes int64) bool { return bytes > b.limit()/memoryShare }
+
 // reserve waits until there is room, in order of arrival.
 func (b *memoryBudget) reserve(bytes int64) (release func()) {
 	budget := b.limit() / memoryShare
