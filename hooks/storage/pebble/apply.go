@@ -5,7 +5,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 )
 
@@ -64,55 +63,31 @@ func (s *Store) abandonBatch(err error) error {
 }
 
 // fillBatch converts b to a Pebble batch, an indexed one if that is needed.
-//
-// Notebook records are added after the other keys, but before the next range deletion, which has the same
-// effect. The memtable needs no search for a key that follows the previous one, as those of a queue do, and a
-// history would otherwise put a notebook record between any two.
 func (s *Store) fillBatch(b *kv.Batch) (batch *pebble.Batch, err error) {
 	batch = s.batch
 	for op := range b.Ops() {
-		switch {
-		case op.Kind == kv.DeleteRange:
+		switch op.Kind {
+		case kv.DeleteRange:
 			if batch != s.indexed { // to see what has been put so far
 				err = s.indexed.Apply(batch, nil)
 				batch.Reset()
 				batch = s.indexed
 			}
 			if err == nil {
-				err = s.addDeferred(batch)
+				err = s.lanes.flush(batch)
 			}
 			if err == nil {
 				err = deleteRange(batch, op.Key, op.Value)
 			}
-		case storage.IsNote(op.Key):
-			s.deferred = append(s.deferred, op)
 		default:
-			err = add(batch, op)
+			err = s.lanes.add(batch, op)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return batch, s.addDeferred(batch)
+	return batch, s.lanes.flush(batch)
 }
-
-// addDeferred adds the notebook records that fillBatch has deferred.
-func (s *Store) addDeferred(batch *pebble.Batch) error {
-	for _, op := range s.deferred {
-		if err := add(batch, op); err != nil {
-			return err
-		}
-	}
-	clear(s.deferred) // they are views of the caller's batch
-	if s.deferred = s.deferred[:0]; cap(s.deferred) > maxDeferredCapacity {
-		s.deferred = nil
-	}
-	return nil
-}
-
-// maxDeferredCapacity is the largest buffer for deferred records that a Store retains: more than a typical
-// commit needs.
-const maxDeferredCapacity = 8 << 10
 
 // add adds a Put or a Delete.
 func add(batch *pebble.Batch, op kv.Op) error {

@@ -42,13 +42,13 @@ type Store struct {
 	// ballast reserves space for when the disk is full.
 	ballast *ballast
 
-	mu       sync.Mutex // one Apply at a time; guards the batches
-	batch    *pebble.Batch
-	indexed  *pebble.Batch      // for batches that delete ranges
-	deferred []kv.Op            // see fillBatch
-	work     chan *pebble.Batch // to writer; unbuffered
-	results  chan error         // from writer; capacity 1, in case the caller has gone
-	writer   chan struct{}      // closed when the writer has returned
+	mu      sync.Mutex // one Apply at a time; guards the batches
+	batch   *pebble.Batch
+	indexed *pebble.Batch      // for batches that delete ranges
+	lanes   lanes              // see fillBatch
+	work    chan *pebble.Batch // to writer; unbuffered
+	results chan error         // from writer; capacity 1, in case the caller has gone
+	writer  chan struct{}      // closed when the writer has returned
 
 	trimming sync.Mutex // one Trim at a time; taken before mu
 
