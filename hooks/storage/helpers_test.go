@@ -214,5 +214,5 @@ func to(n, place uint64) (list []mqtt.StoredReference) {
 }
 
 func body(n uint64) *mqtt.StoredBody {
-	return &mqtt.StoredBody{Topic: fmt.Sprint("t", n), Payload: []byte("payload"), QoS: 1}
+	return &mqtt.StoredBody{Topic: fmt.Sprint("t", n), Payload: make([]byte, 256), QoS: 1} // large enough to be shared
 }

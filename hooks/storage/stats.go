@@ -21,7 +21,7 @@ type Stats struct {
 	SessionsLoaded    int64  // by Load
 	Enqueued          uint64 // references
 	Dequeued          uint64 // references, one by one; those removed in ranges are not counted
-	SharedBodies      uint64 // bodies for two or more receivers
+	SharedBodies      uint64 // bodies that two or more receivers share
 	SharedDeleted     uint64 // of those, deleted with their last reference
 	TrackedReferences int64  // current value
 	SweepPasses       uint64

@@ -16,8 +16,8 @@ import (
 
 // Layout. Every record has a one-byte key prefix for its kind (keys.go), and its value carries a format byte
 // and a checksum (codec.go). A session's queue is a series of references, keyed by session number and
-// sequence number. A message for one session is stored inside its reference. A message for several is stored
-// once, as a shared body, together with a list of its receivers.
+// sequence number. A message for one session, or a small one for a few, is stored inside its references. Any other
+// is stored once, as a shared body, together with a list of its receivers.
 //
 // Commit path.
 //

@@ -275,3 +275,26 @@ func TestTrackerAtWork(t *testing.T) {
 	}
 	mustClose(t, store)
 }
+
+func TestSmallMessagesForFewReceiversAreCopied(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		receivers    uint64
+		size, bodies int
+	}{{1, 9000, 0}, {2, 200, 0}, {2, 300, 1}, {4, 64, 0}, {5, 64, 1}, {100, 0, 1}} {
+		d := newDisk()
+		store := mustOpen(t, d.open, storage.Options{})
+		commit(t, store, func(tx mqtt.StoreTx) {
+			tx.Enqueue(&mqtt.StoredBody{Topic: "t", Payload: make([]byte, tt.size)}, to(tt.receivers, 1))
+		})
+		wantBodies(t, d, tt.bodies)
+		for session := range tt.receivers {
+			size := -1
+			err := store.Queue(session+1, 0, 2, func(got *mqtt.StoredDelivery) bool { size = len(got.Body.Payload); return true })
+			if err != nil || size != tt.size {
+				t.Errorf("%+v: session %d has %d bytes, %v", tt, session+1, size, err)
+			}
+		}
+		mustClose(t, store)
+	}
+}

@@ -133,18 +133,24 @@ func (t *tx) DeleteReceived(session uint64, packetID uint16) {
 	t.batch.Delete(t.key)
 }
 
-// Enqueue implements mqtt.StoreTx. For one receiver the message is stored inside the reference; several
-// receivers share a body.
+// maxCopiedBytes is the size up to which the additional copies of a message cost less than a shared body, which needs
+// two more records, their deletion, and a lookup for each read.
+const maxCopiedBytes = 256
+
+// Enqueue implements mqtt.StoreTx. The message is stored inside each reference, unless its receivers save enough by
+// sharing a body.
 func (t *tx) Enqueue(body *mqtt.StoredBody, to []mqtt.StoredReference) {
 	t.store.counters.enqueued.Add(uint64(len(to)))
-	switch len(to) {
-	case 0:
-	case 1:
-		t.key = appendReferenceKey(t.key[:0], to[0].Session, to[0].Place)
-		t.value = appendBody(appendReference(t.value[:0], kindInline, &to[0]), body)
-		t.put()
-	default:
+	const header = 16 // flags, lengths and the expiry
+	size := header + len(body.Topic) + len(body.Payload) + len(body.Properties) + len(body.Origin)
+	if len(to) > 1 && size > maxCopiedBytes/(len(to)-1) {
 		t.enqueueShared(body, to)
+		return
+	}
+	for i := range to {
+		t.key = appendReferenceKey(t.key[:0], to[i].Session, to[i].Place)
+		t.value = appendBody(appendReference(t.value[:0], kindInline, &to[i]), body)
+		t.put()
 	}
 }
 

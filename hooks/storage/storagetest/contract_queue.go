@@ -15,7 +15,7 @@ func reference(session, seq uint64) mqtt.StoredReference {
 }
 
 func message(n int) *mqtt.StoredBody {
-	return &mqtt.StoredBody{Topic: fmt.Sprint("t/", n), Payload: fmt.Append(nil, "payload ", n), QoS: 1, Origin: "p"}
+	return &mqtt.StoredBody{Topic: fmt.Sprint("t/", n), Payload: fmt.Appendf(nil, "payload %0*d", n%2*300, n), QoS: 1, Origin: "p"} // a store may share only large ones
 }
 
 func seqs(list []*mqtt.StoredDelivery) (got []uint64) {

@@ -192,6 +192,9 @@ func (h *history) enqueue(b both) {
 		}
 	}
 	body := h.body()
+	if h.step%3 != 0 { // a store may share only large messages
+		body.Payload = append(make([]byte, 300), body.Payload...)
+	}
 	b.do(func(tx mqtt.StoreTx) { tx.Enqueue(body, to) })
 }
 
