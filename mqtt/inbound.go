@@ -83,7 +83,7 @@ func (in *inbound) recycle() {
 	if _, isStream := in.client.transport.(*streamClient); isStream {
 		in.last = nil // the stream keeps it
 	}
-	*in = inbound{publisher: publisher{router: in.scratch()}, feed: in.feed, ackBuf: reusable(in.ackBuf)}
+	in.reset()
 	inboundPool.Put(in)
 }
 

@@ -15,16 +15,20 @@ func reusable[T any](s []T) []T {
 	return s[:0]
 }
 
-// scratch returns an empty router that reuses r's memory. r and its routes must not be used again.
-func (r *router) scratch() router {
-	empty := router{touched: reusable(r.touched), matched: reusable(r.matched), spare: r.spare}
-	if rt := r.last; rt != nil {
+// reset empties a reader, except for its small buffers. It works in place, because a reader is too large to copy for each packet.
+func (in *inbound) reset() {
+	spare, txn := in.spare, in.txn
+	if rt := in.last; rt != nil {
 		*rt = route{receivers: reusable(rt.receivers)}
-		empty.spare = rt
+		spare = rt
 	}
-	if st := r.txn; st != nil {
-		*st = txBuilder{refs: reusable(st.refs), commitEffects: commitEffects{deliveries: reusable(st.deliveries)}}
-		empty.txn = st
+	if txn != nil {
+		refs, deliveries := reusable(txn.refs), reusable(txn.deliveries)
+		*txn = txBuilder{}
+		txn.refs, txn.deliveries = refs, deliveries
 	}
-	return empty
+	touched, matched, ackBuf, feed := reusable(in.touched), reusable(in.matched), reusable(in.ackBuf), in.feed
+	*in = inbound{}
+	in.spare, in.txn = spare, txn
+	in.touched, in.matched, in.ackBuf, in.feed = touched, matched, ackBuf, feed
 }
