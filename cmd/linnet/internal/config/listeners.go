@@ -11,11 +11,12 @@ import (
 // Listener returns the listener with an ID, nil if there is none. The pointer
 // is valid until listeners are put or removed.
 func (c *Config) Listener(id string) *Listener {
-	i := slices.IndexFunc(c.Listeners, func(l Listener) bool { return l.ID == id })
-	if i < 0 {
-		return nil
+	for i := range c.Listeners { // slices.IndexFunc would copy each one, several times per login
+		if c.Listeners[i].ID == id {
+			return &c.Listeners[i]
+		}
 	}
-	return &c.Listeners[i]
+	return nil
 }
 
 // ListenerFor returns the listener that a protocol flag refers to: the one with
