@@ -51,12 +51,12 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	if err := in.start(hostStage); err != nil {
 		return nil, false, err
 	}
-	in.pacer = footprint.StartPacer(footprint.Allowed(cfg.Limits.MemoryBudget))
-	in.stopOnClose(in.pacer.Stop)
 	if cfg.Cluster.IsEdge() {
+		in.startPacer()
 		return in.runEdge(ctx)
 	}
 	if cfg.Cluster.Address != "" {
+		in.startPacer()
 		if in.store, next, err = in.openReplicated(ctx); in.store == nil { // the instance has ended before this node became the leader
 			return next, err == nil, err
 		}
@@ -73,6 +73,15 @@ func (p *process) runInstance(ctx context.Context, cfg *config.Config, why cause
 	}
 	next, err = in.shutDown(next, service)
 	return next, true, err
+}
+
+// startPacer starts pacing the garbage collector, once. That is done as late as possible, because the allocations of a
+// start would look like traffic.
+func (in *instance) startPacer() {
+	if in.pacer == nil {
+		in.pacer = footprint.StartPacer(footprint.Allowed(in.config.Limits.MemoryBudget))
+		in.stopOnClose(in.pacer.Stop)
+	}
 }
 
 // onClose registers a cleanup function for the end of the instance.
@@ -125,6 +134,7 @@ func (in *instance) startServing() (next *restartRequest, err error) {
 
 // serve loads the stored state and starts serving.
 func (in *instance) serve() error {
+	in.startPacer()
 	restore := in.pacer.Relax()
 	err := in.broker.Serve()
 	restore()

@@ -53,11 +53,8 @@ func (p *Pacer) Stop() {
 	p.stopped = true
 }
 
-// Relax makes collections rare while a store is loaded, until restore is called. p may be nil.
+// Relax makes collections rare while a store is loaded, until restore is called.
 func (p *Pacer) Relax() (restore func()) {
-	if p == nil {
-		return func() {}
-	}
 	p.setLoading(true, loadingPercent)
 	return func() { p.setLoading(false, defaultPercent) }
 }
