@@ -75,6 +75,9 @@ func countInstructions(ctx context.Context, linnet string, s scenario) (int64, e
 
 // run sends one batch at a time and waits for its delivery, so that the broker's reads have the same size in every run.
 func (s scenario) run(ctx context.Context, address string) error {
+	if s.connections > 0 {
+		return s.connect(ctx, address)
+	}
 	var conns [2]*rawclient.Conn
 	for i := range conns {
 		c, err := rawclient.Dial(ctx, "tcp", address, &packets.Connect{Version: s.version, CleanStart: true})
@@ -98,6 +101,18 @@ func (s scenario) run(ctx context.Context, address string) error {
 		err = errors.Join(err, answer(publisher, s.batch*int(s.qos)), answer(subscriber, s.batch*int(max(s.qos, 1))))
 	}
 	return err
+}
+
+// connect connects one client at a time, and closes them all at the end.
+func (s scenario) connect(ctx context.Context, address string) error {
+	for i := range s.connections {
+		c, err := rawclient.Dial(ctx, "tcp", address, &packets.Connect{Version: s.version, ClientID: fmt.Sprint("device", i), CleanStart: true, KeepAlive: 600})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }() // the CONNACK has been received
+	}
+	return nil
 }
 
 // answer reads n packets, and acknowledges them as their QoS requires.
