@@ -64,7 +64,7 @@ func (n *Node) appliedBy(request *report) uint64 {
 // checkRollback makes this node blank if it lacks a committed entry that a peer has seen it have. Its vote could
 // otherwise elect a leader that lacks the entry too.
 func (n *Node) checkRollback(had uint64) {
-	if had <= n.raft.LastIndex() {
+	if had <= max(n.raft.LastIndex(), n.raft.AppliedIndex()) { // installing a snapshot sets the applied index first
 		return
 	}
 	n.marking.Lock()

@@ -45,13 +45,17 @@ func (s *snapshots) last() (*raft.SnapshotMeta, error) {
 	return last, json.Unmarshal(text, last)
 }
 
-// saveMeta records meta as the latest snapshot, unless there already is a later one.
+// saveMeta records meta as the latest snapshot. It fails if there is a later one, as when a compaction has waited for the
+// leader's snapshot to be installed. After a success, Raft would move the end of its log back (takeSnapshot in snapshot.go).
 func (s *snapshots) saveMeta(meta *raft.SnapshotMeta) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last, err := s.last()
-	if err != nil || last != nil && last.Index > meta.Index {
+	if err != nil {
 		return err
+	}
+	if last != nil && last.Index > meta.Index {
+		return fmt.Errorf("snapshot %s is older than snapshot %s", meta.ID, last.ID)
 	}
 	text, err := json.Marshal(meta)
 	if err != nil {
