@@ -95,6 +95,18 @@ func TestOnlySustainedServiceCounts(t *testing.T) {
 	}
 }
 
+func TestFollowerAdoptsTheLeadersService(t *testing.T) {
+	t.Parallel()
+	var s serviceTracker
+	now := time.Now()
+	for _, step := range []struct{ reported, want time.Duration }{{0, 0}, {time.Minute, time.Minute}, {time.Hour, time.Minute}, {time.Second, time.Second}} {
+		s.adopt(now, step.reported)
+		if got := s.ago(now); got != step.want {
+			t.Errorf("after a report of %v: %v ago, want %v", step.reported, got, step.want)
+		}
+	}
+}
+
 // A machine that was cut off is forced to go on alone, while the others serve. When they meet,
 // those go on as if nothing had happened, and have nothing of what the forced one wrote.
 func TestForcedWhileTheClusterRuns(t *testing.T) {
@@ -418,4 +430,37 @@ func TestForceIsNotSuggestedWithAQuorum(t *testing.T) {
 		err := Force(t.Context(), g.opts[behind], func(ForcePreview) error { return errCut })
 		return err != nil && strings.Contains(err.Error(), "forms a quorum with this node")
 	})
+}
+
+// A follower is restarted soon after another node was wrongly forced, and meets that node before its former leader.
+func TestRestartedFollowerMeetsAWronglyForcedNode(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	l, g := linked(t)
+	g.writeToAll("a", 10)
+	g.nodes[1].served.Store(time.Now().Add(time.Hour).UnixNano()) // its next periodic record comes too late
+	g.stop(0)
+	l.isolate(g.opts[0].Address, true)
+	if err := Force(t.Context(), g.opts[0], agree); err != nil {
+		t.Fatal(err)
+	}
+	forced := time.Now()
+	g.write("b", 10)
+	eventually(t, "stable service", func() bool {
+		ago := g.nodes[1].service.ago(time.Now())
+		return ago > 0 && ago < time.Since(forced)-2*g.opts[1].Timeout
+	})
+	g.stop(1, 2)
+	l.isolate(g.opts[0].Address, false)
+	g.start(0, 1)
+	eventually(t, "a lasting split", func() bool {
+		s := g.nodes[1].Status()
+		if s.Err != nil {
+			t.Fatal(s.Err)
+		}
+		return slices.ContainsFunc(s.Machines, func(m Machine) bool { return m.Apart && !m.Settles })
+	})
+	g.start(2)
+	eventually(t, "the forced node's withdrawal", func() bool { return errors.Is(g.nodes[0].Status().Err, errForcedInError) })
+	g.read("b", 10)
 }

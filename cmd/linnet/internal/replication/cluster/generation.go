@@ -66,6 +66,8 @@ type serviceTracker struct {
 	mu          sync.Mutex
 	since, last time.Time
 	lasted      time.Time // the last time at which it had been serving for stableTimeouts
+
+	withoutPeer time.Time // the last such time at which a peer was unreachable, by the wall clock; owned by watch
 }
 
 // record records that the cluster is serving now.
@@ -78,6 +80,15 @@ func (s *serviceTracker) record(now time.Time, timeout time.Duration) {
 	s.last = now
 	if now.Sub(s.since) >= stableTimeouts*timeout {
 		s.lasted = now
+	}
+}
+
+// adopt takes over the leader's result of ago, which a follower that has just started could not know.
+func (s *serviceTracker) adopt(now time.Time, ago time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if at := now.Add(-ago); ago > 0 && at.After(s.lasted) {
+		s.lasted = at
 	}
 }
 
@@ -142,8 +153,8 @@ func mustWithdraw(own report, peers []report, recent time.Duration) error {
 
 // withdrawIfSuperseded withdraws this node if it has met another generation that takes precedence. It first
 // waits briefly for more reports. A forced node waits longer, until the others must really have served since:
-// a node that was suspended resumes as if it had just served, although it may have no quorum left. Only watch
-// calls it.
+// a node that was suspended resumes as if it had just served, although it may have no quorum left. So does a node
+// that has not heard from a quorum, since the missing nodes may have served without it. Only watch calls it.
 func (n *Node) withdrawIfSuperseded(own report, peers []*peer) {
 	var all []report
 	for _, o := range peers {
@@ -153,7 +164,7 @@ func (n *Node) withdrawIfSuperseded(own report, peers []*peer) {
 	}
 	recent, wait := 2*stableTimeouts*n.opts.Timeout, n.opts.Timeout/2
 	err := mustWithdraw(own, all, recent)
-	if errors.Is(err, errForcedInError) {
+	if errors.Is(err, errForcedInError) || (err != nil && !n.hearsQuorum(all)) {
 		wait = recent + 2*n.opts.Timeout // how long the last report of an unreachable node may still be used
 	}
 	switch {
@@ -175,6 +186,17 @@ func (n *Node) withdrawIfSuperseded(own report, peers []*peer) {
 		}
 	}
 	n.fail(err)
+}
+
+// hearsQuorum reports whether this node and the reporting voters of its generation are a quorum.
+func (n *Node) hearsQuorum(reports []report) bool {
+	voters, heard := n.voters(), 1
+	for _, r := range reports {
+		if n.sameGeneration(r) && slices.Contains(voters, r.Machine) {
+			heard++
+		}
+	}
+	return heard > len(voters)/2
 }
 
 // splitReportAfter is how long, in multiples of Options.Timeout, two generations may coexist before that is
@@ -254,11 +276,24 @@ func (n *Node) recordUpToDate() { n.recordTime(upToDateKey, &n.current, upToDate
 // recordService periodically persists that this node's cluster is serving stably, as long as a peer is
 // unreachable and so might be forced.
 func (n *Node) recordService(peers []*peer) {
-	if ago := n.service.ago(time.Now()); ago == 0 || ago > n.opts.Timeout {
+	ago := n.service.ago(time.Now())
+	if ago == 0 || ago > n.opts.Timeout {
 		return
 	}
 	if slices.ContainsFunc(peers, func(o *peer) bool { _, answers := o.lastReport(); return !answers || n.isSplit(o) }) {
+		n.service.withoutPeer = n.wallClock().Add(-ago)
 		n.recordTime(servedKey, &n.served, stableTimeouts*n.opts.Timeout)
+	}
+}
+
+// recordLastService persists the service since the last periodic record, when the node stops.
+func (n *Node) recordLastService() {
+	at := n.service.withoutPeer
+	if at.IsZero() {
+		return
+	}
+	if stored, err := n.log.readTime(servedKey); err != nil || at.After(stored) {
+		n.writeTime(servedKey, at)
 	}
 }
 
@@ -269,13 +304,15 @@ func (n *Node) recordTime(key string, last *atomic.Int64, every time.Duration) {
 		return
 	}
 	at := n.wallClock()
-	n.wg.Go(func() { // the disk may hang
-		var b kv.Batch
-		putTime(&b, key, at)
-		if err := n.log.db.Apply(&b, true); err != nil {
-			n.opts.Logger.Debug("cannot record timestamp", "note", key, "err", err)
-		}
-	})
+	n.wg.Go(func() { n.writeTime(key, at) }) // the disk may hang
+}
+
+func (n *Node) writeTime(key string, at time.Time) {
+	var b kv.Batch
+	putTime(&b, key, at)
+	if err := n.log.db.Apply(&b, true); err != nil {
+		n.opts.Logger.Debug("cannot record timestamp", "note", key, "err", err)
+	}
 }
 
 func putTime(b *kv.Batch, key string, at time.Time) {

@@ -19,6 +19,7 @@ const fastPollInterval = 10 * time.Millisecond
 
 // watch polls the other nodes and acts on their reports until the Node is closed.
 func (n *Node) watch() {
+	defer n.recordLastService()
 	for {
 		peers := n.allPeers()
 		for _, o := range peers {

@@ -313,6 +313,7 @@ func (n *Node) answer(request report) report {
 	}
 	if request.Complete > 0 {
 		n.service.record(time.Now(), n.opts.Timeout)
+		n.service.adopt(time.Now(), request.Served)
 		if !n.grant.isBlank() && n.raft.LastIndex() >= request.Complete {
 			n.recordUpToDate()
 		}
