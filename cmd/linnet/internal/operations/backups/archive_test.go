@@ -111,6 +111,32 @@ payloads: [{filters: [a], schema_file: ROOT/etc/a.proto}]
 	}
 }
 
+func TestRestoreKeepsTheRememberKeyOutOfTheData(t *testing.T) {
+	t.Parallel()
+	secrets := t.TempDir()
+	writeFiles(t, secrets, map[string]string{"the-key": "a key that still exists"})
+	existing := filepath.ToSlash(filepath.Join(secrets, "the-key"))
+	for setting, want := range map[string]string{
+		"remember_key: a-secret-of-some-length": "",
+		"remember_key_file: ROOT/etc/the-key":   "",
+		"remember_key_file: ROOT/run/the-key":   "",
+		"remember_key_file: " + existing:        "a key that still exists",
+	} {
+		archive, data := archiveOf(t, noStore+"access:\n  "+setting+"\n", nil), t.TempDir()
+		report, err := Restore(bytes.NewReader(archive), RestoreOptions{DataDir: data})
+		must(t, err, filepath.WalkDir(data, func(path string, _ os.DirEntry, err error) error {
+			if strings.HasSuffix(path, "-key") || strings.HasSuffix(path, ".original") {
+				t.Errorf("%s: %s was created", setting, path)
+			}
+			return err
+		}))
+		got, err := loadConfig(t, filepath.Join(data, datadir.ConfigDir, "linnet.yaml")).Access.RememberKey.Reveal()
+		if err != nil || got != want || strings.Contains(report, "no longer remembered") != (want == "") {
+			t.Errorf("%s: the key is %q, %v; report:\n%s", setting, got, err, report)
+		}
+	}
+}
+
 func TestRestoreKeepsTheTenantsOfAccounts(t *testing.T) {
 	t.Parallel()
 	entry := func(id, tenantID string) string {

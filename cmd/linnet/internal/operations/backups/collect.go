@@ -38,7 +38,7 @@ func collect(cfg *config.Config) (*collection, error) {
 		Imported: cfg.Imported != nil, Paths: map[string]string{},
 		Secrets: slices.DeleteFunc(cfg.SecretKeys(), func(key string) bool { return strings.HasPrefix(rememberKeySetting, key) }),
 		Omitted: []string{
-			"TLS session ticket keys and access.remember_key, which are generated again",
+			"TLS session ticket keys, which are generated again, and access.remember_key",
 			"logs, other backups, and the output of file bridges",
 			"files that the configuration does not name, such as ca.key in a CA's directory",
 		},

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -122,6 +123,7 @@ func (a *archiveRestoration) stageConfig() error {
 	if err := a.openConfigDir(); err != nil {
 		return err
 	}
+	a.separateRememberKey(cfg)
 	a.movedPairs = a.findMovedPairs(cfg)
 	if err := cfg.Paths(a.relocate); err != nil {
 		return err
@@ -149,6 +151,37 @@ func (a *archiveRestoration) stageConfig() error {
 	return err
 }
 
+var rememberKeyLine = regexp.MustCompile(`(?m)^([ \t]*)(remember_key_file:)`)
+
+// separateRememberKey keeps the key from moving into the data directory, since whoever has both can guess passwords
+// quickly. The original file is used if it still exists. Otherwise the cache is turned off.
+func (a *archiveRestoration) separateRememberKey(cfg *config.Config) {
+	entry := a.Paths[rememberKeySetting]
+	if a.config != a.data || !strings.HasPrefix(entry, configArea) {
+		return
+	}
+	delete(a.files, entry)
+	delete(a.Paths, rememberKeySetting)
+	original := pathsOf(cfg)[rememberKeySetting]
+	_, isInData := under(a.data.dir, original)
+	if info, err := os.Stat(original); err == nil && info.Mode().IsRegular() && filepath.IsAbs(original) && !isInData {
+		return
+	}
+	cfg.Access.RememberKey = config.Secret{}
+	if text, ok := a.files[a.ConfigFile]; ok {
+		a.files[a.ConfigFile] = rememberKeyLine.ReplaceAll(text, []byte("$1#$2"))
+	}
+	a.reportf("Warning: passwords are no longer remembered across restarts, because their key must not be in the data directory; "+
+		`create one elsewhere with "openssl rand -hex 32", and set %s.`, rememberKeySetting)
+}
+
+// pathsOf returns the paths in a configuration, by setting.
+func pathsOf(cfg *config.Config) map[string]string {
+	paths := map[string]string{}
+	_ = cfg.Paths(func(key, path string) (string, error) { paths[key] = path; return path, nil }) // they are unchanged
+	return paths
+}
+
 // render returns the text of the configuration file, with the operator's comments if possible.
 func (a *archiveRestoration) render(cfg *config.Config) []byte {
 	if original, ok := a.files[a.ConfigFile]; ok {
@@ -174,8 +207,7 @@ func (a *archiveRestoration) hasOriginal(key, path string) bool {
 // findMovedPairs returns the settings of the certificates and private keys that cannot both stay in place. If only one stayed,
 // its next renewal would no longer match the other.
 func (a *archiveRestoration) findMovedPairs(cfg *config.Config) map[string]bool {
-	paths, moved := map[string]string{}, map[string]bool{}
-	_ = cfg.Paths(func(key, path string) (string, error) { paths[key] = path; return path, nil }) // they are unchanged
+	paths, moved := pathsOf(cfg), map[string]bool{}
 	stays := func(key string) bool {
 		d, name, err := a.locate(a.Paths[key])
 		return err == nil && a.hasOriginal(key, paths[key]) && (strings.HasPrefix(a.Paths[key], externalArea) || filepath.Join(d.dir, name) == paths[key])
