@@ -1,13 +1,17 @@
 package serve
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/logfile"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
@@ -89,11 +93,25 @@ func (p *process) openLogs(cfg *config.Config) (*logs, error) {
 	return l, err
 }
 
-// awaitLogs waits until the queued lines are written. Signals are no longer handled, so another one ends the process.
-func (p *process) awaitLogs() {
+// logStallTimeout is how long an exit waits for an output that accepts nothing.
+const logStallTimeout = 15 * time.Second
+
+// awaitLogs waits until the queued lines are written or their output has stalled, and returns the process's result. The
+// store is already closed. Signals are no longer handled, so another one ends the process.
+func (p *process) awaitLogs(result error) error {
+	var flushes sync.WaitGroup
+	var stderrStalled atomic.Bool
 	for _, q := range p.logQueues {
-		if idle := q.Idle(); idle != nil {
-			<-idle
-		}
+		flushes.Go(func() {
+			err := q.FlushUnlessStalled(logStallTimeout)
+			if _, isFile := q.Out.(*logfile.File); err != nil && !isFile {
+				stderrStalled.Store(true)
+			}
+		})
 	}
+	flushes.Wait()
+	if result != nil && stderrStalled.Load() { // printing the error would block too
+		return errors.Join(result, cli.ExitCode(cli.Streams{Err: io.Discard}.Report(result)))
+	}
+	return result
 }

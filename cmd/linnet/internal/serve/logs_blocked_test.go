@@ -17,7 +17,7 @@ type blockedOutput chan string
 
 func (o blockedOutput) Write(b []byte) (int, error) { o <- string(b); return len(b), nil }
 
-func TestBlockedLogIsWrittenBeforeTheExit(t *testing.T) {
+func TestSlowLogIsWrittenBeforeTheExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := make(blockedOutput)
 		p := &process{std: cli.Streams{Err: w}}
@@ -26,17 +26,42 @@ func TestBlockedLogIsWrittenBeforeTheExit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			log.Info("stopped", "instance", instance)
+			for range 10 {
+				log.Info("stopped", "instance", instance, "padding", strings.Repeat("x", 3000))
+			}
 			log.Close()
 		}
 		var exit sync.WaitGroup
 		defer exit.Wait()
-		exit.Go(func() { p.awaitLogs(); close(w) })
-		<-time.After(time.Hour)
-		if text := <-w + <-w + <-w; strings.Count(text, "stopped") != 2 {
-			t.Errorf("the log is %q", text)
+		exit.Go(func() { p.awaitLogs(nil); close(w) })
+		lines := 0
+		for range w {
+			lines++
+			<-time.After(5 * time.Second)
+		}
+		if lines != 20 {
+			t.Errorf("the log has %d lines", lines)
 		}
 	})
+}
+
+func TestBlockedLogDoesNotPreventTheExit(t *testing.T) {
+	for want, result := range []error{cli.ExitOK: nil, cli.ExitFailed: io.EOF} {
+		synctest.Test(t, func(t *testing.T) {
+			w := make(blockedOutput)
+			p := &process{std: cli.Streams{Err: w}}
+			log, err := p.openLogs(config.Default())
+			if err != nil {
+				t.Fatal(err)
+			}
+			log.Info("stopped")
+			began := time.Now()
+			if got := p.std.Report(p.awaitLogs(result)); got != want || time.Since(began) != 15*time.Second {
+				t.Errorf("exit code %d after %v, want %d", got, time.Since(began), want)
+			}
+			<-w
+		})
+	}
 }
 
 func TestFailedAuditRecordIsLogged(t *testing.T) {

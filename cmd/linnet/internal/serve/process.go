@@ -115,7 +115,7 @@ func Run(ctx context.Context, load func() (*config.Config, error), std cli.Strea
 	}
 	// Go would end the process when the reader of its log exits; see the documentation of os/signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	defer p.awaitLogs()
+	defer func() { err = p.awaitLogs(err) }()
 	defer func() { err = errors.Join(err, p.leaveCluster(), p.closeSockets()) }()
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(p.signals)

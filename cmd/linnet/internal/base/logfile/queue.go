@@ -21,6 +21,7 @@ type Queue struct {
 	meter   slowness.Meter
 	dropped atomic.Int64
 	failing atomic.Bool
+	writes  atomic.Int64 // that have returned
 
 	mu          sync.Mutex
 	lines       [][]byte
@@ -89,6 +90,7 @@ func (q *Queue) drain() {
 		case batch != nil:
 			began := time.Now()
 			n, err := q.Out.Write(batch)
+			q.writes.Add(1)
 			q.failing.Store(err != nil && n < len(batch))
 			q.dropped.Add(int64(bytes.Count(batch[n:], []byte("\n"))))
 			q.recordWrite(time.Since(began))
@@ -148,6 +150,18 @@ func (q *Queue) Flush(timeout time.Duration) error {
 		return nil
 	case <-time.After(timeout):
 		return ErrBlocked
+	}
+}
+
+// FlushUnlessStalled waits until the queue is empty, however slow the output is. It returns ErrBlocked after an interval
+// in which the output has accepted nothing.
+func (q *Queue) FlushUnlessStalled(interval time.Duration) error {
+	for {
+		before := q.writes.Load()
+		err := q.Flush(interval)
+		if err == nil || q.writes.Load() == before {
+			return err
+		}
 	}
 }
 
