@@ -149,7 +149,7 @@ func (r *livenessRow) program(t *testing.T) string {
 const (
 	roundPause    = 4 * time.Second
 	pausedFlood   = 20       // the most writes in a round of floods that the broker has slowed down
-	memoryLimitMB = 200      // for each store of a process; the engine's buffers and their garbage need about half
+	memoryLimitMB = 200      // for each process
 	pendingLimit  = 17 << 20 // half of the budget of 32 MiB, and a message for each publisher
 )
 
@@ -223,14 +223,10 @@ func (s *liveSite) hold(alarm string) string {
 	s.checkTime("isolation", usual, 1500*time.Millisecond)
 	s.check("truth", unreported)
 	s.checkTime("truth", raised, 2*time.Minute)
-	stores := 1
-	if s.on != standalone {
-		stores = 2 // the Raft log and the replica
-	}
 	if pending > pendingLimit {
 		s.t.Errorf("bounds: %d bytes wait for the store", pending)
 	}
-	if memory > stores*memoryLimitMB {
+	if memory > memoryLimitMB {
 		s.t.Errorf("bounds: %d MB of memory", memory)
 	}
 	return fmt.Sprintf("bystanders %.2f s, %d MB, alarm after %.0f s", usual.Seconds(), memory, raised.Seconds())
