@@ -484,7 +484,7 @@ func TestASlowStoreSlowsPublishersDown(t *testing.T) {
 			}
 		}()
 		synctest.Wait()
-		if pending := sc.Options().Store.Pending(); pending < 60<<20 || pending > 68<<20 {
+		if pending := sc.Options().Store.Pending(); pending < 30<<20 || pending > 34<<20 { // each byte counts twice
 			t.Errorf("%d bytes wait for the store", pending)
 		}
 		resume()

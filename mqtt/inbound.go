@@ -33,6 +33,8 @@ type inbound struct {
 	// reserved is the number of bytes that the large packet being handled has charged against the memory
 	// budget.
 	reserved int64
+	// finishLarge is set if that packet has already waited for the store; see pauseBeforeLarge.
+	finishLarge func()
 
 	chargedTenant *Tenant // whom reserved is charged to; a CONNECT changes the tenant of the client
 	// changingSubscriptions reports whether publishers are waiting for this reader's SUBSCRIBE or
@@ -315,6 +317,9 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	if in.wrote { // a link's messages can bypass the check in handlePackets
 		in.pauseAfterWrite(0)
 	}
+	if in.fedBacklog {
+		in.fedBacklog, in.resumeAt = false, max(in.resumeAt, in.server.clock.After(slowReading))
+	}
 	in.queueAcks()
 	in.sendAllBatches()
 	c.received.add(&in.traffic, in.now)
@@ -359,11 +364,14 @@ func (in *inbound) runReadHooks(set *hookSet, publishes, bytes int) {
 	}
 }
 
-// throttle delays the next read if memory is tight or a hook has requested a pause.
+// throttle delays the next read if memory is overloaded or a pause was requested.
 func (in *inbound) throttle() {
-	if in.resumeAt != 0 || in.server.memory.tight.Load() {
+	overloaded := in.server.memory.overloaded.Load()
+	if in.resumeAt != 0 || overloaded {
 		in.leaveLoop()
-		in.server.memory.throttle(in.client.tenant())
+		if overloaded {
+			in.server.memory.throttle(in.client.tenant())
+		}
 		in.awaitPause()
 	}
 }

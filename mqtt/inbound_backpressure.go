@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/packets"
@@ -35,6 +36,8 @@ const (
 
 	// commitOverhead is the memory that a pending transaction holds besides its encoding.
 	commitOverhead = 1 << 10
+	// heapGrowth is the memory that a live byte costs with the default GOGC; see https://go.dev/doc/gc-guide#GOGC.
+	heapGrowth = 2
 )
 
 // lightWriter is in bytes, including commitOverhead.
@@ -49,6 +52,7 @@ func (s *Server) storeLoad() storeLoad {
 	if pending == 0 {
 		return storeKeepsUp
 	}
+	pending = heapGrowth * (pending + s.memory.pausedInput.Load())
 	if counter, ok := store.(hookext.PendingCounter); ok {
 		pending += commitOverhead * counter.PendingTransactions()
 	}
@@ -90,6 +94,11 @@ func (in *inbound) pauseAfterWrite(size int) {
 	if load == storeKeepsUp || (load == storeBehind && in.chargeLightWrite(size)) {
 		return
 	}
+	if size > buffer.Large {
+		held := int64(cap(in.buf))
+		in.server.memory.pausedInput.Add(held)
+		defer in.server.memory.pausedInput.Add(-held)
+	}
 	in.pauseUntil(in.server.pendingDone())
 }
 
@@ -110,6 +119,8 @@ func (in *inbound) mustPauseBefore(pk *packets.Publish) bool {
 	switch {
 	case in.handle == nil: // an injector has no connection to pause
 		return false
+	case in.finishLarge != nil: // it has waited already
+		return false
 	case s.storeLoad() == storeSaturated:
 		return in.expectsWrite(pk)
 	}
@@ -118,17 +129,31 @@ func (in *inbound) mustPauseBefore(pk *packets.Publish) bool {
 
 // publishAfterPause handles a PUBLISH after the pending writes, and after the paused messages on its topic.
 func (in *inbound) publishAfterPause(pk *packets.Publish, frame []byte) error {
+	leave := in.awaitStoreAndTopic(pk.Topic)
+	if leave == nil {
+		in.server.stats.drop(DropThrottled, in.session())
+		return nil
+	}
+	defer leave()
+	return in.publishNow(pk, frame)
+}
+
+// pauseIfSaturated returns false if the connection is stopped during the pause.
+func (in *inbound) pauseIfSaturated() bool {
+	return in.server.storeLoad() != storeSaturated || in.pauseUntil(in.server.pendingDone())
+}
+
+// awaitStoreAndTopic returns the function that lets the topic's next message continue, or nil if the connection is stopped.
+func (in *inbound) awaitStoreAndTopic(topic string) func() {
 	s := in.server
-	previous, leave := s.pausedTopics.join(in.client.ns.FullTopic(pk.Topic))
-	continues := s.storeLoad() != storeSaturated || in.pauseUntil(s.pendingDone())
+	previous, leave := s.pausedTopics.join(in.client.ns.FullTopic(topic))
+	continues := in.pauseIfSaturated()
 	if continues && previous != nil {
 		continues = in.pauseUntil(previous)
 	}
 	if continues {
-		defer leave()
-		return in.publishNow(pk, frame)
+		return leave
 	}
-	s.stats.drop(DropThrottled, in.session())
 	passesOn := previous != nil && s.spawn(func() {
 		<-previous
 		leave()

@@ -3,6 +3,7 @@ package mqtt_test
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,6 +125,42 @@ func TestReconnectKeepsTheInputOfAPausedConnection(t *testing.T) {
 		sc.connectClean("gateway").Ping()
 		if got := string(watcher.Message().Payload); got != "on" {
 			sc.t.Errorf("got %q", got)
+		}
+	})
+}
+
+// Large messages stay in the network while the store is saturated, and then arrive in order. A sender that stops in the
+// middle of one delays the others only briefly.
+func TestStoppedDiskLeavesLargeMessagesUnread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const budget, cameras, size = 8 << 20, 40, 400_000
+		sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget})
+		synctest.Wait()
+		resume := sync.OnceFunc(sc.stop())
+		defer resume()
+		var wg sync.WaitGroup
+		var read atomic.Int64
+		for i := range cameras {
+			c := sc.connectClean(fmt.Sprint("camera", i))
+			frame := encode(t, packets.V311, &packets.Publish{Topic: "picture", Payload: make([]byte, size+i), Retain: true})
+			if i == cameras/2 {
+				frame = frame[:100]
+			}
+			wg.Go(func() { c.Write(frame); read.Add(int64(len(frame))) })
+			advance(100 * time.Millisecond)
+		}
+		// A message is in its read buffer and in the store's batch, and the heap grows to twice its live size.
+		if cost := 4 * (read.Load() - size); cost > budget/2 {
+			t.Errorf("the messages that were read cost %d bytes", cost)
+		}
+		viewer := sc.connectClean("viewer")
+		viewer.Publish("unstored", string(make([]byte, size)), 1, false)
+		resume()
+		wg.Wait()
+		advance(time.Second)
+		viewer.Subscribe("picture", 0)
+		if got := len(viewer.Message().Payload) - size; got != cameras-1 {
+			t.Errorf("the picture of camera %d is retained", got)
 		}
 	})
 }

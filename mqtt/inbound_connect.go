@@ -172,7 +172,7 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		return protocolErrorf(packets.ErrQoSNotSupported, "Will QoS %d exceeds the maximum of %d", pk.Will.QoS, maximumQoS)
 	case pk.WillFlag && pk.Will.Retain && capabilities.RetainAvailable == Unavailable: // [MQTT-3.2.2-13]
 		return protocolErrorf(packets.ErrRetainNotSupported, "the Will is retained, but retained messages are disabled")
-	case c.server.memory.tightForAll():
+	case c.server.memory.overloadedForAll():
 		return errLowMemory
 	}
 	if pk.WillFlag {

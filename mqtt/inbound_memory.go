@@ -5,12 +5,13 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// reservePartial charges the received part of an incomplete large packet against the memory budget, and
+// handlePartial charges the received part of an incomplete large packet against the memory budget, and
 // rejects the packet if memory is short.
-func (in *inbound) reservePartial(size int) error {
+func (in *inbound) handlePartial(first byte, body []byte, size int) error {
 	if size <= buffer.Large {
 		return nil
 	}
+	in.pauseBeforeLarge(first, body)
 	in.releaseMemory()
 	if !in.reserve(cap(in.buf)) || in.server.memory.tightFor(in.chargedTenant) && !in.client.resendsAll() {
 		return protocolErrorf(packets.ErrQuotaExceeded, "not enough server memory for a packet of %d bytes", size)
@@ -29,6 +30,10 @@ func (in *inbound) handleLarge(first byte, body, frame []byte) error {
 	}
 	err := in.handle(in, first, body, frame)
 	in.releaseMemory()
+	if in.finishLarge != nil {
+		in.finishLarge()
+		in.finishLarge = nil
+	}
 	return err
 }
 

@@ -38,7 +38,7 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 			return used, errPacketSize(n+size, in.maximumPacketSize)
 		}
 		if used+n+size > len(b) {
-			return used, in.reservePartial(n + size)
+			return used, in.handlePartial(first, b[used+n:], n+size)
 		}
 		frame := b[used : used+n+size]
 		used += n + size

@@ -13,6 +13,8 @@ type pausedTopics struct {
 
 	mu   sync.Mutex
 	last map[string]chan struct{} // closed when the topic's newest paused message has been handled
+
+	permits chan struct{} // see largePermits
 }
 
 func (p *pausedTopics) has(topic string) bool {

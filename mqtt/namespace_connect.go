@@ -67,7 +67,7 @@ func (c *Client) assignNamespace() error {
 		if err := c.server.checkClientLimit(c.clientID); err != nil {
 			return err
 		}
-		if c.server.memory.tightFor(c.tenant()) {
+		if c.server.memory.overloadedFor(c.tenant()) {
 			return errLowMemory
 		}
 	}

@@ -145,17 +145,10 @@ func TestMemoryBudget(t *testing.T) {
 	t.Parallel()
 	overVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			s := mqtttest.NewServerWith(t, &mqtt.Options{
-				MemoryBudget: 1 << 20, SysTopicResendInterval: -1,
-				Capabilities: mqtt.Capabilities{MaximumSessionExpiryInterval: 60},
-			})
-			c := mqtttest.Dial(t, s, durableConnect(v, "c"))
-			c.Subscribe("t", 1)
-			c.Close()
-			synctest.Wait()
+			s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 1 << 20, SysTopicResendInterval: -1})
 			here := mqtttest.Dial(t, s, cleanConnect(v, "here")) // each member has its own memory
 			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-			publish(t, s, "t", string(make([]byte, 15*64<<10)), 1, false) // an empty queue accepts any size
+			s.CountMemory(15 * 64 << 10)
 			advance(time.Second)
 			refused := mqtttest.DialRefused(t, s, cleanConnect(v, "new"))
 			if got := refused.Connack.Code; v == packets.V5 && got != packets.ErrQuotaExceeded || v != packets.V5 && got != packets.ErrServerUnavailable {
@@ -169,7 +162,8 @@ func TestMemoryBudget(t *testing.T) {
 			}
 			here.Write(large[:1000])
 			expectFault(t, here, v, packets.ErrQuotaExceeded)
-			advance(61 * time.Second) // the session expires
+			s.CountMemory(-15 * 64 << 10)
+			advance(time.Second)
 			mqtttest.Dial(t, s, cleanConnect(v, "new")).Ping()
 		})
 	})

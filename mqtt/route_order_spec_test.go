@@ -235,13 +235,14 @@ func TestNewMessageStaysBehindOneThatMemoryHeldUp(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{
 			MemoryBudget: 1 << 20, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumInflight: 2},
 		})
-		c, hog := mqtttest.Dial(t, s, cleanConnect(v, "c")), mqtttest.Dial(t, s, cleanConnect(v, "hog"))
+		c, hog := mqtttest.Dial(t, s, durableConnect(v, "c")), mqtttest.Dial(t, s, cleanConnect(v, "hog"))
 		c.Subscribe("t", 1)
 		hog.Subscribe("hog", 1)
-		for _, payload := range []string{"first", "second", "third"} {
+		large := string(make([]byte, 64<<10)) // a smaller window may always grow
+		for _, payload := range []string{"first", large, "third"} {
 			publishAcross(t, s, "t", payload)
 		}
-		first, second := expectPublish(t, c, "first"), expectPublish(t, c, "second")
+		first, second := expectPublish(t, c, "first"), expectPublish(t, c, large)
 		for range 3 { // two are in flight, one waits
 			publishAcross(t, s, "hog", string(make([]byte, 1<<20)))
 		}

@@ -5,7 +5,7 @@ import "github.com/linnetmq/linnet/packets"
 // Crowded returns an error if the server is rejecting new clients for lack of capacity, with the Reason Code
 // that they get. Otherwise it returns nil, even if the tenants that use the most memory are rejected.
 func (s *Server) Crowded() error {
-	if s.memory.tightFor(nil) {
+	if s.memory.overloadedFor(nil) {
 		return errLowMemory
 	}
 	if limit, full := s.atClientLimit(); full {

@@ -13,8 +13,10 @@ import (
 type memoryBudget struct {
 	server *Server
 
-	tight      atomic.Bool // Options.MemoryBudget is nearly exhausted
-	exhausted  atomic.Bool // it is exhausted for somebody, whose queues and buffers may not grow
+	short      atomic.Bool // Options.MemoryBudget is nearly exhausted: publishers that add to backlogs are throttled
+	tight      atomic.Bool // even without the discount: large packets and new long-lived memory are refused
+	overloaded atomic.Bool // even without any backlog: new connections are refused, and readers are throttled
+	exhausted  atomic.Bool // the budget is exhausted for somebody, whose queues and buffers are limited
 	warnedFull atomic.Bool // the warning that all queues together are full has been logged
 
 	// These are set by each check; the limits are 0 without a budget. See session_memory.go.
@@ -22,8 +24,11 @@ type memoryBudget struct {
 	bufferLimit  atomic.Int64 // the most bytes for one outbound buffer
 	inBuffers    atomic.Int64 // the bytes in all outbound buffers
 	elsewhere    atomic.Int64 // the bytes that belong to no session
+	discount     atomic.Int64 // the bytes of backlogs that do not count against other uses
 
-	// restrictions specifies whom tight and exhausted apply to; nil means everybody. See tenant_memory.go.
+	pausedInput atomic.Int64 // the large read buffers of connections that wait for their writes
+
+	// restrictions specifies whom the flags apply to; nil means everybody. See tenant_memory.go.
 	restrictions  atomic.Pointer[memoryRestrictions]
 	crowdedChecks int // consecutive checks in which the largest tenant was not the only one restricted
 }
@@ -36,7 +41,10 @@ func (mb *memoryBudget) run() {
 	defer timer.Stop()
 	for {
 		if s.current.Load().MemoryBudget == 0 {
+			mb.short.Store(false)
 			mb.tight.Store(false)
+			mb.overloaded.Store(false)
+			mb.discount.Store(0)
 			mb.exhausted.Store(false)
 			mb.largeSession.Store(0)
 			mb.bufferLimit.Store(0)
@@ -75,28 +83,40 @@ func (mb *memoryBudget) check() {
 		inBuffers, largestBuffer = inBuffers+pending, max(largestBuffer, pending)
 	}
 	elsewhere := mb.longLived() + s.delayed.Memory() + s.histories.Memory()
-	held := mb.inQueues() + inBuffers + elsewhere
-	mb.inBuffers.Store(inBuffers)
-	mb.elsewhere.Store(elsewhere)
-	s.stats.held.Store(held)
-	held += s.stats.reading.Load()
-	tight, exhausted := held >= mb.tightAt(), held >= mb.limit()
-	if s.tenants != nil {
+	backlogs := mb.inQueues() + inBuffers
+	held := backlogs + elsewhere + s.stats.reading.Load()
+	exhausted := held >= mb.limit()
+	if s.tenants == nil {
+		mb.discount.Store(min(backlogs, mb.limit()/2))
+	} else {
 		exhausted = mb.restrictLargest(held, connections) || exhausted
 	}
+	mb.inBuffers.Store(inBuffers)
+	mb.elsewhere.Store(elsewhere)
+	s.stats.held.Store(backlogs + elsewhere)
 	mb.exhausted.Store(exhausted)
-	mb.limitLargeSessions(held, largestBuffer)
-	if tight != mb.tight.Swap(tight) {
-		if tight {
-			s.log.Warn("memory budget nearly exhausted; refusing new connections and large packets, throttling publishers",
-				"held_bytes", held, "budget_bytes", s.current.Load().MemoryBudget)
-		} else {
-			s.log.Info("memory usage back within budget", "held_bytes", held)
-		}
+	mb.limitSessions(held, largestBuffer)
+	mb.setPressure(held, backlogs)
+}
+
+// setPressure sets the flags for a nearly exhausted budget. Backlogs have their own limits, so they never lock clients out.
+func (mb *memoryBudget) setPressure(held, backlogs int64) {
+	short, overloaded := held >= mb.tightAt(), held-backlogs >= mb.tightAt()
+	wasShort, wasOverloaded := mb.short.Swap(short), mb.overloaded.Swap(overloaded)
+	mb.tight.Store(held-mb.discount.Load() >= mb.tightAt())
+	switch log := mb.server.log; {
+	case short == wasShort && overloaded == wasOverloaded:
+	case overloaded:
+		log.Warn("memory budget nearly exhausted; refusing new connections and large packets, throttling publishers",
+			"held_bytes", held, "budget_bytes", mb.limit())
+	case short:
+		log.Warn("memory budget nearly exhausted; limiting the backlogs of subscribers", "held_bytes", held, "budget_bytes", mb.limit())
+	default:
+		log.Info("memory usage back within budget", "held_bytes", held)
 	}
 }
 
-// tightAt returns the usage at which new connections and large packets are refused.
+// tightAt returns the usage at which the budget is nearly exhausted.
 func (mb *memoryBudget) tightAt() int64 { return mb.limit() / 8 * 7 }
 
 // limit returns the budget. Without one, it returns a limit that is never reached, since SetOptions can remove the budget
@@ -180,10 +200,10 @@ func (mb *memoryBudget) pendingLimit() int {
 	return mb.maximumPending()
 }
 
-// throttle delays a reader while memory is tight for its tenant or for the operators, whose queues every tenant can
+// throttle delays a reader while memory is short for its tenant or for the operators, whose queues every tenant can
 // fill. t may be nil.
 func (mb *memoryBudget) throttle(t *Tenant) {
-	if !mb.tightFor(t) && !mb.tightFor(nil) {
+	if !mb.shortFor(t) && !mb.shortFor(nil) {
 		return
 	}
 	mb.server.wait(slowReading)

@@ -86,7 +86,7 @@ func publishBeyond(t *testing.T, s *mqtttest.Server, v packets.Version, qos byte
 	pub.Close()
 }
 
-// While the memory budget is nearly spent the server reads slowly from every
+// While the memory budget is nearly spent even without backlogs, the server reads slowly from every
 // client, and no longer when it is not.
 func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 	t.Parallel()
@@ -96,9 +96,6 @@ func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 				MemoryBudget: 1 << 20, SysTopicResendInterval: -1,
 				Capabilities: mqtt.Capabilities{MaximumSessionExpiryInterval: 3600},
 			})
-			c := mqtttest.Dial(t, s, durableConnect(v, "c"))
-			c.Subscribe("t", 1)
-			c.Disconnect(packets.CodeSuccess)
 			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
 			tenPings := func() time.Duration {
 				begin := time.Now()
@@ -110,12 +107,13 @@ func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 			if took := tenPings(); took > 0 {
 				t.Errorf("with nothing held ten answers take %v", took)
 			}
-			publish(t, s, "t", string(make([]byte, 29*32<<10)), 1, false) // 29/32 of the budget
+			s.CountMemory(29 * 32 << 10) // 29/32 of the budget
 			advance(time.Second)
 			if took := tenPings(); took < 80*time.Millisecond || took > time.Second {
 				t.Errorf("with little memory left ten answers take %v", took)
 			}
-			advance(2 * time.Hour) // the session expires
+			s.CountMemory(-29 * 32 << 10)
+			advance(time.Second)
 			pub.Ping()
 			if took := tenPings(); took > 0 {
 				t.Errorf("with memory again ten answers take %v", took)
@@ -149,7 +147,11 @@ func TestQueuesStayWhileMemoryIsExhausted(t *testing.T) {
 				publish(t, s, "t", "x", 1, false)
 				hog.Close()
 				advance(time.Second)
-				expectMessages(t, dial(t, s, packets.V5, "c"), "1", "2", "3", "4", "5", "6", "7", "8", "9", "x")
+				want := []string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "x"}
+				if !inStore { // a stored queue needs no memory
+					want = want[1:]
+				}
+				expectMessages(t, dial(t, s, packets.V5, "c"), want...)
 			})
 		})
 	}

@@ -98,13 +98,13 @@ type Options struct {
 	// disconnected with 0x97. Retained messages beyond three quarters of the budget are rejected: MQTT 5.0
 	// publishers at QoS 1 and 2 get 0x97, and messages from others are delivered but not retained.
 	//
-	// At 13/16 of the budget, a session that holds at least 1/32 of it (half, with tenants) gets no more memory: a
-	// stored queue continues in the store, and any other queue is full.
+	// At 7/8 of the budget, publishers that add to a backlog in memory are throttled. At the budget, a stored queue
+	// continues in the store, and any other queue is full. Sessions that hold little share another eighth, and each
+	// connected one may always have 64 KiB queued and 64 KiB in flight.
 	//
-	// At 7/8 of the budget, new connections and large packets are rejected and readers are throttled. At the
-	// budget, no queue grows (its policy applies), each session has one message in flight at a time, and QoS
-	// 0 messages are dropped for connections with 64 KiB pending. With tenants, this applies first to those that
-	// use the most.
+	// New connections are rejected only if 7/8 of the budget is used without the backlogs. For large packets and retained
+	// messages, backlogs of up to half of the budget do not count. With tenants they do, and the limits apply first
+	// to the tenants that use the most.
 	MemoryBudget int64
 
 	// ResponseInformation is sent to MQTT 5.0 clients that request it, as the basis for their response

@@ -24,18 +24,11 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 	if s.backlog == nil {
 		limits = s.withMemoryRoom(limits)
 	}
-	if s.outOfMemory() {
-		limits.bytes = min(limits.bytes, s.queuedBytes())
-	}
 	if s.server.current.Load().Capabilities.MaximumQueuedMessages > 0 && (s.server.memory.queuesFull() || s.tenant().exceedsQueueShare()) {
 		limits.messages = min(limits.messages, max(1, s.queued()))
 	}
 	return limits
 }
-
-// servesManyClients reports whether the session is the queue of a peer or a consumer group, which may use all of the
-// memory budget.
-func (s *session) servesManyClients() bool { return s.peer != nil || s.groupQueue() != nil }
 
 // withTenantQuota applies the quota of the session's tenant, if it has one. A move adds nothing to its usage.
 func (s *session) withTenantQuota(limits queueLimits, moves bool) queueLimits {
@@ -45,7 +38,7 @@ func (s *session) withTenantQuota(limits queueLimits, moves bool) queueLimits {
 	return limits
 }
 
-// limitsFor returns the limits for d, a delivery of pub.
+// limitsFor returns the limits for d, a delivery of pub. It also marks a publisher that must be throttled.
 func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	if pub.unlimited {
 		return noLimits
@@ -60,6 +53,9 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
 	if pub.arrived && s.backlog == nil && s.outOfMemory() {                       // the peer may have a large backlog to send
 		limits.admitted = false
+	}
+	if pub.router != nil && !pub.isMove && s.needsSlowerPublisher(d, limits) {
+		pub.router.fedBacklog = true
 	}
 	return limits
 }
@@ -161,7 +157,7 @@ const (
 )
 
 // windowHasRoom reports whether another message may be in flight. One is always allowed, so that the session
-// makes progress, and only one while the memory budget is exhausted. Beyond inflightOfAnySize messages, their
+// makes progress, even if the memory budget is exhausted. Beyond inflightOfAnySize messages, their
 // total size is limited to MaximumClientWritesPending.
 func (s *session) windowHasRoom(c *Client) bool {
 	n := s.outstanding
@@ -170,7 +166,7 @@ func (s *session) windowHasRoom(c *Client) bool {
 		return false
 	case n == 0:
 		return true
-	case n >= int(c.receiveMaximum) || s.outOfMemory():
+	case n >= int(c.receiveMaximum):
 		return false
 	case s.server.memory.largeSession.Load() > 0 && s.windowLacksMemory():
 		return false
@@ -274,7 +270,7 @@ func (s *session) limitReached() (key string, limit int64) {
 	switch {
 	case max(messages, bytes) < 1 && (s.server.memory.atMaximumQueued() || s.tenant().exceedsQueueShare()):
 		return "queues.total_maximum_messages", s.server.current.Load().Capabilities.MaximumQueuedMessages
-	case max(messages, bytes) < 1 && s.outOfMemory():
+	case max(messages, bytes) < 1 && s.backlog == nil && s.outOfMemory():
 		return "limits.memory_budget", s.server.current.Load().MemoryBudget
 	case s.tenancy != nil && s.tenancy.tenant.queueRoom() < limits.bytes-s.queuedBytes() && messages < 1:
 		return "tenants.quota.queued_bytes", s.tenancy.tenant.limits().QueuedBytes

@@ -2,6 +2,7 @@ package mqtt_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,9 +11,10 @@ import (
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
 )
 
-// A subscriber stops reading, and twice the budget arrives for it between two checks. It gets most of the budget, the
+// A subscriber stops reading, and twice the budget arrives for it between two checks. It gets the whole budget, the
 // other clients are served, and a stored queue loses nothing.
 func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 	t.Parallel()
@@ -53,7 +55,7 @@ func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 					synctest.Wait()
 				}
 				advance(time.Second)
-				if held := s.Stats().HeldBytes; held < budget*3/4 && !tt.inStore || held >= budget*7/8 {
+				if held := s.Stats().HeldBytes; (held < budget-3*size && !tt.inStore) || held > budget+3*size {
 					t.Fatalf("%d%% of the budget is held", held*100/budget)
 				}
 				other := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "other"), 1))
@@ -68,4 +70,131 @@ func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// expectServed checks logins, pings, and a burst to a healthy subscriber. Nothing may be delayed.
+func expectServed(t *testing.T, s *mqtttest.Server) {
+	t.Helper()
+	lamp, button := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "lamp"), 2)), mqtttest.Dial(t, s, cleanConnect(packets.V5, "button"))
+	defer lamp.Close()
+	defer button.Close()
+	lamp.Subscribe("lamp", 1)
+	began, burst := time.Now(), strings.Fields("a b c d e f g h")
+	for _, payload := range burst {
+		button.Publish("lamp", payload, 1, false)
+		button.Ping()
+	}
+	expectMessages(t, lamp, burst...)
+	if took := time.Since(began); took > 0 || s.Crowded() != nil {
+		t.Fatalf("the bystanders took %v; Crowded: %v", took, s.Crowded())
+	}
+}
+
+// Subscribers of all kinds stop, one after another. The others are served, memory stays within the stated bound, nothing
+// is dropped while the budget has room, and stored queues lose nothing.
+func TestStoppedSubscriberHistories(t *testing.T) {
+	t.Parallel()
+	for _, seed := range need.Seeds(t, 2, 6, 300) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { stopSubscribers(t, rand.New(rand.NewPCG(seed, 0)), seed%2 == 0) })
+		})
+	}
+}
+
+func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
+	const budget = 2 << 20
+	policy := []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest, mqtt.RejectPublish}[random.IntN(3)]
+	s := newDisk().serveIf(t, inStore, &mqtt.Options{MemoryBudget: budget, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{QueuePolicy: policy}})
+	advance(time.Second)
+	bound, stored := int64(budget*9/8), map[string]int{}
+	for i := range 12 {
+		id, isDurable, qos := fmt.Sprint("stopped", i), random.IntN(2) == 0, byte(min(1, random.IntN(5)))
+		connect := cleanConnect(packets.V5, id)
+		if isDurable {
+			connect = durableConnect(packets.V5, id)
+		}
+		connect.KeepAlive = 0
+		c := mqtttest.Dial(t, s, withReceiveMaximum(connect, []uint16{1, 1000}[random.IntN(2)]))
+		c.Subscribe(id, qos)
+		if isDurable && random.IntN(3) == 0 {
+			c.Close()
+		}
+		payload, dropped := make([]byte, []int{8 << 10, 30 << 10, 200 << 10}[random.IntN(3)]), s.Stats().MessagesDropped
+		for range budget / 2 / len(payload) {
+			synctest.Wait()
+			if err := s.Publish(id, payload, false, qos); err != nil && policy != mqtt.RejectPublish {
+				t.Fatal(err)
+			}
+			if inStore && isDurable && qos > 0 {
+				stored[id]++
+			}
+			advance(5 * time.Millisecond)
+		}
+		advance(time.Second)
+		bound += int64(128<<10 + 3*len(payload))
+		stats := s.Stats()
+		droppedEarly := qos > 0 && stats.MessagesDropped > dropped && stats.HeldBytes+int64(2*len(payload)) < budget
+		if stats.HeldBytes > bound || droppedEarly {
+			t.Fatalf("%s: %d bytes are held, and %d messages were dropped", id, stats.HeldBytes, stats.MessagesDropped-dropped)
+		}
+		expectServed(t, s)
+	}
+	for id, count := range stored {
+		receiveMessages(t, dial(t, s, packets.V5, id), count)
+	}
+}
+
+func TestQueuesOfGroupsAndMembersLeaveOthersServed(t *testing.T) {
+	t.Parallel()
+	const budget, count = 1 << 20, 40
+	fill := func(t *testing.T, s *mqtttest.Server) {
+		advance(time.Second)
+		for range count {
+			publish(t, s, "t/1", strings.Repeat("x", 50<<10), 1, false)
+		}
+		advance(time.Second)
+		expectServed(t, s)
+	}
+	withGroup(t, &mqtt.Options{MemoryBudget: budget}, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+		worker := sc.worker("worker", 100, 1)
+		fill(t, sc.Server)
+		receiveMessages(t, worker, count)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+			if name == "a" {
+				o.MemoryBudget = budget
+			}
+		}, "a", "b")
+		sub := m.durable("b", "sub")
+		sub.Subscribe("t/1", 1)
+		m.wire("a", "b").cut()
+		fill(t, m.at("a"))
+		m.wire("a", "b").mend()
+		advance(5 * time.Second)
+		receiveMessages(t, sub, count)
+	})
+}
+
+// A backlog that nearly fills the budget slows down its own publisher. Large and retained messages are still accepted.
+func TestBacklogThrottlesOnlyItsPublishers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 4 << 20, SysTopicResendInterval: -1})
+		offline(t, s, durableConnect(packets.V5, "archive"), "t", 1)
+		publish(t, s, "t", strings.Repeat("x", 4000<<10), 1, false)
+		advance(time.Second)
+		pub, began := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), time.Now()
+		for range 10 {
+			pub.Publish("t", "x", 1, false)
+		}
+		if took := time.Since(began); took < 80*time.Millisecond {
+			t.Errorf("ten messages took %v", took)
+		}
+		expectServed(t, s)
+		picture := strings.Repeat("x", 300<<10)
+		pub.Publish("camera", picture, 1, true)
+		pub.Subscribe("camera", 1)
+		expectMessages(t, pub, picture)
+	})
 }

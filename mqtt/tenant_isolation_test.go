@@ -220,7 +220,7 @@ func TestLargestTenantIsRefusedMemoryFirst(t *testing.T) {
 		t.Run(pause.String(), func(t *testing.T) {
 			withLimitedTenants(t, mqtt.Options{MemoryBudget: 8 << 20}, func(t *testing.T, sc tenantScenario) {
 				sc.stall("a", 20, 50, pause)
-				sc.wantRefused("a", "new", packets.ErrQuotaExceeded)
+				sc.login("a", "new") // backlogs lock nobody out
 				a, b := sc.Tenants().Get("a"), sc.Tenants().Get("b")
 				if used, _ := a.Resources(t.Context()); used["memory_bytes"] < 7<<20 || !a.Info().Restricted || b.Info().Restricted {
 					t.Errorf("a is charged %d bytes, and should be the only restricted tenant", used["memory_bytes"])
@@ -241,13 +241,26 @@ func TestLargestTenantIsRefusedMemoryFirst(t *testing.T) {
 	}
 }
 
+func TestLargestTenantIsRefusedConnectionsFirst(t *testing.T) {
+	withLimitedTenants(t, mqtt.Options{MemoryBudget: 8 << 20}, func(_ *testing.T, sc tenantScenario) {
+		sc.login("a", "first")
+		sc.Tenants().Get("a").CountMemory(7 << 20)
+		advance(time.Second)
+		sc.wantRefused("a", "new", packets.ErrQuotaExceeded)
+		sc.login("b", "new")
+	})
+}
+
 func TestStalledClientsOfTheLargestTenantMakeRoom(t *testing.T) {
 	withLimitedTenants(t, mqtt.Options{MemoryBudget: 8 << 20}, func(t *testing.T, sc tenantScenario) {
 		sc.stall("b", 4, 40, 0)
 		sc.stall("a", 20, 50, 0)
-		sc.wantRefused("b", "new", packets.ErrQuotaExceeded)
-		advance(2 * time.Second)
 		sc.login("b", "new")
+		before := sc.Tenants().Get("b").Info().Restricted
+		advance(2 * time.Second)
+		if after := sc.Tenants().Get("b").Info().Restricted; !before || after {
+			t.Errorf("b is restricted at first: %t, and afterward: %t", before, after)
+		}
 		if a, b := sc.usage("a").Connections, sc.usage("b").Connections; a == 0 || a == 20 || b != 5 {
 			t.Errorf("a has %d connections, and b has %d", a, b)
 		}

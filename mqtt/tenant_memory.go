@@ -21,10 +21,22 @@ type memoryRestrictions struct {
 	ceiling int64
 }
 
-// tightForAll reports whether a client can be refused before its tenant is known.
-func (mb *memoryBudget) tightForAll() bool { return mb.tight.Load() && mb.restrictions.Load() == nil }
+// overloadedForAll reports whether a client can be refused before its tenant is known.
+func (mb *memoryBudget) overloadedForAll() bool {
+	return mb.overloaded.Load() && mb.restrictions.Load() == nil
+}
 
-// tightFor reports whether a user's new connections and large packets are refused.
+// overloadedFor reports whether a user's new connections are refused.
+func (mb *memoryBudget) overloadedFor(t *Tenant) bool {
+	return mb.overloaded.Load() && mb.restrictions.Load().includes(t)
+}
+
+// shortFor reports whether publishers that add to a user's backlogs are throttled.
+func (mb *memoryBudget) shortFor(t *Tenant) bool {
+	return mb.short.Load() && mb.restrictions.Load().includes(t)
+}
+
+// tightFor reports whether a user's large packets and new long-lived memory are refused.
 func (mb *memoryBudget) tightFor(t *Tenant) bool {
 	return mb.tight.Load() && mb.restrictions.Load().includes(t)
 }
@@ -39,7 +51,7 @@ func (r *memoryRestrictions) includes(t *Tenant) bool {
 
 func (r *memoryRestrictions) exhaustedFor(t *Tenant) bool { return r == nil || r.users[t] }
 
-// outOfMemory reports whether the session's queue and window may not grow.
+// outOfMemory reports whether the budget is exhausted for the session.
 func (s *session) outOfMemory() bool { return s.server.memory.exhausted.Load() && s.isRestricted() }
 
 // isRestricted is separate so that outOfMemory is inlined.
@@ -62,7 +74,7 @@ func (mb *memoryBudget) reserve(t *Tenant, bytes, limit int64) bool {
 		t.reservedMemory.Add(bytes)
 	}
 	stats := &mb.server.stats
-	total, r := stats.held.Load()+stats.reading.Add(bytes), mb.restrictions.Load()
+	total, r := stats.held.Load()-mb.discount.Load()+stats.reading.Add(bytes), mb.restrictions.Load()
 	return total <= limit || !r.includes(t) && total <= r.ceiling
 }
 

@@ -59,8 +59,10 @@ func TestReadyWhileClientsCanConnect(t *testing.T) {
 		check("connection limit of 1 reached")
 		s.SetMaximumClients(0)
 		publish(950 << 10)
+		check("") // a backlog locks nobody out
+		s.CountMemory(950 << 10)
 		check("low on memory")
-		c.Close()
+		s.CountMemory(-950 << 10)
 		check("")
 	})
 }

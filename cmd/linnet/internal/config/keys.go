@@ -333,7 +333,7 @@ func (l *Limits) keys() Keys {
 		},
 		{
 			"memory_budget", or(Size(&l.MemoryBudget, 0, 1<<20, math.MaxInt64), &l.MemoryBudget, "none").defaulting("none"),
-			"Total memory for the queues and buffers of all clients. Near the limit, new connections are refused and publishers are throttled. At the limit, queues stop growing.",
+			"Total memory for the queues and buffers of all clients. Near the limit, publishers are throttled. At the limit, queues in memory stop growing.",
 		},
 		{"connect_timeout", Duration(&l.ConnectTimeout, 10*time.Second, time.Millisecond, time.Hour, 1), "Time allowed for a new connection to send its complete " +
 			"CONNECT packet. Time spent queued for authentication is not included."},

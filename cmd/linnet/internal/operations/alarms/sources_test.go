@@ -58,23 +58,14 @@ func TestMemoryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, MemoryBudget: 1 << 20})
 		look := Memory(s.Server)
-		for _, id := range []string{"0", "1"} { // a single session would be limited first
-			connect := mqtttest.Connect(id)
-			connect.Properties.SessionExpiryInterval = 3600
-			away := mqtttest.Dial(t, s, connect)
-			away.Subscribe(id, 1)
-			away.Close()
-		}
 		if got := look(); len(got) > 0 {
 			t.Errorf("%+v while nothing waits", got)
 		}
-		for i, size := range []int{850 << 10, 50 << 10} {
-			if err := s.Publish(fmt.Sprint(i), make([]byte, size), false, 1); err != nil {
-				t.Fatal(err)
-			}
+		for i, size := range []int64{850 << 10, 50 << 10} {
+			s.CountMemory(size)
 			<-time.After(time.Second)
 			if got := look(); len(got) != 1 || got[0].Critical != (i == 1) {
-				t.Errorf("%+v after %d messages", got, i+1)
+				t.Errorf("%+v after %d steps", got, i+1)
 			}
 		}
 		mqtttest.DialRefused(t, s, mqtttest.Connect("new")) // which is what critical means
