@@ -484,7 +484,7 @@ func TestASlowStoreSlowsPublishersDown(t *testing.T) {
 			}
 		}()
 		synctest.Wait()
-		if pending := sc.Options().Store.Pending(); pending < 30<<20 || pending > 34<<20 { // each byte counts twice
+		if pending := sc.Options().Store.Pending(); pending < 28<<20 || pending > 32<<20 { // 64 MiB with the read buffer, at twice the size
 			t.Errorf("%d bytes wait for the store", pending)
 		}
 		resume()

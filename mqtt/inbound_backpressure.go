@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/buffer"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/packets"
@@ -52,7 +51,7 @@ func (s *Server) storeLoad() storeLoad {
 	if pending == 0 {
 		return storeKeepsUp
 	}
-	pending = heapGrowth * (pending + s.memory.pausedInput.Load())
+	pending = heapGrowth * (pending + s.memory.largeInput.Load())
 	if counter, ok := store.(hookext.PendingCounter); ok {
 		pending += commitOverhead * counter.PendingTransactions()
 	}
@@ -93,11 +92,6 @@ func (in *inbound) pauseAfterWrite(size int) {
 	load := in.server.storeLoad()
 	if load == storeKeepsUp || (load == storeBehind && in.chargeLightWrite(size)) {
 		return
-	}
-	if size > buffer.Large {
-		held := int64(cap(in.buf))
-		in.server.memory.pausedInput.Add(held)
-		defer in.server.memory.pausedInput.Add(-held)
 	}
 	in.pauseUntil(in.server.pendingDone())
 }

@@ -164,3 +164,30 @@ func TestStoppedDiskLeavesLargeMessagesUnread(t *testing.T) {
 		}
 	})
 }
+
+// Large messages count before they reach the store, as when they all wait for a lock or a hook.
+func TestLargeMessagesCountOnTheirWayToAStoppedDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const budget = 32 << 20
+		slow := fnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) {
+			<-time.After(time.Second)
+			return mqtt.Allow, nil
+		})
+		sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget}, slow)
+		synctest.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer sc.stop()()
+		sc.connectClean("sensor").Send(&packets.Publish{Topic: "state", Payload: []byte("on"), Retain: true})
+		advance(2 * time.Second)
+		for i := range 30 {
+			c := sc.connectClean(fmt.Sprint("camera", i))
+			wg.Go(func() { c.Send(&packets.Publish{Topic: fmt.Sprint(i), Payload: make([]byte, 400_000), Retain: true}) })
+			synctest.Wait()
+		}
+		advance(2 * time.Second)
+		if pending := sc.Options().Store.Pending(); 2*pending > budget/2 {
+			t.Errorf("%d bytes wait for the disk", pending)
+		}
+	})
+}

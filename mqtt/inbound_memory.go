@@ -28,11 +28,17 @@ func (in *inbound) handleLarge(first byte, body, frame []byte) error {
 		return protocolErrorf(packets.ErrQuotaExceeded,
 			"not enough server memory for a packet of %d bytes, which needs up to %d bytes when decoded", len(frame), takes)
 	}
+	held := int64(cap(in.buf))
+	in.server.memory.largeInput.Add(held) // before the write, or many readers at once could find that the store has room
+	defer in.server.memory.largeInput.Add(-held)
 	err := in.handle(in, first, body, frame)
 	in.releaseMemory()
 	if in.finishLarge != nil {
 		in.finishLarge()
 		in.finishLarge = nil
+	}
+	if err == nil && in.wrote {
+		in.pauseAfterWrite(len(frame))
 	}
 	return err
 }

@@ -26,7 +26,7 @@ type memoryBudget struct {
 	elsewhere    atomic.Int64 // the bytes that belong to no session
 	discount     atomic.Int64 // the bytes of backlogs that do not count against other uses
 
-	pausedInput atomic.Int64 // the large read buffers of connections that wait for their writes
+	largeInput atomic.Int64 // the read buffers of large packets that are being handled, or wait for the store
 
 	// restrictions specifies whom the flags apply to; nil means everybody. See tenant_memory.go.
 	restrictions  atomic.Pointer[memoryRestrictions]
