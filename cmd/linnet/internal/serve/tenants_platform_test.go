@@ -227,6 +227,9 @@ func (p *platform) useEverything(round int) {
 		p.check(greedy.Publish(&packets.Publish{Topic: fmt.Sprint("in/", round, "-", i), Payload: []byte("1")}))
 	}
 	for i := range 6 { // subscribers that do not read
+		if greedy.Info().Restricted { // a new connection would free the buffer of the old one
+			break
+		}
 		if c := p.connect(fmt.Sprint(i), "everybody", platformToken("greedy", time.Hour)); !mqtttest.Expect[*packets.Connack](c).Code.Failed() {
 			c.Subscribe("video", 0)
 		}
