@@ -188,20 +188,34 @@ func (w valvedWriter) Write(b []byte) (int, error) {
 	return w.to.Write(b)
 }
 
+// socketPorts caches the ports of a process's sockets. The kernel's table is slow to read, and on a busy host, reading it
+// for each connection makes the nodes time out and reconnect faster than it can be read.
+type socketPorts struct {
+	mu     sync.Mutex
+	byName map[string]string
+}
+
 // isConnectionOf reports whether a process has the other end of a loopback connection.
-func isConnectionOf(pid int, conn net.Conn) bool {
-	port := func(a net.Addr) string { return fmt.Sprintf(":%04X", a.(*net.TCPAddr).Port) }
-	table, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
+func (p *socketPorts) isConnectionOf(pid int, conn net.Conn) bool {
+	want := fmt.Sprintf("%04X%04X", conn.RemoteAddr().(*net.TCPAddr).Port, conn.LocalAddr().(*net.TCPAddr).Port)
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-	for i, name := range files {
-		files[i], _ = os.Readlink(name)
-	}
-	for line := range strings.Lines(string(table)) {
-		f := strings.Fields(line)
-		hasPorts := strings.HasSuffix(f[1], port(conn.RemoteAddr())) && strings.HasSuffix(f[2], port(conn.LocalAddr()))
-		if hasPorts && slices.Contains(files, "socket:["+f[9]+"]") {
-			return true
+	return slices.ContainsFunc(files, func(file string) bool {
+		name, _ := os.Readlink(file)
+		return strings.HasPrefix(name, "socket:") && p.portsOf(name) == want
+	})
+}
+
+func (p *socketPorts) portsOf(name string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, known := p.byName[name]; !known { // a socket that has not connected yet is looked up again
+		table, _ := os.ReadFile("/proc/net/tcp")
+		for line := range strings.Lines(string(table)) {
+			f := strings.Fields(line)
+			_, local, _ := strings.Cut(f[1], ":")
+			_, remote, _ := strings.Cut(f[2], ":")
+			p.byName["socket:["+f[9]+"]"] = local + remote
 		}
 	}
-	return false
+	return p.byName[name]
 }

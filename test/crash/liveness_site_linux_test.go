@@ -122,6 +122,7 @@ func (s *liveSite) roles() (all []string) {
 	}
 	addresses := []string{testport.Address(s.t), testport.Address(s.t), testport.Address(s.t)}
 	list, _ := json.Marshal(addresses)
+	ports := &socketPorts{byName: map[string]string{}}
 	for _, address := range addresses {
 		listen := address
 		if s.on == onEdge {
@@ -129,7 +130,7 @@ func (s *liveSite) roles() (all []string) {
 			l, err := net.Listen("tcp", address)
 			s.must(err)
 			s.t.Cleanup(func() { l.Close() })
-			isOfEdge := func(conn net.Conn) bool { return isConnectionOf(s.faulty.Load().pid, conn) }
+			isOfEdge := func(conn net.Conn) bool { return ports.isConnectionOf(s.faulty.Load().pid, conn) }
 			s.wg.Go(func() { relayConnections(&s.wg, l, listen, &s.valve, isOfEdge) })
 		}
 		all = append(all, fmt.Sprintf("cluster: {address: %q, listen: %q, machines: %s}", address, listen, list))
