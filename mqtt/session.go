@@ -26,6 +26,7 @@ import (
 //	session_window_limit.go   its size, for a client without a Receive Maximum
 //	session_acks.go           acknowledgements from the client
 //	session_qos2.go           QoS 2 messages from the client
+//	session_leave.go          how a delivery leaves the session
 //	session_end.go            ending a session
 
 // session is the state of a client that may survive its Network Connection. A
@@ -174,47 +175,6 @@ var errHookPanic = errors.New("a hook panicked")
 
 // durable reports whether the session outlives its connection.
 func (s *session) durable() bool { return s.expiry.Load() > 0 }
-
-// discardLocked drops a delivery that was taken from the queue.
-func (s *session) discardLocked(d delivery, reason DropReason) {
-	s.countQueued(-1, d)
-	s.discardUncounted(d, reason)
-}
-
-// discardUncounted drops a delivery that is not counted as queued. One from a shared subscription whose
-// subscriber is gone goes to another subscriber. All others are counted as dropped and reported to hooks.
-func (s *session) discardUncounted(d delivery, reason DropReason) {
-	if d.group != nil && reason == DropSessionEnded && !s.backlog.sentEarlier(&d) {
-		s.reassign(d)
-		return
-	}
-	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {
-		return
-	}
-	if reason == DropQueueFull && d.qos > 0 { // only a closed connection can tell the client
-		s.refuseResume()
-	}
-	if reason == DropQueueFull {
-		s.warnFull()
-	}
-	s.collector.countDropped(reason)
-	s.server.stats.undelivered(reason, 1, s)
-	s.server.watches.lost(d.msg, reason)
-	s.notifyDropped(d, reason)
-}
-
-func (s *session) notifyDropped(d delivery, reason DropReason) {
-	notify := s.hooks().onPublishDropped
-	if notify == nil || d.msg == zeroCopyPlaceholder {
-		return
-	}
-	c, gone := s.observedClient(), d // copy d, so that it escapes to the heap only if there are hooks
-	s.later(func() {
-		for _, f := range notify {
-			f(c, gone.packet(s.server.clock.Now()), reason)
-		}
-	})
-}
 
 // notify schedules calls to the given hooks for a delivery.
 func (s *session) notify(d delivery, notify []func(*Client, *packets.Publish)) {
