@@ -153,10 +153,10 @@ func (s *session) dropDurable(d delivery, reason DropReason) {
 		s.countQueued(-1, d)
 		return
 	}
+	s.discardLocked(d, reason)
 	if !s.releaseDropped(&d, reason) {
 		s.dequeue(d.seq)
 	}
-	s.discardLocked(d, reason)
 }
 
 // releaseDropped replaces a dropped QoS 2 delivery with a PUBREL if it may have been sent before the restart, and
@@ -169,18 +169,11 @@ func (s *session) releaseDropped(d *delivery, reason DropReason) bool {
 	}
 	s.server.stats.restored.Add(1)
 	if reason == DropExpired { // the PUBREL need not wait for the commit: if a crash restores the message, it is still expired
-		s.lockedTx().Release(b.sessionID, d.seq, b.total)
+		s.releaseStored(d.seq)
 	} else {
 		s.storeRelease(s.window.find(packetIDFor(d.seq)))
 	}
 	return true
-}
-
-// dequeue deletes a delivery from the store, either now or once its commit has finished. s.mu is held.
-func (s *session) dequeue(seq uint64) {
-	if s.backlog.remove(seq) {
-		s.lockedTx().Dequeue(s.backlog.sessionID, seq)
-	}
 }
 
 // lockedTx returns the transaction for changes made under the session's lock; unlock commits it. s.mu is
@@ -358,7 +351,7 @@ func (s *session) storeRelease(d *delivery) {
 	}
 	committed := s.backlog.commitDone(d.seq)
 	if committed {
-		s.lockedTx().Release(s.backlog.sessionID, d.seq, s.backlog.total)
+		s.releaseStored(d.seq)
 	}
 	if c := s.online.Load(); c != nil && s.storeLevel() == StoreLazy { // no durability is required, so do not wait for the commit
 		d.state = awaitCmp
@@ -380,7 +373,7 @@ func (s *session) storeDeferredRelease(d *delivery) {
 		d.state = awaitAck
 		s.storeRelease(d)
 	case awaitRel, awaitCmp:
-		s.lockedTx().Release(s.backlog.sessionID, d.seq, s.backlog.total)
+		s.releaseStored(d.seq)
 	case unused, unsent, awaitAck:
 	}
 }

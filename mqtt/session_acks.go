@@ -76,6 +76,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	case t == packets.TypePubrec && d.qos == 2 && code.Failed() && (d.state == awaitAck || d.state == unsent):
 		s.completeLocked(d, code) // the flow is over [MQTT-4.3.3-4]
 	case t == packets.TypePubrec && d.qos == 2 && !code.Failed():
+		s.recordAccepted(d)
 		if d.state == unsent {
 			s.outstanding++
 		}
@@ -100,6 +101,12 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 	s.window.remove(d)
 	ofGroup := (s.workers.Load() != nil || gone.group.declaredQueue() != nil) && s.completeForGroup(&gone, code)
 	if !ofGroup {
+		if code.Failed() {
+			gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]
+			s.discardUncounted(gone, DropRefused)
+		} else {
+			s.recordAccepted(&gone)
+		}
 		s.deleteStored(&gone)
 	}
 	s.countInflight(-1, gone)
@@ -108,11 +115,7 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		s.windowLimit.countAck()
 	}
 	if code.Failed() {
-		gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]
 		s.server.stats.refuse(code)
-		if !ofGroup {
-			s.discardUncounted(gone, DropRefused)
-		}
 		return
 	}
 	s.tally.completed++

@@ -1,5 +1,12 @@
 package mqtt
 
+// Unless it moves to another session, a delivery leaves in two steps. First its fate is recorded, by recordAccepted or
+// discardUncounted. Only then is its message removed from the store, by dequeue or releaseStored.
+
+// recordAccepted is called when the client has sent a successful PUBACK or PUBREC for d. s.mu is held.
+func (s *session) recordAccepted(d *delivery) {
+}
+
 // discardLocked drops a delivery that was taken from the queue.
 func (s *session) discardLocked(d delivery, reason DropReason) {
 	s.countQueued(-1, d)
@@ -39,4 +46,16 @@ func (s *session) notifyDropped(d delivery, reason DropReason) {
 			f(c, gone.packet(s.server.clock.Now()), reason)
 		}
 	})
+}
+
+// dequeue deletes a delivery from the store, either now or once its commit has finished. s.mu is held.
+func (s *session) dequeue(seq uint64) {
+	if s.backlog.remove(seq) {
+		s.lockedTx().Dequeue(s.backlog.sessionID, seq)
+	}
+}
+
+// releaseStored removes the message of a QoS 2 delivery from the store, and leaves its packet identifier. s.mu is held.
+func (s *session) releaseStored(seq uint64) {
+	s.lockedTx().Release(s.backlog.sessionID, seq, s.backlog.total)
 }

@@ -248,14 +248,13 @@ func (s *session) dropUnsent(d *delivery, reason DropReason) {
 	if s.withdrawForGroup(d) {
 		return
 	}
-	gone := *d
+	s.discardUncounted(*d, reason)
 	switch {
 	case d.qos == 2 && d.resends > 0, s.backlog.sentEarlier(d):
 		s.releaseUnsent(d)
 	case d.qos > 0:
 		s.withdrawUnsent(d)
 	}
-	s.discardUncounted(gone, reason)
 }
 
 // releaseUnsent replaces a QoS 2 delivery that cannot be resent with a PUBREL, since the client may hold its
