@@ -44,6 +44,10 @@ type CollectorOptions struct {
 	// Filters select the messages to receive. Shared subscriptions are not allowed. Retained messages are
 	// delivered when a filter is first added. The collector does not receive what it publishes itself.
 	Filters []string
+	// Outcomes, if not 0, makes the collector receive what becomes of the QoS 1 and 2 messages that match Filters,
+	// instead of the messages themselves; see [Outcomes]. Choose may then run on any goroutine. Skip, Shortcut and
+	// TransientQoS0 do not apply. It cannot be combined with RejectPublish, or used by members.
+	Outcomes Outcomes
 	// RetainedOnce keeps a new filter from delivering the retained messages that an earlier filter has delivered.
 	RetainedOnce bool
 	// MaximumMessages and MaximumBytes limit the queue; the defaults are 1,000,000 messages and 1 GiB.
@@ -91,6 +95,8 @@ func (o *CollectorOptions) Check() error {
 	switch {
 	case o.MaximumMessages < 0 || o.MaximumBytes < 0:
 		return errors.New("MaximumMessages and MaximumBytes must not be negative")
+	case o.Outcomes != 0 && o.QueuePolicy == RejectPublish:
+		return errors.New("an outcome cannot be rejected; use DropNewest or DropOldest")
 	case o.QueuePolicy != DropNewest && o.QueuePolicy != DropOldest && o.QueuePolicy != RejectPublish:
 		return fmt.Errorf("invalid QueuePolicy %d; use DropNewest, DropOldest or RejectPublish", o.QueuePolicy)
 	}
@@ -102,6 +108,14 @@ func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 	setDefault(&o.MaximumMessages, 1_000_000)
 	setDefault(&o.MaximumBytes, 1<<30)
 	return o, o.Check()
+}
+
+// checkCollector returns o with its defaults, or why this server cannot use it.
+func (s *Server) checkCollector(o CollectorOptions) (CollectorOptions, error) {
+	if o.Outcomes != 0 && s.members != nil {
+		return o, errors.New("outcomes are not available with members, because no member knows all receivers of a message")
+	}
+	return o.withDefaults()
 }
 
 // Collector is an internal durable consumer: a session owned by the program itself, for receiving messages
@@ -175,6 +189,9 @@ func (cs *collectors) claim(clientID string, o *CollectorOptions) *Collector {
 		return nil
 	}
 	c.owner.Store(c)
+	if o.Outcomes != 0 {
+		cs.indexOutcomes()
+	}
 	return c
 }
 
@@ -189,7 +206,10 @@ func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 	if c.isRemoved() {
 		return false
 	}
-	c.options.Store(o)
+	old := c.options.Swap(o)
+	if old.Outcomes != 0 || (o != nil && o.Outcomes != 0) {
+		cs.indexOutcomes()
+	}
 	cs.epoch.Add(1)
 	return true
 }
@@ -198,7 +218,7 @@ func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 // resumes its queue from the Store and misses no message. If a stored collector has not been added by then,
 // its queue is kept but receives nothing new.
 func (s *Server) AddCollector(clientID string, o CollectorOptions) (*Collector, error) {
-	o, err := o.withDefaults()
+	o, err := s.checkCollector(o)
 	if err != nil {
 		return nil, fmt.Errorf("collector %q: %w", clientID, err)
 	}
@@ -272,7 +292,7 @@ func (c *Collector) reconcile(sess *session, renew bool) {
 	var wanted []string
 	var retainHandling byte
 	var once bool
-	if o := c.options.Load(); o != nil {
+	if o := c.options.Load(); o != nil && o.Outcomes == 0 {
 		wanted, once = o.Filters, o.RetainedOnce && !renew
 		if o.Choose != nil {
 			retainHandling = 2
@@ -318,7 +338,7 @@ func validIdentifier(clientID string) bool {
 
 // SetOptions replaces the filters, callbacks and queue limits. Messages that are already queued stay.
 func (c *Collector) SetOptions(o CollectorOptions) error {
-	o, err := o.withDefaults()
+	o, err := c.server.checkCollector(o)
 	if err != nil {
 		return fmt.Errorf("collector %q: %w", c.clientID, err)
 	}

@@ -64,6 +64,7 @@ package mqtt
 //	client_keep.go      connections that outlive the leader of a cluster
 //	share.go            shared subscriptions
 //	collector.go        internal durable consumers, for bridges and rules
+//	outcome.go          what became of a message, for rules
 //	consumers.go        consumer groups: shared subscriptions with their own queue
 //	messagehistory.go   message history
 //	internal/delayed    delayed messages
@@ -75,7 +76,7 @@ package mqtt
 // Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
 // starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, groupQueue, retained, watches, ackQueue, completer,
-// heldCommits, storeRepair, Client, the timers and topics.Index.
+// heldCommits, storeRepair, outcomeWriter, Client, the timers and topics.Index.
 //
 // State that changes under a lock is committed under the same lock, so that the store sees changes in the
 // order the server made them. This is cheap because StoreTx.Commit does not block. No hook call, store read,

@@ -50,7 +50,7 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 		return
 	}
 	if !s.makeRoom(&d, s.limitsFor(&d, pub)) {
-		s.discardUncounted(d, DropQueueFull)
+		s.discardArriving(pub, d, DropQueueFull)
 		victim := s.client
 		s.unlockFor(r)
 		victim.overflowed()
@@ -78,6 +78,7 @@ func (r *router) addReference(s *session, d *delivery) {
 		s.forPeer().storePassThrough()
 	}
 	s.saveIfOutdated()
+	s.saveIfRenumbered()
 	st := r.begin()
 	st.refs = append(st.refs, s.backlog.assign(d))
 	st.deliveries = append(st.deliveries, durableDelivery{s, d.seq})
@@ -91,7 +92,7 @@ func (s *session) redirectOrDrop(pub *publication, d delivery) {
 	}
 	d.group = nil
 	s.mu.Lock()
-	s.discardUncounted(d, DropSessionEnded)
+	s.discardArriving(pub, d, DropSessionEnded)
 	s.unlockFor(pub.router)
 }
 
@@ -206,6 +207,10 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 	defer s.unlock()
 	b := s.backlog
 	removed := b.finishCommit(seq)
+	if b.isLeaving(seq) {
+		removed = true
+		s.server.outcomes.submit(b.leaving[seq])
+	}
 	switch {
 	case done.err != nil:
 		s.dropUnstored(seq, done, removed)
@@ -233,6 +238,9 @@ func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 	switch {
 	case m != nil && lost:
 		m.lost = true
+		if m.ofOutcomes { // the next attempt counts as a new delivery
+			s.server.stats.restored.Add(-1)
+		}
 		if unknown {
 			b.moving.add(seq)
 			m.sources = append(m.sources, durableDelivery{s, seq})
@@ -347,6 +355,10 @@ func (s *session) deleteStored(d *delivery) {
 // held.
 func (s *session) storeRelease(d *delivery) {
 	if d.state == awaitStore {
+		return
+	}
+	if s.backlog.isLeaving(d.seq) { // finishLeaving sends the PUBREL
+		d.state = awaitStore
 		return
 	}
 	committed := s.backlog.commitDone(d.seq)

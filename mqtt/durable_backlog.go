@@ -20,6 +20,7 @@ import (
 //	committed  finishCommit       remove, reassign           yes
 //	removed    remove             see removalState           briefly
 //	moving     reassign           finishMoveOut, cancelMove  until the move commits
+//	leaving    reportOutcome      finishLeaving              until its outcome commits
 //	uncertain  a commit with an   clearUncertain             maybe; a crash could
 //	           unknown outcome                               restore it
 //
@@ -36,6 +37,8 @@ type backlog struct {
 	sent       uint64 // deliveries before this sequence number may have been sent
 	sentBefore uint64 // deliveries before this one may have been sent before the restart
 
+	restoredBefore uint64 // deliveries before this one were queued before the restart
+
 	seqStates
 	rollbacks map[uint16]*rollback // by QoS 2 packet identifier that must be deleted from the store
 	// pendingShared holds the pending deliveries of shared subscriptions that may be reassigned to another
@@ -49,6 +52,7 @@ type backlog struct {
 	expires    instant // no spilled delivery expires before this; 0 if none expires
 	generation int     // incremented by spill, which invalidates refills in progress
 	rewound    bool    // from was moved back, so a refill could find deliveries whose deletion is not yet written
+	renumbered bool    // the sequence numbers have started again below the record's SentBefore
 	unreadable bool    // the last refill has failed
 
 	overflow *overflow // nil unless the queue is beyond its limit
@@ -226,9 +230,9 @@ func (b *backlog) holdPending(d delivery) {
 	b.pendingShared[d.seq] = d
 }
 
-// hasSharedMessages reports whether an ended session still has messages to reassign to other subscribers.
-func (b *backlog) hasSharedMessages() bool {
-	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0
+// isDraining reports whether an ended session still has messages to reassign, or to report the outcome of.
+func (b *backlog) isDraining() bool {
+	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0 || len(b.leaving) > 0
 }
 
 // sentEarlier reports whether a QoS 2 message may have been sent to its session before the restart. It must
@@ -275,6 +279,8 @@ type seqStates struct {
 	holdUntilStored uint64
 	// moving holds the deliveries that are being moved to another session.
 	moving seqSet
+	// leaving holds the deliveries that the outcomeWriter will remove from the store.
+	leaving map[uint64]*messageOutcome
 	// removed holds the deliveries that were removed but that a read of the store may still return.
 	removed map[uint64]removalState
 
@@ -380,12 +386,14 @@ func (s *seqStates) pruneRemoved() {
 	})
 }
 
-// isExcluded reports whether a delivery read from the store must be ignored because it is removed, moving or
-// uncertain.
+// isExcluded reports whether a delivery read from the store must be ignored because it is removed, moving,
+// leaving or uncertain.
 func (s *seqStates) isExcluded(seq uint64) bool {
 	_, left := s.removed[seq]
-	return left || s.moving.has(seq) || s.uncertain.has(seq)
+	return left || s.moving.has(seq) || s.isLeaving(seq) || s.uncertain.has(seq)
 }
+
+func (s *seqStates) isLeaving(seq uint64) bool { return len(s.leaving) > 0 && s.leaving[seq] != nil }
 
 // hasUncertainBefore reports whether a crash could restore a failed delivery with a lower sequence number.
 func (s *seqStates) hasUncertainBefore(before uint64) bool {

@@ -20,8 +20,8 @@ func (s *session) dropEnded(d delivery) {
 	s.discardUncounted(d, DropSessionEnded)
 }
 
-// dropSpilled drops the spilled deliveries of an ended session. They are read from the store only if a hook
-// or a watch needs to see them, or if some may have to be reassigned.
+// dropSpilled drops the spilled deliveries of an ended session. They are read from the store only if a hook,
+// a watch or a collector of outcomes needs to see them, or if some may have to be reassigned.
 func (s *session) dropSpilled() {
 	if s.backlog == nil {
 		return
@@ -29,7 +29,8 @@ func (s *session) dropSpilled() {
 	s.mu.Lock()
 	b := s.backlog
 	err := s.openQueueLocked()
-	if err == nil && (b.shared == 0 || s.collector != nil) && s.hooks().onPublishDropped == nil && s.server.watches.index.Len() == 0 {
+	isObserved := s.hooks().onPublishDropped != nil || s.server.watches.index.Len() > 0 || s.mayHaveSpilledOutcomes()
+	if err == nil && (b.shared == 0 || s.collector != nil) && !isObserved {
 		s.dropUnread(b.spilled)
 		b.unread = false
 		s.eraseIfDrained()
@@ -91,9 +92,12 @@ func (s *session) eraseLocked(changes *storeChanges) {
 	if b.reservation != nil {
 		putReservation(tx, b.sessionID, nil)
 	}
-	if b.endedInStore = b.hasSharedMessages(); b.endedInStore {
+	if b.endedInStore = b.isDraining(); b.endedInStore {
 		tx.ResetSession(b.sessionID)
-		tx.PutSession(&StoredSession{Session: b.sessionID, Username: s.endedOwner(), SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow()})
+		tx.PutSession(&StoredSession{
+			Session: b.sessionID, Username: s.endedOwner(), SentBefore: b.sent, DisconnectedAt: s.server.clock.WallNow(),
+			Will: s.receiverRecord(),
+		})
 	} else {
 		b.erased = true
 		tx.DeleteSession(b.sessionID)
@@ -113,7 +117,7 @@ func (s *session) eraseLocked(changes *storeChanges) {
 // eraseIfDrained deletes an ended session from the store once all its shared messages have been reassigned.
 // s.mu is held.
 func (s *session) eraseIfDrained() {
-	if s.backlog.endedInStore && !s.backlog.hasSharedMessages() {
+	if s.backlog.endedInStore && !s.backlog.isDraining() {
 		s.eraseLocked(nil)
 	}
 }
@@ -125,6 +129,7 @@ func (s *Server) loadEnded(from *StoredSession) *session {
 	sess.backlog = newBacklog(from.Session)
 	sess.backlog.opened.Store(false)
 	sess.backlog.sent, sess.backlog.sentBefore = from.SentBefore, from.SentBefore
+	sess.backlog.will = from.Will // see receiverRecord
 	return sess
 }
 

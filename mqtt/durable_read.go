@@ -11,8 +11,16 @@ import (
 // loadOldest loads the oldest deliveries if none is in memory, and reports whether there are any now. s.mu is
 // held; it is released during the read.
 func (s *session) loadOldest() bool {
+	if s.backlog.loaded.len == 0 {
+		s.refillNow()
+	}
+	return s.backlog.loaded.len > 0
+}
+
+// refillNow loads more deliveries, unless another goroutine is doing so. s.mu is held; it is released during the read.
+func (s *session) refillNow() {
 	b := s.backlog
-	if b.loaded.len == 0 && b.spilled > 0 && b.from < b.stable && !b.refilling {
+	if b.spilled > 0 && b.from < b.stable && !b.refilling {
 		b.refilling = true
 		from, to, generation := b.from, b.stable, b.generation
 		s.unlock()
@@ -22,7 +30,6 @@ func (s *session) loadOldest() bool {
 			b.endRefill(generation)
 		}
 	}
-	return b.loaded.len > 0
 }
 
 // startRefill reads more of the backlog on another goroutine. s.mu is held.
@@ -74,13 +81,16 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 		}
 		return false
 	}
-	found := 0
+	found, counted := 0, len(list)
 	for _, sd := range list {
+		if seq := sd.Reference.Place; b.isLeaving(seq) || b.removed[seq] == untilRead { // spilled no longer includes it
+			counted--
+		}
 		if s.refillOne(sd) {
 			found++
 		}
 	}
-	left := max(0, b.spilled-len(list))
+	left := max(0, b.spilled-counted)
 	switch {
 	case !more: // the range has no further deliveries
 		b.from = to

@@ -87,6 +87,16 @@ func (s *session) saveIfOutdated() {
 	}
 }
 
+// saveIfRenumbered corrects a record by which new messages would count as sent after the next restart. s.mu is held.
+func (s *session) saveIfRenumbered() {
+	if b := s.backlog; b.renumbered {
+		b.renumbered = false
+		if s.client == nil && s.belongsToClient() {
+			s.save(nil)
+		}
+	}
+}
+
 // spill drops the loaded part of the backlog from memory and updates the statistics. s.mu is held.
 func (s *session) spill() {
 	b := s.backlog

@@ -74,6 +74,7 @@ type publication struct {
 	packetID uint16
 	sentQoS  byte
 	repeated bool          // a retransmission of a message that could not be stored, but reached some receivers
+	dup      bool          // the DUP flag: receivers may have been sent an earlier copy
 	groups   []*shareGroup // shared subscriptions whose subscriber already got it from memory
 
 	// As delivered to the receivers.
@@ -109,6 +110,8 @@ type publication struct {
 	borrowThreshold int         // minimum size for borrowing the payload; 0 disables borrowing
 	tally           *watchTally // nil if its topic is not watched
 
+	outcomes *arrivalOutcomes // nil unless its outcomes are collected
+
 	mayRepublish, hasRepublishes bool // see republishInline
 
 	// For members.
@@ -123,6 +126,9 @@ type publication struct {
 func (pub *publication) route(rt *route) int {
 	r, n := pub.router, 0
 	pub.setBorrowThreshold(len(rt.receivers))
+	if pub.qos > 0 && r.server.outcomes.isActive() {
+		pub.beginOutcomes()
+	}
 	for i := range rt.receivers {
 		rc := &rt.receivers[i]
 		if pub.hadEarlierCopy(rc) {
@@ -152,12 +158,31 @@ func (pub *publication) route(rt *route) int {
 		n += pub.forward(rt)
 	}
 	if r.txn != nil && len(r.txn.refs) > 0 {
-		r.txn.enqueue(r.server, pub.stored())
+		pub.enqueue()
+	}
+	if pub.outcomes != nil {
+		pub.finishOutcomes(rt)
 	}
 	if rt.collectors != nil {
 		n += pub.collect(rt)
 	}
 	return n
+}
+
+// retransmittedSeq is the StoredBody.Seq of a queued message that was published with DUP.
+const retransmittedSeq = 1
+
+// enqueue adds the message to the transaction, for the receivers that have added references.
+func (pub *publication) enqueue() {
+	r := pub.router
+	if !pub.dup {
+		r.txn.enqueue(r.server, pub.stored())
+		return
+	}
+	body := r.server.storedBody(pub.stored())
+	body.Seq = retransmittedSeq
+	r.txn.tx.Enqueue(&body, r.txn.refs)
+	r.txn.refs = nil
 }
 
 // hadEarlierCopy reports whether a receiver already got an earlier copy of the message.
@@ -178,6 +203,7 @@ func (pub *publication) deliver(rc *receiver) {
 	retain := pub.retain && rc.retainAsPublished
 	if rc.replay != nil && pub.historyTime != 0 {
 		if rc.replay.intercept(rc.session, pub) {
+			pub.outcomes.countReceiver(rc.session, qos)
 			return
 		}
 		qos = replayQoS(pub.qos, rc.qos)
@@ -186,8 +212,9 @@ func (pub *publication) deliver(rc *receiver) {
 		pub.recordGroupDelivery(rc.group, rc.session, qos)
 		r.beforeUnbatched(rc.session.peer)
 	}
+	pub.outcomes.countReceiver(rc.session, qos)
 	if qos > 0 {
-		if rc.group == nil && rc.session.sendZeroCopy(pub, rc, qos, retain) {
+		if rc.group == nil && pub.outcomes == nil && rc.session.sendZeroCopy(pub, rc, qos, retain) {
 			return
 		}
 		rc.session.deliver(pub, delivery{msg: pub.asMessageFor(rc.session), subscriptionIDs: rc.subscriptionIDs, qos: qos, retain: retain, group: rc.group, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now})

@@ -39,6 +39,7 @@ type Server struct {
 	hooks          atomic.Pointer[hookSet]
 	registry       *registry
 	collectors     collectors
+	outcomes       outcomeWriter
 	consumers      consumerGroups
 	members        *Members // nil unless the server is a member
 	tenants        *Tenants // nil without Options.Tenants
@@ -166,6 +167,7 @@ func New(opts *Options) *Server {
 	s.shares = shares{seed: s.registry.seed, groups: make(map[string]*shareGroup)}
 	s.redistributor = redistributor{server: s, wake: make(chan struct{}, 1)}
 	s.retained.server, s.exclusives.server, s.collectors.server, s.pendingWills.server = s, s, s, s
+	s.outcomes.server = s
 	s.completer.server, s.repair.server = s, s
 	s.tenants, s.retained.usage = newTenants(s), usage.New(s.options.Tenants)
 	s.memory.server = s

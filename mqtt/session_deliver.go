@@ -6,7 +6,7 @@ type delivery struct {
 	msg             *Message
 	subscriptionIDs []uint32    // Subscription Identifiers; shared, not changed
 	group           *shareGroup // the shared subscription it arrived through, or nil
-	seq             uint64      // sequence number in the backlog, or else the order of sending within the session
+	seq             uint64      // sequence number in the backlog, or else the order of queuing or sending within the session
 	receivedAt      instant     // see arrivalTime
 	packetID        uint16
 	qos             byte // granted
@@ -51,6 +51,9 @@ func (s *session) deliver(pub *publication, d delivery) {
 		s.sendLocked(c, d, pub)
 		s.unlockFor(pub.router)
 		return
+	}
+	if pub.dup {
+		d.state = unsent // see Server.PurgeQueue
 	}
 	full := s.enqueueLocked(d, s.limitsFor(&d, pub))
 	victim := s.client
@@ -114,6 +117,10 @@ func (h *hookSet) wantsMessages() bool {
 func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	if d.qos > 0 && s.client != nil && s.window.used == packetIDCount {
 		s.notify(d, s.hooks().onPacketIDExhausted)
+	}
+	if s.peer == nil && (s.backlog == nil || d.qos == 0) { // for the cursor of Server.QueuedMessages
+		s.window.seq++
+		d.seq = s.window.seq
 	}
 	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.Now(), func(gone delivery, reason DropReason) {
 		if gone.msg == d.msg && !gone.queued() {

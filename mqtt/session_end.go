@@ -90,7 +90,7 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	subscriptions.all(s.server.removeSubscription) // before any message is reassigned
 	s.notifyUnsubscribed(&subscriptions)
 	s.handOverEnded()
-	s.dropSpilled()
+	s.dropSpilledOrDrain()
 	for s.dropSome() {
 	}
 	s.erase(changes)

@@ -1,10 +1,14 @@
 package mqtt
 
 // Unless it moves to another session, a delivery leaves in two steps. First its fate is recorded, by recordAccepted or
-// discardUncounted. Only then is its message removed from the store, by dequeue or releaseStored.
+// discardUncounted. Only then is its message removed from the store, by dequeue or releaseStored. If the first
+// step has passed the delivery to the outcomeWriter, that performs the second, in the commit that stores the outcome.
 
 // recordAccepted is called when the client has sent a successful PUBACK or PUBREC for d. s.mu is held.
 func (s *session) recordAccepted(d *delivery) {
+	if s.server.outcomes.isActive() {
+		s.reportOutcome(d, "")
+	}
 }
 
 // discardLocked drops a delivery that was taken from the queue.
@@ -23,6 +27,24 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {
 		return
 	}
+	if reason != DropNotStored { // its publisher is not acknowledged
+		s.reportOutcome(&d, reason.String())
+	}
+	s.countDiscarded(d, reason)
+}
+
+// discardArriving drops a delivery of pub that never entered the backlog. Nothing in the store could repeat its outcome
+// after a crash, so that joins the publisher's commit. s.mu is held.
+func (s *session) discardArriving(pub *publication, d delivery, reason DropReason) {
+	if pub.outcomes == nil {
+		s.discardUncounted(d, reason)
+		return
+	}
+	pub.addOutcome(s, reason.String())
+	s.countDiscarded(d, reason)
+}
+
+func (s *session) countDiscarded(d delivery, reason DropReason) {
 	if reason == DropQueueFull && d.qos > 0 { // only a closed connection can tell the client
 		s.refuseResume()
 	}
@@ -50,6 +72,9 @@ func (s *session) notifyDropped(d delivery, reason DropReason) {
 
 // dequeue deletes a delivery from the store, either now or once its commit has finished. s.mu is held.
 func (s *session) dequeue(seq uint64) {
+	if s.backlog.isLeaving(seq) {
+		return
+	}
 	if s.backlog.remove(seq) {
 		s.lockedTx().Dequeue(s.backlog.sessionID, seq)
 	}
@@ -57,5 +82,7 @@ func (s *session) dequeue(seq uint64) {
 
 // releaseStored removes the message of a QoS 2 delivery from the store, and leaves its packet identifier. s.mu is held.
 func (s *session) releaseStored(seq uint64) {
-	s.lockedTx().Release(s.backlog.sessionID, seq, s.backlog.total)
+	if !s.backlog.isLeaving(seq) {
+		s.lockedTx().Release(s.backlog.sessionID, seq, s.backlog.total)
+	}
 }

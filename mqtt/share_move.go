@@ -12,6 +12,7 @@ type move struct {
 	deadLetter deadLetterCause // it goes to its consumer group as a dead letter
 	rejection  string          // its worker's Reason String
 	connected  bool            // move it only to a connected subscriber
+	ofOutcomes bool            // it stands for a commit of the outcomeWriter, which handles the result
 	lost       bool            // no session has it: its commit failed, or it waits until it is deleted from the store
 }
 
@@ -106,7 +107,9 @@ func (s *Server) move(m *move) {
 	case bound: // no durable subscriber is left: any other may have it once it is deleted from the store
 		m.lost = true
 	default:
-		s.stats.undelivered(unassignedReason(&d, s.clock.Now()), 1, m.from)
+		reason := unassignedReason(&d, s.clock.Now())
+		s.stats.undelivered(reason, 1, m.from)
+		r.queueOutcome(m.from.newOutcome(&d, reason.String()))
 	}
 	for _, k := range m.sources {
 		r.begin().tx.Dequeue(k.session.backlog.sessionID, k.seq)
@@ -125,6 +128,9 @@ func (s *session) mayReceive(g *shareGroup, topic string) bool {
 // the message stays at its source until a subscriber has room again. If the outcome is unknown, the move is retried from
 // all possible locations once the store has recovered.
 func (s *Server) finishMove(m *move, err error) {
+	if m.ofOutcomes {
+		return
+	}
 	if err == nil || !m.lost {
 		for _, k := range m.sources {
 			k.session.finishMoveOut(k.seq, err)

@@ -148,6 +148,8 @@ const (
 	// DropThrottled: it was waiting for its publisher's rate limit when the connection was closed. Messages that were
 	// still in the network are not counted.
 	DropThrottled
+	// DropPurged: [Server.PurgeQueue] removed it before it was sent.
+	DropPurged
 
 	dropReasons = iota
 )
@@ -157,5 +159,6 @@ func (r DropReason) String() string {
 	return [...]string{
 		"queue_full", "slow_connection", "expired", "too_large", "session_ended",
 		"refused", "no_member", "not_authorized", "hook", "not_retained", "not_stored", "not_connected", "tenant_quota", "throttled",
+		"purged",
 	}[r]
 }

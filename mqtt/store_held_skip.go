@@ -27,7 +27,7 @@ func (s *seqStates) markAcknowledged(seq uint64) {
 // needsNoWrite reports whether a pending delivery is acknowledged, all earlier ones have settled, and no later one
 // waits for its commit.
 func (b *backlog) needsNoWrite(seq uint64) bool {
-	return b.removed[seq] == acknowledgedEarly && seq == b.stable && len(b.uncertain) == 0 && len(b.moving) == 0 && b.idle()
+	return b.removed[seq] == acknowledgedEarly && seq == b.stable && len(b.uncertain) == 0 && len(b.moving)+len(b.leaving) == 0 && b.idle()
 }
 
 // skipAcknowledged discards the held transactions that need no write. Only the completer calls it.

@@ -79,6 +79,7 @@ func (s *Server) closeStore() {
 	}
 	if s.storeLoaded.Load() { // otherwise keep the stored totals
 		s.completer.drain()
+		s.outcomes.run()
 		s.storeTotals()
 	}
 	if err := s.options.Store.Close(); err != nil && s.options.storeLost() == nil {

@@ -282,7 +282,7 @@ func (b *backlog) rewrite(tx StoreTx, w *window, q *groupQueue) {
 	q.eachHeld(func(seq uint64) { has[seq] = struct{}{} })
 	for _, d := range w.ordered() {
 		has[d.seq] = struct{}{}
-		if !b.commitDone(d.seq) {
+		if !b.commitDone(d.seq) || b.isLeaving(d.seq) {
 			continue
 		}
 		switch d.state {
@@ -300,6 +300,9 @@ func (b *backlog) rewrite(tx StoreTx, w *window, q *groupQueue) {
 		}
 	}
 	for seq := range b.moving {
+		has[seq] = struct{}{}
+	}
+	for seq := range b.leaving {
 		has[seq] = struct{}{}
 	}
 	for seq := range b.uncertain { // the rollback deletes it

@@ -1,0 +1,287 @@
+package mqtt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"strconv"
+
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
+)
+
+// QueuedMessage is a message that a session's client has not acknowledged.
+type QueuedMessage struct {
+	// Packet has the QoS of the delivery, and the remaining Message Expiry Interval, which is 0 if it has expired. Its
+	// payload must not be changed.
+	Packet *packets.Publish
+	// Publisher is the ClientID of the publisher.
+	Publisher string
+	// Sent reports whether the message was sent to the client, or may have been; see [Server.PurgeQueue].
+	Sent bool
+	// Shared reports whether it arrived through a shared subscription.
+	Shared bool
+}
+
+// QueuePage is a part of a session's messages.
+type QueuePage struct {
+	Messages []QueuedMessage
+	// Next is the cursor of the next page, or "" on the last one. Other pages may be short or empty.
+	Next string
+}
+
+// PurgeResult counts the messages that matched a purge.
+type PurgeResult struct {
+	// Removed messages have not been sent, and never will be. All others stay in the session.
+	Removed int
+	// Sent messages are on their way, or may be.
+	Sent int
+	// Shared messages belong to a shared subscription, whose other subscribers may have been sent them.
+	Shared int
+	// Retained messages are still their topic's retained message, which the client gets whenever it subscribes.
+	Retained int
+}
+
+var (
+	errInternalQueue = errors.New("mqtt: this is the queue of a bridge, rule, consumer group or member, not a client's session")
+	errMembersPurge  = errors.New("mqtt: a member cannot purge a queue, because another member may have a copy of a message; delete the session instead")
+)
+
+// A cursor is a sequence number of the backlog or the window, or memoryCursor plus one of the in-memory queue.
+const memoryCursor = 1 << 63
+
+// QueuedMessages returns a page of a client's queued and unacknowledged messages, oldest first, and changes nothing. The
+// QoS 0 messages of a stored session come last. after is the previous page's Next, or "". A page has at most limit
+// messages (default 100), and ends after about a megabyte. An unknown ClientID gives [ErrNoSession].
+func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, limit int) (page QueuePage, err error) {
+	from, err := strconv.ParseUint(cmp.Or(after, "0"), 16, 64)
+	if err != nil {
+		return page, fmt.Errorf("mqtt: invalid cursor %q; use the one from the previous page", after)
+	}
+	sess, err := s.clientSession(ctx, clientID)
+	if err != nil {
+		return page, err
+	}
+	l := queueListing{limit: cmp.Or(max(0, limit), 100), now: s.clock.Now()}
+	if sess.backlog != nil && from < memoryCursor {
+		if err := l.addStored(ctx, sess, from); err != nil {
+			return page, fmt.Errorf("list the queue of %q: %w", clientID, err)
+		}
+	}
+	if l.page.Next == "" {
+		l.addInMemory(sess, from)
+	}
+	return l.page, nil
+}
+
+func (s *Server) clientSession(ctx context.Context, clientID string) (*session, error) {
+	if err := s.awaitClosed(ctx, s.serving); err != nil {
+		return nil, err
+	}
+	switch sess := s.registry.find(clientID); {
+	case s.isClosed():
+		return nil, ErrServerClosed
+	case sess == nil:
+		return nil, ErrNoSession
+	case !sess.belongsToClient():
+		return nil, errInternalQueue
+	default:
+		return sess, nil
+	}
+}
+
+// queueListing builds a QueuePage.
+type queueListing struct {
+	page  QueuePage
+	limit int
+	bytes int64
+	now   instant
+}
+
+// add appends an entry. If the page is full, it ends it at the entry's cursor and returns false.
+func (l *queueListing) add(e queueEntry, cursor uint64) bool {
+	if len(l.page.Messages) == l.limit || l.bytes >= maximumLoadedBytes {
+		l.page.Next = strconv.FormatUint(cursor, 16)
+		return false
+	}
+	l.bytes += e.msg.size()
+	e.retain = e.msg.Retain
+	l.page.Messages = append(l.page.Messages, QueuedMessage{Packet: e.packet(l.now), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared})
+	return true
+}
+
+func (l *queueListing) addStored(ctx context.Context, s *session, from uint64) error {
+	end, err := s.beginScan(ctx)
+	if err != nil || from >= end {
+		return err
+	}
+	next, err := s.scanPage(from, end, l.limit, func(page []queueEntry) {
+		for _, e := range page {
+			l.add(e, e.seq)
+		}
+	})
+	if next < end {
+		l.page.Next = strconv.FormatUint(next, 16)
+	}
+	return err
+}
+
+func (l *queueListing) addInMemory(s *session, from uint64) {
+	s.mu.Lock()
+	defer s.unlock()
+	for _, d := range s.unstoredInflight() {
+		if d.seq >= from && d.msg != zeroCopyPlaceholder && !l.add(d.entry(), d.seq) {
+			return
+		}
+	}
+	for p := s.queue.first; p < s.queue.next; p++ {
+		d := s.queue.at(p)
+		if d.msg != nil && memoryCursor+d.seq >= from && !l.add(d.entry(), memoryCursor+d.seq) {
+			return
+		}
+	}
+}
+
+// unstoredInflight returns the unacknowledged deliveries of a session without a backlog. s.mu is held.
+func (s *session) unstoredInflight() (list []*delivery) {
+	if s.backlog != nil {
+		return nil
+	}
+	for _, d := range s.window.ordered() {
+		if !d.isAccepted() {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+// entry describes a delivery that is not in a backlog.
+func (d *delivery) entry() queueEntry {
+	return queueEntry{delivery: *d, maybeSent: d.state != unused, dup: d.queued() && d.state == unsent, shared: d.group != nil}
+}
+
+// PurgeQueue removes the messages of a client's session that match a topic filter ("" for all) and have not been sent. It
+// returns when that is on disk. The session keeps its subscriptions and its connection.
+//
+// A message counts as sent unless the server can rule that out. It cannot for a message that was published with DUP, or
+// that was queued for a connected client at a crash or failover. With DurabilityNone, it cannot for any message from
+// before the start.
+//
+// After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession]. Members
+// refuse to purge.
+func (s *Server) PurgeQueue(ctx context.Context, clientID, filter string) (PurgeResult, error) {
+	if err := validPurgeFilter(filter); err != nil {
+		return PurgeResult{}, err
+	}
+	if s.members != nil {
+		return PurgeResult{}, errMembersPurge
+	}
+	sess, err := s.clientSession(ctx, clientID)
+	if err != nil {
+		return PurgeResult{}, err
+	}
+	defer sess.sendWaiting()
+	p := purge{session: sess, filter: filter, seed: maphash.MakeSeed()}
+	p.dropInMemory()
+	if sess.backlog != nil {
+		if err := p.dropStored(ctx); err != nil {
+			return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", clientID, err)
+		}
+	}
+	s.log.Info("queue purged", "client_id", clientID, "filter", filter, "removed", p.result.Removed, "sent", p.result.Sent)
+	return p.result, nil
+}
+
+func validPurgeFilter(filter string) error {
+	if filter == "" {
+		return nil
+	}
+	if err := topics.ValidFilter(filter); err != nil {
+		return fmt.Errorf("filter %q: %w", filter, err)
+	}
+	if _, _, shared := topics.SplitShare(filter); shared {
+		return fmt.Errorf("filter %q: a purge selects messages by their topic; remove the $share prefix", filter)
+	}
+	return nil
+}
+
+// purge is one call of PurgeQueue.
+type purge struct {
+	session *session
+	filter  string
+	result  PurgeResult
+
+	// retransmitted has hashes of the messages with DUP. These stay, so removing their first copy would withdraw nothing.
+	retransmitted map[uint64]struct{}
+	seed          maphash.Seed
+}
+
+// maximumRetransmitted limits purge.retransmitted. If it is full, all messages count as sent.
+const maximumRetransmitted = 1 << 17
+
+func (p *purge) hash(m *Message) uint64 {
+	return 31*maphash.String(p.seed, m.Topic) + maphash.Bytes(p.seed, m.Payload)
+}
+
+func (p *purge) recordRetransmitted(entries []queueEntry) {
+	for _, e := range entries {
+		if e.dup && len(p.retransmitted) < maximumRetransmitted {
+			p.retransmitted = with(p.retransmitted, p.hash(e.msg))
+		}
+	}
+}
+
+func (p *purge) wasRetransmitted(m *Message) bool {
+	_, found := p.retransmitted[p.hash(m)]
+	return found || len(p.retransmitted) == maximumRetransmitted
+}
+
+// removes counts an entry, and reports whether to remove it. session.mu is held.
+func (p *purge) removes(e *queueEntry) bool {
+	mayMatch := p.filter == "" || e.msg == zeroCopyPlaceholder || topics.Match(p.filter, e.msg.Topic)
+	switch {
+	case !mayMatch || p.session.ended:
+	case e.maybeSent || p.wasRetransmitted(e.msg):
+		p.result.Sent++
+	case e.shared:
+		p.result.Shared++
+	case e.msg.Retain && p.session.server.retained.hasCopyOf(e.msg):
+		p.result.Retained++
+	default:
+		p.result.Removed++
+		return true
+	}
+	return false
+}
+
+func (p *purge) dropStored(ctx context.Context) error {
+	if err := p.session.scan(ctx, p.recordRetransmitted); err != nil {
+		return err
+	}
+	return p.session.dropStored(ctx, DropPurged, p.removes)
+}
+
+func (p *purge) dropInMemory() {
+	s := p.session
+	s.mu.Lock()
+	defer s.unlock()
+	for pos := s.queue.first; pos < s.queue.next; pos++ {
+		p.recordRetransmitted([]queueEntry{s.queue.at(pos).entry()})
+	}
+	removes := func(d *delivery) bool { return p.removes(new(d.entry())) }
+	for _, d := range s.unstoredInflight() {
+		removes(d) // counts it as sent
+	}
+	s.queue.dropWhere(removes, func(d delivery) { s.discardLocked(d, DropPurged) })
+}
+
+// hasCopyOf reports whether the retained message of m's topic has the same payload.
+func (r *retained) hasCopyOf(m *Message) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e := r.tree.get(m.Topic)
+	return e != nil && bytes.Equal(e.message.Payload, m.Payload)
+}

@@ -1,0 +1,125 @@
+package mqtt_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// wantQueue pages through the queue of client d. A payload in want has an asterisk if it was sent.
+func wantQueue(t *testing.T, s *mqtttest.Server, want string) {
+	t.Helper()
+	var got []string
+	for cursor, more := "", true; more; more = cursor != "" {
+		page, err := s.QueuedMessages(t.Context(), "d", cursor, 2)
+		if err != nil || len(page.Messages) > 2 {
+			t.Fatal(page, err)
+		}
+		for _, m := range page.Messages {
+			got = append(got, string(m.Packet.Payload)+map[bool]string{true: "*"}[m.Sent])
+		}
+		cursor = page.Next
+	}
+	if strings.Join(got, " ") != want {
+		t.Errorf("the queue is %v, want %s", got, want)
+	}
+}
+
+func wantPurge(t *testing.T, s *mqtttest.Server, filter string, want mqtt.PurgeResult) {
+	t.Helper()
+	if got, err := s.PurgeQueue(t.Context(), "d", filter); err != nil || got != want {
+		t.Errorf("purge %q: %+v, %v; want %+v", filter, got, err, want)
+	}
+}
+
+func TestListAndPurgeQueue(t *testing.T) {
+	t.Parallel()
+	for _, connect := range []func(packets.Version, string) *packets.Connect{durableConnect, cleanConnect} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := newScenario(t, packets.V5, new(outcomeRule))
+			d := mqtttest.Dial(t, sc.Server, withReceiveMaximum(connect(packets.V5, "d"), 1))
+			d.Subscribe("cmd/#", 1)
+			d.Subscribe("$share/g/job", 1)
+			for i, topic := range []string{"cmd/a", "cmd/a", "cmd/b", "job", "cmd/a"} {
+				sc.publish(topic, fmt.Sprint(i), 1)
+			}
+			publish(t, sc.Server, "cmd/r", "5", 1, true)
+			wantQueue(t, sc.Server, "0* 1 2 3 4 5")
+			wantPurge(t, sc.Server, "+/a", mqtt.PurgeResult{Removed: 2, Sent: 1})
+			wantQueue(t, sc.Server, "0* 2 3 5")
+			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1, Sent: 1, Shared: 1, Retained: 1})
+			sc.publish("cmd/a", "6", 1)
+			expectMessages(t, d, "0", "3", "5", "6")
+			if n := sc.Stats().Dropped["purged"]; n != 3 {
+				t.Errorf("%d purged messages are counted, want 3", n)
+			}
+			for _, invalid := range [][2]string{{"nobody", ""}, {"linnet:outcomes", ""}, {"d", "a/#/b"}, {"d", "$share/g/job"}} {
+				if _, err := sc.PurgeQueue(t.Context(), invalid[0], invalid[1]); err == nil {
+					t.Errorf("the purge %q is accepted", invalid)
+				}
+			}
+		})
+	}
+}
+
+func TestPurgeAfterRestart(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		durability mqtt.Durability
+		connected  bool
+		want       mqtt.PurgeResult
+	}{
+		"offline":         {want: mqtt.PurgeResult{Removed: 2}},
+		"connected":       {connected: true, want: mqtt.PurgeResult{Removed: 1, Sent: 1}},
+		"durability none": {durability: mqtt.DurabilityNone, want: mqtt.PurgeResult{Removed: 1, Sent: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: tc.durability})
+				d := sc.connect("d")
+				d.Subscribe("cmd", 1)
+				sc.publish("cmd", "delivered", 1)
+				d.Message()
+				d.Disconnect(0)
+				advance(time.Second)
+				sc.crash() // the sequence numbers of the empty queue start again
+				if tc.connected {
+					sc.connect("d")
+				}
+				sc.publish("cmd", "before", 1)
+				advance(time.Second)
+				sc.crash()
+				sc.publish("cmd", "after", 1)
+				wantPurge(t, sc.Server, "", tc.want)
+			})
+		})
+	}
+}
+
+func TestPurgeNeedsAWorkingStoreButNoSpace(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rule := new(outcomeRule)
+		sc := newScenario(t, packets.V5, rule)
+		sc.offline("d", "cmd/#", 1)
+		sc.publish("cmd/a", "a", 1)
+		sc.publish("cmd/b", "b", 1)
+		sc.fail(kv.ErrNoSpace)
+		wantPurge(t, sc.Server, "cmd/a", mqtt.PurgeResult{Removed: 1})
+		if dropped := rule.Dropped(); dropped["not_stored"] != 1 {
+			t.Errorf("the lost outcome is counted as %v", dropped)
+		}
+		sc.fail(errors.New("the disk has failed"))
+		if result, err := sc.PurgeQueue(t.Context(), "d", ""); err == nil || result.Removed > 0 {
+			t.Errorf("purge without a store: %+v, %v", result, err)
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package mqtt
+
+import (
+	"cmp"
+	"context"
+)
+
+// This file visits a whole backlog page by page, without loading it, while its session keeps working.
+
+// queueEntry is a delivery that a session has not completed.
+type queueEntry struct {
+	delivery
+	inFlight  bool
+	maybeSent bool // the client may have it; see Server.PurgeQueue
+	dup       bool // it was published with DUP
+	shared    bool // it arrived through a shared subscription
+}
+
+// beginScan returns the end of the backlog, once all messages that have been acknowledged to their publishers are visible.
+func (s *session) beginScan(ctx context.Context) (end uint64, err error) {
+	if err := s.openQueue(); err != nil {
+		return 0, err
+	}
+	s.mu.Lock()
+	end = s.backlog.next
+	s.unlock()
+	r, completed := router{server: s.server}, make(chan struct{})
+	r.begin().completed = completed
+	result := r.commitAwaited(StoreWritten)
+	if err := s.server.awaitClosed(ctx, completed); err != nil {
+		return 0, err
+	}
+	return end, <-result
+}
+
+// scanPage reads the first deliveries with from <= seq < end, and calls visit, with s.mu held, for those that the session
+// still has. It returns where the next page begins.
+func (s *session) scanPage(from, end uint64, limit int, visit func([]queueEntry)) (next uint64, err error) {
+	s.addReaders(1)
+	defer s.addReaders(-1)
+	var page []queueEntry
+	var bytes int64
+	next = end
+	err = s.server.options.Store.Queue(s.backlog.sessionID, from, end, func(sd *StoredDelivery) bool {
+		if len(page) == limit || bytes >= maximumLoadedBytes {
+			next = sd.Reference.Place
+			return false
+		}
+		if !sd.Released {
+			e := queueEntry{delivery: s.restoreDelivery(sd), dup: sd.Body.Seq == retransmittedSeq, shared: sd.Reference.Share != ""}
+			page, bytes = append(page, e), bytes+e.msg.size()
+		}
+		return true
+	})
+	if err != nil {
+		return 0, err
+	}
+	s.mu.Lock()
+	defer s.unlock()
+	visit(s.currentEntries(page))
+	return next, nil
+}
+
+// currentEntries updates entries from the store with the session's state, and omits those that have left. s.mu is held.
+func (s *session) currentEntries(page []queueEntry) []queueEntry {
+	b, unsentFrom := s.backlog, s.unsentFrom()
+	var loaded seqSet
+	for p := b.loaded.first; p < b.loaded.next; p++ {
+		loaded.add(b.loaded.at(p).seq)
+	}
+	current := page[:0]
+	for _, e := range page {
+		e.inFlight = s.window.hasSeq(e.seq)
+		e.maybeSent = e.dup || e.inFlight || e.seq < unsentFrom
+		isHere := e.inFlight || e.seq >= b.from || loaded.has(e.seq)
+		if isHere && b.commitDone(e.seq) && !b.isExcluded(e.seq) {
+			current = append(current, e)
+		}
+	}
+	return current
+}
+
+// unsentFrom returns the sequence number from which no server has sent a delivery. Sending is not recorded in the store,
+// but connecting is, before anything is sent (see storeSession and loadSession). DurabilityNone does not wait for that
+// record, so nothing is known then about the time before the restart. s.mu is held.
+func (s *session) unsentFrom() uint64 {
+	o := s.server.current.Load()
+	weakest := o.Durability
+	for _, d := range o.ListenerDurability {
+		weakest = max(weakest, d)
+	}
+	if weakest == DurabilityNone {
+		return max(s.backlog.sent, s.backlog.restoredBefore)
+	}
+	return s.backlog.sent
+}
+
+// scan calls scanPage for the whole backlog. After each page, it waits until the store has deleted what visit has dropped.
+func (s *session) scan(ctx context.Context, visit func([]queueEntry)) error {
+	end, err := s.beginScan(ctx)
+	for from := uint64(0); err == nil && from < end; {
+		from, err = s.scanPage(from, end, maximumOutcomeBatch, visit)
+		err = cmp.Or(err, s.server.outcomes.flush(ctx), context.Cause(ctx))
+	}
+	return err
+}
+
+// dropStored drops the deliveries that drop selects. drop is called with s.mu held, and must not select one in flight.
+func (s *session) dropStored(ctx context.Context, reason DropReason, drop func(*queueEntry) bool) error {
+	defer s.recountSpilled()
+	return s.scan(ctx, func(page []queueEntry) { s.dropEntries(page, reason, drop) })
+}
+
+// dropEntries is dropStored for one page. s.mu is held.
+func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*queueEntry) bool) {
+	b := s.backlog
+	for i := range page {
+		e := &page[i]
+		if !drop(e) {
+			continue
+		}
+		s.discardUncounted(e.delivery, reason)
+		if !b.isLeaving(e.seq) { // nobody collects its outcome
+			s.beginLeaving(e.seq, &messageOutcome{reason: reason.String()})
+		}
+		switch {
+		case e.seq < b.from:
+		case b.spilled > 1 || s.ended:
+			s.unspill(&e.delivery)
+		default: // spilled is an estimate, and only a refill may conclude that nothing is left
+			s.server.stats.restored.Add(1)
+		}
+	}
+	b.loaded.dropWhere(func(d *delivery) bool { return b.isLeaving(d.seq) }, func(d delivery) { s.countQueued(-1, d) })
+}
+
+// recountSpilled has a refill find out whether the last spilled delivery exists.
+func (s *session) recountSpilled() {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.backlog.spilled == 1 && !s.ended {
+		s.refillNow()
+	}
+}

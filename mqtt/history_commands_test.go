@@ -1,0 +1,380 @@
+package mqtt_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// A back end sends commands to devices that come and go, acknowledge late, refuse, and lose their sessions. An operator
+// purges. The disk stalls and fails, and the server crashes. The promises are:
+//
+//   - A command that a purge or an outcome reports as removed never reaches the device, before or afterward. That requires
+//     that its publisher does not send it again after the purge.
+//   - A command with a PUBACK has at least one outcome, once all sessions have ended.
+//   - No outcome says "acknowledged" or "refused" unless the device did that, or names another device.
+//   - Without faults, a command has exactly one outcome, and a purge leaves nothing that the device has not been sent.
+//   - A collector that never reads its full queue changes none of this.
+func TestCommandHistories(t *testing.T) {
+	t.Parallel()
+	seen := map[string]int{}
+	seeds := need.Seeds(t, 40, 80, 5000)
+	for _, seed := range seeds {
+		synctest.Test(t, func(t *testing.T) {
+			h := newCommandHistory(t, seed)
+			for range 30 + h.random.IntN(150) {
+				h.step()
+				h.collect()
+			}
+			h.finish(seen)
+		})
+	}
+	t.Log(seen)
+	for _, reason := range []string{"", "purged", "expired", "queue_full", "refused", "session_ended", "no_subscriber"} {
+		if seen[reason] == 0 && len(seeds) >= 40 {
+			t.Errorf("no history had an outcome with the reason %q", reason)
+		}
+	}
+}
+
+type commandHistory struct {
+	*scenario
+	seed     uint64
+	random   *rand.Rand
+	faults   bool
+	resume   func() // nil unless the disk is stalled
+	dialed   bool   // a client has connected since it stalled
+	rule     *outcomeRule
+	backend  *line
+	receipts *line // nil while nobody reads the outcomes
+	devices  [2]commandDevice
+	commands []*trackedCommand // the index is the payload and the packet identifier
+	calls    sync.WaitGroup
+}
+
+type commandDevice struct {
+	id      string
+	line    *line
+	unacked []*packets.Publish
+}
+
+type trackedCommand struct {
+	packet                         packets.Publish
+	device                         string
+	answered, accepted, purgeBegan bool
+	arrived, acknowledged, refused bool
+	outcomes                       []string
+
+	mu      sync.Mutex
+	removed bool
+}
+
+// outcomeRule is a hook that collects the outcomes of cmd/#, and has a second collector that is stuck.
+type outcomeRule struct{ *mqtt.Collector }
+
+func (r *outcomeRule) Attach(s *mqtt.Server) (err error) {
+	o := mqtt.CollectorOptions{Filters: []string{"cmd/#", "cmd/+/+"}, Outcomes: mqtt.OutcomeAcknowledged | mqtt.OutcomeDropped}
+	if r.Collector, err = s.AddCollector("linnet:outcomes", o); err != nil {
+		return err
+	}
+	o.MaximumMessages, o.QueuePolicy = 2, mqtt.DropOldest
+	_, err = s.AddCollector("linnet:stuck", o)
+	return err
+}
+
+func (*outcomeRule) OnStarting() {}
+
+func newCommandHistory(t *testing.T, seed uint64) *commandHistory {
+	t.Helper()
+	h := &commandHistory{seed: seed, random: rand.New(rand.NewPCG(seed, 3)), faults: seed%4 != 0, commands: []*trackedCommand{nil}}
+	o := &mqtt.Options{}
+	o.Capabilities.MaximumDurableQueueMessages = 3 + h.random.IntN(8)
+	o.Capabilities.QueuePolicy = []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest}[h.random.IntN(2)]
+	h.scenario = &scenario{disk: newDisk(), t: t, version: packets.V5, options: o}
+	h.restart()
+	for i := range h.devices {
+		h.devices[i].id = fmt.Sprint("d", i)
+		h.connectDevice(&h.devices[i], false)
+	}
+	return h
+}
+
+func (h *commandHistory) errorf(format string, args ...any) {
+	h.t.Helper()
+	h.t.Errorf("seed %d: %s", h.seed, fmt.Sprintf(format, args...))
+}
+
+// send ignores errors: the server closes connections after faults, and stops reading while its disk is stalled.
+func (h *commandHistory) send(l *line, pks ...packets.Packet) {
+	if l == nil {
+		return
+	}
+	l.conn.SetWriteDeadline(time.Now().Add(time.Millisecond))
+	if _, err := l.conn.Write(encode(h.t, packets.V5, pks...)); err != nil {
+		l.conn.Close()
+	}
+	synctest.Wait()
+}
+
+func (h *commandHistory) dial(pks ...packets.Packet) *line {
+	l := &line{conn: h.Conn(h.t)}
+	go l.read(packets.V5)
+	h.send(l, pks...)
+	return l
+}
+
+func (h *commandHistory) heal() {
+	h.fail(nil)
+	if h.resume != nil {
+		h.resume()
+		h.resume = nil
+	}
+}
+
+// restart crashes the server, if there is one. The back end then retransmits what has no answer.
+func (h *commandHistory) restart() {
+	h.mu.Lock()
+	h.servers++ // a stalled write is lost too
+	h.mu.Unlock()
+	h.heal()
+	if h.Server != nil {
+		h.Close()
+		h.collect()
+	}
+	h.rule, h.receipts = new(outcomeRule), nil
+	h.start(h.rule)
+	if mode := h.random.IntN(3); mode < len(batchingModes) {
+		mqtt.ForceHolding(h.Server.Server, batchingModes[mode])
+	}
+	for i := range h.devices {
+		h.devices[i].line, h.devices[i].unacked = nil, nil
+	}
+	h.backend = h.dial(cleanConnect(packets.V5, "backend"))
+	for _, c := range h.commands[1:] {
+		if !c.answered && !c.purgeBegan {
+			c.packet.Dup = true
+			h.send(h.backend, &c.packet)
+		}
+	}
+}
+
+func (h *commandHistory) disconnectDevice(d *commandDevice) {
+	if d.line != nil {
+		d.line.conn.Close()
+		h.collect()
+	}
+	d.line, d.unacked = nil, nil
+}
+
+func (h *commandHistory) connectDevice(d *commandDevice, clean bool) {
+	h.disconnectDevice(d)
+	pk := withReceiveMaximum(durableConnect(packets.V5, d.id), uint16(1+h.random.IntN(3)))
+	pk.CleanStart, pk.Properties.SessionExpiryInterval = clean, []uint32{4, 3600, 3600}[h.random.IntN(3)]
+	subscription := packets.Subscription{Filter: "cmd/" + d.id + "/#", QoS: byte(1 + h.random.IntN(2))}
+	d.line = h.dial(pk, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{subscription}})
+}
+
+// mayDial allows one connection for each stall. A second takeover would wait for a mutex, which stops the fake clock.
+func (h *commandHistory) mayDial() (ok bool) {
+	ok, h.dialed = h.resume == nil || !h.dialed, true
+	return ok
+}
+
+func (h *commandHistory) step() {
+	d, server := &h.devices[h.random.IntN(len(h.devices))], h.Server
+	switch n := h.random.IntN(100); {
+	case n < 32:
+		h.command(d)
+	case n < 50:
+		h.answer(d)
+	case n < 57:
+		if h.mayDial() {
+			h.connectDevice(d, n == 50)
+		}
+	case n < 61:
+		h.disconnectDevice(d)
+	case n < 70:
+		h.purge(d)
+	case n < 71:
+		h.calls.Go(func() { server.DeleteSession(d.id) })
+	case n < 79:
+		advance([]time.Duration{time.Millisecond, 5 * time.Millisecond, 3 * time.Second}[h.random.IntN(3)])
+	case n < 81:
+		if h.mayDial() {
+			h.readOutcomes()
+		}
+	case !h.faults:
+	case n < 85:
+		h.restart()
+	case n < 87:
+		[]func(error){h.fail, h.failUnsure}[n%2](errors.New("the disk has failed"))
+	case n < 94 && h.resume == nil:
+		h.resume, h.dialed = h.stop(), false
+	case n < 94:
+		h.disk.step()
+	default:
+		h.heal()
+	}
+}
+
+func (h *commandHistory) command(d *commandDevice) {
+	n := len(h.commands)
+	c := &trackedCommand{device: d.id, packet: packets.Publish{
+		Topic: fmt.Sprint("cmd/", d.id, "/", n), Payload: fmt.Append(nil, n), QoS: byte(1 + h.random.IntN(2)), PacketID: uint16(n),
+	}}
+	if h.random.IntN(4) == 0 {
+		c.packet.Properties.MessageExpiryInterval = 2
+	}
+	h.commands = append(h.commands, c)
+	h.send(h.backend, &c.packet)
+}
+
+func (h *commandHistory) commandOf(pk *packets.Publish) *trackedCommand {
+	n, _ := strconv.Atoi(string(pk.Payload))
+	return h.commands[n]
+}
+
+func (h *commandHistory) answer(d *commandDevice) {
+	if len(d.unacked) == 0 {
+		return
+	}
+	pk, code := d.unacked[0], packets.CodeSuccess
+	d.unacked = d.unacked[1:]
+	if c := h.commandOf(pk); h.random.IntN(6) == 0 {
+		c.refused, code = true, packets.ErrUnspecified
+	} else {
+		c.acknowledged = true
+	}
+	if pk.QoS == 1 {
+		h.send(d.line, &packets.Puback{PacketID: pk.PacketID, Code: code})
+	} else {
+		h.send(d.line, &packets.Pubrec{PacketID: pk.PacketID, Code: code})
+	}
+}
+
+// purge withdraws one recent command, or all of a device.
+func (h *commandHistory) purge(d *commandDevice) {
+	server, c := h.Server, h.commands[max(0, len(h.commands)-1-h.random.IntN(5))]
+	if c != nil && h.random.IntN(4) > 0 {
+		c.purgeBegan = true
+		h.calls.Go(func() {
+			result, _ := server.PurgeQueue(context.Background(), c.device, c.packet.Topic)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.removed = c.removed || result.Removed > 0
+		})
+		return
+	}
+	for _, c := range h.commands[1:] {
+		c.purgeBegan = true
+	}
+	h.calls.Go(func() { server.PurgeQueue(context.Background(), d.id, "") })
+	if h.faults {
+		return
+	}
+	h.calls.Wait()
+	h.collect()
+	page, _ := server.QueuedMessages(context.Background(), d.id, "", 0)
+	for _, m := range page.Messages {
+		if !m.Sent {
+			h.errorf("a purge has left %s", m.Packet.Topic)
+		}
+	}
+}
+
+func (h *commandHistory) readOutcomes() {
+	conn, err := h.rule.Connect(context.Background())
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.receipts = &line{conn: conn}
+	go h.receipts.read(packets.V5)
+	h.send(h.receipts, mqtttest.Connect("rule"))
+}
+
+func (h *commandHistory) collect() {
+	synctest.Wait()
+	for _, pk := range h.backend.take() {
+		switch pk := pk.(type) {
+		case *packets.Puback:
+			h.commands[pk.PacketID].answered, h.commands[pk.PacketID].accepted = true, !pk.Code.Failed()
+		case *packets.Pubrec:
+			h.commands[pk.PacketID].answered, h.commands[pk.PacketID].accepted = true, !pk.Code.Failed()
+			h.send(h.backend, &packets.Pubrel{PacketID: pk.PacketID})
+		}
+	}
+	for i := range h.devices {
+		d := &h.devices[i]
+		for _, pk := range d.line.take() {
+			switch pk := pk.(type) {
+			case *packets.Publish:
+				h.commandOf(pk).arrived, d.unacked = true, append(d.unacked, pk)
+			case *packets.Pubrel:
+				h.send(d.line, &packets.Pubcomp{PacketID: pk.PacketID})
+			}
+		}
+	}
+	for _, pk := range packetsOf[*packets.Publish](h.receipts) {
+		c, receiver, reason := h.commandOf(pk), pk.Properties.User[2].Value, pk.Properties.User[3].Value
+		c.outcomes = append(c.outcomes, reason)
+		if (reason == "" && !c.acknowledged) || (reason == "refused" && !c.refused) || (receiver != c.device) != (reason == "no_subscriber") {
+			h.errorf("%s has the false outcome %v", pk.Topic, pk.Properties.User[1:])
+		}
+		h.send(h.receipts, &packets.Puback{PacketID: pk.PacketID})
+	}
+}
+
+// finish lets the devices fetch what is left, ends their sessions, and checks the promises.
+func (h *commandHistory) finish(seen map[string]int) {
+	if h.faults && h.random.IntN(2) == 0 {
+		h.restart()
+	}
+	h.heal()
+	advance(time.Minute)
+	h.calls.Wait()
+	for i := range h.devices {
+		d := &h.devices[i]
+		h.connectDevice(d, false)
+		for range 40 {
+			advance(20 * time.Millisecond)
+			h.collect()
+			h.answer(d)
+		}
+		if info, _ := h.Session(d.id); info.Queued+info.Inflight > 0 {
+			h.errorf("%s is stuck with %d queued and %d in flight", d.id, info.Queued, info.Inflight)
+		}
+		h.endSession(d.id)
+	}
+	h.readOutcomes()
+	for range 3 {
+		advance(time.Second)
+		h.collect()
+	}
+	for _, c := range h.commands[1:] {
+		purged := slices.Contains(c.outcomes, "purged")
+		switch {
+		case (c.removed || purged) && c.arrived:
+			h.errorf("%s was reported as removed, and has arrived: %q", c.packet.Topic, c.outcomes)
+		case c.removed && !purged, c.accepted && len(c.outcomes) == 0, !h.faults && len(c.outcomes) != 1:
+			h.errorf("%s has the outcomes %q; removed: %t, acknowledged: %t", c.packet.Topic, c.outcomes, c.removed, c.acknowledged)
+		}
+		for _, reason := range c.outcomes {
+			seen[reason]++
+		}
+	}
+	if st := h.Stats(); !h.faults && st.Deliveries.Unaccounted() != 0 {
+		h.errorf("deliveries are unaccounted for: %+v", st.Deliveries)
+	}
+}

@@ -1,0 +1,304 @@
+package mqtt
+
+import (
+	"slices"
+	"time"
+
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
+)
+
+// An outcome is queued for its collectors in one commit with its cause, so a crash leaves both or neither:
+//
+//   - If the message never enters a backlog, that is the publisher's commit (arrivalOutcomes).
+//   - Otherwise it is the commit that removes the message from the store (outcome_writer.go). Until then the delivery is
+//     "leaving": gone for its session, but restored by a crash.
+
+// Outcomes selects the outcomes that a [Collector] receives.
+//
+// An outcome is a copy of a message without its expiry, whose first User Properties are [OutcomeEventProperty],
+// [OutcomeReceiverProperty] and [OutcomeReasonProperty]. Its [Collected] has the time of the outcome, and no Username.
+// Each QoS 1 or 2 delivery to a client has at least one when it leaves the session, within the limits of the collector's
+// queue and of the store. For a stored session, that also holds across crashes.
+type Outcomes byte
+
+const (
+	// OutcomeAcknowledged: the client has sent a successful PUBACK or PUBREC.
+	OutcomeAcknowledged Outcomes = 1 << iota
+	// OutcomeDropped: the server no longer expects that.
+	OutcomeDropped
+)
+
+const (
+	// OutcomeEventProperty has the value "acknowledged" or "dropped".
+	OutcomeEventProperty = "linnet-event"
+	// OutcomeReceiverProperty has the subscriber's ClientID, or "" if there is none.
+	OutcomeReceiverProperty = "linnet-receiver"
+	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", or "qos0_subscriber" if clients have
+	// subscribed only with QoS 0. It is "" for an acknowledged message.
+	OutcomeReasonProperty = "linnet-reason"
+)
+
+// messageOutcome is what became of a message for one receiver.
+type messageOutcome struct {
+	msg        *Message // nil if it must be read from the store
+	receiver   string
+	reason     string // "" if it was acknowledged
+	at         time.Time
+	collectors []outcomeCollector
+
+	// For the outcomeWriter.
+	source      durableDelivery // the zero value if the delivery is not in a backlog
+	size        int64           // what it adds to outcomeWriter.bytes
+	wasInFlight bool            // its QoS 2 flow was in progress at the commit
+}
+
+// outcomeCollector is a collector of outcomes, with the options under which a message has matched.
+type outcomeCollector struct {
+	collector *Collector
+	options   *CollectorOptions
+}
+
+// outcomeIndex holds the filters of those collectors. It is immutable.
+type outcomeIndex struct {
+	filters filterIndex[string, outcomeCollector]
+}
+
+// indexOutcomes rebuilds the outcomeIndex. collectors.mu is held.
+func (cs *collectors) indexOutcomes() {
+	index := &outcomeIndex{new(topics.Index[string, outcomeCollector])}
+	for clientID, c := range cs.byID {
+		if o := c.options.Load(); o != nil && o.Outcomes != 0 {
+			for _, filter := range o.Filters {
+				index.filters.Put(filter, clientID, outcomeCollector{c, o})
+			}
+		}
+	}
+	if index.filters.Len() == 0 {
+		index = nil
+	}
+	cs.server.outcomes.index.Store(index)
+}
+
+// match returns the collectors that want one of these outcomes of a message. None gets those of its own messages. index
+// may be nil.
+func (index *outcomeIndex) match(topic, origin string, wanted Outcomes) []outcomeCollector {
+	if index == nil {
+		return nil
+	}
+	all := index.filters.Match(topic, nil)
+	matches := all[:0]
+	for _, c := range all {
+		if c.options.Outcomes&wanted != 0 && c.collector.clientID != origin && !slices.Contains(matches, c) {
+			matches = append(matches, c)
+		}
+	}
+	return matches
+}
+
+// belongsToClient reports whether the session is not the queue of a bridge, rule, consumer group or member.
+func (s *session) belongsToClient() bool { return s.collector == nil && s.peer == nil }
+
+// isAccepted reports whether only the PUBREL and PUBCOMP of a QoS 2 delivery are left.
+func (d *delivery) isAccepted() bool {
+	return d.state == awaitStore || d.state == awaitRel || d.state == awaitCmp
+}
+
+// outcomeCollectors returns the collectors that want an outcome of d.
+func (s *session) outcomeCollectors(d *delivery, wanted Outcomes) []outcomeCollector {
+	index := s.server.outcomes.index.Load()
+	isUndecided := d.qos > 0 && d.msg.Topic != "" && !d.isAccepted()
+	if index == nil || !isUndecided || s.receiverID() == "" || d.group.declaredQueue() != nil {
+		return nil
+	}
+	return index.match(d.msg.Topic, d.msg.Origin, wanted)
+}
+
+// newOutcome returns the outcome of d, or nil if nobody collects it. reason is "" if it was acknowledged.
+func (s *session) newOutcome(d *delivery, reason string) *messageOutcome {
+	wanted := OutcomeDropped
+	if reason == "" {
+		wanted = OutcomeAcknowledged
+	}
+	collectors := s.outcomeCollectors(d, wanted)
+	if len(collectors) == 0 {
+		return nil
+	}
+	return &messageOutcome{msg: d.msg, receiver: s.receiverID(), reason: reason, at: s.server.clock.WallNow(), collectors: collectors}
+}
+
+// reportOutcome passes the outcome of d to the outcomeWriter, if anyone collects it. s.mu is held.
+func (s *session) reportOutcome(d *delivery, reason string) {
+	o, w := s.newOutcome(d, reason), &s.server.outcomes
+	switch {
+	case o == nil:
+	case !w.reserve(o, s.backlog.isStored(d)):
+		o.countLost(DropQueueFull)
+	case s.backlog == nil || d.seq == 0:
+		w.submit(o)
+	default:
+		s.beginLeaving(d.seq, o)
+	}
+}
+
+// countLost counts the outcome as dropped for its collectors.
+func (o *messageOutcome) countLost(reason DropReason) {
+	for _, c := range o.collectors {
+		c.collector.countLostOutcome(reason)
+	}
+}
+
+func (c *Collector) countLostOutcome(reason DropReason) {
+	s := c.server
+	c.countDropped(reason)
+	s.stats.drop(reason, nil)
+	if s.limitedWarnings.allows() {
+		s.log.Warn("outcome dropped; the store is full, failing or too slow", "client_id", c.clientID, "reason", reason.String())
+	}
+}
+
+// collectorMessage is a message for the queue of a collector of outcomes.
+type collectorMessage struct {
+	to  *Collector
+	msg *Message
+}
+
+// appendMessages appends what the collectors make of the outcome. It calls Choose, so the caller must hold no lock.
+func (o *messageOutcome) appendMessages(list []collectorMessage, s *Server) []collectorMessage {
+	pk := o.packet()
+	about := Collected{ClientID: o.msg.Origin, At: o.at, QoS: pk.QoS, Retain: pk.Retain}
+	if about.ClientID == s.inline.clientID {
+		about.ClientID = ""
+	}
+	properties := make([]byte, 0, 128+len(about.ClientID)+len(o.receiver)+len(o.msg.properties))
+	properties, err := appendForwarded(appendCollected(properties, &about), pk.Properties)
+	if err != nil {
+		o.countLost(DropTooLarge)
+		return list
+	}
+	for _, c := range o.collectors {
+		payloads := [][]byte{pk.Payload}
+		if choose := c.options.Choose; choose != nil {
+			payloads = nil
+			s.guard(func() { payloads = choose(pk, &about) })
+		}
+		for _, payload := range payloads {
+			m, buffer := newMessage(len(payload))
+			m.Topic, m.Payload, m.QoS, m.Origin, m.properties = pk.Topic, append(buffer, payload...), 1, o.msg.Origin, properties
+			list = append(list, collectorMessage{c.collector, m})
+		}
+	}
+	if about.Shared != nil {
+		about.Shared.Release()
+	}
+	return list
+}
+
+// packet returns the message with the outcome's properties, which replace any that its publisher has set.
+func (o *messageOutcome) packet() *packets.Publish {
+	pk := &packets.Publish{Topic: o.msg.Topic, Payload: o.msg.Payload, QoS: o.msg.QoS, Retain: o.msg.Retain}
+	pk.Properties, _ = o.msg.Properties()
+	event := "dropped"
+	if o.reason == "" {
+		event = "acknowledged"
+	}
+	user := []packets.UserProperty{
+		{Key: OutcomeEventProperty, Value: event},
+		{Key: OutcomeReceiverProperty, Value: sanitizeString(o.receiver, maximumStringSize)},
+		{Key: OutcomeReasonProperty, Value: o.reason},
+	}
+	for _, u := range pk.Properties.User {
+		if u.Key != OutcomeEventProperty && u.Key != OutcomeReceiverProperty && u.Key != OutcomeReasonProperty {
+			user = append(user, u)
+		}
+	}
+	pk.Properties.User = user
+	return pk
+}
+
+// queueOutcome adds an outcome, which may be nil, to the router's transaction. The caller must hold no lock.
+func (r *router) queueOutcome(o *messageOutcome) {
+	if o != nil {
+		o.at = r.server.outcomes.uniqueTime(o.at)
+		r.queueOutcomeMessages(o.appendMessages(nil, r.server))
+	}
+}
+
+// queueOutcomeMessages queues messages for their collectors. They are sent only after the commit, which makes them true.
+func (r *router) queueOutcomeMessages(list []collectorMessage) {
+	s, pub := r.server, publication{router: r}
+	for _, m := range list {
+		sess := s.registry.find(m.to.clientID)
+		if sess == nil && m.to.options.Load() != nil { // it has not started yet, or its queue was deleted
+			sess = s.newInternalSession(m.to.clientID)
+		}
+		if sess == nil {
+			continue
+		}
+		if sess.openQueue() != nil {
+			m.to.countLostOutcome(DropNotStored)
+			continue
+		}
+		r.traffic.matched++
+		sess.deliver(&pub, delivery{msg: m.msg, qos: 1, storeFirst: true})
+		if r.hasReferences() {
+			r.txn.enqueue(s, m.msg)
+		}
+	}
+}
+
+// arrivalOutcomes collects the outcomes that a message has while it is routed.
+type arrivalOutcomes struct {
+	dropped     []*messageOutcome
+	hasReceiver bool // it was routed to a client with QoS 1 or 2
+	hasQoS0     bool // it was routed to a client with QoS 0
+}
+
+// beginOutcomes sets pub.outcomes if anyone collects them.
+func (pub *publication) beginOutcomes() {
+	index := pub.router.server.outcomes.index.Load()
+	if len(index.match(pub.topic, pub.originID, OutcomeAcknowledged|OutcomeDropped)) > 0 {
+		pub.outcomes = new(arrivalOutcomes)
+	}
+}
+
+// countReceiver records that the message was routed to a session. a may be nil.
+func (a *arrivalOutcomes) countReceiver(s *session, qos byte) {
+	if a != nil && s.belongsToClient() {
+		a.hasReceiver, a.hasQoS0 = a.hasReceiver || qos > 0, a.hasQoS0 || qos == 0
+	}
+}
+
+// addOutcome records that the message was dropped for a session, or for lack of one if s is nil.
+func (pub *publication) addOutcome(s *session, reason string) {
+	server := pub.router.server
+	collectors := server.outcomes.index.Load().match(pub.topic, pub.originID, OutcomeDropped)
+	if len(collectors) == 0 || (s != nil && !s.belongsToClient()) {
+		return
+	}
+	o := &messageOutcome{msg: pub.asMessage(), reason: reason, at: server.clock.WallNow(), collectors: collectors}
+	if s != nil {
+		o.receiver = s.clientID
+	}
+	pub.outcomes.dropped = append(pub.outcomes.dropped, o)
+}
+
+// finishOutcomes adds the outcomes to the publisher's transaction, after the message itself.
+func (pub *publication) finishOutcomes(rt *route) {
+	a := pub.outcomes
+	for _, s := range rt.denied {
+		pub.addOutcome(s, DropNotAuthorized.String())
+	}
+	hadReceiver := slices.ContainsFunc(rt.receivers, func(rc receiver) bool { return rc.inline == nil && pub.hadEarlierCopy(&rc) })
+	switch {
+	case a.hasReceiver || hadReceiver:
+	case a.hasQoS0:
+		pub.addOutcome(nil, "qos0_subscriber")
+	case len(rt.denied) == 0:
+		pub.addOutcome(nil, "no_subscriber")
+	}
+	pub.outcomes = nil
+	for _, o := range a.dropped {
+		pub.router.queueOutcome(o)
+	}
+}

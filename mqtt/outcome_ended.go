@@ -1,0 +1,86 @@
+package mqtt
+
+import (
+	"context"
+	"time"
+
+	"github.com/linnetmq/linnet/packets"
+)
+
+// An ended session stays in the store until the outcomes of its messages are there; see durable_ended.go.
+
+// receiverTopic marks the Will in an ended session's record that is really its former ClientID. No release publishes the
+// Will of such a record.
+const receiverTopic = "$receiver"
+
+// receiverID returns the ClientID for the session's outcomes, or "" if it has none.
+func (s *session) receiverID() string {
+	switch {
+	case !s.belongsToClient():
+		return ""
+	case s.clientID == "" && s.backlog != nil && s.backlog.will != nil:
+		return string(s.backlog.will.Payload)
+	}
+	return s.clientID
+}
+
+// receiverRecord returns the Will for the record of an ended session, or nil.
+func (s *session) receiverRecord() *packets.Will {
+	if !s.server.outcomes.isActive() || s.receiverID() == "" {
+		return nil
+	}
+	return &packets.Will{Topic: receiverTopic, Payload: []byte(s.receiverID())}
+}
+
+// mayHaveSpilledOutcomes reports whether an ended session must read its stored queue for outcomes. s.mu is held.
+func (s *session) mayHaveSpilledOutcomes() bool {
+	return s.server.outcomes.isActive() && s.belongsToClient() && s.backlog.spilled > 0
+}
+
+// dropSpilledOrDrain calls dropSpilled. A client with Clean Start waits for this, so a queue that may have outcomes is
+// drained in the background if it is long, or is still being written.
+func (s *session) dropSpilledOrDrain() {
+	b := s.backlog
+	if b == nil {
+		return
+	}
+	s.mu.Lock()
+	isSlow := s.openQueueLocked() != nil || b.spilled > maximumLoaded || (b.spilled > 0 && b.stable < b.next)
+	drains := isSlow && s.server.outcomes.isActive() && s.belongsToClient()
+	b.unread = b.unread || drains
+	s.unlock()
+	if drains {
+		s.server.spawn(s.drainEnded) // if the server has stopped, the next one continues
+	} else {
+		s.dropSpilled()
+	}
+}
+
+// drainEnded drops the stored messages that have outcomes, page by page, and then all others.
+func (s *session) drainEnded() {
+	server := s.server
+	for s.hasPendingCommits() {
+		if !server.wait(10 * time.Millisecond) {
+			return
+		}
+	}
+	hasOutcome := func(e *queueEntry) bool {
+		return !e.inFlight && !e.shared && len(s.outcomeCollectors(&e.delivery, OutcomeDropped)) > 0
+	}
+	for s.dropStored(context.Background(), DropSessionEnded, hasOutcome) != nil {
+		isDamaged := server.options.Store.Err() == nil && server.repair.isClean()
+		if !server.wait(readBackoff) {
+			return
+		}
+		if isDamaged {
+			break
+		}
+	}
+	s.dropSpilled()
+}
+
+func (s *session) hasPendingCommits() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.backlog.stable < s.backlog.next
+}
