@@ -12,6 +12,7 @@ import (
 type Rule struct {
 	Name    string       `json:"name"`
 	Filters []string     `json:"filters" nullable:"false" doc:"The topic filters whose messages the rule evaluates."`
+	Events  []string     `json:"events,omitempty" doc:"The events on which the rule runs. Default: published."`
 	When    string       `json:"when,omitempty" doc:"The condition that messages must meet. Omitted if all messages pass."`
 	Value   string       `json:"value,omitempty" doc:"The expression for the outgoing payload. Omitted if the payload is unchanged."`
 	Split   string       `json:"split,omitempty" doc:"An expression that returns a list. Each element is forwarded as a separate message."`

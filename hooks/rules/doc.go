@@ -13,6 +13,8 @@
 //	at                    when the broker received the message
 //	properties            the User Properties by name
 //
+// A rule on outcomes also has event, receiver and reason; see HookOptions.Events.
+//
 // The expr library parses and type-checks expressions, and provides most functions. This package evaluates
 // them, with exact integers and a limit on the number of steps. It adds functions for binary data and table
 // lookups, stateful functions such as changed(), and time windows. docs/guides/rules.md is the user manual.

@@ -71,6 +71,9 @@ func newCompiler(o *HookOptions, m *ruleState) *compiler {
 	for _, p := range messageAccessors() {
 		c.accessors[p.name] = p
 	}
+	if o.outcomes() != 0 {
+		c.useOutcomeNames()
+	}
 	return c
 }
 

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -78,7 +79,7 @@ func (c *compiler) explained(text string, err error) error {
 		}
 	}
 	if hint == "" && isUnknown {
-		hint = knownNames(name)
+		hint = cmp.Or(outcomeHint(name), knownNames(name))
 	}
 	if hint == "" {
 		return located(e)

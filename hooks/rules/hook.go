@@ -23,6 +23,9 @@ type HookOptions struct {
 	Name string
 	// Filters select the messages that the rule is evaluated on.
 	Filters []string
+	// Events is "published", the default, or one or both of "acknowledged" and "dropped". With those, the rule is
+	// evaluated on what becomes of the messages (see mqtt.Outcomes), and must be stateless.
+	Events []string
 	// Options are the expressions.
 	Options
 	// Watch selects the topics whose last messages are available to latest(), besides those that it names as
@@ -148,7 +151,7 @@ func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 // expressions change together.
 func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	queue := o.Queue
-	queue.Choose, queue.Shortcut = w.choose, nil
+	queue.Choose, queue.Shortcut, queue.Outcomes = w.choose, nil, o.outcomes()
 	if p, ok := o.Target.(*Publisher); ok {
 		queue.Shortcut = h.shortcut(p)
 	}
@@ -158,7 +161,7 @@ func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 // sameRule reports whether o describes the same rule, regardless of its target.
 func (w *instance) sameRule(o *HookOptions) bool {
 	return w.options.Sources == o.Sources && w.options.Silence == o.Silence && w.options.PerTenant == o.PerTenant &&
-		w.options.fingerprint() == o.fingerprint()
+		w.options.outcomes() == o.outcomes() && w.options.fingerprint() == o.fingerprint()
 }
 
 // Change applies new options, except Name and Logger. No queued message is lost. The rule's state is

@@ -160,6 +160,9 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 
 // check rejects incompatible options.
 func (r *Rule) check(o *HookOptions) error {
+	if err := r.checkEvents(o); err != nil {
+		return &Mistake{"events", err}
+	}
 	switch {
 	case r.per != nil && !r.hasGroups():
 		return &Mistake{"per", errors.New("this setting requires a window or a stateful function such as changed(); remove it")}

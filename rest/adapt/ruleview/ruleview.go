@@ -38,7 +38,7 @@ type Rule struct {
 func (r *Rule) State(h *rules.Hook) rest.Rule {
 	decided, sent, o := h.Stats(), h.Status(), h.Options()
 	one := rest.Rule{
-		Name: r.Name, Filters: slices.Concat([]string{}, r.Filters), When: o.When, Value: o.Value, Split: o.Split,
+		Name: r.Name, Filters: slices.Concat([]string{}, r.Filters), Events: o.Events, When: o.When, Value: o.Value, Split: o.Split,
 		Silence: int64(r.Silence.Seconds()), To: []rest.RuleTarget{},
 		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch,
 		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed, Limited: decided.Limited, Keys: decided.Keys,

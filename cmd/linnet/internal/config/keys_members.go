@@ -128,6 +128,7 @@ func (v *validation) members() {
 	v.memberAddresses("members.listen", m.Listen)
 	v.otherMembers()
 	v.bridgesOfMembers()
+	v.rulesOfMembers()
 }
 
 func (v *validation) otherMembers() {

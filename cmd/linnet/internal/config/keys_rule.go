@@ -11,6 +11,7 @@ type Rule struct {
 	Name    string
 	Enabled bool
 	Filters []string // of topics whose messages it looks at
+	Events  []string // empty: published
 	When    string
 	Value   string
 	Split   string
@@ -41,6 +42,28 @@ func RuleSharesQueue(text string) bool {
 // SharesQueue reports whether a bridge that is down would hold up the rule's other targets.
 func (r *Rule) SharesQueue() bool {
 	return !r.SeparateQueues && slices.ContainsFunc(r.To, func(t RuleTarget) bool { return t.Bridge != r.To[0].Bridge })
+}
+
+func validRuleEvent(event string) error {
+	if !slices.Contains([]string{"published", "acknowledged", "dropped"}, event) {
+		return fmt.Errorf("unknown event %q", event)
+	}
+	return nil
+}
+
+// IsOnOutcomes reports whether the rule runs when a message is acknowledged or dropped.
+func (r *Rule) IsOnOutcomes() bool {
+	return slices.ContainsFunc(r.Events, func(event string) bool { return event != "published" })
+}
+
+// rulesOfMembers rejects rules on outcomes.
+func (v *validation) rulesOfMembers() {
+	for i := range v.c.Rules {
+		if v.c.Rules[i].IsOnOutcomes() {
+			v.add(Element("rules", i)+".events", "outcomes are not supported with members, because no member knows all receivers of a message; "+
+				"use a single broker or a cluster, or have devices publish a reply")
+		}
+	}
 }
 
 // RuleState limits what a rule remembers.
@@ -96,6 +119,11 @@ func (r *Rule) buildKeys() Keys {
 		},
 		{"enabled", Boolean(&r.Enabled, true), "Enable the rule. A disabled rule is still validated and can be tested."},
 		{"filters", Words(&r.Filters, "topic filters such as sensors/#, without $share", validPlainFilter), "Topic filters that select the rule's input messages."},
+		{
+			"events", Words(&r.Events, "events: published, or acknowledged and dropped", validRuleEvent),
+			"When the rule runs. published (the default): when a message arrives. acknowledged, dropped: when a QoS 1 or 2 message has that outcome " +
+				"for a subscriber; expressions can then use event, receiver and reason. See docs/guides/device-commands.md.",
+		},
 		{
 			"when", AnyText(&r.When, "", "an expression such as payload.temp > 30"),
 			"Condition: a boolean expression that selects which messages pass. Default: all messages pass.",

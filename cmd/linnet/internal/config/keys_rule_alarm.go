@@ -31,6 +31,8 @@ func (v *validation) conditionAlarm(path string, r *Rule) {
 	switch {
 	case r.Window > 0, r.Per != "", r.Envelope:
 		v.add(path, "condition follows the messages of one topic, so it cannot be combined with window, per or envelope; publish the result, and raise the alarm in a second rule")
+	case r.IsOnOutcomes():
+		v.add(path, "condition follows the messages of one topic, so it cannot be combined with outcomes; set a duration")
 	case r.Silence > 0:
 	case r.When == "" && r.Split == "":
 		v.add(path, "condition requires when or silence, for example when: payload > 30")
@@ -61,7 +63,7 @@ func detectsCrossing(when string) bool {
 func (r *Rule) AlarmAdvice() (advice string, serious bool) {
 	const firesOnce = "the rule fires only once, so its alarm expires even if the problem continues; "
 	switch t := r.AlarmTarget(); {
-	case t == nil, t.FollowsCondition(), r.When == "", r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
+	case t == nil, t.FollowsCondition(), r.When == "", r.IsOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
 		return "", false
 	case detectsCrossing(r.When):
 		return firesOnce + "remove the comparison with previous() from when, and set alarm_duration: condition", true

@@ -17,6 +17,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -29,6 +30,17 @@ type ruleTrial struct {
 	message         rest.RuleMessage
 	listen          time.Duration
 	steps           bool
+}
+
+// setProperty returns the function for a flag that sets a User Property of the message.
+func (t *ruleTrial) setProperty(key string) func(string) error {
+	return func(value string) error {
+		if t.message.User == nil {
+			t.message.User = new([]rest.RuleProperty)
+		}
+		*t.message.User = append(*t.message.User, rest.RuleProperty{Key: key, Value: value})
+		return nil
+	}
 }
 
 // maxListen is how long a broker waits for messages at most.
@@ -55,6 +67,9 @@ func newTryRules(std cli.Streams, local TryRules) *cobra.Command {
 	flags.StringVarP(&m.Username, "username", "u", "", "user `name` of the publishing client")
 	flags.Uint8VarP(&m.QoS, "qos", "q", 0, "`QoS` of the message")
 	flags.BoolVarP(&m.Retain, "retain", "r", false, "set the retain flag")
+	flags.Func("event", "`outcome` for a rule with events: acknowledged or dropped", t.setProperty(mqtt.OutcomeEventProperty))
+	flags.Func("receiver", "`ID` of the client that the outcome is about", t.setProperty(mqtt.OutcomeReceiverProperty))
+	flags.Func("reason", "`reason` why the message was dropped, such as expired", t.setProperty(mqtt.OutcomeReasonProperty))
 	cmdline.DurationVar(flags, &t.listen, "listen", 0, "`duration` to wait for new messages, at most 8s")
 	flags.BoolVar(&t.steps, "steps", true, "show the value of each step")
 	ask := cmd.RunE

@@ -174,7 +174,7 @@ func bridgesOf(cfg *config.Config, r *config.Rule) []config.Bridge {
 // optionsOf returns a rule's options, with new targets, and adds those of its separate queues to a map. An error names the key.
 func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.Sources, log *slog.Logger, queues map[string]*bridge.Options) (rules.HookOptions, error) {
 	o := rules.HookOptions{
-		Name: r.Name, Filters: r.Filters, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
+		Name: r.Name, Filters: r.Filters, Events: r.Events, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
 		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources},
 		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused),
 	}

@@ -135,6 +135,9 @@ func (c *Configuration) Commit(cfg *config.Config, p Proposal) (next *config.Con
 		if next, err = c.validateLocked(cfg, e); err == nil {
 			err = c.current.CheckStoredStayActive(next)
 		}
+		if err == nil {
+			err = c.checkEventsLocked(next)
+		}
 		if err != nil {
 			return nil, nil, err
 		}
