@@ -136,6 +136,7 @@ type clientAPI struct {
 
 func (api *clientAPI) register(a huma.API) {
 	api.clientOperations(a)
+	api.queueOperations(a)
 	api.forgetOperation(a)
 	api.retireOperations(a)
 	api.subscriptionOperations(a)

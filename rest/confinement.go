@@ -24,6 +24,8 @@ var confinedRoutes = map[string]bool{
 	"DELETE /api/v1/clients/{client_id}":           true,
 	"POST /api/v1/clients/{client_id}/disconnect":  true,
 	"POST /api/v1/clients/{client_id}/forget":      true,
+	"GET /api/v1/clients/{client_id}/queue":        true,
+	"POST /api/v1/clients/{client_id}/purge":       true,
 	"POST /api/v1/clients/{client_id}/subscribe":   true,
 	"POST /api/v1/clients/{client_id}/unsubscribe": true,
 	"GET /api/v1/subscriptions":                    true,

@@ -35,6 +35,8 @@ type call struct {
 var validCalls = map[string]call{
 	"listClients":             {path: "/clients?limit=1&connected=true&sort=queued&search=c"},
 	"getClient":               {path: "/clients/a%2Fb"},
+	"listClientQueue":         {path: "/clients/c/queue", status: 200},
+	"purgeClientQueue":        {path: "/clients/c/purge", body: `{"filter":"cmd/#"}`, status: 200},
 	"disconnectClient":        {path: "/clients/c/disconnect", body: `{"reason":"go"}`, status: 202},
 	"deleteClient":            {path: "/clients/gone", status: 204},
 	"planRetirement":          {path: "/clients/left/retirement", status: 200},

@@ -83,7 +83,7 @@ const lostFor = {
   queue_full: 'queue full', slow_connection: 'connection too slow (QoS 0)', expired: 'expired',
   too_large: 'too large for the client or broker', refused: 'rejected by the client or target', not_authorized: 'publish denied by the ACL', hook: 'rejected by a hook',
   not_retained: 'out of memory for retained messages', not_stored: 'could not be stored', loop: 'came back in a loop', tenant_quota: 'tenant quota reached',
-  throttled: 'disconnected while over its rate limit',
+  throttled: 'disconnected while over its rate limit', purged: 'purged by an operator',
   session_ended: 'session ended', no_member: 'no subscriber in the shared subscription',
 };
 

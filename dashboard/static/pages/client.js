@@ -8,7 +8,9 @@ import { h, put } from '../dom.js';
 import { dropCards } from '../drops.js';
 import { clientStatus, facts, gauge, lostCount, statusText, whyLost } from '../facts.js';
 import { ago, bytes, count, counted, date, duration, visible } from '../format.js';
+import { internalPrefix } from '../internal.js';
 import { reasonText } from '../past.js';
+import { queueCard } from '../queue.js';
 import { askRate } from '../rate.js';
 import { retire } from '../retire.js';
 import { to } from '../route.js';
@@ -35,6 +37,7 @@ export function client({ root, rest, signal, may }) {
       h('section', { class: 'card' }, h('h2', {}, 'Connection'), about.element),
       h('section', { class: 'card' }, h('h2', {}, 'Messages'), queue.element)),
     h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Subscriptions'), subscriptions.form), subscriptions.table.element),
+    !id.startsWith(internalPrefix) && queueCard(id, signal, may('admin') && !member.own),
     tracer({ client_id: id }, signal, may('admin')));
   put(root,
     h('p', {}, h('a', { href: to(['clients']) }, 'Clients')),

@@ -83,7 +83,7 @@ func newSessions(std cli.Streams) *cobra.Command {
 		"List the sessions of a running broker, both connected and offline.", &f.apiFlags, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error { return f.list(ctx, api, std, "") })
 	f.selection(cmd)
-	cmd.AddCommand(newShowClient(std), newDeleteSession(std))
+	cmd.AddCommand(newShowClient(std), newSessionQueue(std), newPurgeSession(std), newDeleteSession(std))
 	return cmd
 }
 

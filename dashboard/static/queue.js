@@ -1,0 +1,76 @@
+// The messages that a client has not acknowledged, and the form that purges them.
+
+import { APIError, clientPath, every, get, send } from './api.js';
+import { ask, attempt } from './dialog.js';
+import { h } from './dom.js';
+import { bytes, count, counted, duration, visible } from './format.js';
+import { brief } from './payload.js';
+import { Table, pager } from './table.js';
+
+/**
+ * @param {string} id the client ID
+ * @param {AbortSignal} signal
+ * @param {boolean} mayPurge
+ */
+export function queueCard(id, signal, mayPurge) {
+  const table = messageTable();
+  const pages = pager(() => attempt(refresh));
+  /** @returns {Promise<void>} */
+  async function refresh() {
+    const { cursor } = pages;
+    try {
+      const page = await get(`${clientPath(id)}/queue`, { cursor, limit: 20 }, signal);
+      table.update(page.messages.map((m, row) => ({ ...m, row })), cursor || page.next ? 'No messages on this page.' : 'No messages are queued.');
+      pages.update(page.next, '');
+    } catch (err) {
+      if (!(err instanceof APIError) || ![404, 422, 503].includes(err.status)) throw err;
+      table.update([], `Cannot list the queue: ${visible(err.message)}`);
+    }
+  }
+  every(5000, signal, refresh);
+  return h('section', { class: 'card queue' },
+    h('div', { class: 'bar' }, h('h2', {}, 'Queued messages'), mayPurge && purgeForm(id, refresh)), table.element, pages.element);
+}
+
+function messageTable() {
+  return new Table(/** @type {import('./table.js').Options<API.QueuedMessage & {row: number}>} */ ({
+    label: 'Queued messages', key: (m) => String(m.row),
+    columns: [
+      { title: 'Topic', text: (m) => m.topic, draw: (m) => h('span', { class: 'id' }, visible(m.topic)) },
+      { title: 'Payload', text: (m) => (m.payload || m.payload_base64 ? brief(m) : bytes(m.payload_bytes)) },
+      { title: 'QoS', kind: 'number', text: (m) => String(m.qos ?? 0) },
+      { title: 'State', text: (m) => (m.sent ? 'sent' : 'queued') },
+      { title: 'Expires', text: (m) => expiryText(m.message_expiry_interval) },
+    ],
+  }));
+}
+
+/** @param {number | undefined} seconds */
+function expiryText(seconds) {
+  if (seconds === undefined) return 'never';
+  return seconds ? `in ${duration(seconds)}` : 'expired';
+}
+
+/**
+ * @param {string} id
+ * @param {() => Promise<void>} refresh
+ */
+function purgeForm(id, refresh) {
+  const input = h('input', { 'aria-label': 'Topics to purge', placeholder: 'All topics' });
+  const purge = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    const filter = input.value;
+    const which = filter ? `its unsent messages for ${visible(filter)}` : 'all of its unsent messages';
+    if (!await ask('Purge this queue?', `${visible(id)} will lose ${which}. This cannot be undone.`, 'Remove messages')) return;
+    await attempt(async () => {
+      const { removed, sent, shared, retained } = await send('POST', `${clientPath(id)}/purge`, { body: filter ? { filter } : {} });
+      await refresh();
+      return [
+        `${counted(removed, 'message')} removed, ${count(sent)} already sent.`,
+        shared && `${counted(shared, 'message')} of shared subscriptions not removed.`,
+        retained && `${counted(retained, 'retained message')} not removed; delete those on the Topics page first.`,
+      ].filter(Boolean).join(' ');
+    });
+  };
+  return h('form', { class: 'inline', onsubmit: purge }, input, h('button', { class: 'danger' }, 'Purge'));
+}

@@ -1,0 +1,91 @@
+package rest
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// queuedMessageView is a message that a client has not acknowledged.
+type queuedMessageView struct {
+	MessageView
+	PayloadBytes int    `json:"payload_bytes"`
+	Publisher    string `json:"publisher,omitempty" doc:"The publisher's client ID."`
+	Sent         bool   `json:"sent" doc:"Whether the message was sent to the client, or may have been. A purge does not remove it."`
+	Shared       bool   `json:"shared,omitempty" doc:"Whether the message belongs to a shared subscription. A purge does not remove it."`
+}
+
+// queuePage is a page of a session's messages.
+type queuePage struct {
+	Messages []queuedMessageView `json:"messages" nullable:"false"`
+	Next     string              `json:"next,omitzero" doc:"The cursor for the next page. Omitted on the last page. Other pages may be short or even empty."`
+}
+
+type listQueueInput struct {
+	ClientInput
+	PageInput
+}
+
+type purgeQueueInput struct {
+	ClientInput
+	Body struct {
+		Filter *string `json:"filter,omitempty" nullable:"false" minLength:"1" maxLength:"65535" doc:"Select only messages whose topic matches this filter. Default: all messages."`
+	}
+}
+
+func (api *clientAPI) queueOperations(a huma.API) {
+	register(a, operation{
+		id: "listClientQueue", method: http.MethodGet, path: "/clients/{client_id}/queue", scope: ScopeInspect, tag: "clients",
+		summary: "List a session's queued and unacknowledged messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		description: "Lists the oldest first, and changes nothing. Payloads and properties are included only with the read scope. " +
+			"message_expiry_interval is the remaining time, and 0 for an expired message.",
+	}, api.listQueue)
+	register(a, operation{
+		id: "purgeClientQueue", method: http.MethodPost, path: "/clients/{client_id}/purge", scope: ScopeAdmin, tag: "clients",
+		summary: "Remove a session's unsent messages", errors: []int{http.StatusNotFound, http.StatusServiceUnavailable},
+		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request. " +
+			"Members refuse to purge.",
+	}, api.purgeQueue)
+}
+
+func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[queuePage], error) {
+	v, mayRead := viewOf(ctx), identityOf(ctx).may(ScopeRead)
+	page, err := api.server.QueuedMessages(ctx, v.fullID(in.ClientID), in.Cursor, in.Limit)
+	if err != nil {
+		return nil, api.problemOfClient(ctx, in.ClientID, err)
+	}
+	out := queuePage{Messages: []queuedMessageView{}, Next: page.Next}
+	for _, m := range page.Messages {
+		if v.local(m.Packet.Topic) != "" {
+			out.Messages = append(out.Messages, v.queuedMessage(m, mayRead))
+		}
+	}
+	return respond(out), nil
+}
+
+func (v tenantView) queuedMessage(m mqtt.QueuedMessage, withContent bool) queuedMessageView {
+	view := v.message(m.Packet)
+	if !withContent {
+		view = MessageView{Topic: view.Topic, QoS: view.QoS, Retain: view.Retain, MessageExpiryInterval: view.MessageExpiryInterval}
+	}
+	return queuedMessageView{MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared}
+}
+
+func (api *clientAPI) purgeQueue(ctx context.Context, in *purgeQueueInput) (*body[apitypes.PurgeResult], error) {
+	v, filter := viewOf(ctx), ""
+	if in.Body.Filter != nil {
+		filter = *in.Body.Filter
+	}
+	addAudit(ctx, slog.String("client_id", in.ClientID), slog.String("filter", filter))
+	result, err := api.server.PurgeQueue(ctx, v.fullID(in.ClientID), v.fullFilter(filter))
+	if err != nil {
+		return nil, problemOf(err)
+	}
+	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent))
+	return respond(apitypes.PurgeResult(result)), nil
+}

@@ -1,0 +1,38 @@
+package rest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/linnetmq/linnet/mqtttest"
+)
+
+func TestClientQueue(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	connect := mqtttest.Login("d", "acme", "")
+	connect.Properties.ReceiveMaximum, connect.Properties.SessionExpiryInterval = 1, 3600
+	mqtttest.Dial(t, a.server, connect).Subscribe("cmd/#", 1)
+	operator := mqtttest.Dial(t, a.server, mqtttest.Login("hidden", "hidden", ""))
+	for _, last := range []string{"a", "b", "c"} {
+		operator.Publish("acme/cmd/"+last, "secret", 1, false)
+	}
+	const full = "/clients/@acme%2Fd"
+	tenant, reader := a.keyOf("acme"), as(a.token(ScopeRead))
+
+	a.expect("GET "+full+"/queue?limit=2", "", 200, `"publisher":"hidden","sent":false}],"next":`, reader)
+	a.expect("GET /clients/d/queue", "", 200, `{"topic":"cmd/a","payload":"secret","qos":1,"payload_bytes":6,"sent":true}`, tenant)
+	if text := a.expect("GET "+full+"/queue", "", 200, `"acme/cmd/c"`, as(a.token(ScopeInspect))); strings.Contains(text, "secret") {
+		t.Errorf("the inspect scope shows payloads: %s", text)
+	}
+	a.expect("GET "+full+"/queue?cursor=x", "", 422, "invalid cursor")
+
+	a.expect("POST "+full+"/purge", `{}`, 403, "", reader)
+	for _, invalid := range []string{`{"filter":""}`, `{"filter":"a/#/b"}`, `{"topic":"cmd/b"}`} {
+		a.expect("POST /clients/d/purge", invalid, 422, "", tenant)
+	}
+	a.expect("POST /clients/d/purge", `{"filter":"cmd/b"}`, 200, `"removed":1,"sent":0`, tenant)
+	a.expect("POST "+full+"/purge", `{}`, 200, `"removed":1,"sent":1`)
+	a.expect("GET "+full, "", 200, `"purged":2`)
+	a.expect("GET /changes", "", 200, `purgeClientQueue`)
+}
