@@ -25,7 +25,7 @@ func TestBatching(t *testing.T) {
 		env := []string{socket.BatchingVariable + "=" + string(tt.mode), fmt.Sprint("GOMAXPROCS=", tt.threads)}
 		t.Run(name+"power cut", func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=20m", "-test.run=^(TestPowerCut|TestPowerCutFindsLoss)$")
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout=20m", "-test.run=^(TestPowerCut|TestPowerCutFindsLoss|TestCommandsThroughPowerCuts)$")
 			cmd.Env = append(os.Environ(), env...)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)

@@ -27,6 +27,9 @@ func clusterChangesRelease(t *testing.T) {
 			if version == "0.5.0" {
 				t.Run("connections", func(t *testing.T) { connectionsCloseBeside(t, earlier) })
 			}
+			if version == "0.6.0" {
+				t.Run("commands", func(t *testing.T) { commandsBeside(t, earlier) })
+			}
 			t.Run("configuration", func(t *testing.T) { configurationIsUpgraded(t, earlier) })
 		})
 	}

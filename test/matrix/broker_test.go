@@ -57,6 +57,7 @@ bridges: [BRIDGE]
 rules:
   - {name: queued, filters: [queued/for/+], separate_queues: true, to: [{bridge: back}]}
   - {name: now, filters: [now/for/+], to: [{publish: "m/${topic[2]}/1"}]}
+  - {name: outcome, filters: [outcome/for/+], events: [dropped], to: [{publish: "m/${topic[2]}/1"}]}
   - {name: later, filters: [later/for/+], to: [{publish: "$delayed/1/m/${topic[2]}/1"}]}
   - {name: envelope, filters: [envelope/for/+], envelope: true, value: '{topic: "m/" + topic[2] + "/1", payload: "xx"}', to: [{publish: "${topic}", within: ["m/#"]}]}
 emqx:

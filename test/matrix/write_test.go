@@ -47,6 +47,7 @@ var writeWays = []writeWay{
 	}},
 	{name: "source", access: asOperator, after: postToSource},
 	{name: "rule", access: asOperator, after: func(c *cell) answer { return c.b.publish("now/for/"+c.user, false) }},
+	{name: "rule on an outcome", access: asOperator, after: func(c *cell) answer { return c.b.publish("outcome/for/"+c.user, false) }},
 	{name: "rule to $delayed", access: asOperator, after: func(c *cell) answer { return c.b.publish("later/for/"+c.user, false) }},
 	{name: "rule with an envelope", access: asOperator, after: func(c *cell) answer { return c.b.publish("envelope/for/"+c.user, false) }},
 	{name: "rule with separate queues", access: asOperator, after: func(c *cell) answer { return c.b.publish("queued/for/"+c.user, false) }},
