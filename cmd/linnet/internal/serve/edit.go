@@ -181,6 +181,11 @@ func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done
 			next = retried
 		}
 	}
+	if c := r.process.committed(); c != nil {
+		if err := c.CheckEvents(r.current, next); err != nil {
+			return done, err
+		}
+	}
 	if err := r.checkSurvivesReload(next.Stored(), edits); err != nil {
 		return done, err
 	}

@@ -11,11 +11,11 @@ import (
 
 var releaseWithoutEvents = regexp.MustCompile(`^v?0\.[0-6]\.`)
 
-// checkEventsLocked refuses the first rule with events while a node could not read that setting, and so could not lead.
-func (c *Configuration) checkEventsLocked(next *config.Config) error {
+// CheckEvents refuses the first rule with events while a node could not read that setting, and so could not lead.
+func (c *Configuration) CheckEvents(current, next *config.Config) error {
 	hasEvents := func(r config.Rule) bool { return len(r.Events) > 0 }
 	i := slices.IndexFunc(next.Rules, hasEvents)
-	if i < 0 || slices.ContainsFunc(c.current.Rules, hasEvents) {
+	if i < 0 || slices.ContainsFunc(current.Rules, hasEvents) {
 		return nil
 	}
 	for _, m := range c.node.Status().Machines {
