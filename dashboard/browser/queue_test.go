@@ -16,7 +16,7 @@ func TestClientQueue(t *testing.T) {
 		b.api("POST", "publish", fmt.Sprintf(`{"topic":"cmd/%d","payload":"<b>open %[1]d</b>","qos":1,"message_expiry_interval":3600}`, i), nil)
 	}
 	p := logIn(t, b)
-	p.open("#/clients/truck-12")
+	p.open("#/client/truck-12")
 	p.see(".queue", "<b>open 0</b>")
 	p.readable("a queue")
 	p.click("Next")
