@@ -14,3 +14,6 @@ func (m *Members) Subscribed(topic string) (names []string) {
 	}
 	return names
 }
+
+// isMember reports whether the server shares the load with others.
+func (s *Server) isMember() bool { return s.members != nil }

@@ -57,7 +57,7 @@ const memoryCursor = 1 << 63
 // QoS 0 messages of a stored session come last. after is the previous page's Next, or "". A page has at most limit
 // messages (default 100), and ends after about a megabyte. An unknown ClientID gives [ErrNoSession].
 func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, limit int) (page QueuePage, err error) {
-	from, err := strconv.ParseUint(cmp.Or(after, "0"), 16, 64)
+	from, err := strconv.ParseUint(cmp.Or(after, "0"), 10, 64)
 	if err != nil {
 		return page, fmt.Errorf("mqtt: invalid cursor %q; use the one from the previous page", after)
 	}
@@ -104,7 +104,7 @@ type queueListing struct {
 // add appends an entry. If the page is full, it ends it at the entry's cursor and returns false.
 func (l *queueListing) add(e queueEntry, cursor uint64) bool {
 	if len(l.page.Messages) == l.limit || l.bytes >= maximumLoadedBytes {
-		l.page.Next = strconv.FormatUint(cursor, 16)
+		l.page.Next = strconv.FormatUint(cursor, 10)
 		return false
 	}
 	l.bytes += e.msg.size()
@@ -124,7 +124,7 @@ func (l *queueListing) addStored(ctx context.Context, s *session, from uint64) e
 		}
 	})
 	if next < end {
-		l.page.Next = strconv.FormatUint(next, 16)
+		l.page.Next = strconv.FormatUint(next, 10)
 	}
 	return err
 }
@@ -176,7 +176,7 @@ func (s *Server) PurgeQueue(ctx context.Context, clientID, filter string) (Purge
 	if err := validPurgeFilter(filter); err != nil {
 		return PurgeResult{}, err
 	}
-	if s.members != nil {
+	if s.isMember() {
 		return PurgeResult{}, errMembersPurge
 	}
 	sess, err := s.clientSession(ctx, clientID)

@@ -112,7 +112,7 @@ func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
 
 // checkCollector returns o with its defaults, or why this server cannot use it.
 func (s *Server) checkCollector(o CollectorOptions) (CollectorOptions, error) {
-	if o.Outcomes != 0 && s.members != nil {
+	if o.Outcomes != 0 && s.isMember() {
 		return o, errors.New("outcomes are not available with members, because no member knows all receivers of a message")
 	}
 	return o.withDefaults()

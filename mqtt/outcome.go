@@ -96,9 +96,6 @@ func (index *outcomeIndex) match(topic, origin string, wanted Outcomes) []outcom
 	return matches
 }
 
-// belongsToClient reports whether the session is not the queue of a bridge, rule, consumer group or member.
-func (s *session) belongsToClient() bool { return s.collector == nil && s.peer == nil }
-
 // isAccepted reports whether only the PUBREL and PUBCOMP of a QoS 2 delivery are left.
 func (d *delivery) isAccepted() bool {
 	return d.state == awaitStore || d.state == awaitRel || d.state == awaitCmp

@@ -173,6 +173,9 @@ func (s *session) resumeDirectQoS0() {
 
 var errHookPanic = errors.New("a hook panicked")
 
+// belongsToClient reports whether the session is not the queue of a bridge, rule, consumer group or member.
+func (s *session) belongsToClient() bool { return s.collector == nil && s.peer == nil }
+
 // durable reports whether the session outlives its connection.
 func (s *session) durable() bool { return s.expiry.Load() > 0 }
 
