@@ -10,7 +10,7 @@ import (
 func TestClientQueue(t *testing.T) {
 	t.Parallel()
 	a := newTenantAPI(t)
-	connect := mqtttest.Login("d", "acme", "")
+	connect := mqtttest.Login("d", "of-acme", "")
 	connect.Properties.ReceiveMaximum, connect.Properties.SessionExpiryInterval = 1, 3600
 	mqtttest.Dial(t, a.server, connect).Subscribe("cmd/#", 1)
 	operator := mqtttest.Dial(t, a.server, mqtttest.Login("hidden", "hidden", ""))

@@ -54,23 +54,28 @@ func TestOutcomesDoNotLoop(t *testing.T) {
 	})
 }
 
+// TestCommandHistories in package mqtt has a stuck rule whose queue is full.
 func TestOutcomesOfAStuckRule(t *testing.T) {
+	const commands = 20
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
-		o := onOutcomes(t, "r", "cmd", "out")
-		o.Queue.MaximumMessages = 2
-		h := mustHook(t, o)
+		h := mustHook(t, onOutcomes(t, "r", "cmd", "out"))
 		s := mqtttest.NewServerWith(t, options, h)
 		h.Pause()
 		d, began := mqtttest.Dial(t, s, mqtttest.Connect("d")), time.Now()
 		d.Subscribe("cmd", 2)
-		for range 20 {
+		for range commands {
 			s.Publish("cmd", []byte("x"), false, 2)
 			d.Message()
 		}
 		took := time.Since(began) // fake time
 		<-time.After(time.Second)
-		if st := h.Status(); took > 0 || st.Dropped["queue_full"] == 0 || int(st.Dropped["queue_full"])+st.Waiting != 20 {
+		if st := h.Status(); took > 0 || st.Waiting != commands {
 			t.Errorf("the device has waited for %v: %+v", took, st)
+		}
+		h.Resume()
+		<-time.After(time.Second)
+		if st := h.Status(); st.Forwarded != commands {
+			t.Errorf("after the pause: %+v", st)
 		}
 	})
 }
