@@ -60,6 +60,9 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 		maximum = minimumLoadedBytes
 	}
 	maximum = int(min(int64(maximum), s.server.memory.limit()/largeSessionShare))
+	if s.outOfMemory() {
+		maximum = min(maximum, guaranteedBytes)
+	}
 	more := false
 	s.awaitDeletes()
 	err := s.server.options.Store.Queue(s.backlog.sessionID, from, to, func(d *StoredDelivery) bool {
