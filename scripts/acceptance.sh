@@ -24,7 +24,7 @@ sized_tests() {
 }
 
 with_own_store='BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
-histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend"
+histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
 run() {

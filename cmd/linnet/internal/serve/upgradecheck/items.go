@@ -99,8 +99,8 @@ var items = []item{
 	},
 	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
-		text: "a large queue that is not stored is now full at 81% of the budget, so that other clients can still connect; " +
-			"if a queue needs all of the budget, raise it by a quarter",
+		text: "backlogs that fill the budget no longer lock other clients out, which can then use about half as much again; " +
+			"leave room for that, and set limits.maximum_clients",
 	},
 	{
 		release: "0.7", name: "retained state of kept connections", find: inConfig(dataNode),
