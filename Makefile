@@ -60,7 +60,7 @@ restart: ## measure the start time with 1,000,000 retained messages and 100,000 
 failover: ## measure the outage after a cluster leader is killed, with a small and a large store
 	LINNET_LONG=1 $(GO) test -count 1 -run TestFailover -v ./test/crash
 
-regression: ## compare the instructions per message with the last release, or with RELEASED=commit; needs valgrind
+regression: ## compare the instructions per message and connection with the last release, or with RELEASED=commit; needs valgrind
 	rm -rf bin/regression
 	mkdir -p bin/regression/source
 	git archive $(RELEASED) | tar -x -C bin/regression/source

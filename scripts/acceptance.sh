@@ -11,7 +11,7 @@ export CGO_ENABLED=0 # like a release: with cgo, the store has another allocator
 
 # The searches come first, because a fix for what they find outdates all earlier results.
 all=(histories seeds tenants configuration cluster members users upgrade matrix bridges liveness regression soak fuzz rabbitmq
-	dashboard openapi keycloak samba kafka rocketmq http doors paho vm apps wine helm install)
+	dashboard openapi keycloak samba kafka rocketmq http doors paho smallbox vm apps wine helm install)
 searches='histories seeds tenants configuration cluster fuzz'
 fuzz_time=60s
 
