@@ -62,7 +62,7 @@ func countInstructions(ctx context.Context, linnet string, s scenario) (int64, e
 		err = s.run(ctx, address)
 		<-checked
 	}
-	if err := errors.Join(err, p.Stop(os.Interrupt, time.Minute)); err != nil {
+	if err := errors.Join(err, p.Stop(os.Interrupt, 5*time.Minute)); err != nil {
 		return 0, fmt.Errorf("%w\n%s", err, p.Log())
 	}
 	counts, err := os.ReadFile(filepath.Join(dir, "counts"))
