@@ -37,6 +37,9 @@ type inlineKey struct {
 }
 
 func (i *inlineSubscription) deliver(pub *publication) {
+	if pub.retain && pub.router.writerTicket != 0 {
+		return // finishRetain delivers it
+	}
 	out := pub.outgoing(nil, false, i.server.clock)
 	out.qos = pub.qos
 	start := pub.router.startHookTimer(false)

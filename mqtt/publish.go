@@ -173,6 +173,7 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 		return 0, err
 	}
 	if pk.Retain {
+		defer p.releaseWriterTicket(pub.topic) // a hook may panic before finishRetain
 		if to, err = p.retain(set, rt, to, pub, pk); err != nil {
 			return 0, err
 		}
@@ -193,6 +194,9 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 		receivers = pub.route(to)
 	} else {
 		receivers = pub.routeWatched(rt.watched, to)
+	}
+	if p.writerTicket != 0 {
+		p.finishRetain(to, pub)
 	}
 	if set.onPublished != nil || set.onRouted != nil {
 		p.notifyPublished(set, pk, receivers, pub.sampled)

@@ -21,6 +21,8 @@ type retained struct {
 	usage  usage.Totals // nil without tenants
 
 	nonSystem atomic.Int64 // number of messages outside $SYS; changed under mu
+
+	writers retainedWriters
 }
 
 // retainedMessage is the retained message of one topic. From seq, a cursor can tell whether the message
@@ -37,12 +39,14 @@ const seqRemoved = math.MaxUint64
 
 // retain stores the message as its topic's retained message, if the limits allow it. It returns the
 // receivers to route it to: to, or an updated route if subscriptions have changed since rt was looked up.
+// Unless it fails, the caller routes the message and then calls finishRetain.
 func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *packets.Publish) (*route, error) {
 	s, c := p.server, p.client
 	fits, err := p.checkRetainedLimits(pub)
 	if err != nil {
 		return nil, err
 	}
+	p.writerTicket = s.retained.writers.enter(pub.topic, set.writerWait())
 	if !fits {
 		p.clearOutdated(set, pub, pk)
 		return to, nil

@@ -41,6 +41,7 @@ type router struct {
 	matched    []*subscription
 
 	collectorScratch collectorScratch // reused for each publication
+	writerTicket     uint64           // not 0 from retain until finishRetain
 
 	// Valid until the next flush.
 	now          instant // arrival time of the last read, 0 if unknown
