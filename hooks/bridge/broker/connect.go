@@ -114,11 +114,15 @@ func (t *Target) connect(ctx context.Context) (*conn, error) {
 
 // connectTo connects to one address, falling back to fewer features as necessary.
 func (t *Target) connectTo(ctx context.Context, index int) (*conn, error) {
+	return t.connectWithWill(ctx, index, t.sendsState())
+}
+
+func (t *Target) connectWithWill(ctx context.Context, index int, will bool) (*conn, error) {
 	server := &t.servers[index]
 	for g := t.initialParams(); ; {
-		c, err := t.try(ctx, server, g)
+		c, err := t.try(ctx, server, g, will)
 		if errors.Is(err, client.ErrNoAnswer) && t.handshakes[index] == (handshake{}) { // a single lost CONNACK proves nothing
-			c, err = t.try(ctx, server, g)
+			c, err = t.try(ctx, server, g, will)
 		}
 		if err == nil {
 			c.addrIndex, t.handshakes[index] = index, handshake{accepted: g}
@@ -138,19 +142,23 @@ func (t *Target) connectTo(ctx context.Context, index int) (*conn, error) {
 	}
 }
 
-func (t *Target) try(ctx context.Context, server *client.Target, g connectParams) (*conn, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, t.o.Timeout, fmt.Errorf("no response within %s", t.o.Timeout))
-	defer cancel()
+func (t *Target) dial(ctx context.Context, server *client.Target) (net.Conn, error) {
 	d := new(net.Dialer)
 	if t.o.LocalAddress != "" {
 		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(t.o.LocalAddress)}
 	}
-	stream, err := server.Dial(ctx, d, t.o.TLS)
+	return server.Dial(ctx, d, t.o.TLS)
+}
+
+func (t *Target) try(ctx context.Context, server *client.Target, g connectParams, will bool) (*conn, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, t.o.Timeout, fmt.Errorf("no response within %s", t.o.Timeout))
+	defer cancel()
+	stream, err := t.dial(ctx, server)
 	if err != nil {
 		return nil, err
 	}
 	stream = lease.Of(t.link).Conn(stream) // even a CONNECT would take the session from the next leader
-	connack, reader, err := client.Handshake(ctx, stream, t.connectPacket(server, g))
+	connack, reader, err := client.Handshake(ctx, stream, t.connectPacket(server, g, will))
 	if err != nil {
 		stream.Close() // the handshake error is the one to report
 		return nil, fmt.Errorf("connect to %s: %w", server.Address, err)
@@ -160,7 +168,7 @@ func (t *Target) try(ctx context.Context, server *client.Target, g connectParams
 }
 
 // connectPacket builds the CONNECT packet.
-func (t *Target) connectPacket(server *client.Target, g connectParams) *packets.Connect {
+func (t *Target) connectPacket(server *client.Target, g connectParams, will bool) *packets.Connect {
 	pk := &packets.Connect{
 		Version: g.version, Bridge: g.bridge, ClientID: t.o.ClientID, CleanStart: t.o.CleanStart,
 		KeepAlive: uint16(t.o.KeepAlive / time.Second), Username: t.o.Username, Password: []byte(t.o.Password),
@@ -175,7 +183,7 @@ func (t *Target) connectPacket(server *client.Target, g connectParams) *packets.
 		}
 	}
 	pk.Properties.ReceiveMaximum = t.o.ReceiveMaximum
-	if t.sendsState() {
+	if will {
 		state := t.state(false)
 		pk.WillFlag = true
 		pk.Will = packets.Will{Topic: state.Topic, Payload: state.Payload, QoS: g.stateQoS, Retain: g.retain}

@@ -62,45 +62,77 @@ func (t *Target) compareAddresses(ctx context.Context, c *conn) (*conn, error) {
 	if !matters || !c.sessionPresent || t.notes.get().Compared {
 		return c, nil
 	}
-	other := t.connectToOther(ctx, c)
-	if other == nil {
-		return c, nil
+	index, other := c.addrIndex, t.otherAddress(c)
+	if !t.isReachable(ctx, other) {
+		return c, nil // the next connection tries again
 	}
-	if !other.sessionPresent {
-		t.notes.update(func(s *syncState) { s.EmptySession = t.servers[other.addrIndex].Address })
-		t.recordTopology(separateBrokers)
-		other.closeUnserved()
-		return c, nil
+	if t.sendsState() { // a takeover would trigger the Will
+		_ = t.carryOver(ctx, c) // it is closed either way
+		c.closeUnserved()
+		var err error
+		c, err = t.connectWithWill(ctx, index, false)
+		if err != nil {
+			return nil, err
+		}
 	}
-	retry.Wait(ctx.Done(), longGap) // a cluster may close c only after its CONNACK
-	unread, err := c.pingUnserved(ctx)
+	t.findTopology(ctx, c, other)
+	c.closeUnserved()
+	return t.connectTo(ctx, index)
+}
+
+// findTopology connects to another address, and records what that does to c.
+func (t *Target) findTopology(ctx context.Context, c *conn, index int) {
+	limited, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	other, err := t.connectWithWill(limited, index, false)
+	if err != nil {
+		_ = t.carryOver(ctx, c) // there is nothing to record either way
+		return
+	}
+	defer other.closeUnserved()
+	if other.sessionPresent {
+		retry.Wait(ctx.Done(), longGap) // a cluster may close c only after its CONNACK
+	} else {
+		t.notes.update(func(s *syncState) { s.EmptySession = t.servers[index].Address })
+	}
+	err = t.carryOver(ctx, c)
 	switch {
-	case err == nil:
+	case err == nil, !other.sessionPresent:
 		t.recordTopology(separateBrokers)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
 		rest, otherErr := other.pingUnserved(ctx)
 		if otherErr == nil { // so the network did not close c
 			t.recordTopology(oneCluster)
-			unread = append(unread, rest...)
+			t.carriedOver = append(t.carriedOver, rest...)
 		}
 	}
-	t.carriedOver = unread
-	other.closeUnserved()
-	c.closeUnserved()
-	return t.connectTo(ctx, c.addrIndex)
 }
 
-// connectToOther connects to the previous connection's address, or else to the one after that of c. It returns nil if that fails.
-func (t *Target) connectToOther(ctx context.Context, c *conn) *conn {
+// otherAddress returns the previous connection's address, or else the one after that of c.
+func (t *Target) otherAddress(c *conn) int {
 	previous := t.notes.get().Address
 	index := slices.IndexFunc(t.servers, func(s client.Target) bool { return s.Address == previous })
 	if index < 0 || index == c.addrIndex {
-		index = (c.addrIndex + 1) % len(t.servers)
+		return (c.addrIndex + 1) % len(t.servers)
 	}
+	return index
+}
+
+func (t *Target) isReachable(ctx context.Context, index int) bool {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	other, _ := t.connectTo(ctx, index) // the next connection tries again
-	return other
+	stream, err := t.dial(ctx, &t.servers[index])
+	if err == nil {
+		stream.Close()
+	}
+	return err == nil
+}
+
+// carryOver saves the QoS 0 messages of c for the next connection. It returns an error if c is closed.
+func (t *Target) carryOver(ctx context.Context, c *conn) error {
+	unread, err := c.pingUnserved(ctx)
+	t.carriedOver = append(t.carriedOver, unread...)
+	return err
 }
 
 // pingUnserved completes a round trip on a connection that serve does not run. It acknowledges no messages, so the session
