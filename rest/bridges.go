@@ -42,8 +42,6 @@ type Bridge struct {
 
 	// Looped has the topics on which the bridge has recently stopped a loop. Only the diagnosis of a topic shows them.
 	Looped []LoopedTopic `json:"-"`
-	// Withheld has the topics whose inbound retained message may have crossed before and was not delivered, with the time.
-	Withheld map[string]time.Time `json:"-"`
 
 	LastError   string    `json:"last_error,omitempty" doc:"The last error, and how to fix it."`
 	LastErrorAt time.Time `json:"last_error_at,omitzero"`

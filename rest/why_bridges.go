@@ -10,13 +10,12 @@ type LoopedTopic struct {
 	HopLimit bool // the last one had reached the bridge's hop limit; otherwise it had already crossed the bridge
 }
 
-// checkLoops reports the messages on the topic that bridges have stopped in the last day, or have withheld. bridges may be nil.
+// checkLoops reports the messages on the topic that bridges have stopped in the last day. bridges may be nil.
 func (d *diagnosis) checkLoops(bridges Bridges) {
 	if bridges == nil {
 		return
 	}
 	for _, b := range bridges.List() {
-		d.checkWithheld(&b)
 		for _, l := range b.Looped {
 			switch {
 			case !d.concerns(l):
@@ -28,13 +27,6 @@ func (d *diagnosis) checkLoops(bridges Bridges) {
 					"bridge each topic on only one of two brokers, and do not copy the User Property linnet-route into new messages", b.Name, l.Last.Format(findingTime), l.Count)
 			}
 		}
-	}
-}
-
-func (d *diagnosis) checkWithheld(b *Bridge) {
-	if at, ok := b.Withheld[d.in.Topic]; ok {
-		d.addWarning("bridge", "bridge %q withheld the remote retained message of this topic at %s, because sync_retained is never and it may have crossed before; "+
-			"if it was new, publish it again on the remote broker", b.Name, at.Format(findingTime))
 	}
 }
 

@@ -14,9 +14,9 @@ func TestWhyReportsLoops(t *testing.T) {
 	t.Parallel()
 	looped := []LoopedTopic{{Topic: "ring", Count: 2, Last: time.Now()}, {Topic: "mesh", Last: time.Now(), HopLimit: true}, {Topic: "old"}}
 	a := newTestAPIWith(t, mqtttest.NewServer(t), func(o *Options) {
-		o.Bridges = &memoryBridges{list: []Bridge{{Name: "cloud", Looped: looped, Withheld: map[string]time.Time{"gate": time.Now()}}}}
+		o.Bridges = &memoryBridges{list: []Bridge{{Name: "cloud", Looped: looped}}}
 	})
-	for topic, phrase := range map[string]string{"ring": "as a loop", "mesh": "hops", "gate": "publish it again", "old": "", "other": ""} {
+	for topic, phrase := range map[string]string{"ring": "as a loop", "mesh": "hops", "old": "", "other": ""} {
 		text := fmt.Sprint(want[apitypes.Why](a, 200, "GET", "/api/v1/why?topic="+topic, "").Findings)
 		if !strings.Contains(text, phrase) || strings.Contains(text, `bridge "cloud"`) != (phrase != "") {
 			t.Errorf("%s: the findings are %s", topic, text)

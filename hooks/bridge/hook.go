@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/mqtt"
@@ -96,7 +95,6 @@ type Bridge struct {
 	stats       stats
 	loops       loopDetector
 	looped      loopLog
-	withheld    routemark.Log
 	deadLetters deadLetterQueue
 	streak      streak
 	persister   persister

@@ -36,9 +36,6 @@ type Status struct {
 	// a rule has ignored. Looped has their recent topics.
 	Loops  int64
 	Looped []LoopedTopic
-	// Withheld has up to 100 local topics whose inbound retained message was not delivered because it may have crossed
-	// before, with the time. Dropped counts those messages as "possible_repeat".
-	Withheld map[string]time.Time
 
 	// Refused and RefusedBytes are the number and size of the messages in the dead-letter queue; see
 	// Bridge.Refused. Discarded counts the dead letters that were dropped for lack of space.
@@ -70,7 +67,6 @@ type stats struct {
 	inboundRejected                       atomic.Int64 // inbound messages that the broker rejected
 	offline                               atomic.Int64 // messages that were not queued because the target was disconnected
 	looped                                atomic.Int64 // messages that had already crossed the bridge
-	withheld                              atomic.Int64 // see Status.Withheld
 
 	target retry.State
 }
@@ -84,7 +80,6 @@ func (b *Bridge) Status() Status {
 	f := &b.stats
 	st.Forwarded, st.Received = f.forwarded.Load(), f.received.Load()
 	st.Looped, st.Loops = b.looped.list()
-	st.Withheld = b.withheldTopics()
 	now := f.target.Snapshot()
 	st.Connected, st.Since, st.LastErrorAt = now.Reachable, now.Since, now.ErrAt
 	if now.Err != nil {
@@ -122,7 +117,7 @@ func (b *Bridge) dropped() map[string]int64 {
 	dropped, f := b.collector.Dropped(), &b.stats
 	for reason, n := range map[string]int64{
 		"slow_connection": f.overrun.Load(), "not_connected": f.offline.Load(), "expired": f.expired.Load(), "refused": f.inboundRejected.Load(),
-		"loop": f.looped.Load(), "possible_repeat": f.withheld.Load(),
+		"loop": f.looped.Load(),
 	} {
 		if n > 0 {
 			dropped[reason] += n

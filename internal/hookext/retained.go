@@ -24,8 +24,6 @@ type RetainedQueue interface {
 	IsFull() bool
 	// Forwards reports whether a topic has a retained message that QueueRetained would queue.
 	Forwards(topic string) bool
-	// RecordWithheld counts and logs an inbound retained message that was not delivered, because it may have been before.
-	RecordWithheld(topic string)
 	// RangeRetained calls f for each filter's retained messages until it returns false, and reports whether it saw all.
 	RangeRetained(filters []string, f func(topic string, payload []byte) bool) (complete bool)
 	// Warn logs why the synchronization is partial.

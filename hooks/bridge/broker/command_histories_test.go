@@ -33,6 +33,8 @@ type commandHistory struct {
 	want  map[delivery]span
 	sent  map[string]string // the site's retained value on each outbound topic
 	steps []string
+
+	unrecorded map[string]string // see forgetRecords
 }
 
 type delivery struct {
@@ -44,19 +46,21 @@ const historyQueue = 25
 
 type span struct{ least, most int }
 
+var commandModes = map[string]broker.Options{
+	"durable":     {Version: packets.V5},
+	"discarding":  {Version: packets.V5, OfflineQueue: broker.QueueNone},
+	"addresses":   {Version: packets.V5, RoundRobin: true, URLs: twoAddresses},
+	"never":       {Version: packets.V5, RetainedSync: broker.SyncNever, OfflineQueue: broker.QueueNone},
+	"never-clean": {Version: packets.V5, RetainedSync: broker.SyncNever, CleanStart: true, RoundRobin: true, URLs: twoAddresses},
+	"MQTT3":       {Version: packets.V311},
+	"MQTT3-never": {Version: packets.V311, RetainedSync: broker.SyncNever},
+	"AWS":         {Version: packets.V5},
+}
+
 // These histories check that commands and answers cross, and are not repeated; see docs/concepts/delivery.md.
 func TestBridgeHistoriesOfCommands(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]broker.Options{
-		"durable":     {Version: packets.V5},
-		"discarding":  {Version: packets.V5, OfflineQueue: broker.QueueNone},
-		"addresses":   {Version: packets.V5, RoundRobin: true, URLs: twoAddresses},
-		"never":       {Version: packets.V5, RetainedSync: broker.SyncNever, OfflineQueue: broker.QueueNone},
-		"never-clean": {Version: packets.V5, RetainedSync: broker.SyncNever, CleanStart: true, RoundRobin: true, URLs: twoAddresses},
-		"MQTT3":       {Version: packets.V311},
-		"MQTT3-never": {Version: packets.V311, RetainedSync: broker.SyncNever},
-		"AWS":         {Version: packets.V5},
-	} {
+	for name, o := range commandModes {
 		for _, seed := range need.Seeds(t, 1, 2, 300) {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
 				t.Parallel()
@@ -78,6 +82,7 @@ func TestBridgeHistoriesOfCommands(t *testing.T) {
 
 func newCommandHistory(t *testing.T, o broker.Options, aws bool, seed uint64) *commandHistory {
 	h := &commandHistory{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), cloud: newNode(t), aws: aws, want: map[delivery]span{}, sent: map[string]string{}}
+	h.unrecorded = map[string]string{}
 	h.cloud.hooks = func() []any {
 		return []any{
 			newRule(t, "cloud", "out/rule", "in/result"), answering(h.cloud, "out/service", "in/answer", ""), answering(h.cloud, "out/answer", "in/next", ""),
@@ -214,22 +219,37 @@ func (h *commandHistory) disturb() {
 	s.reconnect()
 }
 
-// upgrade includes a new command. Without a session, that looks like one which the earlier release delivered and a device
-// cleared, so SyncNever must withhold and count it.
+// upgrade includes a new command.
 func (h *commandHistory) upgrade() {
-	s, topic := h.site, fmt.Sprint("in/new", h.count)
-	s.upgradeFrom05(h.sent)
-	payload := h.write(h.cloud, topic)
-	if s.options.RetainedSync == broker.SyncNever && s.options.CleanStart {
-		delete(h.want, delivery{s.node, topic, payload})
-		s.reconnect()
-		s.expectWithheld(topic)
+	h.forgetRecords()
+	h.site.upgradeFrom05(h.sent)
+	h.write(h.cloud, fmt.Sprint("in/new", h.count))
+}
+
+// forgetRecords allows for an upgrade from a release without records. In a download that MQTT forces, a command that was
+// cleared locally before then is the same as one that was published during the outage, which must not be lost.
+func (h *commandHistory) forgetRecords() {
+	for _, topic := range []string{"in/0", "in/1"} {
+		if h.site.value(topic) == "" {
+			h.unrecorded[topic] = h.cloud.value(topic)
+		}
 	}
+	if o := &h.site.options; o.CleanStart || o.Version < packets.V5 {
+		h.allowUnrecorded()
+	}
+}
+
+func (h *commandHistory) allowUnrecorded() {
+	for topic, payload := range h.unrecorded {
+		h.allowCopy(h.site.node, topic, payload)
+	}
+	clear(h.unrecorded)
 }
 
 // upgradeWhileBusy publishes a command some seconds after an upgrade, amid inbound readings or an outbound backlog.
 func (h *commandHistory) upgradeWhileBusy(backlog bool) {
 	s := h.site
+	h.forgetRecords()
 	s.upgradeFrom05(h.sent)
 	if backlog {
 		s.bridge.Pause()
@@ -256,7 +276,7 @@ func TestNeverDeliversCommandsAfterABusyUpgrade(t *testing.T) {
 				h.upgradeWhileBusy(backlog)
 				h.site.reconnect()
 			}
-			h.site.loseSession(h.cloud)
+			h.loseSession()
 			h.site.reconnect()
 			h.check()
 		})
@@ -340,6 +360,7 @@ func (s *site) cutReplay(after int) {
 // loseSession is the only evidence there can be for outbound-only topics. The cloud keeps its values, and changes one.
 func (h *commandHistory) loseSession() {
 	h.site.loseSession(h.cloud)
+	h.allowUnrecorded()
 	if payload := h.write(h.cloud, "both/0"); h.aws {
 		delete(h.want, delivery{h.site.node, "both/0", payload})
 	}

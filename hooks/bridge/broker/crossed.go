@@ -12,16 +12,12 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
-	"github.com/linnetmq/linnet/topics"
 )
 
 // With SyncNever, the bridge stores a checksum of the last value that has crossed on each topic. A new session needs a
 // replay, and MQTT 3 cannot subscribe without one; that must not repeat a command that a device has since cleared or replaced.
 // After an overflow of the queue, the checksums show which outbound values were dropped.
-//
-// The first download after recording begins only fills in the records, because an old command that was cleared locally looks
-// like a new one. It is made on the first connection, while the session still delivers the new ones. After it, a value
-// without a record is new.
+// A value without a record counts as new, since it may be.
 
 // crossedValues has those checksums, by their key in the notebook. It is guarded by notes.mu.
 type crossedValues struct {
@@ -42,8 +38,8 @@ func (n *notes) findCrossed(topic string, payload []byte) (known, same bool) {
 	return known, before == sum
 }
 
-// swapCrossed records a topic's value, and returns what findCrossed did before.
-func (n *notes) swapCrossed(topic string, payload []byte) (known, same bool) {
+// swapCrossed records a topic's value, and reports whether it was recorded already.
+func (n *notes) swapCrossed(topic string, payload []byte) (same bool) {
 	key, sum := crossedRecord(topic, payload)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -53,13 +49,13 @@ func (n *notes) swapCrossed(topic string, payload []byte) (known, same bool) {
 	case len(payload) == 0:
 		delete(r.sums, key)
 	case before == sum, !known && len(r.sums) >= maxTrackedTopics:
-		return known, known
+		return known
 	default:
 		r.sums[key] = sum
 	}
 	r.unsaved[key] = true
 	signal(n.wake)
-	return known, false
+	return false
 }
 
 // forgetCrossed deletes the records, which become outdated without SyncNever.
@@ -101,35 +97,15 @@ func (t *Target) recordLocalCopies() {
 	})
 }
 
-// recordReceived records an inbound value, and reports whether it is the replay of one that may have crossed on an inbound-only topic.
+// recordReceived records an inbound value, and reports whether it is the replay of one that has crossed on an inbound-only topic.
 func (t *Target) recordReceived(a *arrival, pk *packets.Publish, topic string) (repeated bool) {
-	known, same := t.notes.swapCrossed(topic, pk.Payload)
+	same := t.notes.swapCrossed(topic, pk.Payload)
 	isReplay := (a.replayed || a.leftover) && len(pk.Payload) > 0
 	if !isReplay || a.twoWay {
 		return false
 	}
-	if !known && !a.equal && !a.own && a.unrecorded {
-		t.queue.RecordWithheld(topic)
-		return true
-	}
 	mayRenew := a.fromBridge && pk.Properties.MessageExpiryInterval > 0
 	return same && !mayRenew
-}
-
-// isUnrecorded reports whether values of a remote topic or filter may have crossed before recording began.
-// The caller holds Target.mu.
-func (r *syncRun) isUnrecorded(filter string) bool {
-	return r.isWithholding() && slices.ContainsFunc(r.unrecorded, func(earlier string) bool { return topics.Overlaps(earlier, filter) })
-}
-
-// isWithholding reports whether the first download has yet to end. The caller holds Target.mu.
-func (r *syncRun) isWithholding() bool { return len(r.unrecorded) > 0 && !r.recorded }
-
-// stopWithholding ends the first download, except for the filters that were refused.
-func (t *Target) stopWithholding(c *conn) {
-	var refused []string
-	t.locked(func() { c.sync.recorded, refused = true, filtersOf(c.refused) })
-	t.notes.update(func(s *syncState) { s.Unrecorded = refused })
 }
 
 // isDownloaded reports whether SyncNever can omit a subscription's replay, although other inbound topics have changed.

@@ -61,8 +61,7 @@ type syncState struct {
 	Cleared      []string `json:"cleared,omitempty"`        // the local topics of the latest outbound deletions
 	ReadFailedAt int64    `json:"read_failed_at,omitempty"` // when a read closed the connection, in Unix seconds
 
-	RecordedSince int64    `json:"recorded_since,omitempty"` // when the records of crossed.go begin, in Unix milliseconds; 0 without them
-	Unrecorded    []string `json:"unrecorded,omitempty"`     // the remote filters that were bridged before then, until they are downloaded
+	RecordedSince int64 `json:"recorded_since,omitempty"` // when the records of crossed.go begin, in Unix milliseconds; 0 without them
 
 	downloaded string // the value of Inbound at the last refresh of this session, if that is known; not stored
 }
@@ -99,7 +98,6 @@ func newNotes() *notes {
 func (t *Target) loadNotes() error {
 	err := t.notes.load(t.offline.RetainedNotebook())
 	repairs := t.o.RetainedSync != SyncNever
-	earlierFilters := strings.FieldsFunc(t.notes.filters, func(r rune) bool { return r == 0 })
 	t.formerFilters = t.notes.replaceFilters(t.inboundFilters())
 	var inbound strings.Builder
 	for _, p := range t.in {
@@ -113,7 +111,6 @@ func (t *Target) loadNotes() error {
 		t.notes.forgetCrossed()
 	}
 	state := t.notes.update(func(s *syncState) {
-		neverConnected := s.Seed != "" && s.Address == ""
 		if s.Seed == "" { // a new bridge, or one of a release that did not record what it had discarded
 			*s = syncState{Seed: rand.Text(), Inbound: inbound.String(), Overflowed: overflowed}
 			s.Restore = (err == nil && t.hasSentNothing()) || (err != nil && repairs)
@@ -124,15 +121,12 @@ func (t *Target) loadNotes() error {
 		s.Refresh = s.Refresh || s.Inbound != inbound.String()
 		t.uncounted, s.Uncounted = s.Uncounted, true
 		s.Overflowed = min(s.Overflowed, overflowed) // a crash may have lost a part of the count
-		if s.RecordedSince == 0 && !neverConnected {
-			s.Unrecorded = earlierFilters
-		}
 		if t.o.RetainedSync == SyncAlways {
 			s.ReadFailedAt = 0
 		}
 		switch {
 		case repairs:
-			s.RecordedSince, s.Unrecorded = 0, nil
+			s.RecordedSince = 0
 		case s.RecordedSince != 0:
 		case s.Dropped, s.Overflowed != overflowed: // any earlier value may have been dropped
 			s.RecordedSince = 1

@@ -71,7 +71,7 @@ func (t *Target) readBack(ctx context.Context, c *conn) {
 		return
 	}
 	t.locked(func() { r.reading = reading })
-	t.readValues(ctx, c, exact, reading)
+	t.readValues(ctx, c, exact, reading, shortGap)
 	t.locked(func() {
 		if c.readRefused {
 			r.unread = errReadDenied
@@ -81,9 +81,9 @@ func (t *Target) readBack(ctx context.Context, c *conn) {
 
 // readValues requests values in batches. The UNSUBSCRIBE cancels those that a busy broker has not sent yet [MQTT-3.10.4-2],
 // so it requests the missing ones again, one at a time, for as long as that yields more.
-func (t *Target) readValues(ctx context.Context, c *conn, missing []subscription, localTopics map[string]string) {
+func (t *Target) readValues(ctx context.Context, c *conn, missing []subscription, localTopics map[string]string, gap time.Duration) {
 	awaitAnswers := func() (answered bool) {
-		t.awaitGap(ctx, c, shortGap, longGap)
+		t.awaitGap(ctx, c, gap, longGap)
 		asked := len(missing)
 		missing = slices.DeleteFunc(missing, func(s subscription) bool { return !c.sync.topics.isUnseen(localTopics[s.filter]) })
 		return len(missing) < asked

@@ -23,7 +23,7 @@ func (t *Target) weighSession(s *syncState, c *conn) {
 	case replaced:
 		s.Topology, s.Compared, s.ReadFailedAt = "", false, 0
 		if isNewBroker := lost && (repairs || !t.o.CleanStart); isNewBroker {
-			s.Restore, s.Unrecorded = true, nil
+			s.Restore = true
 		}
 	case lost:
 		s.Lost = repairs

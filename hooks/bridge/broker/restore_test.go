@@ -208,7 +208,7 @@ func TestUnfinishedFirstCopySurvivesChanges(t *testing.T) {
 	}
 }
 
-func TestNeverWithholdsWhatItCannotTellFromAnOldCommand(t *testing.T) {
+func TestNeverDeliversWhatItCannotTellFromAnOldCommand(t *testing.T) {
 	t.Parallel()
 	withSite(t, broker.Options{RetainedSync: broker.SyncNever, CleanStart: true}, func(_ *testing.T, s *site, cloud *node) {
 		cloud.write("in/setpoint", "20", 1)
@@ -219,10 +219,6 @@ func TestNeverWithholdsWhatItCannotTellFromAnOldCommand(t *testing.T) {
 		cloud.write("in/pump", "off", 1)
 		s.reconnect()
 		s.expect("in/setpoint", "20", "local")
-		s.expect("in/pump")
-		s.expectWithheld("in/pump")
-		cloud.write("in/pump", "off", 1) // the remedy
-		wait(time.Second)
 		s.outage()
 		cloud.write("in/later", "on", 1)
 		s.reconnect()
@@ -231,14 +227,7 @@ func TestNeverWithholdsWhatItCannotTellFromAnOldCommand(t *testing.T) {
 	})
 }
 
-func (s *site) expectWithheld(topic string) {
-	s.t.Helper()
-	if st := s.bridge.Status(); st.Dropped["possible_repeat"] == 0 || st.Withheld[topic].IsZero() {
-		s.t.Errorf("%s is not reported as withheld: %+v", topic, st)
-	}
-}
-
-func TestNeverRepeatsNothingFromBeforeItWasSet(t *testing.T) {
+func TestNeverRepeatsAnUnrecordedCommandOnlyInAForcedDownload(t *testing.T) {
 	t.Parallel()
 	withSite(t, broker.Options{}, func(_ *testing.T, s *site, cloud *node) {
 		cloud.write("in/gate", "open", 1)
@@ -251,10 +240,16 @@ func TestNeverRepeatsNothingFromBeforeItWasSet(t *testing.T) {
 		s.options.Topics = append(s.options.Topics, inboundTopics("added/#:1")...)
 		s.reload()
 		s.reconnect()
+		if s.options.Version == packets.V5 {
+			s.expect("in/gate", "open", "")
+		}
 		s.loseSession(cloud)
 		cloud.write("in/new", "1", 1)
 		s.reconnect()
-		s.expect("in/gate", "open", "")
+		s.write("in/gate", "", 1)
+		s.loseSession(cloud)
+		s.reconnect()
+		s.expect("in/gate", "open", "", "open", "")
 		for _, topic := range []string{"in/queued", "in/new", "added/a"} {
 			s.expect(topic, "1")
 		}

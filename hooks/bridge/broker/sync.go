@@ -53,10 +53,9 @@ type syncRun struct {
 
 	probe echoProbe
 
-	downloaded    string   // see syncState.downloaded
-	crossed       *notes   // records the outbound values; nil without SyncNever
-	unrecorded    []string // the filters of syncState.Unrecorded, if this connection downloads them
-	mayBeSeparate bool     // the address has changed, and the topology is unknown
+	downloaded    string // see syncState.downloaded
+	crossed       *notes // records the outbound values; nil without SyncNever
+	mayBeSeparate bool   // the address has changed, and the topology is unknown
 
 	// Owned by synchronize.
 	verified, differs bool  // the result of verify
@@ -70,7 +69,7 @@ type syncRun struct {
 	uploaded    int               // counts the finished messages that were queued as current values
 	holding     bool              // retained messages on two-way topics are not sent
 	caughtUp    bool              // the remote broker has the queue and the missed values
-	recorded    bool              // the download of the unrecorded filters has ended
+	exact       map[string]string // like reading, for requestExact
 	pastBarrier bool
 	restoring   bool
 }
@@ -89,9 +88,6 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 		if s.EmptySession == address {
 			c.sessionPresent, s.EmptySession = false, ""
 		}
-		if s.Address == "" && c.sessionPresent && t.recordsCrossed() && t.predatesOfflineQueue() { // that release stored no filters
-			s.Unrecorded = t.inboundFilters()
-		}
 		t.weighSession(s, c)
 		s.Protocol = connectParams{version: c.version, bridge: c.asBridge}.protocol()
 		s.Address = address
@@ -102,9 +98,6 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 	r.due, r.echoes, r.downloaded = state.Refresh, r.echo && state.Echo, state.downloaded
 	r.lost, r.mayBeSeparate = state.Lost, moved && len(t.servers) > 1 && state.Topology == ""
 	r.replay = &replay{ID: r.id, Address: address}
-	if len(state.Unrecorded) > 0 && (r.due || c.version < packets.V5 || t.hasFewValues(c)) {
-		r.unrecorded, r.downloaded = state.Unrecorded, ""
-	}
 	if t.recordsCrossed() {
 		r.crossed = t.notes
 	}
@@ -145,18 +138,15 @@ func (t *Target) planRefresh(c *conn, all []subscription) (now []subscription) {
 		required := unavoidable || (r.due && !t.isDownloaded(c, &s))
 		twoWay := t.isTwoWay(s.mapping)
 		s.echo = r.echo && twoWay
-		// While the bridge waits for a replay that never comes, it would take a repeated command for a part of it.
 		futile := c.resemblesAWS() && hasWildcard(s.filter) && t.o.RetainedSync != SyncAlways
 		routine := r.enabled && (r.echo || !twoWay) && !futile
-		fillsRecords := r.isUnrecorded(s.filter) && (!futile || len(s.nested) > 0)
-		wanted := required || routine || fillsRecords || twoWay && (c.session.replaying || r.lost)
-		followsBarrier := twoWay || fillsRecords && c.version == packets.V5 // values are withheld from the request until finishRefresh
+		wanted := required || routine || (twoWay && (c.session.replaying || r.lost))
 		switch {
 		case !wanted || s.share != "":
 			if !subscribed {
 				now = append(now, s)
 			}
-		case !followsBarrier && (r.id != 0 || !c.sessionPresent): // no queued message can be taken for a replayed one
+		case !twoWay && (r.id != 0 || !c.sessionPresent): // no queued message can be taken for a replayed one
 			now = append(now, r.withReplay(s)...)
 		case c.version == packets.V5:
 			s.retainHandling = replayNever
@@ -298,14 +288,7 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 		return
 	}
 	t.awaitGap(ctx, c, longGap, maxGapWait)
-	requested := t.requestExact(ctx, c)
-	if requested {
-		t.awaitGap(ctx, c, longGap, maxGapWait)
-	}
-	if len(c.sync.unrecorded) > 0 && ctx.Err() == nil {
-		t.stopWithholding(c)
-		t.awaitGap(ctx, c, longGap, maxGapWait) // this time, in all traffic
-	}
+	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
 		return
 	}
@@ -315,10 +298,10 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 }
 
 // requestExact asks for the values that the replay lacked, because RabbitMQ and AWS IoT Core replay nothing for a wildcard.
-func (t *Target) requestExact(ctx context.Context, c *conn) (requested bool) {
+func (t *Target) requestExact(ctx context.Context, c *conn) {
 	r := c.sync
-	if !r.due && !r.lost && len(r.unrecorded) == 0 && t.o.RetainedSync != SyncAlways {
-		return false
+	if !r.due && !r.lost && t.o.RetainedSync != SyncAlways {
+		return
 	}
 	unseen := t.unseenValues(c)
 	for _, s := range subscriptionsFor(t.in) {
@@ -329,14 +312,19 @@ func (t *Target) requestExact(ctx context.Context, c *conn) (requested bool) {
 		}
 	}
 	var exact []subscription
+	localTopics := make(map[string]string)
 	for _, p := range unseen {
+		_, localTopics[p.filter] = find(t.in, p.filter)
 		exact = append(exact, subscription{mapping: p, retainHandling: replayAlways, id: r.id, temporary: true})
 	}
-	return len(exact) > 0 && t.requestValues(ctx, c, exact)
+	if len(exact) > 0 {
+		t.locked(func() { r.exact = localTopics })
+		t.readValues(ctx, c, exact, localTopics, longGap)
+	}
 }
 
-// requestValues sends temporary subscriptions, each batch in one write with its UNSUBSCRIBE, and reports whether it sent all.
-func (t *Target) requestValues(ctx context.Context, c *conn, all []subscription) (done bool) {
+// requestValues sends temporary subscriptions, each batch in one write with its UNSUBSCRIBE.
+func (t *Target) requestValues(ctx context.Context, c *conn, all []subscription) {
 	t.awaitLocked(ctx, c, func() bool {
 		if t.o.NoUnsubscribe || len(c.refused) > 0 || c.readRefused {
 			return true
@@ -345,14 +333,13 @@ func (t *Target) requestValues(ctx context.Context, c *conn, all []subscription)
 			return false
 		}
 		n := min(len(all), maxFiltersPerPacket)
-		if done = n == 0; !done {
+		if n > 0 {
 			c.subscribe(all[:n])
 			c.unsubscribe(filtersOf(all[:n]))
 		}
 		all = all[n:]
-		return done
+		return n == 0
 	})
-	return done
 }
 
 // awaitGap waits, up to the limit, until no queued or replayed message has arrived for the length of gap and a round trip.

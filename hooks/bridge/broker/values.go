@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // This file decides what an inbound retained message does to the local value. docs/dev/mqtt-bridge.md explains the rules.
@@ -148,13 +149,13 @@ type arrival struct {
 	premature   bool // that SUBSCRIBE preceded the barrier, and another follows
 	outranked   bool // a local write is being held back, and will replace it on the remote broker
 	unsent      bool // the local value may be the only copy of a write
-	unrecorded  bool // see syncRun.isUnrecorded
+	early       bool // it precedes the SUBACK in a resumed MQTT 3 session, so the replay may still follow
 
 	equal, absent, fromBridge bool // of the local value; known only if own, replayed, leftover or unsent
 
 	publishedAt time.Time // of an echo; may be zero
 	newer       bool      // it was published here after the local value, so this broker was restored from a backup
-	repeated    bool      // it may have been received before, and SyncNever applies; see crossed.go
+	repeated    bool      // it was received before, and SyncNever applies; see crossed.go
 }
 
 func (a *arrival) verdict() verdict {
@@ -188,7 +189,7 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	a.topicState, a.twoWay = state, t.isTwoWayTopic(topic)
 	t.mu.Lock()
 	if tracked {
-		r.classify(&a, pk)
+		c.classify(&a, pk)
 		a.leftover = !a.current && t.claimLeftover(c, pk)
 	}
 	if a.replayed {
@@ -217,7 +218,9 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 		} else if v == deliverOnly && a.unsent {
 			s.misled = true
 		}
-		if s.remote = 0; a.current {
+		s.remote = 0
+		precedesReplay := a.early && a.verdict() == apply
+		if a.current && !precedesReplay {
 			s.seen, s.remote = max(s.seen, s.seen+1), payloadHash(pk.Payload)
 		}
 		return s
@@ -226,14 +229,19 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 }
 
 // classify finds whether a message precedes, answers or follows the refresh. The caller holds Target.mu.
-func (r *syncRun) classify(a *arrival, pk *packets.Publish) {
+func (c *conn) classify(a *arrival, pk *packets.Publish) {
+	r := c.sync
 	copies := r.replay.copies(pk.Topic)
 	a.current = r.hasID(pk) || r.id == 0 && copies > 0
 	a.overtaken = r.id != 0 && !a.current && a.seen > 0
+	isExact := r.exact[pk.Topic] != "" || slices.Contains(r.replay.Filters, pk.Topic)
+	if c.resemblesAWS() && !isExact {
+		copies = 0
+	}
 	if a.replayed = a.current && int(a.seen) < copies; a.replayed {
 		r.activity++
 	}
-	a.unrecorded = r.isUnrecorded(pk.Topic)
+	a.early = c.asBridge && c.sessionPresent && slices.ContainsFunc(c.subscribing, func(s subscription) bool { return topics.Match(s.filter, pk.Topic) })
 	a.premature = a.twoWay && !r.pastBarrier && len(pk.Payload) > 0
 	a.outranked = r.holding && r.pastBarrier && !r.echoes && a.write != 0
 }
@@ -245,9 +253,7 @@ func (c *conn) noteQueued(pk *packets.Publish) {
 	if r == nil || !c.sessionPresent {
 		return
 	}
-	// Steady traffic must not prolong the time in which new commands are withheld, and refresh has waited for the queue.
-	presumedNew := r.id == 0 && r.pastBarrier && r.isWithholding()
-	followsQueue := r.hasID(pk) || r.holding || presumedNew
+	followsQueue := r.hasID(pk) || r.holding
 	if !followsQueue || r.replay.Filters == nil {
 		r.activity++
 	}

@@ -1,0 +1,155 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/bridge/broker"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// Each retained command that is published during a comparison of addresses or a download must arrive exactly once.
+// The only exception is that of docs/concepts/delivery.md: the first on a topic that the replay lacks, if it equals the last value.
+func TestBridgeHistoriesOfLiveCommands(t *testing.T) {
+	t.Parallel()
+	for name, o := range commandModes {
+		for _, seed := range need.Seeds(t, 1, 2, 300) {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					h := newCommandHistory(t, o, name == "AWS", seed)
+					faults := []string{"outage", "crash", "upgrade", "lost session"}
+					for _, i := range h.Perm(len(faults)) {
+						h.commandDuringSync(faults[i])
+						h.check()
+						if t.Failed() {
+							t.Fatal(strings.Join(h.steps, "; "))
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// commandDuringSync publishes on new topics, on those that the replay has, and on those that it lacks.
+func (h *commandHistory) commandDuringSync(fault string) {
+	s, last := h.site, map[string]string{}
+	topics := []string{"in/a", "in/b", "both/a", "in/lacking/a", "in/lacking/b", "both/lacking"}
+	for _, topic := range topics {
+		last[topic] = h.write(h.cloud, topic)
+	}
+	h.steps = append(h.steps, fault)
+	s.outage()
+	switch fault {
+	case "crash":
+		s.restart(true)
+	case "upgrade":
+		s.upgradeFrom06()
+	case "lost session":
+		h.loseSession()
+	}
+	newSession := fault == "lost session" || s.options.CleanStart
+	downloads := newSession || s.options.RetainedSync != broker.SyncNever || s.options.Version < packets.V5
+	omissible := map[string]string{}
+	for _, topic := range topics[3:] {
+		h.cloud.write(topic, "", 0)
+		if downloads && !h.aws {
+			omissible[topic] = last[topic]
+		}
+	}
+	if newSession {
+		s.awaitSubscription("both/#")
+	}
+	s.repair()
+	for pause := latency; pause < time.Second; pause += pause / 5 {
+		wait(time.Duration(h.Int64N(int64(pause))))
+		topic := topics[h.IntN(len(topics))]
+		switch h.IntN(4) {
+		case 0:
+			topic = fmt.Sprint("in/new", h.count)
+			fallthrough
+		case 1:
+			last[topic] = h.nextPayload(topic)
+		default:
+			h.steps = append(h.steps, topic+" again")
+		}
+		h.cloud.write(topic, last[topic], 1)
+		for _, n := range []*node{h.cloud, s.node} {
+			d, required := delivery{n, topic, last[topic]}, 1
+			if n == s.node && omissible[topic] == last[topic] {
+				required = 0
+			}
+			h.want[d] = span{h.want[d].least + required, h.want[d].most + 1}
+		}
+		delete(omissible, topic)
+	}
+	s.reconnect()
+	for _, topic := range topics {
+		if got := s.value(topic); got != last[topic] {
+			h.Errorf("%s is %q, want %q", topic, got, last[topic])
+		}
+	}
+}
+
+// awaitSubscription repairs the network, and returns when a SUBSCRIBE for the filter has reached the remote broker.
+func (s *site) awaitSubscription(filter string) {
+	var sent atomic.Bool
+	inspect := s.inspect
+	s.watch(func(pk packets.Packet, outbound bool) bool {
+		if subscribesTo(pk, filter) {
+			sent.Store(true)
+		}
+		return inspect == nil || inspect(pk, outbound)
+	})
+	s.repair()
+	for began := time.Now(); !sent.Load(); {
+		if time.Since(began) > time.Minute {
+			s.t.Fatal("no subscription to", filter)
+		}
+		wait(latency)
+	}
+	wait(latency)
+	s.watch(inspect)
+}
+
+func subscribesTo(pk packets.Packet, filter string) bool {
+	subscribe, ok := pk.(*packets.Subscribe)
+	return ok && slices.ContainsFunc(subscribe.Subscriptions, func(s packets.Subscription) bool { return s.Filter == filter })
+}
+
+func TestComparingAddressesTriggersNoWill(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{URLs: twoAddresses, StateTopic: "state"}, func(_ *testing.T, s *site, cloud *node) {
+		s.options.NoState = false
+		s.upgradeFrom06()
+		s.reconnect()
+		cloud.expect("state", "1")
+		s.outage()
+		cloud.expect("state", "1", "0")
+	})
+}
+
+func TestExactValueCanceledByUnsubscribeIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{Version: packets.V5, Topics: inboundTopics("t/#:1 t/a:1 t/b:1")}, func(_ *testing.T, s *site, cloud *node) {
+		s.loseSession(cloud)
+		s.watch(func(pk packets.Packet, outbound bool) bool {
+			if pk, ok := pk.(*packets.Subscribe); ok && len(pk.Subscriptions) > 1 {
+				pk.Subscriptions[1].RetainHandling = 2 // the UNSUBSCRIBE arrives before this value is sent
+			}
+			return omitWildcardReplay(pk, outbound)
+		})
+		cloud.write("t/a", "1", 1)
+		cloud.write("t/b", "1", 1)
+		s.settle()
+		s.expect("t/a", "1")
+		s.expect("t/b", "1")
+	})
+}
