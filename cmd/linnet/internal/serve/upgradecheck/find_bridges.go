@@ -37,10 +37,10 @@ func bridgesWithOutboundSync(c *config.Config) []string {
 	})
 }
 
-func bridgesThatWithhold(c *config.Config) []string {
+func bridgesWithInboundTopics(c *config.Config) []string {
 	return collect(c.Bridges, func(b *config.Bridge) []string {
 		receives := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction == "in" })
-		return when(receives && b.MQTT.SyncRetained == "never", b.Name)
+		return when(receives, b.Name) // with any sync_retained, which may be set only after the check
 	})
 }
 

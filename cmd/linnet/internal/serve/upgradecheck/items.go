@@ -250,8 +250,7 @@ var items = []item{
 		release: "0.6", name: "retained messages of bridges", find: inConfig(bridgesWithSyncTraffic),
 		text: "MQTT bridges now download inbound retained messages after a reconnect, resend local ones in a new session, and have two-way topics echoed, " +
 			"which can repeat retained commands from the first start on; to prevent that, or on a metered link, set mqtt.sync_retained: never just before you start " +
-			"the new release, because the old one rejects it (with a mosquitto.conf, start with LINNET_BRIDGES_0_MQTT_SYNC_RETAINED=never for the first bridge); " +
-			"the first download then withholds and logs inbound values that may have crossed before",
+			"the new release, because the old one rejects it (with a mosquitto.conf, start with LINNET_BRIDGES_0_MQTT_SYNC_RETAINED=never for the first bridge)",
 	},
 	{
 		release: "0.7", name: "answers across bridges", find: inConfig(bridgesWithAnswers),
@@ -269,9 +268,10 @@ var items = []item{
 			"let its user read those topics, and for AWS IoT Core or a bridge that only publishes, set mqtt.sync_retained: always",
 	},
 	{
-		release: "0.7", name: "withheld values of bridges", find: inConfig(bridgesThatWithhold),
-		text: "with sync_retained: never, a bridge downloads the inbound retained messages once, and withholds and logs those that may have crossed before; " +
-			"if one of them is a command from during the upgrade, publish it again",
+		release: "0.7", name: "cleared commands of bridges", find: inConfig(bridgesWithInboundTopics),
+		text: "even with mqtt.sync_retained: never, an inbound retained command that was cleared or replaced only locally before 0.7 arrives once more: " +
+			"at the first start with MQTT 3.x or clean_start, and otherwise in the next new session; " +
+			"before you upgrade, clear completed commands on the remote broker too, by publishing an empty retained message there",
 	},
 	{
 		release: "0.7", name: "poison messages of consumer groups", find: inConfig(allConsumerGroups),
