@@ -24,7 +24,7 @@ sized_tests() {
 }
 
 with_own_store='BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
-histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories"
+histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories|TestCommandHistories"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
 run() {
@@ -43,7 +43,7 @@ run() {
 	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
-	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup' ./test/crash &&
+	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&
 		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
 	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;
