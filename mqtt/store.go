@@ -84,7 +84,7 @@ type StoreTx interface {
 	// PutReceived records the packet identifier of a received QoS 2 PUBLISH.
 	PutReceived(session uint64, packetID uint16)
 	DeleteReceived(session uint64, packetID uint16)
-	// Enqueue queues one message for several sessions. The body is stored only once.
+	// Enqueue queues one message for several sessions. A large body is stored only once.
 	Enqueue(body *StoredBody, to []StoredReference)
 	// Release records that PUBREC arrived for a delivery, so that its body is no longer needed. total becomes
 	// the Total of its reference, which QueueEnds and Queue still return.

@@ -119,6 +119,7 @@ func TestItems(t *testing.T) {
 		{"run-time changes of a cluster", "data_dir: .\ncluster: {address: 'a:1'}", unknown, nil},
 		{"run-time changes of a cluster", "data_dir: .", "", nil},
 		{"full store", "store: {maximum_bytes: 1GiB}", "store.maximum_bytes", nil},
+		{"store buffers", "limits: {memory_budget: 32MiB}", "limits.memory_budget", nil},
 		{"memory of one session", "limits: {memory_budget: 1GiB}", "limits.memory_budget", nil},
 		{"memory budget", "limits: {memory_budget: 1GiB}", "limits.memory_budget", nil},
 		{"deny rules in ACL files", "access: {acl_file: allows}\nlisteners: [{acl_file: denies}]", "denies", nil},

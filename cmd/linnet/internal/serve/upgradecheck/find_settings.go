@@ -37,6 +37,10 @@ func memoryBudget(c *config.Config) []string {
 	return when(c.Limits.MemoryBudget > 0, "limits.memory_budget")
 }
 
+func smallMemoryBudget(c *config.Config) []string {
+	return when(c.Limits.MemoryBudget > 0 && c.Limits.MemoryBudget < 128<<20, "limits.memory_budget")
+}
+
 func caDirectories(c *config.Config) []string {
 	if c.Imported == nil {
 		return nil

@@ -98,6 +98,10 @@ var items = []item{
 		text: "removing this setting no longer turns off a database that has users; set it to false instead",
 	},
 	{
+		release: "0.7", name: "store buffers", find: inConfig(smallMemoryBudget),
+		text: "a budget under 128 MiB now also shrinks the store's buffers, so streams of stored messages take more CPU time; raise it if that matters",
+	},
+	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
 		text: "backlogs that fill the budget no longer lock other clients out, which can then use about half as much again; " +
 			"leave room for that, and set limits.maximum_clients",
