@@ -989,9 +989,8 @@ limits:
   # 200 bytes of memory while the request runs. Larger requests are refused. Allowed: an integer from 1 to
   # 2147483647.
   maximum_history_topics: 250000
-  # Total memory for the queues and buffers of all clients. Near the limit, new connections are refused and
-  # publishers are throttled. At the limit, queues stop growing. Allowed: a size of at least 1MiB, such as
-  # 512MiB or 2GiB, or none.
+  # Total memory for the queues and buffers of all clients. Near the limit, publishers are throttled. At the
+  # limit, queues in memory stop growing. Allowed: a size of at least 1MiB, such as 512MiB or 2GiB, or none.
   memory_budget: none
   # Time allowed for a new connection to send its complete CONNECT packet. Time spent queued for
   # authentication is not included. Allowed: a duration from 1ms to 1h, such as 10s, 5m or 1h30m.
@@ -2011,6 +2010,10 @@ sparkplug: false
   #   # Topic filters that select the rule's input messages. Allowed: topic filters such as sensors/#, without
   #   # $share.
   #   filters: []
+  #   # When the rule runs. published (the default): when a message arrives. acknowledged, dropped: when a QoS
+  #   # 1 or 2 message has that outcome for a subscriber; expressions can then use event, receiver and reason.
+  #   # See docs/guides/device-commands.md. Allowed: events: published, or acknowledged and dropped.
+  #   events: []
   #   # Condition: a boolean expression that selects which messages pass. Default: all messages pass. Allowed:
   #   # an expression such as payload.temp > 30.
   #   when: ""
