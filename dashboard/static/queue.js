@@ -68,7 +68,7 @@ function purgeForm(id, refresh) {
       return [
         `${counted(removed, 'message')} removed, ${count(sent)} already sent.`,
         shared && `${counted(shared, 'message')} of shared subscriptions not removed.`,
-        retained && `${counted(retained, 'retained message')} not removed; delete those on the Topics page first.`,
+        retained && `${counted(retained, 'retained message')} not removed; delete those on the Retained page first.`,
       ].filter(Boolean).join(' ');
     });
   };
