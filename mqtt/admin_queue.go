@@ -167,8 +167,9 @@ func (d *delivery) entry() queueEntry {
 // returns when that is on disk. The session keeps its subscriptions and its connection.
 //
 // A message counts as sent unless the server can rule that out. It cannot for a message that was published with DUP, or
-// that was queued for a connected client at a crash or failover. With DurabilityNone, it cannot for any message from
-// before the start.
+// that was queued for a connected client at a crash or failover. Nor can it for any message from before a crash with a
+// durability other than DurabilityFsync, or from before a stop with a full store. The server cannot detect that its store
+// was replaced by an older copy, unless "linnet restore" did that.
 //
 // After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession]. Members
 // refuse to purge.

@@ -37,8 +37,6 @@ type backlog struct {
 	sent       uint64 // deliveries before this sequence number may have been sent
 	sentBefore uint64 // deliveries before this one may have been sent before the restart
 
-	restoredBefore uint64 // deliveries before this one were queued before the restart
-
 	seqStates
 	rollbacks map[uint16]*rollback // by QoS 2 packet identifier that must be deleted from the store
 	// pendingShared holds the pending deliveries of shared subscriptions that may be reassigned to another

@@ -83,7 +83,6 @@ func (s *session) openQueueLocked() error {
 	b.next = max(last.Place+1, b.reservedEnd())
 	b.total = last.Total
 	b.renumbered = b.sentBefore > b.next && !b.crashed && b.connection == 0
-	b.restoredBefore = b.next
 	b.sentBefore = min(b.sentBefore, b.next)
 	b.sent, b.stable = b.sentBefore, b.next
 	b.from, b.fromTotal = b.next, b.total

@@ -48,6 +48,7 @@ func (s *session) scanPage(from, end uint64, limit int, visit func([]queueEntry)
 		}
 		if !sd.Released {
 			e := queueEntry{delivery: s.restoreDelivery(sd), dup: sd.Body.Seq == retransmittedSeq, shared: sd.Reference.Share != ""}
+			e.maybeSent = sd.Body.Seq != s.server.epoch.id
 			page, bytes = append(page, e), bytes+e.msg.size()
 		}
 		return true
@@ -63,7 +64,7 @@ func (s *session) scanPage(from, end uint64, limit int, visit func([]queueEntry)
 
 // currentEntries updates entries from the store with the session's state, and omits those that have left. s.mu is held.
 func (s *session) currentEntries(page []queueEntry) []queueEntry {
-	b, unsentFrom := s.backlog, s.unsentFrom()
+	b := s.backlog
 	var loaded seqSet
 	for p := b.loaded.first; p < b.loaded.next; p++ {
 		loaded.add(b.loaded.at(p).seq)
@@ -71,28 +72,13 @@ func (s *session) currentEntries(page []queueEntry) []queueEntry {
 	current := page[:0]
 	for _, e := range page {
 		e.inFlight = s.window.hasSeq(e.seq)
-		e.maybeSent = e.dup || e.inFlight || e.seq < unsentFrom
+		e.maybeSent = e.maybeSent || e.inFlight || e.seq < b.sent
 		isHere := e.inFlight || e.seq >= b.from || loaded.has(e.seq)
 		if isHere && b.commitDone(e.seq) && !b.isExcluded(e.seq) {
 			current = append(current, e)
 		}
 	}
 	return current
-}
-
-// unsentFrom returns the sequence number from which no server has sent a delivery. Sending is not recorded in the store,
-// but connecting is, before anything is sent (see storeSession and loadSession). DurabilityNone does not wait for that
-// record, so nothing is known then about the time before the restart. s.mu is held.
-func (s *session) unsentFrom() uint64 {
-	o := s.server.current.Load()
-	weakest := o.Durability
-	for _, d := range o.ListenerDurability {
-		weakest = max(weakest, d)
-	}
-	if weakest == DurabilityNone {
-		return max(s.backlog.sent, s.backlog.restoredBefore)
-	}
-	return s.backlog.sent
 }
 
 // scan calls scanPage for the whole backlog. After each page, it waits until the store has deleted what visit has dropped.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/bucket"
 )
 
@@ -54,10 +55,10 @@ type NoteTx interface {
 
 // Notebook returns the notebook with the given name, which is empty until something is written to it. The
 // server's internal notebooks are read-only: "delayed", "exclusive", "messages", "messages-from", "$tenants",
-// "$workers", and those that begin with "members/".
+// "$workers", "$epoch", and those that begin with "members/".
 func (s *Server) Notebook(name string) *Notebook {
 	n := s.internalNotebook(name)
-	n.readOnly = strings.HasPrefix(name, "members/") ||
+	n.readOnly = strings.HasPrefix(name, "members/") || name == hookext.EpochNotebook ||
 		slices.Contains([]string{delayedNotebook, exclusiveNotebook, messagesNotebook, fetchedNotebook, tenantsNotebook, reservationsNotebook}, name)
 	return n
 }

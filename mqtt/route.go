@@ -176,14 +176,11 @@ const retransmittedSeq = 1
 // enqueue adds the message to the transaction, for the receivers that have added references.
 func (pub *publication) enqueue() {
 	r := pub.router
-	if !pub.dup {
-		r.txn.enqueue(r.server, pub.stored())
-		return
+	seq := r.server.epoch.id
+	if pub.dup {
+		seq = retransmittedSeq
 	}
-	body := r.server.storedBody(pub.stored())
-	body.Seq = retransmittedSeq
-	r.txn.tx.Enqueue(&body, r.txn.refs)
-	r.txn.refs = nil
+	r.txn.enqueueWithSeq(r.server, pub.stored(), seq)
 }
 
 // hadEarlierCopy reports whether a receiver already got an earlier copy of the message.

@@ -65,6 +65,7 @@ type Server struct {
 	willExtension  willExtension
 	awaited        awaitedSessions
 	repair         storeRepair
+	epoch          storeEpoch
 	coalescer      flushCoalescer
 	keys           atomic.Uint64
 	pausing        atomic.Int32  // number of sessions that are pausing between bursts of retained messages

@@ -75,8 +75,12 @@ func (r *router) hasChanges() bool { return r.txn != nil && r.txn.tx != nil }
 func (r *router) hasReferences() bool { return r.txn != nil && len(r.txn.refs) > 0 }
 
 // enqueue adds the message body and the collected references to the transaction.
-func (st *txBuilder) enqueue(s *Server, m *Message) {
+func (st *txBuilder) enqueue(s *Server, m *Message) { st.enqueueWithSeq(s, m, 0) }
+
+// enqueueWithSeq is like enqueue, and sets StoredBody.Seq.
+func (st *txBuilder) enqueueWithSeq(s *Server, m *Message, seq uint64) {
 	st.body = s.storedBody(m)
+	st.body.Seq = seq
 	st.tx.Enqueue(&st.body, st.refs)
 	st.body = StoredBody{}
 	clear(st.refs)

@@ -50,6 +50,7 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 	a.session.unlock()
 	if err == nil {
 		c.setConnectWait(waiting) // in a reconnect storm, a slow disk is no fault of the client
+		s.awaitEpochWithdrawal()
 		var waited bool
 		if waited, err = s.awaitSession(a.session, changes, c.durability()); !waited {
 			s.stopIfUnstored(c, changes)
@@ -81,6 +82,7 @@ func (s *Server) closeStore() {
 		s.completer.drain()
 		s.outcomes.run()
 		s.storeTotals()
+		s.confirmEpoch() // nothing more is sent, and it follows all session records
 	}
 	if err := s.options.Store.Close(); err != nil && s.options.storeLost() == nil {
 		s.log.Error("cannot close store", "err", err)
@@ -140,7 +142,7 @@ func (s *Server) loadStore() error {
 	s.options.Store.Watch(s.repair.storeChanged)
 	connects, err := s.members.loadConnectTimes()
 	reservations, reservationsErr := s.loadNumbers(reservationsNotebook)
-	if err := errors.Join(err, reservationsErr, s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
+	if err := errors.Join(err, reservationsErr, s.loadEpoch(), s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
 	}
 	var state *StoredState
@@ -225,6 +227,7 @@ func (s *Server) finishLoad() {
 	if s.deferredLoad.hasTotals { // after a crash, the time of an earlier run must not count for the clients of this one
 		s.storeTotals()
 	}
+	s.updateEpoch()
 	s.pendingWills.startRestartDelay()
 	left := s.deferredLoad
 	s.deferredLoad = deferredLoad{}

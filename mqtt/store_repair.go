@@ -164,6 +164,7 @@ func (r *storeRepair) run() {
 			continue
 		}
 		s.storeTotals()
+		s.updateEpoch()
 		if !s.storeRefuses() {
 			r.wasFull.Store(false)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -111,11 +112,13 @@ func (d *disk) holdReads() (release func()) {
 	}
 }
 
-// count returns how many records of a kind there are.
+// count returns how many records of a kind there are, apart from the epoch, which every server writes.
 func (d *disk) count(t *testing.T, kind byte) (n int) {
 	t.Helper()
-	err := d.memory.Range([]byte{kind}, []byte{kind + 1}, false, func(_, _ []byte) bool {
-		n++
+	err := d.memory.Range([]byte{kind}, []byte{kind + 1}, false, func(key, _ []byte) bool {
+		if !bytes.Contains(key, []byte(hookext.EpochNotebook)) {
+			n++
+		}
 		return true
 	})
 	if err != nil {

@@ -27,3 +27,7 @@ type QueueLister interface {
 	// reports whether f has seen them all. store is the Store that the server was given.
 	ListQueues(store any, f func(session uint64) bool) (complete bool)
 }
+
+// EpochNotebook is the notebook in which a server vouches that its store knows which queued messages may have been sent.
+// A restore deletes it.
+const EpochNotebook = "$epoch"

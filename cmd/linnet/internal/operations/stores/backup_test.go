@@ -6,8 +6,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 )
 
 func TestCanceledBackupLeavesNothing(t *testing.T) {
@@ -34,5 +37,38 @@ func TestCanceledBackupLeavesNothing(t *testing.T) {
 				t.Errorf("the next one: %v", err)
 			}
 		})
+	}
+}
+
+// The device may have received a queued message after the backup was made.
+func TestRestoredMessagesCountAsSent(t *testing.T) {
+	t.Parallel()
+	offline := Engines[config.Pebble].At(t.TempDir())
+	serve := func() *mqtttest.Server {
+		store, err := storage.New(func() (kv.KV, error) { return offline.Open(offline.Dir) }, storage.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return mqtttest.NewServerWith(t, &mqtt.Options{Store: store})
+	}
+	server, connect := serve(), mqtttest.Connect("d")
+	connect.Properties.SessionExpiryInterval = 3600
+	mqtttest.Dial(t, server, connect).Subscribe("cmd/#", 1)
+	if err := server.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, restored := range []bool{false, true} {
+		server = serve()
+		err := errors.Join(server.Publish("cmd/open", []byte("x"), false, 1), server.Close())
+		want := mqtt.PurgeResult{Removed: 1}
+		if restored {
+			want, err = mqtt.PurgeResult{Sent: 1}, errors.Join(err, offline.FinishRestore(false))
+		}
+		server = serve()
+		got, purgeErr := server.PurgeQueue(t.Context(), "d", "")
+		err = errors.Join(err, purgeErr, server.Close())
+		if err != nil || got != want {
+			t.Errorf("restored %t: %+v, %v; want %+v", restored, got, err, want)
+		}
 	}
 }
