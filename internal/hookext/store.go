@@ -28,6 +28,6 @@ type QueueLister interface {
 	ListQueues(store any, f func(session uint64) bool) (complete bool)
 }
 
-// EpochNotebook is the notebook in which a server vouches that its store knows which queued messages may have been sent.
+// EpochNotebook is the notebook in which a server confirms that its store knows which queued messages may have been sent.
 // A restore deletes it.
 const EpochNotebook = "$epoch"

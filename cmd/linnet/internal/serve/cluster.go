@@ -86,7 +86,7 @@ func (in *instance) openReplicated(ctx context.Context) (mqtt.Store, *restartReq
 		if err := files.Begin(lead); err != nil {
 			return nil, nil, err
 		}
-		store, err := stores.OpenReplicated(lead.Store, cfg, log)
+		store, err := stores.OpenReplicated(lead.Store, lead.Generation(), cfg, log)
 		if errors.Is(err, kv.ErrFenced) {
 			continue
 		}

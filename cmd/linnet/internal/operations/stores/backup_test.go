@@ -3,6 +3,8 @@ package stores
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"os"
 	"testing"
 
@@ -40,12 +42,14 @@ func TestCanceledBackupLeavesNothing(t *testing.T) {
 	}
 }
 
-// The device may have received a queued message after the backup was made.
-func TestRestoredMessagesCountAsSent(t *testing.T) {
+// The device may have received a queued message after the backup was made, or after a forced node's last write.
+func TestMessagesCountAsSentAfterARestoreOrForce(t *testing.T) {
 	t.Parallel()
 	offline := Engines[config.Pebble].At(t.TempDir())
+	var generation uint64
 	serve := func() *mqtttest.Server {
-		store, err := storage.New(func() (kv.KV, error) { return offline.Open(offline.Dir) }, storage.Options{})
+		open := func() (kv.KV, error) { return offline.Open(offline.Dir) }
+		store, err := OpenReplicated(open, generation, new(config.Config), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,18 +61,24 @@ func TestRestoredMessagesCountAsSent(t *testing.T) {
 	if err := server.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, restored := range []bool{false, true} {
+	for i, event := range []string{"restart", "restore", "force", "restart", "force"} {
 		server = serve()
-		err := errors.Join(server.Publish("cmd/open", []byte("x"), false, 1), server.Close())
-		want := mqtt.PurgeResult{Removed: 1}
-		if restored {
-			want, err = mqtt.PurgeResult{Sent: 1}, errors.Join(err, offline.FinishRestore(false))
+		topic := fmt.Sprint("cmd/", i)
+		err := errors.Join(server.Publish(topic, []byte("x"), false, 1), server.Close())
+		want := mqtt.PurgeResult{Sent: 1}
+		switch event {
+		case "restore":
+			err = errors.Join(err, offline.FinishRestore(false))
+		case "force":
+			generation++
+		default:
+			want = mqtt.PurgeResult{Removed: 1}
 		}
 		server = serve()
-		got, purgeErr := server.PurgeQueue(t.Context(), "d", "")
+		got, purgeErr := server.PurgeQueue(t.Context(), "d", topic)
 		err = errors.Join(err, purgeErr, server.Close())
 		if err != nil || got != want {
-			t.Errorf("restored %t: %+v, %v; want %+v", restored, got, err, want)
+			t.Errorf("after a %s: %+v, %v; want %+v", event, got, err, want)
 		}
 	}
 }

@@ -6,23 +6,58 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
 // OpenReplicated opens the store of a cluster. An error that matches kv.ErrFenced means that another node now
-// owns it.
-func OpenReplicated(open func() (kv.KV, error), cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
+// owns it. generation is how often the cluster has been forced.
+func OpenReplicated(open func() (kv.KV, error), generation uint64, cfg *config.Config, log *slog.Logger) (mqtt.Store, error) {
 	s, err := storage.New(open, storage.Options{Name: "cluster", Logger: log})
 	if err != nil {
 		return nil, err
 	}
+	if err := endEpochIfForced(s, generation); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	return initialize(s, cfg, log)
+}
+
+// endEpochIfForced ends the store's epoch once in each new generation. A forced node may lack the last writes, like a
+// restored backup, so its queued messages may have been sent.
+func endEpochIfForced(s *storage.Store, generation uint64) error {
+	const key = "generation"
+	recorded, current := "0", strconv.FormatUint(generation, 10)
+	err := s.Notes(hookext.EpochNotebook, key, key+"\x00", func(_ string, value []byte) bool {
+		recorded = string(value)
+		return false
+	})
+	if err != nil || recorded == current {
+		return err
+	}
+	if err := commitNotes(s, func(tx mqtt.NoteTx) { tx.DeleteNotes(hookext.EpochNotebook, "", "") }); err != nil {
+		return err
+	}
+	err = commitNotes(s, func(tx mqtt.NoteTx) { tx.PutNote(hookext.EpochNotebook, mqtt.Note{Key: key, Value: []byte(current)}) })
+	if errors.Is(err, mqtt.ErrStoreFull) { // it must open to drain, and the next leader ends the epoch again
+		return nil
+	}
+	return err
+}
+
+func commitNotes(s *storage.Store, change func(mqtt.NoteTx)) error {
+	tx, _ := s.Begin().(mqtt.NoteTx) // true of every transaction of a storage.Store
+	change(tx)
+	result := make(chan error, 1)
+	tx.Commit(mqtt.StoreSynced, func(err error) { result <- err })
+	return <-result
 }
 
 // CopyForCluster copies the broker's standalone store, if it has one, to the directory that seeds its

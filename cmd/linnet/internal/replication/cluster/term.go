@@ -34,6 +34,9 @@ func newTerm(n *Node, number uint64) *Term {
 	return &Term{node: n, number: number, done: make(chan struct{}), grants: map[string]time.Duration{}, renewed: make(chan struct{})}
 }
 
+// Generation returns how often the cluster has been forced.
+func (t *Term) Generation() uint64 { return t.node.generation.Load().number }
+
 // Done returns a channel that is closed when the term has ended.
 func (t *Term) Done() <-chan struct{} { return t.done }
 
