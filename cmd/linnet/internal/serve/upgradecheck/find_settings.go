@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/footprint"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -37,8 +38,9 @@ func memoryBudget(c *config.Config) []string {
 	return when(c.Limits.MemoryBudget > 0, "limits.memory_budget")
 }
 
-func smallMemoryBudget(c *config.Config) []string {
-	return when(c.Limits.MemoryBudget > 0 && c.Limits.MemoryBudget < 128<<20, "limits.memory_budget")
+func smallStoreBuffers(c *config.Config) []string {
+	_, cache := footprint.Allowed(int64(c.Limits.MemoryBudget)).StoreBuffers(0)
+	return when(cache > 0, "store")
 }
 
 func caDirectories(c *config.Config) []string {

@@ -98,13 +98,19 @@ var items = []item{
 		text: "removing this setting no longer turns off a database that has users; set it to false instead",
 	},
 	{
-		release: "0.7", name: "store buffers", find: inConfig(smallMemoryBudget),
-		text: "a budget under 128 MiB now also shrinks the store's buffers, so streams of stored messages take more CPU time; raise it if that matters",
+		release: "0.7", name: "store buffers", find: inConfig(smallStoreBuffers),
+		text: "with less than 512 MiB of memory, or a limits.memory_budget under 128 MiB, the store now has smaller buffers, " +
+			"so streams of stored messages take more CPU time; raise the limit if that matters",
+	},
+	{
+		release: "0.7", name: "slow parts", find: inConfig(alarmDestinations),
+		text: `slow disks, logs, hooks, backends and targets, and a shortage of CPU time, now raise alarms and make "linnet status" exit with 1; ` +
+			"a blocked log drops lines instead of stopping the broker",
 	},
 	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
-		text: "backlogs that fill the budget no longer lock other clients out, which can then use about half as much again; " +
-			"leave room for that, and set limits.maximum_clients",
+		text: "backlogs that fill the budget no longer fail /readyz or lock other clients out, which can then use about half as much again; " +
+			"leave room for that, and set limits.maximum_clients; a queue in memory now stops at the budget even during a burst",
 	},
 	{
 		release: "0.7", name: "retained state of kept connections", find: inConfig(dataNode),
@@ -237,7 +243,8 @@ var items = []item{
 	{
 		release: "0.7", name: "lifetime of device certificates", find: inConfig(deviceCertificateListeners),
 		text: `new certificates from "linnet certs add" and the API now last as long as the CA; to keep one year, pass --days 365, ` +
-			"above all behind a proxy that terminates TLS, where a revocation blocks the name until the certificate expires",
+			"above all behind a proxy that terminates TLS, where a revocation blocks the name until the certificate expires; " +
+			"the alarm device_certificates no longer clears a week after an expiry, so revoke the certificates of retired devices",
 	},
 
 	// Bridges.
@@ -279,8 +286,8 @@ var items = []item{
 	},
 	{
 		release: "0.7", name: "poison messages of consumer groups", find: inConfig(allConsumerGroups),
-		text: "a failing message is now dead-lettered only while other messages succeed, and after at least 4 tries; without traffic on other keys it stays queued " +
-			`and blocks its key, so watch the alarm consumer_group_stalled, and use "linnet consumers skip"`,
+		text: "a failing message is now dead-lettered only while other messages succeed, and after at least 4 tries; without traffic on other keys, " +
+			`or while most messages fail, it stays queued and blocks its key, so watch the alarm consumer_group_stalled, and use "linnet consumers skip"`,
 	},
 	{
 		release: "0.7", name: "filters of consumer groups", find: inConfig(allConsumerGroups),
