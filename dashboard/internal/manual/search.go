@@ -11,7 +11,7 @@ import (
 	table "github.com/yuin/goldmark/extension/ast"
 )
 
-// searchEntry holds a URL, a title, the title of the page, the text, the kind of entry, and the texts of the links to it.
+// searchEntry holds a URL, a title, the title of the page, the text, the kind of entry, and the text of the links to it.
 // It is an array to keep the JSON small, since there are about a thousand entries.
 type searchEntry [6]string
 

@@ -5,7 +5,7 @@
 
 {
   /**
-   * An entry of search.js: URL, title, page title, text, kind, texts of the links to it.
+   * An entry of search.js: URL, title, page title, text, kind, text of the links to it.
    * @typedef {[string, string, string, string, string, string]} Entry
    */
 
@@ -59,7 +59,7 @@
   }
 
   /**
-   * The distinct stems of a text, without stop words unless it has no others.
+   * The distinct stems of a string, without stop words unless it has no others.
    * @param {string} text
    */
   function termsOf(text) {

@@ -69,7 +69,7 @@ type findings struct {
 	mu      sync.Mutex
 	byRule  map[string]map[string]*finding // by topic
 	unsaved map[string]*finding            // by key; nil for a deletion
-	urgent  bool                           // unsaved has more than new texts and small extensions
+	urgent  bool                           // unsaved has more than new message text and small extensions
 	lastMet time.Time                      // of the newest message that has met a condition
 	lastEnd time.Time                      // no message up to this time can raise an alarm again; see conditionAlarm.deliver
 }
@@ -216,7 +216,7 @@ func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding
 			delete(fs.byRule, rule)
 		}
 	}
-	if len(fs.unsaved) > 0 { // new texts, or a write has failed
+	if len(fs.unsaved) > 0 { // new message text, or a write has failed
 		fs.saveSoonLocked()
 	}
 	return all
