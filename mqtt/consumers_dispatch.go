@@ -262,7 +262,8 @@ func (q *groupQueue) mayReadAhead(depth readDepth) bool {
 		return false
 	}
 	lanes := len(q.waitingLanes) + len(q.blamedLanes) + int(q.denied.Load()) + q.unstoredLetters
-	return int64(lanes) < scaled(maximumWaitingLanes) && q.waitingBytes <= scaled(min(maximumWaitingBytes, q.options.Load().MaximumBytes/2))
+	maximumBytes := min(maximumWaitingBytes, q.options.Load().MaximumBytes/2, q.server.memory.limit()/4)
+	return int64(lanes) < scaled(maximumWaitingLanes) && q.waitingBytes <= scaled(maximumBytes)
 }
 
 // canSend reports whether some worker may have room for a message of waitingLanes or blamedLanes.

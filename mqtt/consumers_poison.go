@@ -230,6 +230,7 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 func (q *groupQueue) strike(m *heldMessage) {
 	if q.isMostlyFailing(m) {
 		m.failures.strikes = 0
+		q.catchUpNext() // the others may only have shared its batch
 	}
 	m.failures.strikes++
 }

@@ -67,6 +67,41 @@ func TestWorkersThatExitAfterOneMessageCauseNoDeadLetters(t *testing.T) {
 	})
 }
 
+// The worker is back at once, so no timer helps. The other messages of the first batches must not look like an outage.
+func TestAPoisonMessageCostsFewQuickCrashes(t *testing.T) {
+	t.Parallel()
+	withGroup(t, quiet(), mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(_ *testing.T, sc *groupScenario) {
+		b := newBackEnd(sc, 0)
+		b.style, b.workers, b.window, b.badKeys, b.roundTime = crashes, b.workers[:1], 50, 1, 10*time.Millisecond
+		b.publish(1, true)
+		b.publish(500, false)
+		for failures := 0; len(b.pending()) > 0; {
+			b.round()
+			if b.workers[0].line == nil {
+				failures++
+			}
+			if failures > 7 {
+				b.fault("%d readings are left", len(b.pending()))
+			}
+		}
+	})
+}
+
+func TestAGroupReadsAheadWithinTheMemoryBudget(t *testing.T) {
+	t.Parallel()
+	const budget = 2 << 20
+	withGroup(t, &mqtt.Options{MemoryBudget: budget}, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *groupScenario) {
+		sc.worker("busy", 1, 1)
+		sc.worker("idle", 1, 1)
+		advance(time.Second)
+		publishMany(t, sc.connectClean("pub"), "t/hot", string(make([]byte, 8<<10)), 800, 1)
+		advance(time.Second)
+		if held := sc.Stats().HeldBytes; held > budget {
+			t.Errorf("%d bytes are held", held)
+		}
+	})
+}
+
 func TestAKeyWithALargeBacklogHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *groupScenario) {

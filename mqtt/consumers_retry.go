@@ -125,6 +125,12 @@ func (q *groupQueue) planRetries(w *worker, lost []*heldMessage) {
 	q.catchUpFrom = q.server.clock.Now()
 }
 
+// catchUpNext makes the next connection take step 2, as if quickRetryTime had passed.
+func (q *groupQueue) catchUpNext() {
+	q.catchUpFrom = q.server.clock.Now()
+	q.idleFrom = q.catchUpFrom
+}
+
 // beginCatchUp is called for a worker that joins. While nothing is published, it leaves half of the backlog for probes.
 func (w *worker) beginCatchUp(now instant) {
 	q := w.queue

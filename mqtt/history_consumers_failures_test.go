@@ -1,6 +1,7 @@
 package mqtt_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -62,19 +63,20 @@ const (
 
 // backEnd runs in rounds of one second. In each, a worker handles all that it has received.
 type backEnd struct {
-	sc       *groupScenario
-	random   *rand.Rand
-	style    workerStyle
-	window   int
-	connect  func(clientID string) *packets.Connect
-	workers  []*backEndWorker
-	readings []*reading // by payload
-	open     []*reading // see pending
-	down     bool
-	tolerant bool // the workers can store malformed readings
-	badKeys  int  // how many devices send the malformed readings
-	now      int
-	summary  string
+	sc        *groupScenario
+	random    *rand.Rand
+	style     workerStyle
+	window    int
+	connect   func(clientID string) *packets.Connect
+	workers   []*backEndWorker
+	readings  []*reading // by payload
+	open      []*reading // see pending
+	down      bool
+	tolerant  bool // the workers can store malformed readings
+	badKeys   int  // how many devices send the malformed readings
+	now       int
+	roundTime time.Duration // default 1 s
+	summary   string
 }
 
 type reading struct {
@@ -271,7 +273,7 @@ func (b *backEnd) round() {
 				&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
 		}
 	}
-	advance(time.Second)
+	advance(cmp.Or(b.roundTime, time.Second))
 	synctest.Wait()
 	for _, w := range b.workers {
 		b.collectDeadLetters()
