@@ -53,6 +53,9 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 		if in.wrote {
 			in.pauseAfterWrite(len(frame))
 		}
+		if in.draining != nil {
+			in.awaitDrain()
+		}
 		if in.client.Ending() && in.client.stopReason() != nil {
 			return used, nil
 		}

@@ -57,7 +57,8 @@ type router struct {
 	wall      int64         // cached result of wallNow, for leases
 	wallAt    instant       // the value of now when wall was read
 
-	fedBacklog bool // its reader is throttled after this batch; see needsSlowerPublisher
+	fedBacklog bool          // its reader is throttled after this batch; see needsSlowerPublisher
+	draining   *awaitedQueue // see requestDrain
 
 	// Valid until the next commit.
 	txn *txBuilder

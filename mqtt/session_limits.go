@@ -54,8 +54,9 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	if pub.arrived && s.backlog == nil && s.outOfMemory() {                       // the peer may have a large backlog to send
 		limits.admitted = false
 	}
-	if pub.router != nil && !pub.isMove && s.needsSlowerPublisher(d, limits) {
-		pub.router.fedBacklog = true
+	if pub.router != nil && !pub.isMove {
+		pub.router.fedBacklog = pub.router.fedBacklog || s.needsSlowerPublisher(d, limits)
+		s.requestDrain(pub.router, d)
 	}
 	return limits
 }

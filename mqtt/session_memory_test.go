@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -139,8 +140,34 @@ func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
 		}
 		expectServed(t, s)
 	}
+	expectBurstArrives(t, s, []int{200, 8000}[random.IntN(2)])
 	for id, count := range stored {
 		receiveMessages(t, dial(t, s, packets.V5, id), count)
+	}
+}
+
+// expectBurstArrives sends more than a healthy subscriber's guaranteed memory in one write. That subscriber starts to read
+// late, and another one never does, which delays the publisher only once.
+func expectBurstArrives(t *testing.T, s *mqtttest.Server, size int) {
+	t.Helper()
+	dialClean := func(id string) *mqtttest.Client { return mqtttest.Dial(t, s, cleanConnect(packets.V5, id)) }
+	healthy, pub, count := dialClean("healthy"), dialClean("bursty"), 400_000/(size+200)
+	healthy.Subscribe("burst", 1)
+	if s.Options().Capabilities.QueuePolicy != mqtt.RejectPublish {
+		dialClean("stuck").Subscribe("burst", 1)
+	}
+	var burst []byte
+	for i := range count {
+		burst = append(burst, encode(t, packets.V5, &packets.Publish{Topic: "burst", Payload: make([]byte, size), QoS: 1, PacketID: uint16(i + 1)})...)
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	began := time.Now()
+	wg.Go(func() { pub.Write(burst) })
+	advance(200 * time.Millisecond)
+	receiveMessages(t, healthy, count)
+	if took := time.Since(began); took > 2*time.Second {
+		t.Errorf("the burst took %v", took)
 	}
 }
 
