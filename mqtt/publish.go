@@ -20,7 +20,8 @@ func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 }
 
 func (in *inbound) publishNow(pk *packets.Publish, frame []byte) error {
-	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS, dup: pk.Dup}
+	pub := publication{router: &in.router, from: in.client, packetID: pk.PacketID, sentQoS: pk.QoS}
+	pub.dup = pk.Dup                // with a fifth field, the compiler would build the literal elsewhere and copy it
 	pub.inReadBuffer = frame != nil // otherwise a hook may own the payload
 	pub.mayPassThrough = pk.QoS == 1
 	duplicate, err := in.validate(&pub, pk)
