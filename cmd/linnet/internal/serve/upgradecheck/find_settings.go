@@ -39,7 +39,7 @@ func memoryBudget(c *config.Config) []string {
 }
 
 func smallStoreBuffers(c *config.Config) []string {
-	_, cache := footprint.Allowed(int64(c.Limits.MemoryBudget)).StoreBuffers(0)
+	_, cache := footprint.Allowed(c.Limits.MemoryBudget).StoreBuffers(0)
 	return when(cache > 0, "store")
 }
 
