@@ -33,7 +33,13 @@ func serveFrom(t *testing.T, open func() (kv.KV, error), opts mqtt.Options) *mqt
 		t.Fatal(err)
 	}
 	opts.Store = store
-	return mqtttest.NewServerWith(t, &opts)
+	server := mqtttest.NewServerWith(t, &opts)
+	written := make(chan error, 1) // a write from its start would otherwise reveal a lost store at a random time
+	store.Begin().Commit(mqtt.StoreSynced, func(err error) { written <- err })
+	if err := <-written; err != nil {
+		t.Fatal(err)
+	}
+	return server
 }
 
 // lossy drops what is written after the other end has closed, as TCP does.
