@@ -189,7 +189,8 @@ func (b *admitting) admitted(t *testing.T) string {
 		{"stranger", "secret"},
 		{"", ""},
 	} {
-		c := b.dialRefused(t, "", user("c", login[0], login[1]))
+		clientID := "c" + login[0] // the previous user's session may not have ended yet
+		c := b.dialRefused(t, "", user(clientID, login[0], login[1]))
 		if c.Connack.Code == packets.CodeSuccess {
 			fmt.Fprintf(&all, "%s %s\n", login[0], login[1])
 		}
