@@ -176,7 +176,6 @@ func prepareBackups(p *plan) startFunc {
 				if config.Affects(p.reload.changed, "backups") {
 					c.warnings = backups.ScheduleWarnings(next)
 				}
-				m.Reload() // its call of p.reload.config waits for the end of this reload
 				return c, nil
 			},
 			serve: func() func() { stop = m.Start(); return stop }, quiesce: func() { stop() },

@@ -46,8 +46,6 @@ type Manager struct {
 	disk         vfs.FS
 	clusterFiles func() (map[string][]byte, error) // nil without a cluster
 
-	reloaded chan struct{} // capacity 1
-
 	totalSize slowness.Reading[int64]
 	scans     slowness.Meter
 
@@ -62,10 +60,7 @@ type Manager struct {
 // New returns the manager for a store, which may be nil.
 func New(current func() *config.Config, store mqtt.Store, log *slog.Logger) *Manager {
 	cfg := current()
-	return &Manager{
-		config: current, dir: Dir(cfg), dataDir: cfg.DataDir, log: log, store: store, copy: stores.Backups(cfg.Store.Engine, store, Dir(cfg)), disk: vfs.Default,
-		reloaded: make(chan struct{}, 1),
-	}
+	return &Manager{config: current, dir: Dir(cfg), dataDir: cfg.DataDir, log: log, store: store, copy: stores.Backups(cfg.Store.Engine, store, Dir(cfg)), disk: vfs.Default}
 }
 
 // Dir returns the backup directory.

@@ -168,13 +168,3 @@ func TestSizeCountsOnlyBackupsInTheConfiguredDirectory(t *testing.T) {
 		}
 	})
 }
-
-func TestReloadStartsAScheduleAtOnce(t *testing.T) {
-	withFixture(t, config.Backups{}, func(f *fixture) {
-		defer f.Start()()
-		f.after(1, "", "")
-		f.config().Backups = config.Backups{Interval: time.Hour, Keep: 1}
-		f.Reload()
-		f.after(0, "00:01", "")
-	})
-}

@@ -59,21 +59,13 @@ func (m *Manager) Start() (stop func()) {
 	}
 }
 
-// Reload makes the schedule read the configuration again.
-func (m *Manager) Reload() {
-	select {
-	case m.reloaded <- struct{}{}:
-	default:
-	}
-}
-
-// run polls, because the wall clock can change.
+// run polls, because both the configuration and the wall clock can change.
 func (m *Manager) run(ctx context.Context) {
 	var completed, failed time.Time
 	if own := m.rescan(); len(own) > 0 && own[0].Damaged == 0 {
 		completed = own[0].Created
 	}
-	scanned, eachSecond := time.Now(), time.Tick(time.Second)
+	scanned, tick := time.Now(), time.Tick(time.Second)
 	for ctx.Err() == nil {
 		c := m.config().Backups
 		if m.trackSettings(&c) && time.Since(scanned) >= rescanInterval {
@@ -87,13 +79,8 @@ func (m *Manager) run(ctx context.Context) {
 				failed = time.Now()
 			}
 		}
-		tick := eachSecond
-		if c.Interval == 0 { // spares an idle broker the wake-ups
-			tick = time.After(rescanInterval)
-		}
 		select {
 		case <-ctx.Done():
-		case <-m.reloaded:
 		case <-tick:
 		}
 	}
