@@ -209,7 +209,8 @@ func (p *socketPorts) portsOf(name string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if _, known := p.byName[name]; !known { // a socket that has not connected yet is looked up again
-		table, _ := os.ReadFile("/proc/net/tcp")
+		// /proc/net shows the namespace of the main thread, which Network.dial may have left in that of a node.
+		table, _ := os.ReadFile("/proc/thread-self/net/tcp")
 		for line := range strings.Lines(string(table)) {
 			f := strings.Fields(line)
 			_, local, _ := strings.Cut(f[1], ":")
