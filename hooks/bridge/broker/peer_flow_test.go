@@ -180,7 +180,7 @@ func TestInboundMessages(t *testing.T) {
 	c.Send(once)
 	c.Send(&packets.Publish{Topic: "c", QoS: 1, PacketID: 3})
 	next(t, link.done)(packets.ErrNotAuthorized)
-	if ack := mqtttest.Expect[*packets.Puback](c); ack.Code != packets.CodeSuccess { // some brokers disconnect otherwise
+	if ack := mqtttest.Expect[*packets.Puback](c); ack.Code != packets.ErrNotAuthorized {
 		t.Errorf("PUBACK with %v", ack.Code)
 	}
 	stored(nil)
@@ -389,4 +389,19 @@ func TestRefusedSubscriptionIsRepeated(t *testing.T) {
 		c.Send(&packets.Suback{PacketID: pk.PacketID, Codes: []packets.Code{code}})
 	}
 	link.AwaitUp(t)
+}
+
+// Azure Event Grid would disconnect at a Reason Code.
+func TestBrokerWithoutQoS2GetsNoRefusal(t *testing.T) {
+	t.Parallel()
+	p := newPeer(t)
+	link := &slowLink{Link: bridgetest.NewLink(), done: make(chan func(error), 1)}
+	open(t, quick(p.url(), broker.Topic{Pattern: "#", Direction: broker.In, QoS: 1}), link)
+	c, _ := p.accept(packets.V5, &packets.Connack{Properties: packets.Properties{MaximumQoS: 1}})
+	c.Send(&packets.Suback{PacketID: mqtttest.Expect[*packets.Subscribe](c).PacketID, Codes: []packets.Code{1}})
+	c.Send(&packets.Publish{Topic: "a", QoS: 1, PacketID: 1})
+	next(t, link.done)(packets.ErrNotAuthorized)
+	if ack := mqtttest.Expect[*packets.Puback](c); ack.Code != packets.CodeSuccess {
+		t.Errorf("PUBACK with %v", ack.Code)
+	}
 }

@@ -106,7 +106,7 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 	a := &inbound{packet: local, id: pk.PacketID, qos: pk.QoS, seq: t.arrived, receivedAt: time.Now(), conn: c}
 	c.session.inbound[a.id] = a
 	if local == nil {
-		t.ackInbound(a)
+		t.ackInbound(a, packets.CodeSuccess)
 		return nil
 	}
 	if b := t.backlogs[local.Topic]; b != nil {
@@ -166,7 +166,7 @@ func (t *Target) stored(a *inbound, err error) {
 		t.link.Down(fmt.Errorf("cannot currently store a message from the remote broker: %w", err))
 		return
 	}
-	t.ackInbound(a)
+	t.ackInbound(a, packets.CodeOf(err))
 	b := t.backlogs[a.packet.Topic]
 	isRetry := b != nil && b.tried == a
 	t.mu.Unlock()
@@ -175,23 +175,32 @@ func (t *Target) stored(a *inbound, err error) {
 	}
 }
 
-// ackInbound acknowledges a message on the connection where it last arrived. It reports success even if the local broker
-// has refused the message, because Azure Event Grid disconnects otherwise
-// (https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support). The caller holds t.mu.
-func (t *Target) ackInbound(a *inbound) {
+// mayCloseOnRefusal reports whether the remote broker may be Azure Event Grid, which has no QoS 2, and disconnects at a
+// PUBACK with an error (https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support).
+func (c *conn) mayCloseOnRefusal() bool { return c.qos == 1 }
+
+// ackInbound acknowledges a message on the connection where it last arrived. The caller holds t.mu.
+func (t *Target) ackInbound(a *inbound, code packets.Code) {
+	if a.conn.mayCloseOnRefusal() {
+		code = packets.CodeSuccess
+	}
 	isConnected, known := a.conn == t.conn, a.conn.session.inbound
 	if a.qos == 1 {
 		if known[a.id] == a {
 			delete(known, a.id)
 		}
 		if isConnected {
-			a.conn.acknowledge(packets.TypePuback, a.id, packets.CodeSuccess)
+			a.conn.acknowledge(packets.TypePuback, a.id, code)
 		}
 		return
 	}
 	a.stored = true
-	if isConnected {
-		a.conn.acknowledge(packets.TypePubrec, a.id, packets.CodeSuccess)
+	if !isConnected {
+		return
+	}
+	a.conn.acknowledge(packets.TypePubrec, a.id, code)
+	if code.Failed() && a.conn.version == packets.V5 {
+		delete(known, a.id) // an error code completes the flow [MQTT-4.3.3-9]
 	}
 }
 
