@@ -21,26 +21,39 @@ func bridgesWithSyncTraffic(c *config.Config) []string {
 	})
 }
 
+func receives(b *config.Bridge) bool {
+	return slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "out" })
+}
+
+func sends(b *config.Bridge) bool {
+	return slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "in" })
+}
+
+func mayUseMQTT5(b *config.Bridge) bool { return !strings.HasPrefix(b.MQTT.Version, "3") }
+
 func bridgesWithAnswers(c *config.Config) []string {
 	return collect(c.Bridges, func(b *config.Bridge) []string {
-		receives := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "out" })
-		sends := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "in" })
-		stoppedAnswers := (receives && sends) || (len(b.MQTT.Topics) > 0 && b.Hops > 0)
-		return when(stoppedAnswers && !strings.HasPrefix(b.MQTT.Version, "3"), b.Name)
+		stoppedAnswers := (receives(b) && sends(b)) || (len(b.MQTT.Topics) > 0 && b.Hops > 0)
+		return when(stoppedAnswers && mayUseMQTT5(b), b.Name)
 	})
 }
 
 func bridgesWithOutboundSync(c *config.Config) []string {
-	return collect(c.Bridges, func(b *config.Bridge) []string {
-		sends := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction != "in" && t.Direction != "both" })
-		return when(sends && b.MQTT.SyncRetained != "never", b.Name)
-	})
+	return collect(c.Bridges, func(b *config.Bridge) []string { return when(sends(b) && b.MQTT.SyncRetained != "never", b.Name) })
+}
+
+func bridgesWithRemoteLimits(_ context.Context, in *Installation) ([]string, error) {
+	names := collect(in.Config.Bridges, func(b *config.Bridge) []string { return when(receives(b) && mayUseMQTT5(b), b.Name) })
+	if len(names) == 0 {
+		return nil, nil
+	}
+	return nil, errors.New("the check does not contact the remote broker of " + shortList(names))
 }
 
 func bridgesWithInboundTopics(c *config.Config) []string {
 	return collect(c.Bridges, func(b *config.Bridge) []string {
-		receives := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction == "in" })
-		return when(receives, b.Name) // with any sync_retained, which may be set only after the check
+		hasInbound := slices.ContainsFunc(b.MQTT.Topics, func(t config.BridgeTopic) bool { return t.Direction == "in" })
+		return when(hasInbound, b.Name) // with any sync_retained, which may be set only after the check
 	})
 }
 

@@ -32,6 +32,9 @@ func alarmDestinations(c *config.Config) []string {
 	return append(when(c.Mail.Server != "", "alarms.mail"), when(c.AlarmWebhook.URL != "", "alarms.webhook")...)
 }
 
+// monitoring finds the signs that something reacts to alarms.
+func monitoring(c *config.Config) []string { return append(alarmDestinations(c), apiKeyFile(c)...) }
+
 func storeLimit(c *config.Config) []string { return when(c.Store.Maximum > 0, "store.maximum_bytes") }
 
 func memoryBudget(c *config.Config) []string {

@@ -30,7 +30,7 @@ var items = []item{
 		text: "access settings are now committed by listener ID; set the same id on all nodes, and do not add, remove or reorder listeners along with the upgrade",
 	},
 	{
-		release: "0.6", name: "run-time changes of a cluster", find: committedChanges,
+		release: "0.7", name: "run-time changes of a cluster", find: committedChanges,
 		text: `if "linnet config changes" lists any, compare them with "Action required" in the changelog`,
 	},
 	{release: "0.5", name: "HAProxy", find: loadBalancer, text: `add "timeout check 5s" to a backend that uses shutdown-sessions`},
@@ -103,14 +103,14 @@ var items = []item{
 			"so streams of stored messages take more CPU time; raise the limit if that matters",
 	},
 	{
-		release: "0.7", name: "slow parts", find: inConfig(alarmDestinations),
+		release: "0.7", name: "slow parts", find: inConfig(monitoring),
 		text: `slow disks, logs, hooks, backends and targets, and a shortage of CPU time, now raise alarms and make "linnet status" exit with 1; ` +
-			"a blocked log drops lines instead of stopping the broker",
+			"a blocked log drops lines instead of stopping the broker; notifications can now contain client IDs",
 	},
 	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
-		text: "backlogs that fill the budget no longer fail /readyz or lock other clients out, which can then use about half as much again; " +
-			"leave room for that, and set limits.maximum_clients; a queue in memory now stops at the budget even during a burst",
+		text: "backlogs that fill the budget no longer fail /readyz, make the alarm critical or lock other clients out, " +
+			"which can then use about half as much again; leave room for that, and set limits.maximum_clients; a queue in memory now stops at the budget even during a burst",
 	},
 	{
 		release: "0.7", name: "retained state of kept connections", find: inConfig(dataNode),
@@ -131,13 +131,18 @@ var items = []item{
 	},
 	{
 		release: "0.7", name: "restored logins", find: inConfig(restoredLogins),
-		text: `the file has overridden a new password, which now raises an alarm; if the file is right, run "linnet config reset --overridden" after the upgrade`,
+		text: `the file has undone a new password or a deletion, which now raises an alarm; if the file is right, run "linnet config reset --overridden" after the upgrade`,
 	},
 
 	// Scripts and monitoring.
 	{
 		release: "0.6", name: "revoking certificates", find: inConfig(listenersWithoutCRL),
 		text: `"linnet certs revoke" now fails if a listener without tls.crl_file still accepts the certificate; set crl_file`,
+	},
+	{
+		release: "0.7", name: "copying revocation lists", find: inConfig(revocationLists),
+		text: `if this listener reads a copy of the list, "linnet certs revoke" warns and exits with 0, where 0.6 failed; ` +
+			"the certificate works until your script has copied the list",
 	},
 	{
 		release: "0.6", name: "list of bridges", find: inConfig(anyBridges),
@@ -153,6 +158,11 @@ var items = []item{
 	},
 
 	// Users and certificates.
+	{
+		release: "0.7", name: "key of remembered passwords", find: rememberKeyInData,
+		text: "whoever has a copy of the data directory with this key can guess passwords quickly, so a restore now turns the setting off " +
+			"instead of putting a key there; move the file, and set access.remember_key_file",
+	},
 	{
 		release: "0.5", name: "deny rules in ACL files", find: aclFilesWithPlaceholders,
 		text: "deny rules with ${username} or ${clientid} now take effect; check that they deny only what you intend",
@@ -244,7 +254,8 @@ var items = []item{
 		release: "0.7", name: "lifetime of device certificates", find: inConfig(deviceCertificateListeners),
 		text: `new certificates from "linnet certs add" and the API now last as long as the CA; to keep one year, pass --days 365, ` +
 			"above all behind a proxy that terminates TLS, where a revocation blocks the name until the certificate expires; " +
-			"the alarm device_certificates no longer clears a week after an expiry, so revoke the certificates of retired devices",
+			"the alarm device_certificates no longer clears a week after an expiry, so revoke the certificates of retired devices; " +
+			`the alarms devices_locked_out and broker_ca_lost are new, and so is the last column of "linnet certs list"`,
 	},
 
 	// Bridges.
@@ -275,7 +286,7 @@ var items = []item{
 	},
 	{
 		release: "0.7", name: "outbound values of bridges", find: inConfig(bridgesWithOutboundSync),
-		text: "SYNC now shows partial until the remote broker has confirmed the outbound retained messages, for which a bridge may briefly subscribe to them; " +
+		text: "SYNC now shows partial until the remote broker has confirmed the outbound and two-way values, for which a bridge may briefly subscribe to them; " +
 			"let its user read those topics, and for AWS IoT Core or a bridge that only publishes, set mqtt.sync_retained: always",
 	},
 	{
@@ -283,6 +294,16 @@ var items = []item{
 		text: "even with mqtt.sync_retained: never, an inbound retained command that was cleared or replaced only locally before 0.7 arrives once more: " +
 			"at the first start with MQTT 3.x or clean_start, and otherwise in the next new session; " +
 			"before you upgrade, clear completed commands on the remote broker too, by publishing an empty retained message there",
+	},
+	{
+		release: "0.7", name: "brokers without QoS 2", find: bridgesWithRemoteLimits,
+		text: "a remote broker with Maximum QoS 1 now gets a successful PUBACK for a refused message; if it also lacks Subscription Identifiers, " +
+			"a resumed session no longer downloads retained messages for a wildcard, so unless it is AWS IoT Core, set mqtt.sync_retained: always",
+	},
+	{
+		release: "0.7", name: "reports of consumer groups", find: inConfig(allConsumerGroups),
+		text: `a backlog of QoS 0 messages, or a worker with another filter, now raises an alarm, so "linnet status" exits with 1; set upgrade_qos, ` +
+			"or correct the worker; the response to publishing over HTTP now counts a group without workers as a subscription",
 	},
 	{
 		release: "0.7", name: "poison messages of consumer groups", find: inConfig(allConsumerGroups),
