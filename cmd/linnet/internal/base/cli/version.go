@@ -50,3 +50,9 @@ func describe(info *debug.BuildInfo) string {
 	}
 	return nextRelease + revision + modified
 }
+
+var before07 = regexp.MustCompile(`^v?0\.[0-6]\.`)
+
+// IsBefore07 reports whether a cluster node with this release lacks the features of release 0.7. This build has them,
+// whatever its number.
+func IsBefore07(release string) bool { return before07.MatchString(release) && release != Release() }

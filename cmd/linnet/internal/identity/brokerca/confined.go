@@ -3,7 +3,6 @@ package brokerca
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -76,9 +75,7 @@ func (s *Service) hasOldNode() bool {
 	}
 	nodes := s.cluster.State().Machines
 	for i := range nodes {
-		release := strings.TrimPrefix(nodes[i].Release, "v")
-		isOld := strings.HasPrefix(release, "0.5.") || strings.HasPrefix(release, "0.6.")
-		if isOld && nodes[i].Release != cli.Release() { // this build can lead, whatever its number
+		if cli.IsBefore07(nodes[i].Release) {
 			return true
 		}
 	}

@@ -2,14 +2,11 @@ package replica
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 )
-
-var releaseWithoutEvents = regexp.MustCompile(`^v?0\.[0-6]\.`)
 
 // CheckEvents refuses the first rule with events while a node could not read that setting, and so could not lead.
 func (c *Configuration) CheckEvents(current, next *config.Config) error {
@@ -19,7 +16,7 @@ func (c *Configuration) CheckEvents(current, next *config.Config) error {
 		return nil
 	}
 	for _, m := range c.node.Status().Machines {
-		if releaseWithoutEvents.MatchString(m.Release) && m.Release != cli.Release() { // this build can lead, whatever its number
+		if cli.IsBefore07(m.Release) {
 			return fmt.Errorf("rule %s has events, which node %s with release %s does not support; upgrade all data nodes first", next.Rules[i].Name, m.Address, m.Release)
 		}
 	}
