@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,8 +35,8 @@ func newListRules(std cli.Streams, use, short string) *cobra.Command {
 	f := &apiFlags{}
 	return apiCommand(use, short, "Show matched, passed, failed, forwarded and queued messages for each rule, the\n"+
 		"number of keys it holds state for, the number of messages that hit one of its\n"+
-		"limits, and the first error. Below the table are any target problems, and each\n"+
-		"kind of error and the last message that caused it.\n\n"+
+		"limits, and the first error. Below the table are any target problems, dropped\n"+
+		"messages by reason, and each kind of error and the last message that caused it.\n\n"+
 		`Use "linnet bridges refused rule:NAME" to list a rule's dead-lettered messages.`, f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
 			list, err := api.rules(ctx)
@@ -70,6 +72,9 @@ func showFailures(out io.Writer, list []rest.Rule) error {
 		case r.Refusing:
 			fmt.Fprintf(&text, "\n%s: a target is rejecting all messages: %s\n", r.Name, printable(r.LastError))
 		}
+		if dropped := droppedByReason(r); dropped != "" {
+			fmt.Fprintf(&text, "\n%s: dropped messages: %s\n", r.Name, dropped)
+		}
 		for _, f := range list[i].Failures {
 			fmt.Fprintf(&text, "\n%s: %s failed: %s\n  most recently at %s: %s\n", list[i].Name, digits(f.Count), printable(f.Error),
 				f.At.Local().Format(time.DateTime), printable(messageLine(&f.Message)))
@@ -77,6 +82,17 @@ func showFailures(out io.Writer, list []rest.Rule) error {
 	}
 	_, err := io.WriteString(out, text.String())
 	return err
+}
+
+// droppedByReason lists the counts of a rule's dropped messages, or returns "" if there are none.
+func droppedByReason(r *rest.Rule) string {
+	var counts []string
+	for _, reason := range slices.Sorted(maps.Keys(r.Dropped)) {
+		if n := r.Dropped[reason]; n > 0 {
+			counts = append(counts, digits(n)+" "+printable(reason))
+		}
+	}
+	return strings.Join(counts, ", ")
 }
 
 // messageLine is a message on one line, its payload in hexadecimal if that is not text.
