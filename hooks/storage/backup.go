@@ -111,7 +111,8 @@ func ReadManifest(dir string) (*Manifest, error) {
 
 // Restore copies the backup in dir to target, which must not exist yet, and reads
 // every record of the copy: target appears only once all of it matches the
-// backup. After an error nothing is left behind. The backup is not changed.
+// backup. After an error nothing is left behind. The backup is not changed. The copy
+// is passed to [MarkRestored].
 func Restore(dir, target string, open OpenDir) (*Manifest, error) {
 	m, err := ReadManifest(dir)
 	if err == nil {
@@ -139,7 +140,11 @@ func restore(m *Manifest, dir, target string, open OpenDir) (err error) {
 			return fmt.Errorf("the backup is damaged: it contains %s (%d damaged), but was created with %s (%d damaged)",
 				found.total(), found.Damaged, m.Inventory.total(), m.Inventory.Damaged)
 		}
-		return nil
+		store, err := open(partial)
+		if err != nil {
+			return err
+		}
+		return errors.Join(MarkRestored(store), store.Close())
 	})
 }
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -42,6 +43,10 @@ func Salvage(from, to kv.KV, name string, lost func(*Problem)) (copied *Inventor
 	})
 	if err == nil {
 		err = s.failed
+	}
+	if err == nil {
+		s.flush()
+		err = cmp.Or(s.failed, MarkRestored(to))
 	}
 	if err == nil { // write the version last, so that an incomplete copy does not open
 		s.batch.Put(keyVersion, kv.SealFrom(versionRecord(version), 0))

@@ -31,3 +31,10 @@ type QueueLister interface {
 // EpochNotebook is the notebook in which a server confirms that its store knows which queued messages may have been sent.
 // A restore deletes it.
 const EpochNotebook = "$epoch"
+
+// MarkerStore is a Store or storage engine with one durable bit that can be set on a full disk. The server sets it if it
+// cannot delete the ID in EpochNotebook.
+type MarkerStore interface {
+	SetMarker(set bool) error
+	HasMarker() bool
+}

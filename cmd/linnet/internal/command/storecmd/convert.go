@@ -18,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/redis"
+	"github.com/linnetmq/linnet/internal/hookext"
 )
 
 // convertBatchBytes is small enough for a transaction of every engine.
@@ -157,6 +158,9 @@ func (c *conversion) copy(source, target stores.Offline) error {
 			got, err := storage.Check(c.counted(to), target.Dir, func(*storage.Problem) {})
 			if err == nil && got.Digest != want.Digest {
 				err = fmt.Errorf("store %s differs from the original, which is unchanged; check the disk, and try again", target.Dir)
+			}
+			if m, ok := from.(hookext.MarkerStore); ok && err == nil && m.HasMarker() { // the copy does not have it
+				err = storage.MarkRestored(to)
 			}
 			return err
 		})

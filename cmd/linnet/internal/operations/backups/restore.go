@@ -206,6 +206,9 @@ func moveStore(from string, to stores.Offline, want *storage.Inventory) error {
 	if err == nil && (found.Digest != want.Digest || found.Damaged != want.Damaged) {
 		err = damaged(errors.New("the store's records differ from those that were backed up"))
 	}
+	if err == nil {
+		err = storage.MarkRestored(opened)
+	}
 	return errors.Join(err, opened.Close())
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/pebble"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -84,8 +83,7 @@ func (c cancelableKV) Range(from, to []byte, reverse bool, fn func(k, v []byte) 
 const LoginsNotebook = "logins"
 
 // FinishRestore deletes the dashboard's login sessions, since those in a backup may have been revoked after it
-// was made. It also ends the store's epoch, since queued messages may have been sent by now.
-// storeOnly means that the backup has no configuration.
+// was made. storeOnly means that the backup has no configuration.
 func (s Offline) FinishRestore(storeOnly bool) error {
 	opened, err := storage.New(func() (kv.KV, error) { return s.Open(s.Dir) }, storage.Options{Name: s.Dir})
 	if err != nil {
@@ -93,7 +91,6 @@ func (s Offline) FinishRestore(storeOnly bool) error {
 	}
 	tx, _ := opened.Begin().(mqtt.NoteTx) // true of every transaction of a storage.Store
 	tx.DeleteNotes(LoginsNotebook, "", "")
-	tx.DeleteNotes(hookext.EpochNotebook, "", "")
 	if storeOnly {
 		err = migration.ProtectRestored(opened, tx)
 	}

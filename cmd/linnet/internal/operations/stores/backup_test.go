@@ -68,7 +68,11 @@ func TestMessagesCountAsSentAfterARestoreOrForce(t *testing.T) {
 		want := mqtt.PurgeResult{Sent: 1}
 		switch event {
 		case "restore":
-			err = errors.Join(err, offline.FinishRestore(false))
+			restored, openErr := offline.Open(offline.Dir)
+			if openErr != nil {
+				t.Fatal(openErr)
+			}
+			err = errors.Join(err, storage.MarkRestored(restored), restored.Close(), offline.FinishRestore(false))
 		case "force":
 			generation++
 		default:

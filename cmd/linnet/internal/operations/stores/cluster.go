@@ -75,9 +75,12 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 	if err != nil {
 		return existing.WithRemedy(err)
 	}
+	if store.HasMarker() { // the copy will not have it
+		err = storage.MarkRestored(store)
+	}
 	part := replica + ".part" // the cluster removes leftovers with this suffix
 	// Pebble would create the parent directory world-readable, and the cluster has secrets there.
-	err = errors.Join(os.MkdirAll(filepath.Dir(replica), 0o700), os.RemoveAll(part), store.Snapshot(part), store.Close())
+	err = errors.Join(err, os.MkdirAll(filepath.Dir(replica), 0o700), os.RemoveAll(part), store.Snapshot(part), store.Close())
 	if err == nil {
 		err = os.RemoveAll(replica)
 	}
