@@ -1,0 +1,72 @@
+package mqtt_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/bolt"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// heapSampler is a store that measures the heap after each read of a queue, while the caller has the result.
+type heapSampler struct {
+	*storage.Store
+	peak atomic.Int64
+}
+
+func (s *heapSampler) Queue(session, from, to uint64, f func(*mqtt.StoredDelivery) bool) error {
+	err := s.Store.Queue(session, from, to, f)
+	s.peak.Store(max(s.peak.Load(), heap()))
+	return err
+}
+
+// The queue is several times as large as the bound. Bolt has no cache on the heap.
+func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
+	need.FullRun(t)
+	const bound = 6 << 20
+	batch := need.Size(100, 2000)
+	count, payload := need.Size(4000, 1_000_000), make([]byte, need.Size(4096, 64))
+	opened, err := bolt.NewStore(bolt.Options{Dir: t.TempDir()}, storage.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := &heapSampler{Store: opened}
+	o := &mqtt.Options{Store: store}
+	o.Capabilities.MaximumDurableQueueMessages, o.Capabilities.MaximumDurableQueueBytes = count, 1<<30
+	s := mqtttest.NewServerWith(t, o)
+	d := dial(t, s, packets.V5, "d")
+	d.Subscribe("cmd", 1)
+	d.Disconnect(0)
+	awaitOffline(t, s, "d")
+	for range count / batch {
+		err := s.Notebook("none").Publish(s.NewClient(nil, "local", "backend", true), func(b *mqtt.Batch) []mqtt.Note {
+			for range batch {
+				b.Publish(&packets.Publish{Topic: "cmd", Payload: payload, QoS: 1})
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	heap() // pools are emptied by the second collection
+	before, listed := heap(), 0
+	store.peak.Store(0)
+	for cursor, more := "", true; more; more = cursor != "" {
+		page, err := s.QueuedMessages(t.Context(), "d", cursor, count)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cursor, listed = page.Next, listed+len(page.Messages)
+	}
+	wantPurge(t, s, "", mqtt.PurgeResult{Removed: count})
+	growth := store.peak.Load() - min(before, heap())
+	t.Logf("%d messages took %d bytes", count, growth)
+	if listed != count || store.peak.Load() == 0 || growth > bound {
+		t.Errorf("%d of %d messages were listed; the heap has grown by %d bytes, and may by %d", listed, count, growth, bound)
+	}
+}
