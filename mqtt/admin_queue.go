@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"hash/maphash"
 	"strconv"
+	"strings"
 
+	"github.com/linnetmq/linnet/mqtt/internal/delayed"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -166,10 +168,10 @@ func (d *delivery) entry() queueEntry {
 // PurgeQueue removes the messages of a client's session that match a topic filter ("" for all) and have not been sent. It
 // returns when that is on disk. The session keeps its subscriptions and its connection.
 //
-// A message counts as sent unless the server can rule that out. It cannot for a message that was published with DUP, or
-// that was queued for a connected client at a crash or failover. Nor can it for any message from before a crash with a
-// durability other than DurabilityFsync, or from before a stop with a full store. The server cannot detect that its store
-// was replaced by an older copy, unless "linnet restore" did that.
+// A message counts as sent unless the server can rule that out. It cannot for a message that was published with DUP,
+// that a rule or a delay may have repeated, or that was queued for a connected client at a crash or failover. Nor can it
+// for any message from before a crash with a durability other than DurabilityFsync, a stop with a full store, or a
+// restore. If you replace the store with an older copy yourself, call storage.MarkRestored.
 //
 // After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession]. Members
 // refuse to purge.
@@ -186,11 +188,8 @@ func (s *Server) PurgeQueue(ctx context.Context, clientID, filter string) (Purge
 	}
 	defer sess.sendWaiting()
 	p := purge{session: sess, filter: filter, seed: maphash.MakeSeed()}
-	p.dropInMemory()
-	if sess.backlog != nil {
-		if err := p.dropStored(ctx); err != nil {
-			return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", clientID, err)
-		}
+	if err := p.run(ctx); err != nil {
+		return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", clientID, err)
 	}
 	s.log.Info("queue purged", "client_id", clientID, "filter", filter, "removed", p.result.Removed, "sent", p.result.Sent)
 	return p.result, nil
@@ -218,6 +217,80 @@ type purge struct {
 	// retransmitted has hashes of the messages with DUP. These stay, so removing their first copy would withdraw nothing.
 	retransmitted map[uint64]struct{}
 	seed          maphash.Seed
+	// finalBefore has, for each collector with messages here, the sequence number before which it will not publish them again.
+	finalBefore map[resultSource]uint64
+}
+
+// resultSource identifies a collector's messages in the backlog, or in the in-memory queue.
+type resultSource struct {
+	clientID string
+	inMemory bool
+}
+
+func (p *purge) run(ctx context.Context) error {
+	s := p.session
+	if err := p.findRepeats(ctx); err != nil {
+		return err
+	}
+	p.dropInMemory()
+	if s.backlog == nil {
+		return nil
+	}
+	return s.dropStored(ctx, DropPurged, p.removes)
+}
+
+// findRepeats finds the messages of which the client may get another copy. Such a copy moves from a rule's queue to the
+// delayed messages to the session, so it looks in that order.
+func (p *purge) findRepeats(ctx context.Context) error {
+	server := p.session.server
+	p.finalBefore = make(map[resultSource]uint64)
+	err := p.findRetransmitted(ctx, func(e *queueEntry) {
+		if isFromCollector(e.msg) && !e.maybeSent && p.mayMatch(e.msg) {
+			p.finalBefore[p.sourceOf(e)] = e.seq + 1
+		}
+	})
+	if err != nil || len(p.finalBefore) == 0 {
+		return err
+	}
+	for source := range p.finalBefore {
+		if !server.awaitFinalResults(ctx, source.clientID) {
+			delete(p.finalBefore, source)
+		}
+	}
+	return p.findRetransmitted(ctx, func(*queueEntry) {})
+}
+
+func isFromCollector(m *Message) bool { return strings.HasPrefix(m.Origin, CollectorPrefix) }
+
+func (p *purge) sourceOf(e *queueEntry) resultSource {
+	return resultSource{e.msg.Origin, p.session.backlog == nil || e.qos == 0}
+}
+
+// findRetransmitted fills p.retransmitted, and calls visit for each queued message, with session.mu held.
+func (p *purge) findRetransmitted(ctx context.Context, visit func(*queueEntry)) error {
+	s := p.session
+	err := s.server.delayed.ListRepeats(func(m *delayed.Message) {
+		p.addRetransmitted(&Message{Topic: m.Publish.Topic, Payload: m.Publish.Payload})
+	})
+	inspect := func(entries []queueEntry) {
+		for i := range entries {
+			visit(&entries[i])
+			if entries[i].dup {
+				p.addRetransmitted(entries[i].msg)
+			}
+		}
+	}
+	s.mu.Lock()
+	for pos := s.queue.first; pos < s.queue.next; pos++ {
+		if d := s.queue.at(pos); d.msg != nil {
+			inspect([]queueEntry{d.entry()})
+		}
+	}
+	s.unlock()
+	if err != nil || s.backlog == nil {
+		return err
+	}
+	return s.scan(ctx, inspect)
 }
 
 // maximumRetransmitted limits purge.retransmitted. If it is full, all messages count as sent.
@@ -227,12 +300,14 @@ func (p *purge) hash(m *Message) uint64 {
 	return 31*maphash.String(p.seed, m.Topic) + maphash.Bytes(p.seed, m.Payload)
 }
 
-func (p *purge) recordRetransmitted(entries []queueEntry) {
-	for _, e := range entries {
-		if e.dup && len(p.retransmitted) < maximumRetransmitted {
-			p.retransmitted = with(p.retransmitted, p.hash(e.msg))
-		}
+func (p *purge) addRetransmitted(m *Message) {
+	if len(p.retransmitted) < maximumRetransmitted {
+		p.retransmitted = with(p.retransmitted, p.hash(m))
 	}
+}
+
+func (p *purge) mayMatch(m *Message) bool {
+	return p.filter == "" || m == zeroCopyPlaceholder || topics.Match(p.filter, m.Topic)
 }
 
 func (p *purge) wasRetransmitted(m *Message) bool {
@@ -242,10 +317,10 @@ func (p *purge) wasRetransmitted(m *Message) bool {
 
 // removes counts an entry, and reports whether to remove it. session.mu is held.
 func (p *purge) removes(e *queueEntry) bool {
-	mayMatch := p.filter == "" || e.msg == zeroCopyPlaceholder || topics.Match(p.filter, e.msg.Topic)
+	mayBeRepeated := isFromCollector(e.msg) && e.seq >= p.finalBefore[p.sourceOf(e)]
 	switch {
-	case !mayMatch || p.session.ended:
-	case e.maybeSent || p.wasRetransmitted(e.msg):
+	case !p.mayMatch(e.msg) || p.session.ended:
+	case e.maybeSent || mayBeRepeated || p.wasRetransmitted(e.msg):
 		p.result.Sent++
 	case e.shared:
 		p.result.Shared++
@@ -258,20 +333,10 @@ func (p *purge) removes(e *queueEntry) bool {
 	return false
 }
 
-func (p *purge) dropStored(ctx context.Context) error {
-	if err := p.session.scan(ctx, p.recordRetransmitted); err != nil {
-		return err
-	}
-	return p.session.dropStored(ctx, DropPurged, p.removes)
-}
-
 func (p *purge) dropInMemory() {
 	s := p.session
 	s.mu.Lock()
 	defer s.unlock()
-	for pos := s.queue.first; pos < s.queue.next; pos++ {
-		p.recordRetransmitted([]queueEntry{s.queue.at(pos).entry()})
-	}
 	removes := func(d *delivery) bool { return p.removes(new(d.entry())) }
 	for _, d := range s.unstoredInflight() {
 		removes(d) // counts it as sent

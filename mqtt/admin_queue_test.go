@@ -114,12 +114,75 @@ func TestPurgeNeedsAWorkingStoreButNoSpace(t *testing.T) {
 		sc.publish("cmd/b", "b", 1)
 		sc.fail(kv.ErrNoSpace)
 		wantPurge(t, sc.Server, "cmd/a", mqtt.PurgeResult{Removed: 1})
-		if dropped := rule.Dropped(); dropped["not_stored"] != 1 {
+		if dropped := rule.Dropped(); dropped["not_stored"] != 1 || sc.Stats().Dropped["not_stored"] < 1 { // the alarm reads the latter
 			t.Errorf("the lost outcome is counted as %v", dropped)
 		}
 		sc.fail(errors.New("the disk has failed"))
 		if result, err := sc.PurgeQueue(t.Context(), "d", ""); err == nil || result.Removed > 0 {
 			t.Errorf("purge without a store: %+v, %v", result, err)
 		}
+	})
+}
+
+// A repeat does not keep later commands from being purged, and neither does a restart.
+func TestPurgeOfRepublishedCommands(t *testing.T) {
+	t.Parallel()
+	for _, prefix := range []string{"rule/", "$delayed/1/", "$delayed/1/rule/"} {
+		for qos := byte(1); qos <= 2; qos++ { // QoS 2 passes through the rule's queue
+			synctest.Test(t, func(t *testing.T) {
+				sc := newScenario(t, packets.V5, commandRule(t))
+				sc.offline("d", "cmd/#", 1)
+				advance(time.Second)
+				sc.crash(commandRule(t))
+				advance(time.Second)
+				for i, want := range []mqtt.PurgeResult{{Removed: 1}, {Sent: 1}, {Removed: 1}} {
+					topic := fmt.Sprint("cmd/d/", i)
+					sc.connectClean(topic).Send(&packets.Publish{Topic: prefix + topic, QoS: qos, PacketID: 1, Dup: want.Sent > 0})
+					advance(2 * time.Second)
+					wantPurge(t, sc.Server, topic, want)
+				}
+			})
+		}
+	}
+}
+
+func TestPurgeLeavesACommandWhoseRepeatIsStillDelayed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		sc.offline("d", "cmd", 1)
+		for _, dup := range []bool{false, true} {
+			sc.connectClean("backend").Send(&packets.Publish{Topic: "$delayed/3/cmd", QoS: 1, PacketID: 1, Dup: dup})
+			advance(2 * time.Second)
+		}
+		sc.crash()
+		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+	})
+}
+
+// The rule has published a result, but cannot acknowledge its cause, as when a second target is down.
+func TestPurgeLeavesAResultThatItsRuleMayRepeat(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		sc.offline("d", "cmd", 1)
+		pass := func(pk *packets.Publish, _ *mqtt.Collected) [][]byte { return [][]byte{pk.Payload} }
+		collector, err := sc.AddCollector("linnet:r", mqtt.CollectorOptions{Filters: []string{"cause"}, Choose: pass})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn, err := collector.Connect(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		rule := mqtttest.NewClient(t, conn, packets.V5)
+		rule.Send(mqtttest.Connect("r"))
+		mqtttest.Expect[*packets.Connack](rule)
+		sc.publish("cause", "x", 1)
+		cause := mqtttest.Expect[*packets.Publish](rule)
+		rule.Publish("cmd", "x", 1, false)
+		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+		time.AfterFunc(time.Second/2, func() { rule.Send(&packets.Puback{PacketID: cause.PacketID}) })
+		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1})
 	})
 }

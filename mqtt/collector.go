@@ -134,6 +134,7 @@ type collectorState struct {
 	owner    atomic.Pointer[Collector]        // the handle from the last AddCollector; written under collectors.mu
 	options  atomic.Pointer[CollectorOptions] // nil if not added yet, or removed; written under collectors.mu
 	dropped  losses
+	repeats  repeats
 	latest   atomic.Pointer[Client] // the connection from the last call to Connect
 
 	groupQueue atomic.Pointer[groupQueue] // nil unless the session is the queue of a consumer group

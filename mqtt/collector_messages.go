@@ -169,7 +169,11 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 		if annotated.qos, annotated.durability = pub.qos, pub.durability; pub.qos == 0 && rc.session.collector.keepsQoS0() {
 			annotated.qos, annotated.durability = 1, DurabilityNone // the publisher does not wait for this commit
 		}
-		annotated.deliver(rc)
+		if pub.dup || rc.session.collector.repeats.before.Load() != 0 {
+			annotated.deliverAmongRepeats(rc)
+		} else {
+			annotated.deliver(rc)
+		}
 	}
 	if r.txn != nil && len(r.txn.refs) > 0 {
 		r.txn.enqueue(r.server, annotated.stored())
@@ -247,6 +251,7 @@ func (c *Collector) add(p *publisher, pk *packets.Publish, about Collected) erro
 		pub.expires = c.server.clock.After(time.Duration(seconds) * time.Second)
 	}
 	about.Inside = true
+	pub.dup = c.isRule() // a rule's timer can fire again after a crash
 	pub.collectWithMetadata([]receiver{{session: sess, qos: 1}}, &about)
 	return nil
 }

@@ -20,6 +20,7 @@ type republish struct {
 type republishState struct {
 	all     []republish
 	about   Collected
+	dup     bool
 	packet  packets.Publish
 	client  *Client                      // the connection of the collector that is republishing
 	publish func(*packets.Publish) error // publishAsCollector, bound once
@@ -46,7 +47,7 @@ func (p *publisher) republishInline(pub *publication, sent *packets.Publish) {
 	if rs.publish == nil {
 		rs.publish = p.publishAsCollector
 	}
-	rs.about = p.collectorScratch.about
+	rs.about, rs.dup = p.collectorScratch.about, pub.dup
 	for _, s := range rs.all {
 		if rs.client = s.to.session.idleCollectorClient(); rs.client != nil {
 			rs.packet = *p.collectorScratch.asPacket(pub)
@@ -101,7 +102,7 @@ func (p *publisher) publishAsCollector(pk *packets.Publish) error {
 	}
 	rt := p.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{router: &p.router, from: rs.client, sentQoS: pk.QoS}
+	pub := publication{router: &p.router, from: rs.client, sentQoS: pk.QoS, dup: rs.dup}
 	_, err := p.distribute(rs.client.hooks(), &pub, rt, pk, nil)
 	if err == nil {
 		p.traffic.qosIn[pk.QoS]++

@@ -123,7 +123,7 @@ func (p *publisher) publishDelayed(m *delayed.Message, values *[]clientValue, st
 		return false, err
 	}
 	set, rt := p.client.hooks(), p.lookup(m.Publish.Topic)
-	pub := publication{router: &p.router, from: p.client, due: true, storeFull: storeFull}
+	pub := publication{router: &p.router, from: p.client, dup: m.Repeat, due: true, storeFull: storeFull}
 	err = errHookPanic
 	s.guard(func() {
 		if revoked := set.checkRevocation(p.client); revoked != nil {

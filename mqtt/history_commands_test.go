@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strconv"
 	"sync"
@@ -33,7 +34,7 @@ func TestCommandHistories(t *testing.T) {
 	seeds := need.Seeds(t, 40, 80, 5000)
 	for _, seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			h := newCommandHistory(t, seed)
+			h := newCommandHistory(t, seed, func(*commandHistory) {})
 			for range 30 + h.random.IntN(150) {
 				h.step()
 				h.collect()
@@ -62,6 +63,11 @@ type commandHistory struct {
 	devices  [2]commandDevice
 	commands []*trackedCommand // the index is the payload and the packet identifier
 	calls    sync.WaitGroup
+
+	// For TestCommandHistoriesWithLostWrites.
+	node         *keepingNode // nil if the devices connect directly
+	hasRule      bool
+	lostOutcomes int64 // counted as dropped by a full store
 }
 
 type commandDevice struct {
@@ -73,12 +79,17 @@ type commandDevice struct {
 type trackedCommand struct {
 	packet                         packets.Publish
 	device                         string
-	answered, accepted, purgeBegan bool
+	answered, purgeBegan           bool
 	arrived, acknowledged, refused bool
-	outcomes                       []string
+	commandResults
 
-	mu      sync.Mutex
-	removed bool
+	mu sync.Mutex // for removed
+}
+
+// commandResults is what the server has reported about a command.
+type commandResults struct {
+	accepted, removed bool
+	outcomes          []string
 }
 
 // outcomeRule is a hook that collects the outcomes of cmd/#, and has a second collector that is stuck.
@@ -96,14 +107,25 @@ func (r *outcomeRule) Attach(s *mqtt.Server) (err error) {
 
 func (*outcomeRule) OnStarting() {}
 
-func newCommandHistory(t *testing.T, seed uint64) *commandHistory {
+// forcedBatching is a hook that selects one of batchingModes before a rule can connect.
+type forcedBatching int
+
+func (mode forcedBatching) Attach(s *mqtt.Server) error {
+	mqtt.ForceHolding(s, batchingModes[mode])
+	return nil
+}
+
+func (forcedBatching) OnStarting() {}
+
+func newCommandHistory(t *testing.T, seed uint64, configure func(*commandHistory)) *commandHistory {
 	t.Helper()
 	h := &commandHistory{seed: seed, random: rand.New(rand.NewPCG(seed, 3)), faults: seed%4 != 0, commands: []*trackedCommand{nil}}
 	o := &mqtt.Options{}
 	o.Capabilities.MaximumDurableQueueMessages = 3 + h.random.IntN(8)
 	o.Capabilities.QueuePolicy = []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest}[h.random.IntN(2)]
 	h.scenario = &scenario{disk: newDisk(), t: t, version: packets.V5, options: o}
-	h.restart()
+	configure(h)
+	h.boot()
 	for i := range h.devices {
 		h.devices[i].id = fmt.Sprint("d", i)
 		h.connectDevice(&h.devices[i], false)
@@ -128,8 +150,8 @@ func (h *commandHistory) send(l *line, pks ...packets.Packet) {
 	synctest.Wait()
 }
 
-func (h *commandHistory) dial(pks ...packets.Packet) *line {
-	l := &line{conn: h.Conn(h.t)}
+func (h *commandHistory) dial(conn net.Conn, pks ...packets.Packet) *line {
+	l := &line{conn: conn}
 	go l.read(packets.V5)
 	h.send(l, pks...)
 	return l
@@ -143,25 +165,46 @@ func (h *commandHistory) heal() {
 	}
 }
 
-// restart crashes the server, if there is one. The back end then retransmits what has no answer.
 func (h *commandHistory) restart() {
+	h.kill()
+	h.boot()
+}
+
+// kill crashes the server.
+func (h *commandHistory) kill() {
 	h.mu.Lock()
 	h.servers++ // a stalled write is lost too
 	h.mu.Unlock()
+	if h.node != nil {
+		h.node.cut()
+	}
 	h.heal()
-	if h.Server != nil {
-		h.Close()
-		h.collect()
-	}
+	h.Close()
+	h.collect()
+}
+
+// boot starts a server. The back end then retransmits what has no answer.
+func (h *commandHistory) boot() {
 	h.rule, h.receipts = new(outcomeRule), nil
-	h.start(h.rule)
+	hooks := []any{h.rule}
+	if h.hasRule {
+		hooks = append(hooks, commandRule(h.t))
+	}
+	if h.node != nil {
+		h.options.Lease = func() bool { return true } // the disk refuses a former leader
+	}
 	if mode := h.random.IntN(3); mode < len(batchingModes) {
-		mqtt.ForceHolding(h.Server.Server, batchingModes[mode])
+		hooks = append([]any{forcedBatching(mode)}, hooks...)
 	}
-	for i := range h.devices {
-		h.devices[i].line, h.devices[i].unacked = nil, nil
+	h.start(hooks...)
+	if h.node != nil {
+		h.node.follow(h.t, h.Server.Server)
+	} else {
+		for i := range h.devices {
+			h.devices[i].line, h.devices[i].unacked = nil, nil
+		}
 	}
-	h.backend = h.dial(cleanConnect(packets.V5, "backend"))
+	h.backend = h.dial(h.Conn(h.t), cleanConnect(packets.V5, "backend"))
 	for _, c := range h.commands[1:] {
 		if !c.answered && !c.purgeBegan {
 			c.packet.Dup = true
@@ -183,7 +226,7 @@ func (h *commandHistory) connectDevice(d *commandDevice, clean bool) {
 	pk := withReceiveMaximum(durableConnect(packets.V5, d.id), uint16(1+h.random.IntN(3)))
 	pk.CleanStart, pk.Properties.SessionExpiryInterval = clean, []uint32{4, 3600, 3600}[h.random.IntN(3)]
 	subscription := packets.Subscription{Filter: "cmd/" + d.id + "/#", QoS: byte(1 + h.random.IntN(2))}
-	d.line = h.dial(pk, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{subscription}})
+	d.line = h.dial(h.deviceConn(), pk, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{subscription}})
 }
 
 // mayDial allows one connection for each stall. A second takeover would wait for a mutex, which stops the fake clock.
@@ -196,7 +239,11 @@ func (h *commandHistory) step() {
 	d, server := &h.devices[h.random.IntN(len(h.devices))], h.Server
 	switch n := h.random.IntN(100); {
 	case n < 32:
-		h.command(d)
+		prefix := ""
+		if h.hasRule {
+			prefix = []string{"", "", "rule/", "$delayed/1/"}[n%4]
+		}
+		h.command(d, prefix)
 	case n < 50:
 		h.answer(d)
 	case n < 57:
@@ -229,12 +276,12 @@ func (h *commandHistory) step() {
 	}
 }
 
-func (h *commandHistory) command(d *commandDevice) {
+func (h *commandHistory) command(d *commandDevice, prefix string) {
 	n := len(h.commands)
 	c := &trackedCommand{device: d.id, packet: packets.Publish{
-		Topic: fmt.Sprint("cmd/", d.id, "/", n), Payload: fmt.Append(nil, n), QoS: byte(1 + h.random.IntN(2)), PacketID: uint16(n),
+		Topic: fmt.Sprint(prefix, "cmd/", d.id, "/", n), Payload: fmt.Append(nil, n), QoS: byte(1 + h.random.IntN(2)), PacketID: uint16(n),
 	}}
-	if h.random.IntN(4) == 0 {
+	if h.random.IntN(4) == 0 && prefix == "" { // it could expire before it becomes a command
 		c.packet.Properties.MessageExpiryInterval = 2
 	}
 	h.commands = append(h.commands, c)
@@ -270,13 +317,18 @@ func (h *commandHistory) purge(d *commandDevice) {
 	if c != nil && h.random.IntN(4) > 0 {
 		c.purgeBegan = true
 		h.calls.Go(func() {
-			result, _ := server.PurgeQueue(context.Background(), c.device, c.packet.Topic)
+			result, _ := server.PurgeQueue(context.Background(), c.device, c.topic())
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.removed = c.removed || result.Removed > 0
 		})
 		return
 	}
+	h.purgeAll(d)
+}
+
+func (h *commandHistory) purgeAll(d *commandDevice) {
+	server := h.Server
 	for _, c := range h.commands[1:] {
 		c.purgeBegan = true
 	}
@@ -336,6 +388,12 @@ func (h *commandHistory) collect() {
 	}
 }
 
+func (h *commandHistory) checkRemoval(c *trackedCommand) {
+	if (c.removed || slices.Contains(c.outcomes, "purged")) && c.arrived {
+		h.errorf("%s was reported as removed, and has arrived: %q", c.packet.Topic, c.outcomes)
+	}
+}
+
 // finish lets the devices fetch what is left, ends their sessions, and checks the promises.
 func (h *commandHistory) finish(seen map[string]int) {
 	if h.faults && h.random.IntN(2) == 0 {
@@ -364,9 +422,10 @@ func (h *commandHistory) finish(seen map[string]int) {
 	}
 	for _, c := range h.commands[1:] {
 		purged := slices.Contains(c.outcomes, "purged")
+		h.checkRemoval(c)
 		switch {
-		case (c.removed || purged) && c.arrived:
-			h.errorf("%s was reported as removed, and has arrived: %q", c.packet.Topic, c.outcomes)
+		case c.accepted && len(c.outcomes) == 0 && h.lostOutcomes > 0:
+			h.lostOutcomes--
 		case c.removed && !purged, c.accepted && len(c.outcomes) == 0, !h.faults && len(c.outcomes) != 1:
 			h.errorf("%s has the outcomes %q; removed: %t, acknowledged: %t", c.packet.Topic, c.outcomes, c.removed, c.acknowledged)
 		}

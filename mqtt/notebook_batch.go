@@ -108,7 +108,7 @@ func (b *Batch) Publish(pk *packets.Publish) error {
 	}
 	rt := p.lookup(pk.Topic)
 	copied.Topic = rt.topic
-	pub := publication{router: &p.router, from: p.client, sentQoS: pk.QoS}
+	pub := publication{router: &p.router, from: p.client, sentQoS: pk.QoS, dup: pk.Dup}
 	if _, err := p.distribute(p.client.hooks(), &pub, rt, &copied, nil); err != nil && !errors.Is(err, ErrIgnorePacket) {
 		p.countRefused(rt.watched)
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)

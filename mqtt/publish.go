@@ -185,7 +185,12 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 	if p.server.histories.enabled.Load() && !pub.unrecorded {
 		to = p.appendToHistory(pub, rt, to, provenance{})
 	}
-	p.unroutedID, pub.mayRepublish = 0, pub.sentQoS < 2 && !p.client.isCollector
+	p.unroutedID = 0
+	if p.client.isCollector {
+		pub.dup = pub.dup || p.client.mayRepeat()
+	} else {
+		pub.mayRepublish = pub.sentQoS < 2
+	}
 	if p.server.members != nil && !isSystemTopic(pub.topic) {
 		if pub.toMembers = rt; pub.retain || pub.qos == 2 || pub.qos == 1 && p.server.members.coordinator.AssignsIDs() {
 			pub.assignVersionIDs()
@@ -384,7 +389,7 @@ func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait 
 	}
 	rt := p.lookup(pk.Topic)
 	pk.Topic = rt.topic
-	pub := publication{router: &p.router, from: c, sentQoS: pk.QoS}
+	pub := publication{router: &p.router, from: c, sentQoS: pk.QoS, dup: pk.Dup}
 	if _, err := p.distribute(set, &pub, rt, pk, nil); err != nil {
 		p.countRefused(rt.watched)
 		return nil, err

@@ -380,7 +380,15 @@ func (s *Server) commitLazily(tx StoreTx) { tx.Commit(StoreLazy, s.repair.record
 
 func (r *storeRepair) recordResult(err error) {
 	if err != nil {
-		r.wasFull.Store(errors.Is(err, ErrStoreFull))
-		r.markDirty()
+		r.recordFailure(err)
+	}
+}
+
+func (r *storeRepair) recordFailure(err error) {
+	isFull := errors.Is(err, ErrStoreFull)
+	wasFull := r.wasFull.Swap(isFull)
+	r.markDirty()
+	if isFull && !wasFull {
+		r.server.spawn(func() { r.server.withdrawEpoch() }) // while deletions still fit
 	}
 }

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"encoding/binary"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 
 	"github.com/linnetmq/linnet/internal/hookext"
@@ -12,16 +13,22 @@ import (
 // has its epoch's ID, and a purge removes only those of the current one.
 //
 // The next server continues the epoch if it finds the ID in the store. So the ID is withdrawn from there whenever a client
-// could be sent messages without a durable record of its connection.
+// could be sent messages without a durable record of its connection. If even that cannot be written, the store's marker
+// has the next server ignore the ID.
 type storeEpoch struct {
 	id     uint64        // set by loadStore
-	stored atomic.Uint64 // what the store has: id, epochWithdrawn or epochUnknown
+	stored atomic.Uint64 // what the store has: id, epochWithdrawn or epochUnknown plus changes
+	marked atomic.Bool   // this server has set the marker
+
+	mu      sync.Mutex // orders the decisions to write
+	last    uint64     // the value of the last write
+	changes uint64     // how often that has changed
 }
 
 const (
 	epochKey       = "id"
 	epochWithdrawn = 0
-	epochUnknown   = 1 // a write is pending or has failed
+	epochUnknown   = 1 << 63 // a write is pending or has failed
 
 	// An ID is random, because a restore would rewind a counter. It takes four bytes as a varint.
 	firstEpochID = 1 << 21
@@ -33,6 +40,12 @@ func (s *Server) loadEpoch() error {
 	value, err := s.internalNotebook(hookext.EpochNotebook).Get(epochKey)
 	id, _ := binary.Uvarint(value)
 	s.epoch.stored.Store(id)
+	if m, ok := s.options.Store.(hookext.MarkerStore); ok && err == nil && m.HasMarker() {
+		id = epochWithdrawn
+		if s.awaitEpochWithdrawal() {
+			_ = m.SetMarker(false) // if it stays, the next server begins a new epoch too
+		}
+	}
 	if id == epochWithdrawn {
 		id = firstEpochID + rand.Uint64N(epochIDCount)
 	}
@@ -46,23 +59,48 @@ func (s *Server) updateEpoch() {
 	if s.syncsSessionRecords() && !s.storeRefuses() {
 		s.confirmEpoch()
 	} else {
-		s.writeEpoch(epochWithdrawn, StoreSynced)
+		s.withdrawEpoch()
 	}
 }
 
 // confirmEpoch stores the ID, unless a session record may have been lost.
 func (s *Server) confirmEpoch() {
+	s.epoch.mu.Lock()
+	defer s.epoch.mu.Unlock()
 	if s.repair.isClean() {
 		s.writeEpoch(s.epoch.id, StoreLazy)
 	}
 }
 
-// awaitEpochWithdrawal makes a CONNECT wait if the durability has just been lowered, and the store may still have the ID.
-func (s *Server) awaitEpochWithdrawal() {
-	if s.epoch.stored.Load() != epochWithdrawn && !s.syncsSessionRecords() {
-		s.writeEpoch(epochWithdrawn, StoreSynced)
-		_ = s.await(new(storeChanges), DurabilityOS) // after a failure, updateEpoch tries again
+// withdrawEpoch starts to delete the ID, and reports whether the store is known to be without it already.
+func (s *Server) withdrawEpoch() bool {
+	s.epoch.mu.Lock()
+	defer s.epoch.mu.Unlock()
+	s.writeEpoch(epochWithdrawn, StoreSynced)
+	return s.epoch.stored.Load() == epochWithdrawn
+}
+
+// awaitEpochWithdrawal deletes the ID, and reports whether that has succeeded.
+func (s *Server) awaitEpochWithdrawal() bool {
+	if s.withdrawEpoch() {
+		return true
 	}
+	_ = s.await(new(storeChanges), DurabilityOS) // the deletion records its own result
+	return s.epoch.stored.Load() == epochWithdrawn
+}
+
+// endEpoch makes sure that the next server begins a new epoch, unless all records are complete again by then. It must
+// succeed before queued messages are sent on a connection that has no durable record.
+func (s *Server) endEpoch() bool {
+	if s.isMember() || s.epoch.marked.Load() || s.awaitEpochWithdrawal() { // members do not purge
+		return true
+	}
+	m, ok := s.options.Store.(hookext.MarkerStore)
+	if !ok || m.SetMarker(true) != nil {
+		return false
+	}
+	s.epoch.marked.Store(true)
+	return true
 }
 
 // syncsSessionRecords reports whether the records of all clients' connections survive a power failure.
@@ -75,6 +113,7 @@ func (s *Server) syncsSessionRecords() bool {
 	return s.options.effectiveDurability(weakest) == DurabilityFsync
 }
 
+// writeEpoch starts to store an ID, or to delete it. s.epoch.mu is held.
 func (s *Server) writeEpoch(value uint64, level StoreLevel) {
 	store, hasNotes := s.options.Store.(NoteStore)
 	if !hasNotes || s.epoch.stored.Load() == value {
@@ -86,12 +125,20 @@ func (s *Server) writeEpoch(value uint64, level StoreLevel) {
 		tx.Discard()
 		return
 	}
-	notes.PutNote(hookext.EpochNotebook, Note{Key: epochKey, Value: binary.AppendUvarint(nil, value)})
-	s.epoch.stored.Store(epochUnknown)
+	note := Note{Key: epochKey}
+	if value != epochWithdrawn {
+		note.Value = binary.AppendUvarint(nil, value)
+	}
+	notes.PutNote(hookext.EpochNotebook, note)
+	if value != s.epoch.last {
+		s.epoch.last = value
+		s.epoch.changes++
+	}
+	pending := epochUnknown + s.epoch.changes
+	s.epoch.stored.Store(pending)
 	tx.Commit(level, func(err error) {
-		if err != nil {
-			value = epochUnknown
+		if err == nil {
+			s.epoch.stored.CompareAndSwap(pending, value) // unless a different write has followed
 		}
-		s.epoch.stored.Store(value)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -60,6 +61,23 @@ func TestPurgeNeedsCompleteSessionRecords(t *testing.T) {
 			sc.fillUp()
 			sc.expect("d", "before")
 			sc.shutDown()
+		}},
+		"crash on a disk that has filled at once": {sent: 1, end: func(sc *scenario) {
+			sc.fillUp()
+			sc.expect("d", "before")
+		}},
+		"the same without a marker": {end: func(sc *scenario) {
+			sc.noMarker = true
+			sc.fillUp()
+			mqtttest.DialRefused(sc.t, sc.Server, durableConnect(packets.V5, "d"))
+			advance(time.Second)
+		}},
+		"the same after one refused write": {sent: 1, end: func(sc *scenario) {
+			sc.noMarker = true
+			sc.failNow(kv.ErrNoSpace)
+			synctest.Wait()
+			sc.fillUp()
+			sc.expect("d", "before")
 		}},
 		"crash after space was freed": {end: func(sc *scenario) {
 			reachReserve(sc)

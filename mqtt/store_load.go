@@ -33,6 +33,9 @@ func storeUnavailable(err error) error {
 // session and must be rejected. A stored session can be resumed even if the store is full; its record is then
 // updated later. changes already includes the sessions that the CONNECT ended.
 func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) error {
+	if c.isCollector {
+		a.session.expectRepeats()
+	}
 	waits := a.session.backlog != nil || a.ended != nil && a.ended.backlog != nil
 	if !a.present && s.repair.retryErase(c.clientID, changes) { // otherwise an earlier session could reappear after a restart
 		waits = true
@@ -44,20 +47,27 @@ func (s *Server) storeSession(c *Client, a *attachment, changes *storeChanges) e
 	err := a.session.openQueueLocked()
 	a.session.saveConnectTime()
 	a.session.save(changes)
-	if b := a.session.backlog; b != nil && b.sent < b.next { // after a crash, only the new record shows that these may have been sent
+	b := a.session.backlog
+	hasUnsent := b != nil && b.sent < b.next
+	if hasUnsent { // after a crash, only the new record shows that these may have been sent
 		b.confirmed.invalidate()
 	}
 	a.session.unlock()
+	var mayHideDeliveries bool
 	if err == nil {
 		c.setConnectWait(waiting) // in a reconnect storm, a slow disk is no fault of the client
-		s.awaitEpochWithdrawal()
 		var waited bool
 		if waited, err = s.awaitSession(a.session, changes, c.durability()); !waited {
 			s.stopIfUnstored(c, changes)
 		}
+		isUnrecorded := errors.Is(err, ErrStoreFull) || (err == nil && !s.syncsSessionRecords())
+		if isUnrecorded && a.session.belongsToClient() && !c.Resumed() {
+			mayHideDeliveries = !s.endEpoch() && hasUnsent
+		}
 		c.setConnectWait(hasWaited)
 	}
-	if err == nil || a.present && errors.Is(err, ErrStoreFull) && !a.session.namesAnother(c) {
+	mayConnect := err == nil || (a.present && errors.Is(err, ErrStoreFull) && !a.session.namesAnother(c))
+	if mayConnect && !mayHideDeliveries {
 		return nil
 	}
 	if a.present {

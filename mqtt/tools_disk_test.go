@@ -23,6 +23,10 @@ type disk struct {
 	refused atomic.Int64 // reads that failed
 	scans   atomic.Int64 // reads of a range
 
+	onSync   atomic.Pointer[func()] // called after each durable write
+	marker   atomic.Bool            // see hookext.MarkerStore
+	noMarker bool                   // it has none, like the store of a cluster
+
 	mu      sync.Mutex
 	servers int // only the newest one writes: those before it have crashed
 	failure error
@@ -186,7 +190,20 @@ func (h *handle) Apply(b *kv.Batch, durable bool) error {
 	case failure != nil && (!kv.Refused(failure) || b.Grows() || brimful):
 		return failure
 	}
+	if synced := h.disk.onSync.Load(); synced != nil && durable {
+		defer (*synced)()
+	}
 	return h.KV.Apply(b, durable)
+}
+
+func (h *handle) HasMarker() bool { return h.disk.marker.Load() }
+
+func (h *handle) SetMarker(set bool) error {
+	if h.disk.noMarker {
+		return errors.ErrUnsupported
+	}
+	h.disk.marker.Store(set)
+	return nil
 }
 
 func (h *handle) Range(from, to []byte, reverse bool, f func(k, v []byte) bool) error {

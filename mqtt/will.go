@@ -169,6 +169,7 @@ func (s *Server) runWill(c *Client, will *packets.Will) {
 	}
 	pk := &packets.Publish{Topic: will.Topic, Payload: will.Payload, QoS: will.QoS, Retain: will.Retain, Properties: will.Properties}
 	pk.Retain = pk.Retain && !c.hasNewerRetained(pk.Topic)
+	pk.Dup = c.conn == nil && pk.QoS > 0 // it is from the store, and the last server may have published it
 	pk.Properties.Unset(packets.PropWillDelayInterval)
 	if _, err := s.publishFor(c, set, pk); err != nil {
 		if s.limitedInfo.allows() {

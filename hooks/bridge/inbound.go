@@ -31,6 +31,7 @@ type inboundMessage struct {
 	id       uint16 // 0 for QoS 0
 	packet   []byte // kept for resending; nil once acknowledged
 	internal bool   // published by the bridge rather than the target, and not counted
+	dup      bool   // subscribers may have another copy, so a purge must not report it as removed
 	acked    bool
 	err      error
 	done     func(error)
@@ -45,11 +46,18 @@ func (in *inbound) init() {
 }
 
 // Publish implements Link.
-func (c *forwarder) Publish(pk *packets.Publish, done func(error)) {
+func (c *forwarder) Publish(pk *packets.Publish, done func(error)) { c.publish(pk, pk.Dup, done) }
+
+// PublishRedelivered is like Publish, for a message that the remote system has sent before.
+func (c *forwarder) PublishRedelivered(pk *packets.Publish, done func(error)) {
+	c.publish(pk, true, done)
+}
+
+func (c *forwarder) publish(pk *packets.Publish, dup bool, done func(error)) {
 	if c.broker != nil && !strings.HasPrefix(pk.Topic, "$SYS/") { // under $SYS the target reports its own state
 		c.checkLoop("", pk.Topic, pk.Payload, max(0, countMarks(pk.Properties.User)-1))
 	}
-	m := &inboundMessage{topic: pk.Topic, done: done}
+	m := &inboundMessage{topic: pk.Topic, dup: dup, done: done}
 	if c.hops > 0 && routemark.Hops(pk.Properties.User, pk.Payload) > c.hops {
 		c.bridge.looped.Add(pk.Topic, true)
 		m.err = ErrNoNews
@@ -104,7 +112,7 @@ func (in *inbound) send(m *inboundMessage, pk *packets.Publish) error {
 	}
 	server := &in.session.connack.Properties
 	out := *pk
-	out.Dup, out.PacketID = false, 0
+	out.Dup, out.PacketID = m.dup && out.QoS > 0, 0
 	out.Properties.SubscriptionIDs = nil
 	out.Properties.Unset(packets.PropTopicAlias)
 	if server.Has(packets.PropRetainAvailable) && server.RetainAvailable == 0 {

@@ -207,10 +207,12 @@ func (s *Scheduler) blockedUntil(e *entry) clock.Instant {
 
 // attempt publishes one message, and blocks its stream if it has to be postponed.
 func (s *Scheduler) attempt(publish PublishFunc, e *entry, m *Message) error {
+	m.Repeat = m.Repeat || e.attempted
 	outcome, err := publish(m, e.login)
 	e.delivered = outcome == Delivered
 	switch outcome {
 	case Published, Delivered, Dropped:
+		e.attempted = true
 		return err
 	case TopicBlocked:
 		s.postponed[e.stream] = s.cfg.Clock.After(min(time.Second*time.Duration(1+int(e.postponements)/4), maximumRetryDelay))

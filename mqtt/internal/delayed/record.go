@@ -22,6 +22,7 @@ const (
 	flagQoSMask = 3
 	flagRetain  = 4
 	flagInline  = 8
+	flagRepeat  = 16
 )
 
 // Message is a delayed message with the identity of its publisher.
@@ -32,6 +33,8 @@ type Message struct {
 	Publish packets.Publish
 	// SentTo is the topic that the client published to, if a hook rewrote it to $delayed/.
 	SentTo string
+	// Repeat means that subscribers may get, or may have got, another copy.
+	Repeat bool
 
 	ClientID, Username, Listener, Remote string
 	Version                              packets.Version
@@ -54,6 +57,9 @@ func (m *Message) encode() ([]byte, error) {
 	if m.Inline {
 		flags |= flagInline
 	}
+	if m.Repeat {
+		flags |= flagRepeat
+	}
 	properties := pk.Properties
 	properties.Unset(packets.PropTopicAlias)
 	encoded, err := properties.Append(nil, packets.TypePublish)
@@ -73,6 +79,7 @@ func decode(key string, value []byte) (m *Message, ok bool) {
 	fields, pk := bucket.Reader{Rest: bytes.Clone(value)}, &m.Publish
 	flags := byte(fields.Number())
 	pk.QoS, pk.Retain, m.Inline = min(flags&flagQoSMask, 2), flags&flagRetain != 0, flags&flagInline != 0
+	m.Repeat = flags&flagRepeat != 0
 	m.Version = packets.Version(fields.Number())
 	for _, s := range []*string{&pk.Topic, &m.SentTo, &m.ClientID, &m.Username, &m.Listener, &m.Remote} {
 		*s = string(fields.Field())

@@ -78,6 +78,8 @@ type entry struct {
 
 	postponements uint8 // how often it was due and could not be published; saturates
 	delivered     bool  // the last attempt reached all receivers without the store; used only by Run
+	repeat        bool  // it was admitted with Message.Repeat
+	attempted     bool  // this server or an earlier one may have routed it; used only by Run
 	published     bool  // only its records remain to be deleted
 }
 
@@ -97,7 +99,7 @@ type stream struct{ client, topic uint64 }
 
 var streamSeed = maphash.MakeSeed()
 
-// identify sets the owner and the stream of e from its message.
+// identify sets the fields of e that follow from its message.
 func (s *Scheduler) identify(e *entry, m *Message) {
 	if s.cfg.TenantOf != nil {
 		e.owner.tenant, e.level = s.cfg.TenantOf(m.ClientID), strings.Clone(usage.Level(m.Publish.Topic))
@@ -109,6 +111,7 @@ func (s *Scheduler) identify(e *entry, m *Message) {
 	default:
 		e.owner.clientID = m.ClientID
 	}
+	e.repeat = m.Repeat
 	e.stream = stream{maphash.String(streamSeed, m.ClientID), maphash.String(streamSeed, m.Publish.Topic) | 1}
 }
 
@@ -130,7 +133,7 @@ func (s *Scheduler) Load() error {
 		}
 		switch id := idIn(key); {
 		case len(key) == keySize && s.byID[id] == nil:
-			e := &entry{id: id, key: key, size: int64(len(key) + len(value)), due: s.cfg.Clock.Restored(bucket.Ordered(key))}
+			e := &entry{id: id, key: key, size: int64(len(key) + len(value)), due: s.cfg.Clock.Restored(bucket.Ordered(key)), attempted: true}
 			if m, ok := decode(key, value); ok {
 				s.identify(e, m)
 			}
@@ -218,6 +221,28 @@ func (s *Scheduler) Committed(key string, _ int64, stored bool) {
 // with the given due time and ID, or at the first if due is zero.
 func (s *Scheduler) List(due time.Time, id int64, f func(*Message) bool) error {
 	return s.listRange(keyAfter(due, id), "", f)
+}
+
+// ListRepeats calls f for the pending messages that were admitted with Repeat, in any order.
+func (s *Scheduler) ListRepeats(f func(*Message)) error {
+	var keys []string
+	s.mu.Lock()
+	for _, e := range s.byID {
+		if e.repeat {
+			keys = append(keys, e.key)
+		}
+	}
+	s.mu.Unlock()
+	for _, key := range keys {
+		value, err := bucket.Get(s.cfg.Bucket, key)
+		if err != nil {
+			return err
+		}
+		if m, ok := decode(key, value); ok {
+			f(m)
+		}
+	}
+	return nil
 }
 
 func keyAfter(due time.Time, id int64) string {
