@@ -19,6 +19,7 @@ type inbound struct {
 	qos        byte
 	seq        uint64 // its position in arrival order
 	receivedAt time.Time
+	dup        bool  // the remote broker has sent it before
 	conn       *conn // the connection it last arrived on
 	stored     bool  // QoS 2 only: it must not be published twice [MQTT-4.3.3-10]
 
@@ -103,7 +104,7 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 		return nil
 	}
 	t.arrived++
-	a := &inbound{packet: local, id: pk.PacketID, qos: pk.QoS, seq: t.arrived, receivedAt: time.Now(), conn: c}
+	a := &inbound{packet: local, id: pk.PacketID, qos: pk.QoS, dup: pk.Dup, seq: t.arrived, receivedAt: time.Now(), conn: c}
 	c.session.inbound[a.id] = a
 	if local == nil {
 		t.ackInbound(a, packets.CodeSuccess)
@@ -133,11 +134,20 @@ func (a *inbound) is(local *packets.Publish) bool {
 	return a.packet != nil && local != nil && a.packet.Topic == local.Topic && bytes.Equal(a.packet.Payload, local.Payload)
 }
 
+// redeliveryLink is a bridge.Link that passes the DUP flag on, so that a purge does not take the message for a new one.
+type redeliveryLink interface {
+	PublishRedelivered(pk *packets.Publish, done func(error))
+}
+
 // publish passes a message to the bridge, with the remainder of its Message Expiry Interval [MQTT-3.3.2-6].
 func (t *Target) publish(a *inbound) {
 	done := func(err error) { t.stored(a, err) }
+	publish := t.link.Publish
+	if link, ok := t.link.(redeliveryLink); ok && a.dup {
+		publish = link.PublishRedelivered
+	}
 	if !a.retried.Load() && a.packet.Properties.MessageExpiryInterval == 0 { // saves the allocation of a copy
-		t.link.Publish(a.packet, done)
+		publish(a.packet, done)
 		return
 	}
 	pk := *a.packet
@@ -150,7 +160,7 @@ func (t *Target) publish(a *inbound) {
 		}
 		*expiry -= uint32(waited)
 	}
-	t.link.Publish(&pk, done)
+	publish(&pk, done)
 }
 
 // stored handles the result of publishing a message locally.
