@@ -28,7 +28,7 @@ func (s *heapSampler) Queue(session, from, to uint64, f func(*mqtt.StoredDeliver
 func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 	need.FullRun(t)
 	const bound = 6 << 20
-	batch := need.Size(100, 2000)
+	batch := need.Size(100, 1000)
 	count, payload := need.Size(4000, 1_000_000), make([]byte, need.Size(4096, 64))
 	opened, err := bolt.NewStore(bolt.Options{Dir: t.TempDir()}, storage.Options{})
 	if err != nil {
@@ -42,15 +42,14 @@ func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 	d.Subscribe("cmd", 1)
 	d.Disconnect(0)
 	awaitOffline(t, s, "d")
+	backend, commands := dial(t, s, packets.V5, "backend"), make([]packets.Packet, batch)
+	for i := range commands {
+		commands[i] = &packets.Publish{Topic: "cmd", Payload: payload, QoS: 1, PacketID: uint16(i + 1)}
+	}
 	for range count / batch {
-		err := s.Notebook("none").Publish(s.NewClient(nil, "local", "backend", true), func(b *mqtt.Batch) []mqtt.Note {
-			for range batch {
-				b.Publish(&packets.Publish{Topic: "cmd", Payload: payload, QoS: 1})
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
+		backend.Send(commands...)
+		for range batch {
+			mqtttest.Expect[*packets.Puback](backend)
 		}
 	}
 	heap() // pools are emptied by the second collection

@@ -186,3 +186,26 @@ func TestPurgeLeavesAResultThatItsRuleMayRepeat(t *testing.T) {
 		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1})
 	})
 }
+
+// After a crash, the first rule or the source may publish the command again.
+func TestPurgeLeavesCommandsOfChainedRulesAndSources(t *testing.T) {
+	t.Parallel()
+	for _, next := range []string{"rule/cmd/d/1", "$delayed/1/rule/cmd/d/1"} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := newScenario(t, packets.V5, commandRule(t), republishingRule(t, "first", next))
+			sc.offline("d", "cmd/#", 1)
+			advance(time.Second)
+			sc.publish("first", "x", 2)
+			advance(2 * time.Second)
+			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+			err := sc.Notebook("offsets").Publish(sc.NewClient(nil, "local", "source", true), func(b *mqtt.Batch) []mqtt.Note {
+				b.Publish(&packets.Publish{Topic: "cmd/d/2", QoS: 1})
+				return nil
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 2})
+		})
+	}
+}

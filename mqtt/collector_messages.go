@@ -155,6 +155,7 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 	properties := append(appendCollected(r.collectorScratch.properties[:0], about), pub.properties...)
 	r.collectorScratch.properties = properties
 	annotated.properties, annotated.frame, annotated.message, annotated.queued = properties, nil, nil, nil
+	annotated.dup = pub.mayQueueRepeat()
 	if pub.message != nil { // reuse its copy of the payload
 		m := *pub.message
 		m.properties = slices.Clone(properties)
@@ -169,7 +170,7 @@ func (pub *publication) collectWithMetadata(to []receiver, about *Collected) int
 		if annotated.qos, annotated.durability = pub.qos, pub.durability; pub.qos == 0 && rc.session.collector.keepsQoS0() {
 			annotated.qos, annotated.durability = 1, DurabilityNone // the publisher does not wait for this commit
 		}
-		if pub.dup || rc.session.collector.repeats.before.Load() != 0 {
+		if annotated.dup || rc.session.collector.repeats.before.Load() != 0 {
 			annotated.deliverAmongRepeats(rc)
 		} else {
 			annotated.deliver(rc)

@@ -22,8 +22,11 @@ func (c *Collector) isRule() bool {
 	return o == nil || o.Choose != nil
 }
 
-// expectRepeats marks all messages that a collector's session has now.
+// expectRepeats marks all messages that a collector's session has now, if it is a rule.
 func (s *session) expectRepeats() {
+	if !s.collector.isRule() {
+		return
+	}
 	s.mu.Lock()
 	defer s.unlock()
 	end := ^uint64(0)
@@ -54,34 +57,49 @@ func (s *session) updateRepeats() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hasDeliveryBefore(before.Load()) {
-		return true
+	end := s.endOfDeliveriesBefore(before.Load())
+	before.Store(end) // the next call usually needs no scan
+	return end != 0
+}
+
+// isRule reports whether the client is the connection of a rule; c may be nil.
+func (c *Client) isRule() bool {
+	if c == nil || !c.isCollector {
+		return false
 	}
-	before.Store(0)
-	return false
+	s := c.session.Load()
+	return s != nil && s.collector != nil && s.collector.isRule()
 }
 
 // mayRepeat reports whether the client is a rule that may be publishing a result again.
 func (c *Client) mayRepeat() bool {
 	s := c.session.Load()
-	if s == nil || s.collector == nil || !s.collector.isRule() {
-		return false
-	}
-	return s.collector.repeats.arriving.Load() > 0 || s.updateRepeats()
+	return s != nil && c.isRule() && (s.collector.repeats.arriving.Load() > 0 || s.updateRepeats())
 }
 
-// hasDeliveryBefore reports whether a delivery with a lower sequence number may be queued or in flight. Without a backlog,
-// any delivery counts. s.mu is held.
-func (s *session) hasDeliveryBefore(seq uint64) (found bool) {
+// mayQueueRepeat reports whether a rule or delay that gets this message may get another copy. That includes each result
+// of a rule, because a purge asks only a message's last publisher whether it is final.
+func (pub *publication) mayQueueRepeat() bool { return pub.dup || pub.from.isRule() }
+
+// endOfDeliveriesBefore returns an exclusive bound for the sequence numbers below seq that may be queued or in flight, or
+// 0 if there are none. Without a backlog, any delivery counts. s.mu is held.
+func (s *session) endOfDeliveriesBefore(seq uint64) (end uint64) {
 	b := s.backlog
 	switch {
 	case b == nil:
-		return s.queue.len > 0 || s.window.used > 0
-	case !b.opened.Load(), b.spilled > 0 && b.from < seq, b.loaded.len > 0 && b.loaded.at(b.loaded.first).seq < seq:
-		return true
+		if s.queue.len > 0 || s.window.used > 0 {
+			end = seq
+		}
+	case !b.opened.Load(), b.spilled > 0 && b.from < seq, b.loaded.len > 0 && b.loaded.at(b.loaded.first).seq < seq, s.window.hasSeq(seq - 1):
+		end = seq
+	case s.window.used > 0:
+		s.window.all(func(d *delivery) {
+			if d.seq < seq {
+				end = max(end, d.seq+1)
+			}
+		})
 	}
-	s.window.all(func(d *delivery) { found = found || d.seq < seq })
-	return found
+	return end
 }
 
 // A purge waits for a rule in this many steps of this length.
@@ -111,7 +129,7 @@ func (s *Server) awaitFinalResults(ctx context.Context, clientID string) bool {
 func (s *session) awaitDeliveriesBefore(ctx context.Context, seq uint64) bool {
 	for range ruleWaitSteps {
 		s.mu.Lock()
-		isBusy := s.hasDeliveryBefore(seq)
+		isBusy := s.endOfDeliveriesBefore(seq) != 0
 		s.mu.Unlock()
 		if !isBusy {
 			return true

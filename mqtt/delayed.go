@@ -94,7 +94,7 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 		return err
 	}
 	key, value, err := s.delayed.Admit(&delayed.Message{
-		Due: date, Publish: later, SentTo: sentTo, Repeat: pub.dup || c.mayRepeat(),
+		Due: date, Publish: later, SentTo: sentTo, Repeat: pub.mayQueueRepeat(),
 		ClientID: c.clientID, Username: c.username, Listener: c.listener, Remote: c.Remote().String(), Version: c.version, Inline: c.inline,
 	}, due, c.detachedValues())
 	if err != nil {

@@ -218,11 +218,17 @@ func (h *commandHistory) crashDuringCommand(d *commandDevice, prefix string) {
 // commandRule returns a rule that republishes rule/cmd/DEVICE/N as cmd/DEVICE/N.
 func commandRule(t *testing.T) *ruleengine.Hook {
 	t.Helper()
-	target, err := ruleengine.NewPublisher(ruleengine.PublisherOptions{Rule: "r", Topic: "cmd/${topic[2]}/${topic[3]}", QoS: 1})
+	return republishingRule(t, "rule", "cmd/${topic[2]}/${topic[3]}")
+}
+
+// republishingRule returns a rule that republishes NAME/# on a topic.
+func republishingRule(t *testing.T, name, topic string) *ruleengine.Hook {
+	t.Helper()
+	target, err := ruleengine.NewPublisher(ruleengine.PublisherOptions{Rule: name, Topic: topic, QoS: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hook, err := ruleengine.NewHook(ruleengine.HookOptions{Name: "r", Filters: []string{"rule/#"}, Target: target})
+	hook, err := ruleengine.NewHook(ruleengine.HookOptions{Name: name, Filters: []string{name + "/#"}, Target: target})
 	if err != nil {
 		t.Fatal(err)
 	}
