@@ -89,14 +89,13 @@ func (s Offline) FinishRestore(storeOnly bool) error {
 	if err != nil {
 		return err
 	}
-	tx, _ := opened.Begin().(mqtt.NoteTx) // true of every transaction of a storage.Store
-	tx.DeleteNotes(LoginsNotebook, "", "")
-	if storeOnly {
-		err = migration.ProtectRestored(opened, tx)
-	}
-	result := make(chan error, 1)
-	tx.Commit(mqtt.StoreSynced, func(err error) { result <- err })
-	return errors.Join(err, <-result, opened.Close())
+	commitErr := commitNotes(opened, func(tx mqtt.NoteTx) {
+		tx.DeleteNotes(LoginsNotebook, "", "")
+		if storeOnly {
+			err = migration.ProtectRestored(opened, tx)
+		}
+	})
+	return errors.Join(err, commitErr, opened.Close())
 }
 
 // BrokerCA returns the certificate of the broker's CA in DER, or nil if the store has none that can be read.
