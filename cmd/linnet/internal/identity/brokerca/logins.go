@@ -180,6 +180,10 @@ func (o loginObserver) OnConnectRefused(cl *mqtt.Client, err error) {
 // HandshakeFailed records the refusal of a certificate that has expired.
 func (s *Service) HandshakeFailed(_ string, remote net.Addr, err error) {
 	s.recordRefusal(refusals.Certificate(err), remote.String())
+	select {
+	case s.handshakeFailed <- struct{}{}: // see renewAfterFailures
+	default:
+	}
 }
 
 func (s *Service) recordRefusal(cert *x509.Certificate, remote string) {

@@ -62,6 +62,8 @@ type Service struct {
 	mu     sync.Mutex // serializes changes of config and of the server certificates
 	config atomic.Pointer[config.Config]
 
+	handshakeFailed chan struct{} // capacity 1, since one check covers all earlier failures
+
 	monitor                     monitor
 	issued, revoked, readmitted atomic.Uint64
 }
@@ -70,6 +72,7 @@ type Service struct {
 func (s *Service) AddTo(server *mqtt.Server) error {
 	s.tenants, s.logins = server.Tenants(), newLoginLog(server.Notebook(loginsNotebook))
 	s.monitor.wanted = make(chan struct{}, 1)
+	s.handshakeFailed = make(chan struct{}, 1)
 	return server.AddHook(loginObserver{s}, nil)
 }
 
@@ -93,7 +96,9 @@ func (s *Service) Run() (stop func()) {
 		compareHosts := func() { _ = s.CA.CompareDefaultHosts(ctx, s.config.Load()) } // the store has its own alarm
 		compareHosts()
 		for retry.Wait(ctx.Done(), checkInterval) {
-			s.renew(ctx)
+			if err := s.renew(ctx); err != nil {
+				s.Log.Error("cannot renew the server certificates", "err", err)
+			}
 			compareHosts()
 			s.logins.save(ctx)
 		}
@@ -101,6 +106,7 @@ func (s *Service) Run() (stop func()) {
 		defer cancel()
 		s.logins.save(final)
 	})
+	wg.Go(func() { s.renewAfterFailures(ctx) })
 	wg.Go(func() { s.watch(ctx) })
 	return func() {
 		cancel()
@@ -108,13 +114,27 @@ func (s *Service) Run() (stop func()) {
 	}
 }
 
-func (s *Service) renew(ctx context.Context) {
+// renewAfterFailures checks the server certificates after a failed handshake, at most once a second. The client may have
+// used an address that is newer than the certificate, as when the broker starts before DHCP has finished.
+func (s *Service) renewAfterFailures(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.handshakeFailed:
+			_ = s.renew(ctx) // the periodic check logs the error, so that clients cannot flood the log
+			retry.Wait(ctx.Done(), time.Second)
+		}
+	}
+}
+
+func (s *Service) renew(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	served, err := s.CA.Serve(ctx, s.config.Load(), s.Listeners.Internal())
 	if err != nil {
-		s.Log.Error("cannot renew the server certificates", "err", err)
-		return
+		return err
 	}
 	s.Listeners.SetInternal(served)
+	return nil
 }
