@@ -49,7 +49,9 @@ func NewFleet(s *mqtt.Server, book *mqtt.Notebook, log *slog.Logger) *Fleet {
 		log.Warn("cannot load the clients that alarms know", "err", err)
 	}
 	f.storedUsual, _ = strconv.ParseInt(string(usual), 10, 64) // 0 at the first start
-	f.connections.resume(f.storedUsual)
+
+	previous, _ := loadState(book) // the List logs the error
+	f.connections.resume(f.storedUsual, previous.hasActive(fallAlarm))
 	return f
 }
 

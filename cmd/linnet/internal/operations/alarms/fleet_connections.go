@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	fallAlarm    = "connections_fell"
 	minFleet     = 5
 	steadyPeriod = 5 * time.Minute
 	fallPeriod   = 2 * time.Minute // Keep Alive timeouts spread a network failure over about this time
@@ -32,11 +33,15 @@ type connectionSample struct {
 	connected, lost int64
 }
 
-// resume expects the clients of the previous run to return.
-func (t *connectionTrend) resume(usual int64) {
-	if usual >= minFleet {
-		t.usual.Store(usual)
-		t.due = time.Now().Add(restartDelay)
+// resume expects the clients of the previous run to return. If that run has raised the alarm, it continues until they do.
+func (t *connectionTrend) resume(usual int64, isRaised bool) {
+	if usual < minFleet {
+		return
+	}
+	t.usual.Store(usual)
+	t.due = time.Now().Add(restartDelay)
+	if isRaised {
+		t.due = time.Now()
 	}
 }
 
@@ -49,7 +54,7 @@ func (t *connectionTrend) update(connected int64) []rest.Alarm {
 			return nil
 		}
 		return []rest.Alarm{{
-			Name: "connections_fell", Text: fmt.Sprintf("the number of connected clients has fallen from %d to %d", usual, connected),
+			Name: fallAlarm, Text: fmt.Sprintf("the number of connected clients has fallen from %d to %d", usual, connected),
 			Help: "check the network between the clients and the broker; linnet connections shows how they disconnected",
 		}}
 	}

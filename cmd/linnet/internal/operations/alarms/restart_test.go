@@ -1,10 +1,13 @@
 package alarms
 
 import (
+	"log/slog"
+	"strconv"
 	"testing"
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 )
 
@@ -30,5 +33,30 @@ func TestFullQueueIsReportedRightAfterRestart(t *testing.T) {
 		if got := Queues(start().Server)(); len(got) != 1 || got[0].Subject != "c" {
 			t.Errorf("alarms: %+v", got)
 		}
+	})
+}
+
+func TestRestartDoesNotResolveLostConnections(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, log := mqtttest.NewServerWith(t, nil), slog.New(slog.DiscardHandler)
+		book := s.Notebook("alarms")
+		if err := book.Write(t.Context(), mqtt.Note{Key: usualKey, Value: []byte("12")}); err != nil {
+			t.Fatal(err)
+		}
+		start := func() *List {
+			return New(Options{Log: log, Notebook: book}, NewFleet(s.Server, book, log).connectionAlarms)
+		}
+		list := start()
+		expect(t, list.Active, 0, "")
+		expect(t, list.Active, restartDelay, "connections_fell")
+		list.save(t.Context())
+
+		list = start()
+		expect(t, list.Active, interval, "connections_fell")
+		for i := range 6 {
+			defer mqtttest.Dial(t, s, mqtttest.Connect(strconv.Itoa(i))).Close()
+		}
+		expect(t, list.Active, interval, "")
 	})
 }

@@ -22,6 +22,18 @@ type state struct {
 	Mutes    []mute             `json:"mutes,omitempty"`
 }
 
+func loadState(bucket *mqtt.Notebook) (stored state, err error) {
+	text, err := bucket.Get(stateKey)
+	if text != nil {
+		err = json.Unmarshal(text, &stored)
+	}
+	return stored, err
+}
+
+func (s *state) hasActive(name string) bool {
+	return slices.ContainsFunc(s.All, func(e entry) bool { return e.Name == name && e.Ended.IsZero() })
+}
+
 // resume restores the previous list's state or the stored one, whichever is newer. The store may have
 // rejected writes, or another node may have led in the meantime.
 func (l *List) resume(before *List) {
@@ -31,11 +43,7 @@ func (l *List) resume(before *List) {
 	if l.bucket == nil {
 		return
 	}
-	var stored state
-	text, err := l.bucket.Get(stateKey)
-	if text != nil {
-		err = json.Unmarshal(text, &stored)
-	}
+	stored, err := loadState(l.bucket)
 	switch {
 	case err != nil:
 		l.log.Warn("cannot load alarm history", "err", err)
