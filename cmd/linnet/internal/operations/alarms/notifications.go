@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -131,6 +132,9 @@ type outbox struct {
 // urgent reports whether a is the start of a critical alarm.
 func urgent(a rest.Alarm) bool { return a.Critical && a.Ended.IsZero() }
 
+// startsRuleAlarm reports whether a is the start of an alarm that the owner has asked for with a rule.
+func startsRuleAlarm(a rest.Alarm) bool { return a.Name == "rule_alarm" && a.Ended.IsZero() }
+
 // add queues an alarm change. If the queue is full, the oldest is dropped, urgent ones last.
 func (o *outbox) add(changes rest.Alarm) {
 	o.Waiting = append(o.Waiting, changes)
@@ -143,9 +147,12 @@ func (o *outbox) add(changes rest.Alarm) {
 // due returns what may be sent now.
 func (o *outbox) due(now time.Time) []rest.Alarm {
 	o.Sent = slices.DeleteFunc(o.Sent, func(at time.Time) bool { return now.Sub(at).Abs() >= time.Hour })
-	limit := notificationsPerHour
-	if !slices.ContainsFunc(o.Waiting, urgent) {
-		limit -= reservedForUrgent
+	limit := notificationsPerHour - reservedForUrgent
+	switch {
+	case slices.ContainsFunc(o.Waiting, urgent):
+		limit = notificationsPerHour
+	case slices.ContainsFunc(o.Waiting, startsRuleAlarm):
+		limit++ // the broker's warnings must not silence it, but a client can cause it
 	}
 	if len(o.Sent) >= limit {
 		return nil
@@ -172,12 +179,21 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 			return
 		}
 		pause := backoff.Next() // back off, because repeated failed logins lock some accounts
+		if isUnreachable(err) {
+			pause = min(pause, time.Minute)
+		}
 		l.log.Warn("cannot send alarm notification, retrying", "channel", c.Name, "pause", pause, "err", err)
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
 		}
 	}
+}
+
+// isUnreachable reports whether an attempt failed before it had a connection, so that a retry costs the server nothing.
+func isUnreachable(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }
 
 func (l *List) followUp(ctx context.Context, c Channel) {

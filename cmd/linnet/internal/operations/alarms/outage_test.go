@@ -1,0 +1,67 @@
+package alarms
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/rest"
+)
+
+func TestWarningsLeaveANotificationForARuleAlarm(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := new(night)
+		n.start()
+		defer n.stop()
+		for i := range notificationsPerHour {
+			n.pass(interval, false, rest.Alarm{Name: "crash", Subject: strconv.Itoa(i)})
+		}
+		for _, step := range []struct {
+			alarm rest.Alarm
+			sent  bool
+		}{
+			{rest.Alarm{Name: "disk"}, false},
+			{rest.Alarm{Name: "rule_alarm", Subject: "freezer"}, true},
+			{rest.Alarm{Name: "rule_alarm", Subject: "door"}, false},
+			{rest.Alarm{Name: "store_full", Critical: true}, true},
+			{rest.Alarm{Name: "store_down", Critical: true}, true},
+			{rest.Alarm{Name: "no_leader", Critical: true}, false},
+		} {
+			if got := n.pass(interval, false, step.alarm); (got != "") != step.sent {
+				t.Errorf("%s %s: notifications %q, want one: %v", step.alarm.Name, step.alarm.Subject, got, step.sent)
+			}
+		}
+	})
+}
+
+func TestOnlyAServerThatWasReachedGetsLongPauses(t *testing.T) {
+	t.Parallel()
+	for failure, want := range map[error]int64{
+		errors.New("wrong password"): 1,
+		fmt.Errorf("connect: %w", &net.OpError{Op: "dial", Err: errors.New("network is unreachable")}): 10,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var attempts atomic.Int64
+			send := func(context.Context, []rest.Alarm) error {
+				attempts.Add(1)
+				return failure
+			}
+			o := Options{Log: slog.New(slog.DiscardHandler), Channels: []Channel{{Name: "pager", Send: send}}}
+			defer New(o, Crash(time.Now())).Watch(func([]rest.Alarm) {})()
+			<-time.After(time.Hour + time.Second)
+			attempts.Store(0)
+			<-time.After(10 * time.Minute)
+			if got := attempts.Load(); got != want {
+				t.Errorf("%v: %d attempts in ten minutes, want %d", failure, got, want)
+			}
+		})
+	}
+}
