@@ -44,6 +44,8 @@ func TestHomeTutorial(t *testing.T) {
 	runTutorial(t, "home.md", map[string]string{
 		"linnet 2>":                  "linnet -p 127.0.0.1:1883 -ws off --admin 127.0.0.1:0 2>",
 		"https://ntfy.sh/YOUR-TOPIC": ntfy.URL,
+		// The variable would override the restored file, and start the original broker again.
+		"linnet --config": "env -u LINNET_DATA_DIR linnet --config",
 		// The test's own checks. A reconnect of the hub would add a warning to its log.
 		"kill $HUB": `await "cat '` + notifications.Name() + `'" 'The freezer is at -4 degrees'
 await 'uniq hub.log | sed s,home/freezer/temp,, | xargs' '^-18 -17 -4 -19$'
