@@ -42,6 +42,7 @@ func (t TLS) Config(addresses ...string) (*tls.Config, error) {
 			return nil, fmt.Errorf("cert_file: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
+		c.GetClientCertificate = renewable(&pair, t.CertFile, t.KeyFile)
 	}
 	c.InsecureSkipVerify = t.Verify != "" && t.Verify != "host"
 	if c.InsecureSkipVerify && t.Verify != "none" {
