@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -67,7 +68,8 @@ func subscriptionAlarm(clientID string) rest.Alarm {
 
 // revocationScan finds subscriptions that still exist, but that the ACL no longer allows.
 type revocationScan struct {
-	withheld failureRate
+	withheld failureRate // as a share of all deliveries
+	repeated failureRate // whatever their share
 	cursor   string
 	clients  atomic.Pointer[[]string]
 }
@@ -75,21 +77,28 @@ type revocationScan struct {
 // AttachDryRunner receives the server's access checks.
 func (f *Fleet) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { f.access = d }
 
-// findRevoked checks one page of subscriptions while the ACL withholds a large share of the deliveries. It stays on a
-// page that has revoked ones.
+// findRevoked checks one page of subscriptions while the ACL keeps withholding deliveries. It stays on a page that has
+// revoked ones. Unless a large share of all deliveries is withheld, it checks only filters with few subscribers.
 func (f *Fleet) findRevoked(ctx context.Context) {
+	f.forgetRestored(ctx)
 	var clients []string
 	defer f.revoked.clients.Store(&clients)
 	stats := f.server.Stats()
 	withheld := stats.Deliveries.Dropped[mqtt.DropNotAuthorized.String()]
-	if n, _ := f.revoked.withheld.update(withheld, withheld+stats.MessagesSent); n == 0 {
+	widespread, _ := f.revoked.withheld.update(withheld, withheld+stats.MessagesSent)
+	repeated, _ := f.revoked.repeated.update(withheld, 0)
+	if widespread == 0 && repeated == 0 {
 		return
 	}
+	subscribers := make(map[string]int64)
 	page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{After: f.revoked.cursor, Limit: 10_000}) // the cursor is valid
 	for i := 0; i < len(page.Subscriptions) && len(clients) < maxClients && ctx.Err() == nil; i++ {
 		sub := &page.Subscriptions[i]
 		c, ok := f.server.Client(sub.ClientID)
 		if !ok || !f.known.has(subscriptionKey(c, sub.Filter)) {
+			continue
+		}
+		if widespread == 0 && !f.isDeprivedAmongFew(sub, subscribers) {
 			continue
 		}
 		if local, ok := c.Namespace().Local(sub.Filter); ok && errors.Is(f.access.Check(c, accessext.Subscribe, local), packets.ErrNotAuthorized) {
@@ -98,6 +107,37 @@ func (f *Fleet) findRevoked(ctx context.Context) {
 	}
 	if clients == nil {
 		f.revoked.cursor = page.Next
+	}
+}
+
+// isDeprivedAmongFew reports whether the ACL has repeatedly withheld messages from a client that is a large share of
+// its filter's subscribers. subscribers caches their number by filter.
+func (f *Fleet) isDeprivedAmongFew(sub *mqtt.SubscriptionInfo, subscribers map[string]int64) bool {
+	if session, _ := f.server.Session(sub.ClientID); session.Lost.Withheld() < minFailures {
+		return false
+	}
+	if subscribers[sub.Filter] == 0 {
+		page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{Filter: sub.Filter, Limit: 1}) // the filter is valid
+		subscribers[sub.Filter] = int64(page.Total)
+	}
+	return isLargeShare(1, subscribers[sub.Filter])
+}
+
+// forgetRestored forgets the refusals of subscriptions that work again. A durable session keeps a subscription when
+// a repeated SUBSCRIBE is refused, so its client need not send another once the ACL is fixed.
+func (f *Fleet) forgetRestored(ctx context.Context) {
+	for _, s := range f.subscriptions.find(func(*streak) bool { return true }) {
+		c, ok := f.server.Client(s.subject)
+		if !ok || ctx.Err() != nil {
+			continue
+		}
+		page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{ClientID: s.subject, Search: s.detail}) // the query is valid
+		if !slices.ContainsFunc(page.Subscriptions, func(sub mqtt.SubscriptionInfo) bool { return sub.Filter == s.detail }) {
+			continue
+		}
+		if local, ok := c.Namespace().Local(s.detail); ok && f.access.Check(c, accessext.Subscribe, local) == nil {
+			f.subscriptions.succeed(subscriptionKey(c, s.detail))
+		}
 	}
 }
 
