@@ -84,7 +84,7 @@ func TestRefusalsAreExplained(t *testing.T) {
 		phrase string
 	}{
 		{name: "password", code: packets.ErrBadUsernameOrPassword, phrase: "bad user name or password: configure a username"},
-		{name: "not authorised", code: packets.ErrNotAuthorized, phrase: "not authorized: authorize the bridge's user"},
+		{name: "not authorised", code: packets.ErrNotAuthorized, phrase: "not authorized: authorize the bridge's user or certificate"},
 		{name: "nobody there", url: "mqtt://" + nobody, phrase: "refused: nothing is listening"},
 		{name: "no such host", url: "mqtt://nowhere.invalid", phrase: "the host name does not resolve"},
 	} {

@@ -95,7 +95,7 @@ func hintFor(server *client.Target, err error) string {
 // connackHints are the suggested fixes for CONNACK reason codes.
 var connackHints = map[packets.Code]string{
 	packets.ErrBadUsernameOrPassword:    "configure a username and password that the remote broker accepts",
-	packets.ErrNotAuthorized:            "authorize the bridge's user on the remote broker, or use a different user",
+	packets.ErrNotAuthorized:            "authorize the bridge's user or certificate on the remote broker, whose log may have the reason",
 	packets.ErrBanned:                   "remove the ban on the remote broker",
 	packets.ErrClientIdentifierNotValid: "configure a client ID that the remote broker accepts",
 }
