@@ -4,7 +4,9 @@ import (
 	"math"
 	"runtime"
 	"runtime/metrics"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -48,7 +50,7 @@ func TestHeadroomFollowsTheWork(t *testing.T) {
 		{"a stream on a server", ample, 8, 4, 500, 500},
 		{"a stream on a small machine", smallest, 8, 4, 500, 150},
 		{"a large heap at most doubles", ample, 6400, 5000, 500, 100},
-		{"moderate traffic", ample, 40, 10, 1, 25},
+		{"moderate traffic", ample, 40, 10, 1, 12},
 		{"a quiet fleet", ample, 100, 90, 0, 30},
 		{"a quiet heap of buffers", ample, 100, 3, 0, minimumPercent},
 	} {
@@ -57,6 +59,35 @@ func TestHeadroomFollowsTheWork(t *testing.T) {
 		if got := tt.allowance.gcPercent(before, now); got != tt.want {
 			t.Errorf("%s: GOGC is %d, want %d", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestHeadroomOfABurstExpires(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		allocated float64
+		then      func(*Pacer)
+		want      int32
+	}{
+		{"a burst", 500 * mib, func(*Pacer) {}, 1},
+		{"a quiet process", 1000, func(*Pacer) {}, 0},
+		{"a collection in time", 500 * mib, func(p *Pacer) { p.paceLocked(p.last, nil) }, 0},
+		{"loading", 500 * mib, func(p *Pacer) { p.Relax() }, 0},
+		{"stopped", 500 * mib, (*Pacer).Stop, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var collections atomic.Int32
+			p := &Pacer{allowance: ample, last: heap{at: time.Now().Add(-time.Second)}}
+			defer p.Stop()
+			p.paceLocked(heap{time.Now(), 40 * mib, 10 * scanRate, tt.allocated}, func() { collections.Add(1) })
+			<-time.After(9 * time.Second)
+			early := collections.Load()
+			tt.then(p)
+			<-time.After(2 * time.Second)
+			if got := collections.Load(); early != 0 || got != tt.want {
+				t.Errorf("%s: %d collections, %d of them early; want %d", tt.name, got, early, tt.want)
+			}
+		})
 	}
 }
 

@@ -12,10 +12,12 @@ import (
 // Go collects garbage when the heap has doubled. For a stream through a small heap, that is hundreds of times a
 // second. For a quiet broker it wastes memory, because much of its heap is buffers, which cost nothing to collect.
 // So after each collection, the pacer gives the heap the headroom that the current rate of allocation needs.
+// If that rate was a burst, such as all devices logging in, the next collection is late, and a timer starts it.
 
 const (
-	// scanRate is how many bytes per second the collector should scan on average. It takes about 0.3% of a core.
-	scanRate = 1 << 20
+	// scanRate is how many bytes per second the collector should scan on average. It takes about 0.6% of a core.
+	// At twice that rate, collections would run for about 1% of the time, and so determine the p99 latency.
+	scanRate = 2 << 20
 
 	minimumPercent, defaultPercent = 10, 100
 	// loadingPercent applies while a store is loaded. Nearly all that is allocated then stays live.
@@ -30,6 +32,7 @@ type Pacer struct {
 	stopped, loading bool
 	percent          int
 	last             heap
+	overdue          *time.Timer // nil while the headroom is that of a quiet process
 }
 
 // heap is the state of the heap after a collection, in bytes.
@@ -79,13 +82,27 @@ func (p *Pacer) adjust() {
 	}
 	now := readHeap()
 	if !p.loading {
-		p.setLocked(p.allowance.gcPercent(p.last, now))
+		p.paceLocked(now, runtime.GC)
 	}
 	p.last = now
 	p.awaitCollection()
 }
 
+// paceLocked sets the headroom after a collection, and has collect called if it lasts longer than it was meant to.
+func (p *Pacer) paceLocked(now heap, collect func()) {
+	p.setLocked(p.allowance.gcPercent(p.last, now))
+	if quiet := p.allowance.gcPercent(now, now); p.percent > quiet {
+		seconds := max(now.scannable/scanRate, 1)
+		p.overdue = time.AfterFunc(time.Duration(seconds*float64(time.Second)), collect)
+	}
+}
+
+// setLocked sets GOGC, and cancels the timer for its previous value.
 func (p *Pacer) setLocked(percent int) {
+	if p.overdue != nil {
+		p.overdue.Stop()
+		p.overdue = nil
+	}
 	if !p.stopped && percent != p.percent { // a change briefly stops the world
 		p.percent = percent
 		debug.SetGCPercent(percent)
