@@ -13,8 +13,9 @@ import (
 // needs no search. They often alternate: between several queues, between a queue and a history, or between the two ends
 // of a full queue. The lane depends on the key alone and preserves order, so the batch has the same effect.
 type lanes struct {
-	ops         []laneOp
-	first, last [noteLane + 1]uint16 // positions in ops, from 1; 0 for an empty lane
+	ops   []laneOp
+	first []uint16             // where each lane that is in use begins in ops, from 1
+	last  [noteLane + 1]uint16 // where each lane ends; 0 for an empty one
 }
 
 type laneOp struct {
@@ -23,7 +24,7 @@ type laneOp struct {
 }
 
 const (
-	noteLane   = 32   // for notebook records; the lanes before it are for other keys
+	noteLane   = 1024 // for notebook records; the lanes before it are for other keys
 	maxLaneOps = 2048 // bounds the memory
 )
 
@@ -41,8 +42,8 @@ func laneOf(key []byte) uint64 {
 func (l *lanes) add(batch *pebble.Batch, op kv.Op) error {
 	l.ops = append(l.ops, laneOp{Op: op})
 	lane, at := laneOf(op.Key), uint16(len(l.ops))
-	if l.first[lane] == 0 {
-		l.first[lane] = at
+	if l.last[lane] == 0 {
+		l.first = append(l.first, at)
 	} else {
 		l.ops[l.last[lane]-1].next = at
 	}
@@ -63,6 +64,7 @@ func (l *lanes) flush(batch *pebble.Batch) error {
 		}
 	}
 	clear(l.ops) // they are views of the caller's batch
-	*l = lanes{ops: l.ops[:0]}
+	clear(l.last[:])
+	l.ops, l.first = l.ops[:0], l.first[:0]
 	return nil
 }
