@@ -28,6 +28,9 @@ func (s *Store) Apply(b *kv.Batch, durable bool) error {
 		if err := s.mergeSmallTables(); err != nil {
 			return err
 		}
+		if err := s.releaseOutgrownBuffers(); err != nil {
+			return err
+		}
 	}
 	return s.applyLocked(b, durable)
 }

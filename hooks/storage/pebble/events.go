@@ -18,6 +18,7 @@ type events struct {
 
 	corruptions, background atomic.Uint64
 	flushed                 atomic.Bool // a flush has ended since the last Apply
+	outgrown                atomic.Bool // see releaseOutgrownBuffers
 
 	mu         sync.Mutex
 	last       time.Time // when repeats were last logged
@@ -52,7 +53,12 @@ func (e *events) listener() *pebble.EventListener {
 				e.log.Error("store background work failed", "err", err, "not_logged", notLogged)
 			}
 		},
-		FlushEnd: func(pebble.FlushInfo) { e.flushed.Store(true) },
+		FlushEnd: func(info pebble.FlushInfo) {
+			if info.Input >= outgrownBuffers {
+				e.outgrown.Store(true)
+			}
+			e.flushed.Store(true)
+		},
 		CompactionEnd: func(info pebble.CompactionInfo) {
 			if noRoom := errors.Is(info.Err, errNoRoom); noRoom || info.Err == nil {
 				e.fence.compactions.ended(!noRoom)

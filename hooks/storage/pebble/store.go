@@ -50,6 +50,8 @@ type Store struct {
 	results chan error         // from writer; capacity 1, in case the caller has gone
 	writer  chan struct{}      // closed when the writer has returned
 
+	earlyFlushes int // guarded by mu; see releaseOutgrownBuffers
+
 	trimming sync.Mutex // one Trim at a time; taken before mu
 
 	dead      deadRanges
@@ -295,6 +297,11 @@ func (s *Store) runFenced(what string, do func() error) error {
 		return err
 	}
 	defer s.gate.Leave()
+	return s.awaitFenced(what, do)
+}
+
+// awaitFenced is runFenced for a caller that has already entered the gate.
+func (s *Store) awaitFenced(what string, do func() error) error {
 	result := make(chan error, 1)
 	go func() { result <- do() }() //arch:ok ends with do, or is held by the fence
 	select {
