@@ -176,6 +176,9 @@ func prepareBackups(p *plan) startFunc {
 				if config.Affects(p.reload.changed, "backups") {
 					c.warnings = backups.ScheduleWarnings(next)
 				}
+				if next.Backups.Interval > 0 {
+					m.Reload()
+				}
 				return c, nil
 			},
 			serve: func() func() { stop = m.Start(); return stop }, quiesce: func() { stop() },

@@ -46,6 +46,8 @@ type Manager struct {
 	disk         vfs.FS
 	clusterFiles func() (map[string][]byte, error) // nil without a cluster
 
+	reloaded chan struct{} // capacity 1
+
 	totalSize slowness.Reading[int64]
 	scans     slowness.Meter
 
@@ -60,7 +62,10 @@ type Manager struct {
 // New returns the manager for a store, which may be nil.
 func New(current func() *config.Config, store mqtt.Store, log *slog.Logger) *Manager {
 	cfg := current()
-	return &Manager{config: current, dir: Dir(cfg), dataDir: cfg.DataDir, log: log, store: store, copy: stores.Backups(cfg.Store.Engine, store, Dir(cfg)), disk: vfs.Default}
+	return &Manager{
+		config: current, dir: Dir(cfg), dataDir: cfg.DataDir, log: log, store: store, copy: stores.Backups(cfg.Store.Engine, store, Dir(cfg)), disk: vfs.Default,
+		reloaded: make(chan struct{}, 1),
+	}
 }
 
 // Dir returns the backup directory.

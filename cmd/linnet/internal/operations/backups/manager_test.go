@@ -168,3 +168,14 @@ func TestSizeCountsOnlyBackupsInTheConfiguredDirectory(t *testing.T) {
 		}
 	})
 }
+
+func TestReloadStartsAScheduleWithinASecond(t *testing.T) {
+	withFixture(t, config.Backups{}, func(f *fixture) {
+		defer f.Start()()
+		f.after(1, "", "")
+		f.config().Backups = config.Backups{Interval: time.Hour, Keep: 1}
+		f.Reload()
+		<-time.After(time.Second)
+		f.after(0, "00:01", "")
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/internal/wholefile"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -59,13 +60,22 @@ func (m *Manager) Start() (stop func()) {
 	}
 }
 
-// run polls, because both the configuration and the wall clock can change.
+// Reload makes the schedule read the configuration again in a second. Without an interval, it otherwise does so only
+// once a minute.
+func (m *Manager) Reload() {
+	select {
+	case m.reloaded <- struct{}{}:
+	default:
+	}
+}
+
+// run polls, because the wall clock can change.
 func (m *Manager) run(ctx context.Context) {
 	var completed, failed time.Time
 	if own := m.rescan(); len(own) > 0 && own[0].Damaged == 0 {
 		completed = own[0].Created
 	}
-	scanned, tick := time.Now(), time.Tick(time.Second)
+	scanned, eachSecond := time.Now(), time.Tick(time.Second)
 	for ctx.Err() == nil {
 		c := m.config().Backups
 		if m.trackSettings(&c) && time.Since(scanned) >= rescanInterval {
@@ -79,8 +89,14 @@ func (m *Manager) run(ctx context.Context) {
 				failed = time.Now()
 			}
 		}
+		tick, reloaded := eachSecond, (<-chan struct{})(nil)
+		if c.Interval == 0 { // spares an idle broker the wake-ups
+			tick, reloaded = time.After(rescanInterval), m.reloaded
+		}
 		select {
 		case <-ctx.Done():
+		case <-reloaded:
+			retry.Wait(ctx.Done(), time.Second) // reading the configuration blocks until the reload has ended
 		case <-tick:
 		}
 	}
