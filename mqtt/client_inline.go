@@ -322,7 +322,7 @@ func (s *Server) injectPublish(c *Client, set *hookSet, pk *packets.Publish) err
 		return fmt.Errorf("publish to %q: invalid QoS %d; use 0, 1 or 2", pk.Topic, pk.QoS)
 	}
 	copied := *pk
-	wait, err := s.publishFor(c, set, &copied)
+	wait, err := s.publishFor(c, set, &copied, false)
 	if err == nil && wait != nil {
 		err = wait()
 	}

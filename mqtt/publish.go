@@ -380,9 +380,9 @@ func (set *hookSet) publish(c *Client, pk *packets.Publish) (*packets.Publish, e
 // publishFor publishes on behalf of a client from a goroutine other than its reader, for Will Messages,
 // injected packets and the Go API. set holds the hooks to call. It does not wait for the store; the returned
 // function does, and is nil if there is nothing to wait for.
-func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish) (wait func() error, err error) {
+func (s *Server) publishFor(c *Client, set *hookSet, pk *packets.Publish, isWill bool) (wait func() error, err error) {
 	p := s.newPublisher(c)
-	p.self = c.session.Load()
+	p.self, p.isWill = c.session.Load(), isWill
 	defer p.finish()
 	if err := p.checkCapabilities(pk); err != nil {
 		return nil, err

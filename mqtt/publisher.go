@@ -10,6 +10,7 @@ type publisher struct {
 	// unroutedID is the packet identifier of a QoS 2 PUBLISH that has been recorded but not yet routed, or 0.
 	// inbound.run needs it to clean up after a hook panics.
 	unroutedID uint16
+	isWill     bool
 }
 
 // newPublisher returns a publisher for c. The caller must call finish. A caller that only appends to histories

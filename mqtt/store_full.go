@@ -14,6 +14,9 @@ var errNoSpace = protocolErrorf(packets.ErrQuotaExceeded, "the server's storage 
 
 // refusesForSpace reports whether a QoS 1 or 2 message must be stored, and there is no space for it.
 func (p *publisher) refusesForSpace(to *route, pub *publication) bool {
+	if p.isWill { // nobody retries it, so it goes to the subscribers that need no space
+		return false
+	}
 	return pub.durability != DurabilityNone && p.certainlyStores(to, pub) && p.server.repair.stillFull()
 }
 

@@ -171,7 +171,7 @@ func (s *Server) runWill(c *Client, will *packets.Will) {
 	pk.Retain = pk.Retain && !c.hasNewerRetained(pk.Topic)
 	pk.Dup = c.conn == nil && pk.QoS > 0 // it is from the store, and the last server may have published it
 	pk.Properties.Unset(packets.PropWillDelayInterval)
-	if _, err := s.publishFor(c, set, pk); err != nil {
+	if _, err := s.publishFor(c, set, pk, true); err != nil {
 		if s.limitedInfo.allows() {
 			s.log.Info("will refused", "client_id", c.clientID, "topic", pk.Topic, "err", err)
 		}
