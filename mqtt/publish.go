@@ -12,8 +12,9 @@ import (
 // not read from the wire.
 func (in *inbound) handlePublish(pk *packets.Publish, frame []byte) error {
 	in.traffic.qosIn[pk.QoS&3]++
-	mayWrite := (pk.QoS > 0 || pk.Retain) && in.server.options.Store != nil
-	if mayWrite && in.mustPauseBefore(pk) {
+	store := in.server.options.Store
+	mayPause := store != nil && (pk.Retain || (pk.QoS > 0 && store.Pending() > 0)) // saves unstored streams two calls
+	if mayPause && in.mustPauseBefore(pk) {
 		return in.publishAfterPause(pk, frame)
 	}
 	return in.publishNow(pk, frame)
