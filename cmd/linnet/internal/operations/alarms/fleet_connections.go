@@ -58,6 +58,9 @@ func (t *connectionTrend) update(connected int64) []rest.Alarm {
 			Help: "check the network between the clients and the broker; linnet connections shows how they disconnected",
 		}}
 	}
+	if !t.due.IsZero() { // an outage or restart has ended, and its low numbers would hide the next one
+		t.samples = []connectionSample{{now, min(connected, t.usual.Load()), lost}}
+	}
 	usual, lostBefore := t.samples[0].connected, t.samples[0].lost
 	for _, s := range t.samples {
 		if now.Sub(s.at) >= fallPeriod {
