@@ -15,7 +15,7 @@ func TestClusterItems(t *testing.T) {
 	}
 	const (
 		differ   = "settings differ from c:1; make these sections identical: " // as release 0.4 words it
-		outdated = "outdated files of a node, retained state of kept connections"
+		outdated = "outdated files of a node, retained state of kept connections, full disks of a cluster"
 		always   = "rolling upgrade, committed configuration"
 		unknown  = "access settings of the nodes, other settings of the nodes, "
 	)

@@ -108,6 +108,10 @@ var items = []item{
 			"a blocked log drops lines instead of stopping the broker; notifications can now contain client IDs",
 	},
 	{
+		release: "0.7", name: "revoked subscriptions", find: inConfig(monitoring),
+		text: `a subscription that the ACL no longer allows can now raise an alarm even if it has little traffic; use "linnet subscriptions remove"`,
+	},
+	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
 		text: "backlogs that fill the budget no longer fail /readyz, make the alarm critical or lock other clients out, " +
 			"which can then use about half as much again; leave room for that, and set limits.maximum_clients; a queue in memory now stops at the budget even during a burst",
@@ -116,6 +120,11 @@ var items = []item{
 		release: "0.7", name: "retained state of kept connections", find: inConfig(dataNode),
 		text: "a failover now closes a connection whose retained QoS 0 message may not be stored; when a leader of 0.6 is replaced, " +
 			"every client that has published one reconnects once",
+	},
+	{
+		release: "0.7", name: "full disks of a cluster", find: inConfig(dataNode),
+		text: "if the disks fill so suddenly that not even a deletion can be written, a client with unsent messages is now refused until there is space; " +
+			"keep other programs' data off those disks",
 	},
 	{
 		release: "0.7", name: "explicit defaults", find: inConfig(changedEntries),
