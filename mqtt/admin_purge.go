@@ -178,7 +178,8 @@ func (p *purge) wasRetransmitted(m *Message) bool {
 
 // removes counts an entry, and reports whether to remove it. session.mu is held.
 func (p *purge) removes(e *queueEntry) bool {
-	mayBeRepeated := isFromCollector(e.msg) && e.seq >= p.finalBefore[p.sourceOf(e)]
+	// A bridge can download a retained message again, even if it was deleted here.
+	mayBeRepeated := isFromCollector(e.msg) && (e.msg.Retain || e.seq >= p.finalBefore[p.sourceOf(e)])
 	switch {
 	case !p.mayMatch(e.msg) || p.session.ended:
 	case e.maybeSent || mayBeRepeated || p.wasRetransmitted(e.msg):

@@ -48,6 +48,9 @@ type CollectorOptions struct {
 	// instead of the messages themselves; see [Outcomes]. Choose may then run on any goroutine. Skip, Shortcut and
 	// TransientQoS0 do not apply. It cannot be combined with RejectPublish, or used by members.
 	Outcomes Outcomes
+	// ToBroker means that the messages go to another MQTT broker. Without a local subscriber, their outcome then has the
+	// reason "bridged" instead of "no_subscriber".
+	ToBroker bool
 	// RetainedOnce keeps a new filter from delivering the retained messages that an earlier filter has delivered.
 	RetainedOnce bool
 	// MaximumMessages and MaximumBytes limit the queue; the defaults are 1,000,000 messages and 1 GiB.

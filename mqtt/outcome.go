@@ -34,8 +34,8 @@ const (
 	OutcomeEventProperty = "linnet-event"
 	// OutcomeReceiverProperty has the subscriber's ClientID, or "" if there is none.
 	OutcomeReceiverProperty = "linnet-receiver"
-	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", or "qos0_subscriber" if clients have
-	// subscribed only with QoS 0. It is "" for an acknowledged message.
+	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", "bridged", or "qos0_subscriber" if clients
+	// have subscribed only with QoS 0. It is "" for an acknowledged message.
 	OutcomeReasonProperty = "linnet-reason"
 )
 
@@ -289,6 +289,8 @@ func (pub *publication) finishOutcomes(rt *route) {
 	hadReceiver := slices.ContainsFunc(rt.receivers, func(rc receiver) bool { return rc.inline == nil && pub.hadEarlierCopy(&rc) })
 	switch {
 	case a.hasReceiver || hadReceiver:
+	case slices.ContainsFunc(rt.collectors, pub.goesToBroker):
+		pub.addOutcome(nil, "bridged")
 	case a.hasQoS0:
 		pub.addOutcome(nil, "qos0_subscriber")
 	case len(rt.denied) == 0:
@@ -298,4 +300,10 @@ func (pub *publication) finishOutcomes(rt *route) {
 	for _, o := range a.dropped {
 		pub.router.queueOutcome(o)
 	}
+}
+
+// goesToBroker reports whether a collector passes the message on to another broker, whose clients may get it.
+func (pub *publication) goesToBroker(rc receiver) bool {
+	o := rc.session.collector.options.Load()
+	return o != nil && o.ToBroker && rc.session.clientID != pub.originID
 }

@@ -60,6 +60,10 @@ func TestOutcomes(t *testing.T) {
 			sc.offline("d", "cmd/#", 0)
 			sc.publish("cmd/a", "x", 1)
 		},
+		"dropped bridged": func(sc *scenario) {
+			sc.AddCollector("linnet:site", mqtt.CollectorOptions{Filters: []string{"#"}, ToBroker: true})
+			sc.publish("cmd/a", "x", 1)
+		},
 		"dropped d no_member": func(sc *scenario) {
 			sc.connect("d").Subscribe("$share/g/cmd/#", 1)
 			sc.publish("cmd/a", "x", 1)

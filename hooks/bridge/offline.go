@@ -73,6 +73,7 @@ func newQueueControl(b *Bridge, o *Options) *queueControl {
 	}
 	skip, discards := q.options.Skip, t.OfflineFilter(q)
 	q.skip, q.options.RetainedOnce = skip, o.Queue.RetainedOnce || q.targetSyncs
+	q.options.ToBroker = o.Queue.ToBroker || q.targetSyncs
 	if q.discards = discards != nil; !q.discards && q.observe == nil {
 		return q
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// The device may have received the first copy of a message that the remote broker sends with DUP.
+// The device may have received the first copy of a message that the remote broker sends with DUP. It gets a retained
+// one again at the next download.
 func TestPurgeLeavesARedeliveredMessage(t *testing.T) {
 	t.Parallel()
 	withSite(t, broker.Options{}, func(t *testing.T, s *site, cloud *node) {
@@ -32,6 +33,13 @@ func TestPurgeLeavesARedeliveredMessage(t *testing.T) {
 			if got, err := server.PurgeQueue(t.Context(), "d", topic); err != nil || got != want {
 				t.Errorf("%s: %+v, %v; want %+v", topic, got, err, want)
 			}
+		}
+		cloud.write("in/retained", "c", 1)
+		s.settle()
+		s.write("in/retained", "", 0)
+		s.settle()
+		if got, err := server.PurgeQueue(t.Context(), "d", "in/retained"); err != nil || got.Sent != 1 {
+			t.Errorf("a retained command that was deleted only here: %+v, %v", got, err)
 		}
 	})
 }
