@@ -40,10 +40,10 @@ func (s *Server) loadEpoch() error {
 	value, err := s.internalNotebook(hookext.EpochNotebook).Get(epochKey)
 	id, _ := binary.Uvarint(value)
 	s.epoch.stored.Store(id)
-	if m, ok := s.options.Store.(hookext.MarkerStore); ok && err == nil && m.HasMarker() {
+	if err == nil && hookext.HasMarker(s.options.Store) {
 		id = epochWithdrawn
 		if s.awaitEpochWithdrawal() {
-			_ = m.SetMarker(false) // if it stays, the next server begins a new epoch too
+			_ = hookext.SetMarker(s.options.Store, false) // if it stays, the next server begins a new epoch too
 		}
 	}
 	if id == epochWithdrawn {
@@ -95,8 +95,7 @@ func (s *Server) endEpoch() bool {
 	if s.isMember() || s.epoch.marked.Load() || s.awaitEpochWithdrawal() { // members do not purge
 		return true
 	}
-	m, ok := s.options.Store.(hookext.MarkerStore)
-	if !ok || m.SetMarker(true) != nil {
+	if err := hookext.SetMarker(s.options.Store, true); err != nil {
 		return false
 	}
 	s.epoch.marked.Store(true)

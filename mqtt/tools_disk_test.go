@@ -24,7 +24,7 @@ type disk struct {
 	scans   atomic.Int64 // reads of a range
 
 	onSync   atomic.Pointer[func()] // called after each durable write
-	marker   atomic.Bool            // see hookext.MarkerStore
+	marker   atomic.Bool            // see hookext.Marker
 	noMarker bool                   // it has none, like the store of a cluster
 
 	mu      sync.Mutex
@@ -140,7 +140,7 @@ func (d *disk) open(server int) (kv.KV, error) {
 	if d.failure != nil && !kv.Refused(d.failure) {
 		return nil, d.failure
 	}
-	return &handle{disk: d, server: server, KV: d.memory}, nil
+	return &handle{disk: d, server: server, KV: d.memory, MarkerHolder: hookext.HoldMarker(diskMarker{d})}, nil
 }
 
 // store is for one server.
@@ -160,6 +160,7 @@ func (d *disk) store(t *testing.T) mqtt.Store {
 // handle is a disk as one server sees it.
 type handle struct {
 	kv.KV
+	hookext.MarkerHolder
 	disk   *disk
 	server int
 }
@@ -196,13 +197,15 @@ func (h *handle) Apply(b *kv.Batch, durable bool) error {
 	return h.KV.Apply(b, durable)
 }
 
-func (h *handle) HasMarker() bool { return h.disk.marker.Load() }
+type diskMarker struct{ disk *disk }
 
-func (h *handle) SetMarker(set bool) error {
-	if h.disk.noMarker {
+func (m diskMarker) IsSet() bool { return m.disk.marker.Load() }
+
+func (m diskMarker) Set(set bool) error {
+	if m.disk.noMarker {
 		return errors.ErrUnsupported
 	}
-	h.disk.marker.Store(set)
+	m.disk.marker.Store(set)
 	return nil
 }
 

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"errors"
+	"cmp"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/internal/hookext"
@@ -23,28 +23,20 @@ func MarkRestored(store kv.KV) error {
 	return store.Apply(&b, true)
 }
 
-// SetMarker sets or clears one durable bit that needs no free space. It is for the server, which records there that a
-// client was sent messages while nothing could be written. Only engines with a directory support it.
-func (s *Store) SetMarker(set bool) error {
-	result := errors.ErrUnsupported
-	err := s.committer.With(func(store kv.KV) {
-		if m, ok := store.(hookext.MarkerStore); ok {
-			result = m.SetMarker(set)
-		}
-	})
-	if err != nil {
-		return err
-	}
-	return result
+type markerHolder = hookext.MarkerHolder
+
+// marker is the hookext.Marker of a store's current engine. Only engines with a directory have one.
+type marker struct{ store *Store }
+
+func (m marker) Set(set bool) error {
+	var result error
+	err := m.store.committer.With(func(engine kv.KV) { result = hookext.SetMarker(engine, set) })
+	return cmp.Or(err, result)
 }
 
-// HasMarker reports whether the bit of SetMarker is set, or cannot be read.
-func (s *Store) HasMarker() bool {
+func (m marker) IsSet() bool {
 	var isSet bool
-	err := s.committer.With(func(store kv.KV) {
-		m, ok := store.(hookext.MarkerStore)
-		isSet = ok && m.HasMarker()
-	})
+	err := m.store.committer.With(func(engine kv.KV) { isSet = hookext.HasMarker(engine) })
 	return isSet || err != nil
 }
 

@@ -66,6 +66,8 @@ type Store struct {
 	stop chan struct{} // closed by Close
 	once sync.Once
 	wg   sync.WaitGroup
+
+	markerHolder
 }
 
 // New opens an engine with open and returns a Store over it. open is called
@@ -75,6 +77,7 @@ type Store struct {
 func New(open func() (kv.KV, error), o Options) (*Store, error) {
 	o = o.fill()
 	s := &Store{opts: o, log: o.Logger.With("store", o.Name), stop: make(chan struct{})}
+	s.markerHolder = hookext.HoldMarker(marker{s})
 	s.tracker.limit = o.TrackedReferences / 2
 	s.purge.wake = make(chan struct{}, 1)
 	s.sweep.wake = make(chan struct{}, 1)

@@ -1,5 +1,11 @@
 package hookext
 
+import (
+	"errors"
+
+	"github.com/linnetmq/linnet/internal/accessext"
+)
+
 // LimitedStore is a Store that reports when it has reached its size limit.
 type LimitedStore interface{ Full() bool }
 
@@ -32,9 +38,32 @@ type QueueLister interface {
 // A restore deletes it.
 const EpochNotebook = "$epoch"
 
-// MarkerStore is a Store or storage engine with one durable bit that can be set on a full disk. The server sets it if it
-// cannot delete the ID in EpochNotebook.
-type MarkerStore interface {
-	SetMarker(set bool) error
-	HasMarker() bool
+// Marker is one durable bit that can be set on a full disk. The server sets it if it cannot delete the ID in EpochNotebook.
+type Marker interface {
+	Set(set bool) error
+	// IsSet also returns true if the bit cannot be read.
+	IsSet() bool
+}
+
+// MarkerHolder gives a Marker to the type that embeds it. Under an unexported alias, it adds nothing to the public API.
+type MarkerHolder = accessext.Holder[Marker]
+
+// MarkerStore is a Store or storage engine that embeds a MarkerHolder.
+type MarkerStore = accessext.Holding[Marker]
+
+// HoldMarker returns the MarkerHolder for m.
+func HoldMarker(m Marker) MarkerHolder { return accessext.Hold(m) }
+
+// SetMarker sets or clears the Marker of a Store or storage engine. Without one, it returns errors.ErrUnsupported.
+func SetMarker(store any, set bool) error {
+	if s, ok := store.(MarkerStore); ok {
+		return accessext.Of(s).Set(set)
+	}
+	return errors.ErrUnsupported
+}
+
+// HasMarker reports whether a Store or storage engine has a Marker that is set.
+func HasMarker(store any) bool {
+	s, ok := store.(MarkerStore)
+	return ok && accessext.Of(s).IsSet()
 }

@@ -11,10 +11,14 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// SetMarker implements storage.Store.SetMarker on Options.FS.
-func (s *Store) SetMarker(set bool) error {
-	disk := s.opts.FS
-	name := disk.PathJoin(s.opts.Dir, space.MarkerName)
+type markerHolder = hookext.MarkerHolder
+
+// marker is like space.Marker, but uses Options.FS.
+type marker struct{ opts *Options }
+
+func (m marker) Set(set bool) error {
+	disk := m.opts.FS
+	name := disk.PathJoin(m.opts.Dir, space.MarkerName)
 	if !set {
 		return disk.RemoveAll(name)
 	}
@@ -22,12 +26,11 @@ func (s *Store) SetMarker(set bool) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), wholefile.SyncDirWith(disk.OpenDir, s.opts.Dir))
+	return errors.Join(f.Close(), wholefile.SyncDirWith(disk.OpenDir, m.opts.Dir))
 }
 
-// HasMarker implements storage.Store.HasMarker.
-func (s *Store) HasMarker() bool {
-	_, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, space.MarkerName))
+func (m marker) IsSet() bool {
+	_, err := m.opts.FS.Stat(m.opts.FS.PathJoin(m.opts.Dir, space.MarkerName))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 

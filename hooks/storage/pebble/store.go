@@ -57,6 +57,8 @@ type Store struct {
 	dead      deadRanges
 	reclaimer chan struct{} // closed when reclaiming has ended
 	stop      func()        // stops the reclaiming
+
+	markerHolder
 }
 
 // Open opens the store in o.Dir, or creates a new one. The error may match
@@ -118,6 +120,7 @@ func openOnce(o Options, lock *pebble.Lock) (*Store, error) {
 		dead: deadRanges{wake: make(chan struct{}, 1), byRun: make(map[string]keySpan)},
 	}
 	s.space = space.NewGuard(s.disk())
+	s.markerHolder = hookext.HoldMarker(marker{&s.opts})
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	go s.write() //arch:ok ends at Close, or is held by the fence: then Close does not wait

@@ -9,23 +9,26 @@ import (
 	"github.com/linnetmq/linnet/internal/wholefile"
 )
 
-// MarkerName is the file that holds the bit of hookext.MarkerStore. It is empty, so it needs no data block.
+// MarkerName is the file that holds the bit of hookext.Marker. It is empty, so it needs no data block.
 const MarkerName = "unrecorded"
 
-// SetMarker creates or removes the marker in a store's directory.
-func SetMarker(dir string, set bool) error {
-	name := filepath.Join(dir, MarkerName)
+// Marker is the hookext.Marker in a store's directory.
+type Marker struct{ Dir string }
+
+// Set creates or removes the file.
+func (m Marker) Set(set bool) error {
+	name := filepath.Join(m.Dir, MarkerName)
 	if !set {
 		return os.RemoveAll(name) // it is harmless if a power failure undoes this
 	}
 	if err := os.WriteFile(name, nil, 0o600); err != nil {
 		return err
 	}
-	return wholefile.SyncDir(dir)
+	return wholefile.SyncDir(m.Dir)
 }
 
-// HasMarker reports whether a store's directory may have the marker.
-func HasMarker(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, MarkerName))
+// IsSet reports whether the file may exist.
+func (m Marker) IsSet() bool {
+	_, err := os.Lstat(filepath.Join(m.Dir, MarkerName))
 	return !errors.Is(err, fs.ErrNotExist)
 }

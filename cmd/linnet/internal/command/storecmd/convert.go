@@ -159,7 +159,7 @@ func (c *conversion) copy(source, target stores.Offline) error {
 			if err == nil && got.Digest != want.Digest {
 				err = fmt.Errorf("store %s differs from the original, which is unchanged; check the disk, and try again", target.Dir)
 			}
-			if m, ok := from.(hookext.MarkerStore); ok && err == nil && m.HasMarker() { // the copy does not have it
+			if err == nil && hookext.HasMarker(from) { // the copy does not have it
 				err = storage.MarkRestored(to)
 			}
 			return err

@@ -75,7 +75,7 @@ func CopyForCluster(cfg *config.Config, replica string, log *slog.Logger) error 
 	if err != nil {
 		return existing.WithRemedy(err)
 	}
-	if store.HasMarker() { // the copy will not have it
+	if hookext.HasMarker(store) { // the copy will not have it
 		err = storage.MarkRestored(store)
 	}
 	part := replica + ".part" // the cluster removes leftovers with this suffix
