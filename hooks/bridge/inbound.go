@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -296,3 +297,5 @@ func IsPassing(err error) bool {
 		return false
 	}
 }
+
+var _ hookext.RedeliveryLink = (*forwarder)(nil)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -134,16 +135,11 @@ func (a *inbound) is(local *packets.Publish) bool {
 	return a.packet != nil && local != nil && a.packet.Topic == local.Topic && bytes.Equal(a.packet.Payload, local.Payload)
 }
 
-// redeliveryLink is a bridge.Link that passes the DUP flag on, so that a purge does not take the message for a new one.
-type redeliveryLink interface {
-	PublishRedelivered(pk *packets.Publish, done func(error))
-}
-
 // publish passes a message to the bridge, with the remainder of its Message Expiry Interval [MQTT-3.3.2-6].
 func (t *Target) publish(a *inbound) {
 	done := func(err error) { t.stored(a, err) }
 	publish := t.link.Publish
-	if link, ok := t.link.(redeliveryLink); ok && a.dup {
+	if link, ok := t.link.(hookext.RedeliveryLink); ok && a.dup {
 		publish = link.PublishRedelivered
 	}
 	if !a.retried.Load() && a.packet.Properties.MessageExpiryInterval == 0 { // saves the allocation of a copy
