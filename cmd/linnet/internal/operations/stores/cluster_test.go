@@ -7,7 +7,9 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/storeepoch"
 )
 
 // The admin secret and the users will be beside the copy.
@@ -33,5 +35,20 @@ func TestCopyForClusterIsForItsOwner(t *testing.T) {
 	}
 	if mode := info.Mode().Perm(); mode != 0o700 && runtime.GOOS != "windows" {
 		t.Errorf("others may look into the cluster's directory: its mode is %v", mode)
+	}
+}
+
+func TestCopyForClusterEndsTheEpochOfAMarkedStore(t *testing.T) {
+	t.Parallel()
+	for _, marked := range []bool{false, true} {
+		cfg, open := &config.Config{DataDir: t.TempDir()}, Engines[config.Pebble].Open
+		storeepoch.Create(t, open, filepath.Join(cfg.DataDir, datadir.StoreDir), marked)
+		replica := filepath.Join(cfg.DataDir, "replica")
+		if err := CopyForCluster(cfg, replica, slog.New(slog.DiscardHandler)); err != nil {
+			t.Fatal(err)
+		}
+		if got := storeepoch.Exists(t, open, replica); got == marked {
+			t.Errorf("marked: %t; the copy has the epoch: %t", marked, got)
+		}
 	}
 }
