@@ -147,6 +147,7 @@ func (s *Server) RecheckAccess() { s.recheckClients(func(*Client) bool { return 
 // recheckClients is RecheckAccess for a change that affects only some clients.
 func (s *Server) recheckClients(affected func(*Client) bool) {
 	s.accessEpoch.Add(1)
+	s.index.Outdate() // routes also cache the denials of offline sessions
 	for _, c := range s.connections() {
 		if c.session.Load() != nil && affected(c) {
 			s.guard(func() { s.recheck(c) })
