@@ -68,6 +68,8 @@ type commandHistory struct {
 	node         *keepingNode // nil if the devices connect directly
 	hasRule      bool
 	lostOutcomes int64 // counted as dropped by a full store
+
+	acl *mistakenACL // nil except in TestCommandHistoriesWithAnACLMistake
 }
 
 type commandDevice struct {
@@ -187,6 +189,9 @@ func (h *commandHistory) kill() {
 func (h *commandHistory) boot() {
 	h.rule, h.receipts = new(outcomeRule), nil
 	hooks := []any{h.rule}
+	if h.acl != nil {
+		hooks = append(hooks, h.acl)
+	}
 	if h.hasRule {
 		hooks = append(hooks, commandRule(h.t))
 	}
@@ -372,6 +377,7 @@ func (h *commandHistory) collect() {
 		for _, pk := range d.line.take() {
 			switch pk := pk.(type) {
 			case *packets.Publish:
+				h.checkAllowed(d, pk)
 				h.commandOf(pk).arrived, d.unacked = true, append(d.unacked, pk)
 			case *packets.Pubrel:
 				h.send(d.line, &packets.Pubcomp{PacketID: pk.PacketID})

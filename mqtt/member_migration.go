@@ -123,6 +123,7 @@ func (l *link) handleTransfer(in *inbound, pub *publication) {
 	case !sess.clientMayGet(x.Topic):
 		in.traffic.matched++
 		pub.countDropped(DropNotAuthorized, sess)
+		sess.server.stats.reports.addWithheld(sess, x.Topic, x.QoS)
 	default:
 		pub.topic, pub.originID, pub.payload, pub.properties, pub.qos, pub.retain = x.Topic, x.Origin, x.Payload, x.Properties, min(2, x.QoS), x.Retain
 		if pub.qos == 2 || pub.qos == 1 && x.MessageID != 0 {

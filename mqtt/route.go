@@ -154,7 +154,7 @@ func (pub *publication) route(rt *route) int {
 	}
 	for _, s := range rt.denied {
 		r.traffic.matched++
-		pub.dropFor(s, DropNotAuthorized)
+		pub.withhold(s)
 	}
 	if pub.toMembers != nil {
 		n += pub.forward(rt)
@@ -441,6 +441,12 @@ func (pub *publication) redispatch(g *shareGroup, d delivery, among candidates) 
 func (pub *publication) countDropped(reason DropReason, owner *session) {
 	pub.tally.countDropped()
 	pub.router.server.stats.undelivered(reason, 1, owner)
+}
+
+// withhold drops the publication for a session whose ACL denies it.
+func (pub *publication) withhold(s *session) {
+	s.server.stats.reports.addWithheld(s, pub.topic, pub.qos)
+	pub.dropFor(s, DropNotAuthorized)
 }
 
 // dropFor drops the publication for one session, and notifies hooks.

@@ -45,11 +45,14 @@ func (s *session) discardArriving(pub *publication, d delivery, reason DropReaso
 }
 
 func (s *session) countDiscarded(d delivery, reason DropReason) {
-	if reason == DropQueueFull && d.qos > 0 { // only a closed connection can tell the client
-		s.refuseResume()
-	}
 	if reason == DropQueueFull {
+		if d.qos > 0 { // only a closed connection can tell the client
+			s.refuseResume()
+		}
 		s.warnFull()
+	}
+	if reason == DropNotAuthorized {
+		s.server.stats.reports.addWithheld(s, d.msg.Topic, d.qos)
 	}
 	s.collector.countDropped(reason)
 	s.server.stats.undelivered(reason, 1, s)

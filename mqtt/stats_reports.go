@@ -15,6 +15,11 @@ type DropReport struct {
 	Lost Losses
 	// Refusals has the first four different topics and filters that were refused.
 	Refusals []Refusal
+	// Withheld counts the QoS 1 and 2 messages, new or queued, that were discarded because the ACL does not allow the
+	// client to receive them. They are not part of Lost.
+	Withheld int64
+	// WithheldTopics has their first four different topics, each cut to 256 bytes.
+	WithheldTopics []string
 }
 
 // Refusal counts a client's rejected PUBLISH packets for one topic, or its subscriptions to one filter.
@@ -89,6 +94,20 @@ func (r *dropReports) addDropped(owner *session, reason DropReason, n int64) {
 	if n > 0 {
 		r.update(owner, func(report *DropReport) { report.Lost.n[reason] += n })
 	}
+}
+
+// addWithheld reports a denied delivery. It skips QoS 0, so that a deny rule on busy telemetry takes no lock.
+func (r *dropReports) addWithheld(owner *session, topic string, qos byte) {
+	if qos == 0 {
+		return
+	}
+	topic = topic[:min(len(topic), refusalTextBytes)]
+	r.update(owner, func(report *DropReport) {
+		report.Withheld++
+		if len(report.WithheldTopics) < refusalsPerReport && !slices.Contains(report.WithheldTopics, topic) {
+			report.WithheldTopics = append(report.WithheldTopics, strings.Clone(topic))
+		}
+	})
 }
 
 func (r *dropReports) addRefusal(owner *session, refused action, topic string, err error) {

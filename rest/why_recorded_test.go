@@ -47,8 +47,17 @@ func TestWithheldIsNotLost(t *testing.T) {
 	if c := want[clientPage](a, 200, "GET", "/api/v1/clients?sort=lost", "").Clients[1]; c.ClientID != "c" || c.Dropped != 1 || c.Withheld != 1 {
 		t.Errorf("second client: %+v", c)
 	}
-	if drops := want[dropList](a, 200, "GET", "/api/v1/drops", ""); drops.Total+len(drops.Reasons) > 0 {
-		t.Errorf("drops: %+v", drops)
+	for _, search := range []string{"", "withheld", "secret/1"} {
+		drops := want[dropList](a, 200, "GET", "/api/v1/drops?search="+search, "")
+		if len(drops.Reasons) > 0 || drops.Total != 1 || drops.Withheld.Count != 1 {
+			t.Fatalf("drops with %q: %+v", search, drops)
+		}
+		if c := drops.Clients[0]; len(c.Lost)+len(c.Refused) > 0 || fmt.Sprint(c.ClientID, c.WithheldTopics, c.Withheld.Count) != "c[secret/1] 1" {
+			t.Errorf("the client's drops: %+v", c)
+		}
+	}
+	if drops := want[dropList](a, 200, "GET", "/api/v1/drops?search=other", ""); drops.Total > 0 {
+		t.Errorf("drops of another topic: %+v", drops)
 	}
 	for topic, last := range map[string]string{"secret/1": "does not allow the client to receive", "other": "would refuse a subscription"} {
 		all := want[apitypes.Why](a, 200, "GET", "/api/v1/why?client_id=c&topic="+topic, "").Findings

@@ -9,12 +9,21 @@ import { Table } from './table.js';
 /** @param {API.RefusedRequest} [r] */
 const request = (r) => (r ? `${r.action} to ${visible(r.topic)}` : '–');
 
+/**
+ * The lost messages, followed by the withheld ones, whose reason names their topics.
+ * @param {Partial<API.ClientDrops>} [drops]
+ */
+function discarded({ lost = [], withheld, withheld_topics: topics } = {}) {
+  const reason = `withheld by the ACL${topics ? ` (${visible(topics.join(', '))})` : ''}`;
+  return withheld ? [...lost, { ...withheld, reason }] : lost;
+}
+
 /** @type {import('./past.js').Kind<API.ClientDrops>} */
 export const droppedMessages = {
   label: 'Dropped messages', hint: 'Client or refused topic', empty: 'No client has lost a message.', key: (c) => c.client_id,
   columns: [
     { title: 'Client', text: (c) => c.client_id, draw: (c) => clientLink(c.client_id) },
-    { title: 'Dropped', kind: 'prose', text: (c) => c.lost.map((l) => `${count(l.count)}: ${dropReason(l.reason)}`).join('; ') || '0' },
+    { title: 'Dropped', kind: 'prose', text: (c) => discarded(c).map((l) => `${count(l.count)}: ${dropReason(l.reason)}`).join('; ') || '0' },
     { title: 'Last refusal', kind: 'wide', text: (c) => request(c.refused[0]) },
     { title: 'Last', kind: 'word', text: (c) => ago(c.last) },
   ],
@@ -30,7 +39,7 @@ export function dropCards(signal, id = '') {
   const lost = new Table(/** @type {import('./table.js').Options<API.DropCount>} */ ({
     label: 'Dropped messages by reason', key: (l) => l.reason,
     columns: [
-      { title: 'Reason', text: (l) => dropReason(l.reason) }, { title: 'Count', kind: 'number', text: (l) => count(l.count) },
+      { title: 'Reason', kind: 'prose', text: (l) => dropReason(l.reason) }, { title: 'Count', kind: 'number', text: (l) => count(l.count) },
       { title: 'First', kind: 'word wide', text: (l) => date(l.first) }, { title: 'Last', text: (l) => date(l.last) },
     ],
   }));
@@ -45,10 +54,10 @@ export function dropCards(signal, id = '') {
   const refusedCard = h('section', { class: 'card', hidden: true }, h('h2', {}, 'Refused publishes and subscriptions'), refused.element);
   every(5000, signal, async () => {
     const found = await get('drops', { client_id: id, limit: 1 }, signal);
-    const shown = id ? found.clients[0] : { lost: found.reasons, refused: [] };
-    lost.update(shown?.lost ?? []);
+    const shown = id ? found.clients[0] : { ...found, lost: found.reasons, refused: [] };
+    lost.update(discarded(shown));
     refused.update(shown?.refused ?? []);
-    lostCard.hidden = !shown?.lost.length;
+    lostCard.hidden = !discarded(shown).length;
     refusedCard.hidden = !shown?.refused?.length;
   });
   return [lostCard, refusedCard];

@@ -7,7 +7,7 @@ import (
 
 // DropCount counts the messages that were lost for one reason.
 type DropCount struct {
-	Reason string    `json:"reason" example:"queue_full" doc:"As in lost in /stats."`
+	Reason string    `json:"reason" example:"queue_full" doc:"As in lost in /stats, or withheld in a field of that name."`
 	Count  int64     `json:"count"`
 	First  time.Time `json:"first"`
 	Last   time.Time `json:"last"`
@@ -28,6 +28,9 @@ type ClientDrops struct {
 	Last     time.Time        `json:"last"`
 	Lost     []DropCount      `json:"lost" nullable:"false" doc:"Largest count first."`
 	Refused  []RefusedRequest `json:"refused" nullable:"false" doc:"The last four topics and the last four filters, most recent first."`
+
+	Withheld       *DropCount `json:"withheld,omitempty" doc:"The QoS 1 and 2 messages that were discarded because the ACL did not allow the client to receive them. They are not part of lost."`
+	WithheldTopics []string   `json:"withheld_topics,omitempty" nullable:"false" doc:"Up to four recent topics of those messages, newest first, each cut to 256 bytes."`
 }
 
 // ByReason returns the counts of Lost.

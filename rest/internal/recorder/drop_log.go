@@ -17,13 +17,14 @@ import (
 
 const (
 	maximumDropClients = 5000
-	maximumRefusals    = 4 // per client, separately for publishes and subscriptions
+	maximumRefusals    = 4 // per client, separately for publishes, subscriptions and withheld topics
 
 	dropPrefix    = "drops/client/"
 	dropTotalsKey = "drops/totals"
+	withheldKey   = "drops/withheld"
 )
 
-// dropRecord is a client's entry in the log. Its slices are replaced and never modified, so copies can share them.
+// dropRecord is a client's entry in the log. Its slices and counts are replaced and never modified, so copies can share them.
 type dropRecord struct {
 	apitypes.ClientDrops
 	Slot int `json:"slot"` // its key in the notebook; a new client reuses the slot of the one that it evicts
@@ -42,6 +43,7 @@ type dropLog struct {
 	nextSlot int
 	freed    []int // slots to delete from the notebook
 	totals   []apitypes.DropCount
+	withheld *apitypes.DropCount // not part of totals; nil if there are none
 	dirty    bool
 }
 
@@ -61,11 +63,16 @@ func (l *dropLog) collect() {
 	for _, report := range l.take() {
 		lost := report.Lost.ByReason()
 		l.totals, l.dirty = withDrops(l.totals, lost, now), true
+		l.withheld = plusWithheld(l.withheld, report.Withheld, now)
 		if report.ClientID == "" {
 			continue
 		}
 		r := l.touchLocked(format.Truncate(report.ClientID))
 		r.Last, r.Lost, r.dirty = now, withDrops(r.Lost, lost, now), true
+		r.Withheld = plusWithheld(r.Withheld, report.Withheld, now)
+		for _, topic := range report.WithheldTopics {
+			r.WithheldTopics = withTopic(r.WithheldTopics, strings.ToValidUTF8(topic, ""))
+		}
 		for _, refusal := range report.Refusals {
 			r.Refused = withRefusal(r.Refused, refusal, now)
 		}
@@ -106,6 +113,27 @@ func withDrops(old []apitypes.DropCount, lost map[string]int64, now time.Time) [
 	return all
 }
 
+func plusWithheld(old *apitypes.DropCount, n int64, now time.Time) *apitypes.DropCount {
+	if n == 0 {
+		return old
+	}
+	sum := &apitypes.DropCount{Reason: "withheld", Count: n, First: now, Last: now}
+	if old != nil {
+		sum.Count, sum.First = old.Count+n, old.First
+	}
+	return sum
+}
+
+func withTopic(old []string, topic string) []string {
+	all := []string{topic}
+	for _, o := range old {
+		if o != topic && len(all) < maximumRefusals {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
 func withRefusal(old []apitypes.RefusedRequest, r mqtt.Refusal, now time.Time) []apitypes.RefusedRequest {
 	action := "publish"
 	if r.Subscribe {
@@ -134,6 +162,12 @@ func (l *dropLog) client(clientID string) apitypes.ClientDrops {
 	return apitypes.ClientDrops{}
 }
 
+func (l *dropLog) totalWithheld() *apitypes.DropCount {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.withheld
+}
+
 func (l *dropLog) find(match func(*apitypes.ClientDrops) bool) (totals []apitypes.DropCount, clients []apitypes.ClientDrops) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -160,14 +194,16 @@ func (l *dropLog) forget(match func(clientID string) bool) {
 
 func (l *dropLog) load(book *mqtt.Notebook) error {
 	var stored []*dropRecord
+	var withheld *apitypes.DropCount
 	totals := []apitypes.DropCount{}
 	err := errors.Join(
 		readNotes(book, dropPrefix, func(r *dropRecord) { stored = append(stored, r) }),
+		readNotes(book, withheldKey, func(c *apitypes.DropCount) { withheld = c }),
 		readNotes(book, dropTotalsKey, func(t *[]apitypes.DropCount) { totals = append(totals, *t...) }))
 	slices.SortFunc(stored, func(a, b *dropRecord) int { return b.Last.Compare(a.Last) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.records, l.totals = make(map[string]*dropRecord, len(stored)), totals
+	l.records, l.totals, l.withheld = make(map[string]*dropRecord, len(stored)), totals, withheld
 	for _, r := range stored {
 		l.nextSlot = max(l.nextSlot, r.Slot+1)
 		if l.records[r.ClientID] == nil { // a crash during a save can leave a client in two slots
@@ -185,6 +221,9 @@ func (l *dropLog) unsaved() []mqtt.Note {
 	}
 	l.dirty = false
 	notes := []mqtt.Note{jsonNote(dropTotalsKey, l.totals)}
+	if l.withheld != nil {
+		notes = append(notes, jsonNote(withheldKey, l.withheld))
+	}
 	for _, slot := range l.freed {
 		notes = append(notes, mqtt.Note{Key: dropPrefix + strconv.Itoa(slot)})
 	}

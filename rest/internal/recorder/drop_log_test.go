@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 
@@ -38,5 +39,27 @@ func TestDropLogLimits(t *testing.T) {
 	}
 	if l.client("b0").ClientID == "" || len(l.unsaved()) > 0 {
 		t.Error("a recent client was evicted, or records are saved twice")
+	}
+}
+
+func TestWithheldMessagesSurviveARestart(t *testing.T) {
+	t.Parallel()
+	book := mqtttest.NewServer(t).Notebook("test")
+	var l *dropLog
+	for _, topics := range [][]string{{"a", "b", "c"}, {"d", "b", "e"}} {
+		l = newDropLog(func() []mqtt.DropReport {
+			return []mqtt.DropReport{{ClientID: "valve", Withheld: 5, WithheldTopics: topics}, {Withheld: 1}}
+		})
+		if err := l.load(book); err != nil {
+			t.Fatal(err)
+		}
+		l.collect()
+		if err := book.Write(t.Context(), l.unsaved()...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, total := l.client("valve"), l.totalWithheld()
+	if c.Withheld.Count != 10 || total.Count != 12 || !slices.Equal(c.WithheldTopics, []string{"e", "b", "d", "c"}) {
+		t.Errorf("%+v on %q, of %+v", c.Withheld, c.WithheldTopics, total)
 	}
 }

@@ -209,6 +209,9 @@ func (r *Recorder) Drops(match func(*apitypes.ClientDrops) bool) (totals []apity
 	return r.drops.find(match)
 }
 
+// Withheld returns the total of the QoS 1 and 2 messages that the ACL has withheld, or nil. Drops brings it up to date.
+func (r *Recorder) Withheld() *apitypes.DropCount { return r.drops.totalWithheld() }
+
 // DropsOf returns the lost messages and refusals of one client.
 func (r *Recorder) DropsOf(clientID string) apitypes.ClientDrops {
 	r.persister.awaitLoaded()
