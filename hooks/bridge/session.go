@@ -131,10 +131,10 @@ func (s *session) queue(f func([]byte) []byte) (waiting int) {
 	return len(s.out)
 }
 
-// acknowledge sends the PUBACK for a message, with an error code if the message was rejected.
+// acknowledge sends the PUBACK for a message, with the target's Reason Code if the message was rejected.
 func (s *session) acknowledge(u *inflight, err error) {
-	code := packets.CodeSuccess
-	if err != nil {
+	code := packets.CodeOf(err)
+	if err != nil && !code.Failed() { // such as that of a normal DISCONNECT
 		code = packets.ErrUnspecified
 	}
 	s.oldest.end(u.seq)
