@@ -7,6 +7,8 @@ import (
 
 // RetainedQueue is a bridge.OfflineState that lets its target synchronize retained messages.
 type RetainedQueue interface {
+	InboundQueue
+
 	// ObserveRetained may be called only from OfflineFilter. Connections then no longer begin with all retained
 	// messages. Unless f is nil, it is called for each retained message that is about to be queued, and must not block.
 	ObserveRetained(f func(topic string, payload []byte, at time.Time))

@@ -243,6 +243,8 @@ type site struct {
 	queue   mqtt.CollectorOptions
 	hops    int
 	bridge  *bridge.Bridge
+
+	newStore bool // see newStoreTarget
 }
 
 // newSite starts a site whose network is down.
@@ -268,7 +270,11 @@ func newSite(t *testing.T, route func(string) (net.Conn, error), o broker.Option
 func (s *site) bridgeOptions() bridge.Options {
 	target, err := broker.New(s.options)
 	must(s.t, err)
-	return bridge.Options{Name: "b", Filters: target.Filters(), Target: target, Queue: s.queue, Hops: s.hops, Window: s.options.Inflight}
+	o := bridge.Options{Name: "b", Filters: target.Filters(), Target: target, Queue: s.queue, Hops: s.hops, Window: s.options.Inflight}
+	if s.newStore {
+		o.Target = newStoreTarget{target}
+	}
+	return o
 }
 
 func (s *site) boot() {

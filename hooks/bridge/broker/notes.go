@@ -63,6 +63,8 @@ type syncState struct {
 
 	RecordedSince int64 `json:"recorded_since,omitempty"` // when the records of crossed.go begin, in Unix milliseconds; 0 without them
 
+	SubscriberWait int32 `json:"subscriber_wait,omitempty"` // the seconds that are left; see replacement.go
+
 	downloaded string // the value of Inbound at the last refresh of this session, if that is known; not stored
 }
 
@@ -110,9 +112,10 @@ func (t *Target) loadNotes() error {
 	if repairs || t.notes.get().RecordedSince == 0 {
 		t.notes.forgetCrossed()
 	}
+	wait := t.initialWait()
 	state := t.notes.update(func(s *syncState) {
 		if s.Seed == "" { // a new bridge, or one of a release that did not record what it had discarded
-			*s = syncState{Seed: rand.Text(), Inbound: inbound.String(), Overflowed: overflowed}
+			*s = syncState{Seed: rand.Text(), Inbound: inbound.String(), Overflowed: overflowed, SubscriberWait: wait}
 			s.Restore = (err == nil && t.hasSentNothing()) || (err != nil && repairs)
 		}
 		if !s.Refresh {
@@ -140,6 +143,7 @@ func (t *Target) loadNotes() error {
 		r.Counts = maps.Clone(r.Counts)
 		t.replays = append(t.replays, &r)
 	}
+	t.replacement.secondsLeft.Store(state.SubscriberWait)
 	t.recallHandshake(&state)
 	sum := sha256.Sum256([]byte(state.Seed + t.o.ClientID)) // a cloned broker needs another client ID, and so gets another mark
 	t.setMark(base32.StdEncoding.EncodeToString(sum[:]))

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,9 @@ type inbound struct {
 	dup        bool  // the remote broker has sent it before
 	conn       *conn // the connection it last arrived on
 	stored     bool  // QoS 2 only: it must not be published twice [MQTT-4.3.3-10]
+
+	noSubscriber bool         // see replacement.go
+	code         packets.Code // QoS 2 only: that of its PUBREC
 
 	retried atomic.Bool // the local broker has rejected it temporarily
 }
@@ -82,15 +86,16 @@ func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *pac
 func (c *conn) losesRetain() bool { return c.version < packets.V5 && !c.asBridge }
 
 // track records a QoS 1 or 2 message, and returns it if it should be published now. It returns nil for a
-// duplicate, for a message that joins a backlog or is discarded, and while the Target is closing, since the
+// duplicate, for a message that is held, joins a backlog or is discarded, and while the Target is closing, since the
 // next Target will then receive it.
 func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
+	noSubscriber := local != nil && t.lacksSubscriber(local)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.noteQueued(pk)
 	if a := c.session.inbound[pk.PacketID]; a != nil && (pk.QoS == 2 || pk.Dup && a.is(local)) {
 		if a.conn = c; a.stored {
-			c.acknowledge(packets.TypePubrec, a.id, packets.CodeSuccess)
+			t.ackInbound(a, a.code)
 		}
 		return nil
 	}
@@ -105,13 +110,21 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 		return nil
 	}
 	t.arrived++
-	a := &inbound{packet: local, id: pk.PacketID, qos: pk.QoS, dup: pk.Dup, seq: t.arrived, receivedAt: time.Now(), conn: c}
+	a := &inbound{packet: local, id: pk.PacketID, qos: pk.QoS, dup: pk.Dup, seq: t.arrived, receivedAt: time.Now(), conn: c, noSubscriber: noSubscriber}
 	c.session.inbound[a.id] = a
 	if local == nil {
 		t.ackInbound(a, packets.CodeSuccess)
 		return nil
 	}
-	if b := t.backlogs[local.Topic]; b != nil {
+	if t.replacement.holdForSubscriber(a) {
+		return nil
+	}
+	return t.admit(a)
+}
+
+// admit returns a message for publishing, or nil if it joins a backlog. The caller holds t.mu.
+func (t *Target) admit(a *inbound) *inbound {
+	if b := t.backlogs[a.packet.Topic]; b != nil {
 		b.waiting = append(b.waiting, a)
 		return nil
 	}
@@ -137,6 +150,10 @@ func (a *inbound) is(local *packets.Publish) bool {
 
 // publish passes a message to the bridge, with the remainder of its Message Expiry Interval [MQTT-3.3.2-6].
 func (t *Target) publish(a *inbound) {
+	if a.expiredInFlight() && !a.packet.Retain { // a retained one still replaces the local value
+		t.stored(a, bridge.ErrExpired)
+		return
+	}
 	done := func(err error) { t.stored(a, err) }
 	publish := t.link.Publish
 	if link, ok := t.link.(hookext.RedeliveryLink); ok && a.dup {
@@ -151,7 +168,7 @@ func (t *Target) publish(a *inbound) {
 	if expiry := &pk.Properties.MessageExpiryInterval; *expiry > 0 {
 		waited := time.Since(a.receivedAt) / time.Second
 		if waited >= time.Duration(*expiry) {
-			t.stored(a, nil) // it has expired
+			t.stored(a, bridge.ErrExpired)
 			return
 		}
 		*expiry -= uint32(waited)
@@ -159,8 +176,32 @@ func (t *Target) publish(a *inbound) {
 	publish(&pk, done)
 }
 
+// expiredInFlight reports whether the remote broker has resent a message with no time left, as it must [MQTT-4.4.0-1].
+func (a *inbound) expiredInFlight() bool {
+	p := &a.packet.Properties
+	return a.dup && p.Has(packets.PropMessageExpiryInterval) && p.MessageExpiryInterval == 0
+}
+
+// recordOutcome counts a message that has reached nobody, and returns the Reason Code for the result of publishing it.
+// MQTT has no code for an expired message, and No Matching Subscribers counts as a success.
+func (t *Target) recordOutcome(a *inbound, err error) packets.Code {
+	switch {
+	case err == nil && a.expiredInFlight():
+		err = bridge.ErrExpired
+	case err == nil && a.noSubscriber:
+		err = errNoSubscriber
+	case !errors.Is(err, bridge.ErrExpired):
+		return packets.CodeOf(err)
+	}
+	if t.queue != nil {
+		t.queue.CountUndelivered(a.packet.Topic, err)
+	}
+	return packets.ErrImplementationSpecific
+}
+
 // stored handles the result of publishing a message locally.
 func (t *Target) stored(a *inbound, err error) {
+	code := t.recordOutcome(a, err)
 	t.mu.Lock()
 	if t.storing--; t.closed {
 		t.changed.Broadcast()
@@ -172,7 +213,7 @@ func (t *Target) stored(a *inbound, err error) {
 		t.link.Down(fmt.Errorf("cannot currently store a message from the remote broker: %w", err))
 		return
 	}
-	t.ackInbound(a, packets.CodeOf(err))
+	t.ackInbound(a, code)
 	b := t.backlogs[a.packet.Topic]
 	isRetry := b != nil && b.tried == a
 	t.mu.Unlock()
@@ -200,7 +241,7 @@ func (t *Target) ackInbound(a *inbound, code packets.Code) {
 		}
 		return
 	}
-	a.stored = true
+	a.stored, a.code = true, code
 	if !isConnected {
 		return
 	}

@@ -1,6 +1,10 @@
 package migration
 
-import "time"
+import (
+	"time"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+)
 
 // bridgesNotebook has a record once release 0.5 has paused a bridge, or discarded one of its messages.
 const bridgesNotebook = "bridges"
@@ -14,4 +18,17 @@ func (m *migration) backlogUntil() time.Time {
 		return false
 	})
 	return until
+}
+
+// createdAt returns the current time if a store without a record is new. That of an earlier release has the sessions of its bridges.
+func (m *migration) createdAt() time.Time {
+	store, ok := m.server.Options().Store.(*storage.Store)
+	if !ok {
+		return time.Time{}
+	}
+	empty, err := store.Empty()
+	if err != nil || !empty {
+		return time.Time{}
+	}
+	return time.Now().UTC()
 }

@@ -35,3 +35,25 @@ func TestBacklogEndsAtTheFirstStart(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnEmptyStoreIsNew(t *testing.T) {
+	t.Parallel()
+	for _, used := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			server, want := mqtttest.NewServerWith(t, bridgetest.NewDisk().Options(t)).Server, time.Now()
+			if used {
+				want = time.Time{}
+				if _, err := server.AddCollector(mqtt.CollectorPrefix+"bridge:inbound", mqtt.CollectorOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				<-time.After(time.Minute)
+			}
+			for range 2 {
+				if got := Run(server, slog.New(slog.DiscardHandler)).CreatedAt; !got.Equal(want) {
+					t.Errorf("used %t: created at %v, want %v", used, got, want)
+				}
+				<-time.After(time.Minute)
+			}
+		})
+	}
+}

@@ -29,6 +29,8 @@ type Record struct {
 	UsersVersion uint64 `json:"users_version,omitempty"`
 	// BacklogUntil is the time up to which release 0.4 may have queued messages for bridges. It never changes.
 	BacklogUntil time.Time `json:"backlog_until,omitzero"`
+	// CreatedAt is the time of the first start, if the store had no sessions or retained messages then. It never changes.
+	CreatedAt time.Time `json:"created_at,omitzero"`
 
 	// MissesDeletions reports that deleted tenants may lack a record, because Run has failed.
 	MissesDeletions bool `json:"-"`
@@ -71,7 +73,7 @@ func (m *migration) run(ctx context.Context) error {
 		return err
 	}
 	if m.Record = m.stored; m.Origin == "" {
-		m.Origin, m.BacklogUntil = found.origin(), m.backlogUntil()
+		m.Origin, m.BacklogUntil, m.CreatedAt = found.origin(), m.backlogUntil(), m.createdAt()
 	}
 	m.Release = datadir.CurrentRelease()
 	m.MissesDeletions = m.Origin != datadir.Release05 && len(found.deleted) > 0

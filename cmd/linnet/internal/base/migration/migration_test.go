@@ -208,7 +208,7 @@ func TestNewStoreIsNeverTakenForAnOldOne(t *testing.T) {
 		s := newSite(t, tenants)
 		s.run()
 		s.logDeletion("a", 204)
-		if r := s.run(); r != (Record{Release: datadir.CurrentRelease(), Origin: datadir.UnknownRelease, BacklogUntil: r.BacklogUntil}) {
+		if r := s.run(); r != (Record{Release: datadir.CurrentRelease(), Origin: datadir.UnknownRelease, BacklogUntil: r.BacklogUntil, CreatedAt: r.CreatedAt}) {
 			t.Errorf("got %+v", r)
 		}
 		if got := s.get(deletedNotebook, gapsKey); (got == "null") != tenants {

@@ -1,0 +1,40 @@
+package bridge
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/linnetmq/linnet/mqtt"
+)
+
+// HasSubscriber implements hookext.InboundQueue.
+func (q *queueControl) HasSubscriber(topic string, specific bool) bool {
+	receives := func(s mqtt.SubscriptionInfo) bool {
+		isMonitor := specific && s.Filter == "#"
+		return !s.Denied && !isMonitor && s.ClientID != q.bridge.collector.ClientID()
+	}
+	for query := (mqtt.SubscriptionQuery{Topic: topic}); ; {
+		page, err := q.bridge.server.Subscriptions(query)
+		if err != nil || slices.ContainsFunc(page.Subscriptions, receives) { // publishing reports an invalid topic
+			return true
+		}
+		if page.Next == "" {
+			return false
+		}
+		query.After = page.Next
+	}
+}
+
+// CountUndelivered implements hookext.InboundQueue.
+func (q *queueControl) CountUndelivered(topic string, why error) {
+	f := &q.bridge.stats
+	if errors.Is(why, ErrExpired) {
+		f.expired.Add(1)
+		return
+	}
+	f.inboundRejected.Add(1)
+	refused, isNews := f.target.Refuse(why)
+	if isNews {
+		q.bridge.log.Warn("incoming bridge message was not delivered", "topic", topic, "refused", refused, "err", why)
+	}
+}
