@@ -72,18 +72,18 @@ func absolute(path string) string {
 	return cmp.Or(abs, path)
 }
 
-// under returns the name of path relative to dir, with slashes, if it is there.
-func under(dir, path string) (string, bool) {
-	rel, err := filepath.Rel(dir, absolute(path))
+// Under returns the name of path relative to dir, with slashes, if it is there.
+func Under(dir, path string) (string, bool) {
+	rel, err := filepath.Rel(absolute(dir), absolute(path))
 	return filepath.ToSlash(rel), err == nil && filepath.IsLocal(rel)
 }
 
 // entryOf returns the area that a file belongs to, and its name there.
 func (c *collection) entryOf(path string) (area, name string) {
-	if name, ok := under(c.dataDir, path); ok {
+	if name, ok := Under(c.dataDir, path); ok {
 		return dataArea, name
 	}
-	if name, ok := under(c.configDir, path); ok {
+	if name, ok := Under(c.configDir, path); ok {
 		return configArea, name
 	}
 	return externalEntry(path)

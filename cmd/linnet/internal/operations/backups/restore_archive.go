@@ -93,7 +93,7 @@ func (a *archiveRestoration) stageEntry(entry string) error {
 
 func (a *archiveRestoration) openConfigDir() (err error) {
 	dir := cmp.Or(a.ConfigDir, filepath.Join(a.DataDir, datadir.ConfigDir))
-	if name, ok := under(a.data.dir, dir); ok {
+	if name, ok := Under(a.data.dir, dir); ok {
 		a.config, a.configSubdir = a.data, name
 	} else if wholefile.Target(absolute(dir)) == wholefile.Target(a.data.dir) {
 		a.config = a.data
@@ -163,7 +163,7 @@ func (a *archiveRestoration) separateRememberKey(cfg *config.Config) {
 	delete(a.files, entry)
 	delete(a.Paths, rememberKeySetting)
 	original := pathsOf(cfg)[rememberKeySetting]
-	_, isInData := under(a.data.dir, original)
+	_, isInData := Under(a.data.dir, original)
 	if info, err := os.Stat(original); err == nil && info.Mode().IsRegular() && filepath.IsAbs(original) && !isInData {
 		return
 	}

@@ -2,12 +2,12 @@ package upgradecheck
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/datadir"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/backups"
 )
 
 // apiKeyFile finds the sign that programs read the management API.
@@ -21,11 +21,9 @@ func rememberKeyInData(_ context.Context, in *Installation) (affected []string, 
 		if key != "access.remember_key_file" {
 			return path, nil
 		}
-		dir, dirErr := filepath.Abs(in.Config.DataDir)
-		file, fileErr := filepath.Abs(path)
-		relative, _ := filepath.Rel(dir, file) // empty for another volume
-		affected = when(filepath.IsLocal(relative), path)
-		return path, errors.Join(dirErr, fileErr)
+		_, isInData := backups.Under(in.Config.DataDir, path)
+		affected = when(isInData, path)
+		return path, nil
 	})
 	return affected, err
 }
