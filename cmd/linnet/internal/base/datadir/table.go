@@ -20,6 +20,7 @@ const (
 	PartialImportFile = "mosquitto.part" // the store may hold a partial import
 	BackupDir         = "backups"        // of a running broker
 	BackupIDFile      = "backup-id"      // identifies this broker's scheduled backups
+	BackupDiskFile    = "backup-disk"    // names the backup directory that was on a separate disk
 
 	SecretFile       = "admin-secret" // the administrator's secret
 	KeysFile         = "api-keys.json"
@@ -112,6 +113,7 @@ var table = []Entry{
 	{Name: CommittedDir},
 	{Name: config.LocationFile, Flags: Preserved},
 	{Name: BackupIDFile, Flags: Preserved},
+	{Name: BackupDiskFile, Flags: Preserved},
 	{Name: BackupDir, Flags: Preserved},
 	{Name: config.BridgeFilesDir, Flags: Preserved},
 	{Name: AuditFile, Flags: Preserved},

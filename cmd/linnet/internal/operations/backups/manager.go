@@ -1,5 +1,5 @@
 // Package backups manages the backup directory of a running broker: the schedule, retention, the list for the
-// management API, and the alarm. Package stores makes the copies. The directory is the only state, so operators
+// management API, and the alarm. Package stores makes the copies. The directory is their only list, so operators
 // may move and delete backups at any time. The package also writes archives of the whole broker, and restores both kinds.
 package backups
 
@@ -44,6 +44,7 @@ type Manager struct {
 	store        mqtt.Store
 	copy         stores.BackupFunc // nil without a store
 	disk         vfs.FS
+	deviceOf     func(path string) (int64, error)
 	clusterFiles func() (map[string][]byte, error) // nil without a cluster
 
 	reloaded chan struct{} // capacity 1
@@ -57,6 +58,8 @@ type Manager struct {
 	since    time.Time // when the schedule or the alarm was enabled; zero while both are off
 	failure  error     // of the last scheduled backup
 	failures int
+
+	misplaced bool // the directory has backups, but its disk is missing
 }
 
 // New returns the manager for a store, which may be nil.
@@ -64,7 +67,7 @@ func New(current func() *config.Config, store mqtt.Store, log *slog.Logger) *Man
 	cfg := current()
 	return &Manager{
 		config: current, dir: Dir(cfg), dataDir: cfg.DataDir, log: log, store: store, copy: stores.Backups(cfg.Store.Engine, store, Dir(cfg)), disk: vfs.Default,
-		reloaded: make(chan struct{}, 1),
+		deviceOf: deviceOf, reloaded: make(chan struct{}, 1),
 	}
 }
 
@@ -242,7 +245,7 @@ func (m *Manager) remove(b *rest.BackupInfo) error {
 	return errors.Join(os.Rename(b.Directory, filepath.Join(trash, "backup")), os.RemoveAll(trash))
 }
 
-// rescan updates the time of the last good backup, and returns this broker's scheduled backups, newest first.
+// rescan updates the time of the last good backup and the state of the disk, and returns this broker's scheduled backups, newest first.
 func (m *Manager) rescan() (own []rest.BackupInfo) {
 	all, _ := m.scan() // an unreadable directory counts as empty, which raises the alarm
 	id := m.readID()
@@ -258,8 +261,10 @@ func (m *Manager) rescan() (own []rest.BackupInfo) {
 			lastGood = b.Created
 		}
 	}
+	isDiskMissing := m.trackDisk()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastGood = lastGood
+	m.misplaced = isDiskMissing && len(all) > 0 // a disk may be mounted only for each backup
 	return own
 }

@@ -37,7 +37,7 @@ func (m *Manager) setStarted(t time.Time) {
 	m.started = t
 }
 
-// Alarms reports a failed, slow or overdue backup. It does not access the disk.
+// Alarms reports a failed, slow, misplaced or overdue backup. It does not access the disk.
 func (m *Manager) Alarms() []rest.Alarm {
 	c := m.config().Backups
 	m.mu.Lock()
@@ -52,6 +52,8 @@ func (m *Manager) Alarms() []rest.Alarm {
 		return []rest.Alarm{{Name: "backup", Text: "the scheduled backup failed, and " + last, Help: m.failure.Error()}}
 	case m.scans.IsSlow(), !m.started.IsZero() && time.Since(m.started) > slowBackup:
 		return []rest.Alarm{{Name: "backup", Text: "the backup directory is slow or not responding, and " + last, Help: "check the disk or file server of backups.directory"}}
+	case m.misplaced:
+		return []rest.Alarm{m.misplacedAlarm()}
 	case limit > 0 && !m.since.IsZero() && !catchingUp && time.Since(m.lastGood) > limit:
 		return []rest.Alarm{{Name: "backup", Text: last, Help: "run linnet backup, and check backups.interval and backups.maximum_age"}}
 	}

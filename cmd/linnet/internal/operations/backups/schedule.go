@@ -78,7 +78,8 @@ func (m *Manager) run(ctx context.Context) {
 	scanned, eachSecond := time.Now(), time.Tick(time.Second)
 	for ctx.Err() == nil {
 		c := m.config().Backups
-		if m.trackSettings(&c) && time.Since(scanned) >= rescanInterval {
+		isMonitored := m.trackSettings(&c) || m.hasMisplacedBackups()
+		if isMonitored && time.Since(scanned) >= rescanInterval {
 			m.rescan()
 			scanned = time.Now()
 		}
