@@ -119,6 +119,9 @@ func (f *Fleet) OnSessionEstablished(c *mqtt.Client, _ *packets.Connect) {
 		return
 	}
 	login, handshake := f.loginKeys(c), handshakeKey(c.Listener(), c.RemoteIP())
+	if !f.known.has(login[0]) && !f.known.has(login[1]) {
+		f.connections.firstLogins.Add(1)
+	}
 	for _, k := range [...]key{login[0], login[1], handshake} {
 		f.known.add(k)
 	}
@@ -174,12 +177,23 @@ func (f *Fleet) OnDisconnect(c *mqtt.Client, err error, _ bool) {
 	if slices.Contains(violationCodes, code) {
 		f.violations.fail(login[0], c.ID(), code.Error())
 	}
+	if activeTime(c, code) >= time.Minute {
+		f.connections.lostActive.Add(1)
+	}
 	if time.Since(c.ConnectedAt()) >= time.Minute {
 		f.connections.lost.Add(1)
 		for _, k := range [...]key{login[0], login[1], handshakeKey(c.Listener(), c.RemoteIP())} {
 			f.known.add(k) // other clients may have replaced it meanwhile
 		}
 	}
+}
+
+// activeTime returns how long a connection has lasted, without the silence before a Keep Alive timeout.
+func activeTime(c *mqtt.Client, reason packets.Code) time.Duration {
+	if reason == packets.ErrKeepAliveTimeout {
+		return time.Since(c.ConnectedAt()) - c.KeepAlive()*3/2
+	}
+	return time.Since(c.ConnectedAt())
 }
 
 // isListenerRemoved reports whether a client has lost its listener, as when a reload changes the port. Such a client is
