@@ -24,6 +24,7 @@ var (
 	errNoSTARTTLS = errors.New("the mail server does not offer STARTTLS, which is required except on localhost: " +
 		"set alarms.mail.server to a port with TLS, usually 587 or 465")
 	errNoMechanism = errors.New("the mail server offers no supported authentication mechanism")
+	errMailLogin   = errors.New("log in to the mail server")
 )
 
 // submit sends a mail, and returns what deliver does. A server on localhost is first tried without TLS, and
@@ -155,7 +156,7 @@ func (m *mailer) logIn(session *smtp.Client, host string) error {
 		return fmt.Errorf("%w (it offers %q); if it does not require authentication, remove alarms.mail.username", errNoMechanism, names)
 	}
 	if err := session.Auth(auth); err != nil {
-		return fmt.Errorf("log in to the mail server: %w", err)
+		return fmt.Errorf("%w: %w", errMailLogin, err)
 	}
 	return nil
 }

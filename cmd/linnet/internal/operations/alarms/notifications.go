@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -179,7 +180,7 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 			return
 		}
 		pause := backoff.Next() // back off, because repeated failed logins lock some accounts
-		if isUnreachable(err) {
+		if isNetworkFailure(err) {
 			pause = min(pause, time.Minute)
 		}
 		l.log.Warn("cannot send alarm notification, retrying", "channel", c.Name, "pause", pause, "err", err)
@@ -190,10 +191,19 @@ func (l *List) deliver(ctx context.Context, c Channel, wake <-chan struct{}) {
 	}
 }
 
-// isUnreachable reports whether an attempt failed before it had a connection, so that a retry costs the server nothing.
-func isUnreachable(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial"
+// isNetworkFailure reports whether an attempt could not connect, timed out or was cut off. A login is the exception,
+// because a server may respond to a wrong password by stalling or closing the connection.
+func isNetworkFailure(err error) bool {
+	if errors.Is(err, errMailLogin) {
+		return false
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op != "remote error" // a TLS alert is the server's response
+	}
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return true
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 func (l *List) followUp(ctx context.Context, c Channel) {

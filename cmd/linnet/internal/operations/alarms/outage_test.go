@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strconv"
@@ -42,11 +43,20 @@ func TestWarningsLeaveANotificationForARuleAlarm(t *testing.T) {
 	})
 }
 
-func TestOnlyAServerThatWasReachedGetsLongPauses(t *testing.T) {
+func TestOnlyAServerThatRefusesGetsLongPauses(t *testing.T) {
 	t.Parallel()
 	for failure, want := range map[error]int64{
-		errors.New("wrong password"): 1,
+		errors.New("wrong password"):               1,
+		fmt.Errorf("%w: %w", errMailLogin, io.EOF): 1,
+
 		fmt.Errorf("connect: %w", &net.OpError{Op: "dial", Err: errors.New("network is unreachable")}): 10,
+
+		context.DeadlineExceeded: 10,
+		io.EOF:                   10,
+		io.ErrUnexpectedEOF:      10,
+
+		&net.OpError{Op: "read", Err: errors.New("connection reset by peer")}: 10,
+		&net.OpError{Op: "remote error", Err: errors.New("bad certificate")}:  1,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var attempts atomic.Int64
