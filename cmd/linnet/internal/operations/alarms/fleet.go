@@ -35,6 +35,7 @@ type Fleet struct {
 
 	logins, handshakes, subscriptions, violations streaks
 	connections                                   connectionTrend
+	directory                                     newDirectory
 
 	// Only the goroutine of Start uses these.
 	storedUsual int64
@@ -52,6 +53,10 @@ func NewFleet(s *mqtt.Server, book *mqtt.Notebook, log *slog.Logger) *Fleet {
 
 	previous, _ := loadState(book) // the List logs the error
 	f.connections.resume(f.storedUsual, previous.hasActive(fallAlarm))
+
+	isNew := err == nil && usual == nil // it is saved with the first known client
+	f.directory.started = time.Now()
+	f.directory.isUnused.Store(isNew || previous.hasActive(newDirectoryAlarm))
 	return f
 }
 
@@ -127,6 +132,7 @@ func (f *Fleet) OnSessionEstablished(c *mqtt.Client, _ *packets.Connect) {
 	}
 	f.logins.succeed(login[:]...)
 	f.handshakes.succeed(handshake)
+	f.directory.recordLogin(c)
 }
 
 // OnConnectRefused records the failure of a known client, unless it is banned or its tenant is suspended.
@@ -134,7 +140,10 @@ func (f *Fleet) OnConnectRefused(c *mqtt.Client, err error) {
 	keys := f.loginKeys(c)
 	if errors.Is(err, packets.ErrBanned) || f.isSuspended(c) {
 		f.logins.succeed(keys[:]...)
-	} else if i := slices.IndexFunc(keys[:], f.known.has); i >= 0 && c.ID()+c.Username() != "" {
+		return
+	}
+	f.directory.recordRefusal(c)
+	if i := slices.IndexFunc(keys[:], f.known.has); i >= 0 && c.ID()+c.Username() != "" {
 		f.logins.fail(keys[i], "", "")
 	}
 }
