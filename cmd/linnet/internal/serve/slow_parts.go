@@ -12,7 +12,7 @@ func prepareSlowParts(p *plan) startFunc {
 		cpu, store := new(alarms.CPU), &stores.Speed{Store: p.store}
 		return running{
 			serve:  func() func() { return cpu.Watch(store.Sample) },
-			alarms: []alarms.Source{cpu.Alarms, store.Alarms, bridges.LagAlarms(p.broker.bridges, p.broker.rules)},
+			alarms: []alarms.Source{cpu.Alarms, cpu.PauseAlarms, store.Alarms, bridges.LagAlarms(p.broker.bridges, p.broker.rules)},
 		}, nil
 	}
 }

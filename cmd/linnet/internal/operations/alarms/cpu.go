@@ -2,6 +2,7 @@ package alarms
 
 import (
 	"context"
+	"fmt"
 	"math/bits"
 	"math/rand/v2"
 	"sync"
@@ -16,12 +17,20 @@ import (
 // CPU detects a shortage of CPU time by how late a timer is served. That covers the broker's own load, other programs,
 // a container's limit and a throttled virtual machine.
 type CPU struct {
-	late atomic.Uint32 // a bit for each of the last 32 samples
+	late      atomic.Uint32 // a bit for each of the last 32 samples
+	lastPause atomic.Pointer[hostPause]
+}
+
+// hostPause is a time in which the process did not run at all.
+type hostPause struct {
+	ended  time.Time
+	length time.Duration
 }
 
 const (
 	lateTimer   = 40 * time.Millisecond
 	lateSamples = 16
+	longPause   = 30 * time.Second // clients with a short Keep Alive give up by then
 )
 
 // Watch takes a sample about once a second, and also calls sample, until stop is called.
@@ -48,6 +57,9 @@ func (c *CPU) record(delay time.Duration) {
 		late |= 1
 	}
 	c.late.Store(late)
+	if delay >= longPause {
+		c.lastPause.Store(&hostPause{time.Now(), delay})
+	}
 }
 
 // Alarms is a Source.
@@ -58,5 +70,19 @@ func (c *CPU) Alarms() []rest.Alarm {
 	return []rest.Alarm{{
 		Name: "cpu_shortage", Text: "the broker is short of CPU time, which delays all clients",
 		Help: "check the CPU limit of its container or virtual machine, other programs on the host, and the load in linnet stats",
+	}}
+}
+
+// PauseAlarms is a Source that reports a recent long pause.
+func (c *CPU) PauseAlarms() []rest.Alarm {
+	p := c.lastPause.Load()
+	if p == nil || time.Since(p.ended) >= recentPeriod || slowness.IsIgnored() {
+		return nil
+	}
+	return []rest.Alarm{{
+		Name: "host_paused",
+		Text: fmt.Sprintf("the broker did not run for %v until %s, so clients may have reconnected and their Wills may have been published",
+			p.length.Round(time.Second), p.ended.UTC().Format(time.DateTime+" MST")),
+		Help: "check the host for swapping, a snapshot or migration of its virtual machine, or a paused container or process",
 	}}
 }

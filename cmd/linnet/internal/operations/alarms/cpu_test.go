@@ -1,7 +1,9 @@
 package alarms
 
 import (
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -25,4 +27,20 @@ func TestCPUShortage(t *testing.T) {
 			t.Errorf("%s: %v", step.name, got)
 		}
 	}
+}
+
+func TestLongPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var c CPU
+		c.record(29 * time.Second)
+		expect(t, c.PauseAlarms, 0, "")
+		c.record(130 * time.Second)
+		c.record(0)
+		if got := c.PauseAlarms(); len(got) != 1 || !strings.Contains(got[0].Text, "2m10s until 2000-01-01 00:00:00 UTC") {
+			t.Errorf("alarms: %+v", got)
+		}
+		expect(t, c.PauseAlarms, 4*time.Minute, "host_paused")
+		expect(t, c.PauseAlarms, time.Minute, "")
+	})
 }
