@@ -113,7 +113,7 @@ export const alarms = {
   label: 'Past alarms', hint: 'Search alarms', empty: 'No past alarms.', key: (a) => a.since + a.name + a.subject,
   columns: [
     when('Cleared', (/** @type {API.Alarm} */ a) => a.ended),
-    { title: 'Duration', kind: 'number wide', text: (a) => duration((Date.parse(a.ended ?? '') - Date.parse(a.since)) / 1000) },
+    { title: 'Duration', kind: 'number wide', text: alarmDuration },
     { title: 'Alarm', kind: 'fill', text: (a) => alarmText(a) + (a.end_reason ? ` (${a.end_reason})` : '') },
   ],
   find: async (search, _, signal) => having((await get('alarms', {}, signal)).past, search),
@@ -147,3 +147,9 @@ export const failedLogins = {
   ],
   find: async (search, limit, signal) => having((await get('logins/refused', { limit: search ? most : limit }, signal)).refused, search),
 };
+
+/** An alarm ends before its start if the clock was set back. @param {API.Alarm} a */
+function alarmDuration(a) {
+  const seconds = (Date.parse(a.ended ?? '') - Date.parse(a.since)) / 1000;
+  return seconds < 0 ? 'unknown' : duration(seconds);
+}

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -136,5 +136,5 @@ func pastAlarmCells(a *rest.Alarm) []string {
 	if a.EndReason != "" {
 		text += " (" + a.EndReason + ")"
 	}
-	return []string{a.Name, a.Subject, ago(&a.Ended), a.Ended.Sub(a.Since).Round(time.Second).String(), text}
+	return []string{a.Name, a.Subject, ago(&a.Ended), cmp.Or(alarms.Lasted(a), "unknown"), text}
 }

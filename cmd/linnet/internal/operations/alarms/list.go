@@ -193,10 +193,10 @@ func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
 			if e.Name == "rule_alarm" && e.EndReason == "" { // its absence does not show that the problem is gone
 				e.EndReason = restext.AlarmWithdrawn
 			}
-		case now.Sub(e.Ended) >= clearDelay:
+		case now.Sub(e.Ended).Abs() >= clearDelay: // the clock may have been set back
 			e.Over = true
 			l.enqueue(e.Alarm)
-			l.log.Info("alarm cleared", "name", e.Name, "subject", e.Subject, "lasted", e.Ended.Sub(e.Since).Round(time.Second), "reason", endReason(&e.Alarm))
+			l.log.Info("alarm cleared", "name", e.Name, "subject", e.Subject, "lasted", max(0, e.Ended.Sub(e.Since)).Round(time.Second), "reason", endReason(&e.Alarm))
 		}
 	}
 	tooMany := len(l.All) - maxAlarms

@@ -332,6 +332,14 @@ func channelKey(name string) string { return "alarms." + name }
 // endReason returns the word for how an alarm has ended.
 func endReason(a *rest.Alarm) string { return cmp.Or(a.EndReason, restext.AlarmResolved) }
 
+// Lasted formats the duration of a past alarm. It returns "" if the clock was set back to before the alarm's start.
+func Lasted(a *rest.Alarm) string {
+	if a.Ended.Before(a.Since) {
+		return ""
+	}
+	return a.Ended.Sub(a.Since).Round(time.Second).String()
+}
+
 // headline summarizes a notification in one line: its first urgent item, or else its first item.
 func headline(broker string, changes []rest.Alarm) string {
 	first := changes[max(0, slices.IndexFunc(changes, urgent))]
@@ -353,7 +361,7 @@ func report(changes []rest.Alarm) string {
 			fmt.Fprintf(&b, "Active since %s: %s", a.Since.Format(time.RFC1123), oneLine(a.Text))
 		} else {
 			reason := endReason(&a)
-			fmt.Fprintf(&b, "%s at %s, after %v: %s", strings.ToUpper(reason[:1])+reason[1:], a.Ended.Format(time.RFC1123), a.Ended.Sub(a.Since).Round(time.Second), oneLine(a.Text))
+			fmt.Fprintf(&b, "%s at %s, after %v: %s", strings.ToUpper(reason[:1])+reason[1:], a.Ended.Format(time.RFC1123), cmp.Or(Lasted(&a), "an unknown time"), oneLine(a.Text))
 		}
 		if a.Subject != "" {
 			fmt.Fprintf(&b, " (%q)", a.Subject)
