@@ -9,6 +9,7 @@ import (
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // watchedTarget records the outages of an MQTT target, and why its connections end.
@@ -83,3 +84,14 @@ func (l *watchedLink) Down(err error) {
 
 // Lease implements lease.Holder.
 func (l *watchedLink) Lease() lease.Check { return lease.Of(l.Link) }
+
+// PublishRedelivered passes the DUP flag on, so that a purge does not take the message for a new one.
+func (l *watchedLink) PublishRedelivered(pk *packets.Publish, done func(error)) {
+	publish := l.Publish
+	if link, ok := l.Link.(hookext.RedeliveryLink); ok {
+		publish = link.PublishRedelivered
+	}
+	publish(pk, done)
+}
+
+var _ hookext.RedeliveryLink = (*watchedLink)(nil)

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
 )
 
 func TestStoreIsNewForAnHour(t *testing.T) {
@@ -22,5 +24,23 @@ func TestStoreIsNewForAnHour(t *testing.T) {
 		if got := link.HasNewStore(); got != want {
 			t.Errorf("created at %v: new is %t", created, got)
 		}
+	}
+}
+
+// redeliveryCounter is a link that accepts only redelivered messages.
+type redeliveryCounter struct {
+	bridge.Link
+
+	count int
+}
+
+func (l *redeliveryCounter) PublishRedelivered(*packets.Publish, func(error)) { l.count++ }
+
+func TestWatchedLinkPassesRedeliveriesOn(t *testing.T) {
+	t.Parallel()
+	inner := new(redeliveryCounter)
+	(&watchedLink{Link: inner}).PublishRedelivered(&packets.Publish{Topic: "a"}, nil)
+	if inner.count != 1 {
+		t.Errorf("%d redeliveries, want 1", inner.count)
 	}
 }
