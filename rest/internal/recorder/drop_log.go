@@ -76,6 +76,15 @@ func (l *dropLog) collect() {
 		for _, refusal := range report.Refusals {
 			r.Refused = withRefusal(r.Refused, refusal, now)
 		}
+		l.demoteLocked(r)
+	}
+}
+
+// demoteLocked makes a record the next to be replaced if it has only withheld messages. Those may be intended, and
+// must not push out the clients that have lost messages.
+func (l *dropLog) demoteLocked(r *dropRecord) {
+	if r.Withheld != nil && len(r.Lost)+len(r.Refused) == 0 {
+		l.lru.MoveToFront(r.element)
 	}
 }
 
@@ -177,6 +186,7 @@ func (l *dropLog) find(match func(*apitypes.ClientDrops) bool) (totals []apitype
 			clients = append(clients, r.ClientDrops)
 		}
 	}
+	slices.SortStableFunc(clients, func(a, b apitypes.ClientDrops) int { return b.Last.Compare(a.Last) }) // some are demoted
 	return l.totals, clients
 }
 
@@ -209,6 +219,9 @@ func (l *dropLog) load(book *mqtt.Notebook) error {
 		if l.records[r.ClientID] == nil { // a crash during a save can leave a client in two slots
 			l.records[r.ClientID], r.element = r, l.lru.PushFront(r)
 		}
+	}
+	for _, r := range l.records {
+		l.demoteLocked(r)
 	}
 	return err
 }

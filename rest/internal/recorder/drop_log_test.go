@@ -63,3 +63,26 @@ func TestWithheldMessagesSurviveARestart(t *testing.T) {
 		t.Errorf("%+v on %q, of %+v", c.Withheld, c.WithheldTopics, total)
 	}
 }
+
+func TestWithheldMessagesDoNotPushOutOtherClients(t *testing.T) {
+	t.Parallel()
+	book := mqtttest.NewServer(t).Notebook("test")
+	reports := []mqtt.DropReport{{ClientID: "refused", Refusals: []mqtt.Refusal{{Topic: "a", Count: 1}}}}
+	for _, run := range []string{"first", "restarted"} {
+		for i := range maximumDropClients {
+			reports = append(reports, mqtt.DropReport{ClientID: run + strconv.Itoa(i), Withheld: 1})
+		}
+		l := newDropLog(func() []mqtt.DropReport { return reports })
+		if err := l.load(book); err != nil {
+			t.Fatal(err)
+		}
+		l.collect()
+		if err := book.Write(t.Context(), l.unsaved()...); err != nil {
+			t.Fatal(err)
+		}
+		if c := l.client("refused"); len(c.Refused) != 1 || len(l.records) != maximumDropClients {
+			t.Errorf("%s run: %+v among %d clients", run, c, len(l.records))
+		}
+		reports = nil
+	}
+}
