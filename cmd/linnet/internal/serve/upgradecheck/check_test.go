@@ -169,6 +169,7 @@ func TestItems(t *testing.T) {
 		{"cleared commands of bridges", "bridges: [{name: a, mqtt: {sync_retained: never, topics: [{filter: a, direction: in}]}}, {name: b}]", "a", nil},
 		{"cleared commands of bridges", "bridges: [{name: a, mqtt: {topics: [{filter: a, direction: in}]}}, {name: b, mqtt: {topics: [{filter: a}]}}]", "a", nil},
 		{"outbound values of bridges", "bridges: [{name: a, mqtt: {topics: [{filter: a, direction: both}]}}]", "a", nil},
+		{"undelivered commands of bridges", "bridges: [{name: a, mqtt: {topics: [{filter: a, direction: in}]}}, {name: b}]", "a", nil},
 		{"brokers without QoS 2", "bridges: [{name: a, mqtt: {topics: [{filter: a, direction: in}]}}]", unknown, nil},
 		{"brokers without QoS 2", "bridges: [{name: a, mqtt: {topics: [{filter: a}]}}]", "", nil},
 		{"key of remembered passwords", "data_dir: data\naccess: {remember_key_file: data/key}", "data/key", nil},

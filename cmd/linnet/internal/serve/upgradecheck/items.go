@@ -104,12 +104,13 @@ var items = []item{
 	},
 	{
 		release: "0.7", name: "slow parts", find: inConfig(monitoring),
-		text: `slow disks, logs, hooks, backends and targets, and a shortage of CPU time, now raise alarms and make "linnet status" exit with 1; ` +
+		text: `slow disks, logs, hooks, backends and targets, a shortage of CPU time, and a long pause of the host, now raise alarms and make "linnet status" exit with 1; ` +
 			"a blocked log drops lines instead of stopping the broker; notifications can now contain client IDs",
 	},
 	{
 		release: "0.7", name: "revoked subscriptions", find: inConfig(monitoring),
-		text: `a subscription that the ACL no longer allows can now raise an alarm even if it has little traffic; use "linnet subscriptions remove"`,
+		text: `a subscription that the ACL no longer allows can now raise an alarm even if it has little traffic; use "linnet subscriptions remove"; ` +
+			`"linnet drops" and its API now also list the QoS 1 and 2 messages that the ACL withholds`,
 	},
 	{
 		release: "0.7", name: "memory of one session", find: inConfig(memoryBudget),
@@ -303,6 +304,11 @@ var items = []item{
 		text: "even with mqtt.sync_retained: never, an inbound retained command that was cleared or replaced only locally before 0.7 arrives once more: " +
 			"at the first start with MQTT 3.x or clean_start, and otherwise in the next new session; " +
 			"before you upgrade, clear completed commands on the remote broker too, by publishing an empty retained message there",
+	},
+	{
+		release: "0.7", name: "undelivered commands of bridges", find: inConfig(bridgesWithInboundTopics),
+		text: "an expired inbound message now counts as refused on the remote broker; after a start with an empty data directory, messages without a subscriber " +
+			"wait up to three minutes, and can delay others, so give a container a volume, or set store.engine: none",
 	},
 	{
 		release: "0.7", name: "brokers without QoS 2", find: bridgesWithRemoteLimits,
