@@ -41,7 +41,7 @@ const sentence = (text, name) => `${name && text.startsWith(name) ? text : capit
  */
 function link({ name, subject = '', client }) {
   if (client) return h('a', { class: 'id', href: toClient(subject) }, visible(subject));
-  if (name === 'messages_lost') return h('a', { href: to(['dropped'], { search: subject }) }, 'Show affected clients');
+  if (name === 'messages_lost' && subject !== 'no_subscriber') return h('a', { href: to(['dropped'], { search: subject }) }, 'Show affected clients');
   if (name === 'logins_refused' || name === 'handshakes_failing') return h('a', { href: to(['history', 'refused']) }, 'Show refused clients');
   if (name === 'certificate') return h('a', { href: to(['settings', 'listeners']) }, 'Show listeners');
   if (name === 'device_certificates' || name === 'devices_locked_out') return h('a', { href: to(['users', 'certificates']) }, 'Show devices');

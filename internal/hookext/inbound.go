@@ -13,4 +13,6 @@ type InboundQueue interface {
 type NewStoreReporter interface {
 	// HasNewStore reports whether a durable store was just created, so clients may not have subscribed again.
 	HasNewStore() bool
+	// ReportNoSubscriber reports an inbound message that is lost because no client has subscribed in time.
+	ReportNoSubscriber()
 }

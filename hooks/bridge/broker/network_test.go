@@ -244,7 +244,8 @@ type site struct {
 	hops    int
 	bridge  *bridge.Bridge
 
-	newStore bool // see newStoreTarget
+	newStore bool          // see newStoreTarget
+	lost     *atomic.Int64 // nil unless the site was replaced
 }
 
 // newSite starts a site whose network is down.
@@ -271,8 +272,8 @@ func (s *site) bridgeOptions() bridge.Options {
 	target, err := broker.New(s.options)
 	must(s.t, err)
 	o := bridge.Options{Name: "b", Filters: target.Filters(), Target: target, Queue: s.queue, Hops: s.hops, Window: s.options.Inflight}
-	if s.newStore {
-		o.Target = newStoreTarget{target}
+	if s.lost != nil {
+		o.Target = newStoreTarget{target, s.newStore, s.lost}
 	}
 	return o
 }

@@ -190,6 +190,9 @@ func (t *Target) recordOutcome(a *inbound, err error) packets.Code {
 		err = bridge.ErrExpired
 	case err == nil && a.noSubscriber:
 		err = errNoSubscriber
+		if link, ok := t.link.(hookext.NewStoreReporter); ok {
+			link.ReportNoSubscriber()
+		}
 	case !errors.Is(err, bridge.ErrExpired):
 		return packets.CodeOf(err)
 	}

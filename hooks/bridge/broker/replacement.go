@@ -25,7 +25,7 @@ const (
 
 var (
 	errAwaitsSubscribers = errors.New("this broker has a new store, so inbound messages stay on the remote broker until a client subscribes to their topic, " +
-		"for up to three minutes")
+		"and are lost after three minutes")
 	errNoSubscriber = errors.New("no client has subscribed to an inbound topic since this broker started with a new store; " +
 		"publish the messages again when the device is back")
 )

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,17 +19,30 @@ import (
 )
 
 // newStoreTarget reports a new store to its target, as the executable does.
-type newStoreTarget struct{ *broker.Target }
+type newStoreTarget struct {
+	*broker.Target
 
-func (t newStoreTarget) Open(link bridge.Link) error { return t.Target.Open(newStoreLink{link}) }
+	isNew bool
+	lost  *atomic.Int64
+}
 
-type newStoreLink struct{ bridge.Link }
+func (t newStoreTarget) Open(link bridge.Link) error {
+	return t.Target.Open(newStoreLink{link, t})
+}
 
-func (newStoreLink) HasNewStore() bool { return true }
+type newStoreLink struct {
+	bridge.Link
+
+	target newStoreTarget
+}
+
+func (l newStoreLink) HasNewStore() bool { return l.target.isNew }
+
+func (l newStoreLink) ReportNoSubscriber() { l.target.lost.Add(1) }
 
 // replace continues with the same configuration and an empty store.
 func (s *site) replace() {
-	s.newStore = true
+	s.newStore, s.lost = true, new(atomic.Int64)
 	s.restore(memory.New())
 	s.newStore = false
 }
@@ -157,6 +171,9 @@ func (h *replacementHistory) checkEnd() {
 	lost := int64((len(deviceTopics) - len(h.subscribed)) * len(h.sent["in/0"]))
 	if st := h.site.bridge.Status(); !st.Connected || st.Dropped["refused"] != lost {
 		h.Errorf("%d commands are lost, but the status is %+v", lost, st)
+	}
+	if got := h.site.lost.Load(); got != lost {
+		h.Errorf("%d commands are lost, but the alarm counts %d", lost, got)
 	}
 	if got := h.cloud.refused(); h.site.options.Version == packets.V5 && got != lost {
 		h.Errorf("%d commands are lost, but the remote broker counts %d", lost, got)

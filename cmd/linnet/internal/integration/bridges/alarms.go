@@ -13,9 +13,9 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-// Alarms reports targets that do not answer, and conflicts over client IDs. It is not safe for concurrent use.
+// Alarms reports targets that do not answer, conflicts over client IDs, and losses on a new store. It is not safe for concurrent use.
 func (set *Set) Alarms() (all []rest.Alarm) {
-	all = set.conflicts.alarms()
+	all = append(set.conflicts.alarms(), set.newStore.alarms()...)
 	stalls := set.stalls
 	set.stalls = map[string]stall{}
 	for _, b := range set.running() {

@@ -39,7 +39,7 @@ func (set *Set) DeliverBacklog(upgraded time.Time) { set.upgraded = upgraded }
 // not apply to a member, whose subscribers may be on its peers. Call it before the first bridge starts.
 func (set *Set) AwaitSubscribers(storeCreated time.Time) {
 	if set.server.Members() == nil {
-		set.created = storeCreated
+		set.newStore.created = storeCreated
 	}
 }
 

@@ -70,7 +70,7 @@ func (nh *namedHooks[C, O, H]) newTarget(b *config.Bridge, log *slog.Logger) (br
 	if t, ok := target.(*remote.Target); ok && err == nil {
 		previous, _ := nh.online.Load(own.Name)
 		state, _ := previous.(*onlineState) // nil unless the target replaces an open one
-		return &watchedTarget{t, own.Name, &nh.conflicts, &nh.online, cmp.Or(state, new(onlineState)), &nh.upgraded, &nh.created}, nil
+		return &watchedTarget{t, own.Name, &nh.conflicts, &nh.online, cmp.Or(state, new(onlineState)), &nh.upgraded, &nh.newStore}, nil
 	}
 	return target, err
 }

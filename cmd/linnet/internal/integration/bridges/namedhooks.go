@@ -22,7 +22,7 @@ type namedHooks[C, O any, H changeable[O]] struct {
 	conflicts conflicts // of their MQTT targets
 	online    sync.Map  // the *onlineState of each open MQTT target, by name
 	upgraded  time.Time // see Set.DeliverBacklog
-	created   time.Time // see Set.AwaitSubscribers
+	newStore  newStore
 
 	removals atomic.Int64 // how many hooks have been removed
 

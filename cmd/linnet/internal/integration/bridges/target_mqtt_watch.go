@@ -20,7 +20,7 @@ type watchedTarget struct {
 	online    *sync.Map // see namedHooks.online
 	state     *onlineState
 	upgraded  *time.Time // see Set.DeliverBacklog
-	created   *time.Time // see Set.AwaitSubscribers
+	newStore  *newStore
 }
 
 // onlineState is shared by a target and the one that replaces it, so that changing a rule is not an outage.
@@ -63,14 +63,6 @@ func (l *watchedLink) KeepsBacklog(received time.Time) bool {
 }
 
 var _ hookext.BacklogKeeper = (*watchedLink)(nil)
-
-// newStoreAge leaves time to add the bridges after the first start.
-const newStoreAge = time.Hour
-
-// HasNewStore implements hookext.NewStoreReporter.
-func (l *watchedLink) HasNewStore() bool { return time.Since(*l.target.created).Abs() < newStoreAge }
-
-var _ hookext.NewStoreReporter = (*watchedLink)(nil)
 
 // Down implements bridge.Link.
 func (l *watchedLink) Down(err error) {

@@ -1,0 +1,48 @@
+package bridges
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/rest"
+)
+
+const (
+	newStoreAge   = time.Hour       // leaves time to add the bridges after the first start
+	lossAlarmTime = 5 * time.Minute // as for the other reasons of messages_lost
+)
+
+// newStore is what the MQTT bridges share while they wait for subscribers; see Set.AwaitSubscribers.
+type newStore struct {
+	created  time.Time
+	lost     atomic.Int64
+	lastLoss atomic.Pointer[time.Time]
+}
+
+func (s *newStore) alarms() []rest.Alarm {
+	last := s.lastLoss.Load()
+	if last == nil || time.Since(*last) >= lossAlarmTime {
+		return nil
+	}
+	return []rest.Alarm{{
+		Name: "messages_lost", Subject: "no_subscriber",
+		Text: fmt.Sprintf("messages from a remote broker are lost (%d so far), because no client has subscribed to them since this broker started with a new store", s.lost.Load()),
+		Help: "linnet bridges shows which bridge has dropped them; publish them again when their devices are back",
+	}}
+}
+
+// HasNewStore implements hookext.NewStoreReporter.
+func (l *watchedLink) HasNewStore() bool {
+	return time.Since(l.target.newStore.created).Abs() < newStoreAge
+}
+
+// ReportNoSubscriber implements hookext.NewStoreReporter.
+func (l *watchedLink) ReportNoSubscriber() {
+	now := time.Now()
+	l.target.newStore.lost.Add(1)
+	l.target.newStore.lastLoss.Store(&now)
+}
+
+var _ hookext.NewStoreReporter = (*watchedLink)(nil)
