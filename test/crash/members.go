@@ -18,6 +18,9 @@ import (
 	"time"
 )
 
+// memberAPIPort is not the default port, which other tests probe on all addresses.
+const memberAPIPort = ":7409"
+
 // Members is a group of three linnet members. Kill kills one or all of them.
 type Members struct {
 	// Program, Env and Args are those of each Process.
@@ -74,7 +77,7 @@ func (m *Members) prepare(ctx context.Context) error {
 			peers = append(peers, host+":7401")
 			m.members[i] = append(m.members[i], &Process{
 				Program: m.Program, Env: m.Env, Dir: filepath.Join(m.Dir, memberName(i)+strconv.Itoa(j)), Address: net.JoinHostPort(host, strconv.Itoa(clientPort)),
-				Args: append([]string{"--allow-anonymous", "--admin", host + ":8081", "--member", memberName(i) + "=" + host + ":7402"}, m.Args...),
+				Args: append([]string{"--allow-anonymous", "--admin", host + memberAPIPort, "--member", memberName(i) + "=" + host + ":7402"}, m.Args...),
 			})
 		}
 		for j, p := range m.members[i] {
@@ -196,7 +199,7 @@ func (m *Members) status(ctx context.Context, i int) ([]memberStatus, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+hostOf(p)+":8081/api/v1/members", nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+hostOf(p)+memberAPIPort+"/api/v1/members", nil)
 	if err != nil {
 		return nil, err
 	}
