@@ -67,7 +67,9 @@ type serviceTracker struct {
 	since, last time.Time
 	lasted      time.Time // the last time at which it had been serving for stableTimeouts
 
-	withoutPeer time.Time // the last such time at which a peer was unreachable, by the wall clock; owned by watch
+	// Owned by watch.
+	withoutPeer time.Time // the last such time at which a peer was unreachable, by the wall clock
+	missesPeer  bool      // a peer was unreachable in the last round
 }
 
 // record records that the cluster is serving now.
@@ -276,11 +278,10 @@ func (n *Node) recordUpToDate() { n.recordTime(upToDateKey, &n.current, upToDate
 // recordService periodically persists that this node's cluster is serving stably, as long as a peer is
 // unreachable and so might be forced.
 func (n *Node) recordService(peers []*peer) {
+	n.service.missesPeer = slices.ContainsFunc(peers, func(o *peer) bool { _, answers := o.lastReport(); return !answers || n.isSplit(o) })
 	ago := n.service.ago(time.Now())
-	if ago == 0 || ago > n.opts.Timeout {
-		return
-	}
-	if slices.ContainsFunc(peers, func(o *peer) bool { _, answers := o.lastReport(); return !answers || n.isSplit(o) }) {
+	isServing := ago > 0 && ago <= n.opts.Timeout
+	if isServing && n.service.missesPeer {
 		n.service.withoutPeer = n.wallClock().Add(-ago)
 		n.recordTime(servedKey, &n.served, stableTimeouts*n.opts.Timeout)
 	}
@@ -289,6 +290,9 @@ func (n *Node) recordService(peers []*peer) {
 // recordLastService persists the service since the last periodic record, when the node stops.
 func (n *Node) recordLastService() {
 	at := n.service.withoutPeer
+	if ago := n.service.ago(time.Now()); ago > 0 && n.service.missesPeer { // it may be newer than the last round
+		at = n.wallClock().Add(-ago)
+	}
 	if at.IsZero() {
 		return
 	}
