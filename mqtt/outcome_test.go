@@ -129,6 +129,7 @@ func TestOutcomesOfALongQueue(t *testing.T) {
 				}
 				tc.run(sc, rule)
 				rule.expect(t, tc.want)
+				synctest.Wait() // the last PUBACK changes two counters
 				sc.expectAccounted()
 			})
 		})
