@@ -37,7 +37,8 @@ func TestReadyIsReported(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { _ = log.Close() })
-			announce(cfg, serving(t, cfg, log.Logger).Server, nil, log, &out, tt.terminal)
+			announce(cfg, serving(t, cfg, log.Logger).Server, nil, log, log.toStderr, tt.terminal)
+			mustSucceed(t, log.toStderr.Flush(patience), log.toFile.Flush(patience))
 			logged, _ := os.ReadFile(file) // there may be none
 			if !strings.Contains(out.String(), tt.shown) || tt.shown == "" && out.Len() > 0 {
 				t.Errorf("shown: %s", &out)

@@ -240,17 +240,19 @@ type readyLog struct {
 	ready chan<- []string
 }
 
-func (l *readyLog) Write(line []byte) (int, error) {
+func (l *readyLog) Write(batch []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var event struct {
-		Msg  string
-		URLs []string
+	for line := range bytes.Lines(batch) {
+		var event struct {
+			Msg  string
+			URLs []string
+		}
+		if json.Unmarshal(line, &event) == nil && event.Msg == "ready" {
+			l.ready <- event.URLs
+		}
 	}
-	if json.Unmarshal(line, &event) == nil && event.Msg == "ready" {
-		l.ready <- event.URLs
-	}
-	return l.b.Write(line)
+	return l.b.Write(batch)
 }
 
 func (l *readyLog) String() string {

@@ -20,7 +20,9 @@ func TestFailingLogFileDoesNotStopStandardError(t *testing.T) {
 	if err := log.file.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if log.Info("still running"); !strings.Contains(stderr.String(), "still running") {
+	log.Info("still running")
+	mustSucceed(t, log.toStderr.Flush(patience), log.toFile.Flush(patience))
+	if !strings.Contains(stderr.String(), "still running") {
 		t.Errorf("standard error has %q, want the log line", &stderr)
 	}
 }
