@@ -211,6 +211,7 @@ func (b *broker) connect(d *device, l mqtt.Listener, username string) *mqtttest.
 	if mqtttest.Expect[*packets.Connack](c).Code.Failed() {
 		return nil
 	}
+	c.Ping() // the use of the certificate is recorded after the CONNACK
 	return c
 }
 
