@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestCorrectedWebhookGetsItsQueueByName(t *testing.T) {
@@ -26,7 +27,12 @@ func TestCorrectedWebhookGetsItsQueueByName(t *testing.T) {
 	load := func(path, name string, wantAlarms int) {
 		t.Helper()
 		f.must(applied(webhooks.Prepare(configOf(t, "webhooks: [{name: '"+name+"', url: '"+endpoint.URL+path+"', events: [published], filters: [a]}]"))))
-		if got := alarms(); len(got) != wantAlarms {
+		got := alarms()
+		// The alarm begins when the broker has noticed that the removed webhook's connection is closed.
+		for deadline := time.Now().Add(time.Minute); len(got) < wantAlarms && time.Now().Before(deadline); got = alarms() {
+			<-time.After(10 * time.Millisecond)
+		}
+		if len(got) != wantAlarms {
 			t.Fatalf("at %s with the name %q: alarms %v, want %d", path, name, got, wantAlarms)
 		}
 	}
