@@ -8,7 +8,7 @@ import (
 // tick emits the results of ended windows and due held() calls once a second, and saves the rule's state
 // periodically. It is started by begin, and runs until end is called or the server stops.
 func (w *instance) tick(h *Hook) {
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(time.Second)
 	defer timer.Stop()
 	for ticks := 1; ; ticks++ {
 		timer.Reset(time.Second - time.Duration(time.Now().Nanosecond()))

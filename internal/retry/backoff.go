@@ -41,6 +41,14 @@ func (b *Backoff) Wait(done <-chan struct{}) bool { return Wait(done, b.Next()) 
 
 // Wait sleeps for a duration, and reports whether it elapsed before done was closed.
 func Wait(done <-chan struct{}, pause time.Duration) bool {
+	if pause <= 0 { // with fake time, timers that are already due can crash the race detector: go.dev/issue/78156
+		select {
+		case <-done:
+			return false
+		default:
+			return true
+		}
+	}
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {

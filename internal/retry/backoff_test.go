@@ -61,3 +61,15 @@ func TestWait(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitWithoutPause(t *testing.T) {
+	t.Parallel()
+	done := make(chan struct{})
+	if !Wait(done, 0) {
+		t.Error("Wait reports that it was interrupted")
+	}
+	close(done)
+	if Wait(done, 0) {
+		t.Error("Wait ignores the closed channel")
+	}
+}
