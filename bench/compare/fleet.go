@@ -28,8 +28,8 @@ func fleetCases() []testCase {
 		return target{Column: column, Factor: factor, Broker: "mosquitto-wave"}
 	}
 	return []testCase{
-		fleetCase(durableFleet, 15_000, 5000, ofMosquitto(cpu, 0.75), ofMosquitto(p99, 1.5), ofMosquitto(memory, 1)),
-		fleetCase(syncedFleet, 3000, 5000, ofMosquitto(cpu, 1)),
+		fleetCase(durableFleet, 15_000, 5000, ofMosquitto(cpu, 0.7), ofMosquitto(p99, 1.3), ofMosquitto(memory, 1)),
+		fleetCase(syncedFleet, 3000, 5000, ofMosquitto(cpu, 0.8), ofMosquitto(memory, 0.7)),
 		fleetCase(cleanFleet, 15_000, 5000, ofMosquitto(cpu, 0.75)),
 		fleetCase(smallFleet, 1000, 1000, ofMosquitto(cpu, 1.3)),
 	}
