@@ -252,8 +252,8 @@ func (slowRetainHook) OnRetainMessage(*Client, *packets.Publish, int64) { hookDe
 func (slowReadHook) OnRead(*Client, int, int) time.Duration             { hookDelay(); return 0 }
 
 // Many clients keep the loop occupied, so that the hook has its share of the time even on an overloaded machine.
+// Parallel tests would reduce that share.
 func TestSlowHooksSuspendTheLoop(t *testing.T) {
-	t.Parallel()
 	for _, hook := range []any{slowPublishHook{}, slowRoutedHook{}, slowRetainHook{}, slowReadHook{}} {
 		s, addr := parkServer(t, hook)
 		KeepLoopBusy(s)
