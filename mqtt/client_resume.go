@@ -160,9 +160,18 @@ func (s *session) continueResumed(c *Client, r *resumption) {
 		}
 	}
 	k.ticket.sentBefore = b.sentBefore
-	s.refreshRetained(k)
+	k.ticket.retainedSeq = min(k.ticket.retainedSeq, s.server.awaited.position.seq)
 	k.sendTicket()
 	s.server.awaited.recordResume()
+}
+
+// sendResumed sends the QoS 0 messages that were queued for a resumed connection before any others. A refresh repairs a
+// retained value that arrives too early only if it has QoS 0. s.mu has been held since c went online.
+func (s *session) sendResumed(c *Client) {
+	s.spill()
+	s.refreshRetained(c.kept())
+	for s.queue.qos0 > 0 && s.sendQueued(c) {
+	}
 }
 
 // continueFlow puts a QoS 2 delivery back into the window. s.mu is held.

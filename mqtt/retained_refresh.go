@@ -113,7 +113,6 @@ func (k *keptConnection) expectAllRetained() {
 // QoS 1 or 2. s.mu is held.
 func (s *session) refreshRetained(k *keptConnection) {
 	newest := s.server.awaited.position.seq
-	k.ticket.retainedSeq = min(k.ticket.retainedSeq, newest)
 	if s.lost.Load() != nil || s.isCatchingUp() {
 		newest = seqAtStart
 	}

@@ -68,6 +68,9 @@ func (s *session) startSending(c *Client) {
 	s.mu.Lock()
 	if s.client == c {
 		s.setOnline(c)
+		if c.Resumed() {
+			s.sendResumed(c)
+		}
 	}
 	s.unlock()
 	s.pump(c)

@@ -68,6 +68,9 @@ func runKeepHistory(t *testing.T, seed uint64) (kept uint64) {
 	r, table := rand.New(rand.NewPCG(seed, 0)), new(presence)
 	o := steady.Options{Name: "f", Random: r, Clean: seed%3 == 1}
 	c := newCluster(t, map[bool]resume.Mode{false: resume.Durable, true: resume.All}[o.Clean], table)
+	if seed%7 >= 4 {
+		c.hooks = append(c.hooks, slowResume(20*time.Millisecond))
+	}
 	if seed%5 == 4 {
 		o.MaxPayload = 100 << 10
 	}

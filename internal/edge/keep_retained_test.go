@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/resume"
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 func TestPublisherIsKeptOnlyIfItsRetainedStateIsStored(t *testing.T) {
@@ -45,6 +46,32 @@ func TestPublisherIsKeptOnlyIfItsRetainedStateIsStored(t *testing.T) {
 				door.ExpectClosed()
 				c.expectClosed(map[resume.Reason]uint64{resume.Unstored: 1})
 			})
+		})
+	}
+}
+
+// slowResume is a hook that delays a resumed connection after it is attached, and before it is sent anything.
+type slowResume time.Duration
+
+func (d slowResume) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool {
+	if c.Resumed() {
+		<-time.After(time.Duration(d))
+	}
+	return nil
+}
+
+func TestValuesDuringAResumeEndWithTheCurrentOne(t *testing.T) {
+	for firstQoS, want := range [][]string{{"old", "new"}, {"new", "old", "new"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, resume.Durable, slowResume(time.Second))
+			c.elect()
+			client := c.dialAt(0, device("c", 60))
+			client.Subscribe("state", 1)
+			c.failOver()
+			c.leader.Publish("state", []byte("old"), true, byte(firstQoS))
+			c.leader.Publish("state", []byte("new"), true, byte(1-firstQoS))
+			expect(t, client, want...)
+			client.Ping() // fails if there is a message
 		})
 	}
 }
