@@ -165,12 +165,15 @@ func (s *session) continueResumed(c *Client, r *resumption) {
 	s.server.awaited.recordResume()
 }
 
-// sendResumed sends the QoS 0 messages that were queued for a resumed connection before any others. A refresh repairs a
-// retained value that arrives too early only if it has QoS 0. s.mu has been held since c went online.
+// sendResumed starts a resumed connection with its queued QoS 0 messages, because a refresh repeats the current retained
+// value only if that has QoS 0. s.mu has been held since c went online.
 func (s *session) sendResumed(c *Client) {
 	s.spill()
 	s.refreshRetained(c.kept())
-	for s.queue.qos0 > 0 && s.sendQueued(c) {
+	for range min(s.queue.qos0, pumpBudget) {
+		if !s.sendQueued(c) {
+			return
+		}
 	}
 }
 
