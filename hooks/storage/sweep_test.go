@@ -298,3 +298,25 @@ func TestSmallMessagesForFewReceiversAreCopied(t *testing.T) {
 		mustClose(t, store)
 	}
 }
+
+// The failed commit had the deletion of the only tracked body, and the sweep had found nothing to watch.
+func TestBodyIsSweptAfterItsDeletionHasFailed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk()
+		store := mustOpen(t, d.open, storage.Options{})
+		defer mustClose(t, store)
+		<-time.After(time.Hour)
+		commit(t, store, func(tx mqtt.StoreTx) { tx.Enqueue(body(1), to(2, 1)) })
+		wantBodies(t, d, 1)
+		dequeue := func(tx mqtt.StoreTx) { tx.Dequeue(1, 1); tx.Dequeue(2, 1) }
+		d.set(func(d *disk) { d.fail = errors.New("the disk has failed") })
+		if try(store, dequeue) == nil {
+			t.Fatal("the commit has succeeded")
+		}
+		<-time.After(time.Minute)
+		commit(t, store, dequeue)
+		<-time.After(time.Hour)
+		wantBodies(t, d, 0)
+	})
+}

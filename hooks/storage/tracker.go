@@ -76,6 +76,7 @@ func (t *tracker) countLocked() { t.held.Store(int64(t.young.references + t.old.
 func (t *tracker) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.lost++ // the failed commit may have had the deletion of a body, which is no longer tracked
 	t.ageLocked()
 	t.ageLocked()
 	t.countLocked()
