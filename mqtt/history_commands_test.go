@@ -266,6 +266,7 @@ func (h *commandHistory) step() {
 	case n < 81:
 		if h.mayDial() {
 			h.readOutcomes()
+			advance(50 * time.Millisecond) // a takeover takes 30 ms, and would otherwise count for the next stall; see mayDial
 		}
 	case !h.faults:
 	case n < 85:
