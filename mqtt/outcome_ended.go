@@ -37,16 +37,16 @@ func (s *session) mayHaveSpilledOutcomes() bool {
 	return s.server.outcomes.isActive() && s.belongsToClient() && s.backlog.spilled > 0
 }
 
-// dropSpilledOrDrain calls dropSpilled. A stored queue that may have outcomes is drained in the background, so that the
-// session's end is stored without delay. If a new session with its ClientID were stored first, a crash would delete the queue.
+// dropSpilledOrDrain calls dropSpilled. A client with Clean Start waits for this, so a queue that may have outcomes is
+// drained in the background if it is long, or is still being written.
 func (s *session) dropSpilledOrDrain() {
 	b := s.backlog
 	if b == nil {
 		return
 	}
 	s.mu.Lock()
-	needsStore := s.openQueueLocked() != nil || b.spilled > 0
-	drains := needsStore && s.server.outcomes.isActive() && s.belongsToClient()
+	isSlow := s.openQueueLocked() != nil || b.spilled > maximumLoaded || (b.spilled > 0 && b.stable < b.next)
+	drains := isSlow && s.server.outcomes.isActive() && s.belongsToClient()
 	b.unread = b.unread || drains
 	s.unlock()
 	if drains {
