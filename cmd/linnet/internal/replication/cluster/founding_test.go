@@ -112,7 +112,7 @@ func TestAllNodesKnowTheVotersBeforeTheFirstTerm(t *testing.T) {
 		noTimeout(i, o)
 		o.dial = func(ctx context.Context, to string, k kind) (net.Conn, error) {
 			c, err := newPort(nil).dial(ctx, to, k)
-			if err == nil && k == kindRaft {
+			if err == nil && k&^kindNamed == kindRaft {
 				c = slowWrites{c}
 			}
 			return c, err

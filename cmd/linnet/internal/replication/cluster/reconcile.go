@@ -70,6 +70,7 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 		}
 		return false
 	}
+	n.checkLeaderContact()
 	n.withdrawIfSuperseded(own, peers)
 	n.recordService(peers)
 	n.compactLog()
@@ -207,7 +208,6 @@ func (o *peer) unreachableFor() time.Duration {
 func (n *Node) bootstrap() {
 	err := n.log.db.Apply(metaBatch(memberKey, bootstrapKey), true)
 	if err == nil {
-		n.grant.setBlank(false)
 		self := raft.Server{ID: raft.ServerID(n.opts.Address), Address: raft.ServerAddress(n.opts.Address)}
 		err = n.raft.BootstrapCluster(raft.Configuration{Servers: []raft.Server{self}}).Error()
 	}
@@ -215,7 +215,7 @@ func (n *Node) bootstrap() {
 		n.fail(fmt.Errorf("bootstrap cluster: %w", err))
 		return
 	}
-	n.trans.campaign()
+	n.allowVoting()
 }
 
 func metaBatch(names ...string) *kv.Batch {

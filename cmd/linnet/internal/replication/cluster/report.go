@@ -367,7 +367,7 @@ func (n *Node) markCaughtUp(g generation) {
 		return
 	}
 	n.generation.Store(&g)
-	n.grant.setBlank(false)
+	n.allowVoting()
 	n.opts.Logger.Info("this node has caught up with the cluster")
 }
 
