@@ -55,6 +55,8 @@ type backlog struct {
 
 	overflow *overflow // nil unless the queue is beyond its limit
 
+	emptied      bool // session.end has dropped what the session had in memory
+	returned     bool // a message could not be reassigned since dropSpilled last began
 	endedInStore bool // the session has ended, but stays stored until its shared messages are reassigned
 	unread       bool // the messages to reassign could not be read yet
 	erased       bool // the session has been deleted from the store
@@ -230,7 +232,7 @@ func (b *backlog) holdPending(d delivery) {
 
 // isDraining reports whether an ended session still has messages to reassign, or to report the outcome of.
 func (b *backlog) isDraining() bool {
-	return b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0 || len(b.leaving) > 0
+	return !b.emptied || b.unread || len(b.pendingShared) > 0 || len(b.moving) > 0 || len(b.leaving) > 0
 }
 
 // sentEarlier reports whether a QoS 2 message may have been sent to its session before the restart. It must

@@ -9,6 +9,15 @@ import (
 // other subscribers. Until that is done the session stays in the store, marked as ended, so that a crash does
 // not lose them.
 
+// releaseClientID is called as the session leaves the registry, under the shard's lock. Emptying it can take long, and the
+// next session with its ClientID must not be stored before its end (see retryErase): after a crash, the store would delete the
+// older one's queue without outcomes or reassignment.
+func (s *session) releaseClientID() {
+	if s != nil && s.backlog != nil {
+		s.server.repair.addEnded(s)
+	}
+}
+
 // dropEnded drops a delivery that an ended session had in memory. One from a shared subscription whose commit
 // is pending is held until the commit finishes. s.mu is held.
 func (s *session) dropEnded(d delivery) {
@@ -37,6 +46,7 @@ func (s *session) dropSpilled() {
 		s.unlock()
 		return
 	}
+	b.unread, b.returned = true, false
 	from, to, pending := b.from, b.next, b.pendingSeqs()
 	s.dropUnread(max(0, len(pending)-len(b.pendingShared))) // those that are not from a shared subscription
 	s.unlock()
@@ -52,7 +62,7 @@ func (s *session) dropSpilled() {
 	s.mu.Lock()
 	defer s.unlock()
 	left := b.spilled - len(b.pendingShared)
-	switch b.unread = !complete && s.server.options.Store.Err() != nil; {
+	switch b.unread = b.returned || !complete && s.server.options.Store.Err() != nil; {
 	case b.unread:
 		s.server.repair.addUnread(s)
 	case complete: // spilled was only an estimate
@@ -77,11 +87,19 @@ func (s *session) dropUnread(n int) {
 // erase records in the store that the session has ended. The session is deleted, or kept without a ClientID
 // while it has messages to reassign.
 func (s *session) erase(changes *storeChanges) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.eraseLocked(changes)
+}
+
+// eraseEmptied is the last step of session.end. Before it, erase keeps the stored queue.
+func (s *session) eraseEmptied(changes *storeChanges) {
 	if s.backlog == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.unlock()
+	s.backlog.emptied = true
 	s.eraseLocked(changes)
 }
 

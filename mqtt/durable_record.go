@@ -48,7 +48,7 @@ func (s *session) record() *StoredSession {
 
 // save writes the session's record. s.mu is held.
 func (s *session) save(changes *storeChanges) {
-	if s.backlog == nil || s.ended {
+	if s.backlog == nil || s.ended || s.backlog.endedInStore {
 		return
 	}
 	tx := s.server.options.Store.Begin()

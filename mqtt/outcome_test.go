@@ -162,3 +162,41 @@ func TestOutcomesAndPurgesAreRefusedWithMembers(t *testing.T) {
 		}
 	}
 }
+
+// The device connects while its previous session is still being emptied, and then the server crashes.
+func TestOutcomesOfASessionThatIsReplacedWhileItEnds(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*scenario, *mqtttest.Client){
+		"deleted": func(sc *scenario, _ *mqtttest.Client) {
+			go func() { _ = sc.DeleteSession("d") }() //arch:ok ends with the hook
+		},
+		"expired": func(_ *scenario, d *mqtttest.Client) { d.Close() },
+	} {
+		for _, clean := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", clean ", clean), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					rule, held := new(outcomeRule), make(chan struct{})
+					defer close(held)
+					sc := newScenario(t, packets.V5, rule, fnUnsubscribed(func(*mqtt.Client, *packets.Unsubscribe) { <-held }))
+					pk := durableConnect(packets.V5, "d")
+					pk.Properties.SessionExpiryInterval = 10
+					d := mqtttest.Dial(t, sc.Server, pk)
+					d.Subscribe("cmd/#", 1)
+					sc.publish("cmd/a", "x", 1)
+					end(sc, d)
+					advance(20 * time.Second)
+					if clean {
+						sc.connectClean("d")
+					} else {
+						expectPresent(t, sc.connect("d"), false)
+					}
+					advance(time.Second)
+					rule = new(outcomeRule)
+					sc.crash(rule)
+					rule.expect(t, map[string]int{"dropped d session_ended": 1})
+					sc.expect("d")
+				})
+			})
+		}
+	}
+}

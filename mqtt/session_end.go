@@ -93,7 +93,7 @@ func (s *session) end(changes *storeChanges) (c *Client, will *delayedWill) {
 	s.dropSpilledOrDrain()
 	for s.dropSome() {
 	}
-	s.erase(changes)
+	s.eraseEmptied(changes)
 	s.groupQueue().sessionEnded()
 	return c, will
 }

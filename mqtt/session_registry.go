@@ -120,6 +120,7 @@ func (r *registry) attach(s *Server, c *Client, cleanStart bool, formerOwner str
 		if sh.sessions == nil {
 			sh.sessions = make(map[string]*session)
 		}
+		sh.sessions[c.clientID].releaseClientID()
 		sh.sessions[c.clientID] = a.session
 		tenant.addSession(a.session)
 	}
@@ -203,14 +204,23 @@ func (r *registry) add(sess *session) bool {
 	return true
 }
 
-// remove removes a session, unless it has already been replaced.
+// remove removes a session that is about to end, unless it has already been replaced.
 func (r *registry) remove(sess *session) {
 	sh := r.shard(sess.clientID)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.sessions[sess.clientID] == sess {
 		delete(sh.sessions, sess.clientID)
+		sess.releaseClientID()
 	}
+}
+
+// unload undoes add. The session stays in the store.
+func (r *registry) unload(sess *session) {
+	sh := r.shard(sess.clientID)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	delete(sh.sessions, sess.clientID)
 }
 
 // removeOffline removes a session if it is still registered and has expired. It rechecks the expiry, since a
@@ -228,6 +238,7 @@ func (r *registry) removeOffline(sess *session) (gone bool) {
 		return false
 	}
 	delete(sh.sessions, sess.clientID)
+	sess.releaseClientID()
 	return true
 }
 

@@ -208,8 +208,8 @@ func (s *Server) leaveForLater(m *move) bool {
 	}
 	sess.cancelMove(m)
 	b := sess.backlog
-	b.sentBefore = max(b.sentBefore, b.sent)
-	if !b.unread {
+	b.sentBefore, b.returned = max(b.sentBefore, b.sent), true
+	if !b.unread { // otherwise dropSpilled is scheduled or running
 		b.unread = true
 		s.repair.addUnread(sess)
 	}

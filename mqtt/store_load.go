@@ -301,7 +301,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 func (s *Server) unloadSessions(sessions map[uint64]*session) {
 	s.awaited.sessions, s.awaited.wills = nil, nil
 	for _, sess := range sessions {
-		s.registry.remove(sess)
+		s.registry.unload(sess)
 		_, _, subscriptions, _ := sess.markEnded()
 		subscriptions.all(s.removeSubscription)
 	}

@@ -255,7 +255,7 @@ func (r *retained) rewrite(topic string) {
 func (s *session) rewrite() {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.ended {
+	if s.ended || s.backlog.endedInStore {
 		return
 	}
 	s.saveIfOutdated()
