@@ -88,11 +88,19 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
 		cur.next++
-		if e.seq.Load() <= cur.newest && !cur.skips(e) && !e.message.expired(now) && (cur.sub == nil || !cur.sub.isFalseMatch(e.message.Topic) && cur.sub.delivers(e.message.Topic)) {
+		switch isCurrent := e.seq.Load() <= cur.newest; {
+		case isCurrent && !cur.skips(e) && cur.delivers(e.message, now):
 			return e.message, false
+		case !isCurrent && cur.expectsReplaced():
+			r.writers.recordSkip(e.message.Topic, cur)
 		}
 	}
 	return nil, cur.ended
+}
+
+// delivers reports whether a matching message may be sent.
+func (cur *retainedCursor) delivers(m *Message, now instant) bool {
+	return !m.expired(now) && (cur.sub == nil || !cur.sub.isFalseMatch(m.Topic) && cur.sub.delivers(m.Topic))
 }
 
 // taken returns the entry of the message that take has just returned.
