@@ -33,6 +33,8 @@ type certMaker struct {
 	key   crypto.Signer
 
 	permitted []string // the hosts to which a new CA is restricted, if any
+
+	addressNames bool // see authority.AddAddressNames
 }
 
 func (m *certMaker) exists(name string) bool {
@@ -80,6 +82,7 @@ func (m *certMaker) server(hosts []string) error {
 		hosts = []string{"localhost", "127.0.0.1", "::1"}
 	}
 	template := authority.HostTemplate(hosts, x509.ExtKeyUsageServerAuth)
+	m.applyAddressNames(template)
 	if err := m.issue("server", template); err != nil {
 		return err
 	}
@@ -87,9 +90,25 @@ func (m *certMaker) server(hosts []string) error {
 	return nil
 }
 
+const addressNamesUsage = "also list IPv4 addresses as DNS names, which Mbed TLS 2 and BearSSL need, but aioquic and Twisted reject"
+
+func isAddress(name string) bool { return net.ParseIP(name) != nil }
+
+// applyAddressNames adds or removes the DNS names that are addresses.
+func (m *certMaker) applyAddressNames(template *x509.Certificate) {
+	if m.addressNames {
+		authority.AddAddressNames(template, m.ca)
+	} else {
+		template.DNSNames = slices.DeleteFunc(template.DNSNames, isAddress)
+	}
+}
+
 func (m *certMaker) printHosts(cert *x509.Certificate) {
 	cli.Eprintf(m.std.Err, "The server certificate is valid for: %s\n", cli.Plain(strings.Join(pemfile.Hosts(cert), ", ")))
-	if slices.ContainsFunc(cert.IPAddresses, func(ip net.IP) bool { return ip.To4() != nil && !slices.Contains(cert.DNSNames, ip.String()) }) {
+	if slices.ContainsFunc(cert.DNSNames, isAddress) {
+		cli.Eprintf(m.std.Err, "Python's aioquic and Twisted accept it only after: linnet certs renew --dir %s --address-names=false\n", cli.Plain(m.dir))
+	}
+	if m.addressNames && slices.ContainsFunc(cert.IPAddresses, func(ip net.IP) bool { return ip.To4() != nil && !slices.Contains(cert.DNSNames, ip.String()) }) {
 		cli.Eprintf(m.std.Err, "linnet: warning: with this restricted CA, Mbed TLS 2 and BearSSL cannot verify an IP address; for such devices, create a CA with another --dir\n")
 	}
 }
@@ -143,7 +162,6 @@ func (m *certMaker) sign(template *x509.Certificate, key crypto.PublicKey, signe
 		template.KeyUsage |= x509.KeyUsageKeyEncipherment // for RSA key exchange
 	}
 	if m.ca != nil {
-		authority.AddAddressNames(template, m.ca)
 		avoidConstrainedName(template, m.ca)
 	}
 	if der, err = authority.Sign(template, key, m.until, m.ca, signer); err != nil {

@@ -47,7 +47,7 @@ func serverKinds(t *testing.T) map[string]serverKind {
 	address, both := []string{"127.0.0.1"}, []string{"127.0.0.1", "localhost"}
 	all := map[string]serverKind{}
 	for args, hosts := range map[string][]string{
-		"--days 365": both, "--host 127.0.0.1": address, "--rsa": both, "--restrict-ca --host 127.0.0.1": address, "--restrict-ca --host 127.0.0.1,localhost,::1": both,
+		"--address-names": both, "--host 127.0.0.1": address, "--rsa --host localhost,127.0.0.1": both, "--restrict-ca --host 127.0.0.1": address, "--restrict-ca --host 127.0.0.1,localhost,::1": both,
 	} {
 		all[args] = serverKind{dir: t.TempDir(), hosts: hosts}
 		expectCerts(t, all[args].dir, args, "")
@@ -68,8 +68,8 @@ func serverKinds(t *testing.T) map[string]serverKind {
 	served, err := authority.New(server, slog.New(slog.DiscardHandler)).Serve(t.Context(), cfg, nil)
 	succeed(t, err)
 	own := serverKind{dir: t.TempDir(), hosts: both}
-	key, _ := authority.KeyPEM(served.Listener("own").PrivateKey)
-	for name, text := range map[string]string{"ca.pem": authority.PEM(served.Root), "server.pem": authority.PEM(served.Listener("own").Leaf), "server.key": key} {
+	key, _ := authority.KeyPEM(served.ListenerFor("own", "127.0.0.1").PrivateKey)
+	for name, text := range map[string]string{"ca.pem": authority.PEM(served.Root), "server.pem": authority.PEM(served.ListenerFor("own", "127.0.0.1").Leaf), "server.key": key} {
 		succeed(t, os.WriteFile(own.path(name), []byte(text), 0o600))
 	}
 	all["the broker's CA"] = own

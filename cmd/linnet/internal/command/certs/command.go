@@ -26,7 +26,8 @@ type certsFlags struct {
 	days    int
 	rsa     bool
 
-	restrictCA bool
+	restrictCA   bool
+	addressNames bool
 }
 
 // NewCommand creates "linnet certs". newBroker adds the flags that locate the broker to a subcommand.
@@ -47,7 +48,12 @@ func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.C
 			"If ca.pem and ca.key already exist, they are reused, so you can add clients\n" +
 			"later. Existing files are never overwritten.",
 		Args: cmdline.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return f.run(std) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("address-names") {
+				f.addressNames = len(f.hosts) > 0 // no device connects to the default hosts
+			}
+			return f.run(std)
+		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.dir, "dir", "certs", "output `directory`, created if it does not exist")
@@ -58,6 +64,7 @@ func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.C
 	flags.BoolVar(&f.rsa, "rsa", false, "generate RSA keys, for devices that do not support ECDSA")
 	flags.IntVar(&f.days, "days", 365, "validity of the certificates, as a `number` of days")
 	flags.BoolVar(&f.restrictCA, "restrict-ca", false, "restrict the new CA to the --host names, so that its key cannot impersonate other sites")
+	flags.BoolVar(&f.addressNames, "address-names", false, addressNamesUsage+" (default: true with --host)")
 	cmd.AddCommand(newRenewCommand(std), newSignCommand(std), newListCommand(std, newBroker), newRevokeCommand(std, newBroker), newCRLCommand(std))
 	return cmd
 }
@@ -65,7 +72,7 @@ func NewCommand(std cli.Streams, newBroker func(*pflag.FlagSet) Broker) *cobra.C
 // CreateForServer creates a certificate for the hosts of a server, and a CA that signs it if there is none, as the
 // command does. It is valid for 825 days, the most that Apple devices allow: https://support.apple.com/103769
 func CreateForServer(std cli.Streams, dir string, hosts []string, restrictCA bool) error {
-	f := certsFlags{restrictCA: restrictCA, dir: dir, hosts: hosts, days: 824} // plus one hour, see clockSkew
+	f := certsFlags{restrictCA: restrictCA, addressNames: true, dir: dir, hosts: hosts, days: 824} // plus one hour, see clockSkew
 	return f.run(std)
 }
 
@@ -88,7 +95,7 @@ func (f *certsFlags) run(std cli.Streams) error {
 	if err := makeDir(f.dir); err != nil {
 		return fmt.Errorf("certs: %w", err)
 	}
-	maker := &certMaker{dir: f.dir, until: time.Now().AddDate(0, 0, f.days), rsa: f.rsa, std: std}
+	maker := &certMaker{dir: f.dir, until: time.Now().AddDate(0, 0, f.days), rsa: f.rsa, std: std, addressNames: f.addressNames}
 	if f.restrictCA {
 		maker.permitted = slices.Concat(f.hosts, f.nodes)
 	}

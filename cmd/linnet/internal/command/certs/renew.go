@@ -34,16 +34,17 @@ func newRenewCommand(std cli.Streams) *cobra.Command {
 				}
 				m.until = time.Now().AddDate(0, 0, days)
 			}
-			return m.renew(cmp.Or(cmp.Or(args...), "server"))
+			return m.renew(cmp.Or(cmp.Or(args...), "server"), cmd.Flags().Changed("address-names"))
 		},
 	}
 	cmd.Flags().StringVar(&m.dir, "dir", "certs", "`directory` with the CA and the certificate")
 	cmd.Flags().IntVar(&days, "days", 0, "validity, as a `number` of days (default: that of the old certificate)")
+	cmd.Flags().BoolVar(&m.addressNames, "address-names", false, addressNamesUsage+" (default: as in the old certificate)")
 	return cmd
 }
 
 // renew keeps the private key, so that only one file changes, and a broker never reads half of a pair.
-func (m *certMaker) renew(name string) error {
+func (m *certMaker) renew(name string, changesNames bool) error {
 	if name != "server" && !m.exists(name+".pem") {
 		return fmt.Errorf("certs: %s has no %s.pem; to renew a device's certificate from the broker's CA, issue another with linnet certs add", m.dir, name)
 	}
@@ -69,6 +70,9 @@ func (m *certMaker) renew(name string) error {
 		m.until = time.Now().Add(old.NotAfter.Sub(old.NotBefore) - clockSkew)
 	}
 	template := &x509.Certificate{Subject: old.Subject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses, KeyUsage: old.KeyUsage, ExtKeyUsage: old.ExtKeyUsage}
+	if changesNames {
+		m.applyAddressNames(template)
+	}
 	der, err := m.sign(template, old.PublicKey, m.key)
 	if err != nil {
 		return err

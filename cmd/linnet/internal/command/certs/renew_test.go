@@ -43,6 +43,28 @@ func TestRenew(t *testing.T) {
 	})
 }
 
+// Some clients need addresses as DNS names, and others reject them, so a renewal changes that only on request.
+func TestAddressNames(t *testing.T) {
+	t.Parallel()
+	for commands, want := range map[string]string{
+		"--days 365":                             "localhost",
+		"--days 365; renew":                      "localhost",
+		"--days 365; renew --address-names":      "localhost 127.0.0.1",
+		"--host box.test,192.0.2.7; renew":       "box.test 192.0.2.7",
+		"--host 192.0.2.7 --address-names=false": "",
+		"--restrict-ca --host box.test,192.0.2.7; renew --address-names=false": "box.test",
+	} {
+		dir := t.TempDir()
+		for args := range strings.SplitSeq(commands, ";") {
+			expectCerts(t, dir, args, "")
+		}
+		cert := pemfile.Certificates(filepath.Join(dir, "server.pem"))[0]
+		if strings.Join(cert.DNSNames, " ") != want || len(cert.IPAddresses) == 0 {
+			t.Errorf("%s: got %v and %v, want the names %q", commands, cert.DNSNames, cert.IPAddresses, want)
+		}
+	}
+}
+
 func TestRestrictedCA(t *testing.T) {
 	t.Parallel()
 	for _, hosts := range []string{"box.test", "192.0.2.7", "box.test,::1"} {

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"net"
 	"slices"
 	"time"
 
@@ -26,6 +27,7 @@ type Served struct {
 	Root      *x509.Certificate
 	Roots     *x509.CertPool // has only Root
 	listeners map[string]*tls.Certificate
+	byAddress map[string]*tls.Certificate // the same with AddAddressNames; empty from a leader of release 0.6
 }
 
 // Listener returns the server certificate of a listener, or nil. s may be nil.
@@ -34,6 +36,15 @@ func (s *Served) Listener(id string) *tls.Certificate {
 		return nil
 	}
 	return s.listeners[id]
+}
+
+// ListenerFor returns the certificate for a client that has sent a server name, or nil. RFC 6066 forbids an address there, so
+// only a library that treats addresses as DNS names sends one. s may be nil.
+func (s *Served) ListenerFor(id, serverName string) *tls.Certificate {
+	if s != nil && s.byAddress[id] != nil && net.ParseIP(serverName) != nil {
+		return s.byAddress[id]
+	}
+	return s.Listener(id)
 }
 
 // Serve returns the certificates for a configuration, or nil if it needs none. It keeps those of previous that are not due, and returns
@@ -55,15 +66,22 @@ func (ca *CA) Serve(ctx context.Context, cfg *config.Config, previous *Served) (
 		if !l.TLS.IsInternal() {
 			continue
 		}
-		template, cert := HostTemplate(ListenerHosts(l), x509.ExtKeyUsageServerAuth), previous.Listener(l.ID)
-		AddAddressNames(template, root)
-		if cert == nil || isDue(cert.Leaf, template) {
-			if cert, err = ca.issueServer(ctx, template); err != nil {
-				return nil, err
-			}
-			changed = true
+		hosts := ListenerHosts(l)
+		template, cert := HostTemplate(hosts, x509.ExtKeyUsageServerAuth), previous.Listener(l.ID)
+		if cert != nil && previous.byAddress[l.ID] != nil && !isDue(cert.Leaf, template) {
+			next.listeners[l.ID], next.byAddress[l.ID] = cert, previous.byAddress[l.ID]
+			continue
 		}
-		next.listeners[l.ID] = cert
+		if next.listeners[l.ID], err = ca.issueServer(ctx, template); err != nil {
+			return nil, err
+		}
+		template = HostTemplate(hosts, x509.ExtKeyUsageServerAuth)
+		AddAddressNames(template, root)
+		if next.byAddress[l.ID], err = ca.issueServer(ctx, template); err != nil {
+			return nil, err
+		}
+		ca.log.Info("issued a server certificate", "hosts", pemfile.Hosts(template), "not_after", next.listeners[l.ID].Leaf.NotAfter)
+		changed = true
 	}
 	if !changed && len(next.listeners) == len(previous.listeners) {
 		return previous, nil
@@ -80,7 +98,7 @@ func ListenerHosts(l *config.Listener) []string {
 }
 
 func newServed(root *x509.Certificate) *Served {
-	return &Served{Root: root, Roots: pemfile.Pool([]*x509.Certificate{root}), listeners: map[string]*tls.Certificate{}}
+	return &Served{Root: root, Roots: pemfile.Pool([]*x509.Certificate{root}), listeners: map[string]*tls.Certificate{}, byAddress: map[string]*tls.Certificate{}}
 }
 
 // isDue reports whether a server certificate is old, has other hosts than it should, or dates from before the clock was set back.
@@ -99,13 +117,13 @@ func (ca *CA) issueServer(ctx context.Context, template *x509.Certificate) (*tls
 	if err != nil {
 		return nil, err
 	}
-	ca.log.Info("issued a server certificate", "hosts", pemfile.Hosts(leaf), "not_after", leaf.NotAfter)
 	return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
 type servedJSON struct {
 	Root      []byte              `json:"root"`      // DER
 	Listeners map[string]pairJSON `json:"listeners"` // by ID
+	ByAddress map[string]pairJSON `json:"by_address"`
 }
 
 type pairJSON struct {
@@ -115,15 +133,22 @@ type pairJSON struct {
 
 // MarshalJSON encodes the certificates with their private keys.
 func (s *Served) MarshalJSON() ([]byte, error) {
-	out := servedJSON{s.Root.Raw, map[string]pairJSON{}}
-	for id, cert := range s.listeners {
-		key, err := KeyPEM(cert.PrivateKey)
-		if err != nil {
-			return nil, err
-		}
-		out.Listeners[id] = pairJSON{PEM(cert.Leaf), key}
+	out := servedJSON{s.Root.Raw, map[string]pairJSON{}, map[string]pairJSON{}}
+	if err := errors.Join(encodePairs(out.Listeners, s.listeners), encodePairs(out.ByAddress, s.byAddress)); err != nil {
+		return nil, err
 	}
 	return json.Marshal(out)
+}
+
+func encodePairs(to map[string]pairJSON, from map[string]*tls.Certificate) error {
+	for id, cert := range from {
+		key, err := KeyPEM(cert.PrivateKey)
+		if err != nil {
+			return err
+		}
+		to[id] = pairJSON{PEM(cert.Leaf), key}
+	}
+	return nil
 }
 
 // UnmarshalJSON decodes the result of MarshalJSON.
@@ -135,12 +160,16 @@ func (s *Served) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	*s = *newServed(root)
-	for id, p := range in.Listeners {
+	return errors.Join(decodePairs(s.listeners, in.Listeners), decodePairs(s.byAddress, in.ByAddress))
+}
+
+func decodePairs(to map[string]*tls.Certificate, from map[string]pairJSON) error {
+	for id, p := range from {
 		pair, err := pemfile.PairIn(p.Certificate, p.Key)
 		if err != nil {
 			return err
 		}
-		s.listeners[id] = &pair
+		to[id] = &pair
 	}
 	return nil
 }

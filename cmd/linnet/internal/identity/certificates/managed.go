@@ -26,8 +26,8 @@ func (c *Live) useManaged(l *config.Listener, o *tlsconf.Options, s *source) err
 		s.pasted = &tlsconf.Expiry{File: "cert_pem", NotAfter: pair.Leaf.NotAfter}
 		o.Certificates, o.GetCertificate = nil, func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &pair, nil }
 	case l.TLS.IsInternal():
-		o.Certificates, o.GetCertificate = nil, func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			if cert := c.acme.Internal().Listener(c.id); cert != nil {
+		o.Certificates, o.GetCertificate = nil, func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			if cert := c.acme.Internal().ListenerFor(c.id, hello.ServerName); cert != nil {
 				return cert, nil
 			}
 			return nil, errNotProvided
