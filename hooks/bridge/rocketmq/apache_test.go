@@ -162,9 +162,16 @@ func (a *apache) Kill() { end(a.node) }
 func (a *apache) admin(command string) {
 	a.t.Helper()
 	args := append([]string{"org.apache.rocketmq.tools.command.MQAdminStartup"}, strings.Fields(command)...)
-	out, err := a.java(append(args, "-n", a.names, "-c", "DefaultCluster")...).CombinedOutput()
-	if err != nil || !bytes.Contains(out, []byte("success")) {
-		a.t.Fatalf("mqadmin %s: %v\n%s", command, err, out)
+	for began := time.Now(); ; {
+		out, err := a.java(append(args, "-n", a.names, "-c", "DefaultCluster")...).CombinedOutput()
+		if err == nil && bytes.Contains(out, []byte("success")) {
+			return
+		}
+		// A broker that starts before the name server registers only at its next attempt.
+		isUnregistered := bytes.Contains(out, []byte("Make sure the specified clusterName exists"))
+		if !isUnregistered || time.Since(began) > 2*time.Minute {
+			a.t.Fatalf("mqadmin %s: %v\n%s", command, err, out)
+		}
 	}
 }
 
