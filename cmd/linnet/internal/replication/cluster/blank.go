@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 
 // noElection is an election timeout that never passes. Raft can double it without an overflow.
 const noElection = 100 * 365 * 24 * time.Hour
+
+var errBlankLeader = errors.New("this node was elected although its data is incomplete; restart it, so that it catches up with the others")
 
 // allowVoting ends the blank state. An election begins at once unless a leader is in contact.
 func (n *Node) allowVoting() {

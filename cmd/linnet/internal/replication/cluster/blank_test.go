@@ -63,14 +63,20 @@ func TestBlankNodeDoesNotElectItself(t *testing.T) {
 	eventually(t, "the first snapshot", func() bool { return slices.Equal(n.voters(), []string{n.opts.Address}) })
 	g.stop(others...)
 
-	ctx, cancel := context.WithTimeout(t.Context(), 4*n.opts.Timeout)
-	defer cancel()
-	if _, err := n.Lead(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("Lead = %v; want the blank node to wait", err)
+	expectWaiting := func() {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 4*n.opts.Timeout)
+		defer cancel()
+		if _, err := n.Lead(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("Lead = %v; want the blank node to wait", err)
+		}
 	}
-	for leader, changed := n.Leader(); leader != ""; leader, changed = n.Leader() {
-		<-changed
-	}
+	expectWaiting()
+	eventually(t, "the loss of the leader", n.leaderSilent.Load)
+	g.stop(first)
+	g.start(first)
+	n = g.nodes[first]
+	expectWaiting()
 
 	isRepaired.Store(true)
 	g.start(others...)

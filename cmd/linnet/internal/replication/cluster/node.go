@@ -298,6 +298,10 @@ func (n *Node) update(change func()) {
 
 // beginTerm starts a term, which becomes ready once all earlier writes are applied to the replica.
 func (n *Node) beginTerm() {
+	if n.grant.isBlank() { // see checkRollback
+		n.fail(errBlankLeader)
+		return
+	}
 	t := newTerm(n, n.raft.CurrentTerm())
 	n.update(func() { n.leading = t })
 	select {

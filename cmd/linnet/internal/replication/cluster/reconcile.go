@@ -95,6 +95,9 @@ func (n *Node) reconcile(peers []*peer) (settled bool) {
 // one to two times Options.Timeout, and then again after as long. The nodes are staggered by address to avoid
 // split votes. It reports whether an election may start soon.
 func (n *Node) triggerElection() (soon bool) {
+	if n.grant.isBlank() { // without any contact since the start, even noElection would have passed
+		return false
+	}
 	leader, _ := n.raft.LeaderWithID() // the silent leader is not a candidate
 	voters := slices.DeleteFunc(n.voters(), func(v string) bool { return v == string(leader) })
 	slices.Sort(voters)
