@@ -38,7 +38,7 @@ func (pub *publication) sendReplaced(to *route, w retainedWrite) {
 	}
 }
 
-// subscriptionsExpecting returns the subscriptions whose cursors would have sent the replaced value.
+// subscriptionsExpecting returns the subscriptions whose cursors would have sent the replaced value, if there is room for it.
 func (s *session) subscriptionsExpecting(w retainedWrite) (subs []*subscription) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -54,7 +54,19 @@ func (s *session) subscriptionsExpecting(w retainedWrite) (subs []*subscription)
 			subs = append(subs, cur.sub)
 		}
 	}
+	if subs == nil || !s.hasSpareRoom(w.replaced.size()) {
+		return nil
+	}
 	return subs
+}
+
+// hasSpareRoom reports whether a message fits into the first tenth of the queue. The rest is for new messages. s.mu is held.
+func (s *session) hasSpareRoom(size int64) bool {
+	if s.openQueueLocked() != nil {
+		return false
+	}
+	limits := s.withTenantQuota(s.limits(false), false)
+	return s.queued() < limits.messages/10 && s.queuedBytes()+size <= limits.bytes/10
 }
 
 func (cur *retainedCursor) expectsReplaced() bool {

@@ -105,3 +105,21 @@ func TestReplacedValueIsSentOnlyWhereNeededAndOrdered(t *testing.T) {
 		})
 	}
 }
+
+func TestReplacedValuesLeaveRoomForNewMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100}})
+		retainAll := func(payload string) {
+			for i := range 95 {
+				sc.retain(fmt.Sprint("t/", i), payload, 1)
+			}
+		}
+		retainAll("old")
+		c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(cleanConnect(packets.V5, "d"), 1))
+		c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1, RetainAsPublished: true})
+		synctest.Wait()
+		retainAll("new")
+		expectMessages(t, c, slices.Concat(slices.Repeat([]string{"old", "new"}, 6), slices.Repeat([]string{"new"}, 89))...)
+	})
+}
