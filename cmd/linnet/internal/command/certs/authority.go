@@ -90,7 +90,7 @@ func (m *certMaker) server(hosts []string) error {
 	return nil
 }
 
-const addressNamesUsage = "also list IPv4 addresses as DNS names, which Mbed TLS 2 and BearSSL need, but aioquic and Twisted reject"
+const addressNamesUsage = "also list IPv4 addresses as DNS names, which Mbed TLS 2 and BearSSL need, but some Python clients reject"
 
 func isAddress(name string) bool { return net.ParseIP(name) != nil }
 
@@ -106,7 +106,7 @@ func (m *certMaker) applyAddressNames(template *x509.Certificate) {
 func (m *certMaker) printHosts(cert *x509.Certificate) {
 	cli.Eprintf(m.std.Err, "The server certificate is valid for: %s\n", cli.Plain(strings.Join(pemfile.Hosts(cert), ", ")))
 	if slices.ContainsFunc(cert.DNSNames, isAddress) {
-		cli.Eprintf(m.std.Err, "Python's aioquic and Twisted accept it only after: linnet certs renew --dir %s --address-names=false\n", cli.Plain(m.dir))
+		cli.Eprintf(m.std.Err, "If a Python client reports \"Invalid DNS pattern\", run: linnet certs renew --dir %s --address-names=false\n", cli.Plain(m.dir))
 	}
 	if m.addressNames && slices.ContainsFunc(cert.IPAddresses, func(ip net.IP) bool { return ip.To4() != nil && !slices.Contains(cert.DNSNames, ip.String()) }) {
 		cli.Eprintf(m.std.Err, "linnet: warning: with this restricted CA, Mbed TLS 2 and BearSSL cannot verify an IP address; for such devices, create a CA with another --dir\n")

@@ -78,7 +78,7 @@ func HostTemplate(hosts []string, usage ...x509.ExtKeyUsage) *x509.Certificate {
 
 // AddAddressNames also lists a template's IPv4 addresses as DNS names, where its CA permits that. It departs from RFC 5280, but
 // Mbed TLS 2 and BearSSL compare only those: https://github.com/Mbed-TLS/mbedtls/issues/5082
-// Python's service_identity, which aioquic and Twisted use, rejects such a certificate for all its hosts (DNSPattern in hazmat.py).
+// Python's service_identity, which aioquic 1.9 and Twisted use, rejects such a certificate for all its hosts (DNSPattern in hazmat.py).
 func AddAddressNames(template, ca *x509.Certificate) {
 	for _, ip := range template.IPAddresses {
 		name := ip.String()
