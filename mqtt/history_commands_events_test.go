@@ -21,6 +21,7 @@ import (
 	"github.com/linnetmq/linnet/internal/edge"
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/edgetest"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -36,6 +37,7 @@ func TestCommandHistoriesWithLostWrites(t *testing.T) {
 		"restore":            (*commandHistory).restoreOlderCopy,
 		"lowered durability": (*commandHistory).cutPowerWithLowerDurability,
 		"unwritable store":   (*commandHistory).resumeOnUnwritableStore,
+		"no expiry":          (*commandHistory).crashAfterResumeWithoutExpiry,
 		"rule":               func(h *commandHistory, d *commandDevice) { h.crashDuringCommand(d, "rule/") },
 		"delayed":            func(h *commandHistory, d *commandDevice) { h.crashDuringCommand(d, "$delayed/1/") },
 	}
@@ -186,6 +188,16 @@ func (h *commandHistory) resumeOnUnwritableStore(d *commandDevice) {
 		h.Close()
 	}
 	h.lostOutcomes += h.rule.Dropped()["not_stored"]
+	h.restart()
+}
+
+// crashAfterResumeWithoutExpiry resumes a session that will end with its connection, whose Will needs a record of its own.
+func (h *commandHistory) crashAfterResumeWithoutExpiry(d *commandDevice) {
+	h.queueWhileOffline(d)
+	pk := withReceiveMaximum(withWill(durableConnect(packets.V5, d.id), "offline"), 1)
+	pk.Properties.SessionExpiryInterval = 0
+	h.dialDevice(d, pk)
+	h.settle()
 	h.restart()
 }
 

@@ -230,6 +230,10 @@ func (h *commandHistory) connectDevice(d *commandDevice, clean bool) {
 	h.disconnectDevice(d)
 	pk := withReceiveMaximum(durableConnect(packets.V5, d.id), uint16(1+h.random.IntN(3)))
 	pk.CleanStart, pk.Properties.SessionExpiryInterval = clean, []uint32{4, 3600, 3600}[h.random.IntN(3)]
+	h.dialDevice(d, pk)
+}
+
+func (h *commandHistory) dialDevice(d *commandDevice, pk *packets.Connect) {
 	subscription := packets.Subscription{Filter: "cmd/" + d.id + "/#", QoS: byte(1 + h.random.IntN(2))}
 	d.line = h.dial(h.deviceConn(), pk, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{subscription}})
 }

@@ -204,6 +204,31 @@ func TestStartingMemberAsksBeforeItPublishesOverdueWills(t *testing.T) {
 	}
 }
 
+func TestSessionSurvivesARestartWhileItsWillIsHeld(t *testing.T) {
+	inMesh(t, func(t *testing.T) {
+		m, w := watchWills(t)
+		x := m.dial("a", device(false, 3600, 10))
+		x.Subscribe("t", 1)
+		x.Close()
+		advance(time.Second)
+		if err := m.at("a").Publish("t", []byte("queued"), false, 1); err != nil {
+			t.Fatal(err)
+		}
+		m.kill("a")
+		advance(time.Minute)
+		m.wire("a", "b").cut()
+		m.start("a")
+		advance(time.Second)
+		m.stop("a")
+		m.start("a")
+		if info, _ := m.at("a").Session("x"); info.Queued != 1 {
+			t.Errorf("the session has %d messages, want 1", info.Queued)
+		}
+		advance(2 * time.Minute)
+		expectAcross(t, w, "offline")
+	})
+}
+
 func TestWillOfALaterConnectionDoesNotWaitForAnUnreachableMember(t *testing.T) {
 	inMesh(t, func(t *testing.T) {
 		m, w := watchWills(t)

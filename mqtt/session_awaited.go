@@ -50,7 +50,7 @@ func (s *Server) loadAwaited(from *StoredSession, connection uint64) *session {
 		ClientID: from.ClientID, Username: from.Username, Version: from.Version, SessionExpiryInterval: from.SessionExpiryInterval,
 		Will: from.Will, Listener: from.Listener, Remote: from.Remote,
 	}
-	if isWillRecord(from) {
+	if from.IsWillRecord() {
 		stored.Will = nil
 		s.awaited.wills = append(s.awaited.wills, s.pendingWills.loadAwaited(from))
 	}

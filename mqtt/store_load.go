@@ -275,7 +275,7 @@ func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
 		var sess *session
 		if connection := s.awaitedConnection(from, state.At); connection != 0 {
 			sess = s.loadAwaited(from, connection)
-		} else if isWillRecord(from) {
+		} else if from.IsWillRecord() {
 			s.pendingWills.load(from)
 		} else {
 			sess = s.loadSession(from, state.At)

@@ -63,9 +63,10 @@ func (s *Server) writeWill(c *Client) {
 	s.commitLazily(tx)
 }
 
-// isWillRecord reports whether a record is one that storeWill has written.
-func isWillRecord(from *StoredSession) bool {
-	return from.ClientID != "" && from.SessionExpiryInterval == 0 && from.DisconnectedAt.IsZero() && from.Will != nil
+// IsWillRecord reports whether the record holds a Will Message that no durable session holds. A Store must keep an
+// earlier session with the same ClientID, which may still have messages.
+func (r *StoredSession) IsWillRecord() bool {
+	return r.ClientID != "" && r.SessionExpiryInterval == 0 && r.DisconnectedAt.IsZero() && r.Will != nil
 }
 
 // deleteWill deletes the record, if there is one, once the Will Message has been published or canceled.

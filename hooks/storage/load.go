@@ -13,7 +13,8 @@ import (
 
 // Load implements mqtt.Store. Of several sessions with one ClientID, left by a
 // crash or by damage, the one with the highest number is returned and the others
-// are deleted. Sessions without a ClientID have ended; all of them are returned.
+// are deleted, except that a Will's record does not replace a session. Sessions
+// without a ClientID have ended; all of them are returned.
 func (s *Store) Load() (*mqtt.StoredState, error) {
 	var state *mqtt.StoredState
 	var retained chunkedList[mqtt.StoredBody]
@@ -111,18 +112,7 @@ func (l *loader) loadSessions() error {
 		parts.add(session)
 		return nil
 	})
-	all := parts.joined()
-	list := all[:0]
-	byClient := make(map[string]int, len(all)) // index in list
-	for _, session := range all {
-		if i, twice := byClient[session.ClientID]; twice && session.ClientID != "" { // keys ascend: this one is newer
-			l.stale = append(l.stale, list[i].Session)
-			list[i] = session
-			continue
-		}
-		byClient[session.ClientID] = len(list)
-		list = append(list, session)
-	}
+	list := l.dropReplaced(parts.joined())
 	l.sessions = make(map[uint64]string, len(list))
 	for i := range list {
 		l.sessions[list[i].Session] = list[i].ClientID
@@ -130,6 +120,24 @@ func (l *loader) loadSessions() error {
 	}
 	l.state.Sessions = list
 	return err
+}
+
+// dropReplaced removes the records that a later one with their ClientID replaces, and adds them to l.stale.
+func (l *loader) dropReplaced(ascending []mqtt.StoredSession) []mqtt.StoredSession {
+	hasOnlyWill := make(map[string]bool, len(ascending)) // by the ClientIDs of the later records
+	first := len(ascending)
+	for _, record := range slices.Backward(ascending) {
+		onlyWill, hasLater := hasOnlyWill[record.ClientID]
+		isKept := !hasLater || record.ClientID == "" || (onlyWill && !record.IsWillRecord())
+		if !isKept {
+			l.stale = append(l.stale, record.Session)
+			continue
+		}
+		hasOnlyWill[record.ClientID] = record.IsWillRecord()
+		first--
+		ascending[first] = record
+	}
+	return ascending[first:]
 }
 
 func (l *loader) loadSubscriptions() error {
