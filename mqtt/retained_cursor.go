@@ -199,6 +199,22 @@ func (q *cursorQueue) add(cur *retainedCursor, subs *subscriptionSet) {
 	*q = append(*q, cur)
 }
 
+// transfer gives the retained messages that old has not been sent yet to the subscription that replaces it, which is not in
+// the index yet. It returns their cursor, or nil.
+func (q *cursorQueue) transfer(old, sub *subscription) *retainedCursor {
+	if old.newest == 0 {
+		return nil
+	}
+	for i, cur := range *q {
+		if cur.sub == old && !cur.refresh {
+			cur = new(*cur) // retainedWriters may be reading the original
+			cur.sub, sub.newest, (*q)[i] = sub, old.newest, cur
+			return cur
+		}
+	}
+	return nil
+}
+
 // pop removes the first cursor.
 func (q *cursorQueue) pop() {
 	(*q)[0] = nil

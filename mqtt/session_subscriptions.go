@@ -137,9 +137,14 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		return nil
 	}
 	put := func() { s.index.Put(filter, sub.indexKey(), sub) }
-	if !fresh || sub.retainHandling == 2 || (sub.retainHandling == 1 && old != nil) {
+	if !fresh || sub.retainHandling == 2 {
 		put()
 		return nil
+	}
+	if sub.retainHandling == 1 && old != nil {
+		cur := sess.cursors.transfer(old, sub)
+		put()
+		return cur
 	}
 	cur := s.retained.cursorIfNeeded(sub, filter, func() {
 		if old != nil { // what old would have been routed is still routed [MQTT-3.8.4-4]
