@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -122,6 +123,90 @@ func (s *site) awaitSubscription(filter string) {
 func subscribesTo(pk packets.Packet, filter string) bool {
 	subscribe, ok := pk.(*packets.Subscribe)
 	return ok && slices.ContainsFunc(subscribe.Subscriptions, func(s packets.Subscription) bool { return s.Filter == filter })
+}
+
+// A remote Linnet sends a backlog of new messages before the rest of a replay. It stems from the outage, from a burst, or from
+// steady traffic behind those. No command may arrive twice.
+func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
+	t.Parallel()
+	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
+	for _, seed := range need.Seeds(t, 4, 8, 100) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(seed, 0))
+			o := broker.Options{RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
+			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
+				for i := range 40 {
+					cloud.write(fmt.Sprint("t/", i), command, 1)
+				}
+				s.reconnect()
+				s.outage()
+				sent := 0
+				send := func(count int, qos byte) {
+					for range count {
+						cloud.send("t/live", reading, qos)
+					}
+					sent += count
+				}
+				s.change(func() { s.byteTime = 10 * time.Microsecond }) // 100 readings a second
+				if seed%4 < 2 {
+					send(random.IntN(800), 1)
+					s.repair()
+					wait(500 * time.Millisecond) // QoS 0 needs the connection
+				} else {
+					s.loseSession(cloud)
+					s.awaitSubscription("t/#")
+					wait(latency) // the remote broker has handled it
+				}
+				send(random.IntN(2)*400, byte(random.IntN(2)))
+				for range 400 {
+					wait(20 * time.Millisecond)
+					send(1, 1)
+				}
+				s.settle()
+				for i := range 40 {
+					if got := len(s.history(fmt.Sprint("t/", i))); got != 1 {
+						t.Fatalf("command %d arrived %d times", i, got)
+					}
+				}
+				if got := len(s.history("t/live")); got != sent {
+					t.Errorf("%d of %d readings arrived", got, sent)
+				}
+			})
+		})
+	}
+}
+
+// An open replay delays the outbound values that the remote broker has lost, and omits a repeated command on a topic that it lacks.
+func TestSteadyTrafficDoesNotProlongAReplay(t *testing.T) {
+	t.Parallel()
+	for _, wiped := range []bool{false, true} {
+		t.Run(fmt.Sprint("wiped ", wiped), func(t *testing.T) {
+			withSite(t, broker.Options{Version: packets.V5}, func(t *testing.T, s *site, cloud *node) {
+				cloud.write("in/gate", "open", 1)
+				s.write("out/state", "on", 1)
+				s.reconnect()
+				s.outage()
+				if wiped {
+					cloud.wipe()
+				}
+				s.awaitSubscription("in/#")
+				for range 2000 {
+					wait(latency / 2)
+					cloud.send("in/live", "reading", 0)
+				}
+				if got := cloud.value("out/state"); got != "on" {
+					t.Errorf("the remote value is %q", got)
+				}
+				if !wiped {
+					s.expectSync("on")
+				}
+				cloud.write("in/gate", "open", 1)
+				s.reconnect()
+				s.expect("in/gate", "open", "open")
+			})
+		})
+	}
 }
 
 func TestComparingAddressesTriggersNoWill(t *testing.T) {

@@ -41,9 +41,10 @@ type network struct {
 	inspect  func(pk packets.Packet, outbound bool) (allowed bool) // may modify it; false closes the connection
 	conns    []net.Conn
 	down     bool
-	failIn   int  // the number of the packet at which it goes down; 0: none
-	silently bool // then packets vanish, and connections stay open
-	epoch    int  // the connections of earlier epochs are dead
+	byteTime time.Duration // limits the inbound bandwidth
+	failIn   int           // the number of the packet at which it goes down; 0: none
+	silently bool          // then packets vanish, and connections stay open
+	epoch    int           // the connections of earlier epochs are dead
 }
 
 const latency = 5 * time.Millisecond
@@ -119,10 +120,14 @@ func (n *network) pump(from *packets.Reader, to net.Conn, pk packets.Packet, ver
 			continue
 		}
 		var allowed bool
-		if n.change(func() { allowed = n.inspect == nil || n.inspect(pk, outbound) }); !allowed {
+		var byteTime time.Duration
+		if n.change(func() { allowed, byteTime = n.inspect == nil || n.inspect(pk, outbound), n.byteTime }); !allowed {
 			return
 		}
 		data, _ := pk.Append(nil, version)
+		if byteTime > 0 && !outbound {
+			wait(time.Duration(len(data)) * byteTime)
+		}
 		flying <- transit{data, time.Now().Add(latency)}
 	}
 }

@@ -35,6 +35,9 @@ type inbound struct {
 func (t *Target) receive(ctx context.Context, c *conn, pk *packets.Publish) {
 	c.busy.Store(true)
 	defer c.busy.Store(false)
+	if c.sync != nil {
+		c.sync.received.Add(1)
+	}
 	local := t.toLocal(ctx, c, pk)
 	if pk.QoS > 0 {
 		if a := t.track(c, pk, local); a != nil {

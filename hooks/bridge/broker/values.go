@@ -211,6 +211,9 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	if t.recordsCrossed() {
 		a.repeated = t.recordReceived(&a, pk, topic)
 	}
+	if isKnown := a.repeated || (a.equal && !a.absent); isKnown && a.replayed {
+		r.hasKnown.Store(true)
+	}
 	r.topics.update(topic, func(s topicState) topicState {
 		a.topicState = s // a client may have written meanwhile
 		if v := a.verdict(); v == apply {
