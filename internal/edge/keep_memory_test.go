@@ -3,6 +3,7 @@
 package edge_test
 
 import (
+	"math"
 	"runtime"
 	"strconv"
 	"testing"
@@ -24,8 +25,10 @@ func TestMemoryOfAnIdleKeptConnection(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int(m.HeapAlloc)
 	}
-	var each [2]int
-	for _, i := range []int{0, 0, 1} { // the runtime never frees what the first run allocates for goroutines
+	// The runtime never frees what the first run allocates for goroutines, and any run can add about 100 bytes for each
+	// client. So the lowest result counts.
+	each := [2]int{math.MaxInt, math.MaxInt}
+	for _, i := range []int{0, 0, 1, 0, 1, 0, 1, 0, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, resume.Durable)
 			c.withoutKeeper = i == 0
@@ -39,7 +42,7 @@ func TestMemoryOfAnIdleKeptConnection(t *testing.T) {
 				pk.KeepAlive, pk.Properties.SessionExpiryInterval = 0, 3600
 				c.dialAt(0, pk).Ping()
 			}
-			each[i] = (heap() - before) / clients
+			each[i] = min(each[i], (heap()-before)/clients)
 		})
 	}
 	if t.Logf("%d more bytes per client", each[1]-each[0]); each[1]-each[0] > limit {
