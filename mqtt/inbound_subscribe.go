@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -81,6 +82,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	defer in.session().releaseUnused(pk.Subscriptions)
 	defer in.session().releaseReserved()
 	quota := in.session().subscriptionQuota(len(pk.Subscriptions))
+	marksRetained := len(pk.Properties.SubscriptionIDs) > 0 && slices.Contains(pk.Properties.User, retainedmark.Request)
 	for i, wanted := range pk.Subscriptions {
 		var qos byte
 		request, err := c.parseFilterRequest(local.Subscriptions[i], &pk.Properties)
@@ -110,7 +112,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 		}
 		ack.Codes[i] = packets.Code(qos) // [MQTT-3.9.3-1]
 		sub := newSubscription(c.asBridge(wanted), qos, pk.Properties.SubscriptionIDs)
-		sub.prefix, sub.replay = request.prefix, request.replay
+		sub.prefix, sub.replay, sub.marksRetained = request.prefix, request.replay, marksRetained
 		if (set.deliveryCheckers != nil || c.ns != nil) && !c.inline {
 			_, filter, _ := topics.SplitShare(sub.plain())
 			sub.check.Store(set.deliveryCheck(c, filter))

@@ -89,7 +89,7 @@ func (pub *publication) deliverReplaced(sub *subscription, m *Message, qos byte)
 	m.setVersionID(0) // it is not a duplicate of the live message
 	r.traffic.matched++
 	sub.session.deliver(&publication{router: r}, delivery{
-		msg: m, subscriptionIDs: sub.ids(), qos: qos, retain: true, fromRetained: true, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now,
+		msg: m, subscriptionIDs: sub.retainedIDs(), qos: qos, retain: true, fromRetained: true, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now,
 	})
 	if r.hasReferences() {
 		r.txn.enqueue(r.server, m)

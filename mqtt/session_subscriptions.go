@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -24,6 +25,7 @@ type subscription struct {
 	noLocal           bool
 	retainAsPublished bool
 	retainHandling    byte
+	marksRetained     bool         // see package retainedmark; it is not stored
 	id                uint32       // Subscription Identifier, 0 none
 	groupIndex        atomic.Int32 // its index in the group's subscriberTable
 
@@ -44,11 +46,19 @@ func (sub *subscription) ids() []uint32 {
 	return []uint32{sub.id}
 }
 
+// retainedIDs is like ids, for the retained messages that the SUBSCRIBE has requested.
+func (sub *subscription) retainedIDs() []uint32 {
+	if sub.marksRetained {
+		return append(sub.ids(), retainedmark.ID)
+	}
+	return sub.ids()
+}
+
 // clone returns a fresh copy of a durable session's subscription, for adding it again. sub itself cannot be
 // reused, since publishers may still be reading it.
 func (sub *subscription) clone() *subscription {
 	cloned := newSubscription(sub.stored().Subscription, sub.qos, sub.ids())
-	cloned.prefix, cloned.replay = sub.prefix, sub.replay
+	cloned.prefix, cloned.replay, cloned.marksRetained = sub.prefix, sub.replay, sub.marksRetained
 	cloned.check.Store(sub.check.Load())
 	return cloned
 }

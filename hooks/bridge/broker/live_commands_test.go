@@ -126,15 +126,16 @@ func subscribesTo(pk packets.Packet, filter string) bool {
 }
 
 // A remote Linnet sends a backlog of new messages before the rest of a replay. It stems from the outage, from a burst, or from
-// steady traffic behind those. No command may arrive twice.
+// steady traffic behind those, and the link may fail meanwhile. No command may arrive twice. This needs the mark, and so MQTT 5.0.
 func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
-	for _, seed := range need.Seeds(t, 4, 8, 100) {
+	for _, seed := range need.Seeds(t, 8, 16, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
-			o := broker.Options{RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
+			o := broker.Options{Version: packets.V5, RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
+			isCut := seed%8 >= 4
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
@@ -159,7 +160,12 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 					wait(latency) // the remote broker has handled it
 				}
 				send(random.IntN(2)*400, byte(random.IntN(2)))
-				for range 400 {
+				cutAt := random.IntN(400)
+				for i := range 400 {
+					if isCut && i == cutAt {
+						s.outage()
+						s.repair()
+					}
 					wait(20 * time.Millisecond)
 					send(1, 1)
 				}
@@ -169,7 +175,7 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 						t.Fatalf("command %d arrived %d times", i, got)
 					}
 				}
-				if got := len(s.history("t/live")); got != sent {
+				if got := len(s.history("t/live")); !isCut && got != sent {
 					t.Errorf("%d of %d readings arrived", got, sent)
 				}
 			})
@@ -180,16 +186,31 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 // An open replay delays the outbound values that the remote broker has lost, and omits a repeated command on a topic that it lacks.
 func TestSteadyTrafficDoesNotProlongAReplay(t *testing.T) {
 	t.Parallel()
-	for _, wiped := range []bool{false, true} {
-		t.Run(fmt.Sprint("wiped ", wiped), func(t *testing.T) {
-			withSite(t, broker.Options{Version: packets.V5}, func(t *testing.T, s *site, cloud *node) {
+	for _, test := range []struct {
+		name   string
+		sync   broker.RetainedSync
+		during func(s *site, cloud *node)
+	}{
+		{"outage", broker.SyncAuto, func(*site, *node) {}},
+		{"store lost", broker.SyncAuto, func(_ *site, cloud *node) { cloud.wipe() }},
+		{"store lost and one value published again", broker.SyncAuto, func(_ *site, cloud *node) {
+			cloud.wipe()
+			cloud.write("in/status", "online", 1)
+		}},
+		{"command cleared at QoS 0", broker.SyncAuto, func(_ *site, cloud *node) { cloud.write("in/gate", "", 0) }},
+		{"session lost and command cleared", broker.SyncNever, func(s *site, cloud *node) {
+			s.loseSession(cloud)
+			cloud.write("in/gate", "", 1)
+		}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			withSite(t, broker.Options{Version: packets.V5, RetainedSync: test.sync}, func(t *testing.T, s *site, cloud *node) {
 				cloud.write("in/gate", "open", 1)
+				cloud.write("in/status", "online", 1)
 				s.write("out/state", "on", 1)
 				s.reconnect()
 				s.outage()
-				if wiped {
-					cloud.wipe()
-				}
+				test.during(s, cloud)
 				s.awaitSubscription("in/#")
 				for range 2000 {
 					wait(latency / 2)
@@ -198,7 +219,7 @@ func TestSteadyTrafficDoesNotProlongAReplay(t *testing.T) {
 				if got := cloud.value("out/state"); got != "on" {
 					t.Errorf("the remote value is %q", got)
 				}
-				if !wiped {
+				if test.name == "outage" {
 					s.expectSync("on")
 				}
 				cloud.write("in/gate", "open", 1)

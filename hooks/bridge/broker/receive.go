@@ -35,9 +35,6 @@ type inbound struct {
 func (t *Target) receive(ctx context.Context, c *conn, pk *packets.Publish) {
 	c.busy.Store(true)
 	defer c.busy.Store(false)
-	if c.sync != nil {
-		c.sync.received.Add(1)
-	}
 	local := t.toLocal(ctx, c, pk)
 	if pk.QoS > 0 {
 		if a := t.track(c, pk, local); a != nil {
@@ -228,13 +225,13 @@ func (t *Target) stored(a *inbound, err error) {
 	}
 }
 
-// mayCloseOnRefusal reports whether the remote broker may be Azure Event Grid, which has no QoS 2, and disconnects at a
-// PUBACK with an error (https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support).
-func (c *conn) mayCloseOnRefusal() bool { return c.qos == 1 }
+// mayBeEventGrid reports whether the remote broker may be Azure Event Grid, which has no QoS 2. It disconnects at a PUBACK with an
+// error, and refuses a SUBSCRIBE with User Properties (https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support).
+func (c *conn) mayBeEventGrid() bool { return c.qos == 1 }
 
 // ackInbound acknowledges a message on the connection where it last arrived. The caller holds t.mu.
 func (t *Target) ackInbound(a *inbound, code packets.Code) {
-	if a.conn.mayCloseOnRefusal() {
+	if a.conn.mayBeEventGrid() {
 		code = packets.CodeSuccess
 	}
 	isConnected, known := a.conn == t.conn, a.conn.session.inbound

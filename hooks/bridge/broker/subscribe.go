@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -63,6 +64,9 @@ func (c *conn) subscribe(all []subscription) {
 	pk, id := &packets.Subscribe{PacketID: subscribeID}, c.subscribing[0].id
 	if id != 0 {
 		pk.Properties.SubscriptionIDs = []uint32{id}
+		if !c.mayBeEventGrid() {
+			pk.Properties.User = []packets.UserProperty{retainedmark.Request}
+		}
 	}
 	for _, s := range c.subscribing {
 		if s.id != id || len(pk.Subscriptions) == maxFiltersPerPacket {

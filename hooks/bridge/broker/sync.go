@@ -4,10 +4,10 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -38,7 +38,6 @@ const (
 	maxSubscribeDelay = 2 * time.Second // how long the barrier may delay a new MQTT 3 subscription
 	restoreInterval   = time.Minute     // how often an overflow of the queue is repaired
 	missedBatch       = 100             // how many missed values are queued at a time
-	maxSubscriptionID = 1<<28 - 1
 )
 
 // syncRun is one connection's synchronization.
@@ -52,9 +51,7 @@ type syncRun struct {
 	topics  *topicTable
 	flushes uint32 // owned by the reader
 
-	probe    echoProbe
-	received atomic.Int64 // counts the inbound messages
-	hasKnown atomic.Bool  // the replay has had a value that crossed before
+	probe echoProbe
 
 	downloaded    string // see syncState.downloaded
 	crossed       *notes // records the outbound values; nil without SyncNever
@@ -83,7 +80,7 @@ func (t *Target) prepareSync(ctx context.Context, c *conn) {
 	r := &syncRun{enabled: t.refreshesAlways(c), topics: &topicTable{byHash: make(map[uint64]topicState)}}
 	r.probe.wake = make(chan struct{}, 1)
 	if c.identifiers {
-		r.id, r.echo = 1+rand.Uint32N(maxSubscriptionID), r.enabled && t.twoWay
+		r.id, r.echo = 1+rand.Uint32N(retainedmark.ID-1), r.enabled && t.twoWay
 	}
 	address := t.servers[c.addrIndex].Address
 	moved := t.notes.get().Address != address
@@ -279,7 +276,7 @@ func (t *Target) hasWritesInFlight() bool {
 	return false
 }
 
-// finishRefresh waits for the end of the replay. Later messages are never omitted.
+// finishRefresh waits for the end of the replay. Later messages are omitted only if they are marked as replayed.
 func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
 	if ctx.Err() == nil {
@@ -290,11 +287,7 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 	if !expected {
 		return
 	}
-	deadline := time.Now().Add(maxGapWait)
-	for isOpen := true; isOpen; { // a remote Linnet sends a backlog of new messages before the rest of a replay
-		isBusy := t.awaitGap(ctx, c, longGap, time.Until(deadline))
-		isOpen = isBusy && t.expectsValues(c)
-	}
+	t.awaitGap(ctx, c, longGap, maxGapWait)
 	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
 		return
@@ -302,23 +295,6 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 	t.locked(func() {
 		c.sync.replay.Filters, c.sync.replay.Counts, c.session.replaying, t.replays = nil, nil, false, nil
 	})
-}
-
-// expectsValues reports whether the replay lacks a value that has crossed before, and that the remote broker should still have.
-func (t *Target) expectsValues(c *conn) bool {
-	mayBeEmpty := !c.sessionPresent && !c.sync.hasKnown.Load()
-	if mayBeEmpty || !c.replaysWildcards() {
-		return false
-	}
-	if t.recordsCrossed() { // its records do not show their topics
-		return true
-	}
-	missing, _ := t.findValue(c, t.localInboundFilters(), func(c *conn, topic string, _ []byte) bool {
-		s, tracked := c.sync.topics.get(topic)
-		_, fromBridge := t.offline.Retained(topic)
-		return tracked && s.seen == 0 && fromBridge
-	})
-	return missing != ""
 }
 
 // requestExact asks for the values that the replay lacked, because RabbitMQ and AWS IoT Core replay nothing for a wildcard.
@@ -367,23 +343,20 @@ func (t *Target) requestValues(ctx context.Context, c *conn, all []subscription)
 }
 
 // awaitGap waits, up to the limit, until no queued or replayed message has arrived for the length of gap and a round trip.
-// Without the round trip, a dead link would count. It reports whether it found a gap whose round trip had other messages.
-func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration) (isBusy bool) {
+// Without the round trip, a dead link would count.
+func (t *Target) awaitGap(ctx context.Context, c *conn, gap, limit time.Duration) {
 	found := false
 	for began := time.Now(); !found && ctx.Err() == nil && time.Since(began) < limit; {
 		var before, ping int
 		var storing bool // the remote broker may be waiting for acknowledgments
 		t.locked(func() { before = c.sync.activity })
 		retry.Wait(ctx.Done(), gap)
-		received := c.sync.received.Load()
-		t.locked(func() { ping, storing, isBusy = c.sendPingreq(), c.isStoringSince(gap), c.isStoringSince(0) })
+		t.locked(func() { ping, storing = c.sendPingreq(), c.isStoringSince(gap) })
 		t.awaitLocked(ctx, c, func() bool {
 			found = c.pingresps >= ping && c.sync.activity == before && !storing
 			return c.pingresps >= ping
 		})
-		isBusy = isBusy || c.sync.received.Load() > received
 	}
-	return found && isBusy
 }
 
 // await polls until done returns true. Meanwhile, it does not let a long backlog or a pause keep inbound messages out.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -190,7 +191,7 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	t.mu.Lock()
 	if tracked {
 		c.classify(&a, pk)
-		a.leftover = !a.current && t.claimLeftover(c, pk)
+		a.leftover = !a.current && (t.claimLeftover(c, pk) || isMarkedReplayed(pk))
 	}
 	if a.replayed {
 		t.countReplayed(r.replay, pk)
@@ -210,9 +211,6 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	}
 	if t.recordsCrossed() {
 		a.repeated = t.recordReceived(&a, pk, topic)
-	}
-	if isKnown := a.repeated || (a.equal && !a.absent); isKnown && a.replayed {
-		r.hasKnown.Store(true)
 	}
 	r.topics.update(topic, func(s topicState) topicState {
 		a.topicState = s // a client may have written meanwhile
@@ -241,7 +239,7 @@ func (c *conn) classify(a *arrival, pk *packets.Publish) {
 	if c.resemblesAWS() && !isExact {
 		copies = 0
 	}
-	if a.replayed = a.current && int(a.seen) < copies; a.replayed {
+	if a.replayed = a.current && (int(a.seen) < copies || isMarkedReplayed(pk)); a.replayed {
 		r.activity++
 	}
 	a.early = c.asBridge && c.sessionPresent && slices.ContainsFunc(c.subscribing, func(s subscription) bool { return topics.Match(s.filter, pk.Topic) })
@@ -264,6 +262,11 @@ func (c *conn) noteQueued(pk *packets.Publish) {
 
 func (r *syncRun) hasID(pk *packets.Publish) bool {
 	return slices.Contains(pk.Properties.SubscriptionIDs, r.id)
+}
+
+// isMarkedReplayed reports whether a remote Linnet has sent a message for a SUBSCRIBE. A backlog can delay it for any length of time.
+func isMarkedReplayed(pk *packets.Publish) bool {
+	return slices.Contains(pk.Properties.SubscriptionIDs, retainedmark.ID)
 }
 
 func isSameValue(local mqtt.RetainedMessage, pk *packets.Publish, compareExpiry bool) bool {

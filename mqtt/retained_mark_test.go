@@ -1,0 +1,41 @@
+package mqtt_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+)
+
+// Bridges of other releases rely on these values, so the test does not take them from package retainedmark.
+func TestRetainedMessagesAreMarkedOnRequest(t *testing.T) {
+	t.Parallel()
+	request := []packets.UserProperty{{Key: "linnet-mark", Value: "retained"}}
+	for _, test := range []struct {
+		name       string
+		properties packets.Properties
+		want       []uint32
+	}{
+		{"requested", packets.Properties{SubscriptionIDs: []uint32{7}, User: request}, []uint32{7, 268_435_455}},
+		{"not requested", packets.Properties{SubscriptionIDs: []uint32{7}}, []uint32{7}},
+		{"no identifier", packets.Properties{User: request}, nil},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sc := newScenario(t, packets.V5)
+				sc.retain("t/a", "old", 1)
+				c := mqtttest.Dial(t, sc.Server, durableConnect(packets.V5, "d"))
+				c.SubscribeWith(test.properties, packets.Subscription{Filter: "t/#", QoS: 1, RetainAsPublished: true})
+				if got := mqtttest.Expect[*packets.Publish](c).Properties.SubscriptionIDs; !slices.Equal(got, test.want) {
+					t.Errorf("the retained message has the identifiers %v, want %v", got, test.want)
+				}
+				sc.retain("t/a", "new", 1)
+				if got := mqtttest.Expect[*packets.Publish](c).Properties.SubscriptionIDs; !slices.Equal(got, test.properties.SubscriptionIDs) {
+					t.Errorf("a new message has the identifiers %v", got)
+				}
+			})
+		})
+	}
+}
