@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -31,6 +30,7 @@ func (in *inbound) subscribe(pk *packets.Subscribe) error {
 	if !in.awaitMembers(ack) || !in.checkLeaseOrStop() { // retained messages follow, and are stale if another server has taken over
 		return nil
 	}
+	in.reportPendingRetained(&pk.Properties, &ack.Properties)
 	if err := c.appendPacket(ack); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	defer in.session().releaseUnused(pk.Subscriptions)
 	defer in.session().releaseReserved()
 	quota := in.session().subscriptionQuota(len(pk.Subscriptions))
-	marksRetained := len(pk.Properties.SubscriptionIDs) > 0 && slices.Contains(pk.Properties.User, retainedmark.Request)
+	marksRetained := requestsRetainedMark(&pk.Properties)
 	for i, wanted := range pk.Subscriptions {
 		var qos byte
 		request, err := c.parseFilterRequest(local.Subscriptions[i], &pk.Properties)
@@ -288,6 +288,7 @@ func (in *inbound) unsubscribe(pk *packets.Unsubscribe) error {
 	if err != nil {
 		return err
 	}
+	in.reportPendingRetained(&pk.Properties, &ack.Properties)
 	return in.client.appendPacket(ack)
 }
 

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 // can send them. A million matches need only the memory of a few.
 type retainedCursor struct {
 	sub        *subscription
+	requester  *subscription // nil unless sub has taken the cursor over from it
 	filter     string
 	prefix     string // common prefix of all matches
 	parent     string // the only topic without that prefix that can match
@@ -202,13 +204,11 @@ func (q *cursorQueue) add(cur *retainedCursor, subs *subscriptionSet) {
 // transfer gives the retained messages that old has not been sent yet to the subscription that replaces it, which is not in
 // the index yet. It returns their cursor, or nil.
 func (q *cursorQueue) transfer(old, sub *subscription) *retainedCursor {
-	if old.newest == 0 {
-		return nil
-	}
 	for i, cur := range *q {
 		if cur.sub == old && !cur.refresh {
 			cur = new(*cur) // retainedWriters may be reading the original
-			cur.sub, sub.newest, (*q)[i] = sub, old.newest, cur
+			cur.sub, cur.requester = sub, cmp.Or(cur.requester, old)
+			sub.newest, (*q)[i] = old.newest, cur
 			return cur
 		}
 	}

@@ -39,3 +39,40 @@ func TestRetainedMessagesAreMarkedOnRequest(t *testing.T) {
 		})
 	}
 }
+
+func TestPendingRetainedMessagesAreReportedOnRequest(t *testing.T) {
+	t.Parallel()
+	request := packets.Properties{User: []packets.UserProperty{{Key: "linnet-mark", Value: "retained"}}}
+	pending := []packets.UserProperty{{Key: "linnet-retained", Value: "pending"}}
+	synctest.Test(t, func(t *testing.T) {
+		sc := newScenario(t, packets.V5)
+		sc.retain("t/a", "a", 1)
+		sc.retain("t/b", "b", 1)
+		c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(durableConnect(packets.V5, "d"), 1))
+		expectAnswer := func(properties packets.Properties, want []packets.UserProperty) {
+			t.Helper()
+			c.Send(&packets.Unsubscribe{PacketID: 2, Filters: []string{"other"}, Properties: properties})
+			if got := mqtttest.Expect[*packets.Unsuback](c).Properties.User; !slices.Equal(got, want) {
+				t.Errorf("the UNSUBACK has %v, want %v", got, want)
+			}
+		}
+		subscriptions := []packets.Subscription{{Filter: "t/#", QoS: 1, RetainHandling: 1}}
+		c.Send(&packets.Subscribe{PacketID: 1, Subscriptions: subscriptions, Properties: packets.Properties{SubscriptionIDs: []uint32{7}, User: request.User}})
+		if got := mqtttest.Expect[*packets.Suback](c).Properties.User; !slices.Equal(got, pending) {
+			t.Errorf("the SUBACK has %v", got)
+		}
+		first := mqtttest.Expect[*packets.Publish](c)
+		expectAnswer(packets.Properties{}, nil)
+		expectAnswer(request, pending)
+
+		c.SubscribeWith(packets.Properties{}, subscriptions...) // like a bridge after a restart
+		c.Send(&packets.Puback{PacketID: first.PacketID})
+		second := mqtttest.Expect[*packets.Publish](c)
+		if got, want := second.Properties.SubscriptionIDs, first.Properties.SubscriptionIDs; !slices.Equal(got, want) {
+			t.Errorf("the identifiers have changed from %v to %v", want, got)
+		}
+		c.Send(&packets.Puback{PacketID: second.PacketID})
+		synctest.Wait()
+		expectAnswer(request, nil)
+	})
+}

@@ -30,16 +30,16 @@ func (pub *publication) sendReplaced(to *route, w retainedWrite) {
 			continue
 		}
 		qos := min(pub.qos, rc.qos)
-		for _, sub := range rc.session.subscriptionsExpecting(w) {
-			if min(w.replaced.QoS, sub.qos) == qos {
-				pub.deliverReplaced(sub, w.replaced, qos)
+		for _, cur := range rc.session.cursorsExpecting(w) {
+			if min(w.replaced.QoS, cur.sub.qos) == qos {
+				pub.deliverReplaced(cur, w.replaced, qos)
 			}
 		}
 	}
 }
 
-// subscriptionsExpecting returns the subscriptions whose cursors would have sent the replaced value, if there is room for it.
-func (s *session) subscriptionsExpecting(w retainedWrite) (subs []*subscription) {
+// cursorsExpecting returns the cursors that would have sent the replaced value, if there is room for it.
+func (s *session) cursorsExpecting(w retainedWrite) (expecting []*retainedCursor) {
 	s.mu.Lock()
 	defer s.unlock()
 	topic := w.replaced.Topic
@@ -51,13 +51,13 @@ func (s *session) subscriptionsExpecting(w retainedWrite) (subs []*subscription)
 	}
 	for _, cur := range cursors {
 		if w.isFirstAfter(cur) && s.subscriptions.has(cur.sub) && cur.delivers(w.replaced, s.server.clock.Now()) {
-			subs = append(subs, cur.sub)
+			expecting = append(expecting, cur)
 		}
 	}
-	if subs == nil || !s.hasSpareRoom(w.replaced.size()) {
+	if expecting == nil || !s.hasSpareRoom(w.replaced.size()) {
 		return nil
 	}
-	return subs
+	return expecting
 }
 
 // hasSpareRoom reports whether a message fits into the first tenth of the queue. The rest is for new messages. s.mu is held.
@@ -83,13 +83,13 @@ func (cur *retainedCursor) hasPassed(topic string) bool {
 }
 
 // deliverReplaced delivers m in the transaction of pub.
-func (pub *publication) deliverReplaced(sub *subscription, m *Message, qos byte) {
+func (pub *publication) deliverReplaced(cur *retainedCursor, m *Message, qos byte) {
 	r := pub.router
 	m = new(*m)
 	m.setVersionID(0) // it is not a duplicate of the live message
 	r.traffic.matched++
-	sub.session.deliver(&publication{router: r}, delivery{
-		msg: m, subscriptionIDs: sub.retainedIDs(), qos: qos, retain: true, fromRetained: true, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now,
+	cur.sub.session.deliver(&publication{router: r}, delivery{
+		msg: m, subscriptionIDs: cur.ids(), qos: qos, retain: true, fromRetained: true, storeFirst: pub.storeFirst(r.server, qos), receivedAt: r.now,
 	})
 	if r.hasReferences() {
 		r.txn.enqueue(r.server, m)

@@ -13,7 +13,7 @@ import (
 // With Retain Handling 1, only the first SUBSCRIBE requests retained messages, so a second one must not cancel them.
 func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"clean", "durable", "crash"} {
+	for _, kind := range []string{"clean", "durable", "crash", "requested later"} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				sc := newScenario(t, packets.V5)
@@ -28,7 +28,12 @@ func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 				}
 				c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(connect, 1))
 				subscription := packets.Subscription{Filter: "t/#", QoS: 1, RetainHandling: 1}
-				c.SubscribeWith(packets.Properties{}, subscription)
+				if kind == "requested later" {
+					c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1, RetainHandling: 2})
+					c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1})
+				} else {
+					c.SubscribeWith(packets.Properties{}, subscription)
+				}
 				first := mqtttest.Expect[*packets.Publish](c)
 				c.SubscribeWith(packets.Properties{}, subscription)
 				if kind == "crash" {

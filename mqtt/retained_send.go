@@ -43,7 +43,7 @@ func (s *session) sendRetained(c *Client, now instant) (sent, room bool) {
 		return false, false
 	}
 	s.tally.matched++
-	d := delivery{msg: m, subscriptionIDs: sub.retainedIDs(), qos: min(m.QoS, sub.qos), retain: true, fromRetained: true, receivedAt: now} // [MQTT-3.3.1-8]
+	d := delivery{msg: m, subscriptionIDs: cur.ids(), qos: min(m.QoS, sub.qos), retain: true, fromRetained: true, receivedAt: now} // [MQTT-3.3.1-8]
 	if s.collector != nil {
 		s.collector.annotateRetained(&d)
 	}

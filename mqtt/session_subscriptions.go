@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/mqtt/internal/linkproto"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -44,14 +43,6 @@ func (sub *subscription) ids() []uint32 {
 		return nil
 	}
 	return []uint32{sub.id}
-}
-
-// retainedIDs is like ids, for the retained messages that the SUBSCRIBE has requested.
-func (sub *subscription) retainedIDs() []uint32 {
-	if sub.marksRetained {
-		return append(sub.ids(), retainedmark.ID)
-	}
-	return sub.ids()
 }
 
 // clone returns a fresh copy of a durable session's subscription, for adding it again. sub itself cannot be

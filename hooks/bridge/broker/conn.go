@@ -260,7 +260,7 @@ func (t *Target) handle(ctx context.Context, c *conn, pk packets.Packet) error {
 	case *packets.Pingresp:
 		return t.handlePingresp(c)
 	case *packets.Unsuback:
-		t.locked(c.handleUnsuback)
+		t.locked(func() { c.handleUnsuback(pk) })
 	default:
 		return fmt.Errorf("unexpected %s from the remote broker", pk.Type())
 	}

@@ -20,11 +20,12 @@ const (
 
 // replay is the progress of one connection's download. Its JSON is a storage format.
 type replay struct {
-	ID      uint32                 `json:"id,omitempty"` // see syncRun.id
-	Address string                 `json:"address"`
-	Filters []string               `json:"filters"`          // those whose values may still be arriving
-	Begun   bool                   `json:"begun,omitempty"`  // the remote broker has answered the request
-	Counts  map[uint64]replayCount `json:"counts,omitempty"` // by replayKey
+	ID       uint32                 `json:"id,omitempty"` // see syncRun.id
+	Address  string                 `json:"address"`
+	Filters  []string               `json:"filters"`            // those whose values may still be arriving
+	Begun    bool                   `json:"begun,omitempty"`    // the remote broker has answered the request
+	Reported bool                   `json:"reported,omitempty"` // the remote broker reports whether more is pending; see mark.go
+	Counts   map[uint64]replayCount `json:"counts,omitempty"`   // by replayKey
 }
 
 // replayCount is how often a topic's value has arrived, and its last packet identifier.
@@ -74,7 +75,7 @@ func (t *Target) storedReplays() (all []replay) {
 		if !r.isOpen() {
 			continue
 		}
-		stored := replay{ID: r.ID, Address: r.Address, Filters: slices.Clone(r.Filters), Begun: r.Begun}
+		stored := replay{ID: r.ID, Address: r.Address, Filters: slices.Clone(r.Filters), Begun: r.Begun, Reported: r.Reported}
 		if len(r.Counts) <= maxStoredCounts {
 			stored.Counts = maps.Clone(r.Counts)
 		}

@@ -126,20 +126,34 @@ func subscribesTo(pk packets.Packet, filter string) bool {
 }
 
 // A remote Linnet sends a backlog of new messages before the rest of a replay. It stems from the outage, from a burst, or from
-// steady traffic behind those, and the link may fail meanwhile. No command may arrive twice. This needs the mark, and so MQTT 5.0.
+// steady traffic behind those. Meanwhile, the link may fail, or either broker may restart. No command may arrive twice, a newer
+// remote value must win, and the state must end as "on". This needs package retainedmark, and so MQTT 5.0.
 func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
-	for _, seed := range need.Seeds(t, 8, 16, 200) {
+	faults := []func(s *site, cloud *node){
+		nil,
+		func(s *site, _ *node) { s.outage() },
+		func(s *site, _ *node) { s.restart(false) },
+		func(s *site, cloud *node) {
+			s.outage()
+			cloud.stop(false)
+			cloud.start()
+		},
+	}
+	for _, seed := range need.Seeds(t, 16, 16, 160) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := broker.Options{Version: packets.V5, RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
-			isCut := seed%8 >= 4
+			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
+			keepsSession, fault := seed%4 < 2, faults[seed/4%4]
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
 				}
+				s.write("both/mode", "old", 1)
+				s.write("out/state", "on", 1)
 				s.reconnect()
 				s.outage()
 				sent := 0
@@ -150,20 +164,22 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 					sent += count
 				}
 				s.change(func() { s.byteTime = 10 * time.Microsecond }) // 100 readings a second
-				if seed%4 < 2 {
+				if keepsSession {
+					cloud.write("both/mode", "new", 1)
 					send(random.IntN(800), 1)
 					s.repair()
 					wait(500 * time.Millisecond) // QoS 0 needs the connection
 				} else {
 					s.loseSession(cloud)
+					cloud.write("both/mode", "new", 1)
 					s.awaitSubscription("t/#")
 					wait(latency) // the remote broker has handled it
 				}
-				send(random.IntN(2)*400, byte(random.IntN(2)))
-				cutAt := random.IntN(400)
+				send(random.IntN(3)*400, byte(random.IntN(2)))
+				faultAt := random.IntN(400)
 				for i := range 400 {
-					if isCut && i == cutAt {
-						s.outage()
+					if fault != nil && i == faultAt {
+						fault(s, cloud)
 						s.repair()
 					}
 					wait(20 * time.Millisecond)
@@ -175,8 +191,15 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 						t.Fatalf("command %d arrived %d times", i, got)
 					}
 				}
-				if got := len(s.history("t/live")); !isCut && got != sent {
+				if got := len(s.history("t/live")); fault == nil && got != sent {
 					t.Errorf("%d of %d readings arrived", got, sent)
+				}
+				cloud.expect("both/mode", "old", "new")
+				if got := s.value("both/mode"); got != "new" {
+					t.Errorf("the local two-way value is %q", got)
+				}
+				if o.RetainedSync == broker.SyncAuto {
+					s.expectSync("on")
 				}
 			})
 		})

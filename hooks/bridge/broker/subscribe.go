@@ -97,6 +97,7 @@ func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 		c.readRefused = slices.ContainsFunc(pk.Codes, packets.Code.Failed)
 	case expected && c.sync != nil && c.subscribing[0].retainHandling == replayAlways:
 		c.sync.replay.Begun = true
+		c.sync.replay.Reported = c.sync.replay.Reported || reportsPending(&pk.Properties)
 		signal(t.notes.wake)
 	}
 	if c.applyCodes(pk.Codes); !expected || len(c.subscribing) > 0 || c.incomplete {
@@ -157,12 +158,20 @@ func (c *conn) unsubscribe(filters []string) {
 }
 
 func (c *conn) sendUnsubscribe() {
-	if len(c.unsubscribing) > 0 {
-		c.append(&packets.Unsubscribe{PacketID: unsubscribeID, Filters: c.unsubscribing[0]})
+	if len(c.unsubscribing) == 0 {
+		return
 	}
+	pk := &packets.Unsubscribe{PacketID: unsubscribeID, Filters: c.unsubscribing[0]}
+	if c.isAsking() {
+		pk.Properties.User = []packets.UserProperty{retainedmark.Request}
+	}
+	c.append(pk)
 }
 
-func (c *conn) handleUnsuback() {
+func (c *conn) handleUnsuback(pk *packets.Unsuback) {
+	if c.isAsking() {
+		c.sync.pending = reportsPending(&pk.Properties)
+	}
 	if len(c.unsubscribing) > 0 {
 		c.unsubscribing = c.unsubscribing[1:]
 		c.sendUnsubscribe()

@@ -70,6 +70,7 @@ type syncRun struct {
 	holding     bool              // retained messages on two-way topics are not sent
 	caughtUp    bool              // the remote broker has the queue and the missed values
 	exact       map[string]string // like reading, for requestExact
+	pending     bool              // the last answer to askIfPending
 	pastBarrier bool
 	restoring   bool
 }
@@ -287,7 +288,11 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 	if !expected {
 		return
 	}
-	t.awaitGap(ctx, c, longGap, maxGapWait)
+	deadline := time.Now().Add(maxGapWait)
+	for isOpen := true; isOpen; {
+		t.awaitGap(ctx, c, longGap, time.Until(deadline))
+		isOpen = time.Now().Before(deadline) && t.askIfPending(ctx, c)
+	}
 	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
 		return

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -262,11 +261,6 @@ func (c *conn) noteQueued(pk *packets.Publish) {
 
 func (r *syncRun) hasID(pk *packets.Publish) bool {
 	return slices.Contains(pk.Properties.SubscriptionIDs, r.id)
-}
-
-// isMarkedReplayed reports whether a remote Linnet has sent a message for a SUBSCRIBE. A backlog can delay it for any length of time.
-func isMarkedReplayed(pk *packets.Publish) bool {
-	return slices.Contains(pk.Properties.SubscriptionIDs, retainedmark.ID)
 }
 
 func isSameValue(local mqtt.RetainedMessage, pk *packets.Publish, compareExpiry bool) bool {
