@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -152,10 +153,23 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
 				}
+				cloud.write("t/gate", "open", 1)
 				s.write("both/mode", "old", 1)
 				s.write("out/state", "on", 1)
 				s.reconnect()
 				s.outage()
+				var isProlonged atomic.Bool
+				s.watch(func(pk packets.Packet, _ bool) bool {
+					if ack, ok := pk.(*packets.Unsuback); ok && len(ack.Properties.User) > 0 {
+						isProlonged.Store(true)
+					}
+					return true
+				})
+				gate, repeatCommand := []string{"open"}, func() {}
+				if fault == nil { // waiting for the rest of the replay must not cost an equal command on a topic that it lacks
+					cloud.write("t/gate", "", 0)
+					gate, repeatCommand = append(gate, "open"), sync.OnceFunc(func() { cloud.write("t/gate", "open", 1) })
+				}
 				sent := 0
 				send := func(count int, qos byte) {
 					for range count {
@@ -182,10 +196,15 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 						fault(s, cloud)
 						s.repair()
 					}
+					if isProlonged.Load() {
+						repeatCommand()
+					}
 					wait(20 * time.Millisecond)
 					send(1, 1)
 				}
 				s.settle()
+				repeatCommand()
+				wait(time.Minute) // for the next verification
 				for i := range 40 {
 					if got := len(s.history(fmt.Sprint("t/", i))); got != 1 {
 						t.Fatalf("command %d arrived %d times", i, got)
@@ -194,6 +213,7 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 				if got := len(s.history("t/live")); fault == nil && got != sent {
 					t.Errorf("%d of %d readings arrived", got, sent)
 				}
+				s.expect("t/gate", gate...)
 				cloud.expect("both/mode", "old", "new")
 				if got := s.value("both/mode"); got != "new" {
 					t.Errorf("the local two-way value is %q", got)

@@ -171,6 +171,7 @@ func (c *conn) sendUnsubscribe() {
 func (c *conn) handleUnsuback(pk *packets.Unsuback) {
 	if c.isAsking() {
 		c.sync.pending = reportsPending(&pk.Properties)
+		c.sync.prolonged = c.sync.prolonged || c.sync.pending
 	}
 	if len(c.unsubscribing) > 0 {
 		c.unsubscribing = c.unsubscribing[1:]

@@ -71,6 +71,7 @@ type syncRun struct {
 	caughtUp    bool              // the remote broker has the queue and the missed values
 	exact       map[string]string // like reading, for requestExact
 	pending     bool              // the last answer to askIfPending
+	prolonged   bool              // it was true once; from then on, only marked messages count as replayed
 	pastBarrier bool
 	restoring   bool
 }
@@ -277,7 +278,7 @@ func (t *Target) hasWritesInFlight() bool {
 	return false
 }
 
-// finishRefresh waits for the end of the replay. Later messages are omitted only if they are marked as replayed.
+// finishRefresh waits for the end of the replay. After the first gap, only marked messages are omitted.
 func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 	t.awaitLocked(ctx, c, func() bool { return len(c.subscribing) == 0 })
 	if ctx.Err() == nil {
