@@ -30,7 +30,9 @@ func (s *soak) sample() soakSample {
 		return int64(v)
 	}
 	_, metrics := s.call(s.nodes[0], http.MethodGet, "/metrics", nil)
-	sample := soakSample{"leader goroutines": number("go_goroutines", metrics), "leader heap goal MB": number("go_memstats_next_gc_bytes", metrics) / 1e6}
+	// The collector's goal alone shows no leak, because the pacer changes GOGC with the rate of allocation.
+	liveHeap := number("go_memstats_next_gc_bytes", metrics) * 100 / (100 + number("go_gc_gogc_percent", metrics))
+	sample := soakSample{"leader goroutines": number("go_goroutines", metrics), "leader live heap MB": liveHeap / 1e6}
 	s.t.Logf("the leader's heap profiler uses %d KB", number("go_memstats_buck_hash_sys_bytes", metrics)/1e3) // part of its memory, and never freed
 	for i, role := range []string{"leader", "follower"} {
 		s.must(s.nodes[i].hasEnded())
