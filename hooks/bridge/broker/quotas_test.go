@@ -157,3 +157,27 @@ func TestSpeedRecoversAfterQuotaExceeded(t *testing.T) {
 		}
 	})
 }
+
+// Azure Event Grid announces a Maximum QoS of 1, and refuses a SUBSCRIBE with User Properties
+// (https://learn.microsoft.com/en-us/azure/event-grid/mqtt-support).
+func TestEventGridIsNotAskedForMarks(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{Version: packets.V5}, func(t *testing.T, s *site, cloud *node) {
+		s.outage()
+		cloud.write("in/mode", "on", 0)
+		s.watch(func(pk packets.Packet, _ bool) bool {
+			switch pk := pk.(type) {
+			case *packets.Connack:
+				pk.Properties.MaximumQoS = 1
+				pk.Properties.Set(packets.PropMaximumQoS)
+			case *packets.Subscribe:
+				if len(pk.Properties.User) > 0 {
+					t.Errorf("a SUBSCRIBE has the User Properties %v", pk.Properties.User)
+				}
+			}
+			return true
+		})
+		s.settle()
+		s.expect("in/mode", "on")
+	})
+}
