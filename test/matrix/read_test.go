@@ -15,6 +15,7 @@ import (
 	"github.com/plgd-dev/go-coap/v3/message/codes"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/internal/retainedmark"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -38,12 +39,16 @@ type readWay struct {
 	onlyRetained bool
 }
 
-var historyProperty = packets.Properties{User: []packets.UserProperty{{Key: "history", Value: "1h"}}}
+var (
+	historyProperty = packets.Properties{User: []packets.UserProperty{{Key: "history", Value: "1h"}}}
+	markRequest     = packets.Properties{User: []packets.UserProperty{retainedmark.Request}, SubscriptionIDs: []uint32{1}}
+)
 
 // readWays begins with the reference.
 var readWays = []readWay{
 	{name: "plain", filters: []string{"m/USER/#"}, live: subscribe},
 	{name: "retained", onlyRetained: true, filters: []string{"m/USER/#"}, after: subscribe},
+	{name: "retained, marked for a bridge", onlyRetained: true, filters: []string{"m/USER/#"}, properties: markRequest, after: subscribe},
 	{name: "queued while offline", filters: []string{"m/USER/#"}, before: subscribeAndLeave, after: resume},
 	{name: "$share", filters: []string{"$share/g/m/USER/#"}, live: subscribe},
 	{name: "$share, queued", filters: []string{"$share/g/m/USER/#"}, before: subscribeAndLeave, after: resume},
