@@ -126,29 +126,31 @@ func subscribesTo(pk packets.Packet, filter string) bool {
 	return ok && slices.ContainsFunc(subscribe.Subscriptions, func(s packets.Subscription) bool { return s.Filter == filter })
 }
 
+// downloadFaults interrupt a download, and keep the remote session.
+var downloadFaults = []func(s *site, cloud *node){
+	nil,
+	func(s *site, _ *node) { s.outage() },
+	func(s *site, _ *node) { s.restart(false) },
+	func(s *site, cloud *node) {
+		s.outage()
+		cloud.stop(false)
+		cloud.start()
+	},
+}
+
 // A remote Linnet sends a backlog of new messages before the rest of a replay. It stems from the outage, from a burst, or from
 // steady traffic behind those. Meanwhile, the link may fail, or either broker may restart. No command may arrive twice, a newer
 // remote value must win, and the state must end as "on". This needs package retainedmark, and so MQTT 5.0.
 func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
-	faults := []func(s *site, cloud *node){
-		nil,
-		func(s *site, _ *node) { s.outage() },
-		func(s *site, _ *node) { s.restart(false) },
-		func(s *site, cloud *node) {
-			s.outage()
-			cloud.stop(false)
-			cloud.start()
-		},
-	}
 	for _, seed := range need.Seeds(t, 16, 16, 160) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := broker.Options{Version: packets.V5, RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
 			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
-			keepsSession, fault := seed%4 < 2, faults[seed/4%4]
+			keepsSession, fault := seed%4 < 2, downloadFaults[seed/4%4]
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
@@ -221,6 +223,62 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 				if o.RetainedSync == broker.SyncAuto {
 					s.expectSync("on")
 				}
+			})
+		})
+	}
+}
+
+// Each lost session sends the outbound-only values again, once, and without waiting for a slow download. What another client
+// then writes there must stay. A two-way value is sent only if the complete download lacks it.
+func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
+	t.Parallel()
+	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
+	for _, seed := range need.Seeds(t, 4, 8, 80) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(seed, 0))
+			o := broker.Options{Version: packets.V5, Topics: inboundTopics("t/#:1")}
+			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
+			fault, losses := downloadFaults[seed%4], 1+int(seed/4%2)
+			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
+				for i := range 40 {
+					cloud.write(fmt.Sprint("t/", i), command, 1)
+				}
+				s.write("both/mode", "old", 1)
+				s.write("both/lost", "kept", 1)
+				s.write("out/state", "on", 1)
+				s.reconnect()
+				s.change(func() { s.byteTime = 10 * time.Microsecond }) // 100 readings a second
+				want := []string{"on"}
+				for loss := range losses {
+					s.outage()
+					s.loseSession(cloud)
+					if loss == 0 {
+						cloud.write("both/mode", "new", 1)
+						cloud.write("both/lost", "", 1)
+					}
+					s.awaitSubscription("t/#")
+					wait(latency) // the remote broker has handled it
+					for range 2000 + random.IntN(1000) {
+						cloud.send("t/live", reading, 1)
+					}
+					wait(8 * time.Second)
+					written := []string{"off", ""}[random.IntN(2)]
+					cloud.write("out/state", written, 1)
+					want = append(want, "on", written)
+					wait(time.Duration(random.Int64N(int64(5 * time.Second))))
+					if fault != nil {
+						fault(s, cloud)
+						s.repair()
+						wait(time.Duration(random.Int64N(int64(5 * time.Second))))
+					}
+				}
+				s.settle()
+				wait(2 * time.Minute)
+				cloud.expect("out/state", want...)
+				cloud.expect("both/mode", "old", "new")
+				cloud.expect("both/lost", "kept", "", "kept")
+				s.expect("t/0", command)
 			})
 		})
 	}

@@ -52,6 +52,8 @@ type syncState struct {
 	NeedsEcho bool        `json:"needs_echo,omitempty"` // a two-way message was sent in a session that may not echo
 	Replays   []replay    `json:"replays,omitempty"`    // see leftover.go
 
+	OutboundRestored bool `json:"outbound_restored,omitempty"` // Lost applies only to the two-way values; see restoreOutbound
+
 	// See topology.go.
 	Topology     topology `json:"topology,omitempty"`
 	Compared     bool     `json:"compared,omitempty"`      // two simultaneous connections have shown it

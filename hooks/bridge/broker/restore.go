@@ -26,7 +26,7 @@ func (t *Target) weighSession(s *syncState, c *conn) {
 			s.Restore = true
 		}
 	case lost:
-		s.Lost = repairs
+		s.Lost, s.OutboundRestored = repairs, false
 		if moved { // a separate broker, or a cluster that has just lost the session
 			s.Topology, s.Compared = cmp.Or(s.Topology, separateBrokers), false
 		}
@@ -60,18 +60,39 @@ func (t *Target) restore(ctx context.Context, c *conn) {
 	seesAll := !t.twoWay || (c.replaysWildcards() && !refused)
 	switch {
 	case !c.retain || len(t.out) == 0:
-	case state.Restore, dropped && repairs, lost && seesAll:
+	case state.Restore, dropped && repairs, lost && seesAll && !state.OutboundRestored:
 		t.restoreAll(c)
 	case lost, dropped, len(state.Remapped) > 0:
-		t.restoreSome(c, func(topic string) bool {
-			isHidden := t.isTwoWayTopic(topic) && (refused || !t.hasExactFilter(topic)) // it may have a newer value
-			return (lost && !isHidden) || isUnsent(topic) || t.isRemapped(state.Remapped, topic)
-		})
+		isLost := func(topic string) bool {
+			if t.isTwoWayTopic(topic) { // a value that the bridge cannot see may be newer
+				return lost && (seesAll || (!refused && t.hasExactFilter(topic)))
+			}
+			return lost && !state.OutboundRestored
+		}
+		isWanted := func(topic string) bool {
+			return isLost(topic) || isUnsent(topic) || t.isRemapped(state.Remapped, topic)
+		}
+		if !t.restoreSome(c, isWanted) {
+			t.restoreAll(c)
+		}
 	}
 	t.notes.update(func(s *syncState) {
-		s.Restore, s.Lost, s.Remapped = false, false, nil
+		s.Restore, s.Lost, s.OutboundRestored, s.Remapped = false, false, false, nil
 		s.Dropped, s.Overflowed = false, overflowed
 	})
+}
+
+// restoreOutbound sends the outbound-only values after a lost session. Unlike two-way values, they do not depend on the
+// replay, and if they waited for a slow one, they would replace what other clients have written meanwhile.
+func (t *Target) restoreOutbound(ctx context.Context, c *conn) {
+	state := t.notes.get()
+	if !state.Lost || state.OutboundRestored || t.o.RetainedSync == SyncNever || !c.retain {
+		return
+	}
+	if t.restoreSome(c, func(topic string) bool { return !t.isTwoWayTopic(topic) }) {
+		t.notes.update(func(s *syncState) { s.OutboundRestored = true })
+	}
+	t.sendBacklog(ctx, c)
 }
 
 func (t *Target) restoreAll(c *conn) {
@@ -79,19 +100,16 @@ func (t *Target) restoreAll(c *conn) {
 	t.queue.QueueAllRetained()
 }
 
-// restoreSome restores all values if the wanted ones are too many to record.
-func (t *Target) restoreSome(c *conn, wanted func(topic string) bool) {
+// restoreSome records the wanted values as missed. It reports false if they are too many.
+func (t *Target) restoreSome(c *conn, wanted func(topic string) bool) (complete bool) {
 	t.locked(func() { c.sync.restoring = true })
-	complete := t.queue.RangeRetained(t.Filters(), func(topic string, payload []byte) bool {
+	return t.queue.RangeRetained(t.Filters(), func(topic string, payload []byte) bool {
 		known, _ := c.sync.topics.get(topic)
 		if known.remote == payloadHash(payload) || !wanted(topic) {
 			return true
 		}
 		return t.notes.addMissed(topic)
 	})
-	if !complete {
-		t.restoreAll(c)
-	}
 }
 
 // replaysWildcards reports whether a wildcard subscription can be expected to get retained messages. AWS IoT Core sends them

@@ -290,9 +290,15 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 		return
 	}
 	deadline := time.Now().Add(maxGapWait)
-	for isOpen := true; isOpen; {
+	isPendingAfterGap := func() bool {
 		t.awaitGap(ctx, c, longGap, time.Until(deadline))
-		isOpen = time.Now().Before(deadline) && t.askIfPending(ctx, c)
+		return time.Now().Before(deadline) && t.askIfPending(ctx, c)
+	}
+	if isPendingAfterGap() {
+		t.restoreOutbound(ctx, c)
+		for isPending := true; isPending; {
+			isPending = isPendingAfterGap()
+		}
 	}
 	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
