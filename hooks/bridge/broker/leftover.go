@@ -69,6 +69,10 @@ func (t *Target) addReplay(c *conn) {
 	t.replays = append(t.replays, c.sync.replay)
 }
 
+func (t *Target) hasOpenReplay(filter string) bool {
+	return slices.ContainsFunc(t.replays, func(r *replay) bool { return slices.Contains(r.Filters, filter) })
+}
+
 // storedReplays returns copies of the replays that have not ended.
 func (t *Target) storedReplays() (all []replay) {
 	for _, r := range t.replays {

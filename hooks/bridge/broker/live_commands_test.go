@@ -136,6 +136,12 @@ var downloadFaults = []func(s *site, cloud *node){
 		cloud.stop(false)
 		cloud.start()
 	},
+	func(s *site, _ *node) {
+		s.outage()
+		s.repair()
+		wait(3 * time.Second)
+		s.restart(false)
+	},
 }
 
 // A remote Linnet sends a backlog of new messages before the rest of a replay. It stems from the outage, from a burst, or from
@@ -144,13 +150,13 @@ var downloadFaults = []func(s *site, cloud *node){
 func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
-	for _, seed := range need.Seeds(t, 16, 16, 160) {
+	for _, seed := range need.Seeds(t, 20, 40, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := broker.Options{Version: packets.V5, RetainedSync: []broker.RetainedSync{broker.SyncAuto, broker.SyncNever}[seed%2], Topics: inboundTopics("t/#:1")}
 			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
-			keepsSession, fault := seed%4 < 2, downloadFaults[seed/4%4]
+			keepsSession, fault := seed%4 < 2, downloadFaults[int(seed/4)%len(downloadFaults)]
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
@@ -233,15 +239,15 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
-	for _, seed := range need.Seeds(t, 4, 8, 80) {
+	for _, seed := range need.Seeds(t, 5, 10, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := broker.Options{Version: packets.V5, Topics: inboundTopics("t/#:1")}
 			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
-			fault, losses := downloadFaults[seed%4], 1+int(seed/4%2)
+			fault, losses := downloadFaults[seed%5], 1+int(seed/5%2)
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
-				for i := range 40 {
+				for i := range []int{40, 800}[random.IntN(2)] { // the latter take 32 seconds even without a backlog
 					cloud.write(fmt.Sprint("t/", i), command, 1)
 				}
 				s.write("both/mode", "old", 1)
@@ -250,6 +256,13 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 				s.reconnect()
 				s.change(func() { s.byteTime = 10 * time.Microsecond }) // 100 readings a second
 				want := []string{"on"}
+				var acknowledged atomic.Bool // the download can delay a PUBACK beyond a fault
+				s.watch(func(pk packets.Packet, outbound bool) bool {
+					if _, ok := pk.(*packets.Puback); ok && !outbound {
+						acknowledged.Store(true)
+					}
+					return true
+				})
 				for loss := range losses {
 					s.outage()
 					s.loseSession(cloud)
@@ -257,21 +270,33 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 						cloud.write("both/mode", "new", 1)
 						cloud.write("both/lost", "", 1)
 					}
+					acknowledged.Store(false)
 					s.awaitSubscription("t/#")
 					wait(latency) // the remote broker has handled it
-					for range 2000 + random.IntN(1000) {
+					for range random.IntN(3) * 1500 {
 						cloud.send("t/live", reading, 1)
 					}
-					wait(8 * time.Second)
+					interrupt := func() (inTransit bool) {
+						wait(time.Second + time.Duration(random.Int64N(int64(2*time.Second))))
+						if fault != nil && random.IntN(3) > 0 {
+							inTransit = !acknowledged.Load()
+							wait(2 * latency) // a PUBACK that was seen has arrived
+							fault(s, cloud)
+							s.repair()
+						}
+						return inTransit
+					}
+					mayRepeat := interrupt()
+					wait(5 * time.Second)
+					want = append(want, "on")
+					if mayRepeat && len(cloud.history("out/state")) > len(want) {
+						want = append(want, "on")
+					}
 					written := []string{"off", ""}[random.IntN(2)]
 					cloud.write("out/state", written, 1)
-					want = append(want, "on", written)
-					wait(time.Duration(random.Int64N(int64(5 * time.Second))))
-					if fault != nil {
-						fault(s, cloud)
-						s.repair()
-						wait(time.Duration(random.Int64N(int64(5 * time.Second))))
-					}
+					want = append(want, written)
+					interrupt()
+					wait(time.Duration(random.Int64N(int64(3 * time.Second))))
 				}
 				s.settle()
 				wait(2 * time.Minute)

@@ -86,7 +86,8 @@ func (t *Target) restore(ctx context.Context, c *conn) {
 // replay, and if they waited for a slow one, they would replace what other clients have written meanwhile.
 func (t *Target) restoreOutbound(ctx context.Context, c *conn) {
 	state := t.notes.get()
-	if !state.Lost || state.OutboundRestored || t.o.RetainedSync == SyncNever || !c.retain {
+	isDue := state.Lost && !state.OutboundRestored && t.o.RetainedSync != SyncNever
+	if !isDue || !c.retain || ctx.Err() != nil {
 		return
 	}
 	if t.restoreSome(c, func(topic string) bool { return !t.isTwoWayTopic(topic) }) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -142,7 +143,8 @@ func (t *Target) planRefresh(c *conn, all []subscription) (now []subscription) {
 		s.echo = r.echo && twoWay
 		futile := c.resemblesAWS() && hasWildcard(s.filter) && t.o.RetainedSync != SyncAlways
 		routine := r.enabled && (r.echo || !twoWay) && !futile
-		wanted := required || routine || (twoWay && (c.session.replaying || r.lost))
+		interrupted := c.session.replaying || t.hasOpenReplay(s.filter) // only the latter survives a restart
+		wanted := required || routine || (twoWay && (interrupted || r.lost))
 		switch {
 		case !wanted || s.share != "":
 			if !subscribed {
@@ -183,8 +185,11 @@ func (t *Target) synchronize(ctx context.Context, c *conn) {
 	t.sendBacklog(ctx, c)
 	t.locked(func() { c.sync.caughtUp = ctx.Err() == nil })
 	if len(t.in) > 0 {
+		var upload sync.WaitGroup
+		upload.Go(func() { t.restoreOutbound(ctx, c) })
 		t.refresh(ctx, c)
 		t.finishRefresh(ctx, c)
+		upload.Wait()
 	}
 	t.locked(func() { c.sync.probe.due = t.twoWay && c.sync.id != 0 && t.notes.get().Echo != c.sync.echo })
 	t.awaitUpload(ctx, c)
@@ -290,15 +295,9 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 		return
 	}
 	deadline := time.Now().Add(maxGapWait)
-	isPendingAfterGap := func() bool {
+	for isOpen := true; isOpen; {
 		t.awaitGap(ctx, c, longGap, time.Until(deadline))
-		return time.Now().Before(deadline) && t.askIfPending(ctx, c)
-	}
-	if isPendingAfterGap() {
-		t.restoreOutbound(ctx, c)
-		for isPending := true; isPending; {
-			isPending = isPendingAfterGap()
-		}
+		isOpen = time.Now().Before(deadline) && t.askIfPending(ctx, c)
 	}
 	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
