@@ -234,8 +234,8 @@ func TestBridgeHistoriesOfSlowDownloads(t *testing.T) {
 	}
 }
 
-// Each lost session sends the outbound-only values again, once, and without waiting for a slow download. What another client
-// then writes there must stay. A two-way value is sent only if the complete download lacks it.
+// Each lost session sends the outbound-only values again, once, and without waiting for a backlog that delays the download.
+// What another client then writes there must stay. A two-way value is sent only if the complete download lacks it.
 func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 	t.Parallel()
 	command, reading := strings.Repeat("c", 4000), strings.Repeat("r", 1000)
@@ -247,7 +247,7 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
 			fault, losses := downloadFaults[seed%5], 1+int(seed/5%2)
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
-				for i := range []int{40, 800}[random.IntN(2)] { // the latter take 32 seconds even without a backlog
+				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
 				}
 				s.write("both/mode", "old", 1)
@@ -256,13 +256,6 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 				s.reconnect()
 				s.change(func() { s.byteTime = 10 * time.Microsecond }) // 100 readings a second
 				want := []string{"on"}
-				var acknowledged atomic.Bool // the download can delay a PUBACK beyond a fault
-				s.watch(func(pk packets.Packet, outbound bool) bool {
-					if _, ok := pk.(*packets.Puback); ok && !outbound {
-						acknowledged.Store(true)
-					}
-					return true
-				})
 				for loss := range losses {
 					s.outage()
 					s.loseSession(cloud)
@@ -270,33 +263,21 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 						cloud.write("both/mode", "new", 1)
 						cloud.write("both/lost", "", 1)
 					}
-					acknowledged.Store(false)
 					s.awaitSubscription("t/#")
 					wait(latency) // the remote broker has handled it
-					for range random.IntN(3) * 1500 {
+					for range 2000 + random.IntN(1000) {
 						cloud.send("t/live", reading, 1)
 					}
-					interrupt := func() (inTransit bool) {
-						wait(time.Second + time.Duration(random.Int64N(int64(2*time.Second))))
-						if fault != nil && random.IntN(3) > 0 {
-							inTransit = !acknowledged.Load()
-							wait(2 * latency) // a PUBACK that was seen has arrived
-							fault(s, cloud)
-							s.repair()
-						}
-						return inTransit
-					}
-					mayRepeat := interrupt()
-					wait(5 * time.Second)
-					want = append(want, "on")
-					if mayRepeat && len(cloud.history("out/state")) > len(want) {
-						want = append(want, "on")
-					}
+					wait(8 * time.Second)
 					written := []string{"off", ""}[random.IntN(2)]
 					cloud.write("out/state", written, 1)
-					want = append(want, written)
-					interrupt()
-					wait(time.Duration(random.Int64N(int64(3 * time.Second))))
+					want = append(want, "on", written)
+					wait(time.Duration(random.Int64N(int64(5 * time.Second))))
+					if fault != nil {
+						fault(s, cloud)
+						s.repair()
+						wait(time.Duration(random.Int64N(int64(5 * time.Second))))
+					}
 				}
 				s.settle()
 				wait(2 * time.Minute)
@@ -304,6 +285,49 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 				cloud.expect("both/mode", "old", "new")
 				cloud.expect("both/lost", "kept", "", "kept")
 				s.expect("t/0", command)
+			})
+		})
+	}
+}
+
+// A steady download also delays the remote broker's acknowledgments. Values that were sent again meanwhile would fill the
+// window ahead of new messages, and each interruption would repeat them.
+func TestLostValuesWaitForASteadyDownload(t *testing.T) {
+	t.Parallel()
+	command := strings.Repeat("c", 4000)
+	for i, fault := range downloadFaults {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			o := broker.Options{Version: packets.V5, Inflight: 20, Topics: inboundTopics("t/#:1")}
+			o.Topics = append(o.Topics, broker.Topic{Pattern: "out/#", QoS: 1})
+			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
+				for i := range 400 {
+					cloud.write(fmt.Sprint("t/", i), command, 1)
+				}
+				for i := range 50 {
+					s.write(fmt.Sprint("out/", i), "on", 1)
+				}
+				s.reconnect()
+				s.change(func() { s.byteTime = 10 * time.Microsecond }) // the download takes 16 seconds
+				s.outage()
+				s.loseSession(cloud)
+				for i := range 50 {
+					cloud.write(fmt.Sprint("out/", i), "", 1)
+				}
+				s.awaitSubscription("t/#")
+				wait(2 * time.Second)
+				s.send("out/alarm", "fire", 1)
+				wait(time.Second)
+				cloud.expect("out/alarm", "fire")
+				if fault != nil {
+					fault(s, cloud)
+					s.repair()
+				}
+				s.settle()
+				wait(time.Minute)
+				for i := range 50 {
+					cloud.expect(fmt.Sprint("out/", i), "on", "", "on")
+				}
 			})
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -185,11 +184,8 @@ func (t *Target) synchronize(ctx context.Context, c *conn) {
 	t.sendBacklog(ctx, c)
 	t.locked(func() { c.sync.caughtUp = ctx.Err() == nil })
 	if len(t.in) > 0 {
-		var upload sync.WaitGroup
-		upload.Go(func() { t.restoreOutbound(ctx, c) })
 		t.refresh(ctx, c)
 		t.finishRefresh(ctx, c)
-		upload.Wait()
 	}
 	t.locked(func() { c.sync.probe.due = t.twoWay && c.sync.id != 0 && t.notes.get().Echo != c.sync.echo })
 	t.awaitUpload(ctx, c)
@@ -295,9 +291,15 @@ func (t *Target) finishRefresh(ctx context.Context, c *conn) {
 		return
 	}
 	deadline := time.Now().Add(maxGapWait)
-	for isOpen := true; isOpen; {
+	isPendingAfterGap := func() bool {
 		t.awaitGap(ctx, c, longGap, time.Until(deadline))
-		isOpen = time.Now().Before(deadline) && t.askIfPending(ctx, c)
+		return time.Now().Before(deadline) && t.askIfPending(ctx, c)
+	}
+	if isPendingAfterGap() {
+		t.restoreOutbound(ctx, c)
+		for isPending := true; isPending; {
+			isPending = isPendingAfterGap()
+		}
 	}
 	t.requestExact(ctx, c)
 	if ctx.Err() != nil {
