@@ -245,7 +245,7 @@ func TestBridgeHistoriesOfSessionsLostBeforeSlowDownloads(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := broker.Options{Version: packets.V5, Topics: inboundTopics("t/#:1")}
 			o.Topics = append(o.Topics, broker.Topic{Pattern: "both/#", Direction: broker.Both, QoS: 1}, broker.Topic{Pattern: "out/#", QoS: 1})
-			fault, losses := downloadFaults[seed%5], 1+int(seed/5%2)
+			fault, losses := downloadFaults[int(seed)%len(downloadFaults)], 1+int(seed)/len(downloadFaults)%2
 			withSite(t, o, func(t *testing.T, s *site, cloud *node) {
 				for i := range 40 {
 					cloud.write(fmt.Sprint("t/", i), command, 1)
