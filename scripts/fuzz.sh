@@ -11,11 +11,12 @@ cache=$(go env GOCACHE)/fuzz/linnet
 # fuzz runs one fuzzer in its package's directory, where failing inputs are written. Go sometimes
 # reports the end of the fuzzing time as a failure, "context deadline exceeded", without a failing
 # input. Such a run is repeated. A real finding names its input and always fails.
+# Go minimizes every input that adds coverage, by default for up to 60 s, which can use up a whole run.
 fuzz() {
 	local func=$1 package=$2
 	for _ in 1 2 3; do
 		if (cd "$package" && "$dir/$(basename "$package").test" -test.run '^$' -test.fuzz "^$func\$" -test.fuzztime "$time" \
-			-test.fuzzcachedir "$cache/$package") >"$dir/log" 2>&1; then
+			-test.fuzzminimizetime 1s -test.fuzzcachedir "$cache/$package") >"$dir/log" 2>&1; then
 			return 0
 		fi
 		if grep -q 'Failing input written' "$dir/log" || ! grep -q '^    context deadline exceeded' "$dir/log"; then
