@@ -51,6 +51,9 @@ func (p *presence) has(id string) bool {
 	return p.connected[id] != nil
 }
 
+// resumeTime is how long a resume may take, including slowResume's delay for each subscription.
+const resumeTime = 100 * time.Millisecond
+
 // TestKeptConnectionHistories replaces the leader after a random frame, several times, and often again while connections
 // are being resumed. Package steady checks the promise. Only a large packet in transit may close a connection,
 // or a QoS 1 message that a consumer group has in flight, or a retained QoS 0 message that was not stored.
@@ -95,6 +98,7 @@ func runKeepHistory(t *testing.T, seed uint64) (kept uint64) {
 	if err := fleet.Check(); err != nil {
 		t.Error(err)
 	}
+	faketime.Wait(resumeTime) // Check does not wait for a client that already has all its messages
 	kept, closed := c.results()
 	excused := closed[resume.PartialPacket] + closed[resume.Unrecorded]
 	for _, client := range fleet.Clients() {
