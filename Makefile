@@ -5,7 +5,7 @@ GO       ?= go
 PAHOPORT ?= 1883
 KILLS    ?= 200
 SEED     ?=
-RELEASED ?= c2bff40e
+RELEASED ?= d78bd2aa
 PARTS    ?= all
 
 .DEFAULT_GOAL := test
