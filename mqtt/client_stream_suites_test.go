@@ -55,9 +55,3 @@ func TestSpecificationThroughLinks(t *testing.T) {
 	files, _ := filepath.Glob("*_spec_test.go")
 	runTestsOf(t, files, 180, throughLink+"=1")
 }
-
-func TestRandomHistoriesThroughLinks(t *testing.T) {
-	t.Parallel()
-	need.FullRun(t)
-	runTestsOf(t, []string{"history_test.go", "will_order_test.go"}, 3, throughLink+"=1")
-}

@@ -27,6 +27,12 @@ func TestRandomHistoriesWithBatching(t *testing.T) {
 	}
 }
 
+func TestRandomHistoriesThroughLinks(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	runTestsOf(t, []string{"history_test.go", "will_order_test.go"}, 3, throughLink+"=1")
+}
+
 // Devices publish to a durable backend, and some messages also to an offline session, until the server crashes. The disk
 // stalls or fails meanwhile. The promises are:
 //

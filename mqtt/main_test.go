@@ -18,7 +18,10 @@ var stored = os.Getenv("LINNET_TEST_STORE") != ""
 // inMemory is a MemoryBudget that no test reaches, for servers without a store in either case.
 const inMemory = 1 << 30
 
-func TestMain(m *testing.M) {
+func TestMain(m *testing.M) { runMain(m) }
+
+// runMain runs a package's tests in the mode that the environment selects: with a store, across members, or through links.
+func runMain(m *testing.M) {
 	if stored {
 		mqtttest.Prepare = func(t testing.TB, opts *mqtt.Options) {
 			if opts.Store != nil || opts.MemoryBudget > 0 { // which bounds what is in memory
