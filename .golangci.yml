@@ -95,7 +95,7 @@ linters:
     generated: strict
     rules:
       # Tests may hand an error-free Close or Write by, and use weak secrets.
-      - path: _test\.go$
+      - path: _test\.go$|^mqtt/internal/testkit/
         linters: [errcheck, gosec, noctx, unparam]
       # Our deprecated API must keep working, so tests use it.
       - path: _test\.go$

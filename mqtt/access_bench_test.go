@@ -8,9 +8,10 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 )
 
-// rules is auth.Hook with an ACL file, as newFlow can add it.
+// rules is auth.Hook with an ACL file, as NewFlow can add it.
 type rules struct {
 	*auth.Hook
 	lines string
@@ -42,13 +43,13 @@ func BenchmarkAccess(b *testing.B) {
 	} {
 		for _, qos := range []byte{0, 1} {
 			b.Run(fmt.Sprintf("%s/qos%d", bc.name, qos), func(b *testing.B) {
-				f := newFlowOf(b, "bench/#", 5, true, qos, 64, bc.hooks...)
-				f.run(b)
+				f := testkit.NewFlowOf(b, "bench/#", 5, true, qos, 64, bc.hooks...)
+				f.Run(b)
 				before := cpuTime(b)
 				for b.Loop() {
-					f.run(b)
+					f.Run(b)
 				}
-				b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N*f.count*5), "cpu-ns/delivery")
+				b.ReportMetric(float64(cpuTime(b)-before)/float64(b.N*f.Count*5), "cpu-ns/delivery")
 			})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -290,7 +291,7 @@ func TestSlowAuthenticationDoesNotBlockOthers(t *testing.T) {
 	<-door.entered
 	c := mqtttest.Dial(t, s, mqtttest.Connect("quick"))
 	c.Subscribe("t", 1)
-	publish(t, s, "t", "x", 1, false)
+	testkit.Publish(t, s, "t", "x", 1, false)
 	c.Message()
 	close(door.open)
 	mqtttest.Expect[*packets.Connack](slow)

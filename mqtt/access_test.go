@@ -1,30 +1,14 @@
 package mqtt_test
 
 import (
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// secrecy keeps topics below "secret/" from every client but "boss" while it is set.
-type secrecy struct{ on atomic.Bool }
-
-func (h *secrecy) OnDeliveryCheck(cl *mqtt.Client, _ string) func(string) bool {
-	if !h.on.Load() || cl.ID() == "boss" {
-		return nil
-	}
-	return func(topic string) bool { return !strings.HasPrefix(topic, "secret/") }
-}
-
-func newSecrecy(on bool) *secrecy {
-	h := new(secrecy)
-	h.on.Store(on)
-	return h
-}
 
 // wantTopics receives messages and compares their topics, in order.
 func wantTopics(t *testing.T, c *mqtttest.Client, want ...string) {
@@ -40,7 +24,7 @@ func wantTopics(t *testing.T, c *mqtttest.Client, want ...string) {
 func TestDeliveryCheckNarrows(t *testing.T) {
 	t.Parallel()
 	for qos := range byte(2) {
-		s := mqtttest.NewServer(t, newSecrecy(true))
+		s := mqtttest.NewServer(t, testkit.NewSecrecy(true))
 		boss := mqtttest.Dial(t, s, mqtttest.Connect("boss"))
 		boss.Publish("secret/kept", "x", qos, true)
 		boss.Publish("open/kept", "x", qos, true)
@@ -62,7 +46,7 @@ func TestDeliveryCheckNarrows(t *testing.T) {
 
 func TestDeliveryCheckOfSharedMembers(t *testing.T) {
 	t.Parallel()
-	s := mqtttest.NewServer(t, newSecrecy(true))
+	s := mqtttest.NewServer(t, testkit.NewSecrecy(true))
 	a, b := mqtttest.Dial(t, s, mqtttest.Connect("a")), mqtttest.Dial(t, s, mqtttest.Connect("boss"))
 	a.Subscribe("$share/g/#", 1)
 	b.Subscribe("$share/g/#", 1)
@@ -76,7 +60,7 @@ func TestDeliveryCheckOfSharedMembers(t *testing.T) {
 
 func TestRecheckAccessNarrowsAndWidens(t *testing.T) {
 	t.Parallel()
-	h := newSecrecy(false)
+	h := testkit.NewSecrecy(false)
 	s := mqtttest.NewServer(t, h)
 	c, pub := mqtttest.Dial(t, s, mqtttest.Connect("c")), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 	c.Subscribe("#", 0)
@@ -90,7 +74,7 @@ func TestRecheckAccessNarrowsAndWidens(t *testing.T) {
 		{"narrowed", true, []string{"open/1"}},
 		{"widened again", false, []string{"secret/1", "open/1"}},
 	} {
-		h.on.Store(tt.on)
+		h.On.Store(tt.on)
 		s.RecheckAccess()
 		pub.Publish("secret/1", "x", 1, false)
 		pub.Publish("open/1", "x", 1, false)
@@ -102,7 +86,7 @@ func TestRecheckAccessNarrowsAndWidens(t *testing.T) {
 // the next connection of its session.
 func TestDeniedMessagesLeaveTheQueue(t *testing.T) {
 	t.Parallel()
-	h := newSecrecy(false)
+	h := testkit.NewSecrecy(false)
 	s := mqtttest.NewServer(t, h)
 	durable := mqtttest.Connect("c")
 	durable.Properties.SessionExpiryInterval = 3600
@@ -113,7 +97,7 @@ func TestDeniedMessagesLeaveTheQueue(t *testing.T) {
 	pub := mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 	pub.Publish("secret/1", "x", 1, false)
 	pub.Publish("open/1", "x", 1, false)
-	h.on.Store(true)
+	h.On.Store(true)
 	s.RecheckAccess()
 	durable.CleanStart = false
 	c = mqtttest.Dial(t, s, durable)
@@ -154,7 +138,7 @@ func TestRecheckDuringConnect(t *testing.T) {
 	t.Parallel()
 	var s *mqtttest.Server
 	var out atomic.Bool
-	during := fnEstablish(func(*mqtt.Client, *packets.Connect) {
+	during := testkit.FnEstablish(func(*mqtt.Client, *packets.Connect) {
 		out.Store(true)
 		s.RecheckAccess()
 	})
@@ -171,7 +155,7 @@ func TestRecheckDuringConnect(t *testing.T) {
 func TestRecheckDuringSubscribe(t *testing.T) {
 	t.Parallel()
 	var s *mqtttest.Server
-	h := newSecrecy(false)
+	h := testkit.NewSecrecy(false)
 	s = mqtttest.NewServer(t, h, &lateRule{h: h, server: &s})
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	c.Subscribe("#", 0)
@@ -183,14 +167,14 @@ func TestRecheckDuringSubscribe(t *testing.T) {
 
 // lateRule switches secrecy on after the delivery check was asked for.
 type lateRule struct {
-	h      *secrecy
+	h      *testkit.Secrecy
 	server **mqtttest.Server
 	done   atomic.Bool
 }
 
 func (l *lateRule) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
 	if l.done.CompareAndSwap(false, true) {
-		l.h.on.Store(true)
+		l.h.On.Store(true)
 		(*l.server).RecheckAccess()
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,7 +16,7 @@ import (
 func TestDisconnectByAdministrator(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 	c.Subscribe("t", 1)
 	if err := s.Disconnect("c", 0, "you are too loud"); err != nil {
 		t.Fatal(err)
@@ -33,7 +34,7 @@ func TestDisconnectByAdministrator(t *testing.T) {
 	if err := s.Disconnect("x", 0, ""); !errors.Is(err, mqtt.ErrNoSession) {
 		t.Error(err)
 	}
-	c = mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+	c = mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 	if err := s.Disconnect("c", packets.ErrMessageRateTooHigh, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -45,23 +46,23 @@ func TestDeleteSession(t *testing.T) {
 	var mu sync.Mutex
 	var told []string
 	s := mqtttest.NewServer(t,
-		fnDisconnectHook(func(cl *mqtt.Client, _ error, expire bool) {
+		testkit.FnDisconnectHook(func(cl *mqtt.Client, _ error, expire bool) {
 			mu.Lock()
 			defer mu.Unlock()
 			told = append(told, fmt.Sprint("disconnect ", cl.ID(), " ", expire))
 		}),
-		fnExpiredHook(func(cl *mqtt.Client) {
+		testkit.FnExpiredHook(func(cl *mqtt.Client) {
 			mu.Lock()
 			defer mu.Unlock()
 			told = append(told, "expired "+cl.ID())
 		}))
-	online := mqtttest.Dial(t, s, durableConnect(packets.V5, "online"))
+	online := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "online"))
 	online.Subscribe("t", 1)
-	offline := mqtttest.Dial(t, s, durableConnect(packets.V5, "offline"))
+	offline := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "offline"))
 	offline.Subscribe("t", 1)
 	offline.Close()
 	awaitOffline(t, s, "offline")
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	pub.Publish("t", "x", 1, false)
 	for _, id := range []string{"online", "offline"} {
 		if err := s.DeleteSession(id); err != nil {
@@ -77,7 +78,7 @@ func TestDeleteSession(t *testing.T) {
 	mqtttest.Expect[*packets.Publish](online)
 	online.ExpectDisconnect(packets.ErrAdministrativeAction)
 	want := []string{"disconnect offline false", "disconnect online true", "expired offline"}
-	until(t, func() bool { mu.Lock(); defer mu.Unlock(); return len(told) >= len(want) })
+	testkit.Until(t, func() bool { mu.Lock(); defer mu.Unlock(); return len(told) >= len(want) })
 	slices.Sort(told)
 	if !slices.Equal(told, want) {
 		t.Errorf("told %q, want %q", told, want)
@@ -85,18 +86,10 @@ func TestDeleteSession(t *testing.T) {
 	if st := s.Stats(); st.Queued != 0 || st.Inflight != 0 || st.Subscriptions != 0 || st.ClientsDisconnected != 0 {
 		t.Errorf("%+v", st)
 	}
-	if again := mqtttest.Dial(t, s, durableConnect(packets.V5, "offline")); again.Connack.SessionPresent {
+	if again := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "offline")); again.Connack.SessionPresent {
 		t.Error("the deleted session is present")
 	}
 }
-
-type (
-	fnDisconnectHook func(*mqtt.Client, error, bool)
-	fnExpiredHook    func(*mqtt.Client)
-)
-
-func (f fnDisconnectHook) OnDisconnect(cl *mqtt.Client, err error, expire bool) { f(cl, err, expire) }
-func (f fnExpiredHook) OnClientExpired(cl *mqtt.Client)                         { f(cl) }
 
 // noSecrets allows everything but "secret".
 type noSecrets struct{}
@@ -115,7 +108,7 @@ func TestSubscribeOnBehalf(t *testing.T) {
 			t.Parallel()
 			s := mqtttest.NewServer(t, noSecrets{})
 			publishRetained(t, s, "a/b")
-			c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+			c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 			if !connected {
 				c.Close()
 				awaitOffline(t, s, "c")
@@ -127,7 +120,7 @@ func TestSubscribeOnBehalf(t *testing.T) {
 				t.Fatalf("%v %v", codes, err)
 			}
 			if !connected {
-				c = mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+				c = mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 			}
 			if pk := c.Message(); pk.Topic != "a/b" || !pk.Retain || !slices.Equal(pk.Properties.SubscriptionIDs, []uint32{5}) {
 				t.Errorf("retained: %+v", pk)
@@ -153,7 +146,7 @@ func TestSubscribeOnBehalf(t *testing.T) {
 func TestSubscribeOnBehalfRefused(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	if _, err := s.SubscribeClient("x", []packets.Subscription{{Filter: "a"}}, 0); !errors.Is(err, mqtt.ErrNoSession) {
 		t.Error(err)
 	}
@@ -224,7 +217,7 @@ func TestAdministrationWhileClientsComeAndGo(t *testing.T) {
 		}
 	})
 	for i := range 50 {
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V5, fmt.Sprintf("c%04d", 300+i%5)))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, fmt.Sprintf("c%04d", 300+i%5)))
 		c.Subscribe("x", 0)
 		if i%2 == 0 {
 			ignore(s.Disconnect(fmt.Sprintf("c%04d", 300+i%5), 0, ""))
@@ -239,26 +232,26 @@ func TestAdministrationWhileClientsComeAndGo(t *testing.T) {
 // Several hooks go together, or none of them.
 func TestRemoveHooks(t *testing.T) {
 	t.Parallel()
-	told := new(diary)
-	note := func(name string) *fnConnect {
-		hook := fnConnect(func(cl *mqtt.Client, _ *packets.Connect) error {
-			told.add("%s: %s", name, cl.ID())
+	told := new(testkit.Recorder)
+	note := func(name string) *testkit.FnConnect {
+		hook := testkit.FnConnect(func(cl *mqtt.Client, _ *packets.Connect) error {
+			told.Add("%s: %s", name, cl.ID())
 			return nil
 		})
 		return &hook
 	}
 	a, b, c, never := note("a"), note("b"), note("c"), note("never")
-	s := newServer(t, a, b, c)
+	s := testkit.NewServer(t, a, b, c)
 	if err := s.RemoveHooks(a, never); !errors.Is(err, mqtt.ErrNoSuchHook) {
 		t.Errorf("with one that was not added: %v", err)
 	}
 	mqtttest.Dial(t, s, mqtttest.Connect("1"))
-	told.expect(t, "a: 1", "b: 1", "c: 1")
+	told.Expect(t, "a: 1", "b: 1", "c: 1")
 	if err := s.RemoveHooks(c, a); err != nil {
 		t.Fatal(err)
 	}
 	mqtttest.Dial(t, s, mqtttest.Connect("2"))
-	told.expect(t, "b: 2")
+	told.Expect(t, "b: 2")
 }
 
 func TestRemoveHook(t *testing.T) {
@@ -282,7 +275,7 @@ func TestRemoveHook(t *testing.T) {
 	if err := s.RemoveHook(mqtt.HookFuncs{}); !errors.Is(err, mqtt.ErrNoSuchHook) {
 		t.Errorf("a hook that cannot be compared: %v", err)
 	}
-	mqtttest.Dial(t, s, cleanConnect(packets.V5, "c")).Ping() // the other hooks are still there
+	mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c")).Ping() // the other hooks are still there
 }
 
 type countingHook struct{ published, stopped int }

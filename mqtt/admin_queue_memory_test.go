@@ -7,6 +7,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/bolt"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -20,7 +21,7 @@ type heapSampler struct {
 
 func (s *heapSampler) Queue(session, from, to uint64, f func(*mqtt.StoredDelivery) bool) error {
 	err := s.Store.Queue(session, from, to, f)
-	s.peak.Store(max(s.peak.Load(), heap()))
+	s.peak.Store(max(s.peak.Load(), testkit.HeapInUse()))
 	return err
 }
 
@@ -38,11 +39,11 @@ func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 	o := &mqtt.Options{Store: store}
 	o.Capabilities.MaximumDurableQueueMessages, o.Capabilities.MaximumDurableQueueBytes = count, 1<<30
 	s := mqtttest.NewServerWith(t, o)
-	d := dial(t, s, packets.V5, "d")
+	d := testkit.Dial(t, s, packets.V5, "d")
 	d.Subscribe("cmd", 1)
 	d.Disconnect(0)
 	awaitOffline(t, s, "d")
-	backend, commands := dial(t, s, packets.V5, "backend"), make([]packets.Packet, batch)
+	backend, commands := testkit.Dial(t, s, packets.V5, "backend"), make([]packets.Packet, batch)
 	for i := range commands {
 		commands[i] = &packets.Publish{Topic: "cmd", Payload: payload, QoS: 1, PacketID: uint16(i + 1)}
 	}
@@ -52,8 +53,8 @@ func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 			mqtttest.Expect[*packets.Puback](backend)
 		}
 	}
-	heap() // pools are emptied by the second collection
-	before, listed := heap(), 0
+	testkit.HeapInUse() // pools are emptied by the second collection
+	before, listed := testkit.HeapInUse(), 0
 	store.peak.Store(0)
 	for cursor, more := "", true; more; more = cursor != "" {
 		page, err := s.QueuedMessages(t.Context(), "d", cursor, count)
@@ -62,8 +63,8 @@ func TestListingAndPurgingTakeBoundedMemory(t *testing.T) {
 		}
 		cursor, listed = page.Next, listed+len(page.Messages)
 	}
-	wantPurge(t, s, "", mqtt.PurgeResult{Removed: count})
-	growth := store.peak.Load() - min(before, heap())
+	testkit.WantPurge(t, s, "", mqtt.PurgeResult{Removed: count})
+	growth := store.peak.Load() - min(before, testkit.HeapInUse())
 	t.Logf("%d messages took %d bytes", count, growth)
 	if listed != count || store.peak.Load() == 0 || growth > bound {
 		t.Errorf("%d of %d messages were listed; the heap has grown by %d bytes, and may by %d", listed, count, growth, bound)

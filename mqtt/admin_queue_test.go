@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -33,31 +34,24 @@ func wantQueue(t *testing.T, s *mqtttest.Server, want string) {
 	}
 }
 
-func wantPurge(t *testing.T, s *mqtttest.Server, filter string, want mqtt.PurgeResult) {
-	t.Helper()
-	if got, err := s.PurgeQueue(t.Context(), "d", filter); err != nil || got != want {
-		t.Errorf("purge %q: %+v, %v; want %+v", filter, got, err, want)
-	}
-}
-
 func TestListAndPurgeQueue(t *testing.T) {
 	t.Parallel()
-	for _, connect := range []func(packets.Version, string) *packets.Connect{durableConnect, cleanConnect} {
+	for _, connect := range []func(packets.Version, string) *packets.Connect{testkit.DurableConnect, testkit.CleanConnect} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5, new(outcomeRule))
-			d := mqtttest.Dial(t, sc.Server, withReceiveMaximum(connect(packets.V5, "d"), 1))
+			sc := testkit.NewScenario(t, packets.V5, new(testkit.OutcomeRule))
+			d := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(connect(packets.V5, "d"), 1))
 			d.Subscribe("cmd/#", 1)
 			d.Subscribe("$share/g/job", 1)
 			for i, topic := range []string{"cmd/a", "cmd/a", "cmd/b", "job", "cmd/a"} {
-				sc.publish(topic, fmt.Sprint(i), 1)
+				sc.MustPublish(topic, fmt.Sprint(i), 1)
 			}
-			publish(t, sc.Server, "cmd/r", "5", 1, true)
+			testkit.Publish(t, sc.Server, "cmd/r", "5", 1, true)
 			wantQueue(t, sc.Server, "0* 1 2 3 4 5")
-			wantPurge(t, sc.Server, "+/a", mqtt.PurgeResult{Removed: 2, Sent: 1})
+			testkit.WantPurge(t, sc.Server, "+/a", mqtt.PurgeResult{Removed: 2, Sent: 1})
 			wantQueue(t, sc.Server, "0* 2 3 5")
-			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1, Sent: 1, Shared: 1, Retained: 1})
-			sc.publish("cmd/a", "6", 1)
-			expectMessages(t, d, "0", "3", "5", "6")
+			testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1, Sent: 1, Shared: 1, Retained: 1})
+			sc.MustPublish("cmd/a", "6", 1)
+			testkit.ExpectMessages(t, d, "0", "3", "5", "6")
 			if n := sc.Stats().Dropped["purged"]; n != 3 {
 				t.Errorf("%d purged messages are counted, want 3", n)
 			}
@@ -83,22 +77,22 @@ func TestPurgeAfterRestart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: tc.durability})
-				d := sc.connect("d")
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Durability: tc.durability})
+				d := sc.ConnectDurable("d")
 				d.Subscribe("cmd", 1)
-				sc.publish("cmd", "delivered", 1)
+				sc.MustPublish("cmd", "delivered", 1)
 				d.Message()
 				d.Disconnect(0)
-				advance(time.Second)
-				sc.crash() // the sequence numbers of the empty queue start again
+				testkit.Advance(time.Second)
+				sc.Crash() // the sequence numbers of the empty queue start again
 				if tc.connected {
-					sc.connect("d")
+					sc.ConnectDurable("d")
 				}
-				sc.publish("cmd", "before", 1)
-				advance(time.Second)
-				sc.crash()
-				sc.publish("cmd", "after", 1)
-				wantPurge(t, sc.Server, "", tc.want)
+				sc.MustPublish("cmd", "before", 1)
+				testkit.Advance(time.Second)
+				sc.Crash()
+				sc.MustPublish("cmd", "after", 1)
+				testkit.WantPurge(t, sc.Server, "", tc.want)
 			})
 		})
 	}
@@ -107,17 +101,17 @@ func TestPurgeAfterRestart(t *testing.T) {
 func TestPurgeNeedsAWorkingStoreButNoSpace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		rule := new(outcomeRule)
-		sc := newScenario(t, packets.V5, rule)
-		sc.offline("d", "cmd/#", 1)
-		sc.publish("cmd/a", "a", 1)
-		sc.publish("cmd/b", "b", 1)
-		sc.fail(kv.ErrNoSpace)
-		wantPurge(t, sc.Server, "cmd/a", mqtt.PurgeResult{Removed: 1})
+		rule := new(testkit.OutcomeRule)
+		sc := testkit.NewScenario(t, packets.V5, rule)
+		sc.Offline("d", "cmd/#", 1)
+		sc.MustPublish("cmd/a", "a", 1)
+		sc.MustPublish("cmd/b", "b", 1)
+		sc.Fail(kv.ErrNoSpace)
+		testkit.WantPurge(t, sc.Server, "cmd/a", mqtt.PurgeResult{Removed: 1})
 		if dropped := rule.Dropped(); dropped["not_stored"] != 1 || sc.Stats().Dropped["not_stored"] < 1 { // the alarm reads the latter
 			t.Errorf("the lost outcome is counted as %v", dropped)
 		}
-		sc.fail(errors.New("the disk has failed"))
+		sc.Fail(errors.New("the disk has failed"))
 		if result, err := sc.PurgeQueue(t.Context(), "d", ""); err == nil || result.Removed > 0 {
 			t.Errorf("purge without a store: %+v, %v", result, err)
 		}
@@ -130,16 +124,16 @@ func TestPurgeOfRepublishedCommands(t *testing.T) {
 	for _, prefix := range []string{"rule/", "$delayed/1/", "$delayed/1/rule/"} {
 		for qos := byte(1); qos <= 2; qos++ { // QoS 2 passes through the rule's queue
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5, commandRule(t))
-				sc.offline("d", "cmd/#", 1)
-				advance(time.Second)
-				sc.crash(commandRule(t))
-				advance(time.Second)
+				sc := testkit.NewScenario(t, packets.V5, testkit.CommandRule(t))
+				sc.Offline("d", "cmd/#", 1)
+				testkit.Advance(time.Second)
+				sc.Crash(testkit.CommandRule(t))
+				testkit.Advance(time.Second)
 				for i, want := range []mqtt.PurgeResult{{Removed: 1}, {Sent: 1}, {Removed: 1}} {
 					topic := fmt.Sprint("cmd/d/", i)
-					sc.connectClean(topic).Send(&packets.Publish{Topic: prefix + topic, QoS: qos, PacketID: 1, Dup: want.Sent > 0})
-					advance(2 * time.Second)
-					wantPurge(t, sc.Server, topic, want)
+					sc.ConnectClean(topic).Send(&packets.Publish{Topic: prefix + topic, QoS: qos, PacketID: 1, Dup: want.Sent > 0})
+					testkit.Advance(2 * time.Second)
+					testkit.WantPurge(t, sc.Server, topic, want)
 				}
 			})
 		}
@@ -149,14 +143,14 @@ func TestPurgeOfRepublishedCommands(t *testing.T) {
 func TestPurgeLeavesACommandWhoseRepeatIsStillDelayed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("d", "cmd", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("d", "cmd", 1)
 		for _, dup := range []bool{false, true} {
-			sc.connectClean("backend").Send(&packets.Publish{Topic: "$delayed/3/cmd", QoS: 1, PacketID: 1, Dup: dup})
-			advance(2 * time.Second)
+			sc.ConnectClean("backend").Send(&packets.Publish{Topic: "$delayed/3/cmd", QoS: 1, PacketID: 1, Dup: dup})
+			testkit.Advance(2 * time.Second)
 		}
-		sc.crash()
-		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+		sc.Crash()
+		testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
 	})
 }
 
@@ -164,8 +158,8 @@ func TestPurgeLeavesACommandWhoseRepeatIsStillDelayed(t *testing.T) {
 func TestPurgeLeavesAResultThatItsRuleMayRepeat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("d", "cmd", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("d", "cmd", 1)
 		pass := func(pk *packets.Publish, _ *mqtt.Collected) [][]byte { return [][]byte{pk.Payload} }
 		collector, err := sc.AddCollector("linnet:r", mqtt.CollectorOptions{Filters: []string{"cause"}, Choose: pass})
 		if err != nil {
@@ -178,12 +172,12 @@ func TestPurgeLeavesAResultThatItsRuleMayRepeat(t *testing.T) {
 		rule := mqtttest.NewClient(t, conn, packets.V5)
 		rule.Send(mqtttest.Connect("r"))
 		mqtttest.Expect[*packets.Connack](rule)
-		sc.publish("cause", "x", 1)
+		sc.MustPublish("cause", "x", 1)
 		cause := mqtttest.Expect[*packets.Publish](rule)
 		rule.Publish("cmd", "x", 1, false)
-		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+		testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
 		time.AfterFunc(time.Second/2, func() { rule.Send(&packets.Puback{PacketID: cause.PacketID}) })
-		wantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1})
+		testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Removed: 1})
 	})
 }
 
@@ -192,12 +186,12 @@ func TestPurgeLeavesCommandsOfChainedRulesAndSources(t *testing.T) {
 	t.Parallel()
 	for _, next := range []string{"rule/cmd/d/1", "$delayed/1/rule/cmd/d/1"} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5, commandRule(t), republishingRule(t, "first", next))
-			sc.offline("d", "cmd/#", 1)
-			advance(time.Second)
-			sc.publish("first", "x", 2)
-			advance(2 * time.Second)
-			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
+			sc := testkit.NewScenario(t, packets.V5, testkit.CommandRule(t), testkit.RepublishingRule(t, "first", next))
+			sc.Offline("d", "cmd/#", 1)
+			testkit.Advance(time.Second)
+			sc.MustPublish("first", "x", 2)
+			testkit.Advance(2 * time.Second)
+			testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 1})
 			err := sc.Notebook("offsets").Publish(sc.NewClient(nil, "local", "source", true), func(b *mqtt.Batch) []mqtt.Note {
 				b.Publish(&packets.Publish{Topic: "cmd/d/2", QoS: 1})
 				return nil
@@ -205,7 +199,7 @@ func TestPurgeLeavesCommandsOfChainedRulesAndSources(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 2})
+			testkit.WantPurge(t, sc.Server, "", mqtt.PurgeResult{Sent: 2})
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -78,7 +79,7 @@ func TestSessionsPageByPage(t *testing.T) {
 func TestSessionsSelected(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, manySessions(100))
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "Living Room"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "Living Room"))
 	c.Ping()
 	yes, no := true, false
 	tests := []struct {
@@ -135,11 +136,11 @@ func TestSessionInDetail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
 		start := time.Now()
-		pk := withReceiveMaximum(durableConnect(packets.V5, "c"), 3)
+		pk := testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "c"), 3)
 		pk.Username, pk.UsernameFlag, pk.KeepAlive = "ann", true, 7200
 		c := mqtttest.Dial(t, s, pk)
 		c.Subscribe("a/+", 1)
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		for i := range 5 {
 			pub.Publish("a/b", fmt.Sprint(i), 1, false)
 		}
@@ -178,11 +179,11 @@ func TestSessionCountsWhatItLost(t *testing.T) {
 	t.Parallel()
 	opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}}
 	s := mqtttest.NewServerWith(t, opts)
-	c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 	c.Subscribe("t", 1)
 	c.Close()
 	awaitOffline(t, s, "c")
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	for i := range 5 {
 		pub.Publish("t", fmt.Sprint(i), 1, false)
 	}
@@ -197,17 +198,17 @@ func TestSessionCountsWhatItLost(t *testing.T) {
 // awaitOffline waits until a session has no connection.
 func awaitOffline(t *testing.T, s *mqtttest.Server, clientID string) {
 	t.Helper()
-	until(t, func() bool { info, ok := s.Session(clientID); return ok && !info.Connected })
+	testkit.Until(t, func() bool { info, ok := s.Session(clientID); return ok && !info.Connected })
 }
 
 func TestSubscriptionsSelected(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	a := mqtttest.Dial(t, s, cleanConnect(packets.V5, "a"))
+	a := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "a"))
 	a.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{7}},
 		packets.Subscription{Filter: "home/+", QoS: 1, NoLocal: true, RetainAsPublished: true, RetainHandling: 2})
 	a.Subscribe("$share/g/home/kitchen", 2)
-	b := mqtttest.Dial(t, s, durableConnect(packets.V5, "b"))
+	b := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "b"))
 	b.Subscribe("$share/g/home/kitchen", 1)
 	b.Subscribe("home/+", 0)
 	b.Subscribe("other/#", 0)
@@ -325,8 +326,8 @@ func TestSessionsAreSearchedIncrementally(t *testing.T) {
 // A session in a store tells of all that waits for it, also of what is not in memory.
 func TestDurableSessionReportsItsBacklog(t *testing.T) {
 	t.Parallel()
-	s := mqtttest.NewServerWith(t, &mqtt.Options{Store: newDisk().store(t)})
-	c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+	s := mqtttest.NewServerWith(t, &mqtt.Options{Store: testkit.NewDisk().Store(t)})
+	c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 	c.Subscribe("t", 1)
 	c.Close()
 	awaitOffline(t, s, "c")
@@ -335,7 +336,7 @@ func TestDurableSessionReportsItsBacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(t, func() bool { info, _ := s.Session("c"); return info.Queued == 5 && info.QueuedBytes > 0 })
+	testkit.Until(t, func() bool { info, _ := s.Session("c"); return info.Queued == 5 && info.QueuedBytes > 0 })
 	if page := sessions(t, s, mqtt.SessionQuery{Order: mqtt.SessionsByQueued}); page.Sessions[0].Queued != 5 {
 		t.Errorf("%+v", page.Sessions[0])
 	}

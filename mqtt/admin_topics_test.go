@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -25,7 +26,7 @@ func publishRetained(t *testing.T, s *mqtttest.Server, topics ...string) {
 func TestTopicLevels(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	for _, filter := range []string{"home/+", "home/kitchen/#", "home/kitchen/lamp", "$share/g/home/kitchen/lamp", "z/y/x", "#"} {
 		c.Subscribe(filter, 0)
 	}
@@ -185,7 +186,7 @@ func TestRetainedCleared(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	publishRetained(t, s, "a")
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("a", 0)
 	c.Message()
 	if cleared, err := s.ClearRetained("a"); !cleared || err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -16,11 +17,11 @@ func bridge(clientID string) *packets.Connect {
 
 // A bridge gets what others publish, retained messages as such, and nothing back.
 func TestBridgeGetsNothingBack(t *testing.T) {
-	inVersions(t, versions3, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions3, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
 		pk := bridge("edge")
 		pk.Version = v
-		edge, c := mqtttest.Dial(t, s, pk), mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		edge, c := mqtttest.Dial(t, s, pk), mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		edge.Subscribe("#", 1)
 		c.Subscribe("#", 1)
 		edge.Publish("a", "from the edge", 0, true)
@@ -59,7 +60,7 @@ func TestBridgeState(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}) // it has topics of its own to say
-				c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "watcher"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "watcher"))
 				c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: tt.topic, QoS: 1, RetainHandling: 2})
 				pk := bridge(tt.clientID)
 				pk.Version = cmp.Or(tt.version, pk.Version)

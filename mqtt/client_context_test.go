@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -41,7 +42,7 @@ func TestContextEndsALoginThatHangs(t *testing.T) {
 func TestContextOfAConnection(t *testing.T) {
 	t.Parallel()
 	ended := make(chan *mqtt.Client, 1)
-	s := newServer(t, fnClose(func(c *mqtt.Client, _ error) { ended <- c }))
+	s := testkit.NewServer(t, testkit.FnClose(func(c *mqtt.Client, _ error) { ended <- c }))
 	mqtttest.Dial(t, s, mqtttest.Connect("early"))
 	early, _ := s.Client("early")
 	ctx := early.Context()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -14,15 +15,15 @@ import (
 // that spares it its Will [MQTT-3.14.4-3].
 func TestClientDisconnectsWhileMessagesArrive(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		keeper := newDoorkeeper()
 		open := sync.OnceFunc(func() { close(keeper.open) })
-		over := make(ends, 10)
-		s := newServer(t, keeper, over)
+		over := make(testkit.Disconnections, 10)
+		s := testkit.NewServer(t, keeper, over)
 		defer open() // the server cannot close before
 		sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 		sub.Subscribe("t", 0)
-		connect := cleanConnect(v, "c")
+		connect := testkit.CleanConnect(v, "c")
 		connect.Will = packets.Will{Topic: "t", Payload: []byte("offline")}
 		c := mqtttest.Dial(t, s, connect)
 		c.Subscribe("in", 0)
@@ -38,11 +39,11 @@ func TestClientDisconnectsWhileMessagesArrive(t *testing.T) {
 			<-time.After(time.Millisecond)
 		}
 		open()
-		expectMessages(t, sub, "first", "last")
+		testkit.ExpectMessages(t, sub, "first", "last")
 		<-over
 		if err := s.Publish("t", []byte("no Will before this"), false, 0); err != nil {
 			t.Fatal(err)
 		}
-		expectMessages(t, sub, "no Will before this")
+		testkit.ExpectMessages(t, sub, "no Will before this")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/listeners"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -27,7 +28,7 @@ func TestAnswersAfterHalfClose(t *testing.T) {
 	}{{"tcp", false}, {"tls", true}}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := mqtttest.NewServerWith(t, quiet())
+			s := mqtttest.NewServerWith(t, testkit.QuietOptions())
 			plain, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
@@ -48,7 +49,7 @@ func TestAnswersAfterHalfClose(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			b, err := cleanConnect(packets.V5, "c").Append(nil, packets.V5)
+			b, err := testkit.CleanConnect(packets.V5, "c").Append(nil, packets.V5)
 			for i := range n {
 				if err == nil {
 					b, err = (&packets.Publish{Topic: "t", QoS: 1, PacketID: uint16(i + 1)}).Append(b, packets.V5)

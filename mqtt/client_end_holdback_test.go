@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -67,8 +68,8 @@ func TestHoldBack(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {
 						h := new(doubtful)
-						s := newDisk().serveIf(t, stored, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumInflight: 1}}, h)
-						p := parties{s, mqtttest.Dial(t, s, mqtttest.Connect("boss")), dial(t, s, version, "c")}
+						s := testkit.NewDisk().ServeIf(t, stored, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumInflight: 1}}, h)
+						p := parties{s, mqtttest.Dial(t, s, mqtttest.Connect("boss")), testkit.Dial(t, s, version, "c")}
 						p.c.Subscribe(tt.filter, 2)
 						for _, topic := range tt.before {
 							p.boss.Publish(topic, "x", 1, false)
@@ -90,7 +91,7 @@ func TestHoldBack(t *testing.T) {
 						if denied {
 							want = "[]"
 						}
-						if got := receiveBelowA(dial(t, s, version, "c")); got != want {
+						if got := receiveBelowA(testkit.Dial(t, s, version, "c")); got != want {
 							t.Errorf("%s, want %s", got, want)
 						}
 					})

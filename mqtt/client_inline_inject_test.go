@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -13,9 +14,9 @@ import (
 // What is injected for a connected client is answered to it as if it had sent it.
 func TestInjectedReleaseIsAnswered(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Send(&packets.Publish{Topic: "t", QoS: 2, PacketID: 7})
 		mqtttest.Expect[*packets.Pubrec](c)
 		cl, ok := s.Client("c")
@@ -36,7 +37,7 @@ func TestInjectedReleaseIsAnswered(t *testing.T) {
 func TestInjectDisconnect(t *testing.T) {
 	t.Parallel()
 	for range 20 {
-		s := newServer(t)
+		s := testkit.NewServer(t)
 		connect := mqtttest.Connect("c")
 		connect.WillFlag = true
 		connect.Will = packets.Will{Topic: "will", Payload: []byte("x")}
@@ -52,7 +53,7 @@ func TestInjectDisconnect(t *testing.T) {
 // Acknowledgements that are injected move the client's flows on.
 func TestInjectedAcknowledgements(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := testkit.NewServer(t)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	c.Subscribe("t", 2)
 	cl, _ := s.Client("c")
@@ -87,7 +88,7 @@ func TestInjectedAcknowledgements(t *testing.T) {
 // what needs a session where there is none, and nothing happens.
 func TestInjectRefuses(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := testkit.NewServer(t)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	connected, _ := s.Client("c")
 	local := s.NewClient(nil, "local", "local", true)

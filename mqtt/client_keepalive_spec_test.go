@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -12,21 +13,21 @@ import (
 func TestKeepAlive(t *testing.T) {
 	// [MQTT31-3.1-10]
 	// [MQTT-3.1.2-22] [MQTT-3.2.2-22]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		for _, seconds := range []uint16{1, 10, 60, 43690, 43691, 65535} {
 			full := time.Duration(seconds) * time.Second
-			if full > ages(full) {
+			if full > testkit.Ages(full) {
 				break
 			}
-			s := quietServer(t)
-			w := watcher(t, s, "will")
-			connect := withWill(cleanConnect(v, "c"), "silent")
+			s := testkit.QuietServer(t)
+			w := testkit.Watcher(t, s, "will")
+			connect := testkit.WithWill(testkit.CleanConnect(v, "c"), "silent")
 			connect.KeepAlive = seconds
 			c := mqtttest.Dial(t, s, connect)
 			if v == packets.V5 && c.Connack.Properties.Has(packets.PropServerKeepAlive) {
 				t.Error("the server overrides the Keep Alive")
 			}
-			advance(full)
+			testkit.Advance(full)
 			c.Ping() // whoever speaks is left alone
 			start := time.Now()
 			got := mqtttest.ExpectWithin[*packets.Publish](w, 48*time.Hour)
@@ -38,7 +39,7 @@ func TestKeepAlive(t *testing.T) {
 			} else {
 				c.ExpectClosed()
 			}
-			refusedOnce(t, s, packets.ErrKeepAliveTimeout)
+			testkit.RefusedOnce(t, s, packets.ErrKeepAliveTimeout)
 		}
 	})
 }
@@ -46,23 +47,23 @@ func TestKeepAlive(t *testing.T) {
 func TestKeepAliveZero(t *testing.T) {
 	// [MQTT31-3.1-11]
 	// [MQTT-3.1.2-22]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
-		s := quietServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
-		advance(ages(200 * time.Hour))
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
+		s := testkit.QuietServer(t)
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
+		testkit.Advance(testkit.Ages(200 * time.Hour))
 		c.Ping()
 	})
 }
 
 func TestAnyPacketKeepsAlive(t *testing.T) {
 	// [MQTT-3.1.2-22]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
-		s := quietServer(t)
-		connect := cleanConnect(v, "c")
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
+		s := testkit.QuietServer(t)
+		connect := testkit.CleanConnect(v, "c")
 		connect.KeepAlive = 10
 		c := mqtttest.Dial(t, s, connect)
 		for range 20 {
-			advance(14 * time.Second)
+			testkit.Advance(14 * time.Second)
 			c.Publish("t", "x", 1, false)
 		}
 		c.Ping()
@@ -71,11 +72,11 @@ func TestAnyPacketKeepsAlive(t *testing.T) {
 
 func TestServerKeepAlive(t *testing.T) {
 	// [MQTT-3.2.2-22] [MQTT-3.1.2-22]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		tests := []struct{ asked, want uint16 }{{0, 20}, {5, 5}, {20, 20}, {100, 20}}
 		for _, tt := range tests {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, ServerKeepAlive: 20})
-			connect := cleanConnect(v, "c")
+			connect := testkit.CleanConnect(v, "c")
 			connect.KeepAlive = tt.asked
 			want := tt.want
 			if v != packets.V5 {
@@ -87,14 +88,14 @@ func TestServerKeepAlive(t *testing.T) {
 				t.Errorf("asked for %d s: told %v, %d s", tt.asked, told, c.Connack.Properties.ServerKeepAlive)
 			}
 			if want == 0 {
-				advance(time.Hour)
+				testkit.Advance(time.Hour)
 				c.Ping()
 				continue
 			}
 			patience := time.Duration(want) * time.Second * 3 / 2
-			advance(patience - time.Millisecond)
+			testkit.Advance(patience - time.Millisecond)
 			c.Ping()
-			advance(patience + time.Millisecond)
+			testkit.Advance(patience + time.Millisecond)
 			if v == packets.V5 {
 				c.ExpectDisconnect(packets.ErrKeepAliveTimeout)
 			} else {

@@ -10,25 +10,26 @@ import (
 	"testing"
 	"time"
 
+	baresocket "github.com/linnetmq/linnet/internal/bare"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
-	baresocket "github.com/linnetmq/linnet/internal/bare"
 )
 
 // A connection with layers parks and wakes as often as one likes, also in the
 // middle of its traffic.
 func TestLayersPark(t *testing.T) {
 	t.Parallel()
-	for _, transport := range layered {
+	for _, transport := range testkit.LayeredServer {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
-			s, dial := serveLayered(t, transport, nil)
+			s, dial := testkit.ServeLayered(t, transport, nil)
 			clients := make([]*mqtttest.Client, 8)
 			for i := range clients {
 				id := fmt.Sprint("c", i)
 				clients[i] = mqtttest.NewClient(t, dial(), packets.V5)
-				clients[i].Send(cleanConnect(packets.V5, id))
+				clients[i].Send(testkit.CleanConnect(packets.V5, id))
 				mqtttest.Expect[*packets.Connack](clients[i])
 				clients[i].Subscribe(id, 1)
 				for range 2 {
@@ -36,7 +37,7 @@ func TestLayersPark(t *testing.T) {
 					if err := s.Publish(id, []byte("to a parked one"), false, 1); err != nil {
 						t.Fatal(err)
 					}
-					expectPublish(t, clients[i], "to a parked one")
+					testkit.ExpectPublish(t, clients[i], "to a parked one")
 					clients[i].Ping()
 				}
 			}
@@ -56,9 +57,9 @@ func TestLayersPark(t *testing.T) {
 			for i, c := range clients {
 				wg.Go(func() {
 					for n := range 30 {
-						payload := string(numbered(n, 1+n*n*n))
+						payload := string(testkit.Numbered(n, 1+n*n*n))
 						c.Send(&packets.Publish{Topic: fmt.Sprint("c", i), Payload: []byte(payload)})
-						expectPublish(t, c, payload)
+						testkit.ExpectPublish(t, c, payload)
 					}
 				})
 			}
@@ -72,20 +73,20 @@ func TestLayersPark(t *testing.T) {
 // The socket below the layers is bare while it is parked, and stays so when it is written to.
 func TestSocketUnderLayersIsBareWhileParked(t *testing.T) {
 	t.Parallel()
-	for _, transport := range layered {
+	for _, transport := range testkit.LayeredServer {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
-			s, dial := serveLayered(t, transport, nil)
+			s, dial := testkit.ServeLayered(t, transport, nil)
 			conn := dial()
 			c := mqtttest.NewClient(t, conn, packets.V5)
-			c.Send(cleanConnect(packets.V5, "c"))
+			c.Send(testkit.CleanConnect(packets.V5, "c"))
 			mqtttest.Expect[*packets.Connack](c)
 			c.Subscribe("t", 0)
 			mqtt.Park(t, s.Server, "c")
 			if err := s.Publish("t", []byte("x"), false, 0); err != nil {
 				t.Fatal(err)
 			}
-			expectPublish(t, c, "x")
+			testkit.ExpectPublish(t, c, "x")
 			client, _ := s.Client("c")
 			if got, want := client.RemoteAddr(), conn.LocalAddr().String(); got != want {
 				t.Errorf("it is at %s, want %s", got, want)
@@ -107,12 +108,12 @@ func innermost(conn net.Conn) net.Conn {
 // [MQTT-4.6.0-2]
 func TestPendingAcknowledgmentsKeepTheirOrderWhileParked(t *testing.T) {
 	t.Parallel()
-	sc := newScenario(t, packets.V5)
-	sc.connect("sub").Subscribe("stored", 1)
+	sc := testkit.NewScenario(t, packets.V5)
+	sc.ConnectDurable("sub").Subscribe("stored", 1)
 	_, address, _ := strings.Cut(sc.URL(t), "://")
 	sc.Via(func() (net.Conn, error) { return net.Dial("tcp", address) })
-	pub := sc.connectClean("pub")
-	resume := sync.OnceFunc(sc.stop())
+	pub := sc.ConnectClean("pub")
+	resume := sync.OnceFunc(sc.Stop())
 	defer resume()
 	topics := []string{"stored", "other", "stored"}
 	for i, topic := range topics {
@@ -132,10 +133,10 @@ func TestPendingAcknowledgmentsKeepTheirOrderWhileParked(t *testing.T) {
 // until they say something or their turn has come.
 func TestLeaveIdle(t *testing.T) {
 	t.Parallel()
-	for _, transport := range append([]string{"tcp"}, layered...) {
+	for _, transport := range append([]string{"tcp"}, testkit.LayeredServer...) {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
-			s, connect := serveLayered(t, transport, &mqtt.Options{Store: newDisk().store(t)})
+			s, connect := testkit.ServeLayered(t, transport, &mqtt.Options{Store: testkit.NewDisk().Store(t)})
 			dial := func(pk *packets.Connect, subscribes bool) (*mqtttest.Client, net.Conn) {
 				t.Helper()
 				conn := connect()
@@ -149,9 +150,9 @@ func TestLeaveIdle(t *testing.T) {
 				return c, conn
 			}
 			misses, _ := dial(&packets.Connect{Version: packets.V5, ClientID: "misses", CleanStart: true}, true)
-			talks, _ := dial(durableConnect(packets.V5, "talks"), true)
-			_, waits5 := dial(durableConnect(packets.V5, "waits5"), true)
-			_, waits3 := dial(durableConnect(packets.V311, "waits3"), true)
+			talks, _ := dial(testkit.DurableConnect(packets.V5, "talks"), true)
+			_, waits5 := dial(testkit.DurableConnect(packets.V5, "waits5"), true)
+			_, waits3 := dial(testkit.DurableConnect(packets.V311, "waits3"), true)
 			_, publishes := dial(&packets.Connect{Version: packets.V5, ClientID: "publishes", CleanStart: true}, false)
 
 			n, disconnect := s.LeaveIdle()
@@ -193,7 +194,7 @@ func TestLeaveIdle(t *testing.T) {
 // When its turn has come a client is told as by Shutdown.
 func TestLeftOpenClientsAreDisconnectedOnSchedule(t *testing.T) {
 	t.Parallel()
-	s, connect := serveLayered(t, "tcp", nil)
+	s, connect := testkit.ServeLayered(t, "tcp", nil)
 	var clients []*mqtttest.Client
 	for _, id := range []string{"a", "b", "c"} {
 		c := mqtttest.NewClient(t, connect(), packets.V5)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -25,13 +26,13 @@ func TestIdleConnectionsCostLittle(t *testing.T) { // not parallel: it measures 
 	idle := runtime.NumGoroutine()
 	before := used()
 	for i := range clients {
-		conn := dialPlain(t, address, fmt.Sprint("idle", i))
+		conn := testkit.DialPlain(t, address, fmt.Sprint("idle", i))
 		send(t, conn, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: fmt.Sprint("idle/", i)}}})
 		if _, err := io.ReadFull(conn, make([]byte, 5)); err != nil { // SUBACK
 			t.Fatal(err)
 		}
 	}
-	until(t, func() bool { return runtime.NumGoroutine() <= idle+10 }) // all are parked
+	testkit.Until(t, func() bool { return runtime.NumGoroutine() <= idle+10 }) // all are parked
 	if each := (used() - before) / clients; each > most {
 		t.Errorf("an idle connection takes %d bytes, want at most %d", each, most)
 	} else {

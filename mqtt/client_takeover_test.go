@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -47,14 +48,14 @@ func TestTakeOverWaitsForTheOldConnection(t *testing.T) {
 			keeper := newDoorkeeper()
 			open := sync.OnceFunc(func() { close(keeper.open) })
 			inHand := make(chan struct{}, 3) // as many as connect
-			s := newServer(t, keeper, fnEstablish(func(*mqtt.Client, *packets.Connect) { inHand <- struct{}{} }))
+			s := testkit.NewServer(t, keeper, testkit.FnEstablish(func(*mqtt.Client, *packets.Connect) { inHand <- struct{}{} }))
 			defer open() // the server cannot close before
 			sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 			sub.Subscribe("t", 2)
-			old := mqtttest.Dial(t, s, durable("c"))
+			old := mqtttest.Dial(t, s, testkit.Durable("c"))
 			old.Send(&packets.Publish{Topic: "t", QoS: 2, PacketID: 1, Payload: []byte("first")})
 			<-keeper.first
-			connect := durable("c")
+			connect := testkit.Durable("c")
 			connect.CleanStart = tt.clean
 			next := mqtttest.NewClient(t, s.Conn(t), packets.V5)
 			next.Send(connect, &packets.Publish{Topic: "t", QoS: 2, PacketID: 2, Payload: []byte("second")})
@@ -67,7 +68,7 @@ func TestTakeOverWaitsForTheOldConnection(t *testing.T) {
 			case <-time.After(50 * time.Millisecond):
 			}
 			open()
-			expectMessages(t, sub, "first", "second")
+			testkit.ExpectMessages(t, sub, "first", "second")
 		})
 	}
 }
@@ -79,17 +80,17 @@ func TestTakeoverDuringConnect(t *testing.T) {
 	t.Parallel()
 	accepting, goOn := make(chan struct{}), make(chan struct{})
 	var connacks atomic.Int32
-	s := newServer(t, fnSent(func(_ *mqtt.Client, pk packets.Packet, _ []byte) {
+	s := testkit.NewServer(t, testkit.FnSent(func(_ *mqtt.Client, pk packets.Packet, _ []byte) {
 		if pk.Type() == packets.TypeConnack && connacks.Add(1) == 1 {
 			close(accepting)
 			<-goOn
 		}
 	}))
 	first := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-	first.Send(durable("c"))
+	first.Send(testkit.Durable("c"))
 	<-accepting
 	second := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-	second.Send(durable("c"))
+	second.Send(testkit.Durable("c"))
 	<-time.After(50 * time.Millisecond) // it waits for the first one, which goes on when it has taken over
 	close(goOn)
 	mqtttest.ExpectWithin[*packets.Connack](first, 5*time.Second)
@@ -104,14 +105,14 @@ func TestDiscardedSessionDetectsDuplicates(t *testing.T) {
 	t.Parallel()
 	dropping, held := make(chan struct{}), make(chan struct{})
 	goOn := sync.OnceFunc(func() { close(held) })
-	s := newServer(t, fnDropped(func(*mqtt.Client, *packets.Publish, mqtt.DropReason) {
+	s := testkit.NewServer(t, testkit.FnDropped(func(*mqtt.Client, *packets.Publish, mqtt.DropReason) {
 		close(dropping)
 		<-held
 	}))
 	defer goOn() // the server cannot close before
 	sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 	sub.Subscribe("t", 2)
-	old := mqtttest.Dial(t, s, durable("c"))
+	old := mqtttest.Dial(t, s, testkit.Durable("c"))
 	old.Subscribe("in", 1)
 	if err := s.Publish("in", []byte("to be dropped"), false, 1); err != nil {
 		t.Fatal(err)
@@ -120,7 +121,7 @@ func TestDiscardedSessionDetectsDuplicates(t *testing.T) {
 	message := &packets.Publish{Topic: "t", QoS: 2, PacketID: 7, Payload: []byte("once")}
 	old.Send(message)
 	mqtttest.Expect[*packets.Pubrec](old)
-	connect := durable("c")
+	connect := testkit.Durable("c")
 	connect.CleanStart = true
 	next := mqtttest.NewClient(t, s.Conn(t), packets.V5)
 	next.Send(connect)
@@ -130,7 +131,7 @@ func TestDiscardedSessionDetectsDuplicates(t *testing.T) {
 	mqtttest.Expect[*packets.Pubrec](old)
 	goOn()
 	mqtttest.Expect[*packets.Connack](next)
-	expectMessages(t, sub, "once")
+	testkit.ExpectMessages(t, sub, "once")
 }
 
 // A connection that sends without end is heard for a while only: the one that replaces it
@@ -144,7 +145,7 @@ func TestTakeOverFromAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no time passes while it floods, so that no time-out helps
 		var conn net.Conn
 		sent := int64(0)
-		s := newServer(t, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+		s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 			if sent += int64(len(message)); sent < 8<<30 {
 				_, _ = conn.Write(message) // there is always one more, until the connection ends
 			} else {
@@ -154,9 +155,9 @@ func TestTakeOverFromAFlood(t *testing.T) {
 		}))
 		conn = s.Conn(t)
 		old := mqtttest.NewClient(t, conn, packets.V5)
-		old.Send(durable("c"))
+		old.Send(testkit.Durable("c"))
 		mqtttest.Expect[*packets.Connack](old)
 		old.Write(message)
-		mqtttest.Dial(t, s, durable("c")).Ping()
+		mqtttest.Dial(t, s, testkit.Durable("c")).Ping()
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -26,7 +27,7 @@ func (h lateEnd) OnDisconnect(c *mqtt.Client, _ error, _ bool) {
 
 // ownedBy is the CONNECT of "c" for a user.
 func ownedBy(user string) *packets.Connect {
-	pk := durable("c")
+	pk := testkit.Durable("c")
 	pk.Username = user
 	return pk
 }
@@ -73,7 +74,7 @@ func TestTakeoverWaitsNoLongerThanNeeded(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				ended := make(lateEnd)
-				s := newServer(t, ended, fnPause(func(_ *mqtt.Client, publishes, _ int) time.Duration {
+				s := testkit.NewServer(t, ended, fnPause(func(_ *mqtt.Client, publishes, _ int) time.Duration {
 					return time.Duration(publishes) * time.Minute
 				}))
 				old := mqtttest.Dial(t, s, ownedBy("owner"))
@@ -120,7 +121,7 @@ func TestTakeoverWithUnreadBytesThatAreNoPacket(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		keeper := newDoorkeeper()
-		s := newServer(t, keeper)
+		s := testkit.NewServer(t, keeper)
 		l := noisyListener{listeners.NewMemory("noisy")}
 		if err := s.AddListener(l); err != nil {
 			t.Fatal(err)
@@ -130,11 +131,11 @@ func TestTakeoverWithUnreadBytesThatAreNoPacket(t *testing.T) {
 			t.Fatal(err)
 		}
 		old := mqtttest.NewClient(t, conn, packets.V5)
-		old.Send(durable("c"), &packets.Publish{Topic: "t", Payload: []byte("first")})
+		old.Send(testkit.Durable("c"), &packets.Publish{Topic: "t", Payload: []byte("first")})
 		<-keeper.first
 		old.Write([]byte{noise})
 		next := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-		next.Send(durable("c"))
+		next.Send(testkit.Durable("c"))
 		synctest.Wait()
 		began := time.Now()
 		close(keeper.open)
@@ -156,7 +157,7 @@ type lateReader struct {
 func (c *lateReader) SetReadDeadline(at time.Time) error {
 	err := c.Conn.SetReadDeadline(at)
 	if left := time.Until(at); left > 0 {
-		c.once.Do(func() { advance(2 * left) })
+		c.once.Do(func() { testkit.Advance(2 * left) })
 	}
 	return err
 }
@@ -172,21 +173,21 @@ func TestTakeOverFromALateReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		keeper := newDoorkeeper()
-		s := newServer(t, keeper)
+		s := testkit.NewServer(t, keeper)
 		l := lateListener{listeners.NewMemory("late")}
 		if err := s.AddListener(l); err != nil {
 			t.Fatal(err)
 		}
-		sub := watcher(t, s, "t")
-		old := dialMemory(t, l.Memory, packets.V5)
-		old.Send(durable("c"), &packets.Publish{Topic: "t", Payload: []byte("first")})
+		sub := testkit.Watcher(t, s, "t")
+		old := testkit.DialMemory(t, l.Memory, packets.V5)
+		old.Send(testkit.Durable("c"), &packets.Publish{Topic: "t", Payload: []byte("first")})
 		<-keeper.first
 		old.Send(&packets.Publish{Topic: "t", Payload: []byte("last")})
 		next := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-		next.Send(durable("c"), &packets.Publish{Topic: "t", Payload: []byte("next")})
+		next.Send(testkit.Durable("c"), &packets.Publish{Topic: "t", Payload: []byte("next")})
 		synctest.Wait()
 		close(keeper.open)
-		expectMessages(t, sub, "first", "last", "next")
+		testkit.ExpectMessages(t, sub, "first", "last", "next")
 	})
 }
 
@@ -207,7 +208,7 @@ func TestNextUserOfAnIdentifier(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				keeper := newDoorkeeper()
-				s := newServer(t, keeper)
+				s := testkit.NewServer(t, keeper)
 				old := mqtttest.Dial(t, s, ownedBy("one"))
 				old.Send(&packets.Publish{Topic: "t", Payload: []byte("first")})
 				<-keeper.first
@@ -236,7 +237,7 @@ func TestReasonIsWhatTheClientDid(t *testing.T) {
 			}
 		},
 		"it comes back": func(t *testing.T, s *mqtttest.Server, _ *mqtttest.Client) {
-			mqtttest.NewClient(t, s.Conn(t), packets.V5).Send(durable("c"))
+			mqtttest.NewClient(t, s.Conn(t), packets.V5).Send(testkit.Durable("c"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -244,8 +245,8 @@ func TestReasonIsWhatTheClientDid(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				keeper := newDoorkeeper()
 				reasons := make(chan error, 2) // as many as connect
-				s := newServer(t, keeper, fnDisconnectHook(func(_ *mqtt.Client, err error, _ bool) { reasons <- err }))
-				c := mqtttest.Dial(t, s, durable("c"))
+				s := testkit.NewServer(t, keeper, testkit.FnDisconnectHook(func(_ *mqtt.Client, err error, _ bool) { reasons <- err }))
+				c := mqtttest.Dial(t, s, testkit.Durable("c"))
 				c.Subscribe("in", 0)
 				c.Send(&packets.Publish{Topic: "t", Payload: []byte("first")})
 				<-keeper.first
@@ -267,13 +268,13 @@ func TestReconnectToFullServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		published := make(chan struct{})
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClients: 1}},
-			fnWill(func(_ *mqtt.Client, w *packets.Will) (*packets.Will, error) { <-published; return w, nil }))
-		pk := durable("c")
+			testkit.FnWill(func(_ *mqtt.Client, w *packets.Will) (*packets.Will, error) { <-published; return w, nil }))
+		pk := testkit.Durable("c")
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: "t"}
 		mqtttest.Dial(t, s, pk).Close()
 		synctest.Wait()
 		next := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-		next.Send(durable("c"))
+		next.Send(testkit.Durable("c"))
 		synctest.Wait()
 		close(published)
 		if ack := mqtttest.Expect[*packets.Connack](next); ack.Code.Failed() {

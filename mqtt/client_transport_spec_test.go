@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testport"
@@ -20,15 +21,15 @@ func TestByteStreams(t *testing.T) {
 	for _, network := range []string{"tcp", "unix"} {
 		t.Run(network, func(t *testing.T) {
 			s := mqtttest.NewServer(t)
-			here, there := listenOn(t, s, network, "here"), listenOn(t, ofPublishers(t, s), network, "there")
+			here, there := listenOn(t, s, network, "here"), listenOn(t, testkit.OfPublishers(t, s), network, "there")
 			for _, v := range []packets.Version{packets.V311, packets.V5} {
-				c, pub := dialStream(t, network, here, cleanConnect(v, "c")), dialStream(t, network, there, cleanConnect(v, "pub"))
+				c, pub := dialStream(t, network, here, testkit.CleanConnect(v, "c")), dialStream(t, network, there, testkit.CleanConnect(v, "pub"))
 				c.Subscribe("t", 0)
 				for i := range 200 {
 					payload := string(rune('a'+i%26)) + strings.Repeat("x", i*i)
 					for _, from := range []*mqtttest.Client{c, pub} {
 						from.Publish("t", payload, 0, false)
-						expectPublish(t, c, payload)
+						testkit.ExpectPublish(t, c, payload)
 					}
 				}
 				c.Disconnect(packets.CodeSuccess)

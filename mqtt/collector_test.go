@@ -1,92 +1,16 @@
 package mqtt_test
 
 import (
-	"context"
 	"fmt"
-	"net"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// gatherer is a program that gets all messages by a Collector, in its own way: it refuses
-// some, keeps some to itself, and goes away now and then.
-type gatherer struct {
-	options mqtt.CollectorOptions
-
-	collector *mqtt.Collector
-	cancel    context.CancelFunc
-	running   sync.WaitGroup
-}
-
-func (g *gatherer) Attach(s *mqtt.Server) (err error) {
-	g.options.Filters = []string{"#"}
-	if g.collector, err = s.AddCollector(mqtt.CollectorPrefix+"gatherer", g.options); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	g.cancel = cancel
-	g.running.Go(func() {
-		for {
-			conn, err := g.collector.Connect(ctx)
-			if err != nil {
-				return
-			}
-			g.gather(conn)
-			_ = conn.Close() // it is over
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Second):
-			}
-		}
-	})
-	return nil
-}
-
-func (*gatherer) OnStarted() {}
-
-func (g *gatherer) Stop() error {
-	g.cancel()
-	g.running.Wait()
-	return nil
-}
-
-// gather takes 30 messages, or waits in vain for one.
-func (g *gatherer) gather(conn net.Conn) {
-	send := func(pk packets.Packet) {
-		if b, err := pk.Append(nil, packets.V5); err == nil {
-			_, _ = conn.Write(b) // reading sees the end
-		}
-	}
-	connect := &packets.Connect{Version: packets.V5}
-	connect.Properties.ReceiveMaximum = 5
-	send(connect)
-	r := packets.NewReader(conn, 0)
-	r.SetVersion(packets.V5)
-	for n := range 30 {
-		if n > 0 { // one that comes while another waits for its CONNACK waits for a lock, which stops fake time
-			_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second)) // so does it
-		}
-		pk, err := r.ReadPacket()
-		if err != nil {
-			return
-		}
-		publish, ok := pk.(*packets.Publish)
-		if !ok || publish.QoS == 0 || n%7 == 0 {
-			continue
-		}
-		ack := &packets.Puback{PacketID: publish.PacketID}
-		if n%5 == 0 {
-			ack.Code = packets.ErrUnspecified
-		}
-		send(ack)
-	}
-}
 
 // A full queue ends the connections of clients, if its policy says so, and not that of a
 // collector.
@@ -95,7 +19,7 @@ func TestFullCollectorStays(t *testing.T) {
 	for _, inStore := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			opts := &mqtt.Options{Capabilities: mqtt.Capabilities{QueuePolicy: mqtt.DisconnectSlow}}
-			s := newDisk().serveIf(t, inStore, opts)
+			s := testkit.NewDisk().ServeIf(t, inStore, opts)
 			collector, err := s.AddCollector(mqtt.CollectorPrefix+"full", mqtt.CollectorOptions{Filters: []string{"#"}, MaximumMessages: 1})
 			if err != nil {
 				t.Fatal(err)
@@ -110,8 +34,8 @@ func TestFullCollectorStays(t *testing.T) {
 			connect.Version, connect.Properties.ReceiveMaximum = packets.V5, 1
 			c.Send(connect)
 			mqtttest.Expect[*packets.Connack](c)
-			publishMany(t, mqtttest.Dial(t, s, mqtttest.Connect("pub")), "t", "m", 5, 1)
-			expectPublish(t, c, "m0")
+			testkit.PublishMany(t, mqtttest.Dial(t, s, mqtttest.Connect("pub")), "t", "m", 5, 1)
+			testkit.ExpectPublish(t, c, "m0")
 			c.Ping()
 			if n := collector.Dropped()["queue_full"]; n != 3 {
 				t.Errorf("store %t: %d messages were dropped, want 3", inStore, n)
@@ -150,8 +74,8 @@ func TestLargePacketOfCollector(t *testing.T) {
 func TestRemovedCollectorLeavesNoSession(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
-		s := d.serve(t, nil)
+		d := testkit.NewDisk()
+		s := d.NewServer(t, nil)
 		collector, err := s.AddCollector(mqtt.CollectorPrefix+"late", mqtt.CollectorOptions{Filters: []string{"#"}})
 		if err != nil {
 			t.Fatal(err)
@@ -166,8 +90,8 @@ func TestRemovedCollectorLeavesNoSession(t *testing.T) {
 		if ack := mqtttest.Expect[*packets.Connack](c); !ack.Code.Failed() {
 			t.Errorf("answered with %v", ack.Code)
 		}
-		advance(time.Minute)
-		if n := d.count(t, 's'); n != 0 {
+		testkit.Advance(time.Minute)
+		if n := d.Count(t, 's'); n != 0 {
 			t.Errorf("the store has %d sessions", n)
 		}
 	})
@@ -186,7 +110,7 @@ func TestRemovedCollectorControlsNothing(t *testing.T) {
 			}
 			want := 1
 			if keepsSession {
-				publish(t, s, "a", "x", 1, false)
+				testkit.Publish(t, s, "a", "x", 1, false)
 				want++
 			}
 			old.Remove()
@@ -201,7 +125,7 @@ func TestRemovedCollectorControlsNothing(t *testing.T) {
 			if err == nil || old.SetOptions(mqtt.CollectorOptions{}) == nil || old.Add(&packets.Publish{Topic: "a"}, mqtt.Collected{}) == nil {
 				t.Error("the removed handle still works")
 			}
-			publish(t, s, "a", "x", 1, false)
+			testkit.Publish(t, s, "a", "x", 1, false)
 			if info, _ := next.Session(); info.Queued != want {
 				t.Errorf("%d messages are queued, want %d", info.Queued, want)
 			}
@@ -214,7 +138,7 @@ func TestCollectedRetainedNamesItsPublisher(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-		publish(t, s, "program", "x", 1, true)
+		testkit.Publish(t, s, "program", "x", 1, true)
 		pub := mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 		pub.Publish("client", "x", 1, true)
 		collector, err := s.AddCollector(mqtt.CollectorPrefix+"late", mqtt.CollectorOptions{Filters: []string{"#"}})
@@ -229,7 +153,7 @@ func TestCollectedRetainedNamesItsPublisher(t *testing.T) {
 		defer c.Close()
 		c.Send(&packets.Connect{Version: packets.V5})
 		mqtttest.Expect[*packets.Connack](c)
-		publish(t, s, "program", "new", 1, false)
+		testkit.Publish(t, s, "program", "new", 1, false)
 		for range 3 {
 			pk := mqtttest.Expect[*packets.Publish](c)
 			c.Send(&packets.Puback{PacketID: pk.PacketID})
@@ -252,7 +176,7 @@ func TestRemovedCollectorsLeaveNoMemory(t *testing.T) {
 	before := int64(0)
 	for i := range 2 * names {
 		if i == names {
-			before = heap()
+			before = testkit.HeapInUse()
 		}
 		collector, err := s.AddCollector(fmt.Sprint(mqtt.CollectorPrefix, i), mqtt.CollectorOptions{Filters: []string{"#"}})
 		if err != nil {
@@ -273,7 +197,7 @@ func TestRemovedCollectorsLeaveNoMemory(t *testing.T) {
 		_ = conn.Close() // the session stays
 		collector.Remove()
 	}
-	if each := (heap() - before) / names; each > 2<<10 {
+	if each := (testkit.HeapInUse() - before) / names; each > 2<<10 {
 		t.Errorf("%d bytes for each name", each)
 	}
 }

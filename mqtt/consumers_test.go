@@ -1,185 +1,93 @@
 package mqtt_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
-const groupFilter = "$share/g/t/#"
-
-// declaration is a hook that declares a group before the server serves.
-type declaration struct {
-	name    string
-	options mqtt.ConsumerGroupOptions
-	group   *mqtt.ConsumerGroup
-}
-
-func (d *declaration) Attach(s *mqtt.Server) (err error) {
-	d.group, err = s.AddConsumerGroup(d.name, d.options)
-	return err
-}
-
-func (*declaration) OnStarted() {}
-
-// groupScenario has the group g for t/#, and collects its dead letters.
-type groupScenario struct {
-	*scenario
-	*declaration
-
-	lettersMu sync.Mutex
-	letters   []mqtt.DeadLetter
-	refusal   error
-}
-
-func withGroup(t *testing.T, server *mqtt.Options, o mqtt.ConsumerGroupOptions, f func(*testing.T, *groupScenario), hooks ...any) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		sc := new(groupScenario)
-		o.Filter, o.DeadLetter = "t/#", func(_ context.Context, all []mqtt.DeadLetter) error {
-			sc.lettersMu.Lock()
-			defer sc.lettersMu.Unlock()
-			if sc.refusal == nil {
-				sc.letters = append(sc.letters, all...)
-			}
-			return sc.refusal
-		}
-		sc.declaration = &declaration{name: "g", options: o}
-		sc.scenario = newScenarioWith(t, packets.V5, server, append(hooks, sc.declaration)...)
-		f(t, sc)
-	})
-}
-
-func (sc *groupScenario) worker(clientID string, window uint16, qos byte) *mqtttest.Client {
-	sc.t.Helper()
-	c := sc.connectLimited(clientID, window)
-	sc.join(c, qos)
-	return c
-}
-
-// join subscribes a client to the group, and waits until it is a worker. It first waits for the dispatcher, since a
-// pending pass could send the backlog ahead of the SUBACK.
-func (sc *groupScenario) join(c *mqtttest.Client, qos byte) packets.Code {
-	sc.t.Helper()
-	synctest.Wait()
-	granted := c.Subscribe(groupFilter, qos)
-	synctest.Wait()
-	return granted
-}
-
-func (sc *groupScenario) fill(topic string, n int) (payloads []string) {
-	sc.t.Helper()
-	for i := range n {
-		payloads = append(payloads, fmt.Sprint(topic, " ", i))
-		sc.publish(topic, payloads[i], 1)
-	}
-	return payloads
-}
-
-func (sc *groupScenario) info() mqtt.ConsumerGroupInfo {
-	synctest.Wait()
-	return sc.group.Info()
-}
-
-func (sc *groupScenario) expectLetters(reason string, payloads ...string) {
-	sc.t.Helper()
-	synctest.Wait()
-	sc.lettersMu.Lock()
-	defer sc.lettersMu.Unlock()
-	var got []string
-	for _, l := range sc.letters {
-		if got = append(got, string(l.Packet.Payload)); !strings.Contains(l.Reason, reason) {
-			sc.t.Errorf("the reason is %q, want %q", l.Reason, reason)
-		}
-	}
-	if !slices.Equal(got, payloads) {
-		sc.t.Errorf("dead letters %q, want %q", got, payloads)
-	}
-}
-
 func TestConsumerGroupKeepsMessagesWithoutWorkers(t *testing.T) {
 	t.Parallel()
 	small := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 5, MaximumQueuedMessages: 10, MaximumDurableQueueAge: time.Second}}
-	withGroup(t, small, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		sc.offline("shares the stored body", "t/#", 1)
-		sc.offline("device", "own", 1)
-		want := sc.fill("t/a", 1200)
-		own := sc.fill("own", 3)
-		sc.expect("device", own...) // the group's backlog does not count against the sessions' total
-		advance(time.Minute)
-		sc.crash(sc.declaration)
-		if info := sc.info(); info.Messages != 1200 || info.Bytes < 1200*128 || info.OldestAge != time.Minute {
+	testkit.WithGroup(t, small, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		sc.Offline("shares the stored body", "t/#", 1)
+		sc.Offline("device", "own", 1)
+		want := sc.Fill("t/a", 1200)
+		own := sc.Fill("own", 3)
+		sc.Expect("device", own...) // the group's backlog does not count against the sessions' total
+		testkit.Advance(time.Minute)
+		sc.Crash(sc.GroupDeclaration)
+		if info := sc.Info(); info.Messages != 1200 || info.Bytes < 1200*128 || info.OldestAge != time.Minute {
 			t.Errorf("after a crash: %+v", info)
 		}
-		c := sc.connectClean("new")
-		sc.join(c, 1)
-		expectMessages(t, c, want...)
-		advance(2 * time.Second)
-		if info := sc.info(); info.Messages != 0 || info.Completed != 1200 || len(info.Workers) != 1 || info.Workers[0].Completed != 1200 || info.OldestAge != 0 {
+		c := sc.ConnectClean("new")
+		sc.Join(c, 1)
+		testkit.ExpectMessages(t, c, want...)
+		testkit.Advance(2 * time.Second)
+		if info := sc.Info(); info.Messages != 0 || info.Completed != 1200 || len(info.Workers) != 1 || info.Workers[0].Completed != 1200 || info.OldestAge != 0 {
 			t.Errorf("after the drain: %+v", info)
 		}
-		sc.expectAccounted()
+		sc.ExpectAccounted()
 	})
 }
 
 func TestLateAcknowledgmentAfterARestartRemovesNoOtherMessage(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		w := sc.worker("w", 2, 1)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		w := sc.Worker("w", 2, 1)
 		w.Subscribe("own", 1)
-		all := sc.fill("t/a", 2)
+		all := sc.Fill("t/a", 2)
 		w.Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](w).PacketID})
 		late := mqtttest.Expect[*packets.Publish](w)
 		w.Ping()
 		synctest.Wait() // another goroutine may be applying the PUBACK
-		sc.publish("t/a", "syncs the acknowledgment", 1)
-		sc.crash(sc.declaration)
-		w = sc.connectLimited("w", 2)
+		sc.MustPublish("t/a", "syncs the acknowledgment", 1)
+		sc.Crash(sc.GroupDeclaration)
+		w = sc.ConnectLimited("w", 2)
 		mqtttest.Expect[*packets.Publish](w)
 		mqtttest.Expect[*packets.Publish](w)
 		w.Send(&packets.Puback{PacketID: late.PacketID})
 		w.Ping()
-		sc.endSession("w")
-		expectMessages(t, sc.worker("next", 2, 1), all[1], "syncs the acknowledgment")
+		sc.MustEndSession("w")
+		testkit.ExpectMessages(t, sc.Worker("next", 2, 1), all[1], "syncs the acknowledgment")
 	})
 }
 
 // The late PUBACK is for a message beyond the first reservation, which had to be extended while the store was full.
 func TestLateAcknowledgmentAfterDrainingAFullStore(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
 		const reserved = 4096
-		sc.offline("w", groupFilter, 1)
-		all := publishMany(t, sc.connectClean("pub"), "t/a", "m", reserved+2, 1)
-		sc.fail(kv.ErrNoSpace)
-		w := sc.connectLimited("w", 100)
-		receiveMessages(t, w, reserved)
+		sc.Offline("w", testkit.GroupFilter, 1)
+		all := testkit.PublishMany(t, sc.ConnectClean("pub"), "t/a", "m", reserved+2, 1)
+		sc.Fail(kv.ErrNoSpace)
+		w := sc.ConnectLimited("w", 100)
+		testkit.ReceiveMessages(t, w, reserved)
 		late := mqtttest.Expect[*packets.Publish](w)
 		mqtttest.Expect[*packets.Publish](w)
 		w.Send(&packets.Puback{PacketID: late.PacketID})
-		advance(time.Second)
-		sc.fail(nil)
-		sc.crash(sc.declaration)
-		w = sc.connect("w")
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		sc.Crash(sc.GroupDeclaration)
+		w = sc.ConnectDurable("w")
 		mqtttest.Expect[*packets.Publish](w)
 		w.Send(&packets.Puback{PacketID: late.PacketID})
 		w.Ping()
-		sc.endSession("w")
-		next := sc.connectClean("next")
-		sc.join(next, 1)
-		expectMessages(t, next, all[reserved+1])
-		advance(time.Second)
+		sc.MustEndSession("w")
+		next := sc.ConnectClean("next")
+		sc.Join(next, 1)
+		testkit.ExpectMessages(t, next, all[reserved+1])
+		testkit.Advance(time.Second)
 		const firstSession = "\x00\x00\x00\x00\x00\x00\x00\x01"
 		_ = sc.Notebook("$workers").Range(firstSession, "", func(string, []byte) bool {
 			t.Error("the reservation has outlived its session")
@@ -191,20 +99,20 @@ func TestLateAcknowledgmentAfterDrainingAFullStore(t *testing.T) {
 func TestConsumerGroupSharesItsBacklogAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, order := range []mqtt.ConsumerOrder{mqtt.Unordered, mqtt.OrderByTopic} {
-		withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: order}, func(t *testing.T, sc *groupScenario) {
-			workers := []*mqtttest.Client{sc.worker("first", 20, 1)}
+		testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: order}, func(t *testing.T, sc *testkit.GroupScenario) {
+			workers := []*mqtttest.Client{sc.Worker("first", 20, 1)}
 			for i := range 1000 {
-				sc.publish(fmt.Sprint("t/", i%4), "m", 1)
+				sc.MustPublish(fmt.Sprint("t/", i%4), "m", 1)
 			}
-			workers = append(workers, sc.worker("second", 20, 1))
-			for sc.info().Messages > 0 { // both work at the same speed
-				for i, w := range sc.info().Workers {
+			workers = append(workers, sc.Worker("second", 20, 1))
+			for sc.Info().Messages > 0 { // both work at the same speed
+				for i, w := range sc.Info().Workers {
 					if w.Inflight > 0 {
 						workers[i].Send(&packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](workers[i]).PacketID})
 					}
 				}
 			}
-			if second := sc.info().Workers[1]; second.Completed < 400 {
+			if second := sc.Info().Workers[1]; second.Completed < 400 {
 				t.Errorf("order %v: the new worker got %d of 1000", order, second.Completed)
 			}
 		})
@@ -213,21 +121,21 @@ func TestConsumerGroupSharesItsBacklogAtOnce(t *testing.T) {
 
 func TestConsumerGroupDisconnectsAStalledWorker(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic, AckTimeout: 10 * time.Second}, func(t *testing.T, sc *groupScenario) {
-		stuck := sc.worker("stuck", 3, 1)
-		want := sc.fill("t/a", 5)
-		healthy := sc.worker("healthy", 3, 1)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic, AckTimeout: 10 * time.Second}, func(t *testing.T, sc *testkit.GroupScenario) {
+		stuck := sc.Worker("stuck", 3, 1)
+		want := sc.Fill("t/a", 5)
+		healthy := sc.Worker("healthy", 3, 1)
 		first := mqtttest.Expect[*packets.Publish](stuck)
 		mqtttest.Expect[*packets.Publish](stuck)
 		mqtttest.Expect[*packets.Publish](stuck)
-		advance(9 * time.Second)
+		testkit.Advance(9 * time.Second)
 		stuck.Send(&packets.Puback{PacketID: first.PacketID}) // slow, but it makes progress
 		mqtttest.Expect[*packets.Publish](stuck)
-		advance(9 * time.Second)
+		testkit.Advance(9 * time.Second)
 		healthy.Ping()
 		stuck.ExpectDisconnectWithin(packets.ErrAdministrativeAction, 4*time.Second)
-		expectMessages(t, healthy, want[1:]...)
-		if info := sc.info(); info.Timeouts != 1 || info.Redelivered != 3 {
+		testkit.ExpectMessages(t, healthy, want[1:]...)
+		if info := sc.Info(); info.Timeouts != 1 || info.Redelivered != 3 {
 			t.Errorf("%+v", info)
 		}
 	})
@@ -235,15 +143,15 @@ func TestConsumerGroupDisconnectsAStalledWorker(t *testing.T) {
 
 func TestConsumerGroupDeadLettersOnlyThePoisonMessage(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *groupScenario) {
-		want := sc.fill("t/a", 10)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *testkit.GroupScenario) {
+		want := sc.Fill("t/a", 10)
 		var done []string
 		for deaths := 0; len(done) < 9; deaths++ {
-			sc.publish("t/other", "shows that the worker is healthy", 1)
+			sc.MustPublish("t/other", "shows that the worker is healthy", 1)
 			if deaths > 5 {
 				t.Fatalf("%d workers have died", deaths)
 			}
-			c := sc.worker(fmt.Sprint("w", deaths), 10, 1)
+			c := sc.Worker(fmt.Sprint("w", deaths), 10, 1)
 			for len(done) < 9 {
 				pk := mqtttest.Expect[*packets.Publish](c)
 				if string(pk.Payload) == want[3] {
@@ -257,7 +165,7 @@ func TestConsumerGroupDeadLettersOnlyThePoisonMessage(t *testing.T) {
 			synctest.Wait()
 			c.Close()
 		}
-		sc.expectLetters("5 times", want[3])
+		sc.ExpectLetters("5 times", want[3])
 		if !slices.Equal(done, slices.Delete(want, 3, 4)) {
 			t.Errorf("processed %q", done)
 		}
@@ -266,15 +174,15 @@ func TestConsumerGroupDeadLettersOnlyThePoisonMessage(t *testing.T) {
 
 func TestConsumerGroupSurvivesWorkersThatAlwaysCrash(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		sc.fill("t/a", 50)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		sc.Fill("t/a", 50)
 		for range 100 {
-			c := sc.connectClean("w")
-			sc.join(c, 1)
+			c := sc.ConnectClean("w")
+			sc.Join(c, 1)
 			c.Close()
 			synctest.Wait()
 		}
-		if info := sc.info(); info.DeadLettered > 0 || info.Messages != 50 {
+		if info := sc.Info(); info.DeadLettered > 0 || info.Messages != 50 {
 			t.Errorf("%+v", info)
 		}
 	})
@@ -283,74 +191,74 @@ func TestConsumerGroupSurvivesWorkersThatAlwaysCrash(t *testing.T) {
 // [MQTT-4.8.2-6]
 func TestConsumerGroupKeepsARejectedMessageUntilItIsADeadLetter(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		sc.refusal = errDisk
-		c := sc.worker("w", 10, 1)
-		sc.publish("t/a", "bad", 1)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		sc.Refusal = testkit.ErrDisk
+		c := sc.Worker("w", 10, 1)
+		sc.MustPublish("t/a", "bad", 1)
 		rejection := &packets.Puback{PacketID: mqtttest.Expect[*packets.Publish](c).PacketID, Code: packets.ErrPayloadFormatInvalid}
 		rejection.Properties.ReasonString = "not JSON"
 		c.Send(rejection)
-		advance(5 * time.Second)
+		testkit.Advance(5 * time.Second)
 		c.Ping()
-		if info := sc.info(); info.Messages != 1 || info.PendingDeadLetters != 1 || !errors.Is(info.DeadLetterErr, errDisk) {
+		if info := sc.Info(); info.Messages != 1 || info.PendingDeadLetters != 1 || !errors.Is(info.DeadLetterErr, testkit.ErrDisk) {
 			t.Errorf("%+v", info)
 		}
-		sc.lettersMu.Lock()
-		sc.refusal = nil
-		sc.lettersMu.Unlock()
-		advance(2 * time.Second)
-		sc.expectLetters("0x99", "bad")
-		sc.expectLetters("not JSON", "bad")
-		if info := sc.info(); info.Messages != 0 || info.Dropped["refused"] != 1 {
+		sc.LettersMu.Lock()
+		sc.Refusal = nil
+		sc.LettersMu.Unlock()
+		testkit.Advance(2 * time.Second)
+		sc.ExpectLetters("0x99", "bad")
+		sc.ExpectLetters("not JSON", "bad")
+		if info := sc.Info(); info.Messages != 0 || info.Dropped["refused"] != 1 {
 			t.Errorf("%+v", info)
 		}
-		if err := sc.group.Requeue(sc.letters[0]); err != nil {
+		if err := sc.Group.Requeue(sc.Letters[0]); err != nil {
 			t.Fatal(err)
 		}
-		expectMessages(t, c, "bad")
-		if sc.group.Requeue(mqtt.DeadLetter{Packet: &packets.Publish{Topic: "other"}}) == nil {
+		testkit.ExpectMessages(t, c, "bad")
+		if sc.Group.Requeue(mqtt.DeadLetter{Packet: &packets.Publish{Topic: "other"}}) == nil {
 			t.Error("a message outside the filter was queued")
 		}
-		sc.expectAccounted()
+		sc.ExpectAccounted()
 	})
 }
 
 func TestConsumerGroupDeadLettersWhatFitsNoWorker(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *groupScenario) {
-		pk := cleanConnect(packets.V5, "small")
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByTopic}, func(t *testing.T, sc *testkit.GroupScenario) {
+		pk := testkit.CleanConnect(packets.V5, "small")
 		pk.Properties.MaximumPacketSize = 200
 		c, large := mqtttest.Dial(t, sc.Server, pk), strings.Repeat("x", 200)
-		sc.join(c, 1)
-		sc.publish("t/a", large, 1)
-		sc.publish("t/a", "small", 1)
-		expectMessages(t, c, "small")
-		sc.expectLetters("Maximum Packet Size", large)
+		sc.Join(c, 1)
+		sc.MustPublish("t/a", large, 1)
+		sc.MustPublish("t/a", "small", 1)
+		testkit.ExpectMessages(t, c, "small")
+		sc.ExpectLetters("Maximum Packet Size", large)
 	})
 }
 
 // [MQTT-4.8.2-4] [MQTT-4.8.2-5]
 func TestConsumerGroupAtQoS2(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		first := sc.worker("first", 1, 2)
-		sc.publish("t/a", "bound", 2)
-		sc.publish("t/a", "free", 2)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		first := sc.Worker("first", 1, 2)
+		sc.MustPublish("t/a", "bound", 2)
+		sc.MustPublish("t/a", "free", 2)
 		sent := mqtttest.Expect[*packets.Publish](first)
-		sc.crash(sc.declaration)
-		other := sc.connectClean("other")
-		if granted := sc.join(other, 2); granted != packets.CodeGrantedQoS1 {
+		sc.Crash(sc.GroupDeclaration)
+		other := sc.ConnectClean("other")
+		if granted := sc.Join(other, 2); granted != packets.CodeGrantedQoS1 {
 			t.Errorf("a session that is not stored was granted %v", granted)
 		}
-		expectMessages(t, other, "free")
-		first = sc.connect("first")
-		isPublish(t, mqtttest.Expect[*packets.Publish](first), "bound", sent.PacketID, true)
-		sc.endSession("first")
-		sc.expectLetters("QoS 2", "bound")
+		testkit.ExpectMessages(t, other, "free")
+		first = sc.ConnectDurable("first")
+		testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](first), "bound", sent.PacketID, true)
+		sc.MustEndSession("first")
+		sc.ExpectLetters("QoS 2", "bound")
 		other.Ping()
 	})
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByClient}, func(t *testing.T, sc *groupScenario) {
-		if granted := sc.join(sc.connect("w"), 2); granted != packets.CodeGrantedQoS1 {
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{Order: mqtt.OrderByClient}, func(t *testing.T, sc *testkit.GroupScenario) {
+		if granted := sc.Join(sc.ConnectDurable("w"), 2); granted != packets.CodeGrantedQoS1 {
 			t.Errorf("an ordered group granted %v", granted)
 		}
 	})
@@ -359,13 +267,13 @@ func TestConsumerGroupAtQoS2(t *testing.T) {
 func TestConsumerGroupDeadLettersWhatItsQoS2WorkerMayNoLongerGet(t *testing.T) {
 	t.Parallel()
 	for _, denied := range []bool{false, true} {
-		acl, payload := new(workerACL), strings.Repeat("x", 200)
-		withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-			w := sc.worker("w0", 1, 2)
-			sc.publish("t/0", payload, 2)
-			sent, pk := mqtttest.Expect[*packets.Publish](w), durableConnect(packets.V5, "w0")
-			if acl.on.Store(denied); denied {
-				sc.crash(acl, sc.declaration)
+		acl, payload := new(testkit.WorkerACL), strings.Repeat("x", 200)
+		testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+			w := sc.Worker("w0", 1, 2)
+			sc.MustPublish("t/0", payload, 2)
+			sent, pk := mqtttest.Expect[*packets.Publish](w), testkit.DurableConnect(packets.V5, "w0")
+			if acl.On.Store(denied); denied {
+				sc.Crash(acl, sc.GroupDeclaration)
 			} else {
 				pk.Properties.MaximumPacketSize = 200
 			}
@@ -374,30 +282,30 @@ func TestConsumerGroupDeadLettersWhatItsQoS2WorkerMayNoLongerGet(t *testing.T) {
 				t.Errorf("PUBREL %d, want %d", id, sent.PacketID)
 			}
 			w.Send(&packets.Pubcomp{PacketID: sent.PacketID})
-			sc.expectLetters("no longer allows", payload)
-			sc.expectAccounted()
+			sc.ExpectLetters("no longer allows", payload)
+			sc.ExpectAccounted()
 		}, acl)
 	}
 }
 
 func TestConsumerGroupHasNoWorkersAtQoS0(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		sc.group.Remove()
-		earlier := sc.worker("earlier", 10, 0)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		sc.Group.Remove()
+		earlier := sc.Worker("earlier", 10, 0)
 		if err := sc.Attach(sc.Server.Server); err != nil {
 			t.Fatal(err)
 		}
-		want, later := sc.fill("t/a", 3), sc.connect("later")
-		later.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter}}})
+		want, later := sc.Fill("t/a", 3), sc.ConnectDurable("later")
+		later.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter}}})
 		if ack := mqtttest.Expect[*packets.Suback](later); !ack.Codes[0].Failed() || !strings.Contains(ack.Properties.ReasonString, "subscribe at QoS 1") {
 			t.Errorf("got %+v", ack)
 		}
-		if info := sc.info(); info.Messages != 3 || len(info.Workers) != 0 {
+		if info := sc.Info(); info.Messages != 3 || len(info.Workers) != 0 {
 			t.Errorf("%+v", info)
 		}
-		sc.join(earlier, 1)
-		expectMessages(t, earlier, want...)
+		sc.Join(earlier, 1)
+		testkit.ExpectMessages(t, earlier, want...)
 	})
 }
 
@@ -408,110 +316,110 @@ func TestConsumerGroupLimits(t *testing.T) {
 		mqtt.DropNewest: {"t/a 0", "t/a 1"}, mqtt.DropOldest: {"t/a 1", "t/a 2"}, mqtt.RejectPublish: {"t/a 0", "t/a 1"},
 	} {
 		strict := &mqtt.Options{Capabilities: mqtt.Capabilities{QueuePolicy: mqtt.RejectPublish}}
-		withGroup(t, strict, mqtt.ConsumerGroupOptions{MaximumBytes: 2 * size, QueuePolicy: policy}, func(t *testing.T, sc *groupScenario) {
-			sc.fill("t/a", 2)
+		testkit.WithGroup(t, strict, mqtt.ConsumerGroupOptions{MaximumBytes: 2 * size, QueuePolicy: policy}, func(t *testing.T, sc *testkit.GroupScenario) {
+			sc.Fill("t/a", 2)
 			synctest.Wait()
 			rejected := sc.Publish("t/a", []byte("t/a 2"), false, 1) != nil
-			if info := sc.info(); rejected != (policy == mqtt.RejectPublish) || rejected == (info.Dropped["queue_full"] == 1) || info.Bytes != 2*size {
+			if info := sc.Info(); rejected != (policy == mqtt.RejectPublish) || rejected == (info.Dropped["queue_full"] == 1) || info.Bytes != 2*size {
 				t.Errorf("policy %d: rejected %t, %+v", policy, rejected, info)
 			}
-			expectMessages(t, sc.worker("w", 10, 1), want...)
+			testkit.ExpectMessages(t, sc.Worker("w", 10, 1), want...)
 		})
 	}
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{MaximumAge: time.Minute}, func(t *testing.T, sc *groupScenario) {
-		sc.fill("t/old", 1500)
-		advance(30 * time.Second)
-		want := sc.fill("t/new", 1)
-		sc.crash(sc.declaration)
-		advance(33 * time.Second)
-		if info := sc.info(); info.Messages != 1 || info.Dropped["expired"] != 1500 {
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{MaximumAge: time.Minute}, func(t *testing.T, sc *testkit.GroupScenario) {
+		sc.Fill("t/old", 1500)
+		testkit.Advance(30 * time.Second)
+		want := sc.Fill("t/new", 1)
+		sc.Crash(sc.GroupDeclaration)
+		testkit.Advance(33 * time.Second)
+		if info := sc.Info(); info.Messages != 1 || info.Dropped["expired"] != 1500 {
 			t.Errorf("%+v", info)
 		}
-		expectMessages(t, sc.worker("w", 10, 1), want...)
+		testkit.ExpectMessages(t, sc.Worker("w", 10, 1), want...)
 	})
 }
 
 func TestConsumerGroupKeepsWhatNoWorkerMayReceive(t *testing.T) {
 	t.Parallel()
-	acl := new(workerACL)
-	acl.on.Store(true)
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		denied, allowed := sc.fill("t/0", 600), sc.fill("t/1", 1)
-		c := sc.worker("w0", 10, 1)
-		expectMessages(t, c, allowed...)
-		if info := sc.info(); info.Denied != 600 || info.Messages != 600 {
+	acl := new(testkit.WorkerACL)
+	acl.On.Store(true)
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		denied, allowed := sc.Fill("t/0", 600), sc.Fill("t/1", 1)
+		c := sc.Worker("w0", 10, 1)
+		testkit.ExpectMessages(t, c, allowed...)
+		if info := sc.Info(); info.Denied != 600 || info.Messages != 600 {
 			t.Errorf("%+v", info)
 		}
-		acl.on.Store(false)
+		acl.On.Store(false)
 		sc.RecheckAccess()
-		expectMessages(t, c, denied...)
+		testkit.ExpectMessages(t, c, denied...)
 	}, acl)
 }
 
 func TestDeclaringAGroupInUseLosesNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := &groupScenario{scenario: newScenario(t, packets.V5), declaration: &declaration{name: "g"}}
-		sc.declaration.options.Filter, sc.declaration.options.MaximumBytes = "t/#", 1000
-		sc.offline("offline", groupFilter, 1)
-		want := sc.fill("t/a", 700)
-		connected := mqtttest.Dial(t, sc.Server, withReceiveMaximum(cleanConnect(packets.V5, "connected"), 1))
-		sc.join(connected, 1)
-		advance(time.Second)
+		sc := &testkit.GroupScenario{Scenario: testkit.NewScenario(t, packets.V5), GroupDeclaration: &testkit.GroupDeclaration{Name: "g"}}
+		sc.GroupDeclaration.Options.Filter, sc.GroupDeclaration.Options.MaximumBytes = "t/#", 1000
+		sc.Offline("offline", testkit.GroupFilter, 1)
+		want := sc.Fill("t/a", 700)
+		connected := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "connected"), 1))
+		sc.Join(connected, 1)
+		testkit.Advance(time.Second)
 		if err := sc.Attach(sc.Server.Server); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		connected.Close()
-		sc.endSession("offline")
-		advance(time.Second)
-		sc.crash(sc.declaration)
-		expectOnce(t, sc.worker("new", 10, 1), want)
+		sc.MustEndSession("offline")
+		testkit.Advance(time.Second)
+		sc.Crash(sc.GroupDeclaration)
+		testkit.ExpectOnce(t, sc.Worker("new", 10, 1), want)
 	})
 }
 
 func TestConsumerGroupLifeCycle(t *testing.T) {
 	t.Parallel()
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		o := sc.declaration.options
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		o := sc.GroupDeclaration.Options
 		if _, err := sc.AddConsumerGroup("g", o); !errors.Is(err, mqtt.ErrConsumerGroupExists) {
 			t.Errorf("adding it twice: %v", err)
 		}
-		if sc.group.SetOptions(mqtt.ConsumerGroupOptions{Filter: "other"}) == nil {
+		if sc.Group.SetOptions(mqtt.ConsumerGroupOptions{Filter: "other"}) == nil {
 			t.Error("the filter was changed")
 		}
-		kept := sc.fill("t/kept", 2)
-		sc.group.Remove()
-		sc.fill("t/missed", 1)
-		sc.crash() // without the declaration
+		kept := sc.Fill("t/kept", 2)
+		sc.Group.Remove()
+		sc.Fill("t/missed", 1)
+		sc.Crash() // without the declaration
 		if err := sc.Attach(sc.Server.Server); err != nil {
 			t.Fatal(err)
 		}
-		c := sc.worker("w", 1, 1)
-		expectMessages(t, c, kept...)
+		c := sc.Worker("w", 1, 1)
+		testkit.ExpectMessages(t, c, kept...)
 
-		sc.fill("t/purged", 3)
+		sc.Fill("t/purged", 3)
 		inflight := mqtttest.Expect[*packets.Publish](c)
-		sc.endSession(sc.info().ClientID)
+		sc.MustEndSession(sc.Info().ClientID)
 		synctest.Wait() // the dispatcher drops the messages that it holds
 		c.Send(&packets.Puback{PacketID: inflight.PacketID})
-		expectMessages(t, c, sc.fill("t/after", 1)...)
-		if info := sc.info(); info.Dropped["session_ended"] != 2 || info.Messages != 0 {
+		testkit.ExpectMessages(t, c, sc.Fill("t/after", 1)...)
+		if info := sc.Info(); info.Dropped["session_ended"] != 2 || info.Messages != 0 {
 			t.Errorf("%+v", info)
 		}
-		sc.expectAccounted()
+		sc.ExpectAccounted()
 
-		sc.group.Remove()
-		if _, exists := sc.Session(sc.info().ClientID); exists || len(sc.ConsumerGroups()) > 0 {
+		sc.Group.Remove()
+		if _, exists := sc.Session(sc.Info().ClientID); exists || len(sc.ConsumerGroups()) > 0 {
 			t.Error("an empty group was not removed")
 		}
-		expectMessages(t, c, sc.fill("t/undeclared", 1)...)
+		testkit.ExpectMessages(t, c, sc.Fill("t/undeclared", 1)...)
 	})
 }
 
 func TestInvalidConsumerGroups(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := testkit.NewServer(t)
 	for name, o := range map[string]mqtt.ConsumerGroupOptions{
 		"": {Filter: "t"}, "a/b": {Filter: "t"}, "@a": {Filter: "t"}, "no filter": {}, "shared": {Filter: "$share/g/t"},
 		"order": {Filter: "t", Order: 3}, "policy": {Filter: "t", QueuePolicy: mqtt.DisconnectSlow}, "bytes": {Filter: "t", MaximumBytes: -1},
@@ -533,7 +441,7 @@ func TestConsumerGroupOfATenant(t *testing.T) {
 		other, operator, pub := sc.login("b", "w"), sc.login("", "operator"), sc.login("a", "pub")
 		other.Subscribe("$share/g/#", 1)
 		operator.Subscribe("$share/g/a/#", 0)
-		sc.publish("a/$own/x", "not matched by #", 0)
+		sc.MustPublish("a/$own/x", "not matched by #", 0)
 		mqtttest.Expect[*packets.Publish](operator)
 		for id := range uint16(8) {
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: id + 1})
@@ -545,7 +453,7 @@ func TestConsumerGroupOfATenant(t *testing.T) {
 			t.Errorf("the tenant uses %d bytes: %+v", used, info)
 		}
 		w := sc.login("a", "w")
-		synctest.Wait() // see groupScenario.join
+		synctest.Wait() // see GroupScenario.join
 		w.Subscribe("$share/g/#", 1)
 		if got := mqtttest.Expect[*packets.Publish](w); got.Topic != "t" {
 			t.Errorf("the worker got %q", got.Topic)
@@ -554,7 +462,7 @@ func TestConsumerGroupOfATenant(t *testing.T) {
 		if err := sc.Tenants().Delete(t.Context(), "a"); err != nil {
 			t.Fatal(err)
 		}
-		advance(2 * time.Second)
+		testkit.Advance(2 * time.Second)
 		if _, exists := sc.Session(g.Info().ClientID); exists || len(sc.ConsumerGroups()) > 0 || sc.Stats().Queued > 0 {
 			t.Errorf("the group has outlived its tenant: %+v", g.Info())
 		}
@@ -585,17 +493,17 @@ func (c *slowCheck) OnDeliveryCheck(*mqtt.Client, string) func(string) bool {
 func TestPurgeStopsADispatchInProgress(t *testing.T) {
 	t.Parallel()
 	var check slowCheck
-	withGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
+	testkit.WithGroup(t, nil, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
 		check = make(slowCheck)
-		sc.fill("t/slow", 3)
-		c := sc.worker("w", 10, 1)
-		sc.endSession(sc.info().ClientID)
+		sc.Fill("t/slow", 3)
+		c := sc.Worker("w", 10, 1)
+		sc.MustEndSession(sc.Info().ClientID)
 		close(check)
 		synctest.Wait()
-		expectMessages(t, c, sc.fill("t/after", 1)...)
-		if info := sc.info(); info.Dropped["session_ended"] != 3 {
+		testkit.ExpectMessages(t, c, sc.Fill("t/after", 1)...)
+		if info := sc.Info(); info.Dropped["session_ended"] != 3 {
 			t.Errorf("%+v", info)
 		}
-		sc.expectAccounted()
+		sc.ExpectAccounted()
 	}, &check)
 }

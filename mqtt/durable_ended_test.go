@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,23 +18,23 @@ import (
 // member that is away, while another durable one is away as well.
 func leaveInStore(t *testing.T, s *mqtttest.Server, expiry uint32) {
 	t.Helper()
-	offline(t, s, durableConnect(packets.V5, "stays"), sharedT, 1)
-	connect := withReceiveMaximum(durableConnect(packets.V5, "ends"), 1)
+	testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "stays"), testkit.SharedFilter, 1)
+	connect := testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "ends"), 1)
 	connect.Properties.SessionExpiryInterval = expiry
 	ends := mqtttest.Dial(t, s, connect)
 	ends.Subscribe("own", 1)
-	ends.Subscribe(sharedT, 1)
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	ends.Subscribe(testkit.SharedFilter, 1)
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	pub.Publish("own", "in flight", 1, false)
-	expectPublish(t, ends, "in flight")
+	testkit.ExpectPublish(t, ends, "in flight")
 	pub.Publish("t", "acknowledged", 1, false)
 	ends.Close()
-	advance(time.Second)
+	testkit.Advance(time.Second)
 }
 
 func expectAcknowledged(t *testing.T, s *mqtttest.Server) {
 	t.Helper()
-	if got := unacknowledged(dial(t, s, packets.V5, "stays")); got["acknowledged"] != 1 {
+	if got := unacknowledged(testkit.Dial(t, s, packets.V5, "stays")); got["acknowledged"] != 1 {
 		t.Errorf("got %v; dropped %v", got, s.Stats().Deliveries.Dropped)
 	}
 }
@@ -44,31 +45,31 @@ func TestAnEndedSessionWithAPendingCommit(t *testing.T) {
 	for _, slows := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("slow ", slows), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d, held := newDisk(), make(chan struct{})
-				s := d.serve(t, nil, fnPublished(func(c *mqtt.Client, _ *packets.Publish) {
+				d, held := testkit.NewDisk(), make(chan struct{})
+				s := d.NewServer(t, nil, testkit.FnPublished(func(c *mqtt.Client, _ *packets.Publish) {
 					if c.ID() == "slow" && slows {
 						<-held
 					}
 				}))
-				offline(t, s, durableConnect(packets.V5, "stays"), sharedT, 2)
-				ends := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "ends"), 1))
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "stays"), testkit.SharedFilter, 2)
+				ends := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "ends"), 1))
 				ends.Subscribe("own", 1)
-				ends.Subscribe(sharedT, 2)
-				pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+				ends.Subscribe(testkit.SharedFilter, 2)
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 				pub.Publish("own", "in flight", 1, false)
-				expectPublish(t, ends, "in flight")
-				slow := mqtttest.Dial(t, s, cleanConnect(packets.V5, "slow"))
+				testkit.ExpectPublish(t, ends, "in flight")
+				slow := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "slow"))
 				slow.Send(&packets.Publish{Topic: "t", Payload: []byte("slow"), QoS: 1, PacketID: 1})
 				synctest.Wait()
 				pub.Publish("t", "acknowledged", 1, false)
 				ends.Close()
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if err := s.DeleteSession("ends"); err != nil {
 					t.Error(err)
 				}
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				close(held)
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				expectAcknowledged(t, s)
 			})
 		})
@@ -78,40 +79,40 @@ func TestAnEndedSessionWithAPendingCommit(t *testing.T) {
 // What is stored while a session ends stays there until another one has it.
 func TestMessagesStoredWhileASessionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
+		d := testkit.NewDisk()
 		hold, release := holdPuback(6)
-		s := d.serve(t, nil, hold)
-		offline(t, s, durableConnect(packets.V5, "stays"), sharedT, 1)
-		offline(t, s, durableConnect(packets.V5, "sink"), "sink", 1)
-		ends := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "ends"), 1))
-		ends.Subscribe(sharedT, 1)
+		s := d.NewServer(t, nil, hold)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "stays"), testkit.SharedFilter, 1)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sink"), "sink", 1)
+		ends := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "ends"), 1))
+		ends.Subscribe(testkit.SharedFilter, 1)
 		ends.Subscribe("own", 1)
-		pub, other := dial(t, s, packets.V5, "pub"), dial(t, s, packets.V5, "other")
-		advance(time.Second)
+		pub, other := testkit.Dial(t, s, packets.V5, "pub"), testkit.Dial(t, s, packets.V5, "other")
+		testkit.Advance(time.Second)
 		other.Send(&packets.Publish{Topic: "sink", QoS: 1, PacketID: 6}) // nothing that is done is known until release
 		synctest.Wait()
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("in flight"), QoS: 1, PacketID: 7})
-		expectPublish(t, ends, "in flight")
+		testkit.ExpectPublish(t, ends, "in flight")
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("waits"), QoS: 1, PacketID: 8})
 		pub.Send(&packets.Publish{Topic: "own", Payload: []byte("own"), QoS: 1, PacketID: 9})
 		ends.Close()
-		advance(time.Second) // all of it is stored
-		read := d.holdReads()
+		testkit.Advance(time.Second) // all of it is stored
+		read := d.HoldReads()
 		go func() { _ = s.DeleteSession("ends") }() //arch:ok ends when the store goes on
-		advance(time.Second)                        // it reads what the session has
+		testkit.Advance(time.Second)                // it reads what the session has
 		release()
 		for _, id := range []uint16{7, 8, 9} {
 			if ack := mqtttest.Expect[*packets.Puback](pub); ack.PacketID != id || ack.Code.Failed() {
 				t.Errorf("PUBACK %d %v", ack.PacketID, ack.Code)
 			}
 		}
-		advance(time.Second)
-		resume := d.stop() // the power is cut
+		testkit.Advance(time.Second)
+		resume := d.Stop() // the power is cut
 		read()
-		s = d.serve(t, nil)
+		s = d.NewServer(t, nil)
 		resume()
-		got := unacknowledged(dial(t, s, packets.V5, "stays"))
-		for payload, n := range unacknowledged(dial(t, s, packets.V5, "ends")) {
+		got := unacknowledged(testkit.Dial(t, s, packets.V5, "stays"))
+		for payload, n := range unacknowledged(testkit.Dial(t, s, packets.V5, "ends")) {
 			got[payload] += n
 		}
 		if got["in flight"] != 1 || got["waits"] != 1 {
@@ -126,14 +127,14 @@ func TestASessionEndsWhileTheStoreIsDown(t *testing.T) {
 	for _, down := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("down ", down), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
+				sc := testkit.NewScenario(t, packets.V5)
 				leaveInStore(t, sc.Server, 7)
 				if down {
-					sc.failNow(errDisk)
+					sc.FailNow(testkit.ErrDisk)
 				}
-				advance(10 * time.Second)
-				sc.fail(nil)
-				advance(time.Minute)
+				testkit.Advance(10 * time.Second)
+				sc.Fail(nil)
+				testkit.Advance(time.Minute)
 				expectAcknowledged(t, sc.Server)
 			})
 		})
@@ -146,15 +147,15 @@ func TestASessionEndsWhileTheStoreIsFull(t *testing.T) {
 	for _, full := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("full ", full), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
+				sc := testkit.NewScenario(t, packets.V5)
 				leaveInStore(t, sc.Server, 3600)
 				if full {
-					sc.fail(kv.ErrNoSpace)
+					sc.Fail(kv.ErrNoSpace)
 				}
-				sc.endSession("ends")
-				advance(time.Second)
-				sc.fail(nil)
-				sc.crash()
+				sc.MustEndSession("ends")
+				testkit.Advance(time.Second)
+				sc.Fail(nil)
+				sc.Crash()
 				expectAcknowledged(t, sc.Server)
 			})
 		})
@@ -167,39 +168,39 @@ func TestAnEndedSessionAndASlowPublisher(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash ", crash), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d, held := newDisk(), make(chan struct{})
-				s := d.serve(t, nil, fnPublished(func(c *mqtt.Client, pk *packets.Publish) {
+				d, held := testkit.NewDisk(), make(chan struct{})
+				s := d.NewServer(t, nil, testkit.FnPublished(func(c *mqtt.Client, pk *packets.Publish) {
 					if c.ID() == "pub" && !pk.Dup {
 						<-held
 					}
 				}))
-				offline(t, s, durableConnect(packets.V5, "stays"), sharedT, 2)
-				ends := dial(t, s, packets.V5, "ends")
-				ends.Subscribe(sharedT, 2)
-				pub := dial(t, s, packets.V5, "pub")
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "stays"), testkit.SharedFilter, 2)
+				ends := testkit.Dial(t, s, packets.V5, "ends")
+				ends.Subscribe(testkit.SharedFilter, 2)
+				pub := testkit.Dial(t, s, packets.V5, "pub")
 				pk := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 				pub.Send(pk)
 				synctest.Wait()
 				if err := s.DeleteSession("ends"); err != nil {
 					t.Error(err)
 				}
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if crash {
-					s = d.serve(t, nil)
+					s = d.NewServer(t, nil)
 					close(held)
 				} else {
-					d.fail(errDisk)
+					d.Fail(testkit.ErrDisk)
 					close(held)
-					expectUnanswered(t, pub)
-					d.fail(nil)
-					advance(time.Second)
+					testkit.ExpectUnanswered(t, pub)
+					d.Fail(nil)
+					testkit.Advance(time.Second)
 				}
 				pk.Dup = true
-				pub = dial(t, s, packets.V5, "pub")
+				pub = testkit.Dial(t, s, packets.V5, "pub")
 				pub.Send(pk)
 				mqtttest.Expect[*packets.Pubrec](pub)
-				advance(time.Second)
-				if got := unacknowledged(dial(t, s, packets.V5, "stays")); got["once"] != 1 {
+				testkit.Advance(time.Second)
+				if got := unacknowledged(testkit.Dial(t, s, packets.V5, "stays")); got["once"] != 1 {
 					t.Errorf("got %v", got)
 				}
 			})
@@ -211,23 +212,23 @@ func TestAnEndedSessionAndASlowPublisher(t *testing.T) {
 // that one would get the copy that the publisher sends again, too [MQTT-4.3.3-10].
 func TestAnEndedSessionAndADuplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		ends := sc.connect("ends")
-		ends.Subscribe(sharedT, 1)
-		pub := sc.connect("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		ends := sc.ConnectDurable("ends")
+		ends.Subscribe(testkit.SharedFilter, 1)
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		pk := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(pk)
-		isPublish(t, mqtttest.Expect[*packets.Publish](ends), "once", 1, false)
-		live := sc.connectClean("live")
-		live.Subscribe(sharedT, 2)
-		sc.endUnstored("ends", resume, pub)
+		testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](ends), "once", 1, false)
+		live := sc.ConnectClean("live")
+		live.Subscribe(testkit.SharedFilter, 2)
+		sc.EndUnstored("ends", resume, pub)
 		pk.Dup = true
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, live, "once")
+		testkit.ExpectMessages(t, live, "once")
 	})
 }
 
@@ -235,23 +236,23 @@ func TestAnEndedSessionAndADuplicate(t *testing.T) {
 // that had it if it cannot be stored.
 func TestAMoveToASessionThatEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves, pub := sc.busyMember("leaves", sharedT, 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, 1)
 		pub.Publish("t", "shared", 1, false)
-		sc.connect("ends").Subscribe(sharedT, 1)
-		advance(time.Second)
-		resume := sc.stop()
+		sc.ConnectDurable("ends").Subscribe(testkit.SharedFilter, 1)
+		testkit.Advance(time.Second)
+		resume := sc.Stop()
 		leaves.Close() // it moves to the other one
 		synctest.Wait()
 		go func() { _ = sc.DeleteSession("ends") }() //arch:ok ends when the store goes on
 		synctest.Wait()
-		sc.fail(errDisk)
+		sc.Fail(testkit.ErrDisk)
 		resume()
 		synctest.Wait()
-		sc.fail(nil)
-		advance(time.Minute)
-		sc.expectAccounted()
-		if got := unacknowledged(sc.connect("leaves")); got["shared"] != 1 {
+		sc.Fail(nil)
+		testkit.Advance(time.Minute)
+		sc.ExpectAccounted()
+		if got := unacknowledged(sc.ConnectDurable("leaves")); got["shared"] != 1 {
 			t.Errorf("got %v", got)
 		}
 	})
@@ -262,20 +263,20 @@ func TestAnEmptySessionEndsWhileTheStoreIsDown(t *testing.T) {
 	for _, down := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("down ", down), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
-				offline(t, d.serve(t, nil), durableConnect(packets.V5, "ends"), "t", 1)
-				advance(time.Second)
-				s := d.serve(t, nil)
+				d := testkit.NewDisk()
+				testkit.Offline(t, d.NewServer(t, nil), testkit.DurableConnect(packets.V5, "ends"), "t", 1)
+				testkit.Advance(time.Second)
+				s := d.NewServer(t, nil)
 				if down {
-					d.failNow(t, s, errDisk)
+					d.FailNow(t, s, testkit.ErrDisk)
 				}
 				if err := s.DeleteSession("ends"); err != nil {
 					t.Error(err)
 				}
-				advance(time.Second)
-				d.fail(nil)
-				advance(10 * time.Minute)
-				if got := d.count(t, 's'); got != 0 {
+				testkit.Advance(time.Second)
+				d.Fail(nil)
+				testkit.Advance(10 * time.Minute)
+				if got := d.Count(t, 's'); got != 0 {
 					t.Errorf("%d sessions in the store, want none", got)
 				}
 			})
@@ -286,9 +287,9 @@ func TestAnEmptySessionEndsWhileTheStoreIsDown(t *testing.T) {
 // More messages than are remembered for the repair of the store go to the other member when there is space again.
 func TestManyMovesWhileTheStoreIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("ends", sharedT, 1)
-		sc.offline("stays", "own", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("ends", testkit.SharedFilter, 1)
+		sc.Offline("stays", "own", 1)
 		const n = 10_500
 		for i := range n {
 			if err := sc.Publish("t", fmt.Append(nil, "m", i), false, 1); err != nil {
@@ -296,19 +297,19 @@ func TestManyMovesWhileTheStoreIsFull(t *testing.T) {
 			}
 		}
 		// It joins while offline, because a connected subscriber would get the messages at once.
-		if _, err := sc.SubscribeClient("stays", []packets.Subscription{{Filter: sharedT, QoS: 1}}, 0); err != nil {
+		if _, err := sc.SubscribeClient("stays", []packets.Subscription{{Filter: testkit.SharedFilter, QoS: 1}}, 0); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Second)
-		sc.fail(kv.ErrNoSpace)
-		sc.endSession("ends")
-		advance(time.Second)
-		sc.fail(nil)
-		advance(5 * time.Minute)
+		testkit.Advance(time.Second)
+		sc.Fail(kv.ErrNoSpace)
+		sc.MustEndSession("ends")
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		testkit.Advance(5 * time.Minute)
 		if queued := sc.Stats().Queued; queued != n {
 			t.Errorf("%d queued, want %d", queued, n)
 		}
-		if got := sc.count(t, 's'); got != 1 {
+		if got := sc.Count(t, 's'); got != 1 {
 			t.Errorf("%d sessions in the store, want 1", got)
 		}
 	})
@@ -319,10 +320,10 @@ func TestAnEndedSessionIsErasedAfterAFailure(t *testing.T) {
 	for _, fails := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("fails ", fails), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d, held := newDisk(), make(chan struct{})
-				s := d.serve(t, nil, fnQosDropped(func(*mqtt.Client, *packets.Publish) { <-held }))
+				d, held := testkit.NewDisk(), make(chan struct{})
+				s := d.NewServer(t, nil, testkit.FnQosDropped(func(*mqtt.Client, *packets.Publish) { <-held }))
 				leaveInStore(t, s, 3600)
-				resume := d.stop()
+				resume := d.Stop()
 				go func() { _ = s.DeleteSession("ends") }() //arch:ok ends when the store goes on
 				synctest.Wait()                             // the message is on its way to the other member
 				close(held)
@@ -331,21 +332,21 @@ func TestAnEndedSessionIsErasedAfterAFailure(t *testing.T) {
 					go func() { _ = s.Publish(fmt.Sprint("r", i), make([]byte, 700<<10), true, 1) }() //arch:ok as above
 					synctest.Wait()
 				}
-				d.step() // the message has moved: the session can be erased
+				d.Step() // the message has moved: the session can be erased
 				synctest.Wait()
-				d.step() // it has ended in the store
+				d.Step() // it has ended in the store
 				synctest.Wait()
 				if fails {
-					d.fail(errDisk)
+					d.Fail(testkit.ErrDisk)
 				}
 				resume()
-				advance(time.Second)
-				d.fail(nil)
-				advance(5 * time.Minute)
-				if got := d.count(t, 's'); got != 1 {
+				testkit.Advance(time.Second)
+				d.Fail(nil)
+				testkit.Advance(5 * time.Minute)
+				if got := d.Count(t, 's'); got != 1 {
 					t.Errorf("%d sessions in the store, want 1", got)
 				}
-				if got := d.count(t, 'q'); got != 1 {
+				if got := d.Count(t, 'q'); got != 1 {
 					t.Errorf("%d references in the store, want 1", got)
 				}
 			})
@@ -361,14 +362,14 @@ type blind struct {
 
 func (b *blind) Err() error {
 	if b.failing.Load() {
-		return errDisk
+		return testkit.ErrDisk
 	}
 	return b.Store.Err()
 }
 
 func (b *blind) QueueEnds(session uint64) (first, last mqtt.StoredReference, err error) {
 	if b.failing.Load() {
-		return first, last, errDisk
+		return first, last, testkit.ErrDisk
 	}
 	return b.Store.QueueEnds(session)
 }
@@ -379,25 +380,25 @@ func TestSentQoS2OfAnEndedSessionAfterTwoCrashes(t *testing.T) {
 	for _, fails := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("fails ", fails), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.offline("stays", sharedT, 2)
-				ends := sc.connectLimited("ends", 1)
-				ends.Subscribe(sharedT, 2)
-				sc.publish("t", "sent", 2)
-				expectPublish(t, ends, "sent")
-				sc.publish("t", "waits", 2)
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Offline("stays", testkit.SharedFilter, 2)
+				ends := sc.ConnectLimited("ends", 1)
+				ends.Subscribe(testkit.SharedFilter, 2)
+				sc.MustPublish("t", "sent", 2)
+				testkit.ExpectPublish(t, ends, "sent")
+				sc.MustPublish("t", "waits", 2)
 				ends.Close()
-				advance(time.Second)
-				sc.fail(kv.ErrNoSpace)
-				sc.endSession("ends")
-				advance(time.Second)
-				store := &blind{Store: sc.store(t)}
+				testkit.Advance(time.Second)
+				sc.Fail(kv.ErrNoSpace)
+				sc.MustEndSession("ends")
+				testkit.Advance(time.Second)
+				store := &blind{Store: sc.Store(t)}
 				store.failing.Store(fails)
 				mqtttest.NewServerWith(t, &mqtt.Options{Store: store})
-				advance(time.Second)
-				sc.fail(nil)
-				sc.crash()
-				if got := unacknowledged(sc.connect("stays")); got["sent"] != 0 || got["waits"] != 1 {
+				testkit.Advance(time.Second)
+				sc.Fail(nil)
+				sc.Crash()
+				if got := unacknowledged(sc.ConnectDurable("stays")); got["sent"] != 0 || got["waits"] != 1 {
 					t.Errorf("got %v", got)
 				}
 			})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -24,8 +25,8 @@ func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: tc.queue}})
-				c := sc.connect("c")
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: tc.queue}})
+				c := sc.ConnectDurable("c")
 				c.Subscribe("t", 2)
 				var held []uint16
 				for range 2 {
@@ -33,34 +34,34 @@ func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
 					if err := sc.PublishPacket(pk); err != nil {
 						t.Fatal(err)
 					}
-					held = append(held, expectPublish(t, c, "old").PacketID)
+					held = append(held, testkit.ExpectPublish(t, c, "old").PacketID)
 				}
 				if tc.crash {
-					sc.crash()
+					sc.Crash()
 				} else {
-					sc.shutDown()
-					sc.start()
+					sc.StopServer()
+					sc.StartServer()
 				}
-				advance(10 * time.Second)
-				sc.publish("t", "new", 1)
+				testkit.Advance(10 * time.Second)
+				sc.MustPublish("t", "new", 1)
 				if tc.restartAgain {
-					sc.shutDown()
-					sc.start()
+					sc.StopServer()
+					sc.StartServer()
 				}
-				c = sc.connect("c")
+				c = sc.ConnectDurable("c")
 				for _, id := range held {
 					if got := mqtttest.Expect[*packets.Pubrel](c).PacketID; got != id {
 						t.Fatalf("PUBREL for %d, want %d", got, id)
 					}
 					c.Send(&packets.Pubcomp{PacketID: id})
 				}
-				expectMessages(t, c, "new")
+				testkit.ExpectMessages(t, c, "new")
 				if st := sc.Stats(); st.Inflight != 0 || st.Queued != 0 {
 					t.Errorf("%d in flight, %d queued", st.Inflight, st.Queued)
 				}
-				sc.shutDown()
-				sc.start()
-				nothing(t, sc.connect("c"))
+				sc.StopServer()
+				sc.StartServer()
+				testkit.ExpectNothing(t, sc.ConnectDurable("c"))
 			})
 		})
 	}
@@ -70,19 +71,19 @@ func TestQoS2FlowsAreCompletedAfterExpiryAndRestart(t *testing.T) {
 func TestCrashNeverShortensASession(t *testing.T) {
 	for _, uptime := range []time.Duration{time.Second, 4900 * time.Millisecond, 9900 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			d := newDisk()
-			d.serve(t, nil).Close()
-			advance(time.Hour)
-			pk := durableConnect(packets.V5, "c")
+			d := testkit.NewDisk()
+			d.NewServer(t, nil).Close()
+			testkit.Advance(time.Hour)
+			pk := testkit.DurableConnect(packets.V5, "c")
 			pk.Properties.SessionExpiryInterval = 4
-			mqtttest.Dial(t, d.serve(t, nil), pk)
-			advance(uptime)
-			d.store(t).Close() // the server has crashed
-			advance(3900 * time.Millisecond)
-			expectPresent(t, mqtttest.Dial(t, d.serve(t, nil), pk), true)
-			d.store(t).Close()
-			advance(11 * time.Second)
-			expectPresent(t, mqtttest.Dial(t, d.serve(t, nil), pk), false)
+			mqtttest.Dial(t, d.NewServer(t, nil), pk)
+			testkit.Advance(uptime)
+			d.Store(t).Close() // the server has crashed
+			testkit.Advance(3900 * time.Millisecond)
+			testkit.ExpectPresent(t, mqtttest.Dial(t, d.NewServer(t, nil), pk), true)
+			d.Store(t).Close()
+			testkit.Advance(11 * time.Second)
+			testkit.ExpectPresent(t, mqtttest.Dial(t, d.NewServer(t, nil), pk), false)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,39 +16,39 @@ import (
 func TestQueuesAreDeliveredWhileTheDiskIsFull(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		fill func(*scenario)
+		fill func(*testkit.Scenario)
 	}{
-		{"removals fit", func(sc *scenario) { sc.fail(kv.ErrNoSpace) }},
-		{"nothing fits", func(sc *scenario) { sc.fillUp() }},
+		{"removals fit", func(sc *testkit.Scenario) { sc.Fail(kv.ErrNoSpace) }},
+		{"nothing fits", func(sc *testkit.Scenario) { sc.FillUp() }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				synctest.Test(t, func(t *testing.T) {
-					sc := newScenario(t, v)
-					sc.offline("sub", "t", 1)
+					sc := testkit.NewScenario(t, v)
+					sc.Offline("sub", "t", 1)
 					for _, payload := range []string{"a", "b", "c"} {
-						sc.publish("t", payload, 1)
+						sc.MustPublish("t", payload, 1)
 					}
-					advance(time.Second)
+					testkit.Advance(time.Second)
 					tt.fill(sc)
-					sub := sc.connect("sub")
-					expectPresent(t, sub, true)
-					expectMessages(t, sub, "a", "b", "c")
+					sub := sc.ConnectDurable("sub")
+					testkit.ExpectPresent(t, sub, true)
+					testkit.ExpectMessages(t, sub, "a", "b", "c")
 					sub.Subscribe("t", 1) // as many clients do whenever they connect
 					if code := sub.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "new", QoS: 1})[0]; !code.Failed() {
 						t.Errorf("a new subscription is granted: %v", code)
 					}
-					if code := mqtttest.DialRefused(t, sc.Server, durableConnect(v, "new")).Connack.Code; !code.Failed() {
+					if code := mqtttest.DialRefused(t, sc.Server, testkit.DurableConnect(v, "new")).Connack.Code; !code.Failed() {
 						t.Errorf("a new session is answered with %v", code)
 					}
 
-					sc.fail(nil)
-					advance(5 * time.Minute)
-					sc.crash()
-					sub = sc.connect("sub")
+					sc.Fail(nil)
+					testkit.Advance(5 * time.Minute)
+					sc.Crash()
+					sub = sc.ConnectDurable("sub")
 					sub.Ping() // nothing comes again
-					sc.publish("t", "d", 1)
-					expectMessages(t, sub, "d")
+					sc.MustPublish("t", "d", 1)
+					testkit.ExpectMessages(t, sub, "d")
 				})
 			})
 		})
@@ -57,13 +58,13 @@ func TestQueuesAreDeliveredWhileTheDiskIsFull(t *testing.T) {
 // A full store that keeps refusing messages still removes a deleted session and its queue.
 func TestDeleteSessionWhileTheStoreRefusesMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		sc.publish("t", "a", 1)
-		sc.failNow(kv.ErrNoSpace)
-		sc.endSession("sub")
-		advance(3 * time.Second)
-		if sessions, queued := sc.count(t, 's'), sc.count(t, 'q'); sessions > 0 || queued > 0 {
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		sc.MustPublish("t", "a", 1)
+		sc.FailNow(kv.ErrNoSpace)
+		sc.MustEndSession("sub")
+		testkit.Advance(3 * time.Second)
+		if sessions, queued := sc.Count(t, 's'), sc.Count(t, 'q'); sessions > 0 || queued > 0 {
 			t.Errorf("the store has %d sessions and %d messages, want none", sessions, queued)
 		}
 	})
@@ -73,18 +74,18 @@ func TestDeleteSessionWhileTheStoreRefusesMessages(t *testing.T) {
 func TestQoS2WaitsUntilTheConnectionIsRecorded(t *testing.T) {
 	for _, recovers := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			sc.offline("sub", "t", 2)
-			sc.publish("t", "a", 2)
-			advance(time.Second)
-			sc.fillUp()
-			sub := sc.connect("sub")
-			nothing(t, sub)
-			if sc.fail(nil); recovers {
-				isPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, 5*time.Second), "a", 1, false)
+			sc := testkit.NewScenario(t, packets.V5)
+			sc.Offline("sub", "t", 2)
+			sc.MustPublish("t", "a", 2)
+			testkit.Advance(time.Second)
+			sc.FillUp()
+			sub := sc.ConnectDurable("sub")
+			testkit.ExpectNothing(t, sub)
+			if sc.Fail(nil); recovers {
+				testkit.IsPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, 5*time.Second), "a", 1, false)
 			}
-			sc.crash()
-			isPublish(t, expectPublish(t, sc.connect("sub"), "a"), "a", 1, recovers)
+			sc.Crash()
+			testkit.IsPublish(t, testkit.ExpectPublish(t, sc.ConnectDurable("sub"), "a"), "a", 1, recovers)
 		})
 	}
 }
@@ -93,17 +94,17 @@ func TestQoS2WaitsUntilTheConnectionIsRecorded(t *testing.T) {
 func TestConnectionIsRecordedBeforeANewMessage(t *testing.T) {
 	for qos := byte(1); qos <= 2; qos++ {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			sc.offline("sub", "t", 2)
-			advance(time.Second)
-			sc.fillUp()
-			sub := sc.connect("sub")
-			advance(time.Second)
-			sc.fail(nil)
-			sc.publish("t", "a", qos)
-			isPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, time.Second), "a", 1, false)
-			sc.crash()
-			isPublish(t, expectPublish(t, sc.connect("sub"), "a"), "a", 1, true)
+			sc := testkit.NewScenario(t, packets.V5)
+			sc.Offline("sub", "t", 2)
+			testkit.Advance(time.Second)
+			sc.FillUp()
+			sub := sc.ConnectDurable("sub")
+			testkit.Advance(time.Second)
+			sc.Fail(nil)
+			sc.MustPublish("t", "a", qos)
+			testkit.IsPublish(t, mqtttest.ExpectWithin[*packets.Publish](sub, time.Second), "a", 1, false)
+			sc.Crash()
+			testkit.IsPublish(t, testkit.ExpectPublish(t, sc.ConnectDurable("sub"), "a"), "a", 1, true)
 		})
 	}
 }

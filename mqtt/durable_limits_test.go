@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -19,10 +20,10 @@ func TestExpiredMessagesInTheStoreMakeRoom(t *testing.T) {
 		t.Run(fmt.Sprint(policy), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
+				d := testkit.NewDisk()
 				opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 3, QueuePolicy: policy}}
-				s := d.serve(t, opts)
-				sub := dial(t, s, packets.V5, "sub")
+				s := d.NewServer(t, opts)
+				sub := testkit.Dial(t, s, packets.V5, "sub")
 				sub.Subscribe("t", 1)
 				sub.Close()
 				synctest.Wait()
@@ -33,12 +34,12 @@ func TestExpiredMessagesInTheStoreMakeRoom(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				advance(20 * time.Second)
+				testkit.Advance(20 * time.Second)
 				if err := s.Publish("t", []byte("new"), false, 1); err != nil {
 					t.Error(err)
 				}
-				sub = dial(t, s, packets.V5, "sub")
-				expectMessages(t, sub, "0", "new")
+				sub = testkit.Dial(t, s, packets.V5, "sub")
+				testkit.ExpectMessages(t, sub, "0", "new")
 				sub.Ping()
 				if st := s.Stats(); st.Queued != 0 || st.Dropped["expired"] != 2 {
 					t.Errorf("%d queued, dropped %v", st.Queued, st.Dropped)
@@ -65,10 +66,10 @@ func TestQueuesInTheStoreKeepTheirLimits(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
+				d := testkit.NewDisk()
 				opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 3, QueuePolicy: tt.policy}}
-				s := d.serve(t, opts)
-				sub := dial(t, s, packets.V5, "sub")
+				s := d.NewServer(t, opts)
+				sub := testkit.Dial(t, s, packets.V5, "sub")
 				sub.Subscribe("t", 2)
 				sub.Close()
 				synctest.Wait()
@@ -77,15 +78,15 @@ func TestQueuesInTheStoreKeepTheirLimits(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				s = d.serve(t, opts)
+				s = d.NewServer(t, opts)
 				if err := s.Publish("t", []byte("new"), false, 2); (err != nil) != tt.refused {
 					t.Errorf("publish: %v", err)
 				}
-				advance(time.Second)
-				s = d.serve(t, opts)
-				sub = dial(t, s, packets.V5, "sub")
-				expectMessages(t, sub, tt.want...)
-				advance(time.Second)
+				testkit.Advance(time.Second)
+				s = d.NewServer(t, opts)
+				sub = testkit.Dial(t, s, packets.V5, "sub")
+				testkit.ExpectMessages(t, sub, tt.want...)
+				testkit.Advance(time.Second)
 				if st := s.Stats(); st.Queued != 0 || st.Inflight != 0 {
 					t.Errorf("%d queued, %d in flight", st.Queued, st.Inflight)
 				}
@@ -98,10 +99,10 @@ func TestQueuesInTheStoreKeepTheirLimits(t *testing.T) {
 // crash.
 func TestRemovedMessagesDoNotFillAQueueAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
+		d := testkit.NewDisk()
 		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 3}}
-		s := d.serve(t, opts)
-		sub := dial(t, s, packets.V5, "sub")
+		s := d.NewServer(t, opts)
+		sub := testkit.Dial(t, s, packets.V5, "sub")
 		sub.Subscribe("t", 1)
 		for i := range 6 {
 			if err := s.Publish("t", []byte(fmt.Sprint(i)), false, 1); err != nil {
@@ -111,40 +112,40 @@ func TestRemovedMessagesDoNotFillAQueueAfterACrash(t *testing.T) {
 				sub.Send(&packets.Puback{PacketID: got.PacketID})
 			}
 		}
-		advance(time.Second)
-		s = d.serve(t, opts)
+		testkit.Advance(time.Second)
+		s = d.NewServer(t, opts)
 		if err := s.Publish("t", []byte("new"), false, 1); err != nil {
 			t.Fatal(err)
 		}
-		expectMessages(t, dial(t, s, packets.V5, "sub"), "0", "5", "new")
+		testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "sub"), "0", "5", "new")
 	})
 }
 
 // Who comes back to a full store takes what is queued there, and so makes room.
 func TestDeliveringQueuesMakesRoomInAFullStore(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sc.offline("sub", "t", 2)
-			sc.offline("goes", "t", 2)
-			pub := sc.connectClean("pub")
+			sc := testkit.NewScenario(t, v)
+			sc.Offline("sub", "t", 2)
+			sc.Offline("goes", "t", 2)
+			pub := sc.ConnectClean("pub")
 			pub.Publish("t", "one", 1, false)
 			pub.Publish("t", "two", 2, false)
-			sc.crash()
-			sc.fail(kv.ErrNoSpace)
-			sc.endSession("goes")
-			sub := sc.connect("sub")
-			expectPresent(t, sub, true)
-			expectMessages(t, sub, "one", "two")
+			sc.Crash()
+			sc.Fail(kv.ErrNoSpace)
+			sc.MustEndSession("goes")
+			sub := sc.ConnectDurable("sub")
+			testkit.ExpectPresent(t, sub, true)
+			testkit.ExpectMessages(t, sub, "one", "two")
 			sub.Subscribe("t", 2)
 			sub.Close()
-			advance(time.Minute)
-			mqtttest.DialRefused(t, sc.Server, durableConnect(v, "new"))
-			if n := sc.count(t, 'q'); n > 0 {
+			testkit.Advance(time.Minute)
+			mqtttest.DialRefused(t, sc.Server, testkit.DurableConnect(v, "new"))
+			if n := sc.Count(t, 'q'); n > 0 {
 				t.Errorf("%d deliveries are in the store still", n)
 			}
-			sc.crash()
-			sc.expect("sub")
+			sc.Crash()
+			sc.Expect("sub")
 		})
 	})
 }
@@ -154,19 +155,19 @@ func TestReturningWithAWill(t *testing.T) {
 	for _, size := range []int{100, 3000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				connect := durableConnect(packets.V5, "c")
+				sc := testkit.NewScenario(t, packets.V5)
+				connect := testkit.DurableConnect(packets.V5, "c")
 				connect.WillFlag, connect.Will = true, packets.Will{Topic: "w", Payload: []byte(strings.Repeat("x", size)), QoS: 1}
 				c := mqtttest.Dial(t, sc.Server, connect)
 				c.Subscribe("t", 1)
 				c.Disconnect(packets.CodeSuccess)
-				advance(time.Second)
-				sc.publish("t", "queued", 1)
-				advance(time.Second)
-				sc.fail(kv.ErrNoSpace)
+				testkit.Advance(time.Second)
+				sc.MustPublish("t", "queued", 1)
+				testkit.Advance(time.Second)
+				sc.Fail(kv.ErrNoSpace)
 				c = mqtttest.Dial(t, sc.Server, connect)
-				expectPresent(t, c, true)
-				sc.fail(nil)
+				testkit.ExpectPresent(t, c, true)
+				sc.Fail(nil)
 			})
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -21,11 +22,11 @@ func TestMemoryOfQueuesThatAreNotRead(t *testing.T) { // not parallel: it measur
 	for _, connected := range []bool{true, false} { // false: they come when everything is queued
 		t.Run(fmt.Sprint("connected ", connected), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := newDisk()
-				s := disk.serve(t, &mqtt.Options{SysTopicResendInterval: -1})
+				disk := testkit.NewDisk()
+				s := disk.NewServer(t, &mqtt.Options{SysTopicResendInterval: -1})
 				come := func(subscribe bool) {
 					for i := range receivers {
-						c := dial(t, s, packets.V5, fmt.Sprint("deaf ", i))
+						c := testkit.Dial(t, s, packets.V5, fmt.Sprint("deaf ", i))
 						if subscribe {
 							c.Subscribe("t", 1)
 						}
@@ -36,17 +37,17 @@ func TestMemoryOfQueuesThatAreNotRead(t *testing.T) { // not parallel: it measur
 				}
 				come(true)
 				for i := range messages {
-					if err := s.Publish("t", numbered(i, size), false, 1); err != nil {
+					if err := s.Publish("t", testkit.Numbered(i, size), false, 1); err != nil {
 						t.Fatal(err)
 					}
 				}
 				synctest.Wait()
-				before := heap()
+				before := testkit.HeapInUse()
 				if !connected {
 					come(false)
 				}
 				synctest.Wait()
-				after := heap()
+				after := testkit.HeapInUse()
 				if inflight := s.Stats().Inflight; inflight < receivers {
 					t.Errorf("only %d messages were sent", inflight)
 				}
@@ -54,9 +55,9 @@ func TestMemoryOfQueuesThatAreNotRead(t *testing.T) { // not parallel: it measur
 				if connected && after > 4*stored || !connected && after-before > 2*stored {
 					t.Errorf("the heap has %d bytes, %d more than before; all messages have %d", after, after-before, stored)
 				}
-				reader := mqtttest.Dial(t, s, durableConnect(packets.V5, "deaf 0")) // its session goes on
+				reader := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "deaf 0")) // its session goes on
 				for i := range messages {
-					if got := mqtttest.Expect[*packets.Publish](reader); string(got.Payload) != string(numbered(i, size)) {
+					if got := mqtttest.Expect[*packets.Publish](reader); string(got.Payload) != string(testkit.Numbered(i, size)) {
 						t.Fatalf("message %d is another", i)
 					} else {
 						reader.Send(&packets.Puback{PacketID: got.PacketID})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -41,16 +42,16 @@ func TestQueuesAreOpenedFromAList(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const sessions = 12
 				random := rand.New(rand.NewPCG(seed, 0))
-				sc := newScenario(t, packets.V5)
+				sc := testkit.NewScenario(t, packets.V5)
 				for i := range sessions {
-					sc.offline(fmt.Sprint(i), fmt.Sprint(i), 1)
+					sc.Offline(fmt.Sprint(i), fmt.Sprint(i), 1)
 				}
 				queued := make(map[string][]string)
 				publishSome := func(when string) {
-					advance(time.Second)
+					testkit.Advance(time.Second)
 					for i := range 4 {
 						id, payload := fmt.Sprint(random.IntN(sessions)), fmt.Sprint(when, i)
-						sc.publish(id, payload, 1)
+						sc.MustPublish(id, payload, 1)
 						queued[id] = append(queued[id], payload)
 					}
 				}
@@ -58,7 +59,7 @@ func TestQueuesAreOpenedFromAList(t *testing.T) {
 				for i := 0; i == 0 || tooMany && i < 4; i++ {
 					publishSome(fmt.Sprint("before", i))
 				}
-				store := &pausedLister{Store: sc.store(t).(*storage.Store), fails: seed%3 == 1, resume: make(chan struct{})}
+				store := &pausedLister{Store: sc.Store(t).(*storage.Store), fails: seed%3 == 1, resume: make(chan struct{})}
 				sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{Store: store})
 				publishSome("during")
 				close(store.resume)
@@ -71,8 +72,8 @@ func TestQueuesAreOpenedFromAList(t *testing.T) {
 					t.Errorf("%d queues were searched, want %d", got, want)
 				}
 				for id, payloads := range queued {
-					c := sc.connect(id)
-					expectMessages(t, c, payloads...)
+					c := sc.ConnectDurable(id)
+					testkit.ExpectMessages(t, c, payloads...)
 					c.Ping()
 				}
 			})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -38,30 +39,30 @@ func TestDropOldestKeepsTheNewest(t *testing.T) {
 				o.Capabilities.MaximumQueuedMessages = int64(limit)
 			}
 			order := new(queueOrder)
-			sc := newScenarioWith(t, packets.V5, o, order)
-			sc.offline("sub", "t", 1)
+			sc := testkit.NewScenarioWith(t, packets.V5, o, order)
+			sc.Offline("sub", "t", 1)
 			sent := 0
 			for sent < 3*limit {
 				synctest.Wait()
-				resume := []func() func(){sc.stop, sc.holdReads}[r.IntN(2)]()
+				resume := []func() func(){sc.Stop, sc.HoldReads}[r.IntN(2)]()
 				var publishers []*mqtttest.Client
 				for range 1 + r.IntN(2*limit) {
-					c := sc.connectClean(fmt.Sprint("pub", sent))
+					c := sc.ConnectClean(fmt.Sprint("pub", sent))
 					c.Send(&packets.Publish{Topic: "t", Payload: fmt.Append(nil, sent), QoS: 1, PacketID: 1})
 					publishers, sent = append(publishers, c), sent+1
-					advance(10 * time.Millisecond)
+					testkit.Advance(10 * time.Millisecond)
 				}
 				resume()
 				for _, c := range publishers {
 					mqtttest.Expect[*packets.Puback](c)
 				}
 			}
-			advance(time.Second)
+			testkit.Advance(time.Second)
 			synctest.Wait()
 			if len(order.payloads) != sent {
 				t.Fatalf("seed %d: %d new messages were dropped", seed, sent-len(order.payloads))
 			}
-			sub := sc.connect("sub")
+			sub := sc.ConnectDurable("sub")
 			for _, want := range order.payloads[sent-limit:] {
 				if got := string(sub.Message().Payload); got != want {
 					t.Fatalf("seed %d: got message %s, want %s of %d, with a limit of %d", seed, got, want, sent, limit)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,13 +18,13 @@ import (
 // A message that was refused does not come, although the store has it, and what
 // was acknowledged after it does.
 func TestRefusedMessagesAreNotDelivered(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sc.offline("sub", "t", 2)
+			sc := testkit.NewScenario(t, v)
+			sc.Offline("sub", "t", 2)
 			synctest.Wait() // else it is sent
-			pub := sc.connect("pub")
-			sc.failUnsure(errors.New("input/output error"))
+			pub := sc.ConnectDurable("pub")
+			sc.FailUnsure(errors.New("input/output error"))
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: 1, PacketID: 1})
 			if v == packets.V5 {
 				if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code != packets.ErrUnspecified {
@@ -32,19 +33,19 @@ func TestRefusedMessagesAreNotDelivered(t *testing.T) {
 			} else {
 				pub.ExpectClosed()
 			}
-			sc.fail(nil)
-			advance(200 * time.Millisecond) // the store is open again, but not mended
-			pub = sc.connectClean("other")
-			want := publishMany(t, pub, "t", "m", 512, 2)
-			sub := sc.connect("sub")
-			expectMessages(t, sub, want...)
+			sc.Fail(nil)
+			testkit.Advance(200 * time.Millisecond) // the store is open again, but not mended
+			pub = sc.ConnectClean("other")
+			want := testkit.PublishMany(t, pub, "t", "m", 512, 2)
+			sub := sc.ConnectDurable("sub")
+			testkit.ExpectMessages(t, sub, want...)
 			sub.Ping()
-			advance(5 * time.Second)
+			testkit.Advance(5 * time.Second)
 			if st := sc.Stats(); st.Queued != 0 || st.Inflight != 0 {
 				t.Errorf("%d queued, %d in flight", st.Queued, st.Inflight)
 			}
-			sc.crash()
-			sc.connect("sub").Ping()
+			sc.Crash()
+			sc.ConnectDurable("sub").Ping()
 		})
 	})
 }
@@ -53,8 +54,8 @@ func TestRefusedMessagesAreNotDelivered(t *testing.T) {
 // that of the one that took its place: the newer one is the client's.
 func TestTheNewerOfTwoSessionsSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
-		store := d.store(t)
+		d := testkit.NewDisk()
+		store := d.Store(t)
 		store.Watch(func(error) {})
 		if _, err := store.Load(); err != nil {
 			t.Fatal(err)
@@ -75,19 +76,19 @@ func TestTheNewerOfTwoSessionsSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 2 {
-			s := d.serve(t, nil)
+			s := d.NewServer(t, nil)
 			if st := s.Stats(); st.Subscriptions != 1 || st.ClientsDisconnected != 1 {
 				t.Errorf("%d subscriptions, %d sessions", st.Subscriptions, st.ClientsDisconnected)
 			}
-			pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 			pub.Publish("old", "old", 1, false)
 			pub.Publish("new", "new", 1, false)
-			c := dial(t, s, packets.V5, "c")
-			expectPresent(t, c, true)
-			expectMessages(t, c, "new")
+			c := testkit.Dial(t, s, packets.V5, "c")
+			testkit.ExpectPresent(t, c, true)
+			testkit.ExpectMessages(t, c, "new")
 			c.Ping()
 			c.Close()
-			advance(time.Second)
+			testkit.Advance(time.Second)
 		}
 	})
 }
@@ -96,9 +97,9 @@ func TestTheNewerOfTwoSessionsSurvives(t *testing.T) {
 // though its messages have expired.
 func TestStoredQueueAdvancesAlongsideRetainedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		pub := sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		pub := sc.ConnectClean("pub")
 		pub.Publish("kept", "retained", 1, true)
 		pub.Publish("t", "first", 1, false)
 		short := &packets.Publish{Topic: "t", Payload: []byte("short"), QoS: 1}
@@ -109,10 +110,10 @@ func TestStoredQueueAdvancesAlongsideRetainedMessages(t *testing.T) {
 			}
 		}
 		pub.Publish("t", "last", 1, false)
-		sub := sc.connectLimited("sub", 1)
+		sub := sc.ConnectLimited("sub", 1)
 		first := mqtttest.Expect[*packets.Publish](sub)
 		sub.Subscribe("kept", 1)
-		advance(20 * time.Second)
+		testkit.Advance(20 * time.Second)
 		sub.Send(&packets.Puback{PacketID: first.PacketID})
 		got := map[string]bool{string(sub.Message().Payload): true, string(sub.Message().Payload): true}
 		if !got["last"] || !got["retained"] {
@@ -126,19 +127,19 @@ func TestStoredQueueAdvancesAlongsideRetainedMessages(t *testing.T) {
 // store is full when the state is written again.
 func TestRefusedMessagesAreRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 2)
-		sc.failUnsure(errors.New("input/output error"))
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 2)
+		sc.FailUnsure(errors.New("input/output error"))
 		if err := sc.Publish("t", []byte("refused"), false, 2); err == nil {
 			t.Error("the message was published")
 		}
-		sc.fail(kv.ErrNoSpace)
-		advance(time.Minute)
-		sc.fail(nil)
-		advance(5 * time.Minute)
-		sc.crash()
-		sc.publish("t", "accepted", 2)
-		sc.expect("sub", "accepted")
+		sc.Fail(kv.ErrNoSpace)
+		testkit.Advance(time.Minute)
+		sc.Fail(nil)
+		testkit.Advance(5 * time.Minute)
+		sc.Crash()
+		sc.MustPublish("t", "accepted", 2)
+		sc.Expect("sub", "accepted")
 	})
 }
 
@@ -146,18 +147,18 @@ func TestRefusedMessagesAreRemoved(t *testing.T) {
 // filter twice.
 func TestSubscribeThatIsNotStoredTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
-		sc.failNow(errors.New("input/output error"))
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
+		sc.FailNow(errors.New("input/output error"))
 		for _, code := range c.SubscribeWith(packets.Properties{},
 			packets.Subscription{Filter: "t", QoS: 1}, packets.Subscription{Filter: "t", QoS: 2}) {
 			if code != packets.ErrUnspecified {
 				t.Errorf("SUBACK %v", code)
 			}
 		}
-		sc.fail(nil)
-		advance(2 * time.Minute)
-		sc.publish("t", "x", 0)
+		sc.Fail(nil)
+		testkit.Advance(2 * time.Minute)
+		sc.MustPublish("t", "x", 0)
 		c.Ping()
 		if n := sc.Stats().Subscriptions; n != 0 {
 			t.Errorf("%d subscriptions", n)
@@ -169,10 +170,10 @@ func TestSubscribeThatIsNotStoredTwice(t *testing.T) {
 // while publishers use it.
 func TestReplacementThatIsNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
 		c.Subscribe("t", 1)
-		sc.failNow(errors.New("input/output error"))
+		sc.FailNow(errors.New("input/output error"))
 		var publisher sync.WaitGroup
 		stop := make(chan struct{})
 		publisher.Go(func() {
@@ -208,48 +209,48 @@ func TestReplacementThatIsNotStored(t *testing.T) {
 // as it was: with its queue, its expiry and its delayed Will [MQTT-3.1.3-9].
 func TestARefusedConnectionChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		watcher := sc.connectClean("watcher")
+		sc := testkit.NewScenario(t, packets.V5)
+		watcher := sc.ConnectClean("watcher")
 		watcher.Subscribe("will", 0)
-		pk := durableConnect(packets.V5, "c")
+		pk := testkit.DurableConnect(packets.V5, "c")
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: "will"}
 		pk.Will.Properties.WillDelayInterval = 60
 		c := mqtttest.Dial(t, sc.Server, pk)
 		c.Subscribe("t", 1)
 		c.Close()
 		synctest.Wait()
-		sc.publish("t", "x", 1)
-		sc.fail(errors.New("broken"))
-		again := cleanConnect(packets.V5, "c")
+		sc.MustPublish("t", "x", 1)
+		sc.Fail(errors.New("broken"))
+		again := testkit.CleanConnect(packets.V5, "c")
 		again.CleanStart = false // it would end the session with the connection
 		if code := mqtttest.DialRefused(t, sc.Server, again).Connack.Code; !code.Failed() {
 			t.Errorf("the connection is answered with %v", code)
 		}
-		sc.fail(nil)
-		advance(61 * time.Second)
+		sc.Fail(nil)
+		testkit.Advance(61 * time.Second)
 		if got := watcher.Message(); got.Topic != "will" {
 			t.Errorf("got %s", got.Topic)
 		}
-		c = sc.connect("c")
-		expectPresent(t, c, true)
-		expectMessages(t, c, "x")
+		c = sc.ConnectDurable("c")
+		testkit.ExpectPresent(t, c, true)
+		testkit.ExpectMessages(t, c, "x")
 	})
 }
 
 // What an earlier run left in a queue counts when somebody asks about the session.
 func TestSessionCountsMessagesQueuedBeforeARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
 		for range 3 {
-			sc.publish("t", "x", 1)
+			sc.MustPublish("t", "x", 1)
 		}
-		sc.crash()
+		sc.Crash()
 		if info, _ := sc.Session("sub"); info.Queued != 3 || info.QueuedBytes == 0 {
 			t.Errorf("%d messages wait, %d bytes", info.Queued, info.QueuedBytes)
 		}
-		sc.expect("sub", "x", "x", "x")
-		sc.expectAccounted()
+		sc.Expect("sub", "x", "x", "x")
+		sc.ExpectAccounted()
 	})
 }
 
@@ -257,24 +258,24 @@ func TestSessionCountsMessagesQueuedBeforeARestart(t *testing.T) {
 // not all the time, in which time would stand still here, and not for each new message.
 func TestUnreadableQueueIsRetriedPeriodically(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		pub := sc.connectClean("pub")
-		want := publishMany(t, pub, "t", "m", 2000, 1)
-		sub := sc.connectLimited("sub", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		pub := sc.ConnectClean("pub")
+		want := testkit.PublishMany(t, pub, "t", "m", 2000, 1)
+		sub := sc.ConnectLimited("sub", 1)
 		synctest.Wait() // the first part has been read
-		sc.failReads(errors.New("input/output error"))
+		sc.FailReads(errors.New("input/output error"))
 		const loaded = 500
-		receiveMessages(t, sub, loaded)
+		testkit.ReceiveMessages(t, sub, loaded)
 		for range 100 {
-			want = append(want, publishMany(t, pub, "t", fmt.Sprint(len(want), "-"), 1, 1)...)
+			want = append(want, testkit.PublishMany(t, pub, "t", fmt.Sprint(len(want), "-"), 1, 1)...)
 		}
-		advance(time.Minute)
-		if n := sc.refused.Load(); n > 100 {
+		testkit.Advance(time.Minute)
+		if n := sc.Refused.Load(); n > 100 {
 			t.Errorf("tried %d times in a minute", n)
 		}
-		sc.failReads(nil)
-		expectMessages(t, sub, want[loaded:]...)
+		sc.FailReads(nil)
+		testkit.ExpectMessages(t, sub, want[loaded:]...)
 	})
 }
 
@@ -282,16 +283,16 @@ func TestUnreadableQueueIsRetriedPeriodically(t *testing.T) {
 // as there are packet identifiers.
 func TestAMessageThatStaysUnacknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sub, pub := sc.connect("sub"), sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sub, pub := sc.ConnectDurable("sub"), sc.ConnectClean("pub")
 		sub.Subscribe("t", 1)
 		pub.Publish("t", "hard", 1, false)
 		hard := mqtttest.Expect[*packets.Publish](sub)
 		for range 10 {
-			expectMessages(t, sub, publishMany(t, pub, "t", "m", 500, 1)...)
+			testkit.ExpectMessages(t, sub, testkit.PublishMany(t, pub, "t", "m", 500, 1)...)
 		}
 		sub.Send(&packets.Puback{PacketID: hard.PacketID})
 		sub.Ping()
-		sc.expectNothingLeft()
+		sc.ExpectNothingLeft()
 	})
 }

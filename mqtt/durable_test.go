@@ -11,16 +11,17 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
 func TestSessionsSurviveACrash(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sub := sc.connect("sub")
-			expectPresent(t, sub, false)
+			sc := testkit.NewScenario(t, v)
+			sub := sc.ConnectDurable("sub")
+			testkit.ExpectPresent(t, sub, false)
 			sub.Subscribe("a/+", 1)
 			sub.Subscribe("b", 2)
 			sub.Subscribe("gone", 2)
@@ -28,7 +29,7 @@ func TestSessionsSurviveACrash(t *testing.T) {
 			mqtttest.Expect[*packets.Unsuback](sub)
 			sub.Close()
 			synctest.Wait() // else it gets the first messages
-			pub := sc.connectClean("pub")
+			pub := sc.ConnectClean("pub")
 			for i := range 1200 {
 				pub.Publish("a/"+fmt.Sprint(i%3), fmt.Sprint(i), 1, false)
 			}
@@ -38,13 +39,13 @@ func TestSessionsSurviveACrash(t *testing.T) {
 			pub.Publish("cleared", "retained", 1, true)
 			pub.Publish("cleared", "", 1, true)
 
-			sc.crash()
+			sc.Crash()
 			if st := sc.Stats(); st.Subscriptions != 2 || st.ClientsDisconnected != 1 || st.Retained < 1 {
 				t.Errorf("restored %d subscriptions, %d sessions, %d retained", st.Subscriptions, st.ClientsDisconnected, st.Retained)
 			}
-			sub = sc.connect("sub")
+			sub = sc.ConnectDurable("sub")
 			if v == packets.V5 || v == packets.V311 {
-				expectPresent(t, sub, true)
+				testkit.ExpectPresent(t, sub, true)
 			}
 			for i := range 1200 {
 				if got := sub.Message(); string(got.Payload) != fmt.Sprint(i) || got.QoS != 1 || got.Dup {
@@ -59,16 +60,16 @@ func TestSessionsSurviveACrash(t *testing.T) {
 			if st := sc.Stats(); st.Queued != 0 || st.Inflight != 0 {
 				t.Errorf("%d queued, %d in flight at the end", st.Queued, st.Inflight)
 			}
-			reader := sc.connectClean("reader")
+			reader := sc.ConnectClean("reader")
 			reader.Subscribe("+", 1)
 			if got := reader.Message(); got.Topic != "kept" || !got.Retain {
 				t.Errorf("retained: %s %q", got.Topic, got.Payload)
 			}
 			reader.Ping()
 
-			advance(time.Second)
-			sc.crash() // everything was acknowledged, so nothing is left
-			sub = sc.connect("sub")
+			testkit.Advance(time.Second)
+			sc.Crash() // everything was acknowledged, so nothing is left
+			sub = sc.ConnectDurable("sub")
 			sub.Ping()
 		})
 	})
@@ -76,10 +77,10 @@ func TestSessionsSurviveACrash(t *testing.T) {
 
 // [MQTT-4.4.0-1] [MQTT-4.3.3-5] [MQTT-4.3.3-6]
 func TestFlowsToAClientSurviveACrash(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			c := sc.connect("c")
+			sc := testkit.NewScenario(t, v)
+			c := sc.ConnectDurable("c")
 			c.Subscribe("t", 2)
 			for _, m := range []struct {
 				payload string
@@ -95,29 +96,29 @@ func TestFlowsToAClientSurviveACrash(t *testing.T) {
 			}
 			c.Send(&packets.Pubrec{PacketID: ids[2]}, &packets.Puback{PacketID: ids[3]})
 			mqtttest.Expect[*packets.Pubrel](c)
-			advance(time.Second) // the PUBACK is stored with the next batch
+			testkit.Advance(time.Second) // the PUBACK is stored with the next batch
 
 			for _, after := range []string{"crash", "restart"} {
 				if after == "restart" {
-					sc.shutDown()
+					sc.StopServer()
 				}
-				sc.start()
-				c = sc.connect("c")
+				sc.StartServer()
+				c = sc.ConnectDurable("c")
 				if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != ids[2] {
 					t.Errorf("after a %s PUBREL %d, want %d", after, rel.PacketID, ids[2])
 				}
-				isPublish(t, mqtttest.Expect[*packets.Publish](c), "one", ids[0], true)
-				isPublish(t, mqtttest.Expect[*packets.Publish](c), "two", ids[1], true)
+				testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](c), "one", ids[0], true)
+				testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](c), "two", ids[1], true)
 				c.Ping()
 			}
 			c.Send(&packets.Pubcomp{PacketID: ids[2]}, &packets.Puback{PacketID: ids[0]}, &packets.Pubrec{PacketID: ids[1]})
 			mqtttest.Expect[*packets.Pubrel](c)
 			c.Send(&packets.Pubcomp{PacketID: ids[1]})
-			advance(time.Second)
-			sc.crash()
-			c = sc.connect("c")
+			testkit.Advance(time.Second)
+			sc.Crash()
+			c = sc.ConnectDurable("c")
 			c.Ping()
-			sc.publish("t", "next", 2)
+			sc.MustPublish("t", "next", 2)
 			if got := c.Message(); string(got.Payload) != "next" || got.Dup {
 				t.Errorf("got %q, DUP %v", got.Payload, got.Dup)
 			}
@@ -127,16 +128,16 @@ func TestFlowsToAClientSurviveACrash(t *testing.T) {
 
 // [MQTT-4.3.3-10]
 func TestFlowsFromAClientSurviveACrash(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sc.offline("sub", "t", 2)
-			pub := sc.connect("pub")
+			sc := testkit.NewScenario(t, v)
+			sc.Offline("sub", "t", 2)
+			pub := sc.ConnectDurable("pub")
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7})
 			mqtttest.Expect[*packets.Pubrec](pub)
 
-			sc.crash()
-			pub = sc.connect("pub")
+			sc.Crash()
+			pub = sc.ConnectDurable("pub")
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7, Dup: true})
 			mqtttest.Expect[*packets.Pubrec](pub)
 			pub.Send(&packets.Pubrel{PacketID: 7})
@@ -144,11 +145,11 @@ func TestFlowsFromAClientSurviveACrash(t *testing.T) {
 				t.Errorf("PUBCOMP %v", comp.Code)
 			}
 
-			sc.crash() // the identifier is free again
-			pub = sc.connect("pub")
+			sc.Crash() // the identifier is free again
+			pub = sc.ConnectDurable("pub")
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("another"), QoS: 2, PacketID: 7})
 			mqtttest.Expect[*packets.Pubrec](pub)
-			sub := sc.connect("sub")
+			sub := sc.ConnectDurable("sub")
 			for _, want := range []string{"once", "another"} {
 				if got := mqtttest.Expect[*packets.Publish](sub); string(got.Payload) != want {
 					t.Errorf("got %q, want %q", got.Payload, want)
@@ -161,13 +162,13 @@ func TestFlowsFromAClientSurviveACrash(t *testing.T) {
 
 // [MQTT-4.6.0-2] [MQTT-4.6.0-3]
 func TestAcknowledgementsWaitForTheStoreInOrder(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sc.offline("sub", "durable", 2)
-			pub := sc.connect("pub")
+			sc := testkit.NewScenario(t, v)
+			sc.Offline("sub", "durable", 2)
+			pub := sc.ConnectDurable("pub")
 			synctest.Wait()
-			resume := sc.stop()
+			resume := sc.Stop()
 			pub.Send(
 				&packets.Publish{Topic: "durable", QoS: 1, PacketID: 1},
 				&packets.Publish{Topic: "nobody", QoS: 1, PacketID: 2},
@@ -198,12 +199,12 @@ func TestAcknowledgementsWaitForTheStoreInOrder(t *testing.T) {
 
 func TestMemoryClassDoesNotWaitForTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sub := sc.connectClean("sub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sub := sc.ConnectClean("sub")
 		sub.Subscribe("t", 2)
-		resume := sc.stop()
+		resume := sc.Stop()
 		defer resume()
-		pub := sc.connectClean("pub")
+		pub := sc.ConnectClean("pub")
 		pub.Publish("t", "1", 1, false)
 		pub.Publish("t", "2", 2, false)
 		sub.Message()
@@ -226,10 +227,10 @@ func TestStoreThatFails(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, tt.v)
-				sc.offline("sub", "t", 2)
-				one, two := sc.connectClean("one"), sc.connect("two")
-				sc.failNow(tt.failure)
+				sc := testkit.NewScenario(t, tt.v)
+				sc.Offline("sub", "t", 2)
+				one, two := sc.ConnectClean("one"), sc.ConnectDurable("two")
+				sc.FailNow(tt.failure)
 				one.Send(&packets.Publish{Topic: "t", Payload: []byte("no"), QoS: 1, PacketID: 1})
 				two.Send(&packets.Publish{Topic: "nobody", Payload: []byte("no"), QoS: 2, PacketID: 1})
 				if tt.v == packets.V5 {
@@ -243,22 +244,22 @@ func TestStoreThatFails(t *testing.T) {
 					one.ExpectClosed()
 					two.ExpectClosed()
 				}
-				refused := mqtttest.DialRefused(t, sc.Server, durableConnect(tt.v, "new"))
+				refused := mqtttest.DialRefused(t, sc.Server, testkit.DurableConnect(tt.v, "new"))
 				if code := refused.Connack.Code; code != packets.ErrServerUnavailable && tt.v == packets.V5 {
 					t.Errorf("CONNACK %v", code)
 				}
-				clean := sc.connectClean("clean") // what needs no store goes on
+				clean := sc.ConnectClean("clean") // what needs no store goes on
 				clean.Subscribe("live", 1)
 				clean.Send(&packets.Publish{Topic: "live", QoS: 1, PacketID: 9})
 				mqtttest.Expect[*packets.Publish](clean)
 				mqtttest.Expect[*packets.Puback](clean)
 
-				sc.fail(nil)
-				advance(2 * time.Minute) // it is opened again, and the state written
-				pub := sc.connectClean("pub")
+				sc.Fail(nil)
+				testkit.Advance(2 * time.Minute) // it is opened again, and the state written
+				pub := sc.ConnectClean("pub")
 				pub.Publish("t", "yes", 1, false)
-				sc.crash()
-				sub := sc.connect("sub")
+				sc.Crash()
+				sub := sc.ConnectDurable("sub")
 				for _, want := range []string{"yes"} {
 					if got := sub.Message(); string(got.Payload) != want {
 						t.Errorf("got %q, want %q", got.Payload, want)
@@ -272,17 +273,17 @@ func TestStoreThatFails(t *testing.T) {
 
 func TestStoredStateIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
 		c.Subscribe("t", 2)
 		c.Subscribe("old", 1)
-		other := sc.connect("other")
+		other := sc.ConnectDurable("other")
 		for _, payload := range []string{"acked", "waits"} {
-			sc.publish("t", payload, 2)
+			sc.MustPublish("t", payload, 2)
 		}
 		acked := mqtttest.Expect[*packets.Publish](c)
 		waits := mqtttest.Expect[*packets.Publish](c)
-		sc.failNow(errors.New("input/output error"))
+		sc.FailNow(errors.New("input/output error"))
 		c.Send(&packets.Pubrec{PacketID: acked.PacketID, Code: packets.ErrUnspecified}, &packets.Pubrec{PacketID: waits.PacketID})
 		c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"old"}})
 		if ack := mqtttest.Expect[*packets.Unsuback](c); ack.Codes[0] != packets.ErrUnspecified {
@@ -295,16 +296,16 @@ func TestStoredStateIsRepaired(t *testing.T) {
 			t.Error("a retained message that was not stored is reported as published")
 		}
 		other.Disconnect(packets.CodeSuccess)
-		sc.fail(nil)
-		advance(2 * time.Minute)
+		sc.Fail(nil)
+		testkit.Advance(2 * time.Minute)
 		if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != waits.PacketID {
 			t.Errorf("PUBREL %d", rel.PacketID)
 		}
-		sc.crash()
+		sc.Crash()
 		if st := sc.Stats(); st.Subscriptions != 1 || st.ClientsDisconnected != 2 {
 			t.Errorf("%d subscriptions, %d sessions", st.Subscriptions, st.ClientsDisconnected)
 		}
-		c = sc.connect("c")
+		c = sc.ConnectDurable("c")
 		if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != waits.PacketID {
 			t.Errorf("after a crash PUBREL %d", rel.PacketID)
 		}
@@ -317,10 +318,10 @@ func TestStoredStateIsRepaired(t *testing.T) {
 
 func TestEndedSessionsLeaveTheStore(t *testing.T) {
 	for name, end := range map[string]func(t *testing.T, s *mqtttest.Server){
-		"clean start": func(t *testing.T, s *mqtttest.Server) { mqtttest.Dial(t, s, cleanConnect(packets.V5, "c")) },
-		"expiry":      func(t *testing.T, s *mqtttest.Server) { advance(2 * time.Hour) },
+		"clean start": func(t *testing.T, s *mqtttest.Server) { mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c")) },
+		"expiry":      func(t *testing.T, s *mqtttest.Server) { testkit.Advance(2 * time.Hour) },
 		"disconnect": func(t *testing.T, s *mqtttest.Server) {
-			c := dial(t, s, packets.V5, "c")
+			c := testkit.Dial(t, s, packets.V5, "c")
 			bye := &packets.Disconnect{}
 			bye.Properties.Set(packets.PropSessionExpiryInterval)
 			c.Send(bye)
@@ -330,21 +331,21 @@ func TestEndedSessionsLeaveTheStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.offline("c", "t", 1)
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Offline("c", "t", 1)
 				for range 10 {
-					sc.publish("t", "x", 1)
+					sc.MustPublish("t", "x", 1)
 				}
 				end(t, sc.Server)
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if st := sc.Stats(); st.Dropped["session_ended"] != 10 && name != "disconnect" {
 					t.Errorf("dropped %v", st.Dropped)
 				}
-				sc.crash()
+				sc.Crash()
 				if st := sc.Stats(); st.Subscriptions != 0 || st.ClientsDisconnected != 0 {
 					t.Errorf("%d subscriptions, %d sessions", st.Subscriptions, st.ClientsDisconnected)
 				}
-				expectPresent(t, sc.connect("c"), false)
+				testkit.ExpectPresent(t, sc.ConnectDurable("c"), false)
 			})
 		})
 	}
@@ -352,8 +353,8 @@ func TestEndedSessionsLeaveTheStore(t *testing.T) {
 
 func TestDowntimeCountsTowardExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("c", "t", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("c", "t", 1)
 		pk := &packets.Publish{Topic: "t", Payload: []byte("short"), QoS: 1}
 		pk.Properties.MessageExpiryInterval = 60
 		if err := sc.PublishPacket(pk); err != nil {
@@ -363,10 +364,10 @@ func TestDowntimeCountsTowardExpiry(t *testing.T) {
 		if err := sc.PublishPacket(pk); err != nil {
 			t.Fatal(err)
 		}
-		sc.shutDown()
-		advance(5 * time.Minute)
-		sc.start()
-		c := sc.connect("c")
+		sc.StopServer()
+		testkit.Advance(5 * time.Minute)
+		sc.StartServer()
+		c := sc.ConnectDurable("c")
 		got := c.Message()
 		if string(got.Payload) != "long" || got.Properties.MessageExpiryInterval != 700 {
 			t.Errorf("got %q with %d s left", got.Payload, got.Properties.MessageExpiryInterval)
@@ -374,20 +375,20 @@ func TestDowntimeCountsTowardExpiry(t *testing.T) {
 		c.Ping()
 		c.Close()
 		synctest.Wait()
-		sc.shutDown()
-		advance(time.Hour)
-		sc.start()
-		expectPresent(t, sc.connect("c"), false)
+		sc.StopServer()
+		testkit.Advance(time.Hour)
+		sc.StartServer()
+		testkit.ExpectPresent(t, sc.ConnectDurable("c"), false)
 	})
 }
 
 func TestWillsSurviveACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		watcher := sc.connect("watcher")
+		sc := testkit.NewScenario(t, packets.V5)
+		watcher := sc.ConnectDurable("watcher")
 		watcher.Subscribe("will/+", 1)
 		for _, id := range []string{"online", "offline"} {
-			pk := durableConnect(packets.V5, id)
+			pk := testkit.DurableConnect(packets.V5, id)
 			pk.WillFlag = true
 			pk.Will = packets.Will{Topic: "will/" + id, Payload: []byte(id), QoS: 1}
 			pk.Will.Properties.WillDelayInterval = 60
@@ -396,21 +397,21 @@ func TestWillsSurviveACrash(t *testing.T) {
 				c.Close()
 			}
 		}
-		advance(30 * time.Second)
-		sc.crash()
-		watcher = sc.connect("watcher")
-		advance(31 * time.Second) // the connection of "online" was lost some seconds before the crash at most
+		testkit.Advance(30 * time.Second)
+		sc.Crash()
+		watcher = sc.ConnectDurable("watcher")
+		testkit.Advance(31 * time.Second) // the connection of "online" was lost some seconds before the crash at most
 		if got := watcher.Message(); got.Topic != "will/offline" {
 			t.Errorf("first %s", got.Topic)
 		}
-		advance(40 * time.Second)
+		testkit.Advance(40 * time.Second)
 		if got := watcher.Message(); got.Topic != "will/online" {
 			t.Errorf("then %s", got.Topic)
 		}
-		advance(time.Second)
-		sc.crash()
-		watcher = sc.connect("watcher")
-		advance(5 * time.Minute)
+		testkit.Advance(time.Second)
+		sc.Crash()
+		watcher = sc.ConnectDurable("watcher")
+		testkit.Advance(5 * time.Minute)
 		watcher.Ping()
 	})
 }
@@ -419,25 +420,25 @@ func TestWillsSurviveACrash(t *testing.T) {
 // knows it any more.
 func TestUnauthorizedWillsAreNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rules := fnACL(func(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+		rules := testkit.FnACL(func(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if c.Conn() != nil && topic == "will/secret" {
 				return mqtt.Deny, nil
 			}
 			return mqtt.Allow, nil
 		})
-		sc := newScenario(t, packets.V5, rules)
+		sc := testkit.NewScenario(t, packets.V5, rules)
 		for _, id := range []string{"secret", "open"} {
-			pk := durableConnect(packets.V5, id)
+			pk := testkit.DurableConnect(packets.V5, id)
 			pk.WillFlag, pk.Will = true, packets.Will{Topic: "will/" + id}
 			pk.Will.Properties.WillDelayInterval = 60
 			c := mqtttest.Dial(t, sc.Server, pk)
 			c.Close()
 		}
 		synctest.Wait()
-		sc.crash(rules)
-		watcher := sc.connect("watcher")
+		sc.Crash(rules)
+		watcher := sc.ConnectDurable("watcher")
 		watcher.Subscribe("will/+", 1)
-		advance(2 * time.Minute)
+		testkit.Advance(2 * time.Minute)
 		if got := watcher.Message(); got.Topic != "will/open" {
 			t.Errorf("a Will to %s", got.Topic)
 		}
@@ -447,12 +448,12 @@ func TestUnauthorizedWillsAreNotStored(t *testing.T) {
 
 func TestDurabilityInConnack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{AnnounceDurability: true, Durability: mqtt.DurabilityOS})
-		c := sc.connect("c")
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{AnnounceDurability: true, Durability: mqtt.DurabilityOS})
+		c := sc.ConnectDurable("c")
 		if user := c.Connack.Properties.User; len(user) != 1 || user[0] != (packets.UserProperty{Key: "durability", Value: "os"}) {
 			t.Errorf("user properties %v", user)
 		}
-		c = sc.connectClean("passing")
+		c = sc.ConnectClean("passing")
 		if user := c.Connack.Properties.User; len(user) != 0 {
 			t.Errorf("user properties of a session in memory: %v", user)
 		}
@@ -462,7 +463,7 @@ func TestDurabilityInConnack(t *testing.T) {
 			t.Fatal(err)
 		}
 		sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{AnnounceDurability: true, Store: forgetful})
-		if user := sc.connect("c").Connack.Properties.User; len(user) != 1 || user[0].Value != "os" {
+		if user := sc.ConnectDurable("c").Connack.Properties.User; len(user) != 1 || user[0].Value != "os" {
 			t.Errorf("user properties with a store that does not sync: %v", user)
 		}
 	})
@@ -471,11 +472,11 @@ func TestDurabilityInConnack(t *testing.T) {
 // A store that stands still bounds what waits for it: readers stop reading.
 func TestASlowStoreSlowsPublishersDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		pub := sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		pub := sc.ConnectClean("pub")
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		const messages = 100
 		payload := make([]byte, 1<<20-100)
 		go func() { //arch:ok ends when the server has read everything
@@ -500,13 +501,13 @@ func TestASlowStoreSlowsPublishersDown(t *testing.T) {
 // made, and gets the message.
 func TestPublishersDoNotWaitForAStoredSubscribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sub := sc.connectClean("sub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sub := sc.ConnectClean("sub")
 		sub.Subscribe("t", 0)
-		pub := sc.connectClean("pub")
-		c := sc.connect("c")
-		advance(time.Second)
-		resume := sc.stop()
+		pub := sc.ConnectClean("pub")
+		c := sc.ConnectDurable("c")
+		testkit.Advance(time.Second)
+		resume := sc.Stop()
 		c.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}})
 		synctest.Wait()
 		began := time.Now()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,20 +16,11 @@ import (
 func away(t *testing.T, s *mqtttest.Server, clientIDs ...string) {
 	t.Helper()
 	for _, clientID := range clientIDs {
-		c := dial(t, s, packets.V5, clientID)
+		c := testkit.Dial(t, s, packets.V5, clientID)
 		c.Subscribe(clientID, 2)
 		c.Close()
 	}
 	synctest.Wait()
-}
-
-// serveIf is serve, or a server without a store.
-func (d *disk) serveIf(t *testing.T, stored bool, opts *mqtt.Options, hooks ...any) *mqtttest.Server {
-	t.Helper()
-	if stored {
-		return d.serve(t, opts, hooks...)
-	}
-	return mqtttest.NewServerWith(t, opts, hooks...)
 }
 
 // The bound on what all sessions have queued together: the policy decides for
@@ -51,7 +43,7 @@ func TestQueuesOfAllSessionsAreBounded(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
 					opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 4, QueuePolicy: tt.policy}}
-					s := newDisk().serveIf(t, stored, opts)
+					s := testkit.NewDisk().ServeIf(t, stored, opts)
 					away(t, s, "a", "b", "empty")
 					publish := func(topic, payload string) error {
 						defer synctest.Wait() // a message that is just being stored cannot be dropped for another
@@ -70,19 +62,19 @@ func TestQueuesOfAllSessionsAreBounded(t *testing.T) {
 					if err := publish("empty", "one"); err != nil {
 						t.Errorf("publish to a session with an empty queue: %v", err)
 					}
-					online := dial(t, s, packets.V5, "online")
+					online := testkit.Dial(t, s, packets.V5, "online")
 					online.Subscribe("online", 1)
 					for range 3 {
 						if err := publish("online", "passes"); err != nil {
 							t.Errorf("publish to a session that takes it: %v", err)
 						}
 					}
-					expectMessages(t, online, "passes", "passes", "passes")
+					testkit.ExpectMessages(t, online, "passes", "passes", "passes")
 					if st := s.Stats(); st.Dropped["queue_full"] != tt.dropped || st.Queued != 5 {
 						t.Errorf("%d queued, dropped %v", st.Queued, st.Dropped)
 					}
-					b := dial(t, s, packets.V5, "b")
-					expectMessages(t, b, tt.b...)
+					b := testkit.Dial(t, s, packets.V5, "b")
+					testkit.ExpectMessages(t, b, tt.b...)
 					if err := publish("a", "room again"); err != nil {
 						t.Errorf("publish when there is room: %v", err)
 					}
@@ -103,8 +95,8 @@ func TestQueuedMessagesHaveAMaximumAge(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueAge: time.Minute}}
-				d := newDisk()
-				s := d.serveIf(t, stored, opts)
+				d := testkit.NewDisk()
+				s := d.ServeIf(t, stored, opts)
 				away(t, s, "t")
 				publish := func(payload string, expiry uint32, retain bool) {
 					pk := &packets.Publish{Topic: "t", Payload: []byte(payload), QoS: 1, Retain: retain}
@@ -116,22 +108,22 @@ func TestQueuedMessagesHaveAMaximumAge(t *testing.T) {
 				publish("old", 0, true)
 				publish("old too", 3600, false)
 				publish("short", 10, false)
-				advance(50 * time.Second)
+				testkit.Advance(50 * time.Second)
 				publish("young", 0, false)
 				publish("young too", 3600, false)
 				if stored {
-					s = d.serve(t, opts)
+					s = d.NewServer(t, opts)
 				}
-				advance(20 * time.Second)
-				c := dial(t, s, packets.V5, "t")
-				expectMessages(t, c, "young", "young too")
+				testkit.Advance(20 * time.Second)
+				c := testkit.Dial(t, s, packets.V5, "t")
+				testkit.ExpectMessages(t, c, "young", "young too")
 				c.Ping()
 				if st := s.Stats(); st.Dropped["expired"] != 3 || st.Queued != 0 {
 					t.Errorf("%d queued, dropped %v", st.Queued, st.Dropped)
 				}
-				other := dial(t, s, packets.V5, "new")
+				other := testkit.Dial(t, s, packets.V5, "new")
 				other.Subscribe("t", 1)
-				expectMessages(t, other, "old") // it is retained still
+				testkit.ExpectMessages(t, other, "old") // it is retained still
 			})
 		})
 	}

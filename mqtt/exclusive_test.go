@@ -4,15 +4,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
 func TestExclusiveSubscriptionHasOneSession(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
 		const filter = "$exclusive/a/b"
 		taken := map[packets.Version]packets.Code{packets.V311: 0x80, packets.V5: 0x97}[v]
-		sc := newScenario(t, v)
+		sc := testkit.NewScenario(t, v)
 		try := func(c *mqtttest.Client, want packets.Code, holder string) {
 			t.Helper()
 			got := c.Subscribe(filter, 1)
@@ -20,31 +21,31 @@ func TestExclusiveSubscriptionHasOneSession(t *testing.T) {
 				t.Fatalf("%v, and %q holds it; want %v and %q", got, has, want, holder)
 			}
 		}
-		first, second := sc.connect("first"), sc.connectClean("second")
+		first, second := sc.ConnectDurable("first"), sc.ConnectClean("second")
 		try(first, 1, "first")
 		try(first, 1, "first")
 		try(second, taken, "first")
 		second.Subscribe("a/b", 0)
-		sc.publish("a/b", "both", 1)
-		wantMessage(t, first, "a/b", "both")
-		wantMessage(t, second, "a/b", "both")
+		sc.MustPublish("a/b", "both", 1)
+		testkit.WantMessage(t, first, "a/b", "both")
+		testkit.WantMessage(t, second, "a/b", "both")
 
 		first.Disconnect(packets.CodeSuccess)
-		advance(time.Second)
-		sc.crash()
-		sc.wantFormat(1)
-		second = sc.connectClean("second")
+		testkit.Advance(time.Second)
+		sc.Crash()
+		sc.WantFormat(1)
+		second = sc.ConnectClean("second")
 		try(second, taken, "first")
-		sc.publish("a/b", "queued", 1)
-		sc.expect("first", "queued")
-		sc.endSession("first")
+		sc.MustPublish("a/b", "queued", 1)
+		sc.Expect("first", "queued")
+		sc.MustEndSession("first")
 		try(second, 1, "second")
 
-		third := sc.connectClean("third")
+		third := sc.ConnectClean("third")
 		second.Send(&packets.Unsubscribe{PacketID: second.PacketID(), Filters: []string{filter}})
 		mqtttest.Expect[*packets.Unsuback](second)
 		try(third, 1, "third")
-		lose(third)
+		testkit.LoseConnection(third)
 		try(second, 1, "second")
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -23,14 +24,14 @@ func TestRandomHistoriesWithBatching(t *testing.T) {
 	files := []string{"history_test.go", "history_takeovers_test.go", "will_order_test.go"}
 	for i, mode := range batchingModes {
 		variables := []string{"LINNET_TEST_STORE=1", socket.BatchingVariable + "=" + string(mode), []string{"GOMAXPROCS=16", "GOMAXPROCS=1"}[i]}
-		runTestsOf(t, files, 4, variables...)
+		testkit.RunTestsOf(t, files, 4, variables...)
 	}
 }
 
 func TestRandomHistoriesThroughLinks(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
-	runTestsOf(t, []string{"history_test.go", "will_order_test.go"}, 3, throughLink+"=1")
+	testkit.RunTestsOf(t, []string{"history_test.go", "will_order_test.go"}, 3, testkit.ThroughLink+"=1")
 }
 
 // Devices publish to a durable backend, and some messages also to an offline session, until the server crashes. The disk
@@ -56,11 +57,11 @@ func TestBatchedHistoriesSurviveACrash(t *testing.T) {
 
 // batchedHistory numbers its messages. The number is also the packet identifier and the payload.
 type batchedHistory struct {
-	*scenario
+	*testkit.Scenario
 	seed    uint64
 	random  *rand.Rand
-	backend *line
-	devices [6]*line
+	backend *testkit.RawClient
+	devices [6]*testkit.RawClient
 	resume  func() // nil unless the disk is stalled
 	failed  bool
 
@@ -73,29 +74,29 @@ type batchedMessage struct{ archived, accepted, consumed bool }
 
 func newBatchedHistory(t *testing.T, seed uint64) *batchedHistory {
 	t.Helper()
-	h := &batchedHistory{scenario: newScenario(t, packets.V5), seed: seed, random: rand.New(rand.NewPCG(seed, 2)), messages: make([]batchedMessage, 1)}
+	h := &batchedHistory{Scenario: testkit.NewScenario(t, packets.V5), seed: seed, random: rand.New(rand.NewPCG(seed, 2)), messages: make([]batchedMessage, 1)}
 	mqtt.ForceHolding(h.Server.Server, batchingModes[seed%2])
-	h.offline("backend", []string{"t/#", "$share/g/t/#"}[seed/2%2], 1)
-	h.offline("archive", "t/true", 1)
-	h.backend = h.dialLine(durableConnect(packets.V5, "backend"))
+	h.Offline("backend", []string{"t/#", "$share/g/t/#"}[seed/2%2], 1)
+	h.Offline("archive", "t/true", 1)
+	h.backend = h.dialLine(testkit.DurableConnect(packets.V5, "backend"))
 	for i := range h.devices {
-		h.devices[i] = h.dialLine(cleanConnect(packets.V5, fmt.Sprint(i)))
+		h.devices[i] = h.dialLine(testkit.CleanConnect(packets.V5, fmt.Sprint(i)))
 	}
 	return h
 }
 
-func (h *batchedHistory) dialLine(pk *packets.Connect) *line {
-	l := &line{conn: h.Conn(h.t)}
-	go l.read(packets.V5)
+func (h *batchedHistory) dialLine(pk *packets.Connect) *testkit.RawClient {
+	l := &testkit.RawClient{Conn: h.Conn(h.T)}
+	go l.Read(packets.V5)
 	pk.Properties.ReceiveMaximum = 1000
 	h.send(l, pk)
 	return l
 }
 
-func (h *batchedHistory) send(l *line, pk packets.Packet) {
+func (h *batchedHistory) send(l *testkit.RawClient, pk packets.Packet) {
 	b, _ := pk.Append(nil, packets.V5)
-	if _, err := l.conn.Write(b); err != nil {
-		h.t.Errorf("seed %d: %v", h.seed, err)
+	if _, err := l.Conn.Write(b); err != nil {
+		h.T.Errorf("seed %d: %v", h.seed, err)
 	}
 	synctest.Wait()
 }
@@ -111,16 +112,16 @@ func (h *batchedHistory) step() {
 		h.inflight, h.messages[pk.Payload[0]].consumed = h.inflight[1:], true
 		h.send(h.backend, &packets.Puback{PacketID: pk.PacketID})
 	case n < 85:
-		advance(time.Duration(1+h.random.IntN(3)) * time.Millisecond)
+		testkit.Advance(time.Duration(1+h.random.IntN(3)) * time.Millisecond)
 	case n < 87 && !h.failed:
-		h.devices[i], h.pending[i] = h.dialLine(cleanConnect(packets.V5, fmt.Sprint(i))), nil
+		h.devices[i], h.pending[i] = h.dialLine(testkit.CleanConnect(packets.V5, fmt.Sprint(i))), nil
 	case n < 88 && h.seed%3 == 0:
 		h.failed = true
-		h.fail(errors.New("the disk has failed"))
+		h.Fail(errors.New("the disk has failed"))
 	case h.resume == nil:
-		h.resume = h.stop()
+		h.resume = h.Stop()
 	case n < 94:
-		h.disk.step()
+		h.Disk.Step()
 	default:
 		h.resume()
 		h.resume = nil
@@ -133,7 +134,7 @@ func (h *batchedHistory) collect() {
 	for i, d := range h.devices {
 		for _, ack := range packetsOf[*packets.Puback](d) {
 			if slices.Index(h.pending[i], ack.PacketID) != 0 {
-				h.t.Errorf("seed %d: PUBACK %d, want the first of %v", h.seed, ack.PacketID, h.pending[i])
+				h.T.Errorf("seed %d: PUBACK %d, want the first of %v", h.seed, ack.PacketID, h.pending[i])
 				return
 			}
 			h.pending[i], h.messages[ack.PacketID].accepted = h.pending[i][1:], !ack.Code.Failed()
@@ -141,8 +142,8 @@ func (h *batchedHistory) collect() {
 	}
 }
 
-func packetsOf[P packets.Packet](l *line) (all []P) {
-	for _, pk := range l.take() {
+func packetsOf[P packets.Packet](l *testkit.RawClient) (all []P) {
+	for _, pk := range l.Take() {
 		if pk, ok := pk.(P); ok {
 			all = append(all, pk)
 		}
@@ -152,28 +153,28 @@ func packetsOf[P packets.Packet](l *line) (all []P) {
 
 // queued returns the messages that a session gets when it connects.
 func (h *batchedHistory) queued(clientID string) (numbers []int) {
-	for _, pk := range packetsOf[*packets.Publish](h.dialLine(durableConnect(packets.V5, clientID))) {
+	for _, pk := range packetsOf[*packets.Publish](h.dialLine(testkit.DurableConnect(packets.V5, clientID))) {
 		numbers = append(numbers, int(pk.Payload[0]))
 	}
 	return numbers
 }
 
 func (h *batchedHistory) crashAndCheck() {
-	h.mu.Lock()
-	h.servers++ // the stalled write is lost too
-	h.mu.Unlock()
-	if h.fail(nil); h.resume != nil {
+	h.Mu.Lock()
+	h.Servers++ // the stalled write is lost too
+	h.Mu.Unlock()
+	if h.Fail(nil); h.resume != nil {
 		h.resume()
 	}
-	h.crash()
+	h.Crash()
 	backend, archive := h.queued("backend"), h.queued("archive")
 	for n, m := range h.messages {
 		followsDuplicate := !h.failed && len(backend) > 0 && backend[0] < n
 		if m.accepted && (!m.consumed || followsDuplicate) && !slices.Contains(backend, n) {
-			h.t.Errorf("seed %d: the backend gets %v, without message %d: %+v", h.seed, backend, n, m)
+			h.T.Errorf("seed %d: the backend gets %v, without message %d: %+v", h.seed, backend, n, m)
 		}
 		if m.accepted && m.archived && !slices.Contains(archive, n) {
-			h.t.Errorf("seed %d: the offline session gets %v, without message %d", h.seed, archive, n)
+			h.T.Errorf("seed %d: the offline session gets %v, without message %d", h.seed, archive, n)
 		}
 	}
 }

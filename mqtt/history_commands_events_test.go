@@ -14,13 +14,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	ruleengine "github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/internal/edge"
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/edgetest"
 	"github.com/linnetmq/linnet/test/need"
@@ -59,10 +59,10 @@ func TestCommandHistoriesWithLostWrites(t *testing.T) {
 func runLostWritesHistory(t *testing.T, seed uint64, event func(*commandHistory, *commandDevice), seen map[string]int) {
 	h := newCommandHistory(t, seed, func(h *commandHistory) {
 		h.faults, h.hasRule = true, true
-		h.options.SysTopicResendInterval = -1
-		h.options.TopicDurability = []mqtt.TopicDurability{{Filter: "#", Durability: mqtt.DurabilityFsync}}
+		h.StartOptions.SysTopicResendInterval = -1
+		h.StartOptions.TopicDurability = []mqtt.TopicDurability{{Filter: "#", Durability: mqtt.DurabilityFsync}}
 		if seed%2 == 1 {
-			h.node, h.noMarker = newKeepingNode(t), true
+			h.node, h.NoMarker = newKeepingNode(t), true
 		}
 	})
 	for range 4 {
@@ -90,7 +90,7 @@ func (h *commandHistory) steps(limit int) {
 
 // settle lets batched and lazy commits reach the disk.
 func (h *commandHistory) settle() {
-	advance(200 * time.Millisecond)
+	testkit.Advance(200 * time.Millisecond)
 	h.collect()
 }
 
@@ -114,7 +114,7 @@ func (h *commandHistory) copyOf(from *memory.Store) *memory.Store {
 	from.Range(nil, nil, false, func(key, value []byte) bool { b.Put(key, value); return true })
 	to := memory.New()
 	if err := to.Apply(&b, true); err != nil {
-		h.t.Error(err)
+		h.T.Error(err)
 	}
 	return to
 }
@@ -129,14 +129,14 @@ func (b memoryBackup) open(string) (kv.KV, error) { return b, nil }
 func (h *commandHistory) restoreOlderCopy(d *commandDevice) {
 	h.queueWhileOffline(d)
 	h.calls.Wait()
-	older, dir := h.copyOf(h.memory), filepath.Join(h.t.TempDir(), "backup")
+	older, dir := h.copyOf(h.Memory), filepath.Join(h.T.TempDir(), "backup")
 	then := map[*trackedCommand]commandResults{}
 	for _, c := range h.commands[1:] {
 		then[c] = c.commandResults
 	}
 	backup := memoryBackup{older}
 	if _, err := storage.Backup(backup, dir, "memory", backup.open); err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 	h.connectDevice(d, false)
 	h.steps(10)
@@ -150,25 +150,25 @@ func (h *commandHistory) restoreOlderCopy(d *commandDevice) {
 		c.commandResults = then[c]
 	}
 	if _, err := storage.Restore(dir, dir+"-restored", backup.open); err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
-	h.memory = older
+	h.Memory = older
 	h.boot()
 }
 
 func (h *commandHistory) cutPowerWithLowerDurability(d *commandDevice) {
 	h.queueWhileOffline(d)
-	synced := h.copyOf(h.memory)
-	h.onSync.Store(new(func() { synced = h.copyOf(h.memory) }))
+	synced := h.copyOf(h.Memory)
+	h.OnSync.Store(new(func() { synced = h.copyOf(h.Memory) }))
 	lower := []mqtt.Durability{mqtt.DurabilityOS, mqtt.DurabilityNone}[h.random.IntN(2)]
 	if err := h.SetListenerOptions(&mqtt.Options{ListenerDurability: map[string]mqtt.Durability{"memory": lower}}); err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 	h.connectDevice(d, false)
 	h.answerAll(d)
 	h.kill()
-	h.onSync.Store(nil)
-	h.memory = synced
+	h.OnSync.Store(nil)
+	h.Memory = synced
 	h.boot()
 }
 
@@ -176,11 +176,11 @@ func (h *commandHistory) resumeOnUnwritableStore(d *commandDevice) {
 	h.queueWhileOffline(d)
 	switch h.random.IntN(5) {
 	case 0:
-		h.fail(errDisk)
+		h.Fail(testkit.ErrDisk)
 	case 1:
-		h.fail(kv.ErrNoSpace)
+		h.Fail(kv.ErrNoSpace)
 	default:
-		h.fillUp()
+		h.FillUp()
 	}
 	h.connectDevice(d, false)
 	h.answerAll(d)
@@ -194,7 +194,7 @@ func (h *commandHistory) resumeOnUnwritableStore(d *commandDevice) {
 // crashAfterResumeWithoutExpiry resumes a session that will end with its connection, whose Will needs a record of its own.
 func (h *commandHistory) crashAfterResumeWithoutExpiry(d *commandDevice) {
 	h.queueWhileOffline(d)
-	pk := withReceiveMaximum(withWill(durableConnect(packets.V5, d.id), "offline"), 1)
+	pk := testkit.WithReceiveMaximum(testkit.WithWill(testkit.DurableConnect(packets.V5, d.id), "offline"), 1)
 	pk.Properties.SessionExpiryInterval = 0
 	h.dialDevice(d, pk)
 	h.settle()
@@ -209,7 +209,7 @@ func (h *commandHistory) crashDuringCommand(d *commandDevice, prefix string) {
 		h.disconnectDevice(d)
 	}
 	h.settle()
-	h.resume = h.stop()
+	h.resume = h.Stop()
 	h.command(d, prefix)
 	for range h.random.IntN(5) {
 		h.settle()
@@ -217,34 +217,14 @@ func (h *commandHistory) crashDuringCommand(d *commandDevice, prefix string) {
 			h.purgeAll(d)
 			h.settle()
 		}
-		h.disk.step()
-		advance(time.Second)
+		h.Disk.Step()
+		testkit.Advance(time.Second)
 	}
 	h.settle()
 	h.disconnectDevice(d)
 	h.restart()
-	advance(time.Second)
+	testkit.Advance(time.Second)
 	h.settle()
-}
-
-// commandRule returns a rule that republishes rule/cmd/DEVICE/N as cmd/DEVICE/N.
-func commandRule(t *testing.T) *ruleengine.Hook {
-	t.Helper()
-	return republishingRule(t, "rule", "cmd/${topic[2]}/${topic[3]}")
-}
-
-// republishingRule returns a rule that republishes NAME/# on a topic.
-func republishingRule(t *testing.T, name, topic string) *ruleengine.Hook {
-	t.Helper()
-	target, err := ruleengine.NewPublisher(ruleengine.PublisherOptions{Rule: name, Topic: topic, QoS: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	hook, err := ruleengine.NewHook(ruleengine.HookOptions{Name: name, Filters: []string{name + "/#"}, Target: target})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return hook
 }
 
 // topic returns the topic on which the device gets the command.
@@ -314,11 +294,11 @@ func (n *keepingNode) awaitLink(ctx context.Context) (*edge.Uplink, error) {
 
 func (h *commandHistory) deviceConn() net.Conn {
 	if h.node == nil {
-		return h.Conn(h.t)
+		return h.Conn(h.T)
 	}
-	conn, err := h.node.link.Dial(h.t, "memory")
+	conn, err := h.node.link.Dial(h.T, "memory")
 	if err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 	return conn
 }

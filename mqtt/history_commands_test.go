@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -51,15 +52,15 @@ func TestCommandHistories(t *testing.T) {
 }
 
 type commandHistory struct {
-	*scenario
+	*testkit.Scenario
 	seed     uint64
 	random   *rand.Rand
 	faults   bool
 	resume   func() // nil unless the disk is stalled
 	dialed   bool   // a client has connected since it stalled
-	rule     *outcomeRule
-	backend  *line
-	receipts *line // nil while nobody reads the outcomes
+	rule     *testkit.OutcomeRule
+	backend  *testkit.RawClient
+	receipts *testkit.RawClient // nil while nobody reads the outcomes
 	devices  [2]commandDevice
 	commands []*trackedCommand // the index is the payload and the packet identifier
 	calls    sync.WaitGroup
@@ -74,7 +75,7 @@ type commandHistory struct {
 
 type commandDevice struct {
 	id      string
-	line    *line
+	line    *testkit.RawClient
 	unacked []*packets.Publish
 }
 
@@ -94,21 +95,6 @@ type commandResults struct {
 	outcomes          []string
 }
 
-// outcomeRule is a hook that collects the outcomes of cmd/#, and has a second collector that is stuck.
-type outcomeRule struct{ *mqtt.Collector }
-
-func (r *outcomeRule) Attach(s *mqtt.Server) (err error) {
-	o := mqtt.CollectorOptions{Filters: []string{"cmd/#", "cmd/+/+"}, Outcomes: mqtt.OutcomeAcknowledged | mqtt.OutcomeDropped}
-	if r.Collector, err = s.AddCollector("linnet:outcomes", o); err != nil {
-		return err
-	}
-	o.MaximumMessages, o.QueuePolicy = 2, mqtt.DropOldest
-	_, err = s.AddCollector("linnet:stuck", o)
-	return err
-}
-
-func (*outcomeRule) OnStarting() {}
-
 // forcedBatching is a hook that selects one of batchingModes before a rule can connect.
 type forcedBatching int
 
@@ -125,7 +111,7 @@ func newCommandHistory(t *testing.T, seed uint64, configure func(*commandHistory
 	o := &mqtt.Options{}
 	o.Capabilities.MaximumDurableQueueMessages = 3 + h.random.IntN(8)
 	o.Capabilities.QueuePolicy = []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest}[h.random.IntN(2)]
-	h.scenario = &scenario{disk: newDisk(), t: t, version: packets.V5, options: o}
+	h.Scenario = &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: o}
 	configure(h)
 	h.boot()
 	for i := range h.devices {
@@ -136,31 +122,31 @@ func newCommandHistory(t *testing.T, seed uint64, configure func(*commandHistory
 }
 
 func (h *commandHistory) errorf(format string, args ...any) {
-	h.t.Helper()
-	h.t.Errorf("seed %d: %s", h.seed, fmt.Sprintf(format, args...))
+	h.T.Helper()
+	h.T.Errorf("seed %d: %s", h.seed, fmt.Sprintf(format, args...))
 }
 
 // send ignores errors: the server closes connections after faults, and stops reading while its disk is stalled.
-func (h *commandHistory) send(l *line, pks ...packets.Packet) {
+func (h *commandHistory) send(l *testkit.RawClient, pks ...packets.Packet) {
 	if l == nil {
 		return
 	}
-	l.conn.SetWriteDeadline(time.Now().Add(time.Millisecond))
-	if _, err := l.conn.Write(encode(h.t, packets.V5, pks...)); err != nil {
-		l.conn.Close()
+	l.Conn.SetWriteDeadline(time.Now().Add(time.Millisecond))
+	if _, err := l.Conn.Write(testkit.Encode(h.T, packets.V5, pks...)); err != nil {
+		l.Conn.Close()
 	}
 	synctest.Wait()
 }
 
-func (h *commandHistory) dial(conn net.Conn, pks ...packets.Packet) *line {
-	l := &line{conn: conn}
-	go l.read(packets.V5)
+func (h *commandHistory) dial(conn net.Conn, pks ...packets.Packet) *testkit.RawClient {
+	l := &testkit.RawClient{Conn: conn}
+	go l.Read(packets.V5)
 	h.send(l, pks...)
 	return l
 }
 
 func (h *commandHistory) heal() {
-	h.fail(nil)
+	h.Fail(nil)
 	if h.resume != nil {
 		h.resume()
 		h.resume = nil
@@ -174,9 +160,9 @@ func (h *commandHistory) restart() {
 
 // kill crashes the server.
 func (h *commandHistory) kill() {
-	h.mu.Lock()
-	h.servers++ // a stalled write is lost too
-	h.mu.Unlock()
+	h.Mu.Lock()
+	h.Servers++ // a stalled write is lost too
+	h.Mu.Unlock()
 	if h.node != nil {
 		h.node.cut()
 	}
@@ -187,29 +173,29 @@ func (h *commandHistory) kill() {
 
 // boot starts a server. The back end then retransmits what has no answer.
 func (h *commandHistory) boot() {
-	h.rule, h.receipts = new(outcomeRule), nil
+	h.rule, h.receipts = new(testkit.OutcomeRule), nil
 	hooks := []any{h.rule}
 	if h.acl != nil {
 		hooks = append(hooks, h.acl)
 	}
 	if h.hasRule {
-		hooks = append(hooks, commandRule(h.t))
+		hooks = append(hooks, testkit.CommandRule(h.T))
 	}
 	if h.node != nil {
-		h.options.Lease = func() bool { return true } // the disk refuses a former leader
+		h.StartOptions.Lease = func() bool { return true } // the disk refuses a former leader
 	}
 	if mode := h.random.IntN(3); mode < len(batchingModes) {
 		hooks = append([]any{forcedBatching(mode)}, hooks...)
 	}
-	h.start(hooks...)
+	h.StartServer(hooks...)
 	if h.node != nil {
-		h.node.follow(h.t, h.Server.Server)
+		h.node.follow(h.T, h.Server.Server)
 	} else {
 		for i := range h.devices {
 			h.devices[i].line, h.devices[i].unacked = nil, nil
 		}
 	}
-	h.backend = h.dial(h.Conn(h.t), cleanConnect(packets.V5, "backend"))
+	h.backend = h.dial(h.Conn(h.T), testkit.CleanConnect(packets.V5, "backend"))
 	for _, c := range h.commands[1:] {
 		if !c.answered && !c.purgeBegan {
 			c.packet.Dup = true
@@ -220,7 +206,7 @@ func (h *commandHistory) boot() {
 
 func (h *commandHistory) disconnectDevice(d *commandDevice) {
 	if d.line != nil {
-		d.line.conn.Close()
+		d.line.Conn.Close()
 		h.collect()
 	}
 	d.line, d.unacked = nil, nil
@@ -228,7 +214,7 @@ func (h *commandHistory) disconnectDevice(d *commandDevice) {
 
 func (h *commandHistory) connectDevice(d *commandDevice, clean bool) {
 	h.disconnectDevice(d)
-	pk := withReceiveMaximum(durableConnect(packets.V5, d.id), uint16(1+h.random.IntN(3)))
+	pk := testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, d.id), uint16(1+h.random.IntN(3)))
 	pk.CleanStart, pk.Properties.SessionExpiryInterval = clean, []uint32{4, 3600, 3600}[h.random.IntN(3)]
 	h.dialDevice(d, pk)
 }
@@ -266,21 +252,21 @@ func (h *commandHistory) step() {
 	case n < 71:
 		h.calls.Go(func() { server.DeleteSession(d.id) })
 	case n < 79:
-		advance([]time.Duration{time.Millisecond, 5 * time.Millisecond, 3 * time.Second}[h.random.IntN(3)])
+		testkit.Advance([]time.Duration{time.Millisecond, 5 * time.Millisecond, 3 * time.Second}[h.random.IntN(3)])
 	case n < 81:
 		if h.mayDial() {
 			h.readOutcomes()
-			advance(50 * time.Millisecond) // a takeover takes 30 ms, and would otherwise count for the next stall; see mayDial
+			testkit.Advance(50 * time.Millisecond) // a takeover takes 30 ms, and would otherwise count for the next stall; see mayDial
 		}
 	case !h.faults:
 	case n < 85:
 		h.restart()
 	case n < 87:
-		[]func(error){h.fail, h.failUnsure}[n%2](errors.New("the disk has failed"))
+		[]func(error){h.Fail, h.FailUnsure}[n%2](errors.New("the disk has failed"))
 	case n < 94 && h.resume == nil:
-		h.resume, h.dialed = h.stop(), false
+		h.resume, h.dialed = h.Stop(), false
 	case n < 94:
-		h.disk.step()
+		h.Disk.Step()
 	default:
 		h.heal()
 	}
@@ -359,16 +345,16 @@ func (h *commandHistory) purgeAll(d *commandDevice) {
 func (h *commandHistory) readOutcomes() {
 	conn, err := h.rule.Connect(context.Background())
 	if err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
-	h.receipts = &line{conn: conn}
-	go h.receipts.read(packets.V5)
+	h.receipts = &testkit.RawClient{Conn: conn}
+	go h.receipts.Read(packets.V5)
 	h.send(h.receipts, mqtttest.Connect("rule"))
 }
 
 func (h *commandHistory) collect() {
 	synctest.Wait()
-	for _, pk := range h.backend.take() {
+	for _, pk := range h.backend.Take() {
 		switch pk := pk.(type) {
 		case *packets.Puback:
 			h.commands[pk.PacketID].answered, h.commands[pk.PacketID].accepted = true, !pk.Code.Failed()
@@ -379,7 +365,7 @@ func (h *commandHistory) collect() {
 	}
 	for i := range h.devices {
 		d := &h.devices[i]
-		for _, pk := range d.line.take() {
+		for _, pk := range d.line.Take() {
 			switch pk := pk.(type) {
 			case *packets.Publish:
 				h.checkAllowed(d, pk)
@@ -411,24 +397,24 @@ func (h *commandHistory) finish(seen map[string]int) {
 		h.restart()
 	}
 	h.heal()
-	advance(time.Minute)
+	testkit.Advance(time.Minute)
 	h.calls.Wait()
 	for i := range h.devices {
 		d := &h.devices[i]
 		h.connectDevice(d, false)
 		for range 40 {
-			advance(20 * time.Millisecond)
+			testkit.Advance(20 * time.Millisecond)
 			h.collect()
 			h.answer(d)
 		}
 		if info, _ := h.Session(d.id); info.Queued+info.Inflight > 0 {
 			h.errorf("%s is stuck with %d queued and %d in flight", d.id, info.Queued, info.Inflight)
 		}
-		h.endSession(d.id)
+		h.MustEndSession(d.id)
 	}
 	h.readOutcomes()
 	for range 3 {
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		h.collect()
 	}
 	for _, c := range h.commands[1:] {

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -20,7 +21,7 @@ func TestHistoriesOfDeclaringAGroupInUse(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newGroupHistory(t, 3*seed+1+seed/2%2) // the seeds with an order
 				h.lowest, h.mayPause = 1, true
-				h.declared.group.Remove()
+				h.declared.Group.Remove()
 				h.fallBehind([]int{1, 5, 20, 20, 20, 20, 20, 700}[h.random.IntN(8)])
 				if err := h.declared.Attach(h.Server.Server); err != nil {
 					t.Fatal(err)
@@ -39,11 +40,11 @@ func TestHistoriesOfDeclaringAGroupInUse(t *testing.T) {
 func (h *groupHistory) fallBehind(n int) {
 	w := h.workers[0]
 	h.connectWorker(w)
-	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
+	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter, QoS: 1}}})
 	for range n {
 		h.publishOne()
 	}
-	advance(5 * time.Millisecond) // for held commits
+	testkit.Advance(5 * time.Millisecond) // for held commits
 	h.settle()
 	h.stored = h.stored && w.durable // otherwise a crash would lose the backlog
 	if w.durable && h.random.IntN(3) == 0 {
@@ -64,7 +65,7 @@ func (h *groupHistory) stepDuringAdoption(w *groupWorker) {
 		h.logf("%s closes", w.id)
 		h.lose(w)
 	case n < 19:
-		advance(10 * time.Millisecond)
+		testkit.Advance(10 * time.Millisecond)
 	case h.stored:
 		h.crashServer()
 	}

@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -52,14 +52,14 @@ func TestConsumerGroupHistories(t *testing.T) {
 }
 
 type groupHistory struct {
-	*scenario
+	*testkit.Scenario
 	random   *rand.Rand
 	stored   bool
 	lowest   byte // QoS of the messages
 	order    mqtt.ConsumerOrder
-	declared *declaration
-	acl      *workerACL
-	devices  [3]*line
+	declared *testkit.GroupDeclaration
+	acl      *testkit.WorkerACL
+	devices  [3]*testkit.RawClient
 	workers  []*groupWorker
 	messages []*groupMessage // by number, which is also the payload and the publisher's packet identifier
 
@@ -88,7 +88,7 @@ type groupWorker struct {
 	id       string
 	version  packets.Version
 	qos      byte
-	line     *line
+	line     *testkit.RawClient
 	session  int // 0 if it has none
 	durable  bool
 	joined   bool
@@ -126,21 +126,11 @@ func (h *groupHistory) recordJoin() {
 	releaseKeys(time.Second, h.workers...)
 }
 
-// workerACL denies t/0 to the worker w0 while it is on.
-type workerACL struct{ on atomic.Bool }
-
-func (a *workerACL) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool {
-	if !a.on.Load() || c.ID() != "w0" {
-		return nil
-	}
-	return func(topic string) bool { return topic != "t/0" }
-}
-
 func newGroupHistory(t *testing.T, seed uint64) *groupHistory {
 	t.Helper()
 	h := &groupHistory{
-		scenario: &scenario{disk: newDisk(), t: t, version: packets.V5, options: quiet()}, random: rand.New(rand.NewPCG(seed, 3)),
-		order: mqtt.ConsumerOrder(seed % 3), stored: seed%7 != 0, lowest: byte(seed % 2), acl: new(workerACL), messages: []*groupMessage{{finished: true}},
+		Scenario: &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: testkit.QuietOptions()}, random: rand.New(rand.NewPCG(seed, 3)),
+		order: mqtt.ConsumerOrder(seed % 3), stored: seed%7 != 0, lowest: byte(seed % 2), acl: new(testkit.WorkerACL), messages: []*groupMessage{{finished: true}},
 	}
 	for i := range 4 {
 		h.workers = append(h.workers, &groupWorker{id: fmt.Sprint("w", i), version: []packets.Version{packets.V5, packets.V5, packets.V311, packets.V31}[i]})
@@ -154,59 +144,54 @@ func (h *groupHistory) logf(format string, args ...any) {
 }
 
 func (h *groupHistory) fault(format string, args ...any) {
-	h.t.Helper()
-	if !h.t.Failed() {
-		h.t.Errorf("%s\norder %v, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.order, h.stored, strings.Join(h.events, "; "))
+	h.T.Helper()
+	if !h.T.Failed() {
+		h.T.Errorf("%s\norder %v, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.order, h.stored, strings.Join(h.events, "; "))
 	}
 }
 
 func (h *groupHistory) startServer() {
-	d := &declaration{name: "g"}
-	d.options = mqtt.ConsumerGroupOptions{Filter: "t/#", Order: h.order, MaximumAttempts: 3, DeadLetter: func(_ context.Context, all []mqtt.DeadLetter) error {
+	d := &testkit.GroupDeclaration{Name: "g"}
+	d.Options = mqtt.ConsumerGroupOptions{Filter: "t/#", Order: h.order, MaximumAttempts: 3, DeadLetter: func(_ context.Context, all []mqtt.DeadLetter) error {
 		h.lettersMu.Lock()
 		defer h.lettersMu.Unlock()
 		if h.declared != d {
-			return errCrashed
+			return testkit.ErrCrashed
 		}
 		for _, l := range all {
-			h.letters = append(h.letters, numberOfPayload(l.Packet))
+			h.letters = append(h.letters, testkit.NumberOfPayload(l.Packet))
 		}
 		return nil
 	}}
 	h.setDeclared(d)
-	h.Server = h.serveIf(h.t, h.stored, h.options, d, h.acl)
+	h.Server = h.ServeIf(h.T, h.stored, h.StartOptions, d, h.acl)
 	if h.stored && h.random.IntN(2) == 0 {
 		mqtt.ForceHolding(h.Server.Server, batchingModes[h.random.IntN(2)])
 	}
 	for i := range h.devices {
-		h.devices[i] = h.dial(cleanConnect(packets.V5, fmt.Sprint("d", i)))
+		h.devices[i] = h.dial(testkit.CleanConnect(packets.V5, fmt.Sprint("d", i)))
 	}
 }
 
-func (h *groupHistory) setDeclared(d *declaration) {
+func (h *groupHistory) setDeclared(d *testkit.GroupDeclaration) {
 	h.lettersMu.Lock()
 	defer h.lettersMu.Unlock()
 	h.declared = d
 }
 
-func numberOfPayload(pk *packets.Publish) int {
-	n, _ := strconv.Atoi(string(pk.Payload))
-	return n
-}
-
-func (h *groupHistory) dial(pk *packets.Connect) *line {
-	l := &line{conn: h.Conn(h.t)}
-	go l.read(pk.Version)
+func (h *groupHistory) dial(pk *packets.Connect) *testkit.RawClient {
+	l := &testkit.RawClient{Conn: h.Conn(h.T)}
+	go l.Read(pk.Version)
 	h.send(l, pk.Version, pk)
 	return l
 }
 
-func (h *groupHistory) send(l *line, v packets.Version, pk packets.Packet) {
+func (h *groupHistory) send(l *testkit.RawClient, v packets.Version, pk packets.Packet) {
 	b, err := pk.Append(nil, v)
 	if err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
-	_, _ = l.conn.Write(b) // settle finds out if the server has closed it
+	_, _ = l.Conn.Write(b) // settle finds out if the server has closed it
 	synctest.Wait()
 }
 
@@ -228,7 +213,7 @@ func (h *groupHistory) step() {
 	case n < 74 && healthy && (w.line == nil || n == 62):
 		h.connectWorker(w)
 	case n < 74:
-		advance(2 * time.Millisecond)
+		testkit.Advance(2 * time.Millisecond)
 	case n < 80 && w.line != nil:
 		h.logf("%s closes", w.id)
 		h.lose(w)
@@ -239,8 +224,8 @@ func (h *groupHistory) step() {
 		_ = h.DeleteSession(w.id) // it may have ended with its connection
 		w.session = 0
 	case n < 85:
-		h.logf("the ACL is on: %t", !h.acl.on.Load())
-		h.acl.on.Store(!h.acl.on.Load())
+		h.logf("the ACL is on: %t", !h.acl.On.Load())
+		h.acl.On.Store(!h.acl.On.Load())
 		releaseKeys(0, h.workers...)
 		h.RecheckAccess()
 	case n < 86 && healthy:
@@ -248,7 +233,7 @@ func (h *groupHistory) step() {
 	case n < 88 && h.resume == nil:
 		h.logf("time passes")
 		for range []int{2, 33}[n%2] {
-			advance(time.Second)
+			testkit.Advance(time.Second)
 			h.settle()
 		}
 	case n < 97 && h.stored:
@@ -281,10 +266,10 @@ func (h *groupHistory) redeclare() {
 	h.logf("the group is declared again")
 	h.recordJoin()
 	releaseKeys(0, h.workers...)
-	h.declared.group.Remove()
+	h.declared.Group.Remove()
 	synctest.Wait()
 	if err := h.declared.Attach(h.Server.Server); err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 }
 
@@ -294,11 +279,11 @@ func (h *groupHistory) disturbDisk(n int) {
 		h.heal()
 	case n < 92:
 		h.logf("the disk stalls")
-		h.resume = h.stop()
+		h.resume = h.Stop()
 	case n < 95:
 		h.logf("the disk fails (%d)", n)
 		h.failing, h.repeats = true, true
-		[]func(){func() { h.fail(errDisk) }, func() { h.failUnsure(errDisk) }, func() { h.fail(kv.ErrNoSpace) }}[n-92]()
+		[]func(){func() { h.Fail(testkit.ErrDisk) }, func() { h.FailUnsure(testkit.ErrDisk) }, func() { h.Fail(kv.ErrNoSpace) }}[n-92]()
 	}
 }
 
@@ -312,9 +297,9 @@ func (h *groupHistory) resumeDisk() {
 func (h *groupHistory) heal() {
 	h.logf("the disk works")
 	if h.resumeDisk(); h.failing {
-		h.fail(nil)
+		h.Fail(nil)
 		for range 70 { // the store is reopened and repaired
-			advance(time.Second)
+			testkit.Advance(time.Second)
 			h.settle()
 		}
 		h.failing = false
@@ -323,9 +308,9 @@ func (h *groupHistory) heal() {
 
 func (h *groupHistory) crashServer() {
 	h.logf("crash")
-	h.mu.Lock()
-	h.servers++ // a stalled write is lost too
-	h.mu.Unlock()
+	h.Mu.Lock()
+	h.Servers++ // a stalled write is lost too
+	h.Mu.Unlock()
 	h.setDeclared(nil)
 	h.settle()
 	for _, w := range h.workers {
@@ -333,7 +318,7 @@ func (h *groupHistory) crashServer() {
 			h.lose(w)
 		}
 	}
-	h.fail(nil)
+	h.Fail(nil)
 	h.resumeDisk()
 	h.failing, h.repeats = false, true
 	h.Close()
@@ -346,7 +331,7 @@ func (h *groupHistory) publishOne() {
 	m.key = []string{fmt.Sprint("message ", n), m.topic, fmt.Sprint("d", device)}[h.order]
 	h.messages = append(h.messages, m)
 	if _, connected := h.Client(fmt.Sprint("d", device)); !connected {
-		h.devices[device] = h.dial(cleanConnect(packets.V5, fmt.Sprint("d", device)))
+		h.devices[device] = h.dial(testkit.CleanConnect(packets.V5, fmt.Sprint("d", device)))
 	}
 	h.logf("publish %d (%s, QoS %d)", n, m.key, m.qos)
 	pk := &packets.Publish{Topic: m.topic, Payload: []byte(strconv.Itoa(n)), QoS: m.qos}
@@ -360,9 +345,9 @@ func (h *groupHistory) connectWorker(w *groupWorker) {
 	if w.line != nil && h.random.IntN(2) == 0 {
 		h.lose(w)
 	}
-	pk, wasDurable := cleanConnect(w.version, w.id), w.durable
+	pk, wasDurable := testkit.CleanConnect(w.version, w.id), w.durable
 	if w.durable = h.random.IntN(3) > 0; w.durable {
-		pk = durableConnect(w.version, w.id)
+		pk = testkit.DurableConnect(w.version, w.id)
 	}
 	if w.version == packets.V5 {
 		pk.Properties.ReceiveMaximum = uint16(1 + h.random.IntN(4))
@@ -371,11 +356,11 @@ func (h *groupHistory) connectWorker(w *groupWorker) {
 	h.forget(w)
 	h.recordJoin()
 	w.line = h.dial(pk)
-	advance(5 * time.Millisecond) // for held commits
+	testkit.Advance(5 * time.Millisecond) // for held commits
 	synctest.Wait()
-	w.line.mu.Lock()
-	connack := w.line.in[0].(*packets.Connack)
-	w.line.mu.Unlock()
+	w.line.Mu.Lock()
+	connack := w.line.In[0].(*packets.Connack)
+	w.line.Mu.Unlock()
 	if w.session == 0 || !w.durable || !wasDurable || !connack.SessionPresent && w.version != packets.V31 {
 		h.sessions++
 		w.session, w.joined, w.late = h.sessions, false, nil
@@ -394,20 +379,20 @@ func (h *groupHistory) setJoined(w *groupWorker, joined bool) {
 	if w.joined = joined; !joined {
 		h.logf("%s unsubscribes", w.id)
 		releaseKeys(0, w)
-		h.send(w.line, w.version, &packets.Unsubscribe{PacketID: 1, Filters: []string{groupFilter}})
+		h.send(w.line, w.version, &packets.Unsubscribe{PacketID: 1, Filters: []string{testkit.GroupFilter}})
 		return
 	}
 	if h.random.IntN(8) == 0 { // it is refused
-		h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter}}})
+		h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter}}})
 	}
 	h.recordJoin()
 	w.qos = []byte{1, 1, 1, 2, 2}[h.random.IntN(5)]
 	h.logf("%s subscribes at QoS %d", w.id, w.qos)
-	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: w.qos}}})
+	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter, QoS: w.qos}}})
 }
 
 func (h *groupHistory) lose(w *groupWorker) {
-	_ = w.line.conn.Close() // the server may have closed it first
+	_ = w.line.Conn.Close() // the server may have closed it first
 	h.forget(w)
 	synctest.Wait()
 }
@@ -415,7 +400,7 @@ func (h *groupHistory) lose(w *groupWorker) {
 // forget records that the worker's connection has ended.
 func (h *groupHistory) forget(w *groupWorker) {
 	for _, pk := range w.inflight {
-		h.messages[numberOfPayload(pk)].returns++
+		h.messages[testkit.NumberOfPayload(pk)].returns++
 	}
 	w.late = slices.DeleteFunc(slices.Concat(w.late, w.inflight, w.own), func(pk *packets.Publish) bool { return pk.QoS != 1 })
 	w.line, w.returned, w.inflight, w.own, w.qos0 = nil, w.inflight, nil, nil, nil
@@ -432,7 +417,7 @@ func (h *groupHistory) answer(w *groupWorker, rejects bool) {
 	}
 	pk := w.inflight[i]
 	w.inflight = slices.Delete(w.inflight, i, i+1)
-	if m := h.messages[numberOfPayload(pk)]; (rejects || h.random.IntN(15) == 0) && w.version == packets.V5 {
+	if m := h.messages[testkit.NumberOfPayload(pk)]; (rejects || h.random.IntN(15) == 0) && w.version == packets.V5 {
 		code, m.returns, m.overtaken = packets.ErrUnspecified, rejected, ""
 	} else {
 		m.finished = true
@@ -465,7 +450,7 @@ func (h *groupHistory) settle() {
 		h.letters = nil
 		h.lettersMu.Unlock()
 		for _, d := range h.devices {
-			for _, pk := range d.take() {
+			for _, pk := range d.Take() {
 				h.handleAtDevice(d, pk)
 				busy = true
 			}
@@ -485,7 +470,7 @@ func (h *groupHistory) settle() {
 	}
 }
 
-func (h *groupHistory) handleAtDevice(d *line, pk packets.Packet) {
+func (h *groupHistory) handleAtDevice(d *testkit.RawClient, pk packets.Packet) {
 	switch pk := pk.(type) {
 	case *packets.Puback:
 		if pk.PacketID != ownPacketID {
@@ -504,7 +489,7 @@ func (h *groupHistory) settleWorkers() (busy bool) {
 	var releases []func()
 	for _, w := range h.workers {
 		_, connected := h.Client(w.id)
-		for _, pk := range w.line.take() {
+		for _, pk := range w.line.Take() {
 			switch busy = true; pk := pk.(type) {
 			case *packets.Publish:
 				if pk.Topic == w.id {
@@ -542,9 +527,9 @@ func (h *groupHistory) nextReceiver(received map[*groupWorker][]*packets.Publish
 			continue
 		}
 		next = w
-		n := numberOfPayload(received[w][0])
+		n := testkit.NumberOfPayload(received[w][0])
 		precedes := func(pk *packets.Publish) bool {
-			return numberOfPayload(pk) < n && h.messages[numberOfPayload(pk)].key == h.messages[n].key
+			return testkit.NumberOfPayload(pk) < n && h.messages[testkit.NumberOfPayload(pk)].key == h.messages[n].key
 		}
 		if !slices.ContainsFunc(h.workers, func(other *groupWorker) bool { return other != w && slices.ContainsFunc(received[other], precedes) }) {
 			break
@@ -556,7 +541,7 @@ func (h *groupHistory) nextReceiver(received map[*groupWorker][]*packets.Publish
 // holder returns the worker that has a message for which f is true, or nil.
 func (h *groupHistory) holder(f func(n int) bool) *groupWorker {
 	for _, w := range h.workers {
-		if slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return f(numberOfPayload(pk)) }) {
+		if slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return f(testkit.NumberOfPayload(pk)) }) {
 			return w
 		}
 	}
@@ -564,11 +549,11 @@ func (h *groupHistory) holder(f func(n int) bool) *groupWorker {
 }
 
 func (h *groupHistory) isDenied(w *groupWorker, m *groupMessage) bool {
-	return h.acl.on.Load() && w.id == "w0" && m.topic == "t/0"
+	return h.acl.On.Load() && w.id == "w0" && m.topic == "t/0"
 }
 
 func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
-	n := numberOfPayload(pk)
+	n := testkit.NumberOfPayload(pk)
 	m := h.messages[n]
 	h.logf("%s gets %d at QoS %d", w.id, n, pk.QoS)
 	switch other := h.holder(func(i int) bool { return h.messages[i].key == m.key }); {
@@ -580,13 +565,13 @@ func (h *groupHistory) receive(w *groupWorker, pk *packets.Publish) {
 		h.fault("%s got %d, which another session had at QoS 2", w.id, n)
 	case h.isDenied(w, m) && !pk.Dup:
 		h.fault("%s got %d against its ACL", w.id, n)
-	case !h.acl.on.Load() && slices.ContainsFunc(h.workers, func(other *groupWorker) bool { return other != w && other.mayStillGet(m.key) }):
+	case !h.acl.On.Load() && slices.ContainsFunc(h.workers, func(other *groupWorker) bool { return other != w && other.mayStillGet(m.key) }):
 		h.fault("%s got %d, which may overtake a QoS 0 message", w.id, n)
 	case pk.QoS > m.qos || pk.QoS == 0 && m.qos > 0 || pk.QoS == 2 && h.order != mqtt.Unordered:
 		h.fault("%s got %d at QoS %d", w.id, n, pk.QoS)
 	}
 	for i, earlier := range h.messages[:n] {
-		if w.line == nil && slices.ContainsFunc(w.returned, func(had *packets.Publish) bool { return numberOfPayload(had) == i }) {
+		if w.line == nil && slices.ContainsFunc(w.returned, func(had *packets.Publish) bool { return testkit.NumberOfPayload(had) == i }) {
 			continue // both came on the connection that has just ended
 		}
 		if earlier.key == m.key && !earlier.finished && earlier.returns < rejected && h.holder(func(j int) bool { return i == j }) == nil {
@@ -620,7 +605,7 @@ func (h *groupHistory) checkIdleWorkers() {
 			continue
 		}
 		for _, w := range h.workers {
-			repeatsUnderACL := h.repeats && h.acl.on.Load()
+			repeatsUnderACL := h.repeats && h.acl.On.Load()
 			if w.line != nil && w.joined && len(w.inflight)+len(w.own) == 0 && !h.isDenied(w, m) && !repeatsUnderACL && !h.waitsForHash() {
 				h.fault("%s is idle, although %d waits", w.id, n)
 			}
@@ -646,10 +631,10 @@ func (h *groupHistory) drainAndCheck() {
 	}
 	w := &groupWorker{id: "last", version: packets.V5, qos: 1, session: -1, joined: true}
 	h.workers = []*groupWorker{w}
-	w.line = h.dial(cleanConnect(w.version, w.id))
-	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
+	w.line = h.dial(testkit.CleanConnect(w.version, w.id))
+	h.send(w.line, w.version, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter, QoS: 1}}})
 	for range 3 {
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		for h.settle(); len(w.inflight) > 0; h.settle() {
 			h.answer(w, false)
 		}
@@ -663,7 +648,7 @@ func (h *groupHistory) drainAndCheck() {
 			errs = append(errs, errors.New(m.overtaken))
 		}
 	}
-	if info := h.declared.group.Info(); info.Messages != 0 || info.Bytes != 0 {
+	if info := h.declared.Group.Info(); info.Messages != 0 || info.Bytes != 0 {
 		errs = append(errs, fmt.Errorf("the queue is not empty: %+v", info))
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -7,13 +7,13 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -78,9 +78,9 @@ type turmoil struct {
 	t        *testing.T
 	random   *rand.Rand
 	mode     string
-	disk     *disk
-	gatherer *gatherer // nil if there is none
-	rules    *changingRules
+	disk     *testkit.Disk
+	gatherer *testkit.Gatherer // nil if there is none
+	rules    *testkit.ChangingRules
 	server   *mqtttest.Server
 	clients  []*turmoilClient
 	sum      *deliverySum
@@ -88,7 +88,7 @@ type turmoil struct {
 }
 
 func newTurmoil(t *testing.T, seed uint64, mode string, sum *deliverySum) *turmoil {
-	x := &turmoil{t: t, random: rand.New(rand.NewPCG(seed, 7)), mode: mode, disk: newDisk(), rules: new(changingRules), sum: sum}
+	x := &turmoil{t: t, random: rand.New(rand.NewPCG(seed, 7)), mode: mode, disk: testkit.NewDisk(), rules: new(testkit.ChangingRules), sum: sum}
 	x.start()
 	for i := range 6 {
 		v := []packets.Version{packets.V311, packets.V5, packets.V5}[i%3]
@@ -109,7 +109,7 @@ func (x *turmoil) start() {
 		hooks = append(hooks, new(everyPacket))
 	}
 	if x.gatherer = nil; x.random.IntN(2) == 0 {
-		x.gatherer = &gatherer{options: mqtt.CollectorOptions{
+		x.gatherer = &testkit.Gatherer{Options: mqtt.CollectorOptions{
 			MaximumMessages: 8, QueuePolicy: []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest, mqtt.RejectPublish}[x.random.IntN(3)],
 			TransientQoS0: x.random.IntN(2) == 0,
 		}}
@@ -119,7 +119,7 @@ func (x *turmoil) start() {
 		x.server = mqtttest.NewServerWith(x.t, o, hooks...)
 		return
 	}
-	x.server = x.disk.serve(x.t, o, hooks...)
+	x.server = x.disk.NewServer(x.t, o, hooks...)
 }
 
 func (x *turmoil) run() {
@@ -135,11 +135,11 @@ func (x *turmoil) run() {
 }
 
 func (x *turmoil) finish() {
-	x.disk.fail(nil)
+	x.disk.Fail(nil)
 	for _, c := range x.clients {
 		c.leave(false)
 	}
-	advance(time.Hour + time.Minute) // all sessions expire
+	testkit.Advance(time.Hour + time.Minute) // all sessions expire
 	synctest.Wait()
 	x.check()
 	x.sum.add(&x.server.Stats().Deliveries)
@@ -175,7 +175,7 @@ func (x *turmoil) hear() {
 	for busy := true; busy; {
 		busy = false
 		for _, c := range x.clients {
-			for _, pk := range c.line.take() {
+			for _, pk := range c.line.Take() {
 				c.answer(pk)
 				busy = true
 			}
@@ -192,11 +192,11 @@ func (x *turmoil) act(c *turmoilClient, n int) {
 	switch {
 	case n < 6:
 		name = "advance"
-		advance(time.Duration(x.random.IntN(30)) * time.Second)
+		testkit.Advance(time.Duration(x.random.IntN(30)) * time.Second)
 	case n < 8:
 		name = "rules"
-		x.rules.denied.Store(!x.rules.denied.Load())
-		x.rules.away.Store(x.rules.denied.Load() && x.random.IntN(2) == 0)
+		x.rules.Denied.Store(!x.rules.Denied.Load())
+		x.rules.Away.Store(x.rules.Denied.Load() && x.random.IntN(2) == 0)
 		x.server.RecheckAccess()
 	case n < 10:
 		name = "delete"
@@ -204,7 +204,7 @@ func (x *turmoil) act(c *turmoilClient, n int) {
 		go func() { _ = s.DeleteSession(c.id) }() //arch:ok ends when the store takes it; there may be none
 	case n < 12 && x.mode == "failing store":
 		name = "store"
-		x.disk.fail([]error{nil, errors.New("no more"), kv.ErrNoSpace}[x.random.IntN(3)])
+		x.disk.Fail([]error{nil, errors.New("no more"), kv.ErrNoSpace}[x.random.IntN(3)])
 	case n < 13 && x.mode == "restarts":
 		name = "restart"
 		x.restart()
@@ -245,25 +245,6 @@ func (x *turmoil) restart() {
 	x.start()
 }
 
-// changingRules deny what is below a/ to nobody or to everybody, or cannot tell.
-type changingRules struct{ denied, away atomic.Bool }
-
-func (r *changingRules) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool {
-	if !r.denied.Load() {
-		return nil
-	}
-	return func(topic string) bool {
-		if !strings.HasPrefix(topic, "a/") {
-			return true
-		}
-		if r.away.Load() {
-			c.HoldBack(packets.ErrServerUnavailable)
-			return true
-		}
-		return false
-	}
-}
-
 // everyPacket takes the server off its short ways.
 type everyPacket struct{}
 
@@ -280,7 +261,7 @@ type turmoilClient struct {
 	x       *turmoil
 	id      string
 	version packets.Version
-	line    *line
+	line    *testkit.RawClient
 	nextID  uint16
 	held    []packets.Packet
 }
@@ -295,7 +276,7 @@ func (c *turmoilClient) send(pk packets.Packet) {
 	if err != nil {
 		c.x.t.Fatal(err)
 	}
-	if _, err := c.line.conn.Write(b); err != nil && !errors.Is(err, net.ErrClosed) {
+	if _, err := c.line.Conn.Write(b); err != nil && !errors.Is(err, net.ErrClosed) {
 		return // the server has ended the connection
 	}
 }
@@ -309,8 +290,8 @@ func (c *turmoilClient) connect(clean bool) {
 		pk.Properties.MaximumPacketSize = []uint32{0, 100}[r.IntN(2)]
 	}
 	c.held = nil
-	c.line = &line{conn: c.x.server.Conn(c.x.t)}
-	go c.line.read(c.version)
+	c.line = &testkit.RawClient{Conn: c.x.server.Conn(c.x.t)}
+	go c.line.Read(c.version)
 	c.send(pk)
 }
 
@@ -322,7 +303,7 @@ func (c *turmoilClient) leave(politely bool) {
 		c.send(&packets.Disconnect{})
 		synctest.Wait()
 	}
-	_ = c.line.conn.Close() // the server may have closed it first
+	_ = c.line.Conn.Close() // the server may have closed it first
 	c.line = nil
 }
 

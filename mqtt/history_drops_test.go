@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -42,12 +43,12 @@ func receivePending(c *mqtttest.Client, handle func(packets.Packet)) {
 func TestDroppedMessagesReleaseTheirPacketIDs(t *testing.T) {
 	t.Parallel()
 	eachDropHistory(t, func(t *testing.T, random *rand.Rand) {
-		d, rules := newDisk(), new(changingRules)
+		d, rules := testkit.NewDisk(), new(testkit.ChangingRules)
 		o := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 3, QueuePolicy: mqtt.DropOldest}}
-		s := d.serve(t, o, rules)
+		s := d.NewServer(t, o, rules)
 		open, seen := map[uint16]bool{}, map[string]bool{}
 		visit := func(answers bool) {
-			connect := durableConnect(packets.V5, "subscriber")
+			connect := testkit.DurableConnect(packets.V5, "subscriber")
 			connect.Properties.MaximumPacketSize = []uint32{0, 0, 100}[random.IntN(3)]
 			c := mqtttest.Dial(t, s, connect)
 			if !c.Connack.SessionPresent {
@@ -81,13 +82,13 @@ func TestDroppedMessagesReleaseTheirPacketIDs(t *testing.T) {
 			case n < 8:
 				visit(random.IntN(4) == 0)
 			case n < 9:
-				rules.denied.Store(!rules.denied.Load())
+				rules.Denied.Store(!rules.Denied.Load())
 				s.RecheckAccess()
 			default:
 				if random.IntN(2) == 0 { // otherwise it crashes
 					s.Close()
 				}
-				s = d.serve(t, o, rules)
+				s = d.NewServer(t, o, rules)
 			}
 			synctest.Wait()
 			if counts := s.Stats().Deliveries; counts.Unaccounted() != 0 {
@@ -104,9 +105,9 @@ func TestDroppedMessagesReleaseTheirPacketIDs(t *testing.T) {
 func TestMessagesRefusedForSpaceReachNobody(t *testing.T) {
 	t.Parallel()
 	eachDropHistory(t, func(t *testing.T, random *rand.Rand) {
-		d := newDisk()
-		s := d.serve(t, nil)
-		durable, transient := dial(t, s, packets.V5, "durable"), mqtttest.Dial(t, s, mqtttest.Connect("transient"))
+		d := testkit.NewDisk()
+		s := d.NewServer(t, nil)
+		durable, transient := testkit.Dial(t, s, packets.V5, "durable"), mqtttest.Dial(t, s, mqtttest.Connect("transient"))
 		durable.Subscribe("stored", 1)
 		durable.Subscribe("$share/g/shared", 1)
 		transient.Subscribe("stored", 1)
@@ -116,10 +117,10 @@ func TestMessagesRefusedForSpaceReachNobody(t *testing.T) {
 		for step := range 30 {
 			if random.IntN(4) == 0 {
 				if full = !full; full {
-					d.fail(kv.ErrNoSpace)
+					d.Fail(kv.ErrNoSpace)
 					s.Publish(fmt.Sprint("new/", step), []byte("x"), true, 1) // this write finds the store full
 				} else {
-					d.fail(nil)
+					d.Fail(nil)
 				}
 			}
 			live := fmt.Sprint("live/", step)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -42,15 +43,15 @@ func lingering(t *testing.T, seed uint64, mode string) {
 		_ = x.server.DeleteSession(c.id) // there may be none
 	}
 	if x.gatherer != nil {
-		x.gatherer.collector.Remove()
+		x.gatherer.Collector.Remove()
 	}
 	_ = x.server.DeleteSession(mqtt.CollectorPrefix + "gatherer") // also that of an earlier server
 	// After a failed commit, shared bodies are left to the store's garbage collection. While they were still
 	// referenced, its interval has grown to the maximum of one hour.
-	advance(time.Hour + 10*time.Minute)
+	testkit.Advance(time.Hour + 10*time.Minute)
 	x.check()
 	for _, kind := range "sqmwuid" {
-		if n := x.disk.count(t, byte(kind)); n != 0 {
+		if n := x.disk.Count(t, byte(kind)); n != 0 {
 			t.Errorf("%d records of %c after %v", n, kind, x.steps)
 		}
 	}

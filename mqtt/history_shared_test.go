@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -29,7 +30,7 @@ func TestUndeclaredGroupHistories(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newSharedHistory(t, seed, mqtt.ShareStrategy(seed%5))
-				h.offline("spare", groupFilter, 1) // the group ends with its last session
+				h.Offline("spare", testkit.GroupFilter, 1) // the group ends with its last session
 				for range 60 {
 					h.step(h.subscribers[h.random.IntN(len(h.subscribers))])
 				}
@@ -48,7 +49,7 @@ func TestHistoriesOfRedeployingAnUndeclaredGroup(t *testing.T) {
 				h := newSharedHistory(t, seed, []mqtt.ShareStrategy{mqtt.HashClient, mqtt.HashTopic}[seed%2])
 				h.ordered = true
 				for i := range 1 + h.random.IntN(3) {
-					h.offline(fmt.Sprint("old", i), groupFilter, 1)
+					h.Offline(fmt.Sprint("old", i), testkit.GroupFilter, 1)
 				}
 				h.publishSome(h.random.IntN(60))
 				for range 40 {
@@ -70,10 +71,10 @@ func TestHistoriesOfRedeployingAnUndeclaredGroup(t *testing.T) {
 }
 
 type sharedHistory struct {
-	*scenario
+	*testkit.Scenario
 	random                   *rand.Rand
 	stored, ordered, crashed bool
-	acl                      *workerACL
+	acl                      *testkit.WorkerACL
 	devices                  [4]*mqtttest.Client // message n is from device n%4, which has its own topic
 	subscribers              []*sharedSubscriber
 	finished                 []bool // by the number of the message
@@ -82,7 +83,7 @@ type sharedHistory struct {
 
 type sharedSubscriber struct {
 	id       string
-	line     *line
+	line     *testkit.RawClient
 	inflight []*packets.Publish
 	newest   [4]int // by device
 }
@@ -90,19 +91,19 @@ type sharedSubscriber struct {
 func newSharedHistory(t *testing.T, seed uint64, strategy mqtt.ShareStrategy) *sharedHistory {
 	t.Helper()
 	h := &sharedHistory{
-		scenario: &scenario{disk: newDisk(), t: t, version: packets.V5, options: quiet()}, random: rand.New(rand.NewPCG(seed, 5)),
-		stored: seed%3 != 0, acl: new(workerACL), subscribers: []*sharedSubscriber{{id: "w0"}, {id: "w1"}, {id: "w2"}},
+		Scenario: &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: testkit.QuietOptions()}, random: rand.New(rand.NewPCG(seed, 5)),
+		stored: seed%3 != 0, acl: new(testkit.WorkerACL), subscribers: []*sharedSubscriber{{id: "w0"}, {id: "w1"}, {id: "w2"}},
 	}
-	h.options.SharedStrategy = strategy
-	h.options.Capabilities.MaximumQueueMessages = 8 // durable sessions are busy from here on, but not full
+	h.StartOptions.SharedStrategy = strategy
+	h.StartOptions.Capabilities.MaximumQueueMessages = 8 // durable sessions are busy from here on, but not full
 	h.startServer()
 	return h
 }
 
 func (h *sharedHistory) startServer() {
-	h.Server = h.serveIf(h.t, h.stored, h.options, h.acl)
+	h.Server = h.ServeIf(h.T, h.stored, h.StartOptions, h.acl)
 	for i := range h.devices {
-		h.devices[i] = h.connectClean(fmt.Sprint("d", i))
+		h.devices[i] = h.ConnectClean(fmt.Sprint("d", i))
 	}
 }
 
@@ -111,8 +112,8 @@ func (h *sharedHistory) logf(format string, args ...any) {
 }
 
 func (h *sharedHistory) fault(format string, args ...any) {
-	h.t.Helper()
-	h.t.Fatalf("%s\nstrategy %d, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.options.SharedStrategy, h.stored, strings.Join(h.events, "; "))
+	h.T.Helper()
+	h.T.Fatalf("%s\nstrategy %d, stored %t, after:\n%s", fmt.Sprintf(format, args...), h.StartOptions.SharedStrategy, h.stored, strings.Join(h.events, "; "))
 }
 
 func (h *sharedHistory) step(w *sharedSubscriber) {
@@ -130,22 +131,22 @@ func (h *sharedHistory) step(w *sharedSubscriber) {
 		h.logf("its session is deleted")
 		_ = h.DeleteSession(w.id) // it may have none
 	case n < 32 && h.subscribers[0].line != nil && len(h.subscribers[0].inflight) == 0:
-		h.acl.on.Store(!h.acl.on.Load())
-		h.logf("the ACL is on: %t", h.acl.on.Load())
+		h.acl.On.Store(!h.acl.On.Load())
+		h.logf("the ACL is on: %t", h.acl.On.Load())
 		h.RecheckAccess()
 	case n < 38 || !h.stored:
 		h.drainWith(w)
 	case n < 39:
 		h.logf("the disk is full")
-		h.fail(kv.ErrNoSpace)
+		h.Fail(kv.ErrNoSpace)
 		h.leave(w)
-		h.fail(nil)
+		h.Fail(nil)
 		h.pass(time.Minute + 7*time.Second) // the store is repaired
 	default:
 		h.logf("crash")
-		h.mu.Lock()
-		h.servers++
-		h.mu.Unlock()
+		h.Mu.Lock()
+		h.Servers++
+		h.Mu.Unlock()
 		h.Close()
 		for _, w := range h.subscribers {
 			w.disconnect()
@@ -169,7 +170,7 @@ func (h *sharedHistory) publishSome(count int) {
 func (h *sharedHistory) send(w *sharedSubscriber, pk packets.Packet) {
 	b, err := pk.Append(nil, packets.V5)
 	if err == nil {
-		_, err = w.line.conn.Write(b)
+		_, err = w.line.Conn.Write(b)
 	}
 	if err != nil {
 		h.fault("%s: %v", w.id, err)
@@ -182,15 +183,15 @@ func (h *sharedHistory) join(w *sharedSubscriber) {
 		return
 	}
 	h.logf("%s joins", w.id)
-	w.line = &line{conn: h.Conn(h.t)}
-	go w.line.read(packets.V5)
-	h.send(w, withReceiveMaximum(durableConnect(packets.V5, w.id), uint16(1+h.random.IntN(4))))
-	h.send(w, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: groupFilter, QoS: 1}}})
+	w.line = &testkit.RawClient{Conn: h.Conn(h.T)}
+	go w.line.Read(packets.V5)
+	h.send(w, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, w.id), uint16(1+h.random.IntN(4))))
+	h.send(w, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: testkit.GroupFilter, QoS: 1}}})
 }
 
 func (w *sharedSubscriber) disconnect() {
 	if w.line != nil {
-		_ = w.line.conn.Close() // the server may have closed it first
+		_ = w.line.Conn.Close() // the server may have closed it first
 	}
 	w.line, w.inflight = nil, nil
 }
@@ -204,27 +205,27 @@ func (h *sharedHistory) leave(w *sharedSubscriber) {
 func (h *sharedHistory) acknowledgeAll(w *sharedSubscriber) {
 	for range len(w.inflight) {
 		pk := w.inflight[0]
-		w.inflight, h.finished[numberOfPayload(pk)] = w.inflight[1:], true
+		w.inflight, h.finished[testkit.NumberOfPayload(pk)] = w.inflight[1:], true
 		h.logf("%s acknowledges %s", w.id, pk.Payload)
 		h.send(w, &packets.Puback{PacketID: pk.PacketID})
 	}
 }
 
 func (h *sharedHistory) pass(d time.Duration) {
-	advance(d)
+	testkit.Advance(d)
 	h.settle()
 }
 
 func (h *sharedHistory) isInflight(n int) bool {
 	return slices.ContainsFunc(h.subscribers, func(w *sharedSubscriber) bool {
-		return slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return numberOfPayload(pk) == n })
+		return slices.ContainsFunc(w.inflight, func(pk *packets.Publish) bool { return testkit.NumberOfPayload(pk) == n })
 	})
 }
 
 func (h *sharedHistory) settle() {
 	synctest.Wait()
 	for _, w := range h.subscribers {
-		for _, pk := range w.line.take() {
+		for _, pk := range w.line.Take() {
 			if pk, ok := pk.(*packets.Publish); ok {
 				h.receive(w, pk)
 			}
@@ -233,7 +234,7 @@ func (h *sharedHistory) settle() {
 }
 
 func (h *sharedHistory) receive(w *sharedSubscriber, pk *packets.Publish) {
-	n := numberOfPayload(pk)
+	n := testkit.NumberOfPayload(pk)
 	h.logf("%s gets %d", w.id, n)
 	if h.isInflight(n) || h.finished[n] && !h.crashed {
 		h.fault("%d was repeated", n)
@@ -255,7 +256,7 @@ func (h *sharedHistory) drainWith(w *sharedSubscriber) {
 	}
 	var waiting []int
 	for n, finished := range h.finished {
-		if denied := h.acl.on.Load() && w.id == "w0" && n%4 == 0; !finished && !denied && !h.isInflight(n) {
+		if denied := h.acl.On.Load() && w.id == "w0" && n%4 == 0; !finished && !denied && !h.isInflight(n) {
 			waiting = append(waiting, n)
 		}
 	}
@@ -266,7 +267,7 @@ func (h *sharedHistory) drainWith(w *sharedSubscriber) {
 		}
 		info, _ := h.Session(other.id)
 		bound += info.Inflight - len(other.inflight) // sent on an earlier connection, which had a larger window [MQTT-4.4.0-1]
-		if h.options.SharedStrategy >= mqtt.Sticky {
+		if h.StartOptions.SharedStrategy >= mqtt.Sticky {
 			bound += info.Queued
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -54,10 +55,10 @@ func (x *stalled) tend() {
 	n := x.random.IntN(100)
 	switch {
 	case x.resume == nil && n < 12:
-		x.resume, x.busy = x.disk.stop(), make(map[string]bool)
+		x.resume, x.busy = x.disk.Stop(), make(map[string]bool)
 		x.steps = append(x.steps, "STOP")
 	case x.resume != nil && n < 25:
-		x.disk.step()
+		x.disk.Step()
 		x.steps = append(x.steps, "STEP")
 	case x.resume != nil && n < 45:
 		x.goOn(x.random.IntN(6))
@@ -69,19 +70,19 @@ func (x *stalled) goOn(way int) {
 	x.steps = append(x.steps, fmt.Sprint("RESUME ", way))
 	switch way {
 	case 0:
-		x.disk.fail(errDisk)
+		x.disk.Fail(testkit.ErrDisk)
 	case 1:
-		x.disk.failUnsure(errDisk)
+		x.disk.FailUnsure(testkit.ErrDisk)
 	case 2:
-		x.disk.fail(kv.ErrNoSpace)
+		x.disk.Fail(kv.ErrNoSpace)
 	}
 	x.resume()
 	x.resume = nil
 	synctest.Wait()
 	x.hear()
-	x.disk.fail(nil)
+	x.disk.Fail(nil)
 	if x.random.IntN(2) == 0 {
-		advance(time.Duration(x.random.IntN(300)) * time.Millisecond)
+		testkit.Advance(time.Duration(x.random.IntN(300)) * time.Millisecond)
 	}
 }
 

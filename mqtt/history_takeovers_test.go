@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -80,12 +81,12 @@ const lastReturn = 60
 // and events [MQTT-4.6.0-5] [MQTT-3.1.4-3].
 func TestQuickReconnects(t *testing.T) {
 	t.Parallel()
-	for _, transport := range append([]string{"memory", "tcp", "unknown"}, layered...) {
+	for _, transport := range append([]string{"memory", "tcp", "unknown"}, testkit.LayeredServer...) {
 		for _, seed := range need.Seeds(t, 1, 1, 6) {
 			t.Run(fmt.Sprint(transport, " seed ", seed), func(t *testing.T) {
 				t.Parallel()
 				log := &returnsLog{end: make(chan struct{})}
-				s, dial := serveLayered(t, transport, nil)
+				s, dial := testkit.ServeLayered(t, transport, nil)
 				switch transport {
 				case "memory":
 					dial = func() net.Conn { return s.Conn(t) }

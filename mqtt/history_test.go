@@ -4,15 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -41,7 +40,7 @@ type history struct {
 }
 
 func newHistory(t *testing.T, seed uint64) *history {
-	h := &history{t: t, random: rand.New(rand.NewPCG(seed, 1)), server: newServer(t), model: newModel()}
+	h := &history{t: t, random: rand.New(rand.NewPCG(seed, 1)), server: testkit.NewServer(t), model: newModel()}
 	for i := range 6 {
 		v := []packets.Version{packets.V31, packets.V311, packets.V5, packets.V5}[h.random.IntN(4)]
 		h.clients = append(h.clients, &historian{h: h, id: fmt.Sprint("c", i), version: v})
@@ -70,7 +69,7 @@ func (h *history) run() {
 func (h *history) step() {
 	c := h.clients[h.random.IntN(len(h.clients))]
 	if h.random.IntN(12) == 0 {
-		advance(time.Duration(1+h.random.IntN(50)) * time.Second)
+		testkit.Advance(time.Duration(1+h.random.IntN(50)) * time.Second)
 		synctest.Wait()
 		h.model.expire()
 		return
@@ -104,12 +103,12 @@ func (h *history) settle() {
 	for busy := true; busy; {
 		synctest.Wait()
 		for mqtt.HoldsCommits(h.server.Server) && h.random.IntN(2) == 0 { // otherwise the clients act first
-			advance(time.Millisecond)
+			testkit.Advance(time.Millisecond)
 			synctest.Wait()
 		}
 		busy = mqtt.HoldsCommits(h.server.Server)
 		for _, c := range h.clients {
-			for _, pk := range c.line.take() {
+			for _, pk := range c.line.Take() {
 				c.handle(pk)
 				busy = true
 			}
@@ -163,7 +162,7 @@ func (h *history) end() {
 		c.leave(true)
 		h.settle()
 	}
-	advance(time.Hour)
+	testkit.Advance(time.Hour)
 	synctest.Wait()
 	st := h.server.Stats()
 	if st.ClientsConnected+st.ClientsDisconnected > 0 {
@@ -193,45 +192,13 @@ func (h *history) checkRetained() {
 	c.Disconnect(0)
 }
 
-// line is a connection whose packets are collected as they come.
-type line struct {
-	conn net.Conn
-	mu   sync.Mutex
-	in   []packets.Packet
-}
-
-func (l *line) take() (pks []packets.Packet) {
-	if l == nil {
-		return nil
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	pks, l.in = l.in, nil
-	return pks
-}
-
-func (l *line) read(v packets.Version) {
-	r := packets.NewReader(l.conn, 0)
-	r.SetVersion(v)
-	for {
-		pk, err := r.ReadPacket()
-		if err != nil {
-			_ = l.conn.Close()
-			return
-		}
-		l.mu.Lock()
-		l.in = append(l.in, pk)
-		l.mu.Unlock()
-	}
-}
-
 // historian is a client that keeps what the protocol makes it keep, and answers
 // when it likes.
 type historian struct {
 	h       *history
 	id      string
 	version packets.Version
-	line    *line
+	line    *testkit.RawClient
 	session *modelSession
 
 	nextID         uint16
@@ -248,7 +215,7 @@ func (c *historian) send(pk packets.Packet) {
 	if err != nil {
 		c.h.t.Fatal(err)
 	}
-	if _, err := c.line.conn.Write(b); err != nil {
+	if _, err := c.line.Conn.Write(b); err != nil {
 		c.h.model.fault("%s cannot write: %v", c.id, err)
 	}
 }
@@ -274,8 +241,8 @@ func (c *historian) connect(clean bool) {
 		}
 	}
 	old := c.line
-	c.line = &line{conn: c.h.server.Conn(c.h.t)}
-	go c.line.read(c.version)
+	c.line = &testkit.RawClient{Conn: c.h.server.Conn(c.h.t)}
+	go c.line.Read(c.version)
 	c.held, c.unacked = nil, make(map[uint16]bool)
 	session, present := c.h.model.connect(c.id, clean, lifetime)
 	c.session = session
@@ -285,7 +252,7 @@ func (c *historian) connect(clean bool) {
 	c.send(pk)
 	synctest.Wait()
 	if old != nil {
-		_ = old.conn.Close() // the server may have closed it first
+		_ = old.Conn.Close() // the server may have closed it first
 	}
 	c.expectConnack(present)
 	for id, p := range c.unfinished {
@@ -296,7 +263,7 @@ func (c *historian) connect(clean bool) {
 }
 
 func (c *historian) expectConnack(present bool) {
-	pks := c.line.take()
+	pks := c.line.Take()
 	if len(pks) == 0 {
 		c.h.model.fault("%s got no CONNACK", c.id)
 		return
@@ -316,7 +283,7 @@ func (c *historian) leave(politely bool) {
 		c.send(&packets.Disconnect{})
 		synctest.Wait()
 	}
-	_ = c.line.conn.Close() // the server may have closed it first
+	_ = c.line.Conn.Close() // the server may have closed it first
 	c.line = nil
 	c.h.model.disconnect(c.session)
 }

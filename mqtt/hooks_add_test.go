@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -25,7 +26,7 @@ type (
 	wrongAuth       struct{}
 	wrongStored     struct{}
 	configured      struct {
-		fnStarted
+		testkit.FnStarted
 		got any
 		err error
 	}
@@ -62,13 +63,13 @@ func TestAddHookRefuses(t *testing.T) {
 		{"wrong signature of a second name", wrongClose{}, nil, []string{"OnClose", "func(*mqtt.Client, error)"}},
 		{"wrong signature of two forms", wrongAuth{}, nil, []string{"func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) or func(*mqtt.Client, *packets.Connect) bool"}},
 		{"wrong signature of Stored", wrongStored{}, nil, []string{"StoredClients", "func() ([]mqtt.StoredClient, error)"}},
-		{"configuration without Init", fnStarted(func() {}), "config", []string{"accepts no configuration"}},
+		{"configuration without Init", testkit.FnStarted(func() {}), "config", []string{"accepts no configuration"}},
 		{"Init fails", &configured{err: errors.New("path is missing")}, "config", []string{"init hook", "configured", "path is missing"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s := mqtt.New(quiet())
+			s := mqtt.New(testkit.QuietOptions())
 			err := s.AddHook(tt.hook, tt.config)
 			if err == nil {
 				t.Fatal("it was added")
@@ -85,17 +86,17 @@ func TestAddHookRefuses(t *testing.T) {
 // A refused hook must not be asked: one good method beside a bad one.
 func TestRefusedHookIsNotCalled(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	type half struct {
-		fnAuth
+		testkit.FnAuth
 		misspelledACL
 	}
-	if err := s.AddHook(half{fnAuth: func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) { return mqtt.Allow, nil }}, nil); err == nil {
+	if err := s.AddHook(half{FnAuth: func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) { return mqtt.Allow, nil }}, nil); err == nil {
 		t.Fatal("it was added")
 	}
 	memory := listeners.NewMemory("m")
 	start(t, s, memory)
-	c := dialMemory(t, memory, packets.V5)
+	c := testkit.DialMemory(t, memory, packets.V5)
 	c.Send(mqtttest.Connect("c"))
 	if ack := mqtttest.Expect[*packets.Connack](c); ack.Code != packets.ErrNotAuthorized {
 		t.Errorf("CONNACK %v, want not authorized", ack.Code)
@@ -105,34 +106,34 @@ func TestRefusedHookIsNotCalled(t *testing.T) {
 func TestHookGetsItsConfig(t *testing.T) {
 	t.Parallel()
 	hook := &configured{}
-	if err := mqtt.New(quiet()).AddHook(hook, 17); err != nil || hook.got != 17 {
+	if err := mqtt.New(testkit.QuietOptions()).AddHook(hook, 17); err != nil || hook.got != 17 {
 		t.Errorf("Init got %v, error %v", hook.got, err)
 	}
-	if err := mqtt.New(quiet()).AddHook(hook, nil); err != nil || hook.got != nil {
+	if err := mqtt.New(testkit.QuietOptions()).AddHook(hook, nil); err != nil || hook.got != nil {
 		t.Errorf("Init got %v, error %v", hook.got, err)
 	}
 }
 
 type stopper struct {
-	fnStopped
+	testkit.FnStopped
 	name string
-	log  *diary
+	log  *testkit.Recorder
 	err  error
 }
 
 func (s *stopper) ID() string { return s.name }
 func (s *stopper) Stop() error {
-	s.log.add("Stop %s", s.name)
+	s.log.Add("Stop %s", s.name)
 	return s.err
 }
 
 func TestHooksStopInReverseOrder(t *testing.T) {
 	t.Parallel()
-	var log diary
+	var log testkit.Recorder
 	var out bytes.Buffer
 	s := mqtt.New(&mqtt.Options{Logger: slog.New(slog.NewTextHandler(&out, nil))})
 	for _, name := range []string{"first", "second", "third"} {
-		hook := &stopper{fnStopped: func() { log.add("OnStopped %s", name) }, name: name, log: &log}
+		hook := &stopper{FnStopped: func() { log.Add("OnStopped %s", name) }, name: name, log: &log}
 		if name == "second" {
 			hook.err = errors.New("disk is full")
 		}
@@ -146,15 +147,15 @@ func TestHooksStopInReverseOrder(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log.expect(t, "OnStopped first", "OnStopped second", "OnStopped third", "Stop third", "Stop second", "Stop first")
+	log.Expect(t, "OnStopped first", "OnStopped second", "OnStopped third", "Stop third", "Stop second", "Stop first")
 	if line := out.String(); !strings.Contains(line, "second") || !strings.Contains(line, "disk is full") {
 		t.Errorf("log %q does not tell of the error", line)
 	}
-	late := &stopper{fnStopped: func() {}, name: "late", log: &log}
+	late := &stopper{FnStopped: func() {}, name: "late", log: &log}
 	if err := s.AddHook(late, nil); !errors.Is(err, mqtt.ErrServerClosed) {
 		t.Errorf("AddHook after Close: %v, want ErrServerClosed", err)
 	}
-	log.expect(t)
+	log.Expect(t)
 }
 
 // Every interface of package mqtt that is an event has a row in the table: each
@@ -162,7 +163,7 @@ func TestHooksStopInReverseOrder(t *testing.T) {
 func TestEveryEventIsAccepted(t *testing.T) {
 	t.Parallel()
 	for _, hook := range everyHook(false, func(string, *mqtt.Client) {}) {
-		if err := mqtt.New(quiet()).AddHook(hook, nil); err != nil {
+		if err := mqtt.New(testkit.QuietOptions()).AddHook(hook, nil); err != nil {
 			t.Errorf("%T: %v", hook, err)
 		}
 	}
@@ -171,13 +172,13 @@ func TestEveryEventIsAccepted(t *testing.T) {
 // A hook may be added while clients are connected; it sees what comes after.
 func TestAddHookWhileServing(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := testkit.NewServer(t)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	c.Subscribe("#", 0)
 	c.Publish("a", "before", 0, false)
 	c.Message()
 	var seen []string
-	if err := s.AddHook(fnPublished(func(_ *mqtt.Client, p *packets.Publish) { seen = append(seen, string(p.Payload)) }), nil); err != nil {
+	if err := s.AddHook(testkit.FnPublished(func(_ *mqtt.Client, p *packets.Publish) { seen = append(seen, string(p.Payload)) }), nil); err != nil {
 		t.Fatal(err)
 	}
 	c.Send(&packets.Publish{Topic: "a", Payload: []byte("after")})

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -13,21 +14,21 @@ import (
 // sees those that follow.
 func TestHookAddedWhileMessagesAreInFlight(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		s, c, pub := flowServer(t, nil, cleanConnect(v, "c"))
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		s, c, pub := testkit.FlowServer(t, nil, testkit.CleanConnect(v, "c"))
 		pub.Publish("t", "one", 1, false)
 		pub.Publish("t", "two", 2, false)
-		ids := expectSequence(t, c, "PUBLISH one", "PUBLISH two")
+		ids := testkit.ExpectSequence(t, c, "PUBLISH one", "PUBLISH two")
 		if got := s.Stats().Inflight; got != 2 {
 			t.Errorf("%d messages are in flight", got)
 		}
 		told := make(chan string, 4)
 		note := func(_ *mqtt.Client, p *packets.Publish) { told <- string(p.Payload) }
-		if err := s.AddHook(fnQosComplete(note), nil); err != nil {
+		if err := s.AddHook(testkit.FnQosComplete(note), nil); err != nil {
 			t.Fatal(err)
 		}
 		pub.Publish("t", "three", 1, false)
-		third := expectPublish(t, c, "three")
+		third := testkit.ExpectPublish(t, c, "three")
 		c.Send(&packets.Puback{PacketID: ids[0]}, &packets.Pubrec{PacketID: ids[1]})
 		mqtttest.Expect[*packets.Pubrel](c)
 		c.Send(&packets.Pubcomp{PacketID: ids[1]}, &packets.Puback{PacketID: third.PacketID})

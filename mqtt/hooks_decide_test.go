@@ -8,6 +8,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -21,17 +22,17 @@ func (f boolAuth) OnConnectAuthenticate(c *mqtt.Client, p *packets.Connect) bool
 func (f boolACL) OnACLCheck(c *mqtt.Client, topic string, write bool) bool       { return f(c, topic, write) }
 
 func authenticator(d mqtt.Decision, err error) any {
-	return fnAuth(func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) { return d, err })
+	return testkit.FnAuth(func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) { return d, err })
 }
 
 func checker(d mqtt.Decision, err error) any {
-	return fnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) { return d, err })
+	return testkit.FnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) { return d, err })
 }
 
 // bare starts a broker with these hooks and no other.
 func bare(t *testing.T, hooks ...any) *listeners.Memory {
 	t.Helper()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	for _, hook := range hooks {
 		if err := s.AddHook(hook, nil); err != nil {
 			t.Fatal(err)
@@ -73,7 +74,7 @@ func TestConnectDecisions(t *testing.T) {
 		for _, v := range versions {
 			t.Run(tt.name+"/"+v.String(), func(t *testing.T) {
 				t.Parallel()
-				c := dialMemory(t, bare(t, tt.hooks...), v)
+				c := testkit.DialMemory(t, bare(t, tt.hooks...), v)
 				c.Send(&packets.Connect{Version: v, ClientID: "c", CleanStart: true, Username: "u", UsernameFlag: true, Password: []byte("secret"), PasswordFlag: true})
 				want := tt.v5
 				if v != packets.V5 {
@@ -116,7 +117,7 @@ func TestACLDecisions(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := dialMemory(t, bare(t, append(tt.hooks, authenticator(mqtt.Allow, nil))...), packets.V5)
+			c := testkit.DialMemory(t, bare(t, append(tt.hooks, authenticator(mqtt.Allow, nil))...), packets.V5)
 			c.Send(mqtttest.Connect("c"))
 			mqtttest.Expect[*packets.Connack](c)
 			wantSub, wantPub := packets.ErrNotAuthorized, packets.ErrNotAuthorized
@@ -137,9 +138,9 @@ func TestACLDecisions(t *testing.T) {
 // The checker sees filters without $share, and knows reading from writing.
 func TestACLCheckGetsTopicAndDirection(t *testing.T) {
 	t.Parallel()
-	var log diary
-	s := newServer(t, fnACL(func(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
-		log.add("%s %s %t", c.ID(), topic, write)
+	var log testkit.Recorder
+	s := testkit.NewServer(t, testkit.FnACL(func(c *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {
+		log.Add("%s %s %t", c.ID(), topic, write)
 		return mqtt.Pass, nil
 	}))
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
@@ -149,7 +150,7 @@ func TestACLCheckGetsTopicAndDirection(t *testing.T) {
 	if err := s.Publish("e", nil, false, 0); err != nil { // the embedding program is not asked
 		t.Fatal(err)
 	}
-	log.expect(t, "c a/# false", "c b/+ false", "c d true")
+	log.Expect(t, "c a/# false", "c b/+ false", "c d true")
 }
 
 func TestHookFuncs(t *testing.T) {
@@ -157,7 +158,7 @@ func TestHookFuncs(t *testing.T) {
 	t.Run("OnAccept", func(t *testing.T) {
 		t.Parallel()
 		m := bare(t, mqtt.HookFuncs{OnAccept: func(c net.Conn) bool { return c == nil }}, new(auth.AllowHook))
-		dialMemory(t, m, packets.V5).ExpectClosed()
+		testkit.DialMemory(t, m, packets.V5).ExpectClosed()
 	})
 	for _, v := range versions {
 		t.Run("OnConnect/"+v.String(), func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestHookFuncs(t *testing.T) {
 				}
 				return packets.ErrBadUsernameOrPassword
 			}})
-			good, bad := dialMemory(t, m, v), dialMemory(t, m, v)
+			good, bad := testkit.DialMemory(t, m, v), testkit.DialMemory(t, m, v)
 			bad.Send(&packets.Connect{Version: v, ClientID: "b", CleanStart: true})
 			if ack := mqtttest.Expect[*packets.Connack](bad); ack.Code != packets.ErrBadUsernameOrPassword {
 				t.Errorf("CONNACK %v", ack.Code)
@@ -185,7 +186,7 @@ func TestHookFuncs(t *testing.T) {
 	t.Run("OnConnect before an ACL hook", func(t *testing.T) {
 		t.Parallel()
 		admit := mqtt.HookFuncs{OnConnect: func(*mqtt.Client) packets.Code { return 0 }}
-		c := dialMemory(t, bare(t, admit, fnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+		c := testkit.DialMemory(t, bare(t, admit, testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if topic == "secret" {
 				return mqtt.Deny, nil
 			}
@@ -215,7 +216,7 @@ func TestHookFuncs(t *testing.T) {
 			{"quota", 1, packets.ErrQuotaExceeded, packets.ErrUnspecified},
 		}
 		for _, v := range []packets.Version{packets.V311, packets.V5} {
-			s := newServer(t, hook)
+			s := testkit.NewServer(t, hook)
 			c := mqtttest.Dial(t, s, &packets.Connect{Version: v, ClientID: "c", CleanStart: true})
 			for _, tt := range tests {
 				want := tt.v5
@@ -236,7 +237,7 @@ func TestHookFuncs(t *testing.T) {
 	})
 	t.Run("OnPublish", func(t *testing.T) {
 		t.Parallel()
-		s := newServer(t, mqtt.HookFuncs{OnPublish: func(_ *mqtt.Client, p *packets.Publish) bool { return string(p.Payload) != "drop" }})
+		s := testkit.NewServer(t, mqtt.HookFuncs{OnPublish: func(_ *mqtt.Client, p *packets.Publish) bool { return string(p.Payload) != "drop" }})
 		c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 		sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 		sub.Subscribe("a", 2)
@@ -253,18 +254,18 @@ func TestHookFuncs(t *testing.T) {
 	})
 	t.Run("OnClose and OnStop", func(t *testing.T) {
 		t.Parallel()
-		var log diary
-		s := newServer(t, mqtt.HookFuncs{
-			OnClose: func(c *mqtt.Client, err error) { log.add("close %s %t", c.ID(), err == nil) },
-			OnStop:  func() { log.add("stop") },
+		var log testkit.Recorder
+		s := testkit.NewServer(t, mqtt.HookFuncs{
+			OnClose: func(c *mqtt.Client, err error) { log.Add("close %s %t", c.ID(), err == nil) },
+			OnStop:  func() { log.Add("stop") },
 		})
 		mqtttest.Dial(t, s, mqtttest.Connect("a")).Disconnect(0)
-		until(t, func() bool { return log.len() == 1 })
+		testkit.Until(t, func() bool { return log.Len() == 1 })
 		mqtttest.Dial(t, s, mqtttest.Connect("b")).Send(&packets.Connect{Version: packets.V5, ClientID: "b"})
-		until(t, func() bool { return log.len() == 2 })
+		testkit.Until(t, func() bool { return log.Len() == 2 })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		log.expect(t, "close a true", "close b false", "stop")
+		log.Expect(t, "close a true", "close b false", "stop")
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -20,75 +21,75 @@ import (
 // back a session, whose packet identifiers are all in use if exhausted is set.
 func everyHook(exhausted bool, act func(event string, cl *mqtt.Client)) []any {
 	return []any{
-		fnAccept(func(net.Conn) bool { act("OnAccept", nil); return true }),
-		fnStarting(func() { act("OnStarting", nil) }),
-		fnStarted(func() { act("OnStarted", nil) }),
-		fnStopped(func() { act("OnStopped", nil) }),
-		fnStop(func() { act("OnStop", nil) }),
-		fnTick(func(*mqtt.Stats) { act("OnSysInfoTick", nil) }),
-		fnAuth(func(c *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
+		testkit.FnAccept(func(net.Conn) bool { act("OnAccept", nil); return true }),
+		testkit.FnStarting(func() { act("OnStarting", nil) }),
+		testkit.FnStarted(func() { act("OnStarted", nil) }),
+		testkit.FnStopped(func() { act("OnStopped", nil) }),
+		testkit.FnStop(func() { act("OnStop", nil) }),
+		testkit.FnTick(func(*mqtt.Stats) { act("OnSysInfoTick", nil) }),
+		testkit.FnAuth(func(c *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) {
 			act("OnConnectAuthenticate", c)
 			return mqtt.Pass, nil
 		}),
-		fnACL(func(c *mqtt.Client, _ string, _ bool) (mqtt.Decision, error) {
+		testkit.FnACL(func(c *mqtt.Client, _ string, _ bool) (mqtt.Decision, error) {
 			act("OnACLCheck", c)
 			return mqtt.Pass, nil
 		}),
-		fnEnhanced(func(c *mqtt.Client, _ string, data []byte) ([]byte, mqtt.AuthDecision, error) {
+		testkit.FnEnhanced(func(c *mqtt.Client, _ string, data []byte) ([]byte, mqtt.AuthDecision, error) {
 			act("OnEnhancedAuth", c)
 			if len(data) == 0 {
 				return []byte("more"), mqtt.AuthContinue, nil
 			}
 			return nil, mqtt.AuthAllow, nil
 		}),
-		fnConnect(func(c *mqtt.Client, _ *packets.Connect) error { act("OnConnect", c); return nil }),
-		fnEstablish(func(c *mqtt.Client, _ *packets.Connect) { act("OnSessionEstablish", c) }),
-		fnEstablished(func(c *mqtt.Client, _ *packets.Connect) { act("OnSessionEstablished", c) }),
-		fnDisconnect(func(c *mqtt.Client, _ error, _ bool) { act("OnDisconnect", c) }),
-		fnClose(func(c *mqtt.Client, _ error) { act("OnClose", c) }),
-		fnAuthPacket(func(c *mqtt.Client, p *packets.Auth) (*packets.Auth, error) { act("OnAuthPacket", c); return p, nil }),
-		fnRead(func(c *mqtt.Client, p packets.Packet) (packets.Packet, error) { act("OnPacketRead", c); return p, nil }),
-		fnEncode(func(c *mqtt.Client, p packets.Packet) packets.Packet { act("OnPacketEncode", c); return p }),
-		fnSent(func(c *mqtt.Client, _ packets.Packet, _ []byte) { act("OnPacketSent", c) }),
-		fnProcessed(func(c *mqtt.Client, _ packets.Packet, _ error) { act("OnPacketProcessed", c) }),
-		fnSubscribe(func(c *mqtt.Client, p *packets.Subscribe) *packets.Subscribe { act("OnSubscribe", c); return p }),
-		fnSubscribed(func(c *mqtt.Client, _ *packets.Subscribe, _ []packets.Code) { act("OnSubscribed", c) }),
-		fnUnsubscribe(func(c *mqtt.Client, p *packets.Unsubscribe) *packets.Unsubscribe { act("OnUnsubscribe", c); return p }),
-		fnUnsubscribed(func(c *mqtt.Client, _ *packets.Unsubscribe) { act("OnUnsubscribed", c) }),
-		fnSelect(func(s *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
+		testkit.FnConnect(func(c *mqtt.Client, _ *packets.Connect) error { act("OnConnect", c); return nil }),
+		testkit.FnEstablish(func(c *mqtt.Client, _ *packets.Connect) { act("OnSessionEstablish", c) }),
+		testkit.FnEstablished(func(c *mqtt.Client, _ *packets.Connect) { act("OnSessionEstablished", c) }),
+		testkit.FnDisconnect(func(c *mqtt.Client, _ error, _ bool) { act("OnDisconnect", c) }),
+		testkit.FnClose(func(c *mqtt.Client, _ error) { act("OnClose", c) }),
+		testkit.FnAuthPacket(func(c *mqtt.Client, p *packets.Auth) (*packets.Auth, error) { act("OnAuthPacket", c); return p, nil }),
+		testkit.FnRead(func(c *mqtt.Client, p packets.Packet) (packets.Packet, error) { act("OnPacketRead", c); return p, nil }),
+		testkit.FnEncode(func(c *mqtt.Client, p packets.Packet) packets.Packet { act("OnPacketEncode", c); return p }),
+		testkit.FnSent(func(c *mqtt.Client, _ packets.Packet, _ []byte) { act("OnPacketSent", c) }),
+		testkit.FnProcessed(func(c *mqtt.Client, _ packets.Packet, _ error) { act("OnPacketProcessed", c) }),
+		testkit.FnSubscribe(func(c *mqtt.Client, p *packets.Subscribe) *packets.Subscribe { act("OnSubscribe", c); return p }),
+		testkit.FnSubscribed(func(c *mqtt.Client, _ *packets.Subscribe, _ []packets.Code) { act("OnSubscribed", c) }),
+		testkit.FnUnsubscribe(func(c *mqtt.Client, p *packets.Unsubscribe) *packets.Unsubscribe { act("OnUnsubscribe", c); return p }),
+		testkit.FnUnsubscribed(func(c *mqtt.Client, _ *packets.Unsubscribe) { act("OnUnsubscribed", c) }),
+		testkit.FnSelect(func(s *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
 			act("OnSelectSubscribers", nil)
 			return s
 		}),
-		fnPublish(func(c *mqtt.Client, p *packets.Publish) (*packets.Publish, error) { act("OnPublish", c); return p, nil }),
-		fnPublished(func(c *mqtt.Client, _ *packets.Publish) { act("OnPublished", c) }),
-		fnDropped(func(c *mqtt.Client, _ *packets.Publish, _ mqtt.DropReason) { act("OnPublishDropped", c) }),
-		fnRetain(func(c *mqtt.Client, _ *packets.Publish, _ int64) { act("OnRetainMessage", c) }),
-		fnRetainSent(func(c *mqtt.Client, _ *packets.Publish) { act("OnRetainPublished", c) }),
-		fnQosPublish(func(c *mqtt.Client, _ *packets.Publish, _ time.Time, _ int) { act("OnQosPublish", c) }),
-		fnQosComplete(func(c *mqtt.Client, _ *packets.Publish) { act("OnQosComplete", c) }),
-		fnQosDropped(func(c *mqtt.Client, _ *packets.Publish) { act("OnQosDropped", c) }),
-		fnExhausted(func(c *mqtt.Client, _ *packets.Publish) { act("OnPacketIDExhausted", c) }),
-		fnWill(func(c *mqtt.Client, w *packets.Will) (*packets.Will, error) { act("OnWill", c); return w, nil }),
-		fnWillSent(func(c *mqtt.Client, _ *packets.Publish) { act("OnWillSent", c) }),
-		fnExpired(func(c *mqtt.Client) { act("OnClientExpired", c) }),
-		fnRetainedGone(func(string) { act("OnRetainedExpired", nil) }),
-		fnClients(func() ([]mqtt.StoredClient, error) {
+		testkit.FnPublish(func(c *mqtt.Client, p *packets.Publish) (*packets.Publish, error) { act("OnPublish", c); return p, nil }),
+		testkit.FnPublished(func(c *mqtt.Client, _ *packets.Publish) { act("OnPublished", c) }),
+		testkit.FnDropped(func(c *mqtt.Client, _ *packets.Publish, _ mqtt.DropReason) { act("OnPublishDropped", c) }),
+		testkit.FnRetain(func(c *mqtt.Client, _ *packets.Publish, _ int64) { act("OnRetainMessage", c) }),
+		testkit.FnRetainSent(func(c *mqtt.Client, _ *packets.Publish) { act("OnRetainPublished", c) }),
+		testkit.FnQosPublish(func(c *mqtt.Client, _ *packets.Publish, _ time.Time, _ int) { act("OnQosPublish", c) }),
+		testkit.FnQosComplete(func(c *mqtt.Client, _ *packets.Publish) { act("OnQosComplete", c) }),
+		testkit.FnQosDropped(func(c *mqtt.Client, _ *packets.Publish) { act("OnQosDropped", c) }),
+		testkit.FnExhausted(func(c *mqtt.Client, _ *packets.Publish) { act("OnPacketIDExhausted", c) }),
+		testkit.FnWill(func(c *mqtt.Client, w *packets.Will) (*packets.Will, error) { act("OnWill", c); return w, nil }),
+		testkit.FnWillSent(func(c *mqtt.Client, _ *packets.Publish) { act("OnWillSent", c) }),
+		testkit.FnExpired(func(c *mqtt.Client) { act("OnClientExpired", c) }),
+		testkit.FnRetainedGone(func(string) { act("OnRetainedExpired", nil) }),
+		testkit.FnClients(func() ([]mqtt.StoredClient, error) {
 			act("StoredClients", nil)
 			return []mqtt.StoredClient{{ClientID: "full", Version: packets.V5, SessionExpiryInterval: 3600}}, nil
 		}),
-		fnSubs(func() ([]mqtt.StoredSubscription, error) {
+		testkit.FnSubs(func() ([]mqtt.StoredSubscription, error) {
 			act("StoredSubscriptions", nil)
 			return []mqtt.StoredSubscription{{ClientID: "full", Subscription: packets.Subscription{Filter: "full", QoS: 2}}}, nil
 		}),
-		fnInflight(func() ([]mqtt.StoredMessage, error) {
+		testkit.FnInflight(func() ([]mqtt.StoredMessage, error) {
 			act("StoredInflightMessages", nil)
 			if exhausted {
 				return everyIdentifier("full"), nil
 			}
 			return nil, nil
 		}),
-		fnRetained(func() ([]mqtt.StoredMessage, error) { act("StoredRetainedMessages", nil); return nil, nil }),
-		fnSysInfo(func() (*mqtt.Stats, error) { act("StoredSysInfo", nil); return nil, nil }),
+		testkit.FnRetained(func() ([]mqtt.StoredMessage, error) { act("StoredRetainedMessages", nil); return nil, nil }),
+		testkit.FnSysInfo(func() (*mqtt.Stats, error) { act("StoredSysInfo", nil); return nil, nil }),
 	}
 }
 
@@ -173,13 +174,13 @@ func tour(m *listeners.Memory) {
 	newActor(m, method, false)
 	sub := newActor(m, mqtttest.Connect("sub"), false)
 	sub.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t/#", QoS: 2}, {Filter: "w", QoS: 1}}})
-	keeper := durable("keeper")
+	keeper := testkit.Durable("keeper")
 	keeper.Properties.SessionExpiryInterval = 20
 	off := newActor(m, keeper, false)
 	off.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t/#", QoS: 2}}}, &packets.Disconnect{})
 	mute := newActor(m, mqtttest.Connect("mute"), true)
 	mute.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t/#", QoS: 1}}})
-	newActor(m, durable("full"), true)
+	newActor(m, testkit.Durable("full"), true)
 	pub := newActor(m, will(mqtttest.Connect("pub")), false)
 	brief := packets.Properties{MessageExpiryInterval: 5}
 	pub.send(&packets.Publish{Topic: "t/1", QoS: 1, PacketID: 1, Payload: []byte("x"), Retain: true, Properties: brief},
@@ -191,7 +192,7 @@ func tour(m *listeners.Memory) {
 		&packets.Unsubscribe{PacketID: 2, Filters: []string{"t/#"}})
 	mute.send(&packets.Disconnect{})
 	_ = pub.conn.Close()
-	advance(time.Minute) // ticks, expiries
+	testkit.Advance(time.Minute) // ticks, expiries
 	synctest.Wait()
 }
 
@@ -214,7 +215,7 @@ func newTour(t *testing.T, hooks ...any) (*mqtt.Server, *listeners.Memory) {
 // alive proves that the server still serves.
 func alive(t *testing.T, s *mqtt.Server, m *listeners.Memory) {
 	t.Helper()
-	c := dialMemory(t, m, packets.V5)
+	c := testkit.DialMemory(t, m, packets.V5)
 	c.Send(mqtttest.Connect("alive"))
 	mqtttest.Expect[*packets.Connack](c)
 	c.Subscribe("alive", 1)
@@ -223,16 +224,6 @@ func alive(t *testing.T, s *mqtt.Server, m *listeners.Memory) {
 	}
 	c.Message()
 	c.Disconnect(0)
-}
-
-func dialMemory(t testing.TB, m *listeners.Memory, v packets.Version) *mqtttest.Client {
-	t.Helper()
-	conn, err := m.Dial(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() }) // closed already by most tests
-	return mqtttest.NewClient(t, conn, v)
 }
 
 func start(t testing.TB, s *mqtt.Server, ls ...mqtt.Listener) {
@@ -373,9 +364,9 @@ func TestPanicClosesTheReceiver(t *testing.T) {
 		name string
 		hook any
 	}{
-		{"OnPacketEncode", fnEncode(func(c *mqtt.Client, p packets.Packet) packets.Packet { boom(c, p); return p })},
-		{"OnPacketSent", fnSent(func(c *mqtt.Client, p packets.Packet, _ []byte) { boom(c, p) })},
-		{"OnQosPublish", fnQosPublish(func(c *mqtt.Client, p *packets.Publish, _ time.Time, _ int) { boom(c, p) })},
+		{"OnPacketEncode", testkit.FnEncode(func(c *mqtt.Client, p packets.Packet) packets.Packet { boom(c, p); return p })},
+		{"OnPacketSent", testkit.FnSent(func(c *mqtt.Client, p packets.Packet, _ []byte) { boom(c, p) })},
+		{"OnQosPublish", testkit.FnQosPublish(func(c *mqtt.Client, p *packets.Publish, _ time.Time, _ int) { boom(c, p) })},
 	}
 	for _, tt := range tests {
 		for qos := range byte(3) {
@@ -384,7 +375,7 @@ func TestPanicClosesTheReceiver(t *testing.T) {
 			}
 			t.Run(tt.name+"/"+string('0'+rune(qos)), func(t *testing.T) {
 				t.Parallel()
-				s := newServer(t, tt.hook)
+				s := testkit.NewServer(t, tt.hook)
 				sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 				other := mqtttest.Dial(t, s, mqtttest.Connect("other"))
 				pub := mqtttest.Dial(t, s, mqtttest.Connect("pub"))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -27,7 +28,7 @@ type onlyOpen struct{}
 
 func (onlyOpen) OnACLCheck(_ *mqtt.Client, topic string, _ bool) bool { return topic == "open" }
 
-var notSecret = fnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+var notSecret = testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 	if topic == "secret" {
 		return mqtt.Deny, nil
 	}
@@ -53,7 +54,7 @@ func TestOnLogin(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			s := mqtttest.NewBareServer(t, quiet(), tc.hooks...)
+			s := mqtttest.NewBareServer(t, testkit.QuietOptions(), tc.hooks...)
 			for _, pk := range []*packets.Connect{mqtttest.Login("c", "ann", "wrong"), mqtttest.Login("c", "ann", ""), mqtttest.Connect("c")} {
 				if code := mqtttest.DialRefused(t, s, pk).Connack.Code; code != packets.ErrBadUsernameOrPassword {
 					t.Errorf("%q with %q: %v", pk.Username, pk.Password, code)
@@ -70,17 +71,17 @@ func TestOnLogin(t *testing.T) {
 			}
 			c.Subscribe("open", 0)
 			c.Publish("open", "x", 0, false)
-			wantMessage(t, c, "open", "x")
+			testkit.WantMessage(t, c, "open", "x")
 		})
 	}
 }
 
 func TestOnLoginAndOnConnectMustBothAdmit(t *testing.T) {
 	t.Parallel()
-	login, banned := mqtt.HookFuncs{OnLogin: annsLogin}, denyWith(packets.ErrBanned)
+	login, banned := mqtt.HookFuncs{OnLogin: annsLogin}, testkit.DenyWith(packets.ErrBanned)
 	both := mqtt.HookFuncs{OnLogin: annsLogin, OnConnect: func(*mqtt.Client) packets.Code { return packets.ErrBanned }}
 	for name, hooks := range map[string][]any{"one hook": {both}, "OnLogin first": {login, banned}, "OnLogin last": {banned, login}} {
-		s := mqtttest.NewBareServer(t, quiet(), hooks...)
+		s := mqtttest.NewBareServer(t, testkit.QuietOptions(), hooks...)
 		for password, want := range map[string]packets.Code{"wrong": packets.ErrBadUsernameOrPassword, "right": packets.ErrBanned} {
 			if code := mqtttest.DialRefused(t, s, mqtttest.Login("refused", "ann", password)).Connack.Code; code != want {
 				t.Errorf("%s, %s password: %v, want %v", name, password, code, want)
@@ -97,7 +98,7 @@ func (*halfByPointer) OnStopped() {}
 func TestAdviceOnHooks(t *testing.T) {
 	t.Parallel()
 	login, allow := mqtt.HookFuncs{OnLogin: annsLogin}, new(auth.AllowHook)
-	connect := denyWith(packets.ErrBanned)
+	connect := testkit.DenyWith(packets.ErrBanned)
 	for _, tc := range []struct {
 		name  string
 		hooks []any

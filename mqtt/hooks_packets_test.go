@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -18,8 +19,8 @@ import (
 // What one hook returns is what the next one gets, and what takes effect.
 func TestPacketReadChangesEveryPacket(t *testing.T) {
 	t.Parallel()
-	var log diary
-	first := fnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
+	var log testkit.Recorder
+	first := testkit.FnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 		switch p := pk.(type) {
 		case *packets.Connect:
 			other := *p
@@ -36,16 +37,16 @@ func TestPacketReadChangesEveryPacket(t *testing.T) {
 		}
 		return pk, nil
 	})
-	second := fnRead(func(c *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
+	second := testkit.FnRead(func(c *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 		switch p := pk.(type) {
 		case *packets.Connect:
-			log.add("CONNECT %s", p.ClientID)
+			log.Add("CONNECT %s", p.ClientID)
 		case *packets.Publish:
-			log.add("PUBLISH %s by %s", p.Topic, c.ID())
+			log.Add("PUBLISH %s by %s", p.Topic, c.ID())
 		}
 		return nil, nil // nil leaves the packet as it is
 	})
-	s := newServer(t, first, second)
+	s := testkit.NewServer(t, first, second)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	if _, ok := s.Client("c-changed"); !ok {
 		t.Error("the changed client identifier has no effect")
@@ -61,7 +62,7 @@ func TestPacketReadChangesEveryPacket(t *testing.T) {
 	if ack := mqtttest.Expect[*packets.Unsuback](c); ack.Codes[0] != packets.CodeSuccess {
 		t.Errorf("UNSUBACK %v", ack.Codes[0])
 	}
-	log.expect(t, "CONNECT c-changed", "PUBLISH new by c-changed")
+	log.Expect(t, "CONNECT c-changed", "PUBLISH new by c-changed")
 }
 
 func TestPacketReadErrors(t *testing.T) {
@@ -79,14 +80,14 @@ func TestPacketReadErrors(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			var log diary
-			s := newServer(t, fnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
+			var log testkit.Recorder
+			s := testkit.NewServer(t, testkit.FnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 				if _, ok := pk.(*packets.Publish); ok {
 					return pk, tt.err
 				}
 				return pk, nil
-			}), fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
-				log.add("published")
+			}), testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+				log.Add("published")
 				return p, nil
 			}))
 			c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
@@ -96,14 +97,14 @@ func TestPacketReadErrors(t *testing.T) {
 			} else {
 				c.Ping()
 			}
-			log.expect(t)
+			log.Expect(t)
 		})
 	}
 }
 
 func TestPacketReadRefusesConnect(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, fnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
+	s := testkit.NewServer(t, testkit.FnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) {
 		return pk, packets.ErrServerBusy
 	}))
 	c := mqtttest.DialRefused(t, s, mqtttest.Connect("c"))
@@ -121,7 +122,7 @@ func TestPacketEncodeChangesEveryPacket(t *testing.T) {
 			t.Parallel()
 			var mu sync.Mutex
 			sent := make(map[string][]byte)
-			s := newServer(t, fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
+			s := testkit.NewServer(t, testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 				switch p := pk.(type) {
 				case *packets.Publish:
 					other := p.Clone()
@@ -135,14 +136,14 @@ func TestPacketEncodeChangesEveryPacket(t *testing.T) {
 					p.Properties.User = user.User
 				}
 				return nil // as it is
-			}), fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
+			}), testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 				if p, ok := pk.(*packets.Publish); ok {
 					other := p.Clone()
 					other.Payload = append(other.Payload, " and more"...)
 					return other
 				}
 				return pk
-			}), fnSent(func(_ *mqtt.Client, pk packets.Packet, b []byte) {
+			}), testkit.FnSent(func(_ *mqtt.Client, pk packets.Packet, b []byte) {
 				mu.Lock()
 				defer mu.Unlock()
 				sent[pk.Type().String()] = append([]byte(nil), b...)
@@ -181,8 +182,8 @@ func TestOrderWithEncodeHooks(t *testing.T) {
 	for qos := range byte(3) {
 		t.Run(fmt.Sprintf("qos %d", qos), func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t, fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet { return pk }),
-				fnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {}))
+			s := testkit.NewServer(t, testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet { return pk }),
+				testkit.FnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {}))
 			c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 			c.Subscribe("#", qos)
 			var group sync.WaitGroup
@@ -229,7 +230,7 @@ func receivePublish(t *testing.T, c *mqtttest.Client) *packets.Publish {
 
 func TestAuthPacketChanges(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, fnEnhanced(func(_ *mqtt.Client, method string, data []byte) ([]byte, mqtt.AuthDecision, error) {
+	s := testkit.NewServer(t, testkit.FnEnhanced(func(_ *mqtt.Client, method string, data []byte) ([]byte, mqtt.AuthDecision, error) {
 		switch {
 		case method != "m":
 			return nil, mqtt.AuthPass, nil
@@ -239,7 +240,7 @@ func TestAuthPacketChanges(t *testing.T) {
 			return []byte("welcome"), mqtt.AuthAllow, nil
 		}
 		return nil, mqtt.AuthDeny, nil
-	}), fnAuthPacket(func(_ *mqtt.Client, pk *packets.Auth) (*packets.Auth, error) {
+	}), testkit.FnAuthPacket(func(_ *mqtt.Client, pk *packets.Auth) (*packets.Auth, error) {
 		if string(pk.Properties.AuthenticationData) == "forbidden" {
 			return nil, packets.ErrBanned
 		}
@@ -296,10 +297,10 @@ func TestConnectHookRefuses(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			var log diary
-			s := newServer(t, fnConnect(func(*mqtt.Client, *packets.Connect) error { return tt.err }),
-				fnEstablish(func(*mqtt.Client, *packets.Connect) { log.add("established") }),
-				fnDisconnect(func(*mqtt.Client, error, bool) { log.add("disconnected") }))
+			var log testkit.Recorder
+			s := testkit.NewServer(t, testkit.FnConnect(func(*mqtt.Client, *packets.Connect) error { return tt.err }),
+				testkit.FnEstablish(func(*mqtt.Client, *packets.Connect) { log.Add("established") }),
+				testkit.FnDisconnect(func(*mqtt.Client, error, bool) { log.Add("disconnected") }))
 			c := mqtttest.DialRefused(t, s, mqtttest.Connect("c"))
 			if c.Connack.Code != tt.want {
 				t.Errorf("CONNACK %v, want %v", c.Connack.Code, tt.want)
@@ -308,7 +309,7 @@ func TestConnectHookRefuses(t *testing.T) {
 				t.Error("the client is told of the server's workings")
 			}
 			c.ExpectClosed()
-			log.expect(t)
+			log.Expect(t)
 		})
 	}
 }
@@ -318,13 +319,13 @@ func TestConnectHookRefuses(t *testing.T) {
 func TestCloseBeforeSession(t *testing.T) {
 	t.Parallel()
 	for _, hook := range []any{
-		fnConnect(func(c *mqtt.Client, _ *packets.Connect) error { c.Close(); return nil }),
-		fnEstablish(func(c *mqtt.Client, _ *packets.Connect) { c.Close() }),
-		fnAuth(func(c *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) { c.Close(); return mqtt.Allow, nil }),
+		testkit.FnConnect(func(c *mqtt.Client, _ *packets.Connect) error { c.Close(); return nil }),
+		testkit.FnEstablish(func(c *mqtt.Client, _ *packets.Connect) { c.Close() }),
+		testkit.FnAuth(func(c *mqtt.Client, _ *packets.Connect) (mqtt.Decision, error) { c.Close(); return mqtt.Allow, nil }),
 	} {
 		t.Run(methodOf(hook), func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t, hook)
+			s := testkit.NewServer(t, hook)
 			c := mqtttest.DialRefused(t, s, mqtttest.Connect("c"))
 			if !c.Connack.Code.Failed() {
 				t.Errorf("CONNACK %v", c.Connack.Code)
@@ -343,17 +344,17 @@ func TestHookMakesAPublishTooLarge(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var dropped atomic.Int32
-				s := newServer(t, fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
+				s := testkit.NewServer(t, testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 					if p, ok := pk.(*packets.Publish); ok && p.Topic == "grows" {
 						p.Properties.User = append(p.Properties.User, packets.UserProperty{Key: "key", Value: strings.Repeat("v", 100)})
 					}
 					return pk
-				}), fnDropped(func(_ *mqtt.Client, p *packets.Publish, r mqtt.DropReason) {
+				}), testkit.FnDropped(func(_ *mqtt.Client, p *packets.Publish, r mqtt.DropReason) {
 					if p.Topic == "grows" && r == mqtt.DropTooLarge {
 						dropped.Add(1)
 					}
 				}))
-				connect := durable("c")
+				connect := testkit.Durable("c")
 				connect.Properties.MaximumPacketSize = 100
 				connect.Properties.ReceiveMaximum = 1
 				c := mqtttest.Dial(t, s, connect)
@@ -363,7 +364,7 @@ func TestHookMakesAPublishTooLarge(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				expectMessages(t, c, "fits", "fits")
+				testkit.ExpectMessages(t, c, "fits", "fits")
 				c.Disconnect(0)
 				synctest.Wait()
 				c = mqtttest.Dial(t, s, connect)

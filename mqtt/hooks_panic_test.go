@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -42,14 +43,14 @@ func (h *panicking) OnWill(cl *mqtt.Client, _ *packets.Will) (*packets.Will, err
 func TestPanicHoldsBackNoMessage(t *testing.T) {
 	t.Parallel()
 	for qos := range byte(3) {
-		overVersions(t, func(t *testing.T, v packets.Version) {
+		testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 			s := mqtttest.NewServer(t, panicIn("OnPublished"))
-			c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 			c.Subscribe("t", qos)
-			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), QoS: qos, PacketID: uint16(qos)})
 			pub.ReceiveUntilClosed()
-			expectMessages(t, c, "x")
+			testkit.ExpectMessages(t, c, "x")
 		})
 	}
 }
@@ -59,19 +60,19 @@ func TestPanicHoldsBackNoMessage(t *testing.T) {
 func TestPanicAndQoS2(t *testing.T) {
 	t.Parallel()
 	for _, event := range []string{"OnPublish", "OnPublished"} {
-		overVersions(t, func(t *testing.T, v packets.Version) {
+		testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 			s := mqtttest.NewServer(t, panicIn(event))
-			c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 			c.Subscribe("t", 2)
-			pub := mqtttest.Dial(t, s, durableConnect(v, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.DurableConnect(v, "pub"))
 			pk := &packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 2, PacketID: 7}
 			pub.Send(pk)
 			pub.ReceiveUntilClosed()
-			pub = mqtttest.Dial(t, s, durableConnect(v, "pub"))
+			pub = mqtttest.Dial(t, s, testkit.DurableConnect(v, "pub"))
 			pk.Dup = true
 			pub.Send(pk)
 			mqtttest.Expect[*packets.Pubrec](pub)
-			expectMessages(t, c, "x")
+			testkit.ExpectMessages(t, c, "x")
 		})
 	}
 }
@@ -81,10 +82,10 @@ func TestPanicAndQoS2(t *testing.T) {
 func TestPanicAtWill(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, panicIn("OnWill"))
-	connect := durableConnect(packets.V5, "c")
+	connect := testkit.DurableConnect(packets.V5, "c")
 	connect.WillFlag, connect.Will = true, packets.Will{Topic: "will"}
 	connect.Will.Properties.WillDelayInterval = 100
 	mqtttest.Dial(t, s, connect).Close()
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Ping()
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -30,16 +31,16 @@ func TestPublishHookAnswers(t *testing.T) {
 		for qos := range byte(3) {
 			t.Run(tt.name+"/"+string('0'+rune(qos)), func(t *testing.T) {
 				t.Parallel()
-				var log diary
-				s := newServer(t, fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+				var log testkit.Recorder
+				s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 					if p.Topic == "a" {
 						return nil, tt.err
 					}
 					return p, nil
-				}), fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
-					log.add("next hook %s", p.Topic)
+				}), testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+					log.Add("next hook %s", p.Topic)
 					return p, nil
-				}), fnPublished(func(_ *mqtt.Client, p *packets.Publish) { log.add("published %s", p.Topic) }))
+				}), testkit.FnPublished(func(_ *mqtt.Client, p *packets.Publish) { log.Add("published %s", p.Topic) }))
 				sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 				sub.Subscribe("#", 0)
 				c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
@@ -59,7 +60,7 @@ func TestPublishHookAnswers(t *testing.T) {
 					t.Errorf("got %s", m.Topic)
 				}
 				c.Ping()
-				log.expect(t, "next hook b", "published b")
+				log.Expect(t, "next hook b", "published b")
 				if st := s.Stats(); st.Retained != 0 || tt.dropped != "" && st.Dropped[tt.dropped] != 1 {
 					t.Errorf("retained %d, dropped %v", st.Retained, st.Dropped)
 				}
@@ -70,12 +71,12 @@ func TestPublishHookAnswers(t *testing.T) {
 
 func TestPublishHookChanges(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+	s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 		other := p.Clone()
 		other.Topic, other.QoS, other.Retain = "new", 0, true
 		other.Properties.ContentType = "text/plain"
 		return other, nil
-	}), fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+	}), testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 		p.Payload = append([]byte("then "), p.Payload...)
 		return nil, nil // what it was given, changed in place
 	}))
@@ -97,7 +98,7 @@ func TestPublishHookChangesQoSInPlace(t *testing.T) {
 	t.Parallel()
 	for sent := range byte(3) {
 		for changed := range byte(3) {
-			s := newServer(t, fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+			s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 				p.QoS, p.PacketID = changed, 99
 				return p, nil
 			}))
@@ -127,7 +128,7 @@ func TestPublishHookChangesQoSInPlace(t *testing.T) {
 // delivered and retained for itself.
 func TestPublishHookChangesOneMessageOfABatch(t *testing.T) {
 	t.Parallel()
-	change := fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+	change := testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 		switch pk.Topic {
 		case "lowered":
 			pk.QoS = 0
@@ -159,10 +160,10 @@ func TestPublishHookChangesOneMessageOfABatch(t *testing.T) {
 		t.Run(fmt.Sprint("stored ", stored), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := newDisk().serveIf(t, stored, quiet(), change)
-				sub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "sub"))
+				s := testkit.NewDisk().ServeIf(t, stored, testkit.QuietOptions(), change)
+				sub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "sub"))
 				sub.Subscribe("#", 1)
-				pub := dial(t, s, packets.V5, "pub")
+				pub := testkit.Dial(t, s, packets.V5, "pub")
 				pub.Send(batch...)
 				for _, want := range answers {
 					got := pub.Receive()
@@ -181,9 +182,9 @@ func TestPublishHookChangesOneMessageOfABatch(t *testing.T) {
 				if want := []string{"plain a 1", "lowered b 0", "raised c 1", "new d 1", "passing f 1", "plain g 0"}; !slices.Equal(got, want) {
 					t.Errorf("got %q, want %q", got, want)
 				}
-				late := mqtttest.Dial(t, s, cleanConnect(packets.V5, "late"))
+				late := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "late"))
 				late.Subscribe("#", 0)
-				retained := receiveMessages(t, late, 4)
+				retained := testkit.ReceiveMessages(t, late, 4)
 				slices.Sort(retained)
 				if want := []string{"a", "b", "c", "d"}; !slices.Equal(retained, want) {
 					t.Errorf("%q are retained, want %q", retained, want)
@@ -200,7 +201,7 @@ func TestPublishHookAddsProperties(t *testing.T) {
 	t.Parallel()
 	for _, version := range []packets.Version{packets.V31, packets.V311, packets.V5} {
 		for qos := range byte(3) {
-			s := newServer(t, fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+			s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 				if p.Topic == "marked" {
 					p.Properties.User = append(p.Properties.User, packets.UserProperty{Key: "k", Value: "v"})
 				}
@@ -237,7 +238,7 @@ func TestPublishHookProducesInvalidMessages(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t, fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+			s := testkit.NewServer(t, testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 				other := p.Clone()
 				tt.change(other)
 				return other, nil
@@ -255,18 +256,18 @@ func TestPublishHookProducesInvalidMessages(t *testing.T) {
 
 func TestSubscribeHookChanges(t *testing.T) {
 	t.Parallel()
-	var log diary
-	s := newServer(t, fnSubscribe(func(_ *mqtt.Client, p *packets.Subscribe) *packets.Subscribe {
+	var log testkit.Recorder
+	s := testkit.NewServer(t, testkit.FnSubscribe(func(_ *mqtt.Client, p *packets.Subscribe) *packets.Subscribe {
 		if p.Subscriptions[0].Filter == "more" {
 			p.Subscriptions = append(p.Subscriptions, packets.Subscription{Filter: "extra"})
 			return p
 		}
 		p.Subscriptions[0].Filter = "tenant/" + p.Subscriptions[0].Filter
 		return p
-	}), fnSubscribe(func(_ *mqtt.Client, p *packets.Subscribe) *packets.Subscribe {
-		log.add("%s %d", p.Subscriptions[0].Filter, len(p.Subscriptions))
+	}), testkit.FnSubscribe(func(_ *mqtt.Client, p *packets.Subscribe) *packets.Subscribe {
+		log.Add("%s %d", p.Subscriptions[0].Filter, len(p.Subscriptions))
 		return &packets.Subscribe{PacketID: 999, Subscriptions: p.Subscriptions, Properties: p.Properties}
-	}), fnUnsubscribe(func(_ *mqtt.Client, p *packets.Unsubscribe) *packets.Unsubscribe {
+	}), testkit.FnUnsubscribe(func(_ *mqtt.Client, p *packets.Unsubscribe) *packets.Unsubscribe {
 		p.Filters[0] = "tenant/" + p.Filters[0]
 		return p
 	}))
@@ -277,7 +278,7 @@ func TestSubscribeHookChanges(t *testing.T) {
 	}
 	c.Message()
 	c.Subscribe("more", 1) // one filter, one code, whatever the hook did
-	log.expect(t, "tenant/a 1", "more 1")
+	log.Expect(t, "tenant/a 1", "more 1")
 	c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"a"}})
 	if ack := mqtttest.Expect[*packets.Unsuback](c); ack.Codes[0] != 0 || ack.PacketID != 9 {
 		t.Errorf("UNSUBACK %+v", ack)
@@ -304,7 +305,7 @@ func TestSelectSubscribers(t *testing.T) {
 		for qos := range byte(2) {
 			t.Run(tt.name+"/"+string('0'+rune(qos)), func(t *testing.T) {
 				t.Parallel()
-				s := newServer(t, fnSelect(func(subs *mqtt.Subscribers, p *packets.Publish) *mqtt.Subscribers {
+				s := testkit.NewServer(t, testkit.FnSelect(func(subs *mqtt.Subscribers, p *packets.Publish) *mqtt.Subscribers {
 					members := slices.Sorted(slices.Values(subs.Shared["$share/g/a"]))
 					if p.Topic == "a" && (len(subs.Subscriptions) != 2 || subs.Subscriptions["x"].QoS != 1 || !slices.Equal(members, []string{"m1", "m2"})) {
 						t.Errorf("it was given %+v", subs)
@@ -339,7 +340,7 @@ func TestWillHook(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
-		hook fnWill
+		hook testkit.FnWill
 		want string // topic=payload; "" for none
 	}{
 		{"unchanged", func(_ *mqtt.Client, w *packets.Will) (*packets.Will, error) { return w, nil }, "will=x"},
@@ -354,8 +355,8 @@ func TestWillHook(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				var log diary
-				s := newServer(t, tt.hook, fnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.add("%s %s=%s", c.ID(), p.Topic, p.Payload) }))
+				var log testkit.Recorder
+				s := testkit.NewServer(t, tt.hook, testkit.FnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.Add("%s %s=%s", c.ID(), p.Topic, p.Payload) }))
 				sub := mqtttest.Dial(t, s, mqtttest.Connect("sub"))
 				sub.Subscribe("#", 0)
 				connect := mqtttest.Connect("c")
@@ -363,9 +364,9 @@ func TestWillHook(t *testing.T) {
 				mqtttest.Dial(t, s, connect).Close()
 				synctest.Wait()
 				if tt.want == "" {
-					log.expect(t)
+					log.Expect(t)
 				} else {
-					log.expect(t, "c "+tt.want)
+					log.Expect(t, "c "+tt.want)
 					if m := sub.Message(); m.Topic+"="+string(m.Payload) != tt.want {
 						t.Errorf("got %s=%s", m.Topic, m.Payload)
 					}
@@ -380,11 +381,11 @@ func TestWillHook(t *testing.T) {
 func TestPublishDroppedReasons(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var log diary
-		opts := quiet()
+		var log testkit.Recorder
+		opts := testkit.QuietOptions()
 		opts.Capabilities.MaximumDurableQueueMessages = 1
-		s := mqtttest.NewServerWith(t, opts, fnDropped(func(c *mqtt.Client, p *packets.Publish, r mqtt.DropReason) {
-			log.add("%s %s %s", c.ID(), p.Topic, r)
+		s := mqtttest.NewServerWith(t, opts, testkit.FnDropped(func(c *mqtt.Client, p *packets.Publish, r mqtt.DropReason) {
+			log.Add("%s %s %s", c.ID(), p.Topic, r)
 		}))
 		publish := func(topic string, qos byte, p packets.Properties) {
 			if err := s.PublishPacket(&packets.Publish{Topic: topic, Payload: []byte("0123456789012345"), QoS: qos, Properties: p}); err != nil {
@@ -392,20 +393,20 @@ func TestPublishDroppedReasons(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		connect := durable("c")
+		connect := testkit.Durable("c")
 		connect.Properties.MaximumPacketSize = 20
 		connect.Properties.ReceiveMaximum = 1
 		c := mqtttest.Dial(t, s, connect)
 		c.Subscribe("#", 1)
 		for qos := range byte(2) {
 			publish("large", qos, packets.Properties{})
-			log.expect(t, "c large too_large")
+			log.Expect(t, "c large too_large")
 		}
 		c.Disconnect(0)
 		synctest.Wait()
 		publish("fits", 1, packets.Properties{})
 		publish("full", 1, packets.Properties{})
-		log.expect(t, "c full queue_full")
+		log.Expect(t, "c full queue_full")
 	})
 }
 
@@ -415,7 +416,7 @@ func TestPublishDroppedReasons(t *testing.T) {
 // without the hook.
 func TestSelectedMemberIsLost(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, fnSelect(func(subs *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
+	s := testkit.NewServer(t, testkit.FnSelect(func(subs *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
 		subs.SharedSelected["$share/g/a"] = "m1"
 		return subs
 	}))
@@ -425,9 +426,9 @@ func TestSelectedMemberIsLost(t *testing.T) {
 	other.Subscribe("$share/g/a", 1)
 	pub := mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 	pub.Publish("a", "x", 1, false)
-	expectPublish(t, chosen, "x")
+	testkit.ExpectPublish(t, chosen, "x")
 	chosen.Close()
-	expectMessages(t, other, "x")
+	testkit.ExpectMessages(t, other, "x")
 }
 
 // OnRouted is told how many receivers a message has: each session once, whether
@@ -435,9 +436,9 @@ func TestSelectedMemberIsLost(t *testing.T) {
 func TestRoutedReportsReceivers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var log diary
-		s := newServer(t, fnRouted(func(c *mqtt.Client, p *packets.Publish, receivers int) {
-			log.add("%s %s=%s %d", c.ID(), p.Topic, p.Payload, receivers)
+		var log testkit.Recorder
+		s := testkit.NewServer(t, testkit.FnRouted(func(c *mqtt.Client, p *packets.Publish, receivers int) {
+			log.Add("%s %s=%s %d", c.ID(), p.Topic, p.Payload, receivers)
 		}))
 		if err := s.Subscribe("a/#", 1, func(*mqtt.Client, packets.Subscription, *packets.Publish) {}); err != nil {
 			t.Fatal(err)
@@ -453,10 +454,10 @@ func TestRoutedReportsReceivers(t *testing.T) {
 		c.Publish("a/c", "y", 1, false)
 		c.Publish("other", "z", 2, false)
 		c.Ping()
-		log.expect(t, "c a/b=x 4", "c a/c=y 3", "c other=z 0")
+		log.Expect(t, "c a/b=x 4", "c a/c=y 3", "c other=z 0")
 		if err := s.Publish("a", []byte("1"), false, 0); err != nil {
 			t.Fatal(err)
 		}
-		log.expect(t, "inline a=1 1")
+		log.Expect(t, "inline a=1 1")
 	})
 }

@@ -11,29 +11,10 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// archive is a hook that brings an earlier run back.
-type archive struct {
-	clients  []mqtt.StoredClient
-	subs     []mqtt.StoredSubscription
-	inflight []mqtt.StoredMessage
-	retained []mqtt.StoredMessage
-	stats    *mqtt.Stats
-}
-
-func (a *archive) StoredClients() ([]mqtt.StoredClient, error)             { return a.clients, nil }
-func (a *archive) StoredSubscriptions() ([]mqtt.StoredSubscription, error) { return a.subs, nil }
-func (a *archive) StoredInflightMessages() ([]mqtt.StoredMessage, error)   { return a.inflight, nil }
-
-func (a *archive) StoredRetainedMessages() ([]mqtt.StoredMessage, error) { return a.retained, nil }
-func (a *archive) StoredSysInfo() (*mqtt.Stats, error)                   { return a.stats, nil }
-
-func storedClient(id string) mqtt.StoredClient {
-	return mqtt.StoredClient{ClientID: id, Version: packets.V5, SessionExpiryInterval: 3600, DisconnectedAt: time.Now()}
-}
 
 func storedSub(id, filter string, qos byte) mqtt.StoredSubscription {
 	return mqtt.StoredSubscription{ClientID: id, Subscription: packets.Subscription{Filter: filter, QoS: qos}}
@@ -41,15 +22,15 @@ func storedSub(id, filter string, qos byte) mqtt.StoredSubscription {
 
 func TestRestoredSubscriptions(t *testing.T) {
 	t.Parallel()
-	v3 := storedClient("v3")
+	v3 := testkit.StoredClient("v3")
 	v3.Version = 0
 	identified := storedSub("c", "id/#", 2)
 	identified.SubscriptionID = 77
 	shared := storedSub("c", "$share/g/shared", 1)
-	s := newServer(t, &archive{
-		clients: []mqtt.StoredClient{storedClient("c"), v3},
-		subs:    []mqtt.StoredSubscription{storedSub("c", "a/+", 1), identified, shared, storedSub("v3", "a/b", 2), storedSub("c", "old", 0)},
-		retained: []mqtt.StoredMessage{
+	s := testkit.NewServer(t, &testkit.Archive{
+		Clients: []mqtt.StoredClient{testkit.StoredClient("c"), v3},
+		Subs:    []mqtt.StoredSubscription{storedSub("c", "a/+", 1), identified, shared, storedSub("v3", "a/b", 2), storedSub("c", "old", 0)},
+		Retained: []mqtt.StoredMessage{
 			{Topic: "old", Payload: []byte("kept"), Properties: packets.Properties{ContentType: "text/plain"}},
 		},
 	})
@@ -61,7 +42,7 @@ func TestRestoredSubscriptions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c := mqtttest.Dial(t, s, durable("c"))
+	c := mqtttest.Dial(t, s, testkit.Durable("c"))
 	if !c.Connack.SessionPresent {
 		t.Error("no session present")
 	}
@@ -94,11 +75,11 @@ func TestRestoredMessages(t *testing.T) {
 	message := func(id, payload string, qos byte, packetID uint16, released bool) mqtt.StoredMessage {
 		return mqtt.StoredMessage{ClientID: id, Topic: "t", Payload: []byte(payload), QoS: qos, PacketID: packetID, Released: released, Origin: "p"}
 	}
-	one := storedClient("one")
+	one := testkit.StoredClient("one")
 	one.Received = []uint16{41}
-	s := newServer(t, &archive{
-		clients: []mqtt.StoredClient{one, storedClient("two")},
-		inflight: []mqtt.StoredMessage{
+	s := testkit.NewServer(t, &testkit.Archive{
+		Clients: []mqtt.StoredClient{one, testkit.StoredClient("two")},
+		Inflight: []mqtt.StoredMessage{
 			message("one", "a", 1, 60000, false), message("two", "x", 1, 7, false), message("one", "b", 2, 3, false),
 			message("one", "c", 2, 9, true), message("one", "d", 1, 0, false), message("one", "e", 2, 0, false),
 			message("two", "y", 1, 0, false), message("nobody", "z", 1, 0, false), message("one", "again", 1, 3, false),
@@ -107,7 +88,7 @@ func TestRestoredMessages(t *testing.T) {
 	if st := s.Stats(); st.Inflight != 4 || st.Queued != 3 {
 		t.Errorf("%d in flight, %d queued; want 4 and 3", st.Inflight, st.Queued)
 	}
-	c := mqtttest.Dial(t, s, durable("one"))
+	c := mqtttest.Dial(t, s, testkit.Durable("one"))
 	a, b := mqtttest.Expect[*packets.Publish](c), mqtttest.Expect[*packets.Publish](c)
 	if string(a.Payload) != "a" || a.PacketID != 60000 || !a.Dup || string(b.Payload) != "b" || b.PacketID != 3 || !b.Dup || b.QoS != 2 {
 		t.Errorf("got %+v and %+v", a, b)
@@ -132,7 +113,7 @@ func TestRestoredMessages(t *testing.T) {
 	if st := s.Stats(); st.Inflight != 3 || st.Queued != 1 {
 		t.Errorf("%d in flight, %d queued; want 3 and 1", st.Inflight, st.Queued)
 	}
-	other := mqtttest.Dial(t, s, durable("two"))
+	other := mqtttest.Dial(t, s, testkit.Durable("two"))
 	for _, want := range []string{"x", "y"} {
 		if m := other.Message(); string(m.Payload) != want {
 			t.Errorf("got %s, want %s", m.Payload, want)
@@ -143,14 +124,14 @@ func TestRestoredMessages(t *testing.T) {
 // What an earlier run has acknowledged is not refused by this one's limits.
 func TestRestoredMessagesAboveALimit(t *testing.T) {
 	t.Parallel()
-	old := &archive{clients: []mqtt.StoredClient{storedClient("c")}}
+	old := &testkit.Archive{Clients: []mqtt.StoredClient{testkit.StoredClient("c")}}
 	for _, payload := range []string{"a", "b", "c"} {
-		old.inflight = append(old.inflight, mqtt.StoredMessage{ClientID: "c", Topic: "t", Payload: []byte(payload), QoS: 1})
+		old.Inflight = append(old.Inflight, mqtt.StoredMessage{ClientID: "c", Topic: "t", Payload: []byte(payload), QoS: 1})
 	}
-	opts := quiet()
+	opts := testkit.QuietOptions()
 	opts.Capabilities = mqtt.Capabilities{MaximumQueueMessages: 1, MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish}
 	s := mqtttest.NewServerWith(t, opts, old)
-	c := mqtttest.Dial(t, s, durable("c"))
+	c := mqtttest.Dial(t, s, testkit.Durable("c"))
 	for _, want := range []string{"a", "b", "c"} {
 		if m := c.Message(); string(m.Payload) != want {
 			t.Errorf("got %s, want %s", m.Payload, want)
@@ -162,7 +143,7 @@ func TestRestoredMessagesAboveALimit(t *testing.T) {
 func TestRestoredExpiries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var log diary
+		var log testkit.Recorder
 		hourAgo := time.Now().Add(-time.Hour)
 		client := func(id string, expiry uint32, delay uint32) mqtt.StoredClient {
 			return mqtt.StoredClient{
@@ -173,33 +154,33 @@ func TestRestoredExpiries(t *testing.T) {
 		message := func(topic string, left time.Duration) mqtt.StoredMessage {
 			return mqtt.StoredMessage{ClientID: "lives", Topic: topic, Payload: []byte("x"), QoS: 1, ExpiresAt: time.Now().Add(left)}
 		}
-		s := newServer(t, &archive{
-			clients: []mqtt.StoredClient{
+		s := testkit.NewServer(t, &testkit.Archive{
+			Clients: []mqtt.StoredClient{
 				client("lives", 3600+100, 3600+50), client("over", 3599, 5000), client("zero", 0, 0), client("ever", 0xFFFFFFFF, 3600+10),
 			},
-			subs:     []mqtt.StoredSubscription{storedSub("over", "#", 1), storedSub("ever", "will/#", 1)},
-			inflight: []mqtt.StoredMessage{message("old", -time.Second), message("brief", 10*time.Second), message("long", time.Hour)},
-			retained: []mqtt.StoredMessage{message("r/old", -time.Second), message("r/brief", 20*time.Second)},
-		}, fnExpired(func(c *mqtt.Client) { log.add("expired %s", c.ID()) }),
-			fnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.add("will %s", c.ID()) }),
-			fnRetainedGone(func(topic string) { log.add("gone %s", topic) }))
-		log.expect(t, "will over", "expired over", "will zero", "expired zero")
+			Subs:     []mqtt.StoredSubscription{storedSub("over", "#", 1), storedSub("ever", "will/#", 1)},
+			Inflight: []mqtt.StoredMessage{message("old", -time.Second), message("brief", 10*time.Second), message("long", time.Hour)},
+			Retained: []mqtt.StoredMessage{message("r/old", -time.Second), message("r/brief", 20*time.Second)},
+		}, testkit.FnExpired(func(c *mqtt.Client) { log.Add("expired %s", c.ID()) }),
+			testkit.FnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.Add("will %s", c.ID()) }),
+			testkit.FnRetainedGone(func(topic string) { log.Add("gone %s", topic) }))
+		log.Expect(t, "will over", "expired over", "will zero", "expired zero")
 		if st := s.Stats(); st.ClientsDisconnected != 2 || st.Subscriptions != 1 || st.Retained != 1 || st.Dropped["expired"] != 2 {
 			t.Errorf("%+v", st)
 		}
-		advance(15 * time.Second)
+		testkit.Advance(15 * time.Second)
 		synctest.Wait()
-		log.expect(t, "will ever")
-		advance(10 * time.Second)
+		log.Expect(t, "will ever")
+		testkit.Advance(10 * time.Second)
 		synctest.Wait()
-		log.expect(t, "gone r/brief")
-		c := mqtttest.Dial(t, s, durable("lives"))
+		log.Expect(t, "gone r/brief")
+		c := mqtttest.Dial(t, s, testkit.Durable("lives"))
 		if m := c.Message(); m.Topic != "long" || m.Properties.MessageExpiryInterval != 3600-25 {
 			t.Errorf("got %s with %d s left", m.Topic, m.Properties.MessageExpiryInterval)
 		}
 		c.Ping()
-		advance(time.Minute)
-		log.expect(t) // who has come back has neither will nor end
+		testkit.Advance(time.Minute)
+		log.Expect(t) // who has come back has neither will nor end
 	})
 }
 
@@ -207,12 +188,12 @@ func TestRestoredExpiries(t *testing.T) {
 func TestStoredHooksInOrder(t *testing.T) {
 	t.Parallel()
 	broken := true
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	for _, hook := range []any{
-		&archive{},
-		&archive{clients: []mqtt.StoredClient{storedClient("c")}},
-		&archive{clients: []mqtt.StoredClient{storedClient("unseen")}, retained: []mqtt.StoredMessage{{Topic: "r", Payload: []byte("x")}}},
-		fnSysInfo(func() (*mqtt.Stats, error) {
+		&testkit.Archive{},
+		&testkit.Archive{Clients: []mqtt.StoredClient{testkit.StoredClient("c")}},
+		&testkit.Archive{Clients: []mqtt.StoredClient{testkit.StoredClient("unseen")}, Retained: []mqtt.StoredMessage{{Topic: "r", Payload: []byte("x")}}},
+		testkit.FnSysInfo(func() (*mqtt.Stats, error) {
 			if broken {
 				return nil, errors.New("disk is on fire")
 			}
@@ -240,9 +221,9 @@ func TestStoredHooksInOrder(t *testing.T) {
 func TestRestoredTotals(t *testing.T) {
 	t.Parallel()
 	for _, on := range []bool{true, false} {
-		opts := quiet()
+		opts := testkit.QuietOptions()
 		opts.Capabilities.Compatibilities.RestoreSysInfoOnRestart = on
-		s := mqtttest.NewServerWith(t, opts, &archive{stats: &mqtt.Stats{MessagesReceived: 1000, BytesSent: 5000, ClientsMaximum: 50, ClientsConnected: 49}})
+		s := mqtttest.NewServerWith(t, opts, &testkit.Archive{Stats: &mqtt.Stats{MessagesReceived: 1000, BytesSent: 5000, ClientsMaximum: 50, ClientsConnected: 49}})
 		mqtttest.Dial(t, s, mqtttest.Connect("c")).Publish("a", "x", 1, false)
 		st := s.Stats()
 		want, clients := int64(1001), int64(50)
@@ -259,17 +240,17 @@ func TestRestoredTotals(t *testing.T) {
 func TestRestoredInvalidData(t *testing.T) {
 	t.Parallel()
 	bad := packets.Properties{ContentType: "\xff"}
-	s := newServer(t, &archive{
-		clients: []mqtt.StoredClient{{}, storedClient("c"), storedClient("c")},
-		subs:    []mqtt.StoredSubscription{storedSub("nobody", "a", 1), storedSub("c", "a/#/b", 1), storedSub("c", "a", 3), storedSub("c", "good", 1)},
-		inflight: []mqtt.StoredMessage{
+	s := testkit.NewServer(t, &testkit.Archive{
+		Clients: []mqtt.StoredClient{{}, testkit.StoredClient("c"), testkit.StoredClient("c")},
+		Subs:    []mqtt.StoredSubscription{storedSub("nobody", "a", 1), storedSub("c", "a/#/b", 1), storedSub("c", "a", 3), storedSub("c", "good", 1)},
+		Inflight: []mqtt.StoredMessage{
 			{ClientID: "c", Topic: "#", QoS: 1},
 			{ClientID: "c", Topic: "t", QoS: 7},
 			{ClientID: "c", Topic: "t", QoS: 1, PacketID: 1, Released: true},
 			{ClientID: "c", Topic: "t", QoS: 1, Properties: bad},
 			{ClientID: "c", Topic: "good", QoS: 1},
 		},
-		retained: []mqtt.StoredMessage{{Topic: "+", Payload: []byte("x")}, {Topic: "empty"}, {Topic: "good", Payload: []byte("x")}},
+		Retained: []mqtt.StoredMessage{{Topic: "+", Payload: []byte("x")}, {Topic: "empty"}, {Topic: "good", Payload: []byte("x")}},
 	})
 	if st := s.Stats(); st.ClientsDisconnected != 1 || st.Subscriptions != 1 || st.Queued != 1 || st.Inflight != 0 || st.Retained != 1 {
 		t.Errorf("%+v", st)

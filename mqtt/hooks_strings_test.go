@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -21,19 +22,21 @@ func TestHooksMayKeepStrings(t *testing.T) {
 	}
 	for name, hook := range map[string]func(k keep) any{
 		"OnPublish": func(k keep) any {
-			return fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) { k(pk); return pk, nil })
+			return testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) { k(pk); return pk, nil })
 		},
-		"OnPublished":     func(k keep) any { return fnPublished(func(_ *mqtt.Client, pk *packets.Publish) { k(pk) }) },
-		"OnRouted":        func(k keep) any { return fnRouted(func(_ *mqtt.Client, pk *packets.Publish, _ int) { k(pk) }) },
-		"OnRetainMessage": func(k keep) any { return fnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { k(pk) }) },
+		"OnPublished": func(k keep) any { return testkit.FnPublished(func(_ *mqtt.Client, pk *packets.Publish) { k(pk) }) },
+		"OnRouted":    func(k keep) any { return testkit.FnRouted(func(_ *mqtt.Client, pk *packets.Publish, _ int) { k(pk) }) },
+		"OnRetainMessage": func(k keep) any {
+			return testkit.FnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { k(pk) })
+		},
 		"OnSelectSubscribers": func(k keep) any {
-			return fnSelect(func(s *mqtt.Subscribers, pk *packets.Publish) *mqtt.Subscribers { k(pk); return s })
+			return testkit.FnSelect(func(s *mqtt.Subscribers, pk *packets.Publish) *mqtt.Subscribers { k(pk); return s })
 		},
 		"OnPacketRead": func(k keep) any {
-			return fnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) { anyPacket(k, pk); return pk, nil })
+			return testkit.FnRead(func(_ *mqtt.Client, pk packets.Packet) (packets.Packet, error) { anyPacket(k, pk); return pk, nil })
 		},
 		"OnPacketProcessed": func(k keep) any {
-			return fnProcessed(func(_ *mqtt.Client, pk packets.Packet, _ error) { anyPacket(k, pk) })
+			return testkit.FnProcessed(func(_ *mqtt.Client, pk packets.Packet, _ error) { anyPacket(k, pk) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +46,7 @@ func TestHooksMayKeepStrings(t *testing.T) {
 				return []string{pk.Topic, p.ContentType, p.ResponseTopic, p.User[0].Key, p.User[0].Value, p.User[1].Key, p.User[1].Value}
 			}
 			var kept, want []string
-			s := newServer(t, hook(func(pk *packets.Publish) { kept = append(kept, stringsOf(pk)...) }))
+			s := testkit.NewServer(t, hook(func(pk *packets.Publish) { kept = append(kept, stringsOf(pk)...) }))
 			c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 			for i := range 10 {
 				n := fmt.Sprint(i)
@@ -69,15 +72,15 @@ func TestOverwriteShowsKeptPacketsAndSlices(t *testing.T) {
 	show := func(topic string, p packets.Properties) string {
 		return fmt.Sprintf("%s %s %v", topic, p.CorrelationData, p.User)
 	}
-	keep := fnPublished(func(_ *mqtt.Client, pk *packets.Publish) {
+	keep := testkit.FnPublished(func(_ *mqtt.Client, pk *packets.Publish) {
 		kept, properties, value = pk, pk.Properties, pk.Properties.User[0].Value
 	})
-	look := fnProcessed(func(_ *mqtt.Client, pk packets.Packet, _ error) {
+	look := testkit.FnProcessed(func(_ *mqtt.Client, pk packets.Packet, _ error) {
 		if pk.Type() == packets.TypePublish { // later the buffer may belong to another connection
 			got = show(kept.Topic, properties)
 		}
 	})
-	s := newServer(t, keep, mqtttest.Overwrite{}, look)
+	s := testkit.NewServer(t, keep, mqtttest.Overwrite{}, look)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	c.Subscribe("t", 0)
 	c.Send(&packets.Publish{Topic: "t", Properties: packets.Properties{CorrelationData: []byte("id"), User: []packets.UserProperty{{Key: "k", Value: "v"}}}}, &packets.Pingreq{})

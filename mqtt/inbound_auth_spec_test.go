@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -40,7 +41,7 @@ func authPacket(code packets.Code, method, data string) *packets.Auth {
 }
 
 func connectWithAuth(method, data string) *packets.Connect {
-	pk := cleanConnect(packets.V5, "c")
+	pk := testkit.CleanConnect(packets.V5, "c")
 	pk.Properties = authProperties(method, data)
 	return pk
 }
@@ -162,7 +163,7 @@ func TestAuthGivenUp(t *testing.T) {
 func TestAuthWithoutMethod(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, riddle{})
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c")) // and no AUTH before the CONNACK
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c")) // and no AUTH before the CONNACK
 	if p := c.Connack.Properties; p.AuthenticationMethod != "" || p.Has(packets.PropAuthenticationData) {
 		t.Errorf("CONNACK with method %q and data %q", p.AuthenticationMethod, p.AuthenticationData)
 	}
@@ -247,7 +248,7 @@ func TestMalformedAuth(t *testing.T) {
 	}
 	t.Run("in 3.1.1", func(t *testing.T) {
 		t.Parallel()
-		c := mqtttest.Dial(t, mqtttest.NewServer(t, riddle{}), cleanConnect(packets.V311, "c"))
+		c := mqtttest.Dial(t, mqtttest.NewServer(t, riddle{}), testkit.CleanConnect(packets.V311, "c"))
 		c.Write([]byte{0xF0, 0})
 		c.ExpectClosed()
 	})

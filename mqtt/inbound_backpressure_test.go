@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -31,10 +32,10 @@ func TestStoppedDiskPausesOnlyItsWriters(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: tt.budget})
-				sc.offline("archive", "t", 1)
+				sc := testkit.NewScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: tt.budget})
+				sc.Offline("archive", "t", 1)
 				synctest.Wait()
-				resume := sync.OnceFunc(sc.stop())
+				resume := sync.OnceFunc(sc.Stop())
 				defer resume()
 				var wg sync.WaitGroup
 				var writers []*mqtttest.Client
@@ -49,9 +50,9 @@ func TestStoppedDiskPausesOnlyItsWriters(t *testing.T) {
 					wg.Go(func() { c.Write(all) })
 					synctest.Wait()
 				}
-				advance(8 * time.Second)
+				testkit.Advance(8 * time.Second)
 
-				lamp, button := sc.connectClean("lamp"), sc.connectClean("button")
+				lamp, button := sc.ConnectClean("lamp"), sc.ConnectClean("button")
 				lamp.Subscribe("lamp", 1)
 				for qos := range byte(3) {
 					button.Publish("lamp", "on", qos, qos == 0 && !tt.saturates) // a light writer is not paused either
@@ -79,15 +80,15 @@ func TestStoppedDiskPausesOnlyItsWriters(t *testing.T) {
 }
 
 // withSaturatedStore stops the disk, and adds writes until every writer is paused.
-func withSaturatedStore(t *testing.T, f func(sc *scenario, resume func())) {
+func withSaturatedStore(t *testing.T, f func(sc *testkit.Scenario, resume func())) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: 8 << 20})
+		sc := testkit.NewScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: 8 << 20})
 		synctest.Wait()
-		resume := sync.OnceFunc(sc.stop())
+		resume := sync.OnceFunc(sc.Stop())
 		defer resume()
 		for i := range 220 {
-			sc.connectClean(fmt.Sprint("camera", i)).Send(&packets.Publish{Topic: "picture", Payload: make([]byte, 20_000), Retain: true})
+			sc.ConnectClean(fmt.Sprint("camera", i)).Send(&packets.Publish{Topic: "picture", Payload: make([]byte, 20_000), Retain: true})
 			synctest.Wait()
 		}
 		f(sc, resume)
@@ -95,13 +96,13 @@ func withSaturatedStore(t *testing.T, f func(sc *scenario, resume func())) {
 }
 
 func TestPausedRetainedValuesKeepTheirOrder(t *testing.T) {
-	withSaturatedStore(t, func(sc *scenario, resume func()) {
-		watcher := sc.connectClean("watcher")
+	withSaturatedStore(t, func(sc *testkit.Scenario, resume func()) {
+		watcher := sc.ConnectClean("watcher")
 		watcher.Subscribe("state", 0)
 		var want []string
 		for i := range 20 {
 			value := fmt.Sprint(i)
-			sc.connectClean(value).Send(&packets.Publish{Topic: "state", Payload: []byte(value), Retain: true})
+			sc.ConnectClean(value).Send(&packets.Publish{Topic: "state", Payload: []byte(value), Retain: true})
 			synctest.Wait()
 			want = append(want, value)
 		}
@@ -109,22 +110,22 @@ func TestPausedRetainedValuesKeepTheirOrder(t *testing.T) {
 		resume()
 		for _, value := range want {
 			if got := string(watcher.Message().Payload); got != value {
-				sc.t.Fatalf("got %s, want %s", got, value)
+				sc.T.Fatalf("got %s, want %s", got, value)
 			}
 		}
 	})
 }
 
 func TestReconnectKeepsTheInputOfAPausedConnection(t *testing.T) {
-	withSaturatedStore(t, func(sc *scenario, resume func()) {
-		watcher := sc.connectClean("watcher")
+	withSaturatedStore(t, func(sc *testkit.Scenario, resume func()) {
+		watcher := sc.ConnectClean("watcher")
 		watcher.Subscribe("state", 0)
-		sc.connectClean("gateway").Send(&packets.Publish{Topic: "state", Payload: []byte("on"), Retain: true})
+		sc.ConnectClean("gateway").Send(&packets.Publish{Topic: "state", Payload: []byte("on"), Retain: true})
 		synctest.Wait()
 		time.AfterFunc(8*time.Second, resume)
-		sc.connectClean("gateway").Ping()
+		sc.ConnectClean("gateway").Ping()
 		if got := string(watcher.Message().Payload); got != "on" {
-			sc.t.Errorf("got %q", got)
+			sc.T.Errorf("got %q", got)
 		}
 	})
 }
@@ -134,30 +135,30 @@ func TestReconnectKeepsTheInputOfAPausedConnection(t *testing.T) {
 func TestStoppedDiskLeavesLargeMessagesUnread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const budget, cameras, size = 8 << 20, 40, 400_000
-		sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget})
+		sc := testkit.NewScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget})
 		synctest.Wait()
-		resume := sync.OnceFunc(sc.stop())
+		resume := sync.OnceFunc(sc.Stop())
 		defer resume()
 		var wg sync.WaitGroup
 		var read atomic.Int64
 		for i := range cameras {
-			c := sc.connectClean(fmt.Sprint("camera", i))
-			frame := encode(t, packets.V311, &packets.Publish{Topic: "picture", Payload: make([]byte, size+i), Retain: true})
+			c := sc.ConnectClean(fmt.Sprint("camera", i))
+			frame := testkit.Encode(t, packets.V311, &packets.Publish{Topic: "picture", Payload: make([]byte, size+i), Retain: true})
 			if i == cameras/2 {
 				frame = frame[:100]
 			}
 			wg.Go(func() { c.Write(frame); read.Add(int64(len(frame))) })
-			advance(100 * time.Millisecond)
+			testkit.Advance(100 * time.Millisecond)
 		}
 		// A message is in its read buffer and in the store's batch, and the heap grows to twice its live size.
 		if cost := 4 * (read.Load() - size); cost > budget/2 {
 			t.Errorf("the messages that were read cost %d bytes", cost)
 		}
-		viewer := sc.connectClean("viewer")
+		viewer := sc.ConnectClean("viewer")
 		viewer.Publish("unstored", string(make([]byte, size)), 1, false)
 		resume()
 		wg.Wait()
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		viewer.Subscribe("picture", 0)
 		if got := len(viewer.Message().Payload) - size; got != cameras-1 {
 			t.Errorf("the picture of camera %d is retained", got)
@@ -169,23 +170,23 @@ func TestStoppedDiskLeavesLargeMessagesUnread(t *testing.T) {
 func TestLargeMessagesCountOnTheirWayToAStoppedDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const budget = 32 << 20
-		slow := fnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) {
+		slow := testkit.FnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) {
 			<-time.After(time.Second)
 			return mqtt.Allow, nil
 		})
-		sc := newScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget}, slow)
+		sc := testkit.NewScenarioWith(t, packets.V311, &mqtt.Options{MemoryBudget: budget}, slow)
 		synctest.Wait()
 		var wg sync.WaitGroup
 		defer wg.Wait()
-		defer sc.stop()()
-		sc.connectClean("sensor").Send(&packets.Publish{Topic: "state", Payload: []byte("on"), Retain: true})
-		advance(2 * time.Second)
+		defer sc.Stop()()
+		sc.ConnectClean("sensor").Send(&packets.Publish{Topic: "state", Payload: []byte("on"), Retain: true})
+		testkit.Advance(2 * time.Second)
 		for i := range 30 {
-			c := sc.connectClean(fmt.Sprint("camera", i))
+			c := sc.ConnectClean(fmt.Sprint("camera", i))
 			wg.Go(func() { c.Send(&packets.Publish{Topic: fmt.Sprint(i), Payload: make([]byte, 400_000), Retain: true}) })
 			synctest.Wait()
 		}
-		advance(2 * time.Second)
+		testkit.Advance(2 * time.Second)
 		if pending := sc.Options().Store.Pending(); 2*pending > budget/2 {
 			t.Errorf("%d bytes wait for the disk", pending)
 		}

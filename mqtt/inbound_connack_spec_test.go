@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,7 +18,9 @@ func TestConnackOnTheWire(t *testing.T) {
 	// [MQTT31-2.6-1] [MQTT31-3.2-1]
 	// [MQTT-3.2.2-1] [MQTT-3.2.2-3] [MQTT-2.2.2-1] [MQTT-3.2.0-1]
 	t.Parallel()
-	bare := func(v packets.Version) []byte { return encode(t, v, durableConnect(v, "c"), &packets.Disconnect{}) }
+	bare := func(v packets.Version) []byte {
+		return testkit.Encode(t, v, testkit.DurableConnect(v, "c"), &packets.Disconnect{})
+	}
 	tests := []struct {
 		name          string
 		version       packets.Version
@@ -32,10 +35,10 @@ func TestConnackOnTheWire(t *testing.T) {
 			sent := bare(tt.version)
 			synctest.Test(t, func(t *testing.T) {
 				s := mqtttest.NewServer(t)
-				if got := exchange(t, s, sent); !bytes.Equal(got, tt.first) {
+				if got := testkit.Exchange(t, s, sent); !bytes.Equal(got, tt.first) {
 					t.Errorf("first CONNACK % x, want % x", got, tt.first)
 				}
-				if got := exchange(t, s, sent); !bytes.Equal(got, tt.second) {
+				if got := testkit.Exchange(t, s, sent); !bytes.Equal(got, tt.second) {
 					t.Errorf("second CONNACK % x, want % x", got, tt.second)
 				}
 			})
@@ -47,7 +50,7 @@ func TestConnackOnTheWire(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServer(t)
 			for _, flags := range []byte{0, 1} {
-				if got := exchange(t, s, sent); got[2] != flags || got[3] != 0 || int(got[4]) != len(got)-5 {
+				if got := testkit.Exchange(t, s, sent); got[2] != flags || got[3] != 0 || int(got[4]) != len(got)-5 {
 					t.Errorf("CONNACK % x, want the flags %d", got, flags)
 				}
 			}
@@ -65,16 +68,16 @@ func TestRefusedConnect(t *testing.T) {
 		packets.ErrUseAnotherServer: 3, packets.ErrServerMoved: 3, packets.ErrConnectionRateExceeded: 3,
 		packets.ErrClientIdentifierNotValid: 2, packets.ErrImplementationSpecific: 0,
 	}
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		for code, old := range codes {
-			s := mqtttest.NewServer(t, denyWith(code))
-			w := watcher(t, s, "#")
-			kept := durableConnect(v, "refused")
-			got := exchange(t, s, encode(t, v, withWill(kept, "will"), &packets.Publish{Topic: "t"},
+			s := mqtttest.NewServer(t, testkit.DenyWith(code))
+			w := testkit.Watcher(t, s, "#")
+			kept := testkit.DurableConnect(v, "refused")
+			got := testkit.Exchange(t, s, testkit.Encode(t, v, testkit.WithWill(kept, "will"), &packets.Publish{Topic: "t"},
 				&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}}, &packets.Pingreq{}))
 			switch {
 			case v == packets.V5:
-				list := decodeAll(t, v, got)
+				list := testkit.DecodeAll(t, v, got)
 				ack, ok := list[0].(*packets.Connack)
 				if len(list) != 1 || !ok || ack.Code != code || ack.SessionPresent || ack.Properties.ReasonString == "" {
 					t.Errorf("%v: answered by %d packets, the first %+v", code, len(list), list[0])
@@ -86,8 +89,8 @@ func TestRefusedConnect(t *testing.T) {
 			case !bytes.Equal(got, []byte{0x20, 2, 0, old}):
 				t.Errorf("%v: answered by % x, want return code %d", code, got, old)
 			}
-			refusedOnce(t, s, code)
-			nothing(t, w)
+			testkit.RefusedOnce(t, s, code)
+			testkit.ExpectNothing(t, w)
 			if n := clientsTotal(s); n != 1 {
 				t.Errorf("%v: %d clients are known, want the watcher", code, n)
 			}
@@ -103,9 +106,9 @@ func (failingHook) OnConnectAuthenticate(*mqtt.Client, *packets.Connect) (mqtt.D
 
 func TestRefusalRevealsNoSecrets(t *testing.T) {
 	// [MQTT-3.1.4-2] [MQTT311-3.2.2-6]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, failingHook{})
-		got := exchange(t, s, encode(t, v, cleanConnect(v, "c")))
+		got := testkit.Exchange(t, s, testkit.Encode(t, v, testkit.CleanConnect(v, "c")))
 		if strings.Contains(string(got), "1234") {
 			t.Errorf("the client is told %q", got)
 		}
@@ -119,10 +122,10 @@ func TestRefusalRevealsNoSecrets(t *testing.T) {
 }
 
 func TestServerReference(t *testing.T) {
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		for _, code := range []packets.Code{packets.ErrUseAnotherServer, packets.ErrServerMoved, packets.ErrBanned} {
-			s := mqtttest.NewServerWith(t, &mqtt.Options{ServerReference: "other.example"}, denyWith(code))
-			c := mqtttest.DialRefused(t, s, cleanConnect(v, "refused"))
+			s := mqtttest.NewServerWith(t, &mqtt.Options{ServerReference: "other.example"}, testkit.DenyWith(code))
+			c := mqtttest.DialRefused(t, s, testkit.CleanConnect(v, "refused"))
 			want := ""
 			if v == packets.V5 && code != packets.ErrBanned {
 				want = "other.example"
@@ -139,7 +142,7 @@ func TestClientIdentifiers(t *testing.T) {
 	// [MQTT31-3.1-4]
 	// [MQTT-3.1.3-5] [MQTT-3.1.3-8] [MQTT311-3.1.3-8] [MQTT311-3.1.3-9]
 	long := strings.Repeat("x", 300)
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		type test struct {
 			clientID   string
 			cleanStart bool
@@ -158,11 +161,11 @@ func TestClientIdentifiers(t *testing.T) {
 		}
 		for _, tt := range tests {
 			s := mqtttest.NewServer(t)
-			connect := cleanConnect(v, tt.clientID)
+			connect := testkit.CleanConnect(v, tt.clientID)
 			connect.CleanStart = tt.cleanStart
 			c := mqtttest.DialRefused(t, s, connect)
 			if tt.accepted {
-				presentIs(t, c, v, false)
+				testkit.PresentIs(t, c, v, false)
 				c.Ping()
 				continue
 			}
@@ -170,16 +173,16 @@ func TestClientIdentifiers(t *testing.T) {
 				t.Errorf("%d bytes, Clean Start %v: %v", len(tt.clientID), tt.cleanStart, c.Connack.Code)
 			}
 			c.ExpectClosed()
-			refusedOnce(t, s, packets.ErrClientIdentifierNotValid)
+			testkit.RefusedOnce(t, s, packets.ErrClientIdentifierNotValid)
 		}
 	})
 }
 
 func TestRefusedIdentifier(t *testing.T) {
 	// [MQTT-3.1.3-8] [MQTT311-3.1.3-9]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServer(t, denyWith(packets.ErrClientIdentifierNotValid))
-		got := exchange(t, s, encode(t, v, cleanConnect(v, "refused")))
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
+		s := mqtttest.NewServer(t, testkit.DenyWith(packets.ErrClientIdentifierNotValid))
+		got := testkit.Exchange(t, s, testkit.Encode(t, v, testkit.CleanConnect(v, "refused")))
 		want := byte(2)
 		if v == packets.V5 {
 			want = 0x85
@@ -192,13 +195,13 @@ func TestRefusedIdentifier(t *testing.T) {
 
 func TestAssignedIdentifiers(t *testing.T) {
 	// [MQTT-3.1.3-6] [MQTT-3.1.3-7] [MQTT-3.2.2-16] [MQTT311-3.1.3-6]
-	inVersions(t, versions4, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		assigned := map[string]bool{}
 		var clients []*mqtttest.Client
 		for range 20 {
-			c := mqtttest.Dial(t, s, cleanConnect(v, ""))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, ""))
 			c.Subscribe("t", 1)
 			clients = append(clients, c)
 			assigned[c.Connack.Properties.AssignedClientID] = true
@@ -208,20 +211,20 @@ func TestAssignedIdentifiers(t *testing.T) {
 		}
 		pub.Publish("t", "x", 1, false)
 		for _, c := range clients {
-			wantMessage(t, c, "t", "x") // nobody was taken over
+			testkit.WantMessage(t, c, "t", "x") // nobody was taken over
 		}
-		if named := mqtttest.Dial(t, s, cleanConnect(v, "own")); named.Connack.Properties.AssignedClientID != "" {
+		if named := mqtttest.Dial(t, s, testkit.CleanConnect(v, "own")); named.Connack.Properties.AssignedClientID != "" {
 			t.Error("a client with an identifier was assigned another")
 		}
 		if v != packets.V5 {
 			return
 		}
-		connect := durableConnect(v, "")
+		connect := testkit.DurableConnect(v, "")
 		c := mqtttest.Dial(t, s, connect)
 		c.Subscribe("t", 1)
-		lose(c)
+		testkit.LoseConnection(c)
 		connect.ClientID = c.Connack.Properties.AssignedClientID
-		presentIs(t, mqtttest.Dial(t, s, connect), v, true)
+		testkit.PresentIs(t, mqtttest.Dial(t, s, connect), v, true)
 	})
 }
 
@@ -268,7 +271,7 @@ func TestAnnouncedLimits(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: tt.caps})
-				if c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c")); !tt.want(&c.Connack.Properties) {
+				if c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c")); !tt.want(&c.Connack.Properties) {
 					t.Errorf("CONNACK %+v", c.Connack.Properties)
 				}
 			})
@@ -278,10 +281,10 @@ func TestAnnouncedLimits(t *testing.T) {
 
 func TestResponseInformation(t *testing.T) {
 	// [MQTT-3.1.2-28]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{ResponseInformation: "re/"})
 		for _, request := range []string{"absent", "0", "1"} {
-			connect := cleanConnect(v, "c")
+			connect := testkit.CleanConnect(v, "c")
 			want := ""
 			switch {
 			case request == "0":
@@ -299,7 +302,7 @@ func TestResponseInformation(t *testing.T) {
 
 func TestProblemInformation(t *testing.T) {
 	// [MQTT-3.1.2-29]
-	inVersions(t, versions5, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions5, func(t *testing.T, v packets.Version) {
 		hook := &mqtt.HookFuncs{OnSubscribe: func(_ *mqtt.Client, sub packets.Subscription) packets.Code {
 			if sub.Filter == "no" {
 				return packets.ErrNotAuthorized
@@ -307,10 +310,10 @@ func TestProblemInformation(t *testing.T) {
 			return packets.CodeGrantedQoS2
 		}}
 		s := mqtttest.NewServer(t, hook)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		user := []packets.UserProperty{{Key: "k", Value: "v"}}
 		for _, wanted := range []bool{true, false} {
-			connect := cleanConnect(v, "c")
+			connect := testkit.CleanConnect(v, "c")
 			if !wanted {
 				connect.Properties.Set(packets.PropRequestProblemInformation) // marked and zero
 			}
@@ -363,10 +366,10 @@ func (chatty) OnPacketEncode(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 
 func TestConnackFits(t *testing.T) {
 	// [MQTT-3.2.2-19] [MQTT-3.2.2-20] [MQTT-3.1.2-24]
-	inVersions(t, versions5, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions5, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, chatty{})
-		connect := cleanConnect(v, "c")
-		size := func() int { return len(encode(t, v, mqtttest.Dial(t, s, connect).Connack)) }
+		connect := testkit.CleanConnect(v, "c")
+		size := func() int { return len(testkit.Encode(t, v, mqtttest.Dial(t, s, connect).Connack)) }
 		full := size()
 		for _, tt := range []struct {
 			maximum      int
@@ -375,7 +378,7 @@ func TestConnackFits(t *testing.T) {
 			connect.Properties.MaximumPacketSize = uint32(tt.maximum)
 			c := mqtttest.Dial(t, s, connect)
 			p := c.Connack.Properties
-			if (p.ReasonString != "") != tt.reason || (len(p.User) > 0) != tt.user || len(encode(t, v, c.Connack)) > tt.maximum {
+			if (p.ReasonString != "") != tt.reason || (len(p.User) > 0) != tt.user || len(testkit.Encode(t, v, c.Connack)) > tt.maximum {
 				t.Errorf("maximum %d of %d: reason %q, user %v", tt.maximum, full, p.ReasonString, p.User)
 			}
 		}
@@ -385,12 +388,12 @@ func TestConnackFits(t *testing.T) {
 func TestConnackTooLarge(t *testing.T) {
 	// A client whose maximum leaves no room for what it must know is refused.
 	// [MQTT-3.1.2-24] [MQTT-3.2.2-7] [MQTT-3.2.0-2]
-	inVersions(t, versions5, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions5, func(t *testing.T, v packets.Version) {
 		for _, maximum := range []uint32{1, 4, 5, 10} {
 			s := mqtttest.NewServer(t)
-			connect := cleanConnect(v, "c")
+			connect := testkit.CleanConnect(v, "c")
 			connect.Properties.MaximumPacketSize = maximum
-			got := exchange(t, s, encode(t, v, connect))
+			got := testkit.Exchange(t, s, testkit.Encode(t, v, connect))
 			if len(got) > int(maximum) {
 				t.Errorf("maximum %d: sent % x", maximum, got)
 			}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -35,7 +36,7 @@ func TestCompatibilitiesOfConnect(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				pk := cleanConnect(tt.version, tt.clientID)
+				pk := testkit.CleanConnect(tt.version, tt.clientID)
 				pk.KeepAlive = tt.keepAlive
 				ordinary := &mqtt.Options{ServerKeepAlive: tt.options.ServerKeepAlive}
 				if code := mqtttest.DialRefused(t, mqtttest.NewServerWith(t, ordinary), pk).Connack.Code; code != tt.before {
@@ -57,7 +58,7 @@ func TestAssignedClientIDPrefix(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{AssignedClientIDPrefix: "auto-"}})
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V5, ""))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, ""))
 		if id := c.Connack.Properties.AssignedClientID; !strings.HasPrefix(id, "auto-") || len(id) < 20 {
 			t.Errorf("the client is called %q", id)
 		}

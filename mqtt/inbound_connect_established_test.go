@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -39,9 +40,9 @@ func TestEveryDisconnectEventFollowsAConnectEvent(t *testing.T) {
 	h := &closesAtConnack{}
 	s := mqtttest.NewServer(t, h)
 	c := mqtttest.NewClient(t, s.Conn(t), packets.V5)
-	c.Send(cleanConnect(packets.V5, "c"))
+	c.Send(testkit.CleanConnect(packets.V5, "c"))
 	c.ReceiveUntilClosed()
-	until(t, func() bool { h.mu.Lock(); defer h.mu.Unlock(); return slices.Contains(h.told, "disconnected") })
+	testkit.Until(t, func() bool { h.mu.Lock(); defer h.mu.Unlock(); return slices.Contains(h.told, "disconnected") })
 	if !slices.Equal(h.told, []string{"established", "disconnected"}) {
 		t.Errorf("told %q", h.told)
 	}

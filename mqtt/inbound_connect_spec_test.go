@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,11 +16,11 @@ func TestConnectIsAccepted(t *testing.T) {
 	// [MQTT31-3.2-1]
 	// [MQTT-3.1.4-5] [MQTT-3.1.3-5] [MQTT-3.2.2-2] [MQTT-3.2.0-1]
 	const alphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
 		for _, clientID := range []string{"a", "Z", "0", alphabet[:23], alphabet[23:46], alphabet[39:]} {
-			c := mqtttest.Dial(t, s, cleanConnect(v, clientID))
-			presentIs(t, c, v, false)
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, clientID))
+			testkit.PresentIs(t, c, v, false)
 			c.Ping()
 		}
 		if got := s.Stats().ClientsConnected; got != 6 {
@@ -31,7 +32,7 @@ func TestConnectIsAccepted(t *testing.T) {
 func TestConnectComesFirst(t *testing.T) {
 	// [MQTT31-3.1-2]
 	// [MQTT-3.1.0-1] [MQTT-3.2.0-1] [MQTT-3.1.4-6]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		first := []packets.Packet{
 			&packets.Publish{Topic: "t", Payload: []byte("x")},
 			&packets.Puback{PacketID: 1},
@@ -50,9 +51,9 @@ func TestConnectComesFirst(t *testing.T) {
 			})
 		}
 		s := mqtttest.NewServer(t)
-		w := watcher(t, s, "#")
+		w := testkit.Watcher(t, s, "#")
 		for i, pk := range first {
-			got := exchange(t, s, encode(t, v, pk, cleanConnect(v, "late"), &packets.Publish{Topic: "t"}))
+			got := testkit.Exchange(t, s, testkit.Encode(t, v, pk, testkit.CleanConnect(v, "late"), &packets.Publish{Topic: "t"}))
 			if len(got) > 0 {
 				t.Errorf("%s as first packet is answered by % x", pk.Type(), got)
 			}
@@ -60,18 +61,18 @@ func TestConnectComesFirst(t *testing.T) {
 				t.Errorf("after %d refusals they are counted as %d", i+1, n)
 			}
 		}
-		nothing(t, w)
+		testkit.ExpectNothing(t, w)
 	})
 }
 
 func TestSecondConnect(t *testing.T) {
 	// [MQTT31-3.1-2]
 	// [MQTT-3.1.0-2] [MQTT-3.2.0-2]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		w := watcher(t, s, "#")
-		got := decodeAll(t, v, exchange(t, s, encode(t, v,
-			withWill(cleanConnect(v, "c"), "lost"), cleanConnect(v, "c"), &packets.Publish{Topic: "t"})))
+		w := testkit.Watcher(t, s, "#")
+		got := testkit.DecodeAll(t, v, testkit.Exchange(t, s, testkit.Encode(t, v,
+			testkit.WithWill(testkit.CleanConnect(v, "c"), "lost"), testkit.CleanConnect(v, "c"), &packets.Publish{Topic: "t"})))
 		if _, ok := got[0].(*packets.Connack); !ok {
 			t.Fatalf("the first packet is %s", got[0].Type())
 		}
@@ -83,9 +84,9 @@ func TestSecondConnect(t *testing.T) {
 				t.Errorf("the server sent %d packets, the second %+v", len(got), got[1])
 			}
 		}
-		refusedOnce(t, s, packets.ErrProtocolError)
-		wantMessage(t, w, "will", "lost")
-		nothing(t, w)
+		testkit.RefusedOnce(t, s, packets.ErrProtocolError)
+		testkit.WantMessage(t, w, "will", "lost")
+		testkit.ExpectNothing(t, w)
 	})
 }
 
@@ -166,15 +167,15 @@ func illFormed(v packets.Version) []rawConnect {
 func TestIllFormedConnect(t *testing.T) {
 	// [MQTT31-2.5-1] [MQTT31-3.1-7] [MQTT31-3.1-13]
 	// [MQTT-3.1.4-1] [MQTT311-3.1.4-1] [MQTT311-3.2.2-6] [MQTT-3.2.2-7] [MQTT-3.2.2-6] [MQTT-3.1.4-6]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		for _, tt := range illFormed(v) {
 			tt.version = v
 			s := mqtttest.NewServer(t)
-			w := watcher(t, s, "#")
-			got := exchange(t, s, tt.bytes(), encode(t, v, cleanConnect(v, "c"), &packets.Publish{Topic: "t"}))
+			w := testkit.Watcher(t, s, "#")
+			got := testkit.Exchange(t, s, tt.bytes(), testkit.Encode(t, v, testkit.CleanConnect(v, "c"), &packets.Publish{Topic: "t"}))
 			wantRefusal(t, v, tt.name, got, packets.ErrMalformedPacket)
-			refusedOnce(t, s, packets.ErrMalformedPacket)
-			nothing(t, w)
+			testkit.RefusedOnce(t, s, packets.ErrMalformedPacket)
+			testkit.ExpectNothing(t, w)
 			if n := clientsTotal(s); n != 1 {
 				t.Errorf("%s: the server knows %d clients, want the watcher alone", tt.name, n)
 			}
@@ -189,7 +190,7 @@ func wantRefusal(t *testing.T, v packets.Version, name string, got []byte, code 
 	if len(got) == 0 {
 		return
 	}
-	list := decodeAll(t, v, got)
+	list := testkit.DecodeAll(t, v, got)
 	ack, ok := list[0].(*packets.Connack)
 	if v != packets.V5 || !ok || len(list) != 1 || ack.Code != code || ack.SessionPresent {
 		t.Errorf("%s: answered by % x", name, got)
@@ -205,9 +206,9 @@ func TestProtocolNames(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := mqtttest.NewServer(t)
-				for _, v := range versionsAll {
+				for _, v := range testkit.AllVersions {
 					raw := rawConnect{protocol: name, version: v, flags: 2, payload: text("c")}
-					if got := exchange(t, s, raw.bytes()); len(got) > 0 && got[3] != 1 && got[3] != 0x84 {
+					if got := testkit.Exchange(t, s, raw.bytes()); len(got) > 0 && got[3] != 1 && got[3] != 0x84 {
 						t.Errorf("protocol name %q, level %d is answered by % x", name, v, got)
 					}
 				}
@@ -245,10 +246,10 @@ func TestProtocolVersions(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MinimumProtocolVersion: tt.minimum}})
 				tt.connect.flags, tt.connect.payload = 2, text("c")
-				if got := exchange(t, s, tt.connect.bytes()); !bytes.Equal(got, tt.want) {
+				if got := testkit.Exchange(t, s, tt.connect.bytes()); !bytes.Equal(got, tt.want) {
 					t.Errorf("answered by % x, want % x", got, tt.want)
 				}
-				refusedOnce(t, s, packets.ErrUnsupportedProtocolVersion)
+				testkit.RefusedOnce(t, s, packets.ErrUnsupportedProtocolVersion)
 			})
 		})
 	}
@@ -265,10 +266,10 @@ func (r *connectRecorder) OnConnect(_ *mqtt.Client, pk *packets.Connect) error {
 func TestConnectPayloadOrder(t *testing.T) {
 	// [MQTT31-3.1-15]
 	// [MQTT-3.1.3-1] [MQTT-3.1.2-17] [MQTT-3.1.2-19]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		seen := new(connectRecorder)
 		s := mqtttest.NewServer(t, seen)
-		w := watcher(t, s, "#")
+		w := testkit.Watcher(t, s, "#")
 		raw := rawConnect{version: v, flags: 0xc6, payload: slices.Concat(text("c"), willText(v, "will", "gone"), text("user"), text("secret"))}
 		conn := s.Conn(t)
 		if _, err := conn.Write(raw.bytes()); err != nil {
@@ -276,7 +277,7 @@ func TestConnectPayloadOrder(t *testing.T) {
 		}
 		synctest.Wait()
 		conn.Close()
-		wantMessage(t, w, "will", "gone")
+		testkit.WantMessage(t, w, "will", "gone")
 		got := seen.seen[len(seen.seen)-1]
 		if got.ClientID != "c" || got.Username != "user" || string(got.Password) != "secret" || got.KeepAlive != 60 {
 			t.Errorf("got %+v", got)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -13,11 +14,11 @@ import (
 // The time for the CONNECT may be over while it is being authenticated.
 func TestConnectTimeoutDuringAuthentication(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{ConnectTimeout: time.Second}, slowAuthenticator(2*time.Second))
 			c := mqtttest.NewClient(t, s.Conn(t), v)
-			c.Send(cleanConnect(v, "c"))
+			c.Send(testkit.CleanConnect(v, "c"))
 			for _, pk := range c.ReceiveUntilClosed() {
 				if ack, ok := pk.(*packets.Connack); !ok || !ack.Code.Failed() {
 					t.Errorf("got %+v", pk)

@@ -7,6 +7,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -19,7 +20,7 @@ func TestWaitingForAuthenticationHoldsNoLargeBuffer(t *testing.T) {
 	const clients = 300
 	asked, answer := make(chan struct{}, clients), make(chan struct{})
 	s := mqtt.New(&mqtt.Options{SysTopicResendInterval: -1})
-	hook := fnAuth(func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) {
+	hook := testkit.FnAuth(func(*mqtt.Client, *packets.Connect) (mqtt.Decision, error) {
 		asked <- struct{}{}
 		<-answer
 		return mqtt.Allow, nil
@@ -35,7 +36,7 @@ func TestWaitingForAuthenticationHoldsNoLargeBuffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	before := heap()
+	before := testkit.HeapInUse()
 	b, err := (&packets.Connect{Version: packets.V5, CleanStart: true}).Append(nil, packets.V5)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +56,7 @@ func TestWaitingForAuthenticationHoldsNoLargeBuffer(t *testing.T) {
 	for range clients {
 		<-asked
 	}
-	if each := (heap() - before) / clients; each > 16<<10 {
+	if each := (testkit.HeapInUse() - before) / clients; each > 16<<10 {
 		t.Errorf("a client that waits holds %d bytes of memory", each)
 	}
 	close(answer)
@@ -68,18 +69,18 @@ func TestWaitingForAuthenticationHoldsNoLargeBuffer(t *testing.T) {
 // authentication, for access and for the ownership of the session.
 func TestOnConnectNamesTheClient(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		var names []string
-		name := fnConnect(func(_ *mqtt.Client, pk *packets.Connect) error {
+		name := testkit.FnConnect(func(_ *mqtt.Client, pk *packets.Connect) error {
 			pk.Username, pk.UsernameFlag = "by-"+pk.Username, true
 			return nil
 		})
-		see := fnAuth(func(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
+		see := testkit.FnAuth(func(cl *mqtt.Client, pk *packets.Connect) (mqtt.Decision, error) {
 			names = append(names, cl.Username(), pk.Username)
 			return mqtt.Pass, nil
 		})
 		s := mqtttest.NewBareServer(t, nil, name, see, new(auth.AllowHook))
-		pk := cleanConnect(v, "c")
+		pk := testkit.CleanConnect(v, "c")
 		pk.Username, pk.UsernameFlag = "hook", true
 		mqtttest.Dial(t, s, pk).Ping()
 		if len(names) != 2 || names[0] != "by-hook" || names[1] != "by-hook" {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -13,8 +13,8 @@ import (
 // [MQTT-3.12.4-1]
 func TestPingIsAnswered(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(v, "c"))
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(v, "c"))
 		for range 3 {
 			c.Send(&packets.Pingreq{})
 			mqtttest.Expect[*packets.Pingresp](c)
@@ -69,7 +69,7 @@ func TestServerDisconnect(t *testing.T) {
 		t.Run(fmt.Sprintf("0x%02X", byte(code)), func(t *testing.T) {
 			t.Parallel()
 			s := mqtttest.NewServer(t)
-			c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+			c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 			c.Subscribe("t", 0)
 			client, ok := s.Client("c")
 			if !ok {
@@ -106,12 +106,14 @@ func TestOneDisconnectOnly(t *testing.T) {
 		want packets.Code
 	}{
 		{"fault of the client", func(_ *testing.T, _ *mqtttest.Server, c *mqtttest.Client) { c.Write([]byte{0x00, 0x00}) }, packets.ErrMalformedPacket},
-		{"second CONNECT", func(_ *testing.T, _ *mqtttest.Server, c *mqtttest.Client) { c.Send(cleanConnect(packets.V5, "c")) }, packets.ErrProtocolError},
+		{"second CONNECT", func(_ *testing.T, _ *mqtttest.Server, c *mqtttest.Client) {
+			c.Send(testkit.CleanConnect(packets.V5, "c"))
+		}, packets.ErrProtocolError},
 		{"taken over", func(t *testing.T, s *mqtttest.Server, _ *mqtttest.Client) {
-			mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+			mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 		}, packets.ErrSessionTakenOver},
 		{"replaced by a new session", func(t *testing.T, s *mqtttest.Server, _ *mqtttest.Client) {
-			mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+			mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 		}, packets.ErrSessionTakenOver},
 		{"Client.Close", func(_ *testing.T, s *mqtttest.Server, _ *mqtttest.Client) {
 			if cl, ok := s.Client("c"); ok {
@@ -123,7 +125,7 @@ func TestOneDisconnectOnly(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			s := mqtttest.NewServer(t)
-			c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+			c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 			tt.end(t, s, c)
 			c.ExpectDisconnect(tt.want)
 		})
@@ -135,7 +137,7 @@ func TestOneDisconnectAfterKeepAlive(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
-		connect := cleanConnect(packets.V5, "c")
+		connect := testkit.CleanConnect(packets.V5, "c")
 		connect.KeepAlive = 2
 		c := mqtttest.Dial(t, s, connect)
 		c.ExpectDisconnect(packets.ErrKeepAliveTimeout)
@@ -145,40 +147,35 @@ func TestOneDisconnectAfterKeepAlive(t *testing.T) {
 // [MQTT-3.14.4-3]
 func TestDisconnectDropsTheWill(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		watcher := mqtttest.Dial(t, s, cleanConnect(v, "watcher"))
+		watcher := mqtttest.Dial(t, s, testkit.CleanConnect(v, "watcher"))
 		watcher.Subscribe("will/+", 0)
 		willed := func(id string) *mqtttest.Client {
-			pk := durableConnect(v, id)
+			pk := testkit.DurableConnect(v, id)
 			pk.WillFlag, pk.Will = true, packets.Will{Topic: "will/" + id, Payload: []byte(id)}
 			return mqtttest.Dial(t, s, pk)
 		}
 		willed("ordinary").Disconnect(packets.CodeSuccess)
 		if v == packets.V5 {
 			willed("wanted").Disconnect(packets.CodeDisconnectWithWill)
-			expectPublish(t, watcher, "wanted")
+			testkit.ExpectPublish(t, watcher, "wanted")
 		}
 		willed("cut").Close()
-		expectPublish(t, watcher, "cut") // so those before are decided
+		testkit.ExpectPublish(t, watcher, "cut") // so those before are decided
 		watcher.Ping()
 	})
 }
 
-// ends tells when connections are over.
-type ends chan string
-
-func (e ends) OnDisconnect(cl *mqtt.Client, _ error, _ bool) { e <- cl.ID() }
-
 // What a client sends after its DISCONNECT is not carried out.
 func TestNothingIsHandledAfterDisconnect(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		over := make(ends, 10)
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		over := make(testkit.Disconnections, 10)
 		s := mqtttest.NewServer(t, over)
-		watcher := mqtttest.Dial(t, s, cleanConnect(v, "watcher"))
+		watcher := mqtttest.Dial(t, s, testkit.CleanConnect(v, "watcher"))
 		watcher.Subscribe("#", 0)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Send(&packets.Publish{Topic: "before"}, &packets.Disconnect{}, &packets.Publish{Topic: "after"})
 		c.ExpectClosed()
 		<-over

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,10 +30,10 @@ func TestProtocolViolationsCloseTheConnection(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServer(t)
-				other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
-				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+				other := mqtttest.Dial(t, s, testkit.CleanConnect(v, "other"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 				c.Write(tt.bytes)
 				if v == packets.V5 {
 					pk := mqtttest.Expect[*packets.Disconnect](c)
@@ -66,10 +67,10 @@ func TestTransientErrorsEndTheConnection(t *testing.T) {
 	t.Parallel()
 	for _, trouble := range []string{"error", "panic"} {
 		t.Run(trouble, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServer(t, troubled{})
-				other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
-				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+				other := mqtttest.Dial(t, s, testkit.CleanConnect(v, "other"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 				c.Send(&packets.Publish{Topic: "t", Payload: []byte(trouble)})
 				if v == packets.V5 && trouble == "error" {
 					if pk := mqtttest.Expect[*packets.Disconnect](c); pk.Code != packets.ErrImplementationSpecific || pk.Properties.ReasonString != pk.Code.Error() {
@@ -78,7 +79,7 @@ func TestTransientErrorsEndTheConnection(t *testing.T) {
 				}
 				c.ExpectClosed()
 				other.Ping()
-				mqtttest.Dial(t, s, cleanConnect(v, "c")).Ping()
+				mqtttest.Dial(t, s, testkit.CleanConnect(v, "c")).Ping()
 			})
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -135,7 +136,7 @@ func wrongWay(t *testing.T, v packets.Version) []breach {
 		&packets.Suback{PacketID: 1, Codes: []packets.Code{0}},
 		&packets.Unsuback{PacketID: 1, Codes: []packets.Code{0}},
 	} {
-		list = append(list, same(p.Type().String()+" to the server", encode(t, v, p), protocolError))
+		list = append(list, same(p.Type().String()+" to the server", testkit.Encode(t, v, p), protocolError))
 	}
 	return list
 }
@@ -143,7 +144,7 @@ func wrongWay(t *testing.T, v packets.Version) []breach {
 func TestProtocolViolations(t *testing.T) {
 	// [MQTT31-2.1-3] [MQTT31-2.4-2] [MQTT31-3.3-2] [MQTT31-3.8-4]
 	// [MQTT-2.1.3-1] [MQTT311-2.2.2-2]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		list := slices.Concat(headerBreaches(), bodyBreaches(), publishBreaches(), wrongWay(t, v))
 		list = append(list, same("a packet above the maximum", raw(0x30, 0x80, 0x80, 0x80, 0x08), packets.ErrPacketTooLarge)) // [MQTT-3.2.2-15]
 		for _, b := range list {
@@ -165,9 +166,9 @@ func (b breach) show(t *testing.T, v packets.Version, sent []byte) {
 	t.Helper()
 	var log bytes.Buffer
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	w := watcher(t, s, "#")
-	got := decodeAll(t, v, exchange(t, s,
-		encode(t, v, withWill(cleanConnect(v, "breaker"), "broken")), sent, encode(t, v, &packets.Publish{Topic: "after"})))
+	w := testkit.Watcher(t, s, "#")
+	got := testkit.DecodeAll(t, v, testkit.Exchange(t, s,
+		testkit.Encode(t, v, testkit.WithWill(testkit.CleanConnect(v, "breaker"), "broken")), sent, testkit.Encode(t, v, &packets.Publish{Topic: "after"})))
 	if len(got) == 0 || got[0].Type() != packets.TypeConnack {
 		t.Fatalf("%s: no CONNACK: %v", b.name, got)
 	}
@@ -185,8 +186,8 @@ func (b breach) show(t *testing.T, v packets.Version, sent []byte) {
 	if n := s.Stats().Refused[b.code.String()]; n != 1 {
 		t.Errorf("%s: Stats().Refused is %v, want one %q", b.name, s.Stats().Refused, b.code)
 	}
-	wantMessage(t, w, "will", "broken")
-	nothing(t, w) // the others are as before
+	testkit.WantMessage(t, w, "will", "broken")
+	testkit.ExpectNothing(t, w) // the others are as before
 	if text := log.String(); strings.Count(text, "closed: client error") != 1 || !strings.Contains(text, "client_id=breaker") ||
 		!strings.Contains(text, "err=") || strings.Contains(text, `err=""`) {
 		t.Errorf("%s: logged as %q, want a line with the client and the reason", b.name, text)

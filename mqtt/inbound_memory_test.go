@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -24,7 +25,7 @@ func TestMemoryBudgetCountsPartsOfPackets(t *testing.T) {
 		subscriptions[i].Filter = "ab"
 	}
 	payload := make([]byte, 5*parts)
-	will := cleanConnect(packets.V5, "c")
+	will := testkit.CleanConnect(packets.V5, "c")
 	will.WillFlag, will.Will = true, packets.Will{Topic: "w", Properties: user}
 	for _, tt := range []struct {
 		name    string
@@ -45,7 +46,7 @@ func TestMemoryBudgetCountsPartsOfPackets(t *testing.T) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 1 << 20, MaximumConnectPacketSize: 1 << 20, SysTopicResendInterval: -1})
 				c := mqtttest.NewClient(t, s.Conn(t), packets.V5)
 				if tt.pk.Type() != packets.TypeConnect {
-					c.Send(cleanConnect(packets.V5, "c"))
+					c.Send(testkit.CleanConnect(packets.V5, "c"))
 					mqtttest.Expect[*packets.Connack](c)
 				}
 				c.Send(tt.pk)
@@ -72,12 +73,12 @@ func TestMemoryBudgetCountsIncompletePackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const budget = 4 << 20
 		s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: budget, SysTopicResendInterval: -1})
-		frame := encode(t, packets.V5, &packets.Publish{Topic: "t", Payload: make([]byte, 1<<20)})
+		frame := testkit.Encode(t, packets.V5, &packets.Publish{Topic: "t", Payload: make([]byte, 1<<20)})
 		var conns []net.Conn
 		for i := range 16 {
 			conn := s.Conn(t)
 			c := mqtttest.NewClient(t, conn, packets.V5)
-			c.Send(cleanConnect(packets.V5, strconv.Itoa(i)))
+			c.Send(testkit.CleanConnect(packets.V5, strconv.Itoa(i)))
 			mqtttest.Expect[*packets.Connack](c)
 			conns = append(conns, conn)
 		}
@@ -94,7 +95,7 @@ func TestMemoryBudgetCountsIncompletePackets(t *testing.T) {
 		for _, conn := range conns {
 			_ = conn.Close()
 		}
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		if held := s.Stats().HeldBytes; held != 0 {
 			t.Errorf("%d bytes are held at the end", held)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,9 +30,9 @@ func TestPartsOfConnectsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 32 << 20
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-		connect := cleanConnect(packets.V5, "c")
+		connect := testkit.CleanConnect(packets.V5, "c")
 		connect.WillFlag, connect.Will = true, packets.Will{Topic: "t", Payload: make([]byte, 60_000)}
-		part := encode(t, packets.V5, connect)[:60_000]
+		part := testkit.Encode(t, packets.V5, connect)[:60_000]
 		open := func(from string, sent []byte) net.Conn {
 			here, there := net.Pipe()
 			t.Cleanup(func() { here.Close() })
@@ -55,7 +56,7 @@ func TestPartsOfConnectsAreBounded(t *testing.T) {
 				t.Errorf("%d from %s, want %d", n, from, half)
 			}
 		}
-		if ack := mqtttest.Expect[*packets.Connack](mqtttest.NewClient(t, open("192.0.2.1", encode(t, packets.V5, cleanConnect(packets.V5, "small"))), packets.V5)); ack.Code.Failed() {
+		if ack := mqtttest.Expect[*packets.Connack](mqtttest.NewClient(t, open("192.0.2.1", testkit.Encode(t, packets.V5, testkit.CleanConnect(packets.V5, "small"))), packets.V5)); ack.Code.Failed() {
 			t.Errorf("a small CONNECT: %v", ack.Code)
 		}
 		<-time.After(time.Minute) // their time is over

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -14,14 +15,14 @@ import (
 // replace, and one that it gives up makes room.
 func TestMaximumSubscriptionsPerClient(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		var log diary
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		var log testkit.Recorder
 		s := mqtttest.NewServerWith(t, &mqtt.Options{
 			SysTopicResendInterval: -1, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{ReplaceAttr: onlyFilter})),
 			Capabilities: mqtt.Capabilities{MaximumSubscriptionsPerClient: 3},
 		})
 		refused := map[packets.Version]packets.Code{packets.V311: packets.ErrUnspecified, packets.V5: packets.ErrQuotaExceeded}[v]
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		expect := func(filters string, want ...packets.Code) {
 			t.Helper()
 			var subs []packets.Subscription
@@ -42,11 +43,11 @@ func TestMaximumSubscriptionsPerClient(t *testing.T) {
 		if n := s.Stats().Subscriptions; n != 3 {
 			t.Errorf("there are %d subscriptions", n)
 		}
-		log.expect(t, "$share/g/d", "e", "e", "f")
-		other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
+		log.Expect(t, "$share/g/d", "e", "e", "f")
+		other := mqtttest.Dial(t, s, testkit.CleanConnect(v, "other"))
 		other.Subscribe("e", 1)
 		c.Publish("e", "x", 1, false)
-		expectMessages(t, other, "x")
+		testkit.ExpectMessages(t, other, "x")
 	})
 }
 
@@ -56,11 +57,4 @@ func onlyFilter(_ []string, a slog.Attr) slog.Attr {
 		return a
 	}
 	return slog.Attr{}
-}
-
-func (d *diary) Write(b []byte) (int, error) {
-	if _, filter, ok := strings.Cut(strings.TrimSpace(string(b)), "filter="); ok {
-		d.add("%s", filter)
-	}
-	return len(b), nil
 }

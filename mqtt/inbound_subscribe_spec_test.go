@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -37,9 +38,9 @@ func TestMalformedSubscribeAndUnsubscribe(t *testing.T) {
 				if b == nil {
 					continue
 				}
-				c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(v, "c"))
+				c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(v, "c"))
 				c.Write(b)
-				expectFault(t, c, v, tt.code)
+				testkit.ExpectFault(t, c, v, tt.code)
 			}
 		})
 	}
@@ -63,9 +64,9 @@ var choosy = mqtt.HookFuncs{OnSubscribe: func(_ *mqtt.Client, sub packets.Subscr
 // One SUBACK with the SUBSCRIBE's identifier, one code per filter in their order.
 func TestSuback(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, choosy)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		forbidden, invalid := packets.ErrNotAuthorized, packets.ErrTopicFilterInvalid
 		if v == packets.V311 {
 			forbidden, invalid = packets.ErrUnspecified, packets.ErrUnspecified
@@ -88,12 +89,12 @@ func TestSuback(t *testing.T) {
 			}
 		}
 		c.Ping()
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		for topic, receives := range map[string]bool{"a": true, "forbidden": false, "limited": true, "b": true} {
 			pub.Publish(topic, topic, 0, false)
 			pub.Ping()
 			if receives {
-				expectPublish(t, c, topic)
+				testkit.ExpectPublish(t, c, topic)
 			}
 			c.Ping()
 		}
@@ -117,8 +118,8 @@ func TestSubackOfUnavailableFeatures(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.filter, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
-				c := mqtttest.Dial(t, mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: off}), cleanConnect(v, "c"))
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+				c := mqtttest.Dial(t, mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: off}), testkit.CleanConnect(v, "c"))
 				want := tt.v5
 				if v == packets.V311 {
 					want = tt.v311
@@ -135,24 +136,24 @@ func TestSubackOfUnavailableFeatures(t *testing.T) {
 func TestNoLocal(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
-	other := mqtttest.Dial(t, s, cleanConnect(packets.V5, "publisher"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
+	other := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "publisher"))
 	c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 2, NoLocal: true})
 	for qos := range byte(3) {
 		c.Publish("t", "own", qos, false)
 		c.Ping()
 		other.Publish("t", "foreign", qos, false)
-		expectMessages(t, c, "foreign")
+		testkit.ExpectMessages(t, c, "foreign")
 	}
 	c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 0}) // without No Local
 	c.Send(&packets.Publish{Topic: "t", Payload: []byte("own again")})
-	expectMessages(t, c, "own again")
+	testkit.ExpectMessages(t, c, "own again")
 }
 
 // [MQTT-3.8.3-4]
 func TestNoLocalOnSharedSubscription(t *testing.T) {
 	t.Parallel()
-	c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(packets.V5, "c"))
 	c.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "a"}, {Filter: "$share/g/a", NoLocal: true}}})
 	c.ExpectDisconnect(packets.ErrProtocolError)
 }
@@ -162,10 +163,10 @@ func TestNoLocalOnSharedSubscription(t *testing.T) {
 // QoS and identifier, and the retained message comes again.
 func TestSubscribingAgainReplaces(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t/kept", "retained", 1, true)
 		for i, qos := range []byte{0, 2, 1} {
 			props := packets.Properties{}
@@ -194,14 +195,14 @@ func TestSubscribingAgainReplaces(t *testing.T) {
 func TestRetainHandlingOnReplacing(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	pub.Publish("t", "retained", 1, true)
 	for handling, want := range [][2]bool{{true, true}, {true, false}, {false, false}} {
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 		for round, comes := range want {
 			c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 1, RetainHandling: byte(handling)})
 			if comes {
-				expectMessages(t, c, "retained")
+				testkit.ExpectMessages(t, c, "retained")
 			}
 			c.Ping()
 			if t.Failed() {
@@ -215,13 +216,13 @@ func TestRetainHandlingOnReplacing(t *testing.T) {
 // While a client subscribes again and again, no message is lost.
 func TestReplacingLosesNothing(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 1)
 		const n = 300
 		done := make(chan error, 1)
-		from := ofPublishers(t, s)
+		from := testkit.OfPublishers(t, s)
 		go func() {
 			defer close(done)
 			for i := range n {
@@ -254,11 +255,11 @@ func TestReplacingLosesNothing(t *testing.T) {
 // [MQTT-3.8.4-8]
 func TestQoSIsTheLowerOfPublishedAndGranted(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		for granted := range byte(3) {
-			c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 			c.Subscribe("t", granted)
 			for published := range byte(3) {
 				pub.Publish("t", "x", published, false)
@@ -275,11 +276,11 @@ func TestQoSIsTheLowerOfPublishedAndGranted(t *testing.T) {
 // Overlapping subscriptions deliver once, with the highest QoS.
 func TestOverlappingSubscriptions(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "a/+", QoS: 0}, packets.Subscription{Filter: "#", QoS: 2}, packets.Subscription{Filter: "a/b", QoS: 1})
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("a/b", "x", 2, false)
 		if got := c.Message(); got.QoS != 2 {
 			t.Errorf("delivered with QoS %d, want 2", got.QoS)
@@ -293,9 +294,9 @@ func TestOverlappingSubscriptions(t *testing.T) {
 // [MQTT-3.11.3-2] [MQTT-2.2.1-6]
 func TestUnsubscribe(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		for _, f := range []string{"a/b", "a/+", "A/b", "c", "$share/g/d"} {
 			c.Subscribe(f, 1)
 		}
@@ -307,13 +308,13 @@ func TestUnsubscribe(t *testing.T) {
 				t.Errorf("UNSUBACK %d with % X, want %d with % X", got.PacketID, got.Codes, id, want)
 			}
 		}
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		hears := func(topic string, want bool) {
 			t.Helper()
 			pub.Publish(topic, topic, 0, false)
 			pub.Ping()
 			if want {
-				expectPublish(t, c, topic)
+				testkit.ExpectPublish(t, c, topic)
 			}
 			c.Ping()
 		}
@@ -332,14 +333,14 @@ func TestUnsubscribe(t *testing.T) {
 // Deliveries that have begun go on after UNSUBSCRIBE, also on a new connection.
 func TestUnsubscribeCompletesWhatHasBegun(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "one", 1, false)
 		pub.Publish("t", "two", 2, false)
-		first, second := expectPublish(t, c, "one"), expectPublish(t, c, "two")
+		first, second := testkit.ExpectPublish(t, c, "one"), testkit.ExpectPublish(t, c, "two")
 		c.Send(&packets.Unsubscribe{PacketID: 1, Filters: []string{"t"}})
 		mqtttest.Expect[*packets.Unsuback](c)
 		c.Send(&packets.Puback{PacketID: first.PacketID}, &packets.Pubrec{PacketID: second.PacketID})
@@ -347,7 +348,7 @@ func TestUnsubscribeCompletesWhatHasBegun(t *testing.T) {
 			t.Errorf("PUBREL %d with %v, want %d", rel.PacketID, rel.Code, second.PacketID)
 		}
 		c.Close()
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != second.PacketID {
 			t.Errorf("PUBREL %d sent again, want %d", rel.PacketID, second.PacketID)
 		}
@@ -360,7 +361,7 @@ func TestReasonStringsOfSuback(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, choosy)
 	for _, quiet := range []bool{false, true} {
-		connect := cleanConnect(packets.V5, "c")
+		connect := testkit.CleanConnect(packets.V5, "c")
 		if quiet {
 			connect.Properties.Set(packets.PropRequestProblemInformation) // and zero
 		}

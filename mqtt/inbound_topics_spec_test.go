@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -38,8 +39,8 @@ func TestFiltersAcceptedAndRefused(t *testing.T) {
 	for _, tt := range tests {
 		name := tt.filter[:min(20, len(tt.filter))]
 		t.Run(name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
-				c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(v, "c"))
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+				c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(v, "c"))
 				got := c.Subscribe(tt.filter, 0)
 				if got.Failed() == tt.ok {
 					t.Errorf("SUBACK with 0x%02X", byte(got))
@@ -57,11 +58,11 @@ func TestTopicNamesRefused(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"a/+", "#", "+", "a/#", "a+b", "", "a\x00b"} {
 		t.Run(strings.ReplaceAll(topic, "\x00", "NUL"), func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServer(t)
-				all := mqtttest.Dial(t, s, cleanConnect(v, "all"))
+				all := mqtttest.Dial(t, s, testkit.CleanConnect(v, "all"))
 				all.Subscribe("#", 0)
-				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 				body := append([]byte{0, byte(len(topic))}, topic...)
 				if v == packets.V5 {
 					body = append(body, 0)
@@ -78,7 +79,7 @@ func TestTopicNamesRefused(t *testing.T) {
 		})
 	}
 	// A NUL in a filter is no better.
-	c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(packets.V5, "c"))
 	c.Write([]byte{0x82, 7, 0, 1, 0, 0, 1, 0, 0})
 	c.ExpectDisconnect(packets.ErrMalformedPacket)
 }
@@ -117,11 +118,11 @@ func TestMatching(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.filter+" "+tt.topic, func(t *testing.T) {
-			overTheseVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+			testkit.OverTheseVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServer(t)
-				c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 				c.Subscribe(tt.filter, 0)
-				pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 				pub.Send(&packets.Publish{Topic: tt.topic})
 				pub.Ping()
 				if tt.want {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,9 +18,9 @@ func TestDupOfRequestsIn31(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
-		got := exchange(t, s, encode(t, packets.V31, cleanConnect(packets.V31, "c")),
+		got := testkit.Exchange(t, s, testkit.Encode(t, packets.V31, testkit.CleanConnect(packets.V31, "c")),
 			pk(0x8a, raw(0, 1), text("t"), raw(2)),
-			encode(t, packets.V31, &packets.Publish{Topic: "u", QoS: 2, PacketID: 7}),
+			testkit.Encode(t, packets.V31, &packets.Publish{Topic: "u", QoS: 2, PacketID: 7}),
 			pk(0x6a, raw(0, 7)),
 			pk(0xaa, raw(0, 2), text("t")),
 			pk(0xe0))
@@ -38,7 +39,7 @@ func TestLeftOutCredentialsIn31(t *testing.T) {
 		s := mqtttest.NewServer(t)
 		for _, payload := range [][]byte{text("c"), slices.Concat(text("c"), text("user"))} {
 			raw := rawConnect{version: packets.V31, flags: 0xc2, payload: payload}
-			if got := exchange(t, s, raw.bytes(), pk(0xe0)); !bytes.Equal(got, []byte{0x20, 2, 0, 0}) {
+			if got := testkit.Exchange(t, s, raw.bytes(), pk(0xe0)); !bytes.Equal(got, []byte{0x20, 2, 0, 0}) {
 				t.Errorf("answered by % x", got)
 			}
 		}
@@ -52,9 +53,9 @@ func TestIdentifiersOfBothDirectionsIn31(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 		c.Subscribe("t", 1)
-		publish(t, ofPublishers(t, s), "t", "1", 1, false)
+		testkit.Publish(t, testkit.OfPublishers(t, s), "t", "1", 1, false)
 		got := mqtttest.Expect[*packets.Publish](c)
 		c.Send(&packets.Publish{Topic: "t", Payload: []byte("2"), QoS: 2, PacketID: got.PacketID})
 		mqtttest.Expect[*packets.Publish](c)
@@ -85,7 +86,7 @@ func TestSubackIn31(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t, unreadable{})
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 		c.Send(&packets.Subscribe{PacketID: 300, Subscriptions: []packets.Subscription{
 			{Filter: "a", QoS: 2}, {Filter: "secret", QoS: 1}, {Filter: "b"}, {Filter: "a/#/b", QoS: 2},
 		}})
@@ -93,9 +94,9 @@ func TestSubackIn31(t *testing.T) {
 		if ack.PacketID != 300 || !slices.Equal(ack.Codes, []packets.Code{2, 1, 0, 2}) {
 			t.Errorf("SUBACK %d with %v", ack.PacketID, ack.Codes)
 		}
-		publish(t, ofPublishers(t, s), "secret", "x", 1, false)
-		publish(t, ofPublishers(t, s), "b", "x", 1, false)
-		wantMessage(t, c, "b", "x")
+		testkit.Publish(t, testkit.OfPublishers(t, s), "secret", "x", 1, false)
+		testkit.Publish(t, testkit.OfPublishers(t, s), "b", "x", 1, false)
+		testkit.WantMessage(t, c, "b", "x")
 		if n := s.Stats().Refused[packets.ErrNotAuthorized.String()]; n != 1 {
 			t.Errorf("%d refusals are counted, want 1", n)
 		}
@@ -107,11 +108,11 @@ func TestSubackIn31(t *testing.T) {
 func TestSubscribeIn31WhenTheStoreIsDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V31)
-		c := sc.connect("c")
-		sc.failNow(errDisk)
+		sc := testkit.NewScenario(t, packets.V31)
+		c := sc.ConnectDurable("c")
+		sc.FailNow(testkit.ErrDisk)
 		c.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "a", QoS: 1}}})
-		expectUnanswered(t, c)
+		testkit.ExpectUnanswered(t, c)
 	})
 }
 
@@ -120,10 +121,10 @@ func TestGrantedQoSIn31(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	for granted := range byte(3) {
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 		c.Subscribe("t", granted)
 		for published := range byte(3) {
-			publish(t, ofPublishers(t, s), "t", "x", published, false)
+			testkit.Publish(t, testkit.OfPublishers(t, s), "t", "x", published, false)
 			if got := c.Message(); got.QoS != min(granted, published) {
 				t.Errorf("published with QoS %d, granted %d, got %d", published, granted, got.QoS)
 			}
@@ -135,19 +136,19 @@ func TestGrantedQoSIn31(t *testing.T) {
 func TestUnsubscribeIn31(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V31, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V31, "c"))
 	c.Subscribe("a/+", 0)
 	for i, filter := range []string{"a/b", "A/+", "a/+ ", "none"} {
 		c.Send(&packets.Unsubscribe{PacketID: uint16(i + 1), Filters: []string{filter}})
 		if ack := mqtttest.Expect[*packets.Unsuback](c); int(ack.PacketID) != i+1 {
 			t.Errorf("UNSUBACK %d, want %d", ack.PacketID, i+1)
 		}
-		publish(t, ofPublishers(t, s), "a/b", filter, 0, false)
-		wantMessage(t, c, "a/b", filter)
+		testkit.Publish(t, testkit.OfPublishers(t, s), "a/b", filter, 0, false)
+		testkit.WantMessage(t, c, "a/b", filter)
 	}
 	c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"a/+"}})
 	mqtttest.Expect[*packets.Unsuback](c)
-	publish(t, ofPublishers(t, s), "a/b", "x", 0, false)
+	testkit.Publish(t, testkit.OfPublishers(t, s), "a/b", "x", 0, false)
 	awaitArrival(t, s)
 	c.Send(&packets.Pingreq{})
 	mqtttest.Expect[*packets.Pingresp](c)
@@ -157,10 +158,10 @@ func TestUnsubscribeIn31(t *testing.T) {
 func TestRetainedMessageOf31OutlivesTheServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
-		pub := dial(t, d.serve(t, nil), packets.V31, "pub")
+		d := testkit.NewDisk()
+		pub := testkit.Dial(t, d.NewServer(t, nil), packets.V31, "pub")
 		pub.Publish("t", "kept", 1, true)
-		c := dial(t, d.serve(t, nil), packets.V31, "c")
+		c := testkit.Dial(t, d.NewServer(t, nil), packets.V31, "c")
 		c.Subscribe("t", 1)
 		if got := c.Message(); string(got.Payload) != "kept" || !got.Retain {
 			t.Errorf("got %q, RETAIN %v", got.Payload, got.Retain)

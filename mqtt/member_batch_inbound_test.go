@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -18,18 +19,18 @@ import (
 func inTurn(n int, topics ...string) (batch []packets.Packet, payloads []string) {
 	for i := range n {
 		payloads = append(payloads, fmt.Sprint(i))
-		batch = append(batch, qos1(uint16(i+1), topics[i%len(topics)], payloads[i]))
+		batch = append(batch, testkit.QoS1(uint16(i+1), topics[i%len(topics)], payloads[i]))
 	}
 	return batch, payloads
 }
 
 func TestInboundBatchesKeepOrderAndQoS(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		one, zero, pub := m.clean("b", "one"), m.clean("b", "zero"), m.clean("a", "pub")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		one, zero, pub := m.Clean("b", "one"), m.Clean("b", "zero"), m.Clean("a", "pub")
 		one.Subscribe("one/+", 2)
 		zero.Subscribe("zero", 0)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		var batch []packets.Packet
 		for _, between := range []packets.Publish{
 			{Topic: "one/b", QoS: 1},
@@ -62,47 +63,47 @@ func TestInboundBatchesKeepOrderAndQoS(t *testing.T) {
 			}
 		}
 		one.Send(unanswered...)
-		m.expectAccounted()
-		if received, left := m.status("b", "a").Received, m.at("b").Stats().Deliveries.Inflight; received != int64(len(batch)) || left != 2 {
+		m.ExpectAccounted()
+		if received, left := m.Status("b", "a").Received, m.At("b").Stats().Deliveries.Inflight; received != int64(len(batch)) || left != 2 {
 			t.Errorf("%d received and %d in flight, want %d and the two of QoS 2", received, left, len(batch))
 		}
 	})
 }
 
 func TestInboundBatchRespectsTheReceiveMaximum(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
 		connect := mqtttest.Connect("sub")
 		connect.Properties.ReceiveMaximum = 3
-		sub, pub := mqtttest.Dial(t, m.at("b"), connect), m.clean("a", "pub")
+		sub, pub := mqtttest.Dial(t, m.At("b"), connect), m.Clean("a", "pub")
 		sub.Subscribe("+", 1)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		batch, want := inTurn(150, "t", "t", "u")
 		pub.Send(batch...)
 		expectPubacks(t, pub, make([]packets.Code, len(batch))...)
-		if d := m.at("b").Stats().Deliveries; d.Inflight != 3 || d.Unaccounted() != 0 { // [MQTT-3.3.4-9]
+		if d := m.At("b").Stats().Deliveries; d.Inflight != 3 || d.Unaccounted() != 0 { // [MQTT-3.3.4-9]
 			t.Errorf("%+v", d)
 		}
-		expectAcross(t, sub, want...)
-		m.expectAccounted()
+		testkit.ExpectAcross(t, sub, want...)
+		m.ExpectAccounted()
 	})
 }
 
 // What comes behind such a message reaches the others as a degraded copy, and is not answered.
 func TestInboundBatchDoesNotOvertakeAnUncommittedMessage(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "t", 1)
-		live, pub := m.clean("b", "live"), m.clean("a", "pub")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "t", 1)
+		live, pub := m.Clean("b", "live"), m.Clean("a", "pub")
 		live.Subscribe("u", 1)
-		advance(time.Second)
-		m.disks["b"].fillUp()
-		if m.at("b").Publish("shows/it", []byte("x"), true, 1) == nil {
+		testkit.Advance(time.Second)
+		m.Disks["b"].FillUp()
+		if m.At("b").Publish("shows/it", []byte("x"), true, 1) == nil {
 			t.Fatal("a full disk took a retained message")
 		}
-		pub.Send(qos1(1, "u", "1"), qos1(2, "t", "2"), qos1(3, "u", "3"))
-		expectAcross(t, live, "1", "3")
-		if st := m.status("a", "b"); st.Waiting+st.Unanswered != 2 {
+		pub.Send(testkit.QoS1(1, "u", "1"), testkit.QoS1(2, "t", "2"), testkit.QoS1(3, "u", "3"))
+		testkit.ExpectAcross(t, live, "1", "3")
+		if st := m.Status("a", "b"); st.Waiting+st.Unanswered != 2 {
 			t.Errorf("%+v, want two without an answer", st)
 		}
 	})
@@ -126,14 +127,14 @@ func (d deniesClient) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) boo
 // In each case the member has more to do than to send a plain message to its one receiver.
 func TestInboundBatchesSkipNothing(t *testing.T) {
 	type scene struct {
-		*mesh
+		*testkit.Mesh
 		b   *mqtttest.Server
 		sub *mqtttest.Client
 	}
 	payload := strings.Repeat("x", 4000)
 	send := func(s scene, n int) {
-		pub := s.clean("a", "pub")
-		advance(time.Second)
+		pub := s.Clean("a", "pub")
+		testkit.Advance(time.Second)
 		pub.Send(slices.Repeat([]packets.Packet{&packets.Publish{Topic: "s/1", Payload: []byte(payload), QoS: 1, PacketID: 1}}, n)...)
 		synctest.Wait()
 	}
@@ -173,10 +174,12 @@ func TestInboundBatchesSkipNothing(t *testing.T) {
 			},
 		},
 		"history": {
-			options: func(o *mqtt.Options) { o.MessageHistories = keeping(mqtt.MessageHistory{}).MessageHistories },
+			options: func(o *mqtt.Options) {
+				o.MessageHistories = testkit.HistoryOptions(mqtt.MessageHistory{}).MessageHistories
+			},
 			holds: func(s scene) bool {
 				send(s, 1)
-				kept, _ := s.kept("b", mqtt.HistoryQuery{Filter: "s/#"})
+				kept, _ := s.HistoryAt("b", mqtt.HistoryQuery{Filter: "s/#"})
 				return len(kept) == 1
 			},
 		},
@@ -192,15 +195,15 @@ func TestInboundBatchesSkipNothing(t *testing.T) {
 		"withheld from another": {
 			options: func(o *mqtt.Options) { o.Hooks = append(o.Hooks, deniesClient("other")) },
 			holds: func(s scene) bool {
-				s.clean("b", "other").Subscribe("s/1", 1)
+				s.Clean("b", "other").Subscribe("s/1", 1)
 				send(s, 1)
 				return s.b.Stats().Deliveries.Matched == 2
 			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMeshWith(t, func(name string, o *mqtt.Options) {
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 					if name == "b" && tt.options != nil {
 						tt.options(o)
 					}
@@ -209,7 +212,7 @@ func TestInboundBatchesSkipNothing(t *testing.T) {
 				if tt.connect != nil {
 					tt.connect(connect)
 				}
-				s := scene{m, m.at("b"), mqtttest.Dial(t, m.at("b"), connect)}
+				s := scene{m, m.At("b"), mqtttest.Dial(t, m.At("b"), connect)}
 				if s.sub.Subscribe("s/1", 1); !tt.holds(s) {
 					t.Errorf("it was left out: %+v", s.b.Stats().Deliveries)
 				}
@@ -219,24 +222,24 @@ func TestInboundBatchesSkipNothing(t *testing.T) {
 }
 
 func TestInboundBatchExcludesControlTopics(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
+	testkit.InMesh(t, func(t *testing.T) {
 		m, b := playMember(t)
-		sub := m.clean("a", "sub")
+		sub := m.Clean("a", "sub")
 		sub.Subscribe("$SYS/member/#", 1)
-		b.Send(qos1(1, "$SYS/member/unknown", "x"))
-		expectAcross(t, sub)
+		b.Send(testkit.QoS1(1, "$SYS/member/unknown", "x"))
+		testkit.ExpectAcross(t, sub)
 	})
 }
 
 func TestPubacksOfAnInboundBatchFollowThoseThatWaitForTheStore(t *testing.T) { // [MQTT-4.6.0-2]
-	inMesh(t, func(t *testing.T) {
-		m, b := playMember(t, func(m *mesh) {
-			offline(t, m.at("a"), durable("offline"), "stored", 1)
-			m.clean("a", "live").Subscribe("live", 1)
+	testkit.InMesh(t, func(t *testing.T) {
+		m, b := playMember(t, func(m *testkit.Mesh) {
+			testkit.Offline(t, m.At("a"), testkit.Durable("offline"), "stored", 1)
+			m.Clean("a", "live").Subscribe("live", 1)
 		})
-		resume := sync.OnceFunc(m.disks["a"].stop())
+		resume := sync.OnceFunc(m.Disks["a"].Stop())
 		defer resume()
-		b.Send(qos1(1, "stored", ""), qos1(2, "live", ""), qos1(3, "live", ""))
+		b.Send(testkit.QoS1(1, "stored", ""), testkit.QoS1(2, "live", ""), testkit.QoS1(3, "live", ""))
 		synctest.Wait()
 		resume()
 		for want := uint16(1); want <= 3; {

@@ -13,34 +13,10 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// holdingHook holds up the reader of a message to "hold" until it is closed.
-type holdingHook chan struct{}
-
-func (h holdingHook) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-	if pk.Topic == "hold" {
-		<-h
-	}
-	return pk, nil
-}
-
-// sendAndHold publishes at a member what its reader gathers, and does not let go of before release.
-func (m *mesh) sendAndHold(member string, batch ...packets.Packet) (pub *mqtttest.Client, release func()) {
-	m.t.Helper()
-	hook := make(holdingHook)
-	if err := m.at(member).AddHook(hook, nil); err != nil {
-		m.t.Fatal(err)
-	}
-	release = sync.OnceFunc(func() { close(hook) })
-	m.t.Cleanup(release)
-	pub = m.clean(member, "pub")
-	pub.Send(append(batch, &packets.Publish{Topic: "hold"})...)
-	synctest.Wait()
-	return pub, release
-}
 
 func expectPubacks(t *testing.T, pub *mqtttest.Client, codes ...packets.Code) {
 	t.Helper()
@@ -52,12 +28,12 @@ func expectPubacks(t *testing.T, pub *mqtttest.Client, codes ...packets.Code) {
 }
 
 func TestBatchesKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		sub, pub := m.Durable("b", "sub"), m.Clean("a", "pub")
 		sub.Subscribe("t", 1)
 		sub.Subscribe("$share/g/shared", 1)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		var batch []packets.Packet
 		var want []string
 		add := func(pk *packets.Publish) {
@@ -73,36 +49,36 @@ func TestBatchesKeepTheOrderOfAllThatIsReadTogether(t *testing.T) {
 			{Topic: "t", QoS: 1, Payload: make([]byte, 9000)},
 			{Topic: "t", QoS: 2},
 		} {
-			add(qos1(0, "t", ""))
-			add(qos1(0, "t", ""))
+			add(testkit.QoS1(0, "t", ""))
+			add(testkit.QoS1(0, "t", ""))
 			add(pk)
 		}
 		pub.Send(batch...)
-		expectAcross(t, sub, want...)
-		m.expectAccounted()
-		if sent, received := m.status("a", "b").Sent, m.status("b", "a").Received; sent != int64(len(want)) || received != sent {
+		testkit.ExpectAcross(t, sub, want...)
+		m.ExpectAccounted()
+		if sent, received := m.Status("a", "b").Sent, m.Status("b", "a").Received; sent != int64(len(want)) || received != sent {
 			t.Errorf("%d sent and %d received, want %d", sent, received, len(want))
 		}
 	})
 }
 
 func TestStoredBatchKeepsProperties(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		sub, pub := m.durable("b", "sub"), m.clean("a", "pub")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		sub, pub := m.Durable("b", "sub"), m.Clean("a", "pub")
 		sub.Subscribe("t", 1)
 		user := []packets.UserProperty{{Key: "k", Value: strings.Repeat("v", 200)}}
-		long, short, lasting := qos1(1, "t", "long"), qos1(2, "t", "short"), qos1(3, "t", "")
+		long, short, lasting := testkit.QoS1(1, "t", "long"), testkit.QoS1(2, "t", "short"), testkit.QoS1(3, "t", "")
 		long.Properties = packets.Properties{MessageExpiryInterval: 100, User: user}
 		short.Properties.MessageExpiryInterval = 5
 		lasting.Properties.ContentType = "text"
-		m.wire("a", "b").silence()
+		m.Wire("a", "b").Silence()
 		pub.Send(long, short, lasting)
 		expectPubacks(t, pub, 0, 0, 0)
-		m.crash("a")
-		advance(10 * time.Second)
-		m.wire("a", "b").mend()
-		advance(4 * time.Second)
+		m.Crash("a")
+		testkit.Advance(10 * time.Second)
+		m.Wire("a", "b").Restore()
+		testkit.Advance(4 * time.Second)
 		pk := sub.Message()
 		if left := pk.Properties.MessageExpiryInterval; string(pk.Payload) != "long" || !reflect.DeepEqual(pk.Properties.User, user) || left < 84 || left > 90 {
 			t.Errorf("%+v", pk)
@@ -114,34 +90,34 @@ func TestStoredBatchKeepsProperties(t *testing.T) {
 }
 
 func TestBatchIsStoredIfItsLinkClosesBeforeItIsSent(t *testing.T) {
-	begin := func(t *testing.T) (m *mesh, pub *mqtttest.Client, release func()) {
-		m = newMesh(t, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "t", 1)
-		pub, release = m.sendAndHold("a", qos1(1, "t", "1"), qos1(2, "t", "2"))
-		m.wire("a", "b").cut()
+	begin := func(t *testing.T) (m *testkit.Mesh, pub *mqtttest.Client, release func()) {
+		m = testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "t", 1)
+		pub, release = m.SendAndHold("a", testkit.QoS1(1, "t", "1"), testkit.QoS1(2, "t", "2"))
+		m.Wire("a", "b").Cut()
 		synctest.Wait()
 		return m, pub, release
 	}
 	t.Run("stored", func(t *testing.T) {
-		inMesh(t, func(t *testing.T) {
+		testkit.InMesh(t, func(t *testing.T) {
 			m, pub, release := begin(t)
-			resume := sync.OnceFunc(m.disks["a"].stop())
+			resume := sync.OnceFunc(m.Disks["a"].Stop())
 			defer resume()
 			release()
 			synctest.Wait()
 			pub.Ping() // no PUBACK is before it
 			resume()
 			expectPubacks(t, pub, 0, 0)
-			m.crash("a")
-			m.wire("a", "b").mend()
-			expectAcross(t, m.durable("b", "sub"), "1", "2")
-			m.expectAccounted()
+			m.Crash("a")
+			m.Wire("a", "b").Restore()
+			testkit.ExpectAcross(t, m.Durable("b", "sub"), "1", "2")
+			m.ExpectAccounted()
 		})
 	})
 	t.Run("refused", func(t *testing.T) {
-		inMesh(t, func(t *testing.T) {
+		testkit.InMesh(t, func(t *testing.T) {
 			m, pub, release := begin(t)
-			m.disks["a"].fillUp()
+			m.Disks["a"].FillUp()
 			release()
 			expectPubacks(t, pub, packets.ErrQuotaExceeded, packets.ErrQuotaExceeded)
 		})
@@ -150,14 +126,14 @@ func TestBatchIsStoredIfItsLinkClosesBeforeItIsSent(t *testing.T) {
 
 // playMember links to a as its member b, which answers only what the test tells it to. So a SUBACK
 // at a would take as long as the link lasts: subscribe before.
-func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
-	m := planMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
-	m.start("a")
+func playMember(t *testing.T, before ...func(*testkit.Mesh)) (*testkit.Mesh, *mqtttest.Client) {
+	m := testkit.PlanMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
+	m.Start("a")
 	for _, f := range before {
 		f(m)
 	}
-	outer, inner, s := m.pipe("a")
-	m.running.Go(func() { s.Members().ServeAccepted(inner, nil) })
+	outer, inner, s := m.Pipe("a")
+	m.Running.Go(func() { s.Members().ServeAccepted(inner, nil) })
 	greeting := mqtttest.Connect(mqtt.MemberPrefix + "b")
 	greeting.Properties.User = []packets.UserProperty{{Key: "linnet-members", Value: "1"}, {Key: "linnet-to", Value: "a"}}
 	b := mqtttest.NewClient(t, outer, packets.V5)
@@ -169,7 +145,7 @@ func playMember(t *testing.T, before ...func(*mesh)) (*mesh, *mqtttest.Client) {
 	b.Send(&packets.Publish{Topic: "$SYS/member/copied", Payload: []byte{1}},
 		&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "t"}}, Properties: packets.Properties{SubscriptionIDs: []uint32{1}}},
 		new(packets.Pingresp))
-	advance(time.Millisecond)
+	testkit.Advance(time.Millisecond)
 	return m, b
 }
 
@@ -179,11 +155,11 @@ func TestBatchIsAcknowledgedInAnyOrder(t *testing.T) {
 		"the first ones": {0, 1}, "the last one": {3}, "in order, then not": {0, 2}, "one twice": {0, 0}, "all backwards": {3, 2, 1, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
+			testkit.InMesh(t, func(t *testing.T) {
 				m, b := playMember(t)
-				pub := m.clean("a", "pub")
-				m.disks["a"].fillUp()
-				pub.Send(qos1(1, "t", "1"), qos1(2, "t", "2"), qos1(3, "t", "3"), qos1(4, "t", "4"))
+				pub := m.Clean("a", "pub")
+				m.Disks["a"].FillUp()
+				pub.Send(testkit.QoS1(1, "t", "1"), testkit.QoS1(2, "t", "2"), testkit.QoS1(3, "t", "3"), testkit.QoS1(4, "t", "4"))
 				var ids []uint16
 				var want []packets.Code
 				for len(ids) < 4 {
@@ -198,8 +174,8 @@ func TestBatchIsAcknowledgedInAnyOrder(t *testing.T) {
 						left--
 					}
 				}
-				if st := m.status("a", "b"); st.Unanswered != left || m.at("a").Stats().Deliveries.Unaccounted() != 0 {
-					t.Errorf("%+v, %+v; want %d unanswered", st, m.at("a").Stats().Deliveries, left)
+				if st := m.Status("a", "b"); st.Unanswered != left || m.At("a").Stats().Deliveries.Unaccounted() != 0 {
+					t.Errorf("%+v, %+v; want %d unanswered", st, m.At("a").Stats().Deliveries, left)
 				}
 				expectPubacks(t, pub, want...)
 			})
@@ -208,87 +184,77 @@ func TestBatchIsAcknowledgedInAnyOrder(t *testing.T) {
 }
 
 func TestBatchesOfQoS0AreDroppedForAMemberThatDoesNotRead(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
+	testkit.InMesh(t, func(t *testing.T) {
 		m, _ := playMember(t)
-		pub, pk := m.clean("a", "pub"), &packets.Publish{Topic: "t", Payload: make([]byte, 4000)}
+		pub, pk := m.Clean("a", "pub"), &packets.Publish{Topic: "t", Payload: make([]byte, 4000)}
 		for range 1000 {
 			pub.Send(pk, pk, pk)
 		}
-		if st := m.status("a", "b"); st.Sent != 3000 || st.Dropped == 0 || m.at("a").Stats().Deliveries.Unaccounted() != 0 {
-			t.Errorf("%+v, %+v", st, m.at("a").Stats().Deliveries)
+		if st := m.Status("a", "b"); st.Sent != 3000 || st.Dropped == 0 || m.At("a").Stats().Deliveries.Unaccounted() != 0 {
+			t.Errorf("%+v, %+v", st, m.At("a").Stats().Deliveries)
 		}
 	})
 }
 
-// holdBatchForProvisional holds a batch from c to a, and then creates a provisional session there. In the other order the
-// message would have an ID, and be in no batch.
-func (m *mesh) holdBatchForProvisional() (pub *mqtttest.Client, release func()) {
-	m.t.Helper()
-	m.clean("a", "other").Subscribe("new", 0)
-	pub, release = m.sendAndHold("c", qos1(1, "new", "gathered"))
-	m.standIn().Close()
-	return pub, release
-}
-
 // The message was routed to the provisional session alone, which must not end before it has come.
 func TestMergeWaitsForAnUnsentBatch(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		_, release := m.holdBatchForProvisional()
-		m.wire("a", "b").mend()
-		advance(8 * time.Second)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		_, release := m.HoldBatchForProvisional()
+		m.Wire("a", "b").Restore()
+		testkit.Advance(8 * time.Second)
 		release()
-		advance(8 * time.Second)
-		m.expectSessionAt("x", "b")
-		expectByTopic(t, m.durable("b", "x"), map[string][]string{"new": {"gathered"}})
+		testkit.Advance(8 * time.Second)
+		m.ExpectSessionAt("x", "b")
+		expectByTopic(t, m.Durable("b", "x"), map[string][]string{"new": {"gathered"}})
 	})
 }
 
 // Messages from a member share a transaction, which has the durability of the strictest.
 func TestPubacksOfABatchWaitForTheMembersDisk(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {
 				o.TopicDurability = []mqtt.TopicDurability{{Filter: "t/os", Durability: mqtt.DurabilityOS}, {Filter: "t/none", Durability: mqtt.DurabilityNone}}
 			}
 		}, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "t/+", 1)
-		pub := m.clean("a", "pub")
-		advance(time.Second)
-		syncs, resume := m.disks["b"].syncs.Load(), sync.OnceFunc(m.disks["b"].stop())
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "t/+", 1)
+		pub := m.Clean("a", "pub")
+		testkit.Advance(time.Second)
+		syncs, resume := m.Disks["b"].Syncs.Load(), sync.OnceFunc(m.Disks["b"].Stop())
 		defer resume()
-		pub.Send(qos1(1, "t/os", "1"), qos1(2, "t/fsync", "2"), qos1(3, "t/none", "3"), &packets.Publish{Topic: "t/0"}, qos1(4, "t/os", "4"))
-		advance(500 * time.Millisecond)
+		pub.Send(testkit.QoS1(1, "t/os", "1"), testkit.QoS1(2, "t/fsync", "2"), testkit.QoS1(3, "t/none", "3"), &packets.Publish{Topic: "t/0"}, testkit.QoS1(4, "t/os", "4"))
+		testkit.Advance(500 * time.Millisecond)
 		pub.Ping() // no PUBACK is before it
 		resume()
-		if d := took(func() { expectPubacks(t, pub, 0, 0, 0, 0) }); d > 100*time.Millisecond || m.disks["b"].syncs.Load() == syncs {
-			t.Errorf("the PUBACKs took %s, and %d syncs", d, m.disks["b"].syncs.Load()-syncs)
+		if d := testkit.TimeOf(func() { expectPubacks(t, pub, 0, 0, 0, 0) }); d > 100*time.Millisecond || m.Disks["b"].Syncs.Load() == syncs {
+			t.Errorf("the PUBACKs took %s, and %d syncs", d, m.Disks["b"].Syncs.Load()-syncs)
 		}
-		m.crash("b")
-		expectAcross(t, m.durable("b", "sub"), "1", "2", "3", "4")
+		m.Crash("b")
+		testkit.ExpectAcross(t, m.Durable("b", "sub"), "1", "2", "3", "4")
 	})
 }
 
 // The first message that the member leaves unanswered has no slot in the window.
 func TestDegradedCopiesBeginInABatch(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "t", 1)
-		live, pub := m.clean("b", "live"), m.clean("a", "pub")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "t", 1)
+		live, pub := m.Clean("b", "live"), m.Clean("a", "pub")
 		live.Subscribe("+", 1)
-		advance(time.Second)
-		m.disks["b"].fillUp()
-		if m.at("b").Publish("shows/it", []byte("x"), true, 1) == nil {
+		testkit.Advance(time.Second)
+		m.Disks["b"].FillUp()
+		if m.At("b").Publish("shows/it", []byte("x"), true, 1) == nil {
 			t.Fatal("a full disk took a retained message")
 		}
-		pub.Send(qos1(1, "u", "1"), qos1(2, "t", "2"), qos1(3, "u", "3"))
+		pub.Send(testkit.QoS1(1, "u", "1"), testkit.QoS1(2, "t", "2"), testkit.QoS1(3, "u", "3"))
 		expectPubacks(t, pub, 0, 0, 0)
-		expectAcross(t, live, "1", "2", "3")
-		m.disks["b"].fail(nil)
-		advance(5 * time.Second)
-		expectAcross(t, m.durable("b", "sub"), "2")
-		expectAcross(t, live)
-		m.expectAccounted()
+		testkit.ExpectAcross(t, live, "1", "2", "3")
+		m.Disks["b"].Fail(nil)
+		testkit.Advance(5 * time.Second)
+		testkit.ExpectAcross(t, m.Durable("b", "sub"), "2")
+		testkit.ExpectAcross(t, live)
+		m.ExpectAccounted()
 	})
 }
 
@@ -304,18 +270,18 @@ func (h followingHook) OnPublished(c *mqtt.Client, pk *packets.Publish) {
 func TestWhatOnPublishedPublishesDoesNotOvertakeABatch(t *testing.T) {
 	for qos := range byte(2) {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				if err := m.at("a").AddHook(followingHook{m.at("a")}, nil); err != nil {
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				if err := m.At("a").AddHook(followingHook{m.At("a")}, nil); err != nil {
 					t.Fatal(err)
 				}
-				sub, pub := m.clean("b", "sub"), m.clean("a", "pub")
+				sub, pub := m.Clean("b", "sub"), m.Clean("a", "pub")
 				sub.Subscribe("+", 1)
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("1"), QoS: qos, PacketID: uint16(qos)},
 					&packets.Publish{Topic: "t", Payload: []byte("2"), QoS: qos, PacketID: uint16(2 * qos)})
-				expectAcross(t, sub, "1", "after 1", "2", "after 2")
-				m.expectAccounted()
+				testkit.ExpectAcross(t, sub, "1", "after 1", "2", "after 2")
+				m.ExpectAccounted()
 			})
 		})
 	}
@@ -323,18 +289,18 @@ func TestWhatOnPublishedPublishesDoesNotOvertakeABatch(t *testing.T) {
 
 // The link's reader sends the PUBACKs of long batches, and the completer those that have waited for the store.
 func TestPubacksOfLongBatchesStayInOrder(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("a"), durable("here"), "stored", 1)
-		m.clean("b", "sub").Subscribe("t", 0)
-		pub := m.clean("a", "pub")
-		advance(time.Second)
-		resume := sync.OnceFunc(m.disks["a"].stop())
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("a"), testkit.Durable("here"), "stored", 1)
+		m.Clean("b", "sub").Subscribe("t", 0)
+		pub := m.Clean("a", "pub")
+		testkit.Advance(time.Second)
+		resume := sync.OnceFunc(m.Disks["a"].Stop())
 		defer resume()
 		batch, _ := inTurn(128, append(slices.Repeat([]string{"t"}, 100), "stored")...)
 		pub.Send(batch...)
 		expectPubacks(t, pub, make([]packets.Code, 100)...)
-		advance(100 * time.Millisecond)
+		testkit.Advance(100 * time.Millisecond)
 		pub.Ping() // no PUBACK is before it
 		resume()
 		for id := 101; id <= len(batch); id++ {
@@ -355,50 +321,50 @@ func (h holdingPubacks) OnPacketSent(_ *mqtt.Client, pk packets.Packet, _ []byte
 }
 
 func TestLinkDoesNotWaitForAHookThatSeesPubacks(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m, hook := newMesh(t, "a", "b"), make(holdingPubacks)
+	testkit.InMesh(t, func(t *testing.T) {
+		m, hook := testkit.NewMesh(t, "a", "b"), make(holdingPubacks)
 		defer close(hook)
-		if err := m.at("a").AddHook(hook, nil); err != nil {
+		if err := m.At("a").AddHook(hook, nil); err != nil {
 			t.Fatal(err)
 		}
-		m.clean("b", "sub").Subscribe("t", 0)
-		back := m.clean("a", "back")
+		m.Clean("b", "sub").Subscribe("t", 0)
+		back := m.Clean("a", "back")
 		back.Subscribe("back", 0)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		batch, _ := inTurn(64, "t")
-		m.clean("a", "pub").Send(batch...)
+		m.Clean("a", "pub").Send(batch...)
 		synctest.Wait()
-		m.clean("b", "other").Publish("back", "1", 0, false)
-		expectAcross(t, back, "1")
+		m.Clean("b", "other").Publish("back", "1", 0, false)
+		testkit.ExpectAcross(t, back, "1")
 	})
 }
 
 // Whoever learns of a PUBACK may publish next, and must not overtake that message.
 func TestPubackThatWaitsForNoMemberFollowsItsBatch(t *testing.T) {
 	for name, batch := range map[string][]packets.Packet{
-		"at once":                {qos1(1, "here", ""), qos1(2, "t", "1"), new(packets.Pingreq)},
-		"behind one that waited": {qos1(1, "stored", ""), qos1(2, "t", "1")},
+		"at once":                {testkit.QoS1(1, "here", ""), testkit.QoS1(2, "t", "1"), new(packets.Pingreq)},
+		"behind one that waited": {testkit.QoS1(1, "stored", ""), testkit.QoS1(2, "t", "1")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMeshWith(t, func(_ string, o *mqtt.Options) {
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMeshWith(t, func(_ string, o *mqtt.Options) {
 					o.TopicDurability = []mqtt.TopicDurability{{Filter: "t", Durability: mqtt.DurabilityNone}}
 				}, "a", "b")
-				offline(t, m.at("a"), durable("offline"), "stored", 1)
-				m.clean("a", "here").Subscribe("here", 0)
-				sub, next := m.clean("b", "sub"), m.clean("a", "next")
+				testkit.Offline(t, m.At("a"), testkit.Durable("offline"), "stored", 1)
+				m.Clean("a", "here").Subscribe("here", 0)
+				sub, next := m.Clean("b", "sub"), m.Clean("a", "next")
 				sub.Subscribe("t", 1)
-				advance(time.Second)
-				resume := sync.OnceFunc(m.disks["a"].stop())
+				testkit.Advance(time.Second)
+				resume := sync.OnceFunc(m.Disks["a"].Stop())
 				defer resume()
-				pub, _ := m.sendAndHold("a", batch...)
+				pub, _ := m.SendAndHold("a", batch...)
 				resume()
-				if c, ok := m.at("a").Client("pub"); !ok || m.at("a").InjectPacket(c, new(packets.Pingreq)) != nil { // which flushes
+				if c, ok := m.At("a").Client("pub"); !ok || m.At("a").InjectPacket(c, new(packets.Pingreq)) != nil { // which flushes
 					t.Fatal("the publisher is gone")
 				}
 				expectPubacks(t, pub, 0, 0)
 				next.Publish("t", "2", 1, false)
-				expectAcross(t, sub, "1", "2")
+				testkit.ExpectAcross(t, sub, "1", "2")
 			})
 		})
 	}
@@ -429,24 +395,24 @@ func TestMergeDoesNotWaitForABatchWhoseStoreHasPanicked(t *testing.T) {
 		"Enqueue": func(tx mqtt.StoreTx) mqtt.StoreTx { return panickingTx{tx} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				store := panickingStore{newDisk().store(t).(*storage.Store), make(chan func(mqtt.StoreTx) mqtt.StoreTx, 1)}
-				m := planMesh(t, func(_ string, o *mqtt.Options) { o.Store = store }, "a", "b", "c")
-				delete(m.disks, "c") // the others' disks replace that store
-				for _, name := range m.names {
-					m.start(name)
+			testkit.InMesh(t, func(t *testing.T) {
+				store := panickingStore{testkit.NewDisk().Store(t).(*storage.Store), make(chan func(mqtt.StoreTx) mqtt.StoreTx, 1)}
+				m := testkit.PlanMesh(t, func(_ string, o *mqtt.Options) { o.Store = store }, "a", "b", "c")
+				delete(m.Disks, "c") // the others' disks replace that store
+				for _, name := range m.Names {
+					m.Start(name)
 				}
-				advance(time.Second)
-				pub, release := m.holdBatchForProvisional()
-				m.wire("a", "c").cut()
+				testkit.Advance(time.Second)
+				pub, release := m.HoldBatchForProvisional()
+				m.Wire("a", "c").Cut()
 				synctest.Wait()
 				store.fault <- fault
 				release()
 				pub.ReceiveUntilClosed()
-				m.wire("a", "c").mend()
-				m.wire("a", "b").mend()
-				advance(8 * time.Second)
-				m.expectSessionAt("x", "b")
+				m.Wire("a", "c").Restore()
+				m.Wire("a", "b").Restore()
+				testkit.Advance(8 * time.Second)
+				m.ExpectSessionAt("x", "b")
 			})
 		})
 	}
@@ -454,22 +420,22 @@ func TestMergeDoesNotWaitForABatchWhoseStoreHasPanicked(t *testing.T) {
 
 // Readers of a history wait for the commit of each message that it keeps.
 func TestHandlerReadsAHistoryMessageFromTheSameBatch(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {
-				o.MessageHistories = keeping(mqtt.MessageHistory{}).MessageHistories
+				o.MessageHistories = testkit.HistoryOptions(mqtt.MessageHistory{}).MessageHistories
 			}
 		}, "a", "b")
-		m.clean("b", "sub").Subscribe("s/1", 0)
+		m.Clean("b", "sub").Subscribe("s/1", 0)
 		var kept atomic.Int32
-		if _, err := m.at("b").SubscribeFunc("read", func(*packets.Publish) {
-			m.at("b").ReadMessageHistory(t.Context(), mqtt.HistoryQuery{Filter: "s/#"}, func(*mqtt.HistoryMessage) bool { return kept.Add(1) > 0 })
+		if _, err := m.At("b").SubscribeFunc("read", func(*packets.Publish) {
+			m.At("b").ReadMessageHistory(t.Context(), mqtt.HistoryQuery{Filter: "s/#"}, func(*mqtt.HistoryMessage) bool { return kept.Add(1) > 0 })
 		}); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Minute)
-		m.clean("a", "pub").Send(qos1(1, "s/1", "1"), qos1(2, "read", ""))
-		if advance(time.Second); kept.Load() != 1 {
+		testkit.Advance(time.Minute)
+		m.Clean("a", "pub").Send(testkit.QoS1(1, "s/1", "1"), testkit.QoS1(2, "read", ""))
+		if testkit.Advance(time.Second); kept.Load() != 1 {
 			t.Errorf("%d messages were read", kept.Load())
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -71,38 +72,38 @@ func (x *logCarrier) handle(pk packets.Packet, out chan<- packets.Packet, member
 
 // The two members never run at the same time, and neither keeps anything for the other.
 func TestAnotherCarrierJoinsMembers(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
-		m.wire("a", "b").cut()
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, func(_ string, o *mqtt.Options) { o.Members.HandOn = nil }, "a", "b")
+		m.Wire("a", "b").Cut()
 		carrier := &logCarrier{filters: make(map[string][]packets.Subscription), logs: make(map[string][]*packets.Publish)}
 		start := func(member, other string) *mqtttest.Server {
-			s := m.start(member)
-			outer, inner, _ := m.pipe(member)
-			m.running.Go(func() { s.Members().ServeAccepted(inner, nil) })
-			m.running.Go(func() { carrier.serve(outer, member, other) })
+			s := m.Start(member)
+			outer, inner, _ := m.Pipe(member)
+			m.Running.Go(func() { s.Members().ServeAccepted(inner, nil) })
+			m.Running.Go(func() { carrier.serve(outer, member, other) })
 			return s
 		}
-		offline(t, start("b", "a"), durable("sub"), "t", 1)
-		m.kill("b")
+		testkit.Offline(t, start("b", "a"), testkit.Durable("sub"), "t", 1)
+		m.Kill("b")
 
 		start("a", "b")
-		advance(time.Second)
-		pub := m.clean("a", "pub")
+		testkit.Advance(time.Second)
+		pub := m.Clean("a", "pub")
 		pub.Publish("t", "1", 1, false)
 		pub.Publish("nobody", "x", 1, false)
 		pub.Publish("retained", "everywhere", 1, true)
 		pub.Publish("t", "2", 1, false)
-		if st := m.status("a", "b"); !st.Known || st.Sent != 3 || st.Waiting+st.Unanswered != 0 {
+		if st := m.Status("a", "b"); !st.Known || st.Sent != 3 || st.Waiting+st.Unanswered != 0 {
 			t.Errorf("%+v", st)
 		}
-		m.kill("a")
-		advance(5 * time.Minute)
+		m.Kill("a")
+		testkit.Advance(5 * time.Minute)
 
 		start("b", "a")
-		sub := m.durable("b", "sub")
-		expectAcross(t, sub, "1", "2")
+		sub := m.Durable("b", "sub")
+		testkit.ExpectAcross(t, sub, "1", "2")
 		sub.Subscribe("retained", 1)
-		expectAcross(t, sub, "everywhere")
+		testkit.ExpectAcross(t, sub, "everywhere")
 		carrier.mu.Lock()
 		defer carrier.mu.Unlock()
 		if n := len(carrier.logs["b"]); n != 0 {

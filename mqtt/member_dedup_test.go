@@ -7,85 +7,50 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// failOver kills b under x, and connects that at a. Both sessions have the filter "old". "gap" was published between them.
-func (m *mesh) failOver() *mqtttest.Client {
-	m.t.Helper()
-	m.durable("b", "x").Subscribe("old", 2)
-	advance(time.Minute)
-	m.kill("b")
-	publish(m.t, m.at("a"), "old", "gap", 2, false)
-	c := m.durable("a", "x")
-	c.Subscribe("old", 2)
-	return c
-}
-
-// expectOnly checks the payloads of QoS 2 that a client gets, and that nothing else comes.
-func expectOnly(t *testing.T, c *mqtttest.Client, want ...string) {
-	t.Helper()
-	var got []string
-	for _, pk := range receive(c, len(want)) {
-		got = append(got, string(pk.Payload))
-	}
-	if !slices.Equal(got, want) {
-		t.Fatalf("got %.200q, want %.200q", got, want)
-	}
-	expectAcross(t, c)
-}
-
-func (m *mesh) expectNoDedupSets() {
-	m.t.Helper()
-	advance(30 * time.Second)
-	for _, name := range m.names {
-		_ = m.at(name).Notebook("members/ledgers").Range("", "", func(key string, value []byte) bool {
-			m.t.Errorf("%s still has %q: %.100q", name, key, value)
-			return false
-		})
-	}
-}
-
 func TestQoS2ReceivedInAProvisionalSessionIsNotRedelivered(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages      int
 		retain        bool
-		before, after func(*mesh)
+		before, after func(*testkit.Mesh)
 	}{
 		"nothing happens":        {messages: 3},
 		"more than one part":     {messages: 1100},
 		"retained":               {messages: 3, retain: true},
-		"the stand-in restarts":  {messages: 3, before: func(m *mesh) { m.crash("a") }},
-		"the third restarts":     {messages: 3, before: func(m *mesh) { m.crash("c") }},
-		"the heir restarts":      {messages: 3, after: func(m *mesh) { m.crash("b") }},
-		"the client stays away":  {messages: 3, after: func(*mesh) { advance(need.Size(time.Minute, 10*time.Minute)) }},
-		"the third comes late":   {messages: 3, before: func(m *mesh) { m.wire("b", "c").cut() }, after: func(m *mesh) { time.AfterFunc(time.Minute, m.wire("b", "c").mend) }},
-		"the client has left it": {messages: 3, before: func(m *mesh) { m.durable("a", "x").Disconnect(packets.CodeSuccess) }},
+		"the stand-in restarts":  {messages: 3, before: func(m *testkit.Mesh) { m.Crash("a") }},
+		"the third restarts":     {messages: 3, before: func(m *testkit.Mesh) { m.Crash("c") }},
+		"the heir restarts":      {messages: 3, after: func(m *testkit.Mesh) { m.Crash("b") }},
+		"the client stays away":  {messages: 3, after: func(*testkit.Mesh) { testkit.Advance(need.Size(time.Minute, 10*time.Minute)) }},
+		"the third comes late":   {messages: 3, before: func(m *testkit.Mesh) { m.Wire("b", "c").Cut() }, after: func(m *testkit.Mesh) { time.AfterFunc(time.Minute, m.Wire("b", "c").Restore) }},
+		"the client has left it": {messages: 3, before: func(m *testkit.Mesh) { m.Durable("a", "x").Disconnect(packets.CodeSuccess) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b", "c")
-				c := m.failOver()
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b", "c")
+				c := m.FailOver()
 				for i := range tc.messages {
-					publish(t, m.at([]string{"a", "c"}[i%2]), "old", "the same", 2, tc.retain)
+					testkit.Publish(t, m.At([]string{"a", "c"}[i%2]), "old", "the same", 2, tc.retain)
 					c.Message()
 				}
-				if advance(time.Second); tc.before != nil {
+				if testkit.Advance(time.Second); tc.before != nil {
 					tc.before(m)
 				}
-				m.start("b")
-				if advance(5 * time.Second); tc.after != nil {
+				m.Start("b")
+				if testkit.Advance(5 * time.Second); tc.after != nil {
 					tc.after(m)
 				}
-				c = m.durable("b", "x")
-				expectOnly(t, c, "gap")
-				advance(time.Minute)
-				publish(t, m.at("c"), "old", "the same", 2, tc.retain)
-				expectOnly(t, c, "the same")
-				m.expectNoDedupSets()
-				m.expectAccounted()
+				c = m.Durable("b", "x")
+				testkit.ExpectOnly(t, c, "gap")
+				testkit.Advance(time.Minute)
+				testkit.Publish(t, m.At("c"), "old", "the same", 2, tc.retain)
+				testkit.ExpectOnly(t, c, "the same")
+				m.ExpectNoDedupSets()
+				m.ExpectAccounted()
 			})
 		})
 	}
@@ -93,53 +58,53 @@ func TestQoS2ReceivedInAProvisionalSessionIsNotRedelivered(t *testing.T) {
 
 // The in-flight state is on its way when the client connects. b is linked a round trip before c, which dials.
 func TestClientWaitsForTheInflightState(t *testing.T) {
-	for name, wait := range map[string]func(*mesh, *mqtttest.Client){
-		"after the ruling": func(_ *mesh, c *mqtttest.Client) { c.ExpectDisconnect(packets.ErrSessionTakenOver) },
-		"before the doubt": func(m *mesh, c *mqtttest.Client) {
-			for c.Close(); !m.status("b", "c").Linked; {
-				advance(10 * time.Millisecond)
+	for name, wait := range map[string]func(*testkit.Mesh, *mqtttest.Client){
+		"after the ruling": func(_ *testkit.Mesh, c *mqtttest.Client) { c.ExpectDisconnect(packets.ErrSessionTakenOver) },
+		"before the doubt": func(m *testkit.Mesh, c *mqtttest.Client) {
+			for c.Close(); !m.Status("b", "c").Linked; {
+				testkit.Advance(10 * time.Millisecond)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b", "c")
-				offline(t, m.at("b"), durable("x"), "old", 2)
-				m.wire("b", "c").cut()
-				advance(time.Second)
-				c := m.durable("c", "x")
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b", "c")
+				testkit.Offline(t, m.At("b"), testkit.Durable("x"), "old", 2)
+				m.Wire("b", "c").Cut()
+				testkit.Advance(time.Second)
+				c := m.Durable("c", "x")
 				c.Subscribe("old", 2)
-				publish(t, m.at("a"), "old", "at the stand-in", 2, false)
-				expectOnly(t, c, "at the stand-in")
-				m.wire("b", "c").slow(200 * time.Millisecond)
-				m.wire("b", "c").mend()
+				testkit.Publish(t, m.At("a"), "old", "at the stand-in", 2, false)
+				testkit.ExpectOnly(t, c, "at the stand-in")
+				m.Wire("b", "c").Slow(200 * time.Millisecond)
+				m.Wire("b", "c").Restore()
 				wait(m, c)
-				if d := took(func() { c = m.durable("b", "x") }); d > time.Second {
+				if d := testkit.TimeOf(func() { c = m.Durable("b", "x") }); d > time.Second {
 					t.Errorf("the CONNACK took %s", d)
 				}
-				expectOnly(t, c)
+				testkit.ExpectOnly(t, c)
 			})
 		})
 	}
 }
 
 func TestMergeWithoutAStoreSendsQoS2Once(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, nil, "a", "b")
-		clear(m.disks)
-		m.start("a")
-		m.start("b")
-		c := m.standIn()
-		publish(t, m.at("a"), "old", "had", 2, false)
-		expectOnly(t, c, "had")
-		publish(t, m.at("a"), "old", "in flight", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, nil, "a", "b")
+		clear(m.Disks)
+		m.Start("a")
+		m.Start("b")
+		c := m.ProvisionalSession()
+		testkit.Publish(t, m.At("a"), "old", "had", 2, false)
+		testkit.ExpectOnly(t, c, "had")
+		testkit.Publish(t, m.At("a"), "old", "in flight", 2, false)
 		id := mqtttest.Expect[*packets.Publish](c).PacketID
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		c = m.durable("b", "x")
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		c = m.Durable("b", "x")
 		expectFlow(t, c, id, "in flight")
-		expectOnly(t, c)
-		m.expectAccounted()
+		testkit.ExpectOnly(t, c)
+		m.ExpectAccounted()
 	})
 }
 
@@ -163,55 +128,55 @@ func expectRelease(t *testing.T, c *mqtttest.Client, id uint16) {
 
 // They go first: the client would swallow a message of the target that has the packet identifier of one.
 func TestTargetFinishesTheFlowsOfAProvisionalSession(t *testing.T) {
-	for name, tc := range map[string]struct{ before, after func(*mesh) }{
+	for name, tc := range map[string]struct{ before, after func(*testkit.Mesh) }{
 		"nothing happens":       {},
-		"the stand-in restarts": {before: func(m *mesh) { m.crash("a") }},
-		"the heir restarts":     {after: func(m *mesh) { m.crash("b") }},
-		"the client drops":      {after: func(m *mesh) { m.durable("b", "x").Close() }},
+		"the stand-in restarts": {before: func(m *testkit.Mesh) { m.Crash("a") }},
+		"the heir restarts":     {after: func(m *testkit.Mesh) { m.Crash("b") }},
+		"the client drops":      {after: func(m *testkit.Mesh) { m.Durable("b", "x").Close() }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				c := m.failOver()
-				publish(t, m.at("a"), "old", "received", 2, false)
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				c := m.FailOver()
+				testkit.Publish(t, m.At("a"), "old", "received", 2, false)
 				c.Send(&packets.Pubrec{PacketID: mqtttest.Expect[*packets.Publish](c).PacketID})
 				first := mqtttest.Expect[*packets.Pubrel](c).PacketID
 				if first < 1000 {
 					t.Errorf("the stand-in begins with %d, like the heir", first)
 				}
-				publish(t, m.at("a"), "old", "sent", 2, false)
+				testkit.Publish(t, m.At("a"), "old", "sent", 2, false)
 				mqtttest.Expect[*packets.Publish](c)
-				if advance(10 * time.Second); tc.before != nil {
+				if testkit.Advance(10 * time.Second); tc.before != nil {
 					tc.before(m)
 				}
-				m.start("b")
-				if advance(5 * time.Second); tc.after != nil {
+				m.Start("b")
+				if testkit.Advance(5 * time.Second); tc.after != nil {
 					tc.after(m)
 				}
-				one := durable("x")
+				one := testkit.Durable("x")
 				one.Properties.ReceiveMaximum = 1
-				c = mqtttest.Dial(t, m.at("b"), one)
+				c = mqtttest.Dial(t, m.At("b"), one)
 				expectRelease(t, c, first)
 				expectFlow(t, c, first+1, "sent")
-				expectOnly(t, c, "gap")
-				m.expectNoDedupSets()
-				m.expectAccounted()
+				testkit.ExpectOnly(t, c, "gap")
+				m.ExpectNoDedupSets()
+				m.ExpectAccounted()
 			})
 		})
 	}
 }
 
 func TestFlowObeysTheTargetsACL(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		c := m.failOver()
-		publish(t, m.at("a"), "old", "denied", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		c := m.FailOver()
+		testkit.Publish(t, m.At("a"), "old", "denied", 2, false)
 		id := mqtttest.Expect[*packets.Publish](c).PacketID
-		m.start("b", deniesDelivery("old"))
-		m.expectSessionAt("x", "b")
-		c = m.durable("b", "x")
+		m.Start("b", deniesDelivery("old"))
+		m.ExpectSessionAt("x", "b")
+		c = m.Durable("b", "x")
 		expectRelease(t, c, id)
-		expectOnly(t, c)
+		testkit.ExpectOnly(t, c)
 	})
 }
 
@@ -221,97 +186,97 @@ func qos2(id uint16, payload string, dup bool) *packets.Publish {
 
 // The client has forgotten its flow at the target, and has one at the provisional session.
 func TestTargetKnowsWhatTheClientHasPublished(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("a"), durable("sub"), "out", 2)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("a"), testkit.Durable("sub"), "out", 2)
 		send := func(c *mqtttest.Client, pk *packets.Publish) {
 			c.Send(pk)
 			mqtttest.Expect[*packets.Pubrec](c)
-			advance(10 * time.Second)
+			testkit.Advance(10 * time.Second)
 		}
-		send(m.durable("b", "x"), qos2(1, "at the heir", false))
-		m.kill("b")
-		send(m.durable("a", "x"), qos2(2, "at the stand-in", false))
-		m.start("b")
-		m.expectSessionAt("x", "b")
-		m.crash("b")
-		c := m.durable("b", "x")
+		send(m.Durable("b", "x"), qos2(1, "at the heir", false))
+		m.Kill("b")
+		send(m.Durable("a", "x"), qos2(2, "at the stand-in", false))
+		m.Start("b")
+		m.ExpectSessionAt("x", "b")
+		m.Crash("b")
+		c := m.Durable("b", "x")
 		send(c, qos2(2, "at the stand-in", true))
 		send(c, qos2(1, "with the first identifier again", false))
-		expectOnly(t, m.durable("a", "sub"), "at the heir", "at the stand-in", "with the first identifier again")
+		testkit.ExpectOnly(t, m.Durable("a", "sub"), "at the heir", "at the stand-in", "with the first identifier again")
 	})
 }
 
 // The target has not noticed that its client has left, and keeps sending to that connection.
 func TestTargetWithAConnectionThatItsClientHasLeft(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		left := m.durable("b", "x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		left := m.Durable("b", "x")
 		left.Subscribe("old", 2)
-		m.wire("a", "b").cut()
-		advance(4 * time.Second)
-		c := m.durable("a", "x")
+		m.Wire("a", "b").Cut()
+		testkit.Advance(4 * time.Second)
+		c := m.Durable("a", "x")
 		c.Subscribe("old", 2)
-		publish(t, m.at("c"), "old", "to both", 2, false)
+		testkit.Publish(t, m.At("c"), "old", "to both", 2, false)
 		id := mqtttest.Expect[*packets.Publish](left).PacketID
-		expectOnly(t, c, "to both")
-		m.wire("a", "b").mend()
+		testkit.ExpectOnly(t, c, "to both")
+		m.Wire("a", "b").Restore()
 		left.ExpectDisconnect(packets.ErrSessionTakenOver)
-		c = m.durable("b", "x")
+		c = m.Durable("b", "x")
 		expectRelease(t, c, id)
-		expectOnly(t, c)
+		testkit.ExpectOnly(t, c)
 	})
 }
 
 // The client was back at the target before the in-flight state: the flows that it has are the target's.
 func TestInflightStateSparesTheFlowsOfALaterConnection(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "out", 2)
-		m.standIn().Close()
-		advance(time.Second)
-		c := m.durable("b", "x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "out", 2)
+		m.ProvisionalSession().Close()
+		testkit.Advance(time.Second)
+		c := m.Durable("b", "x")
 		for _, dup := range []bool{false, true} {
 			c.Send(qos2(1, "once", dup))
 			mqtttest.Expect[*packets.Pubrec](c)
-			m.wire("a", "b").mend()
-			m.expectSessionAt("x", "b")
+			m.Wire("a", "b").Restore()
+			m.ExpectSessionAt("x", "b")
 		}
-		expectOnly(t, m.durable("b", "sub"), "once")
+		testkit.ExpectOnly(t, m.Durable("b", "sub"), "once")
 	})
 }
 
 // From when the target has the filter until the provisional session ends, both get what it matches.
 func TestMergeSendsQoS2OfANewFilterOnce(t *testing.T) {
-	for name, trouble := range map[string]func(*mesh){
-		"none":              func(*mesh) {},
-		"the stand-in dies": func(m *mesh) { m.crash("a") },
-		"the member dies":   func(m *mesh) { m.crash("b") },
+	for name, trouble := range map[string]func(*testkit.Mesh){
+		"none":              func(*testkit.Mesh) {},
+		"the stand-in dies": func(m *testkit.Mesh) { m.Crash("a") },
+		"the member dies":   func(m *testkit.Mesh) { m.Crash("b") },
 	} {
 		for _, at := range []int{4, 12, 20, 28} {
 			t.Run(fmt.Sprint(name, at), func(t *testing.T) {
-				inMesh(t, func(t *testing.T) {
-					m := newMesh(t, "a", "b", "c")
-					m.standIn().Disconnect(packets.CodeSuccess)
-					m.wire("a", "c").slow(300 * time.Millisecond)
-					m.wire("a", "b").slow(20 * time.Millisecond)
-					m.wire("a", "b").mend()
+				testkit.InMesh(t, func(t *testing.T) {
+					m := testkit.NewMesh(t, "a", "b", "c")
+					m.ProvisionalSession().Disconnect(packets.CodeSuccess)
+					m.Wire("a", "c").Slow(300 * time.Millisecond)
+					m.Wire("a", "b").Slow(20 * time.Millisecond)
+					m.Wire("a", "b").Restore()
 					const rounds = 35
 					for i := range rounds {
-						for _, name := range m.names {
-							publish(t, m.at(name), "new", fmt.Sprint(name, i), 2, false)
+						for _, name := range m.Names {
+							testkit.Publish(t, m.At(name), "new", fmt.Sprint(name, i), 2, false)
 						}
-						if advance(100 * time.Millisecond); i == at {
+						if testkit.Advance(100 * time.Millisecond); i == at {
 							trouble(m)
 						}
 					}
-					advance(10 * time.Second)
-					c, got := m.durable("b", "x"), make(map[string]bool)
-					for _, pk := range receive(c, rounds*len(m.names)) {
+					testkit.Advance(10 * time.Second)
+					c, got := m.Durable("b", "x"), make(map[string]bool)
+					for _, pk := range testkit.Receive(c, rounds*len(m.Names)) {
 						got[string(pk.Payload)] = true
 					}
-					if expectOnly(t, c); len(got) != rounds*len(m.names) {
-						t.Errorf("got %d of %d", len(got), rounds*len(m.names))
+					if testkit.ExpectOnly(t, c); len(got) != rounds*len(m.Names) {
+						t.Errorf("got %d of %d", len(got), rounds*len(m.Names))
 					}
 				})
 			})
@@ -321,84 +286,84 @@ func TestMergeSendsQoS2OfANewFilterOnce(t *testing.T) {
 
 // A session gets these twice with one broker, too.
 func TestDedupSetSuppressesOnlyMergeDuplicates(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		c := m.standIn()
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		c := m.ProvisionalSession()
 		c.Subscribe("$share/g/new", 2)
-		publish(t, m.at("a"), "new", "by both subscriptions", 2, true)
-		expectOnly(t, c, "by both subscriptions", "by both subscriptions")
+		testkit.Publish(t, m.At("a"), "new", "by both subscriptions", 2, true)
+		testkit.ExpectOnly(t, c, "by both subscriptions", "by both subscriptions")
 		c.Subscribe("new", 2)
-		expectOnly(t, c, "by both subscriptions")
+		testkit.ExpectOnly(t, c, "by both subscriptions")
 		c.Disconnect(packets.CodeSuccess)
-		publish(t, m.at("a"), "new", "moved", 2, false)
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		expectOnly(t, m.durable("b", "x"), "moved", "moved")
+		testkit.Publish(t, m.At("a"), "new", "moved", 2, false)
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		testkit.ExpectOnly(t, m.Durable("b", "x"), "moved", "moved")
 	})
 }
 
 func TestMessagesAnotherUserGotInAProvisionalSessionAreRedelivered(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		owner := durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		owner := testkit.Durable("x")
 		owner.Username = "owner"
-		offline(t, m.at("b"), owner, "old", 2)
-		m.wire("a", "b").cut()
-		advance(time.Second)
-		stranger := m.durable("a", "x")
+		testkit.Offline(t, m.At("b"), owner, "old", 2)
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Second)
+		stranger := m.Durable("a", "x")
 		stranger.Subscribe("old", 2)
-		publish(t, m.at("a"), "old", "for the owner", 2, false)
-		expectOnly(t, stranger, "for the owner")
-		mqtttest.Dial(t, m.at("a"), owner).Close()
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		expectOnly(t, mqtttest.Dial(t, m.at("b"), owner), "for the owner")
+		testkit.Publish(t, m.At("a"), "old", "for the owner", 2, false)
+		testkit.ExpectOnly(t, stranger, "for the owner")
+		mqtttest.Dial(t, m.At("a"), owner).Close()
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		testkit.ExpectOnly(t, mqtttest.Dial(t, m.At("b"), owner), "for the owner")
 	})
 }
 
 func TestDedupSetOfANewClientIsDeleted(t *testing.T) {
-	for name, meanwhile := range map[string]func(*mesh){
-		"the member has no session": func(m *mesh) { m.start("b") },
-		"the session has ended": func(m *mesh) {
-			m.clean("a", "x").Close()
-			m.crash("a")
-			m.start("b")
+	for name, meanwhile := range map[string]func(*testkit.Mesh){
+		"the member has no session": func(m *testkit.Mesh) { m.Start("b") },
+		"the session has ended": func(m *testkit.Mesh) {
+			m.Clean("a", "x").Close()
+			m.Crash("a")
+			m.Start("b")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				m.kill("b")
-				c := m.durable("a", "x")
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				m.Kill("b")
+				c := m.Durable("a", "x")
 				c.Subscribe("t", 2)
-				publish(t, m.at("a"), "t", "noted", 2, false)
-				expectOnly(t, c, "noted")
-				if head, _ := m.at("a").Notebook("members/ledgers").Get("\x00\x00\x00\x00\x00\x00\x00\x02" + string(make([]byte, 9))); head == nil {
+				testkit.Publish(t, m.At("a"), "t", "noted", 2, false)
+				testkit.ExpectOnly(t, c, "noted")
+				if head, _ := m.At("a").Notebook("members/ledgers").Get("\x00\x00\x00\x00\x00\x00\x00\x02" + string(make([]byte, 9))); head == nil {
 					t.Error("there is no ledger")
 				}
 				meanwhile(m)
-				m.expectNoDedupSets()
+				m.ExpectNoDedupSets()
 			})
 		})
 	}
 }
 
 func TestRefuseWhileAway(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.RefuseWhileAway = true }, "a", "b")
-		offline(t, m.at("a"), durable("here"), "t", 2)
-		m.wire("a", "b").silence()
-		anew, resumes := durable("x"), durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.RefuseWhileAway = true }, "a", "b")
+		testkit.Offline(t, m.At("a"), testkit.Durable("here"), "t", 2)
+		m.Wire("a", "b").Silence()
+		anew, resumes := testkit.Durable("x"), testkit.Durable("x")
 		anew.CleanStart, resumes.Properties.SessionExpiryInterval = true, 0
-		for _, pk := range []*packets.Connect{durable("x"), anew, resumes} {
-			if ack := mqtttest.DialRefused(t, m.at("a"), pk).Connack; ack.Code != packets.ErrServerUnavailable {
+		for _, pk := range []*packets.Connect{testkit.Durable("x"), anew, resumes} {
+			if ack := mqtttest.DialRefused(t, m.At("a"), pk).Connack; ack.Code != packets.ErrServerUnavailable {
 				t.Errorf("%+v", ack)
 			}
 		}
-		m.clean("a", "without a durable session")
-		m.durable("a", "here")
-		m.at("a").Members().SetRefuseWhileAway(false)
-		m.durable("a", "x")
+		m.Clean("a", "without a durable session")
+		m.Durable("a", "here")
+		m.At("a").Members().SetRefuseWhileAway(false)
+		m.Durable("a", "x")
 	})
 }
 
@@ -406,7 +371,7 @@ func TestRefuseWhileAway(t *testing.T) {
 // its application gets.
 func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
 	for busy := true; busy; {
-		advance(50 * time.Millisecond)
+		testkit.Advance(50 * time.Millisecond)
 		c.Send(&packets.Pingreq{})
 		busy = false
 		for more := true; more; {
@@ -436,25 +401,25 @@ func drain(c *mqtttest.Client, held map[uint16]bool) (got []string) {
 
 // The provisional session has restarted, and its first in-flight state is lost with the link.
 func TestSecondInflightStateHasTheFlowsOfAnEarlierRun(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m, held := newMesh(t, "a", "b"), map[uint16]bool{}
-		c := m.failOver()
-		publish(t, m.at("a"), "old", "sent", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m, held := testkit.NewMesh(t, "a", "b"), map[uint16]bool{}
+		c := m.FailOver()
+		testkit.Publish(t, m.At("a"), "old", "sent", 2, false)
 		held[mqtttest.Expect[*packets.Publish](c).PacketID] = true
-		advance(10 * time.Second)
-		m.crash("a")
-		m.wire("a", "b").slow(100 * time.Millisecond)
-		m.start("b")
-		for !m.status("a", "b").Linked {
-			advance(10 * time.Millisecond)
+		testkit.Advance(10 * time.Second)
+		m.Crash("a")
+		m.Wire("a", "b").Slow(100 * time.Millisecond)
+		m.Start("b")
+		for !m.Status("a", "b").Linked {
+			testkit.Advance(10 * time.Millisecond)
 		}
-		advance(250 * time.Millisecond)
-		m.wire("a", "b").cut()
-		advance(time.Second)
-		m.wire("a", "b").mend()
-		advance(10 * time.Second)
-		m.expectSessionAt("x", "b")
-		if got := drain(m.durable("b", "x"), held); !slices.Equal(got, []string{"gap"}) {
+		testkit.Advance(250 * time.Millisecond)
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Second)
+		m.Wire("a", "b").Restore()
+		testkit.Advance(10 * time.Second)
+		m.ExpectSessionAt("x", "b")
+		if got := drain(m.Durable("b", "x"), held); !slices.Equal(got, []string{"gap"}) {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -462,43 +427,43 @@ func TestSecondInflightStateHasTheFlowsOfAnEarlierRun(t *testing.T) {
 
 // The client is back at the target before the in-flight state. The identifier would swallow a message some day.
 func TestInflightStateFreesTheIdentifiersOfAnEarlierConnection(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		c := m.standIn()
-		publish(t, m.at("a"), "new", "received", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		c := m.ProvisionalSession()
+		testkit.Publish(t, m.At("a"), "new", "received", 2, false)
 		c.Send(&packets.Pubrec{PacketID: mqtttest.Expect[*packets.Publish](c).PacketID})
 		id := mqtttest.Expect[*packets.Pubrel](c).PacketID
 		c.Close()
-		advance(time.Second)
-		c = m.durable("b", "x")
-		m.wire("a", "b").mend()
+		testkit.Advance(time.Second)
+		c = m.Durable("b", "x")
+		m.Wire("a", "b").Restore()
 		expectRelease(t, c, id)
-		expectOnly(t, c)
+		testkit.ExpectOnly(t, c)
 	})
 }
 
 // The target notices late that its client has left, so it cannot tell where that was last.
 func TestPacketIDsOfBothMergedSessionsAreFreed(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		offline(t, m.at("b"), durable("sub"), "out", 2)
-		left := m.durable("b", "x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("sub"), "out", 2)
+		left := m.Durable("b", "x")
 		left.Send(qos2(1, "at the heir", false))
 		mqtttest.Expect[*packets.Pubrec](left)
-		m.wire("a", "b").cut()
-		advance(time.Second)
-		c := m.durable("a", "x")
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Second)
+		c := m.Durable("a", "x")
 		c.Subscribe("t", 2)
-		publish(t, m.at("a"), "t", "in flight", 2, false)
+		testkit.Publish(t, m.At("a"), "t", "in flight", 2, false)
 		id := mqtttest.Expect[*packets.Publish](c).PacketID
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		left.Close()
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		c = m.durable("b", "x")
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		c = m.Durable("b", "x")
 		expectRelease(t, c, id)
-		expectOnly(t, c, "in flight")
+		testkit.ExpectOnly(t, c, "in flight")
 		c.Send(qos2(1, "with that identifier again", false))
-		expectOnly(t, m.durable("b", "sub"), "at the heir", "with that identifier again")
+		testkit.ExpectOnly(t, m.Durable("b", "sub"), "at the heir", "with that identifier again")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -20,14 +21,14 @@ func TestRandomHistoriesOfMembers(t *testing.T) {
 	t.Parallel()
 	for _, seed := range need.Seeds(t, 1, 2, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inMesh(t, func(t *testing.T) { runMeshHistory(t, rand.New(rand.NewPCG(seed, 0))) })
+			testkit.InMesh(t, func(t *testing.T) { runMeshHistory(t, rand.New(rand.NewPCG(seed, 0))) })
 		})
 	}
 }
 
 // meshHistory is what the clients of one history share.
 type meshHistory struct {
-	*mesh
+	*testkit.Mesh
 	publishers []*meshPublisher
 	silent     atomic.Bool // nothing new is published
 	over       chan struct{}
@@ -35,9 +36,9 @@ type meshHistory struct {
 }
 
 func runMeshHistory(t *testing.T, rnd *rand.Rand) {
-	h := &meshHistory{mesh: newMesh(t, "a", "b", "c"), over: make(chan struct{})}
+	h := &meshHistory{Mesh: testkit.NewMesh(t, "a", "b", "c"), over: make(chan struct{})}
 	var subscribers, workers []*meshSubscriber
-	for _, name := range h.names {
+	for _, name := range h.Names {
 		for qos := range byte(2) {
 			h.publishers = append(h.publishers, &meshPublisher{number: len(h.publishers), member: name, qos: qos + 1})
 		}
@@ -47,14 +48,14 @@ func runMeshHistory(t *testing.T, rnd *rand.Rand) {
 	for _, sub := range slices.Concat(subscribers, workers) {
 		h.clients.Go(func() { h.stayConnected(sub.member, sub.member+sub.filter, sub.serve) })
 	}
-	advance(time.Second)
+	testkit.Advance(time.Second)
 	for _, pub := range h.publishers {
 		h.clients.Go(func() { h.stayConnected(pub.member, fmt.Sprint("pub", pub.number), pub.serve) })
 	}
 	h.makeTrouble(rnd, 40*time.Second)
 	h.silent.Store(true)
-	advance(20 * time.Second)
-	h.expectAccounted()
+	testkit.Advance(20 * time.Second)
+	h.ExpectAccounted()
 	close(h.over)
 	h.clients.Wait()
 	for _, pub := range h.publishers {
@@ -70,42 +71,42 @@ func runMeshHistory(t *testing.T, rnd *rand.Rand) {
 		}
 		pub.check(t, "the workers", shared, 0, false)
 	}
-	h.expectRetained(h.retainedAt("a"))
+	h.ExpectRetained(h.RetainedAt("a"))
 }
 
 // makeTrouble leaves everything in order again.
 func (h *meshHistory) makeTrouble(rnd *rand.Rand, period time.Duration) {
 	some := func(most time.Duration) time.Duration { return time.Duration(rnd.Int64N(int64(most))) }
-	wires := []*wire{h.wire("a", "b"), h.wire("a", "c"), h.wire("b", "c")}
-	for end := time.Now().Add(period); time.Now().Before(end); advance(some(1500 * time.Millisecond)) {
-		name, w := h.names[rnd.IntN(3)], wires[rnd.IntN(3)]
+	wires := []*testkit.Wire{h.Wire("a", "b"), h.Wire("a", "c"), h.Wire("b", "c")}
+	for end := time.Now().Add(period); time.Now().Before(end); testkit.Advance(some(1500 * time.Millisecond)) {
+		name, w := h.Names[rnd.IntN(3)], wires[rnd.IntN(3)]
 		switch rnd.IntN(10) {
 		case 0:
-			w.cut()
+			w.Cut()
 		case 1:
-			w.silence()
+			w.Silence()
 		case 2:
-			w.slow(some(400 * time.Millisecond))
+			w.Slow(some(400 * time.Millisecond))
 		case 3:
-			h.kill(name)
-			advance(some(2 * time.Second))
-			h.start(name)
+			h.Kill(name)
+			testkit.Advance(some(2 * time.Second))
+			h.Start(name)
 		case 4:
-			resume := h.disks[name].stop()
-			advance(some(2 * time.Second))
+			resume := h.Disks[name].Stop()
+			testkit.Advance(some(2 * time.Second))
 			resume()
 		case 5: // it dies with what it had acknowledged to itself only
-			time.AfterFunc(some(time.Second), h.disks[name].stop())
-			advance(some(300 * time.Millisecond))
-			h.crash(name)
-			advance(time.Second)
+			time.AfterFunc(some(time.Second), h.Disks[name].Stop())
+			testkit.Advance(some(300 * time.Millisecond))
+			h.Crash(name)
+			testkit.Advance(time.Second)
 		default:
-			w.mend()
+			w.Restore()
 		}
 	}
 	for _, w := range wires {
-		w.mend()
-		w.slow(time.Millisecond)
+		w.Restore()
+		w.Slow(time.Millisecond)
 	}
 }
 
@@ -123,7 +124,7 @@ func (c meshConn) send(pk packets.Packet) {
 
 // connect returns the connection of a client with a durable session, and its CONNACK; nil if it was not accepted.
 func (h *meshHistory) connect(member, clientID string) (meshConn, *packets.Connack) {
-	conn, read := h.open(member), make(chan packets.Packet, 1<<12)
+	conn, read := h.Open(member), make(chan packets.Packet, 1<<12)
 	if conn == nil {
 		return meshConn{}, nil
 	}
@@ -136,7 +137,7 @@ func (h *meshHistory) connect(member, clientID string) (meshConn, *packets.Conna
 		}
 	})
 	c := meshConn{conn, h, read}
-	c.send(durableConnect(packets.V5, clientID))
+	c.send(testkit.DurableConnect(packets.V5, clientID))
 	if ack, ok := (<-read).(*packets.Connack); ok && !ack.Code.Failed() {
 		return c, ack
 	}
@@ -265,7 +266,7 @@ type meshSubscriber struct {
 
 func (s *meshSubscriber) serve(c meshConn) {
 	if !s.subscribed {
-		advance(s.after)
+		testkit.Advance(s.after)
 		s.after = 0
 		c.send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: s.filter, QoS: 2, RetainHandling: 2}}})
 	}

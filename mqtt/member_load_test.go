@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -18,12 +19,12 @@ import (
 // It is not parallel: it measures the heap.
 func TestFiltersOfAnotherMemberTakeLittleMemory(t *testing.T) {
 	filters := 50_000
-	if long {
+	if testkit.Long {
 		filters = 1_000_000
 	}
 	member := func(name, other string) *mqtttest.Server {
-		o := quiet()
-		o.Members, o.MemoryBudget = &mqtt.MembersOptions{Name: name}, inMemory
+		o := testkit.QuietOptions()
+		o.Members, o.MemoryBudget = &mqtt.MembersOptions{Name: name}, testkit.InMemory
 		s := mqtttest.NewServerWith(t, o)
 		<-s.Members().Ready()
 		if err := s.Members().Add(other); err != nil {
@@ -45,7 +46,7 @@ func TestFiltersOfAnotherMemberTakeLittleMemory(t *testing.T) {
 		}
 	}
 	sub.Ping()
-	before, began := heap(), time.Now()
+	before, began := testkit.HeapInUse(), time.Now()
 	linked.Go(func() { // a link ends when the machine is busy for long enough
 		for ended := error(nil); !errors.Is(ended, mqtt.ErrServerClosed); {
 			accepted, dialed := net.Pipe()
@@ -54,15 +55,15 @@ func TestFiltersOfAnotherMemberTakeLittleMemory(t *testing.T) {
 		}
 	})
 	for st := (mqtt.MemberStatus{}); st.Filters < filters || !st.Known; st = a.Members().Status()[0] {
-		if advance(time.Millisecond); time.Since(began) > 2*time.Minute {
+		if testkit.Advance(time.Millisecond); time.Since(began) > 2*time.Minute {
 			t.Fatalf("%+v", a.Members().Status())
 		}
 	}
 	took := time.Since(began)
-	each := (heap() - before) / int64(filters)
+	each := (testkit.HeapInUse() - before) / int64(filters)
 	for again := time.Now(); each > 200 && time.Since(again) < time.Minute; { // a second link needs more for a while
-		advance(time.Second)
-		each = (heap() - before) / int64(filters)
+		testkit.Advance(time.Second)
+		each = (testkit.HeapInUse() - before) / int64(filters)
 	}
 	t.Logf("%d filters in %s, %d bytes each", filters, took, each)
 	if each > 200 {
@@ -102,17 +103,17 @@ func FuzzLink(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			m := planMesh(t, nil, "a", "b")
-			a := m.start("a")
-			m.durable("a", "sub").SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 2}, packets.Subscription{Filter: "$share/g/t"})
+			m := testkit.PlanMesh(t, nil, "a", "b")
+			a := m.Start("a")
+			m.Durable("a", "sub").SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t", QoS: 2}, packets.Subscription{Filter: "$share/g/t"})
 			greeting := mqtttest.Connect(mqtt.MemberPrefix + "b")
 			greeting.Properties.User = []packets.UserProperty{{Key: "linnet-members", Value: "1"}, {Key: "linnet-to", Value: "a"}}
 			ours, theirs := net.Pipe()
-			m.running.Go(func() { a.Members().ServeAccepted(theirs, nil) })
-			m.running.Go(func() { io.Copy(io.Discard, ours) })
-			ours.Write(append(encode(t, packets.V5, greeting), sent...))
+			m.Running.Go(func() { a.Members().ServeAccepted(theirs, nil) })
+			m.Running.Go(func() { io.Copy(io.Discard, ours) })
+			ours.Write(append(testkit.Encode(t, packets.V5, greeting), sent...))
 			synctest.Wait()
-			m.clean("a", "pub").Publish("t", "x", 1, false)
+			m.Clean("a", "pub").Publish("t", "x", 1, false)
 			if n := a.Stats().Panics; n != 0 {
 				t.Errorf("%d panics", n)
 			}

@@ -8,22 +8,10 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// standIn gives x a session at b with the filter "old", cuts b off from a, and connects x at a, where it
-// subscribes to "old" and "new".
-func (m *mesh) standIn() *mqtttest.Client {
-	m.t.Helper()
-	offline(m.t, m.at("b"), durable("x"), "old", 2)
-	m.wire("a", "b").cut()
-	advance(4 * time.Second)
-	c := m.durable("a", "x")
-	c.Subscribe("old", 2)
-	c.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{7}}, packets.Subscription{Filter: "new", QoS: 2})
-	return c
-}
 
 // expectByTopic checks the payloads of each topic and their order, and that nothing else comes.
 func expectByTopic(t *testing.T, c *mqtttest.Client, want map[string][]string) {
@@ -32,7 +20,7 @@ func expectByTopic(t *testing.T, c *mqtttest.Client, want map[string][]string) {
 	for _, payloads := range want {
 		n += len(payloads)
 	}
-	for _, pk := range receive(c, n) {
+	for _, pk := range testkit.Receive(c, n) {
 		got[pk.Topic] = append(got[pk.Topic], string(pk.Payload))
 		if pk.Topic == "new" && !slices.Equal(pk.Properties.SubscriptionIDs, []uint32{7}) {
 			t.Fatalf("%+v", pk)
@@ -41,49 +29,49 @@ func expectByTopic(t *testing.T, c *mqtttest.Client, want map[string][]string) {
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %.300s, want %.300s", fmt.Sprint(got), fmt.Sprint(want))
 	}
-	expectAcross(t, c)
+	testkit.ExpectAcross(t, c)
 }
 
 func TestProvisionalSessionIsMerged(t *testing.T) {
 	for name, tc := range map[string]struct {
 		messages  int
 		inMemory  bool
-		meanwhile func(*mesh)
+		meanwhile func(*testkit.Mesh)
 	}{
 		"stored":                {messages: 600}, // more than are read at once
 		"in memory":             {messages: 3, inMemory: true},
-		"the stand-in restarts": {messages: 3, meanwhile: func(m *mesh) { m.crash("a") }},
-		"the member restarts":   {messages: 3, meanwhile: func(m *mesh) { m.crash("b") }},
+		"the stand-in restarts": {messages: 3, meanwhile: func(m *testkit.Mesh) { m.Crash("a") }},
+		"the member restarts":   {messages: 3, meanwhile: func(m *testkit.Mesh) { m.Crash("b") }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := planMesh(t, nil, "a", "b")
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.PlanMesh(t, nil, "a", "b")
 				if tc.inMemory {
-					clear(m.disks)
+					clear(m.Disks)
 				}
-				m.start("a")
-				m.start("b")
-				m.standIn().Disconnect(packets.CodeSuccess)
+				m.Start("a")
+				m.Start("b")
+				m.ProvisionalSession().Disconnect(packets.CodeSuccess)
 				var added []string
 				for i := range tc.messages {
 					added = append(added, fmt.Sprint(i))
-					publish(t, m.at("a"), "new", added[i], 2, false)
+					testkit.Publish(t, m.At("a"), "new", added[i], 2, false)
 				}
-				publish(t, m.at("a"), "old", "once", 2, false)
-				publish(t, m.at("b"), "new", "waits at b", 2, false)
+				testkit.Publish(t, m.At("a"), "old", "once", 2, false)
+				testkit.Publish(t, m.At("b"), "new", "waits at b", 2, false)
 				if tc.meanwhile != nil {
 					tc.meanwhile(m)
 				}
-				m.wire("a", "b").slow(10 * time.Millisecond)
-				m.wire("a", "b").mend()
-				advance(3 * time.Second)
-				m.expectSessionAt("x", "b")
+				m.Wire("a", "b").Slow(10 * time.Millisecond)
+				m.Wire("a", "b").Restore()
+				testkit.Advance(3 * time.Second)
+				m.ExpectSessionAt("x", "b")
 				if !tc.inMemory {
-					m.crash("b")
+					m.Crash("b")
 				}
-				publish(t, m.at("a"), "new", "afterwards", 2, false)
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"once"}, "new": append(added, "waits at b", "afterwards")})
-				m.expectAccounted()
+				testkit.Publish(t, m.At("a"), "new", "afterwards", 2, false)
+				expectByTopic(t, m.Durable("b", "x"), map[string][]string{"old": {"once"}, "new": append(added, "waits at b", "afterwards")})
+				m.ExpectAccounted()
 			})
 		})
 	}
@@ -91,73 +79,73 @@ func TestProvisionalSessionIsMerged(t *testing.T) {
 
 // Whenever the trouble comes, and wherever a message is published during the merge, the client gets it.
 func TestMergeLosesNothing(t *testing.T) {
-	for name, trouble := range map[string]func(*mesh){
-		"none":              func(*mesh) {},
-		"the stand-in dies": func(m *mesh) { m.crash("a") },
-		"the member dies":   func(m *mesh) { m.crash("b") },
-		"a third is cut off": func(m *mesh) {
-			m.wire("a", "c").cut()
-			time.AfterFunc(3*time.Second, m.wire("a", "c").mend)
+	for name, trouble := range map[string]func(*testkit.Mesh){
+		"none":              func(*testkit.Mesh) {},
+		"the stand-in dies": func(m *testkit.Mesh) { m.Crash("a") },
+		"the member dies":   func(m *testkit.Mesh) { m.Crash("b") },
+		"a third is cut off": func(m *testkit.Mesh) {
+			m.Wire("a", "c").Cut()
+			time.AfterFunc(3*time.Second, m.Wire("a", "c").Restore)
 		},
-		"the client returns to the stand-in": func(m *mesh) {
-			m.wire("a", "b").cut()
-			advance(time.Millisecond)
-			m.durable("a", "x").Close()
-			m.wire("a", "b").mend()
+		"the client returns to the stand-in": func(m *testkit.Mesh) {
+			m.Wire("a", "b").Cut()
+			testkit.Advance(time.Millisecond)
+			m.Durable("a", "x").Close()
+			m.Wire("a", "b").Restore()
 		},
 	} {
 		for _, at := range []int{4, 8, 12, 16} {
 			t.Run(fmt.Sprint(name, at), func(t *testing.T) {
-				inMesh(t, func(t *testing.T) { mergeInTrouble(t, at, trouble) })
+				testkit.InMesh(t, func(t *testing.T) { mergeInTrouble(t, at, trouble) })
 			})
 		}
 	}
 }
 
-func mergeInTrouble(t *testing.T, at int, trouble func(*mesh)) {
-	m := newMesh(t, "a", "b", "c")
-	c, missing := m.standIn(), make(map[string]bool)
+func mergeInTrouble(t *testing.T, at int, trouble func(*testkit.Mesh)) {
+	m := testkit.NewMesh(t, "a", "b", "c")
+	c, missing := m.ProvisionalSession(), make(map[string]bool)
 	publishAt := func(name string, i int) {
 		missing[fmt.Sprint(name, i)] = true
-		publish(t, m.at(name), "new", fmt.Sprint(name, i), 1, false)
+		testkit.Publish(t, m.At(name), "new", fmt.Sprint(name, i), 1, false)
 	}
 	publishAt("a", -1)
 	mqtttest.Expect[*packets.Publish](c) // and not acknowledged
 	c.Close()
-	m.wire("a", "c").slow(150 * time.Millisecond)
-	m.wire("b", "c").slow(600 * time.Millisecond)
-	m.wire("a", "b").slow(20 * time.Millisecond)
-	m.wire("a", "b").mend()
+	m.Wire("a", "c").Slow(150 * time.Millisecond)
+	m.Wire("b", "c").Slow(600 * time.Millisecond)
+	m.Wire("a", "b").Slow(20 * time.Millisecond)
+	m.Wire("a", "b").Restore()
 	for i := range 25 {
-		for _, name := range m.names {
+		for _, name := range m.Names {
 			publishAt(name, i)
 		}
-		if advance(100 * time.Millisecond); i == at {
+		if testkit.Advance(100 * time.Millisecond); i == at {
 			trouble(m)
 		}
 	}
-	advance(10 * time.Second)
-	m.expectSessionAt("x", "b")
-	for c = m.durable("b", "x"); len(missing) > 0; {
+	testkit.Advance(10 * time.Second)
+	m.ExpectSessionAt("x", "b")
+	for c = m.Durable("b", "x"); len(missing) > 0; {
 		delete(missing, string(c.Message().Payload))
 	}
 }
 
 func TestMergedMessagesComeBeforeNewOnes(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		m.standIn().Close()
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		m.ProvisionalSession().Close()
 		const waiting = 12 // they take several round trips
 		for i := range waiting {
-			publish(t, m.at("b"), "new", fmt.Sprint(i, strings.Repeat(" ", 900<<10)), 1, false)
+			testkit.Publish(t, m.At("b"), "new", fmt.Sprint(i, strings.Repeat(" ", 900<<10)), 1, false)
 		}
-		m.wire("a", "b").slow(100 * time.Millisecond)
-		m.wire("a", "b").mend()
+		m.Wire("a", "b").Slow(100 * time.Millisecond)
+		m.Wire("a", "b").Restore()
 		for range 40 {
-			advance(100 * time.Millisecond)
-			publish(t, m.at("b"), "new", "later", 1, false)
+			testkit.Advance(100 * time.Millisecond)
+			testkit.Publish(t, m.At("b"), "new", "later", 1, false)
 		}
-		c := m.durable("b", "x")
+		c := m.Durable("b", "x")
 		for i := range waiting {
 			if got := strings.TrimSpace(string(c.Message().Payload)); got != fmt.Sprint(i) {
 				t.Fatalf("got %s, want %d", got, i)
@@ -168,79 +156,79 @@ func TestMergedMessagesComeBeforeNewOnes(t *testing.T) {
 
 // The client gets all else meanwhile, and nothing twice that was published at the other two.
 func TestMergeLosesNothingFromAnUnreachableThirdMember(t *testing.T) {
-	for name, meanwhile := range map[string]func(*mesh){
-		"nothing happens":       func(*mesh) {},
-		"the stand-in restarts": func(m *mesh) { m.crash("a") },
-		"the third restarts":    func(m *mesh) { m.crash("c") },
+	for name, meanwhile := range map[string]func(*testkit.Mesh){
+		"nothing happens":       func(*testkit.Mesh) {},
+		"the stand-in restarts": func(m *testkit.Mesh) { m.Crash("a") },
+		"the third restarts":    func(m *testkit.Mesh) { m.Crash("c") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
+			testkit.InMesh(t, func(t *testing.T) {
 				m := mergeWithoutThird(t)
-				c := m.durable("b", "x")
+				c := m.Durable("b", "x")
 				expectByTopic(t, c, map[string][]string{"new": {"at a"}})
 				meanwhile(m)
-				advance(5 * time.Second)
+				testkit.Advance(5 * time.Second)
 				for _, name := range []string{"a", "b"} {
-					publish(t, m.at(name), "new", "later at "+name, 2, false)
+					testkit.Publish(t, m.At(name), "new", "later at "+name, 2, false)
 					expectByTopic(t, c, map[string][]string{"new": {"later at " + name}})
 				}
-				m.wire("a", "c").mend()
-				advance(3 * time.Second)
-				m.expectSessionAt("x", "b")
+				m.Wire("a", "c").Restore()
+				testkit.Advance(3 * time.Second)
+				m.ExpectSessionAt("x", "b")
 				expectByTopic(t, c, map[string][]string{"new": {"at c"}})
-				m.expectAccounted()
+				m.ExpectAccounted()
 			})
 		})
 	}
 }
 
 // mergeWithoutThird lets a merge go as far as it can while c has a message for it, and cannot reach the provisional session.
-func mergeWithoutThird(t *testing.T) *mesh {
-	m := newMesh(t, "a", "b", "c")
-	m.standIn().Close()
-	m.wire("a", "c").cut()
-	publish(t, m.at("a"), "new", "at a", 2, false)
-	publish(t, m.at("c"), "new", "at c", 2, false)
-	m.wire("a", "b").mend()
-	advance(time.Minute)
+func mergeWithoutThird(t *testing.T) *testkit.Mesh {
+	m := testkit.NewMesh(t, "a", "b", "c")
+	m.ProvisionalSession().Close()
+	m.Wire("a", "c").Cut()
+	testkit.Publish(t, m.At("a"), "new", "at a", 2, false)
+	testkit.Publish(t, m.At("c"), "new", "at c", 2, false)
+	m.Wire("a", "b").Restore()
+	testkit.Advance(time.Minute)
 	return m
 }
 
 func TestMergeEndsWhenTheThirdMemberIsRemoved(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
+	testkit.InMesh(t, func(t *testing.T) {
 		m := mergeWithoutThird(t)
-		m.expectSessionAt("x", "a", "b")
-		if err := m.at("a").Members().Remove("c"); err != nil {
+		m.ExpectSessionAt("x", "a", "b")
+		if err := m.At("a").Members().Remove("c"); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Second)
-		m.expectSessionAt("x", "b")
+		testkit.Advance(time.Second)
+		m.ExpectSessionAt("x", "b")
 	})
 }
 
 // The client's member is down, and then so is that of its provisional session. The second provisional session is merged into the first,
 // which is merged into the oldest session.
 func TestMergeIntoASessionThatIsMergedItself(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		offline(t, m.at("c"), durable("x"), "c", 2)
-		m.wire("a", "c").cut()
-		m.wire("b", "c").cut()
-		offline(t, m.at("b"), durable("x"), "b", 2)
-		m.wire("a", "b").cut()
-		offline(t, m.at("a"), durable("x"), "a", 2)
-		for _, name := range m.names {
-			publish(t, m.at(name), name, "kept", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		testkit.Offline(t, m.At("c"), testkit.Durable("x"), "c", 2)
+		m.Wire("a", "c").Cut()
+		m.Wire("b", "c").Cut()
+		testkit.Offline(t, m.At("b"), testkit.Durable("x"), "b", 2)
+		m.Wire("a", "b").Cut()
+		testkit.Offline(t, m.At("a"), testkit.Durable("x"), "a", 2)
+		for _, name := range m.Names {
+			testkit.Publish(t, m.At(name), name, "kept", 2, false)
 		}
-		m.wire("a", "b").mend()
-		advance(time.Second) // a waits for c
-		m.wire("b", "c").mend()
-		advance(2 * time.Second)
-		m.wire("a", "c").mend()
-		advance(20 * time.Second)
-		m.expectSessionAt("x", "c")
-		publish(t, m.at("c"), "a", "afterwards", 2, false)
-		expectByTopic(t, m.durable("c", "x"), map[string][]string{"a": {"kept", "afterwards"}, "b": {"kept"}, "c": {"kept"}})
+		m.Wire("a", "b").Restore()
+		testkit.Advance(time.Second) // a waits for c
+		m.Wire("b", "c").Restore()
+		testkit.Advance(2 * time.Second)
+		m.Wire("a", "c").Restore()
+		testkit.Advance(20 * time.Second)
+		m.ExpectSessionAt("x", "c")
+		testkit.Publish(t, m.At("c"), "a", "afterwards", 2, false)
+		expectByTopic(t, m.Durable("c", "x"), map[string][]string{"a": {"kept", "afterwards"}, "b": {"kept"}, "c": {"kept"}})
 	})
 }
 
@@ -251,27 +239,27 @@ func leave(c *mqtttest.Client, filter string) *mqtttest.Client {
 }
 
 func TestMergeMovesWhatTheTargetHasSubscribedToLater(t *testing.T) {
-	for name, meanwhile := range map[string]func(*mesh){
-		"nothing happens":       func(*mesh) {},
-		"the stand-in restarts": func(m *mesh) { m.crash("a") },
-		"the member restarts":   func(m *mesh) { m.crash("b") }, // and cannot tell which filter is the older one
+	for name, meanwhile := range map[string]func(*testkit.Mesh){
+		"nothing happens":       func(*testkit.Mesh) {},
+		"the stand-in restarts": func(m *testkit.Mesh) { m.Crash("a") },
+		"the member restarts":   func(m *testkit.Mesh) { m.Crash("b") }, // and cannot tell which filter is the older one
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				c := m.standIn()
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				c := m.ProvisionalSession()
 				c.Subscribe("late", 2)
 				c.Close()
-				publish(t, m.at("b"), "late", "waits at b", 2, false)
-				publish(t, m.at("a"), "old", "at a", 1, false)
-				advance(time.Second)
-				offline(t, m.at("b"), durable("x"), "late", 2)
-				advance(time.Second)
+				testkit.Publish(t, m.At("b"), "late", "waits at b", 2, false)
+				testkit.Publish(t, m.At("a"), "old", "at a", 1, false)
+				testkit.Advance(time.Second)
+				testkit.Offline(t, m.At("b"), testkit.Durable("x"), "late", 2)
+				testkit.Advance(time.Second)
 				meanwhile(m)
-				m.wire("a", "b").mend()
-				advance(3 * time.Second)
-				m.expectSessionAt("x", "b")
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"late": {"waits at b"}, "old": {"at a"}})
+				m.Wire("a", "b").Restore()
+				testkit.Advance(3 * time.Second)
+				m.ExpectSessionAt("x", "b")
+				expectByTopic(t, m.Durable("b", "x"), map[string][]string{"late": {"waits at b"}, "old": {"at a"}})
 			})
 		})
 	}
@@ -279,40 +267,40 @@ func TestMergeMovesWhatTheTargetHasSubscribedToLater(t *testing.T) {
 
 // The usual case: the member dies under its client, which subscribes to the same filter at the provisional session.
 func TestMergeLeavesOutWhatTheTargetHas(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		m.durable("b", "x").Subscribe("old", 2)
-		advance(time.Minute)
-		m.kill("b")
-		offline(t, m.at("a"), durable("x"), "old", 2)
-		publish(t, m.at("a"), "old", "once", 2, false)
-		advance(time.Minute)
-		m.start("b")
-		m.expectSessionAt("x", "b")
-		expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"once"}})
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		m.Durable("b", "x").Subscribe("old", 2)
+		testkit.Advance(time.Minute)
+		m.Kill("b")
+		testkit.Offline(t, m.At("a"), testkit.Durable("x"), "old", 2)
+		testkit.Publish(t, m.At("a"), "old", "once", 2, false)
+		testkit.Advance(time.Minute)
+		m.Start("b")
+		m.ExpectSessionAt("x", "b")
+		expectByTopic(t, m.Durable("b", "x"), map[string][]string{"old": {"once"}})
 	})
 }
 
 // The client is back at its member before that is linked, and subscribes again, as most do.
 func TestMergeAfterTheClientHasSubscribedAgain(t *testing.T) {
-	for name, meanwhile := range map[string]func(*mesh){
-		"nothing happens":           func(*mesh) {},
-		"the member restarts":       func(m *mesh) { m.crash("b") },
-		"the member restarts twice": func(m *mesh) { m.crash("b"); advance(time.Minute); m.crash("b") },
+	for name, meanwhile := range map[string]func(*testkit.Mesh){
+		"nothing happens":           func(*testkit.Mesh) {},
+		"the member restarts":       func(m *testkit.Mesh) { m.Crash("b") },
+		"the member restarts twice": func(m *testkit.Mesh) { m.Crash("b"); testkit.Advance(time.Minute); m.Crash("b") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				m.standIn().Disconnect(packets.CodeSuccess)
-				publish(t, m.at("a"), "old", "once", 2, false)
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				m.ProvisionalSession().Disconnect(packets.CodeSuccess)
+				testkit.Publish(t, m.At("a"), "old", "once", 2, false)
 				meanwhile(m)
 				for range 2 {
-					advance(time.Second)
-					offline(t, m.at("b"), durable("x"), "old", 2)
+					testkit.Advance(time.Second)
+					testkit.Offline(t, m.At("b"), testkit.Durable("x"), "old", 2)
 				}
-				m.wire("a", "b").mend()
-				m.expectSessionAt("x", "b")
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"once"}})
+				m.Wire("a", "b").Restore()
+				m.ExpectSessionAt("x", "b")
+				expectByTopic(t, m.Durable("b", "x"), map[string][]string{"old": {"once"}})
 			})
 		})
 	}
@@ -325,19 +313,19 @@ func TestMergeMovesWhatTheTargetHasMissed(t *testing.T) {
 		"UNSUBSCRIBE": func(c *mqtttest.Client) { leave(c, "old") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				m.standIn().Close()
-				advance(time.Second)
-				c := m.durable("b", "x")
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				m.ProvisionalSession().Close()
+				testkit.Advance(time.Second)
+				c := m.Durable("b", "x")
 				pause(c)
 				c.Close()
-				advance(time.Second)
-				publish(t, m.at("b"), "old", "missed", 2, false)
-				offline(t, m.at("b"), durable("x"), "old", 2)
-				m.wire("a", "b").mend()
-				m.expectSessionAt("x", "b")
-				expectByTopic(t, m.durable("b", "x"), map[string][]string{"old": {"missed"}})
+				testkit.Advance(time.Second)
+				testkit.Publish(t, m.At("b"), "old", "missed", 2, false)
+				testkit.Offline(t, m.At("b"), testkit.Durable("x"), "old", 2)
+				m.Wire("a", "b").Restore()
+				m.ExpectSessionAt("x", "b")
+				expectByTopic(t, m.Durable("b", "x"), map[string][]string{"old": {"missed"}})
 			})
 		})
 	}
@@ -345,51 +333,51 @@ func TestMergeMovesWhatTheTargetHasMissed(t *testing.T) {
 
 // The message comes late from a third member, and matches a filter that the client keeps.
 func TestMergeMovesWhatTheTargetUnsubscribesFrom(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		c := m.standIn()
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		c := m.ProvisionalSession()
 		c.Subscribe("+", 2)
 		c.Disconnect(packets.CodeSuccess)
-		m.wire("b", "c").cut()
-		publish(t, m.at("c"), "old", "waits at c", 2, false)
-		m.wire("a", "c").slow(500 * time.Millisecond) // the merge waits for it
-		m.wire("a", "b").mend()
-		advance(500 * time.Millisecond)
-		c = leave(m.durable("b", "x"), "old")
-		advance(10 * time.Second)
-		m.expectSessionAt("x", "b")
+		m.Wire("b", "c").Cut()
+		testkit.Publish(t, m.At("c"), "old", "waits at c", 2, false)
+		m.Wire("a", "c").Slow(500 * time.Millisecond) // the merge waits for it
+		m.Wire("a", "b").Restore()
+		testkit.Advance(500 * time.Millisecond)
+		c = leave(m.Durable("b", "x"), "old")
+		testkit.Advance(10 * time.Second)
+		m.ExpectSessionAt("x", "b")
 		expectByTopic(t, c, map[string][]string{"old": {"waits at c"}})
 	})
 }
 
 func TestClientConnectsToADrainingSession(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before  func(*mesh)
+		before  func(*testkit.Mesh)
 		present bool
 		stays   string
 		want    map[string][]string
 	}{
-		"it is handed on":       {func(*mesh) {}, true, "b", map[string][]string{"new": {"at c"}}},
-		"its member is away":    {func(m *mesh) { m.wire("a", "b").cut() }, true, "b", map[string][]string{"new": {"at c"}}},
-		"its session has ended": {before: func(m *mesh) { m.clean("b", "x").Disconnect(packets.CodeSuccess) }, stays: "a"},
+		"it is handed on":       {func(*testkit.Mesh) {}, true, "b", map[string][]string{"new": {"at c"}}},
+		"its member is away":    {func(m *testkit.Mesh) { m.Wire("a", "b").Cut() }, true, "b", map[string][]string{"new": {"at c"}}},
+		"its session has ended": {before: func(m *testkit.Mesh) { m.Clean("b", "x").Disconnect(packets.CodeSuccess) }, stays: "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
+			testkit.InMesh(t, func(t *testing.T) {
 				m := mergeWithoutThird(t)
-				c := m.durable("b", "x")
+				c := m.Durable("b", "x")
 				expectByTopic(t, c, map[string][]string{"new": {"at a"}})
 				c.Close()
 				tc.before(m)
-				advance(time.Second)
-				if c = m.durable("a", "x"); c.Connack.SessionPresent != tc.present {
+				testkit.Advance(time.Second)
+				if c = m.Durable("a", "x"); c.Connack.SessionPresent != tc.present {
 					t.Errorf("%+v", c.Connack)
 				}
 				c.Close()
-				m.wire("a", "b").mend()
-				m.wire("a", "c").mend()
-				advance(5 * time.Second)
-				m.expectSessionAt("x", tc.stays)
-				expectByTopic(t, m.durable("a", "x"), tc.want)
+				m.Wire("a", "b").Restore()
+				m.Wire("a", "c").Restore()
+				testkit.Advance(5 * time.Second)
+				m.ExpectSessionAt("x", tc.stays)
+				expectByTopic(t, m.Durable("a", "x"), tc.want)
 			})
 		})
 	}
@@ -399,21 +387,21 @@ func TestClientConnectsToADrainingSession(t *testing.T) {
 func TestMergeIgnoresChangesByAnAnonymousClient(t *testing.T) {
 	for name, clean := range map[string]bool{"UNSUBSCRIBE": false, "Clean Start": true} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b")
-				owner, stranger := durable("x"), durable("x")
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b")
+				owner, stranger := testkit.Durable("x"), testkit.Durable("x")
 				owner.Username, stranger.CleanStart = "owner", clean
-				offline(t, m.at("b"), owner, "old", 1)
-				offline(t, m.at("b"), owner, "other", 1)
-				m.wire("a", "b").cut()
-				advance(time.Second)
-				leave(mqtttest.Dial(t, m.at("a"), stranger), "old").Close()
-				leave(mqtttest.Dial(t, m.at("a"), owner), "other").Close()
-				m.wire("a", "b").mend()
-				m.expectSessionAt("x", "b")
-				publish(t, m.at("b"), "other", "unsubscribed by the owner", 1, false)
-				publish(t, m.at("b"), "old", "still subscribed", 1, false)
-				expectAcross(t, mqtttest.Dial(t, m.at("b"), owner), "still subscribed")
+				testkit.Offline(t, m.At("b"), owner, "old", 1)
+				testkit.Offline(t, m.At("b"), owner, "other", 1)
+				m.Wire("a", "b").Cut()
+				testkit.Advance(time.Second)
+				leave(mqtttest.Dial(t, m.At("a"), stranger), "old").Close()
+				leave(mqtttest.Dial(t, m.At("a"), owner), "other").Close()
+				m.Wire("a", "b").Restore()
+				m.ExpectSessionAt("x", "b")
+				testkit.Publish(t, m.At("b"), "other", "unsubscribed by the owner", 1, false)
+				testkit.Publish(t, m.At("b"), "old", "still subscribed", 1, false)
+				testkit.ExpectAcross(t, mqtttest.Dial(t, m.At("b"), owner), "still subscribed")
 			})
 		})
 	}
@@ -421,178 +409,178 @@ func TestMergeIgnoresChangesByAnAnonymousClient(t *testing.T) {
 
 func TestUnsubscribeHoldsAfterAMerge(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before, during func(m *mesh, atStandIn *mqtttest.Client)
+		before, during func(m *testkit.Mesh, atStandIn *mqtttest.Client)
 		want           []string
 	}{
-		"at the stand-in": {before: func(_ *mesh, c *mqtttest.Client) { leave(c, "old") }, want: []string{"new"}},
-		"and both restart": {before: func(m *mesh, c *mqtttest.Client) {
+		"at the stand-in": {before: func(_ *testkit.Mesh, c *mqtttest.Client) { leave(c, "old") }, want: []string{"new"}},
+		"and both restart": {before: func(m *testkit.Mesh, c *mqtttest.Client) {
 			leave(c, "old")
-			advance(time.Second)
-			m.crash("a")
-			m.crash("b")
+			testkit.Advance(time.Second)
+			m.Crash("a")
+			m.Crash("b")
 		}, want: []string{"new"}},
-		"and it connects again": {before: func(m *mesh, c *mqtttest.Client) {
+		"and it connects again": {before: func(m *testkit.Mesh, c *mqtttest.Client) {
 			leave(c, "old").Close()
-			m.durable("a", "x")
+			m.Durable("a", "x")
 		}, want: []string{"new"}},
-		"and it subscribes again there": {before: func(_ *mesh, c *mqtttest.Client) { leave(c, "old").Subscribe("old", 2) }, want: []string{"old", "new"}},
-		"and it subscribes again at the heir": {before: func(m *mesh, c *mqtttest.Client) {
+		"and it subscribes again there": {before: func(_ *testkit.Mesh, c *mqtttest.Client) { leave(c, "old").Subscribe("old", 2) }, want: []string{"old", "new"}},
+		"and it subscribes again at the heir": {before: func(m *testkit.Mesh, c *mqtttest.Client) {
 			leave(c, "old").Close()
-			advance(time.Second)
-			offline(m.t, m.at("b"), durable("x"), "old", 2)
+			testkit.Advance(time.Second)
+			testkit.Offline(m.T, m.At("b"), testkit.Durable("x"), "old", 2)
 		}, want: []string{"old", "new"}},
-		"and it subscribes again at the heir, which restarts": {before: func(m *mesh, c *mqtttest.Client) {
+		"and it subscribes again at the heir, which restarts": {before: func(m *testkit.Mesh, c *mqtttest.Client) {
 			leave(c, "old").Close()
-			advance(time.Second)
-			offline(m.t, m.at("b"), durable("x"), "old", 2)
-			advance(time.Second)
-			m.crash("b")
+			testkit.Advance(time.Second)
+			testkit.Offline(m.T, m.At("b"), testkit.Durable("x"), "old", 2)
+			testkit.Advance(time.Second)
+			m.Crash("b")
 		}, want: []string{"old", "new"}},
-		"at the heir": {during: func(m *mesh, _ *mqtttest.Client) { leave(m.durable("b", "x"), "new").Close() }, want: []string{"old"}},
+		"at the heir": {during: func(m *testkit.Mesh, _ *mqtttest.Client) { leave(m.Durable("b", "x"), "new").Close() }, want: []string{"old"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
-				m := newMesh(t, "a", "b", "c")
-				c := m.standIn()
+			testkit.InMesh(t, func(t *testing.T) {
+				m := testkit.NewMesh(t, "a", "b", "c")
+				c := m.ProvisionalSession()
 				if tc.before != nil {
 					tc.before(m, c)
 				}
-				m.wire("a", "c").cut() // the merge waits for it
-				m.wire("a", "b").mend()
-				if advance(4 * time.Second); tc.during != nil {
+				m.Wire("a", "c").Cut() // the merge waits for it
+				m.Wire("a", "b").Restore()
+				if testkit.Advance(4 * time.Second); tc.during != nil {
 					tc.during(m, c)
 				}
-				m.wire("a", "c").mend()
-				advance(time.Second)
-				m.expectSessionAt("x", "b")
+				m.Wire("a", "c").Restore()
+				testkit.Advance(time.Second)
+				m.ExpectSessionAt("x", "b")
 				for _, topic := range []string{"old", "new"} {
-					publish(t, m.at("b"), topic, topic, 1, false)
+					testkit.Publish(t, m.At("b"), topic, topic, 1, false)
 				}
-				expectAcross(t, m.durable("b", "x"), tc.want...)
+				testkit.ExpectAcross(t, m.Durable("b", "x"), tc.want...)
 			})
 		})
 	}
 }
 
 func TestMergeRespectsTheSubscriptionLimit(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Capabilities.MaximumSubscriptionsPerClient = 3 }, "a", "b")
-		offline(t, m.at("b"), durable("x"), "other", 1)
-		m.standIn().Subscribe("one too many", 1)
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(_ string, o *mqtt.Options) { o.Capabilities.MaximumSubscriptionsPerClient = 3 }, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("x"), "other", 1)
+		m.ProvisionalSession().Subscribe("one too many", 1)
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
 		for _, topic := range []string{"other", "old", "new", "one too many"} {
-			publish(t, m.at("b"), topic, topic, 1, false)
+			testkit.Publish(t, m.At("b"), topic, topic, 1, false)
 		}
-		expectAcross(t, m.durable("b", "x"), "other", "old", "new")
+		testkit.ExpectAcross(t, m.Durable("b", "x"), "other", "old", "new")
 	})
 }
 
 func TestDurableSessionsOnBothSidesOfAPartitionAreMerged(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		m.wire("a", "b").cut()
-		advance(time.Second)
-		for _, name := range m.names {
-			offline(t, m.at(name), durable("x"), name, 2)
-			publish(t, m.at(name), name, "kept", 2, false)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Second)
+		for _, name := range m.Names {
+			testkit.Offline(t, m.At(name), testkit.Durable("x"), name, 2)
+			testkit.Publish(t, m.At(name), name, "kept", 2, false)
 		}
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "a")
-		expectByTopic(t, m.durable("b", "x"), map[string][]string{"a": {"kept"}, "b": {"kept"}})
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "a")
+		expectByTopic(t, m.Durable("b", "x"), map[string][]string{"a": {"kept"}, "b": {"kept"}})
 	})
 }
 
 func TestSessionOfAnotherUserIsNotMerged(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		owner, stranger := durable("x"), durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		owner, stranger := testkit.Durable("x"), testkit.Durable("x")
 		owner.Username, stranger.Username = "owner", "stranger"
-		offline(t, m.at("b"), owner, "old", 1)
-		m.wire("a", "b").cut()
-		offline(t, m.at("a"), stranger, "secret", 1)
-		publish(t, m.at("a"), "secret", "x", 1, false)
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		expectAcross(t, mqtttest.Dial(t, m.at("b"), owner))
+		testkit.Offline(t, m.At("b"), owner, "old", 1)
+		m.Wire("a", "b").Cut()
+		testkit.Offline(t, m.At("a"), stranger, "secret", 1)
+		testkit.Publish(t, m.At("a"), "secret", "x", 1, false)
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		testkit.ExpectAcross(t, mqtttest.Dial(t, m.At("b"), owner))
 	})
 }
 
 func TestMergeDisconnectsAClientWithoutAUserName(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		nameless, named := m.durable("b", "x"), durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		nameless, named := m.Durable("b", "x"), testkit.Durable("x")
 		named.Username = "owner"
-		m.wire("a", "b").cut()
-		offline(t, m.at("a"), named, "secret", 1)
-		publish(t, m.at("a"), "secret", "kept", 1, false)
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
+		m.Wire("a", "b").Cut()
+		testkit.Offline(t, m.At("a"), named, "secret", 1)
+		testkit.Publish(t, m.At("a"), "secret", "kept", 1, false)
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
 		if pk := mqtttest.Expect[*packets.Disconnect](nameless); pk.Code != packets.ErrSessionTakenOver {
 			t.Errorf("%+v", pk)
 		}
-		expectAcross(t, mqtttest.Dial(t, m.at("b"), named), "kept")
+		testkit.ExpectAcross(t, mqtttest.Dial(t, m.At("b"), named), "kept")
 	})
 }
 
 // A member without a store numbers its sessions anew after a restart.
 func TestMergeSparesALaterSessionOfAnotherUser(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, nil, "a", "b", "c")
-		clear(m.disks)
-		for _, name := range m.names {
-			m.start(name)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, nil, "a", "b", "c")
+		clear(m.Disks)
+		for _, name := range m.Names {
+			m.Start(name)
 		}
-		advance(time.Second)
-		owner, stranger := durable("x"), durable("x")
+		testkit.Advance(time.Second)
+		owner, stranger := testkit.Durable("x"), testkit.Durable("x")
 		owner.Username, stranger.Username = "owner", "stranger"
-		offline(t, m.at("b"), owner, "old", 1)
-		m.wire("a", "b").cut()
-		offline(t, m.at("a"), owner, "secret", 1)
-		publish(t, m.at("a"), "secret", "queued", 1, false)
-		m.wire("a", "c").cut() // the merge waits for it
-		m.wire("a", "b").mend()
-		advance(time.Second)
-		m.crash("b")
-		advance(time.Second)
-		c := mqtttest.Dial(t, m.at("b"), stranger)
-		m.wire("a", "c").mend()
-		m.expectSessionAt("x", "b")
-		publish(t, m.at("b"), "secret", "later", 1, false)
-		expectAcross(t, c)
+		testkit.Offline(t, m.At("b"), owner, "old", 1)
+		m.Wire("a", "b").Cut()
+		testkit.Offline(t, m.At("a"), owner, "secret", 1)
+		testkit.Publish(t, m.At("a"), "secret", "queued", 1, false)
+		m.Wire("a", "c").Cut() // the merge waits for it
+		m.Wire("a", "b").Restore()
+		testkit.Advance(time.Second)
+		m.Crash("b")
+		testkit.Advance(time.Second)
+		c := mqtttest.Dial(t, m.At("b"), stranger)
+		m.Wire("a", "c").Restore()
+		m.ExpectSessionAt("x", "b")
+		testkit.Publish(t, m.At("b"), "secret", "later", 1, false)
+		testkit.ExpectAcross(t, c)
 	})
 }
 
 func TestMergeRenewsTheTargetSession(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		nameless, named := durable("x"), durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		nameless, named := testkit.Durable("x"), testkit.Durable("x")
 		nameless.Properties.SessionExpiryInterval, named.Username = 10, "owner"
-		offline(t, m.at("b"), nameless, "t", 1)
-		m.wire("a", "b").cut()
-		offline(t, m.at("a"), named, "t", 1)
-		publish(t, m.at("a"), "t", "kept", 1, false)
-		m.wire("a", "b").mend()
-		advance(20 * time.Second)
-		if c := mqtttest.DialRefused(t, m.at("b"), nameless); c.Connack.Code != packets.ErrNotAuthorized {
+		testkit.Offline(t, m.At("b"), nameless, "t", 1)
+		m.Wire("a", "b").Cut()
+		testkit.Offline(t, m.At("a"), named, "t", 1)
+		testkit.Publish(t, m.At("a"), "t", "kept", 1, false)
+		m.Wire("a", "b").Restore()
+		testkit.Advance(20 * time.Second)
+		if c := mqtttest.DialRefused(t, m.At("b"), nameless); c.Connack.Code != packets.ErrNotAuthorized {
 			t.Errorf("%+v", c.Connack)
 		}
-		expectAcross(t, mqtttest.Dial(t, m.at("b"), named), "kept")
+		testkit.ExpectAcross(t, mqtttest.Dial(t, m.At("b"), named), "kept")
 	})
 }
 
 func TestCleanStartOfAProvisionalSessionSurvivesARestart(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		m.standIn().Close()
-		anew := durable("x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		m.ProvisionalSession().Close()
+		anew := testkit.Durable("x")
 		anew.CleanStart = true
-		offline(t, m.at("a"), anew, "t", 1)
-		m.crash("a")
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "a")
-		advance(time.Second)
-		_ = m.at("a").Notebook("members/doubts").Range("", "", func(_ string, value []byte) bool {
+		testkit.Offline(t, m.At("a"), anew, "t", 1)
+		m.Crash("a")
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "a")
+		testkit.Advance(time.Second)
+		_ = m.At("a").Notebook("members/doubts").Range("", "", func(_ string, value []byte) bool {
 			t.Errorf("the store still has %s", value)
 			return true
 		})
@@ -600,19 +588,19 @@ func TestCleanStartOfAProvisionalSessionSurvivesARestart(t *testing.T) {
 }
 
 func TestMergedSubscriptionObeysTheACL(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, nil, "a", "b")
-		m.start("a")
-		m.start("b", deniesDelivery("new"))
-		m.standIn().Close()
-		publish(t, m.at("a"), "new", "queued and denied", 1, false)
-		c := m.durable("b", "x")
-		m.wire("a", "b").mend()
-		m.expectSessionAt("x", "b")
-		publish(t, m.at("b"), "new", "denied", 1, false)
-		publish(t, m.at("b"), "old", "allowed", 1, false)
-		expectAcross(t, c, "allowed")
-		m.expectAccounted()
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, nil, "a", "b")
+		m.Start("a")
+		m.Start("b", deniesDelivery("new"))
+		m.ProvisionalSession().Close()
+		testkit.Publish(t, m.At("a"), "new", "queued and denied", 1, false)
+		c := m.Durable("b", "x")
+		m.Wire("a", "b").Restore()
+		m.ExpectSessionAt("x", "b")
+		testkit.Publish(t, m.At("b"), "new", "denied", 1, false)
+		testkit.Publish(t, m.At("b"), "old", "allowed", 1, false)
+		testkit.ExpectAcross(t, c, "allowed")
+		m.ExpectAccounted()
 	})
 }
 

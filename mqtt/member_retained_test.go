@@ -7,159 +7,135 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// retainedAt returns a member's retained messages as "topic=payload topic=payload".
-func (m *mesh) retainedAt(name string) string {
-	m.t.Helper()
-	var all []string
-	stop, err := m.at(name).SubscribeFunc("#", func(pk *packets.Publish) {
-		if pk.Retain {
-			all = append(all, fmt.Sprintf("%s=%s", pk.Topic, pk.Payload))
-		}
-	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	stop()
-	return strings.Join(all, " ")
-}
-
-func (m *mesh) expectRetained(want string) {
-	m.t.Helper()
-	for _, name := range m.names {
-		if got := m.retainedAt(name); got != want {
-			m.t.Errorf("%s has %.200q, want %.200q", name, got, want)
-		}
-	}
-}
-
 func TestRetainedIsAtAllMembersWithItsPuback(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "b" {
 				o.WallClock = func() time.Time { return time.Now().Add(-time.Hour) }
 			}
 		}, "a", "b", "c")
-		for _, name := range m.names { // the later one wins, whatever the clocks say
-			m.clean(name, "pub-"+name).Publish("t", name, 1, true)
-			m.expectRetained("t=" + name)
+		for _, name := range m.Names { // the later one wins, whatever the clocks say
+			m.Clean(name, "pub-"+name).Publish("t", name, 1, true)
+			m.ExpectRetained("t=" + name)
 		}
-		m.crash("a")
-		m.crash("b")
-		m.clean("b", "again").Publish("t", "", 1, true)
-		m.expectRetained("")
+		m.Crash("a")
+		m.Crash("b")
+		m.Clean("b", "again").Publish("t", "", 1, true)
+		m.ExpectRetained("")
 	})
 }
 
 func TestRetainedAtTwoMembersAtOnce(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		m.wire("a", "b").slow(100 * time.Millisecond)
-		for _, name := range m.names {
-			publish(t, m.at(name), "same-time", name, 1, true)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		m.Wire("a", "b").Slow(100 * time.Millisecond)
+		for _, name := range m.Names {
+			testkit.Publish(t, m.At(name), "same-time", name, 1, true)
 		}
-		for _, name := range m.names {
-			publish(t, m.at(name), "later", name, 1, true)
-			advance(time.Millisecond)
+		for _, name := range m.Names {
+			testkit.Publish(t, m.At(name), "later", name, 1, true)
+			testkit.Advance(time.Millisecond)
 		}
-		advance(time.Second)
-		if a := m.retainedAt("a"); a != m.retainedAt("b") || !strings.HasPrefix(a, "later=b same-time=") {
-			t.Errorf("a has %q, b has %q", a, m.retainedAt("b"))
+		testkit.Advance(time.Second)
+		if a := m.RetainedAt("a"); a != m.RetainedAt("b") || !strings.HasPrefix(a, "later=b same-time=") {
+			t.Errorf("a has %q, b has %q", a, m.RetainedAt("b"))
 		}
 	})
 }
 
 // Messages of QoS 0 do not wait for a member: the comparison brings them.
 func TestRetainedAfterALongPartition(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b")
-		a, b := m.at("a"), m.at("b")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b")
+		a, b := m.At("a"), m.At("b")
 		for _, topic := range []string{"both", "cleared", "expired", "same"} {
-			publish(t, a, topic, "old", 1, true)
+			testkit.Publish(t, a, topic, "old", 1, true)
 		}
-		advance(time.Second)
-		m.wire("a", "b").cut()
-		advance(time.Second)
-		publish(t, a, "both", "a", 0, true)
-		publish(t, a, "cleared", "", 0, true)
+		testkit.Advance(time.Second)
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Second)
+		testkit.Publish(t, a, "both", "a", 0, true)
+		testkit.Publish(t, a, "cleared", "", 0, true)
 		expires := &packets.Publish{Topic: "expired", Payload: []byte("new"), Retain: true}
 		expires.Properties.MessageExpiryInterval = 1
 		if err := a.PublishPacket(expires); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Second)
-		publish(t, b, "both", "b", 0, true)
-		publish(t, b, "new", "b", 0, true)
-		advance(75 * time.Minute)
-		m.crash("a")
-		m.wire("a", "b").mend()
-		advance(time.Second)
-		m.expectRetained("both=b new=b same=old")
+		testkit.Advance(time.Second)
+		testkit.Publish(t, b, "both", "b", 0, true)
+		testkit.Publish(t, b, "new", "b", 0, true)
+		testkit.Advance(75 * time.Minute)
+		m.Crash("a")
+		m.Wire("a", "b").Restore()
+		testkit.Advance(time.Second)
+		m.ExpectRetained("both=b new=b same=old")
 	})
 }
 
 func TestRetainedReachesTheThirdMemberWhenTheFirstDies(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		m.wire("a", "c").silence()
-		publish(t, m.at("a"), "t", "x", 0, true)
-		m.kill("a")
-		advance(6 * time.Second)
-		if got := m.retainedAt("c"); got != "t=x" {
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		m.Wire("a", "c").Silence()
+		testkit.Publish(t, m.At("a"), "t", "x", 0, true)
+		m.Kill("a")
+		testkit.Advance(6 * time.Second)
+		if got := m.RetainedAt("c"); got != "t=x" {
 			t.Errorf("got %q", got)
 		}
 	})
 }
 
 func TestRetainedCopyIsForwardedToAThirdMember(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMesh(t, "a", "b", "c")
-		m.wire("a", "b").cut()
-		m.wire("a", "c").cut()
-		advance(time.Minute)
-		publish(t, m.at("a"), "t", "x", 0, true) // which is not queued
-		m.wire("a", "b").mend()
-		advance(6 * time.Second)
-		m.expectRetained("t=x")
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMesh(t, "a", "b", "c")
+		m.Wire("a", "b").Cut()
+		m.Wire("a", "c").Cut()
+		testkit.Advance(time.Minute)
+		testkit.Publish(t, m.At("a"), "t", "x", 0, true) // which is not queued
+		m.Wire("a", "b").Restore()
+		testkit.Advance(6 * time.Second)
+		m.ExpectRetained("t=x")
 	})
 }
 
 func TestRetainedIsCopiedAfterItWasDroppedForALinkedMember(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumMessages = 2 }, "a", "b")
-		offline(t, m.at("b"), durable("x"), "large", 1)
-		m.wire("a", "b").slow(100 * time.Millisecond)
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.NewMeshWith(t, func(_ string, o *mqtt.Options) { o.Members.MaximumMessages = 2 }, "a", "b")
+		testkit.Offline(t, m.At("b"), testkit.Durable("x"), "large", 1)
+		m.Wire("a", "b").Slow(100 * time.Millisecond)
 		for i := range 20 { // more than the link takes at once
-			if publish(t, m.at("a"), "large", strings.Repeat(" ", 900<<10), 1, false); i == 15 {
-				publish(t, m.at("a"), "t", "x", 1, true)
+			if testkit.Publish(t, m.At("a"), "large", strings.Repeat(" ", 900<<10), 1, false); i == 15 {
+				testkit.Publish(t, m.At("a"), "t", "x", 1, true)
 			}
 		}
-		advance(10 * time.Second)
-		m.expectRetained("t=x")
-		if st, links := m.status("a", "b"), m.wire("a", "b").connections(); st.Dropped == 0 || links != 1 {
+		testkit.Advance(10 * time.Second)
+		m.ExpectRetained("t=x")
+		if st, links := m.Status("a", "b"), m.Wire("a", "b").Connections(); st.Dropped == 0 || links != 1 {
 			t.Errorf("%d links: %+v", links, st)
 		}
 	})
 }
 
 func TestRetainedFromAMemberRunsTheReceiversHooks(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m, retained := planMesh(t, nil, "a", "b"), make(chan string, 1)
-		m.start("a")
-		m.start("b", fnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { retained <- pk.Topic }),
-			fnSelect(func(all *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
+	testkit.InMesh(t, func(t *testing.T) {
+		m, retained := testkit.PlanMesh(t, nil, "a", "b"), make(chan string, 1)
+		m.Start("a")
+		m.Start("b", testkit.FnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { retained <- pk.Topic }),
+			testkit.FnSelect(func(all *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
 				delete(all.Subscriptions, "left out")
 				return all
 			}))
-		chosen, leftOut := m.clean("b", "chosen"), m.clean("b", "left out")
+		chosen, leftOut := m.Clean("b", "chosen"), m.Clean("b", "left out")
 		chosen.Subscribe("t", 1)
 		leftOut.Subscribe("t", 1)
-		publish(t, m.at("a"), "t", "x", 1, true)
-		expectAcross(t, chosen, "x")
-		expectAcross(t, leftOut)
+		testkit.Publish(t, m.At("a"), "t", "x", 1, true)
+		testkit.ExpectAcross(t, chosen, "x")
+		testkit.ExpectAcross(t, leftOut)
 		if len(retained) != 1 {
 			t.Error("OnRetainMessage was not called")
 		}
@@ -167,11 +143,11 @@ func TestRetainedFromAMemberRunsTheReceiversHooks(t *testing.T) {
 }
 
 func TestNewMemberHasAllRetainedBeforeItServes(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, nil, "a", "b")
-		alone := m.disks["a"].serve(t, quiet())
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, nil, "a", "b")
+		alone := m.Disks["a"].NewServer(t, testkit.QuietOptions())
 		for i := range 2000 {
-			publish(t, alone, fmt.Sprintf("t/%04d", i), strings.Repeat("x", 500), 0, true)
+			testkit.Publish(t, alone, fmt.Sprintf("t/%04d", i), strings.Repeat("x", 500), 0, true)
 		}
 		last := &packets.Publish{Topic: "z", Payload: []byte("last"), Retain: true, QoS: 1}
 		last.Properties.ContentType, last.Properties.MessageExpiryInterval = "text/plain", 100
@@ -179,9 +155,9 @@ func TestNewMemberHasAllRetainedBeforeItServes(t *testing.T) {
 			t.Fatal(err)
 		}
 		alone.Close()
-		m.wire("a", "b").slow(900 * time.Millisecond) // the copy comes after the three seconds that an absent member gets
-		m.start("a")
-		b := m.start("b")
+		m.Wire("a", "b").Slow(900 * time.Millisecond) // the copy comes after the three seconds that an absent member gets
+		m.Start("a")
+		b := m.Start("b")
 		sub := mqtttest.Dial(t, b, mqtttest.Connect(""))
 		if n := b.Stats().Retained; n != 2001 {
 			t.Errorf("%d retained messages", n)
@@ -195,10 +171,10 @@ func TestNewMemberHasAllRetainedBeforeItServes(t *testing.T) {
 }
 
 func TestMemberServesWhileTheOthersAreUnreachable(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
-		m := planMesh(t, nil, "a", "b")
-		m.start("a")
-		if d := took(func() { m.clean("a", "first").Subscribe("t", 1) }); d != 3*time.Second {
+	testkit.InMesh(t, func(t *testing.T) {
+		m := testkit.PlanMesh(t, nil, "a", "b")
+		m.Start("a")
+		if d := testkit.TimeOf(func() { m.Clean("a", "first").Subscribe("t", 1) }); d != 3*time.Second {
 			t.Errorf("CONNECT and SUBSCRIBE took %s", d)
 		}
 	})

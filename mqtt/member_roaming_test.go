@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -21,7 +22,7 @@ func TestRandomHistoriesOfMembersWithRoamingClients(t *testing.T) {
 			"leaving":   {trouble: (*meshHistory).leaveOneByOne},
 		} {
 			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {
-				inMesh(t, func(t *testing.T) { tc.run(t, rand.New(rand.NewPCG(seed, 1))) })
+				testkit.InMesh(t, func(t *testing.T) { tc.run(t, rand.New(rand.NewPCG(seed, 1))) })
 			})
 		}
 	}
@@ -35,10 +36,10 @@ type roaming struct {
 
 func (tc roaming) run(t *testing.T, rnd *rand.Rand) {
 	options := func(_ string, o *mqtt.Options) { o.Members.RefuseWhileAway = tc.refuses }
-	h := &meshHistory{mesh: newMeshWith(t, options, "a", "b", "c"), over: make(chan struct{})}
+	h := &meshHistory{Mesh: testkit.NewMeshWith(t, options, "a", "b", "c"), over: make(chan struct{})}
 	var roamers []*roamer
 	h.silent.Store(true)
-	for i, name := range h.names {
+	for i, name := range h.Names {
 		r := &roamer{
 			pub: meshPublisher{number: i, member: name, qos: 2}, delay: time.Duration(rnd.IntN(300)) * time.Millisecond,
 			open: make(map[uint16]string), got: make(map[string]int), forgotten: make(map[string]bool), givenUp: make(map[string]bool),
@@ -46,13 +47,13 @@ func (tc roaming) run(t *testing.T, rnd *rand.Rand) {
 		roamers = append(roamers, r)
 		h.clients.Go(func() { r.roam(h) })
 	}
-	advance(2 * time.Second)
+	testkit.Advance(2 * time.Second)
 	h.silent.Store(false)
 	tc.trouble(h, rnd)
 	h.silent.Store(true)
-	advance(20 * time.Second)
-	h.expectNoDedupSets()
-	h.expectAccounted()
+	testkit.Advance(20 * time.Second)
+	h.ExpectNoDedupSets()
+	h.ExpectAccounted()
 	close(h.over)
 	h.clients.Wait()
 	for _, from := range roamers {
@@ -70,13 +71,13 @@ func (h *meshHistory) loseMembers(rnd *rand.Rand) {
 	some := func(most time.Duration) time.Duration { return time.Duration(rnd.Int64N(int64(most))) }
 	h.slowWires(rnd)
 	for _, i := range rnd.Perm(3) {
-		h.kill(h.names[i])
-		advance(4*time.Second + some(4*time.Second))
-		h.start(h.names[i])
-		if advance(time.Second + some(time.Second)); rnd.IntN(2) == 0 {
-			h.crash(h.names[(i+1+rnd.IntN(2))%3])
+		h.Kill(h.Names[i])
+		testkit.Advance(4*time.Second + some(4*time.Second))
+		h.Start(h.Names[i])
+		if testkit.Advance(time.Second + some(time.Second)); rnd.IntN(2) == 0 {
+			h.Crash(h.Names[(i+1+rnd.IntN(2))%3])
 		}
-		advance(20 * time.Second)
+		testkit.Advance(20 * time.Second)
 	}
 }
 
@@ -84,20 +85,20 @@ func (h *meshHistory) loseMembers(rnd *rand.Rand) {
 func (h *meshHistory) leaveOneByOne(rnd *rand.Rand) {
 	h.slowWires(rnd)
 	for range 2 {
-		name := h.names[rnd.IntN(len(h.names))]
-		advance(time.Duration(1000+rnd.IntN(1000)) * time.Millisecond)
-		h.leave(name)
-		advance(10 * time.Second)
+		name := h.Names[rnd.IntN(len(h.Names))]
+		testkit.Advance(time.Duration(1000+rnd.IntN(1000)) * time.Millisecond)
+		h.Leave(name)
+		testkit.Advance(10 * time.Second)
 		h.silent.Store(true)
-		advance(2 * time.Second)
-		h.remove(name)
+		testkit.Advance(2 * time.Second)
+		h.Remove(name)
 		h.silent.Store(false)
 	}
 }
 
 func (h *meshHistory) slowWires(rnd *rand.Rand) {
-	for _, w := range []*wire{h.wire("a", "b"), h.wire("a", "c"), h.wire("b", "c")} {
-		w.slow(time.Duration(rnd.IntN(100)) * time.Millisecond)
+	for _, w := range []*testkit.Wire{h.Wire("a", "b"), h.Wire("a", "c"), h.Wire("b", "c")} {
+		w.Slow(time.Duration(rnd.IntN(100)) * time.Millisecond)
 	}
 }
 

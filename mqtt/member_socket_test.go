@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testcert"
@@ -71,7 +72,7 @@ func TestLinkOverSockets(t *testing.T) {
 				sub := mqtttest.Dial(t, way[1], mqtttest.Connect("sub"))
 				sub.Subscribe("t", 1)
 				for _, payload := range []string{"small", strings.Repeat("x", 1<<20)} {
-					publish(t, way[0], "t", payload, 2, false)
+					testkit.Publish(t, way[0], "t", payload, 2, false)
 					if got := string(sub.Message().Payload); got != payload {
 						t.Errorf("got %.20q, want %.20q", got, payload)
 					}
@@ -86,7 +87,7 @@ func TestLinkOverSockets(t *testing.T) {
 // batch. A batch that is stored before that leaves its memory to the next one.
 func TestStoredPassThroughMessagesReachTheMemberUnchanged(t *testing.T) {
 	t.Parallel()
-	a, b := linkOverSockets(t, &mqtt.Options{Store: newDisk().store(t), Durability: mqtt.DurabilityNone}, noLayers)
+	a, b := linkOverSockets(t, &mqtt.Options{Store: testkit.NewDisk().Store(t), Durability: mqtt.DurabilityNone}, noLayers)
 	for range 100 {
 		if _, err := a.SubscribeFunc("t", func(*packets.Publish) {}); err != nil {
 			t.Fatal(err)
@@ -99,7 +100,7 @@ func TestStoredPassThroughMessagesReachTheMemberUnchanged(t *testing.T) {
 	payload := func(i int) string { return fmt.Sprintf("%04d%508s", i, "") }
 	var batch []packets.Packet
 	for i := range riders { // QoS 2 stores what passes through
-		batch = append(batch, qos1(pub.PacketID(), "t", payload(i)), &packets.Publish{Topic: "stored", QoS: 2, PacketID: pub.PacketID()})
+		batch = append(batch, testkit.QoS1(pub.PacketID(), "t", payload(i)), &packets.Publish{Topic: "stored", QoS: 2, PacketID: pub.PacketID()})
 	}
 	pub.Send(batch...)
 	for next := 0; next < riders; {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -24,13 +25,13 @@ func TestRandomHistoriesOfMembersWithWills(t *testing.T) {
 	seeds = append(seeds, need.Seeds(t, 1, 2, 500)...)
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			inMesh(t, func(t *testing.T) { newWillHistory(t, seed).run() })
+			testkit.InMesh(t, func(t *testing.T) { newWillHistory(t, seed).run() })
 		})
 	}
 }
 
 type willHistory struct {
-	*mesh
+	*testkit.Mesh
 	random  *rand.Rand
 	durable bool
 
@@ -51,21 +52,21 @@ const (
 
 func newWillHistory(t *testing.T, seed uint64) *willHistory {
 	t.Helper()
-	m := newMeshWith(t, func(_ string, o *mqtt.Options) { o.WillRestartDelay = historyWillDelay }, "a", "b", "c", "watch")
-	return &willHistory{mesh: m, random: rand.New(rand.NewPCG(seed, 0)), durable: seed%4 != 0}
+	m := testkit.NewMeshWith(t, func(_ string, o *mqtt.Options) { o.WillRestartDelay = historyWillDelay }, "a", "b", "c", "watch")
+	return &willHistory{Mesh: m, random: rand.New(rand.NewPCG(seed, 0)), durable: seed%4 != 0}
 }
 
 func (h *willHistory) run() {
-	watcher := h.clean("watch", "watcher")
+	watcher := h.Clean("watch", "watcher")
 	watcher.Subscribe("will", 1)
 	for range 16 {
-		h.step(h.names[h.random.IntN(3)])
+		h.step(h.Names[h.random.IntN(3)])
 		h.wait([]time.Duration{10 * time.Millisecond, time.Second, 6 * time.Second}[h.random.IntN(3)])
 	}
 	for _, i := range h.random.Perm(3) {
-		if h.at(h.names[i]) == nil {
-			h.t.Log("start", h.names[i])
-			h.start(h.names[i])
+		if h.At(h.Names[i]) == nil {
+			h.T.Log("start", h.Names[i])
+			h.Start(h.Names[i])
 			h.wait(time.Second)
 		}
 	}
@@ -73,14 +74,14 @@ func (h *willHistory) run() {
 	if h.interrupted {
 		h.want = append(h.want, h.will())
 	}
-	publish(h.t, h.at("watch"), "will", "end", 1, false)
+	testkit.Publish(h.T, h.At("watch"), "will", "end", 1, false)
 	var got []string
 	for pk := watcher.Message(); string(pk.Payload) != "end"; pk = watcher.Message() {
 		got = append(got, string(pk.Payload))
 	}
 	slices.Sort(got)
 	if got = slices.Compact(got); !slices.Equal(got, h.want) { // QoS 1 may be repeated after a crash
-		h.t.Errorf("the Wills of connections %v were published, want %v", got, h.want)
+		h.T.Errorf("the Wills of connections %v were published, want %v", got, h.want)
 	}
 }
 
@@ -88,54 +89,54 @@ func (h *willHistory) will() string { return fmt.Sprintf("%02d", h.connections) 
 
 func (h *willHistory) step(member string) {
 	switch n := h.random.IntN(10); {
-	case h.at(member) == nil:
-		h.t.Log("start", member)
-		h.start(member)
+	case h.At(member) == nil:
+		h.T.Log("start", member)
+		h.Start(member)
 	case h.conn == nil && n < 7:
 		if h.connect(member); !h.durable {
 			h.wait(lazyWriteTime)
 		}
 	case h.conn != nil && n < 2:
-		h.t.Log("disconnect")
+		h.T.Log("disconnect")
 		h.send(new(packets.Disconnect))
 		h.hangUp()
 		h.wait(lazyWriteTime)
 	case h.conn != nil && n < 4:
-		h.t.Log("die")
+		h.T.Log("die")
 		h.want = append(h.want, h.will())
 		h.hangUp()
 	case h.isProxy(member): // the mesh's proxy cannot tell its own end from the client's
 	case n%2 == 0:
-		h.t.Log("kill", member)
-		h.kill(member)
+		h.T.Log("kill", member)
+		h.Kill(member)
 	default:
-		h.t.Log("stop", member)
-		h.stop(member)
+		h.T.Log("stop", member)
+		h.Stop(member)
 	}
 }
 
 func (h *willHistory) isProxy(member string) bool {
-	_, serves := h.at(member).Client("x")
+	_, serves := h.At(member).Client("x")
 	return h.conn != nil && h.via == member && !serves
 }
 
 func (h *willHistory) connect(member string) {
 	h.connections++
-	h.t.Log("connection", h.will(), "at", member)
-	pk := device(true, 0, 0)
+	h.T.Log("connection", h.will(), "at", member)
+	pk := testkit.DeviceWithWill(true, 0, 0)
 	if h.durable {
-		pk = device(false, 3600, 0)
+		pk = testkit.DeviceWithWill(false, 3600, 0)
 	}
 	pk.Version, pk.WillFlag, pk.Will.Payload = packets.V5, true, []byte(h.will())
-	conn, closed := h.open(member), new(atomic.Bool)
+	conn, closed := h.Open(member), new(atomic.Bool)
 	h.conn, h.via, h.closed, h.interrupted = conn, member, closed, false
 	h.send(pk)
 	r := packets.NewReader(conn, 0)
 	r.SetVersion(packets.V5)
 	if ack, err := r.ReadPacket(); err != nil || ack.(*packets.Connack).Code.Failed() {
-		h.t.Fatalf("%+v, %v", ack, err)
+		h.T.Fatalf("%+v, %v", ack, err)
 	}
-	h.running.Go(func() {
+	h.Running.Go(func() {
 		r.ReadPacket() // a DISCONNECT, or the end
 		closed.Store(true)
 	})
@@ -147,7 +148,7 @@ func (h *willHistory) send(pk packets.Packet) {
 		_, err = h.conn.Write(b)
 	}
 	if err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 }
 
@@ -158,11 +159,11 @@ func (h *willHistory) hangUp() {
 
 // wait lets time pass, and notices if the broker has ended the connection.
 func (h *willHistory) wait(d time.Duration) {
-	h.t.Log("wait", d)
-	advance(d)
+	h.T.Log("wait", d)
+	testkit.Advance(d)
 	synctest.Wait()
 	if h.conn != nil && h.closed.Load() {
-		h.t.Log("interrupted")
+		h.T.Log("interrupted")
 		h.interrupted = true
 		h.hangUp()
 	}

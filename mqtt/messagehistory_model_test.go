@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -56,10 +57,10 @@ func newModelReader(rng *rand.Rand, id string, list []listed) *modelReader {
 }
 
 // connect subscribes again. What the session has queued may come before the SUBACK.
-func (r *modelReader) connect(sc *scenario) {
-	r.client, r.again = sc.connectLimited(r.id, modelWindow), r.again+modelWindow
-	r.client.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: r.filter, QoS: 1}}, Properties: askingFor(r.since)})
-	for r.receive(sc.t) != packets.TypeSuback {
+func (r *modelReader) connect(sc *testkit.Scenario) {
+	r.client, r.again = sc.ConnectLimited(r.id, modelWindow), r.again+modelWindow
+	r.client.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: r.filter, QoS: 1}}, Properties: testkit.AskingFor(r.since)})
+	for r.receive(sc.T) != packets.TypeSuback {
 	}
 }
 
@@ -95,9 +96,9 @@ func TestMessageHistoryAgainstAList(t *testing.T) {
 }
 
 func runAgainstAList(t *testing.T, rng *rand.Rand) {
-	options := keeping(mqtt.MessageHistory{MaximumAge: time.Hour})
+	options := testkit.HistoryOptions(mqtt.MessageHistory{MaximumAge: time.Hour})
 	options.MessageHistories = append(options.MessageHistories, mqtt.MessageHistory{Name: "others", Filters: []string{"t/#", "s/1/x"}})
-	sc := newScenarioWith(t, packets.V5, options)
+	sc := testkit.NewScenarioWith(t, packets.V5, options)
 	var list []listed
 	var readers []*modelReader
 	for step := range 200 {
@@ -123,21 +124,21 @@ func runAgainstAList(t *testing.T, rng *rand.Rand) {
 				}
 			}
 		case action < 10:
-			advance(time.Duration(rng.IntN(60)) * time.Second)
+			testkit.Advance(time.Duration(rng.IntN(60)) * time.Second)
 		case r == nil || action == 10:
 			r = newModelReader(rng, fmt.Sprint("reader", step), list)
 			r.connect(sc)
 			readers = append(readers, r)
 		case action == 11:
-			advance(time.Second) // for what nobody waits for: QoS 0, and removing what was delivered
-			sc.crash()
+			testkit.Advance(time.Second) // for what nobody waits for: QoS 0, and removing what was delivered
+			sc.Crash()
 			for _, r := range readers {
 				r.client = nil
 			}
 		case r.client == nil:
 			r.connect(sc)
 		case action < 14:
-			lose(r.client)
+			testkit.LoseConnection(r.client)
 			r.client = nil
 		default:
 			for n := rng.IntN(30); n > 0 && r.had < len(r.owed); n-- {
@@ -157,16 +158,16 @@ func runAgainstAList(t *testing.T, rng *rand.Rand) {
 	for _, m := range list {
 		all = append(all, m.payload)
 	}
-	sc.wantKept("#", all...)
+	sc.ExpectHistory("#", all...)
 }
 
 // Subscribers that join while several publishers are at work get every message once, in its publisher's order.
 func TestNoGapBetweenOldAndLiveMessages(t *testing.T) {
-	inVersions(t, only5, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Only5, func(t *testing.T, v packets.Version) {
 		const publishers, each = 3, 600
-		options := keeping(mqtt.MessageHistory{})
+		options := testkit.HistoryOptions(mqtt.MessageHistory{})
 		options.Capabilities.MaximumQueueMessages = publishers * each
-		sc := newScenarioWith(t, v, options)
+		sc := testkit.NewScenarioWith(t, v, options)
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		progress := make(chan struct{}, each)
@@ -185,8 +186,8 @@ func TestNoGapBetweenOldAndLiveMessages(t *testing.T) {
 		var clients []*mqtttest.Client
 		for i := range each / 100 {
 			<-progress
-			c := []func(string) *mqtttest.Client{sc.connect, sc.connectClean}[i%2](fmt.Sprint("sub", i))
-			subscribeSince(c, v, "s/#", "1h", byte(min(i/2, 1)))
+			c := []func(string) *mqtttest.Client{sc.ConnectDurable, sc.ConnectClean}[i%2](fmt.Sprint("sub", i))
+			testkit.SubscribeSince(c, v, "s/#", "1h", byte(min(i/2, 1)))
 			clients = append(clients, c)
 		}
 		for i, c := range clients {
@@ -198,7 +199,7 @@ func TestNoGapBetweenOldAndLiveMessages(t *testing.T) {
 				}
 				next[pk.Topic]++
 			}
-			nothing(t, c)
+			testkit.ExpectNothing(t, c)
 		}
 	})
 }

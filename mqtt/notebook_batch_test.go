@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -34,16 +35,16 @@ func bring(t *testing.T, s *mqtt.Server, number int) error {
 // Whatever becomes of their commit, and whenever the server crashes, messages are there if and
 // only if their note is.
 func TestMessagesAreStoredWithTheirNotes(t *testing.T) {
-	for name, fail := range map[string]func(*scenario){
-		"stored though it failed": func(sc *scenario) { sc.failUnsure(errDisk) },
-		"not stored":              func(sc *scenario) { sc.fail(errDisk) },
-		"no space":                func(sc *scenario) { sc.fail(kv.ErrNoSpace) },
+	for name, fail := range map[string]func(*testkit.Scenario){
+		"stored though it failed": func(sc *testkit.Scenario) { sc.FailUnsure(testkit.ErrDisk) },
+		"not stored":              func(sc *testkit.Scenario) { sc.Fail(testkit.ErrDisk) },
+		"no space":                func(sc *testkit.Scenario) { sc.Fail(kv.ErrNoSpace) },
 	} {
 		for _, then := range []string{"crash", "recover and crash", "recover, again and crash"} {
 			t.Run(name+", "+then, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					sc := newScenario(t, packets.V5)
-					sc.offline("sub", "t", 2)
+					sc := testkit.NewScenario(t, packets.V5)
+					sc.Offline("sub", "t", 2)
 					must := func(number int) {
 						t.Helper()
 						if err := bring(t, sc.Server.Server, number); err != nil {
@@ -55,18 +56,18 @@ func TestMessagesAreStoredWithTheirNotes(t *testing.T) {
 					if bring(t, sc.Server.Server, 2) == nil || sc.Ready(t.Context()) == nil {
 						t.Fatal("the failure is not told")
 					}
-					sc.fail(nil)
+					sc.Fail(nil)
 					if then != "crash" {
-						advance(time.Minute)
+						testkit.Advance(time.Minute)
 					}
 					if then == "recover, again and crash" {
 						must(2)
 					}
-					sc.crash()
+					sc.Crash()
 					for number := 1; number <= 3; number++ {
 						must(number)
 					}
-					sc.expect("sub", "1a", "1b", "2a", "2b", "3a", "3b")
+					sc.Expect("sub", "1a", "1b", "2a", "2b", "3a", "3b")
 				})
 			})
 		}

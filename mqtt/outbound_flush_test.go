@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -24,12 +25,12 @@ func TestManyToMany(t *testing.T) {
 			_, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
 			clients := make([]*mqtttest.Client, receivers)
 			for i := range clients {
-				clients[i] = mqtttest.NewClient(t, dialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
+				clients[i] = mqtttest.NewClient(t, testkit.DialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
 				clients[i].Subscribe("many/+", qos)
 			}
 			var wg sync.WaitGroup
 			for p := range publishers {
-				conn := dialPlain(t, address, fmt.Sprint("publisher ", p))
+				conn := testkit.DialPlain(t, address, fmt.Sprint("publisher ", p))
 				wg.Go(func() { publishInPieces(t, conn, byte(p), messages, qos) })
 			}
 			for i, c := range clients {

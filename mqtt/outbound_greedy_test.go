@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -26,12 +27,12 @@ func TestAnswersThatNobodyReads(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 					MaximumClientWritesPending: 64 << 10, MaximumPacketSize: 64 << 10,
 				}})
 				conn := s.Conn(t)
-				b, err := cleanConnect(v, "c").Append(nil, v)
+				b, err := testkit.CleanConnect(v, "c").Append(nil, v)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -57,7 +58,7 @@ func TestAnswersThatNobodyReads(t *testing.T) {
 func TestManyRefusedFilters(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	subs := []packets.Subscription{{Filter: "good"}}
 	for i := range 3000 {
 		subs = append(subs, packets.Subscription{Filter: fmt.Sprint("a#/", strings.Repeat("x", 30), i)})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -48,12 +49,12 @@ func TestLargePayloadsArriveUnaltered(t *testing.T) {
 			}
 			clients := make([]*mqtttest.Client, receivers)
 			for i := range clients {
-				clients[i] = mqtttest.NewClient(t, dialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
+				clients[i] = mqtttest.NewClient(t, testkit.DialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
 				clients[i].Subscribe("large/+", qos)
 			}
 			var sending sync.WaitGroup
 			for p := range byte(publishers) {
-				conn := dialPlain(t, address, fmt.Sprint("publisher ", p))
+				conn := testkit.DialPlain(t, address, fmt.Sprint("publisher ", p))
 				sending.Go(func() {
 					for i := range messages {
 						pk := &packets.Publish{Topic: fmt.Sprint("large/", p), Payload: largePayload(p, i), QoS: qos}
@@ -100,10 +101,10 @@ func TestPayloadsToManyArriveUnaltered(t *testing.T) {
 			_, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
 			clients := make([]*mqtttest.Client, receivers)
 			for i := range clients {
-				clients[i] = mqtttest.NewClient(t, dialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
+				clients[i] = mqtttest.NewClient(t, testkit.DialPlain(t, address, fmt.Sprint("receiver ", i)), packets.V311)
 				clients[i].Subscribe("many", qos)
 			}
-			conn, payload := dialPlain(t, address, "publisher"), func(i int) []byte {
+			conn, payload := testkit.DialPlain(t, address, "publisher"), func(i int) []byte {
 				return bytes.Repeat([]byte{byte(i)}, 100*i) // none, small ones, large ones
 			}
 			var b []byte
@@ -136,14 +137,14 @@ func TestLargePayloadsOfHooksArriveUnaltered(t *testing.T) {
 	t.Parallel()
 	s, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
 	var place []byte
-	if err := s.AddHook(fnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
+	if err := s.AddHook(testkit.FnPublish(func(_ *mqtt.Client, p *packets.Publish) (*packets.Publish, error) {
 		place = append(place[:0], p.Payload...)
 		p.Payload = place
 		return p, nil
 	}), nil); err != nil {
 		t.Fatal(err)
 	}
-	receiver := mqtttest.NewClient(t, dialPlain(t, address, "receiver"), packets.V311)
+	receiver := mqtttest.NewClient(t, testkit.DialPlain(t, address, "receiver"), packets.V311)
 	receiver.Subscribe("a", 0)
 	const messages = 4
 	var b []byte
@@ -154,7 +155,7 @@ func TestLargePayloadsOfHooksArriveUnaltered(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := dialPlain(t, address, "publisher").Write(b); err != nil {
+	if _, err := testkit.DialPlain(t, address, "publisher").Write(b); err != nil {
 		t.Fatal(err)
 	}
 	for i := range byte(messages) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -19,9 +20,9 @@ func TestPingrespOvertakesOnSockets(t *testing.T) {
 	for _, transport := range []string{"tcp", "tls", "ws", "wss"} {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
-			s, open := serveLayered(t, transport, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 16 << 20}})
+			s, open := testkit.ServeLayered(t, transport, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 16 << 20}})
 			c := mqtttest.NewClient(t, open(), packets.V311)
-			c.Send(cleanConnect(packets.V311, "c"))
+			c.Send(testkit.CleanConnect(packets.V311, "c"))
 			mqtttest.Expect[*packets.Connack](c)
 			c.Subscribe("t", 0)
 			for i := range messages {
@@ -42,7 +43,7 @@ func TestPingrespOvertakesOnSockets(t *testing.T) {
 				case !answered && i > messages*3/4:
 					t.Fatalf("no PINGRESP after %d bytes", i*size)
 				case !answered:
-					advance(50 * time.Millisecond)
+					testkit.Advance(50 * time.Millisecond)
 				}
 				i++
 			}

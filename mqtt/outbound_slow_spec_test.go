@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -22,15 +23,15 @@ func TestDeadReceiverDoesNotBlockOthers(t *testing.T) {
 	}{{0, "slow_connection"}, {1, "queue_full"}, {2, "queue_full"}}
 	for _, tt := range tests {
 		t.Run(string('0'+rune(tt.qos)), func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 					MaximumClientWritesPending: 64 << 10, MaximumQueueMessages: 50,
 				}})
-				dead := mqtttest.Dial(t, s, cleanConnect(v, "dead"))
+				dead := mqtttest.Dial(t, s, testkit.CleanConnect(v, "dead"))
 				dead.Subscribe("t", tt.qos)
-				live := mqtttest.Dial(t, s, cleanConnect(v, "live"))
+				live := mqtttest.Dial(t, s, testkit.CleanConnect(v, "live"))
 				live.Subscribe("t", tt.qos)
-				pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 				payload := string(make([]byte, 4<<10))
 				const n = 200 // 800 KiB
 				for range n {
@@ -54,16 +55,16 @@ func TestDeadReceiverDoesNotBlockOthers(t *testing.T) {
 // A slow receiver gets what was kept for it as soon as it reads again.
 func TestSlowReceiverCatchesUp(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10}})
-		slow := mqtttest.Dial(t, s, cleanConnect(v, "slow"))
+		slow := mqtttest.Dial(t, s, testkit.CleanConnect(v, "slow"))
 		slow.Subscribe("t", 1)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		payload := string(make([]byte, 4<<10))
 		for range 300 {
 			pub.Publish("t", payload, 1, false)
 		}
-		if got := len(receiveMessages(t, slow, 300)); got != 300 {
+		if got := len(testkit.ReceiveMessages(t, slow, 300)); got != 300 {
 			t.Errorf("%d messages arrived", got)
 		}
 		slow.Ping()
@@ -73,7 +74,7 @@ func TestSlowReceiverCatchesUp(t *testing.T) {
 // [MQTT31-3.1-3]
 func TestConnectTimeout(t *testing.T) {
 	t.Parallel()
-	connect, err := cleanConnect(packets.V5, "c").Append(nil, packets.V5)
+	connect, err := testkit.CleanConnect(packets.V5, "c").Append(nil, packets.V5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +96,7 @@ func TestConnectTimeout(t *testing.T) {
 							if _, err := conn.Write([]byte{b}); err != nil {
 								return
 							}
-							advance(tt.every)
+							testkit.Advance(tt.every)
 						}
 					})
 				}
@@ -115,24 +116,24 @@ func TestConnectTimeout(t *testing.T) {
 // A CONNECT that comes byte by byte, but in time, is as good as any.
 func TestTricklingConnect(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServer(t)
 			c := mqtttest.NewClient(t, s.Conn(t), v)
-			b, err := cleanConnect(v, "c").Append(nil, v)
+			b, err := testkit.CleanConnect(v, "c").Append(nil, v)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for i := range b {
 				c.Write(b[i : i+1])
-				advance(100 * time.Millisecond)
+				testkit.Advance(100 * time.Millisecond)
 			}
 			if ack := mqtttest.Expect[*packets.Connack](c); ack.Code != packets.CodeSuccess {
 				t.Errorf("refused with %v", ack.Code)
 			}
 			for _, one := range []byte{0xC0, 0} {
 				c.Write([]byte{one})
-				advance(time.Minute)
+				testkit.Advance(time.Minute)
 			}
 			mqtttest.Expect[*packets.Pingresp](c)
 		})
@@ -143,14 +144,14 @@ func TestTricklingConnect(t *testing.T) {
 // those who are there; when the memory is free again, all is well.
 func TestMemoryBudget(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 1 << 20, SysTopicResendInterval: -1})
-			here := mqtttest.Dial(t, s, cleanConnect(v, "here")) // each member has its own memory
-			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+			here := mqtttest.Dial(t, s, testkit.CleanConnect(v, "here")) // each member has its own memory
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 			s.CountMemory(15 * 64 << 10)
-			advance(time.Second)
-			refused := mqtttest.DialRefused(t, s, cleanConnect(v, "new"))
+			testkit.Advance(time.Second)
+			refused := mqtttest.DialRefused(t, s, testkit.CleanConnect(v, "new"))
 			if got := refused.Connack.Code; v == packets.V5 && got != packets.ErrQuotaExceeded || v != packets.V5 && got != packets.ErrServerUnavailable {
 				t.Errorf("CONNECT answered with %v", got)
 			}
@@ -161,10 +162,10 @@ func TestMemoryBudget(t *testing.T) {
 				t.Fatal(err)
 			}
 			here.Write(large[:1000])
-			expectFault(t, here, v, packets.ErrQuotaExceeded)
+			testkit.ExpectFault(t, here, v, packets.ErrQuotaExceeded)
 			s.CountMemory(-15 * 64 << 10)
-			advance(time.Second)
-			mqtttest.Dial(t, s, cleanConnect(v, "new")).Ping()
+			testkit.Advance(time.Second)
+			mqtttest.Dial(t, s, testkit.CleanConnect(v, "new")).Ping()
 		})
 	})
 }
@@ -173,20 +174,20 @@ func TestMemoryBudget(t *testing.T) {
 // messages, which cannot wait.
 func TestRetainedMessagesLeaveRoomForLiveOnes(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: 64 << 10}})
 		const retained, live = 100, 10
 		for i := range retained {
-			if err := ofPublishers(t, s).Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
+			if err := testkit.OfPublishers(t, s).Publish("r/"+string(rune('a'+i)), make([]byte, 4<<10), true, 0); err != nil {
 				t.Fatal(err)
 			}
 			awaitArrival(t, s)
 		}
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 0)
 		c.Subscribe("r/#", 0)
 		for range live {
-			if err := ofPublishers(t, s).Publish("t", []byte("live"), false, 0); err != nil {
+			if err := testkit.OfPublishers(t, s).Publish("t", []byte("live"), false, 0); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -194,7 +195,7 @@ func TestRetainedMessagesLeaveRoomForLiveOnes(t *testing.T) {
 		if got := s.Stats().MessagesDropped; got != 0 {
 			t.Errorf("%d messages were dropped", got)
 		}
-		if got := len(receiveMessages(t, c, retained+live)); got != retained+live {
+		if got := len(testkit.ReceiveMessages(t, c, retained+live)); got != retained+live {
 			t.Errorf("%d messages arrived", got)
 		}
 		c.Ping()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -12,8 +13,8 @@ import (
 func TestAckReasonCodes(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
-	sub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "sub"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
+	sub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "sub"))
 	sub.Subscribe("heard", 0)
 	tests := []struct {
 		name string
@@ -65,7 +66,7 @@ func (refusing) OnPublish(cl *mqtt.Client, pk *packets.Publish) (*packets.Publis
 func TestRefusalsUseReasonCodesValidForTheirPacket(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t, refusing{})
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	for code := 0x80; code <= 0xFF; code++ {
 		c.Send(&packets.Publish{Topic: "a", QoS: 1, PacketID: 1, Payload: []byte{byte(code)}})
 		if got := mqtttest.Expect[*packets.Puback](c).Code; !got.Failed() {
@@ -93,7 +94,7 @@ func TestAckWithForeignReasonCode(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(packets.V5, "c"))
+			c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(packets.V5, "c"))
 			c.Write(tt.bytes)
 			c.ExpectDisconnect(packets.ErrProtocolError)
 		})
@@ -115,10 +116,10 @@ func TestReservedFlags(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
-				c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(v, "c"))
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+				c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(v, "c"))
 				c.Write(tt.bytes)
-				expectFault(t, c, v, packets.ErrMalformedPacket)
+				testkit.ExpectFault(t, c, v, packets.ErrMalformedPacket)
 			})
 		})
 	}
@@ -195,7 +196,7 @@ func TestWhatIsTooLargeIsLeftOut(t *testing.T) {
 			t.Run(tt.t.String()+" "+size.name, func(t *testing.T) {
 				t.Parallel()
 				s := mqtttest.NewServer(t, talkative{tt.t, size.reason, size.user})
-				connect := cleanConnect(packets.V5, "c")
+				connect := testkit.CleanConnect(packets.V5, "c")
 				connect.Properties.MaximumPacketSize = 60
 				c := mqtttest.Dial(t, s, connect)
 				c.Send(tt.send)

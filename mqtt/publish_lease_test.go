@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -28,12 +29,12 @@ func TestLease(t *testing.T) {
 			t.Parallel()
 			var lost atomic.Bool
 			asked := make(chan struct{}, 100)
-			d := newDisk()
-			s := d.serve(t, &mqtt.Options{Lease: func() bool {
+			d := testkit.NewDisk()
+			s := d.NewServer(t, &mqtt.Options{Lease: func() bool {
 				asked <- struct{}{}
 				return !lost.Load()
 			}}, test.hooks...)
-			away := mqtttest.Dial(t, s, durable("away"))
+			away := mqtttest.Dial(t, s, testkit.Durable("away"))
 			away.Subscribe("stored", 1)
 			away.Close()
 			c := mqtttest.Dial(t, s, mqtttest.Connect("publisher"))
@@ -43,7 +44,7 @@ func TestLease(t *testing.T) {
 			}
 			lost.Store(true)
 			if test.behind {
-				resume := d.stop()
+				resume := d.Stop()
 				for len(asked) > 0 {
 					<-asked
 				}

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -12,34 +13,34 @@ import (
 // Nor is one forgotten whose acknowledgement waits for nothing [MQTT-4.3.3-10].
 func TestPubrelTwiceWithATopicThatIsNotStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V311, &mqtt.Options{TopicDurability: []mqtt.TopicDurability{{Filter: "weak", Durability: mqtt.DurabilityNone}}})
-		live := sc.connectClean("live")
+		sc := testkit.NewScenarioWith(t, packets.V311, &mqtt.Options{TopicDurability: []mqtt.TopicDurability{{Filter: "weak", Durability: mqtt.DurabilityNone}}})
+		live := sc.ConnectClean("live")
 		live.Subscribe("weak", 2)
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		pub.Send(&packets.Publish{Topic: "t", QoS: 2, PacketID: 7})
 		mqtttest.Expect[*packets.Pubrec](pub)
-		resume := sc.releaseTwice(pub, 7)
+		resume := sc.ReleaseTwice(pub, 7)
 		pk := &packets.Publish{Topic: "weak", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(pk)
 		synctest.Wait()
 		resume()
 		synctest.Wait()
-		pub = sc.connect("pub") // it has not seen the PUBREC
+		pub = sc.ConnectDurable("pub") // it has not seen the PUBREC
 		pk.Dup = true
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, live, "once")
+		testkit.ExpectMessages(t, live, "once")
 	})
 }
 
 // A copy whose answer is due after the packet identifier was freed is answered all the same.
 func TestDuplicateIsAnsweredAfterItsPubrel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V311)
-		sc.offline("sub", "t", 2)
-		pub := sc.connect("pub")
+		sc := testkit.NewScenario(t, packets.V311)
+		sc.Offline("sub", "t", 2)
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		pk := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(pk)
 		synctest.Wait()
@@ -47,7 +48,7 @@ func TestDuplicateIsAnsweredAfterItsPubrel(t *testing.T) {
 		pk.Dup = true
 		pub.Send(pk)
 		synctest.Wait()
-		sc.step()
+		sc.Step()
 		mqtttest.Expect[*packets.Pubrec](pub)
 		pub.Send(&packets.Pubrel{PacketID: 7})
 		synctest.Wait()

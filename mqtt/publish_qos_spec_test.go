@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,11 +16,11 @@ import (
 // Whatever QoS and DUP the publisher used, a QoS 0 delivery has neither.
 func TestQoS0HasNoDup(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 0)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Send(&packets.Publish{Topic: "t"},
 			&packets.Publish{Topic: "t", QoS: 1, PacketID: 1, Dup: true},
 			&packets.Publish{Topic: "t", QoS: 2, PacketID: 2, Dup: true})
@@ -35,11 +36,11 @@ func TestQoS0HasNoDup(t *testing.T) {
 // [MQTT-4.3.3-2]
 func TestFirstSending(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: testkit.OpenWindow})
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		seen := map[uint16]bool{}
 		for i := range 500 {
 			qos := byte(1 + i%2)
@@ -58,10 +59,10 @@ func TestFirstSending(t *testing.T) {
 func TestIdentifiersInUseAreSkipped(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100_000}})
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
 	send := func(qos byte) {
-		if err := ofPublishers(t, s).Publish("t", nil, false, qos); err != nil {
+		if err := testkit.OfPublishers(t, s).Publish("t", nil, false, qos); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -85,9 +86,9 @@ func TestIdentifiersInUseAreSkipped(t *testing.T) {
 // What is not acknowledged is kept, and only until it is.
 func TestUnacknowledgedUntilTheAnswer(t *testing.T) {
 	t.Parallel()
-	overTheseVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.OverTheseVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 2)
 		inflight := func(want int64) {
 			t.Helper()
@@ -96,16 +97,16 @@ func TestUnacknowledgedUntilTheAnswer(t *testing.T) {
 				t.Errorf("%d messages are in flight, want %d", got, want)
 			}
 		}
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "one", 1, false)
-		one := expectPublish(t, c, "one")
+		one := testkit.ExpectPublish(t, c, "one")
 		inflight(1)
 		c.Send(&packets.Puback{PacketID: one.PacketID + 1}) // another one's
 		inflight(1)
 		c.Send(&packets.Puback{PacketID: one.PacketID})
 		inflight(0)
 		pub.Publish("t", "two", 2, false)
-		two := expectPublish(t, c, "two")
+		two := testkit.ExpectPublish(t, c, "two")
 		c.Send(&packets.Puback{PacketID: two.PacketID})  // not what QoS 2 wants
 		c.Send(&packets.Pubcomp{PacketID: two.PacketID}) // too early
 		inflight(1)
@@ -120,12 +121,12 @@ func TestUnacknowledgedUntilTheAnswer(t *testing.T) {
 // [MQTT-4.3.2-4] [MQTT-4.3.2-5]
 func TestReceivingQoS1(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 1)
 		c.Close()
-		pub := mqtttest.Dial(t, s, durableConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.DurableConnect(v, "pub"))
 		var want []string
 		for i, id := range []uint16{1, 65535, 1, 1} {
 			payload := fmt.Sprint("message ", i)
@@ -136,7 +137,7 @@ func TestReceivingQoS1(t *testing.T) {
 			want = append(want, payload)
 		}
 		pub.Close() // acknowledged is owned: the publisher is not needed any more
-		expectMessages(t, mqtttest.Dial(t, s, durableConnect(v, "c")), want...)
+		testkit.ExpectMessages(t, mqtttest.Dial(t, s, testkit.DurableConnect(v, "c")), want...)
 	})
 }
 
@@ -144,11 +145,11 @@ func TestReceivingQoS1(t *testing.T) {
 // [MQTT-4.3.3-8] [MQTT-4.3.3-10] [MQTT-4.3.3-11] [MQTT-4.3.3-12]
 func TestReceivingQoS2(t *testing.T) {
 	t.Parallel()
-	overTheseVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.OverTheseVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		for _, id := range []uint16{1, 65535, 1} {
 			payload := fmt.Sprint("message ", id)
 			for repeat := range 3 {
@@ -164,7 +165,7 @@ func TestReceivingQoS2(t *testing.T) {
 					t.Errorf("PUBCOMP %d %v, want %d", comp.PacketID, comp.Code, id)
 				}
 			}
-			expectMessages(t, c, payload)
+			testkit.ExpectMessages(t, c, payload)
 		}
 	})
 }
@@ -172,13 +173,13 @@ func TestReceivingQoS2(t *testing.T) {
 // [MQTT-4.3.3-4] [MQTT-4.3.3-5] [MQTT-4.3.3-6]
 func TestSendingQoS2(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "x", 2, false)
-		id := expectPublish(t, c, "x").PacketID
+		id := testkit.ExpectPublish(t, c, "x").PacketID
 		for range 2 { // a repeated PUBREC is answered again
 			c.Send(&packets.Pubrec{PacketID: id})
 			if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != id || rel.Code != packets.CodeSuccess {
@@ -186,14 +187,14 @@ func TestSendingQoS2(t *testing.T) {
 			}
 		}
 		c.Close()
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != id { // and no PUBLISH
 			t.Errorf("PUBREL %d sent again, want %d", rel.PacketID, id)
 		}
 		c.Send(&packets.Pubcomp{PacketID: id})
 		c.Ping() // it was handled before the connection is lost
 		c.Close()
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Ping()
 	})
 }
@@ -204,15 +205,15 @@ func TestExpiryDoesNotBreakTheFlow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-		c := mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		pk := &packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 2, PacketID: 1}
 		pk.Properties.MessageExpiryInterval = 5
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		sent := expectPublish(t, c, "x")
-		advance(10 * time.Second)
+		sent := testkit.ExpectPublish(t, c, "x")
+		testkit.Advance(10 * time.Second)
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](pub)
 		pub.Send(&packets.Pubrel{PacketID: 1})
@@ -221,14 +222,14 @@ func TestExpiryDoesNotBreakTheFlow(t *testing.T) {
 		}
 		c.Ping()
 		c.Close()
-		advance(10 * time.Second)
-		c = mqtttest.Dial(t, s, durableConnect(packets.V5, "c"))
-		if again := expectPublish(t, c, "x"); !again.Dup || again.PacketID != sent.PacketID {
+		testkit.Advance(10 * time.Second)
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "c"))
+		if again := testkit.ExpectPublish(t, c, "x"); !again.Dup || again.PacketID != sent.PacketID {
 			t.Errorf("sent again with DUP %v, identifier %d, want %d", again.Dup, again.PacketID, sent.PacketID)
 		}
 		c.Send(&packets.Pubrec{PacketID: sent.PacketID})
 		mqtttest.Expect[*packets.Pubrel](c)
-		advance(10 * time.Second)
+		testkit.Advance(10 * time.Second)
 		c.Send(&packets.Pubcomp{PacketID: sent.PacketID})
 		c.Ping()
 		if got := s.Stats().Inflight; got != 0 {
@@ -242,9 +243,9 @@ func TestIdentifierIsFreeAfterRefusal(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
 	hookPublishers(t, s, refuseBad{})
-	c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	c.Subscribe("t", 2)
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	pub.Send(&packets.Publish{Topic: "t", Payload: []byte("bad"), QoS: 2, PacketID: 1})
 	if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code != packets.ErrPayloadFormatInvalid {
 		t.Errorf("PUBREC with %v", rec.Code)
@@ -253,7 +254,7 @@ func TestIdentifierIsFreeAfterRefusal(t *testing.T) {
 	if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code.Failed() {
 		t.Errorf("PUBREC with %v", rec.Code)
 	}
-	expectMessages(t, c, "good")
+	testkit.ExpectMessages(t, c, "good")
 }
 
 // refuseBad refuses messages whose payload is "bad".
@@ -270,12 +271,12 @@ func (refuseBad) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets.Publis
 // under the same numbers in both directions.
 func TestSameIdentifiersBothWays(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("in", 2)
 		for i := range 4 {
-			if err := ofPublishers(t, s).Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
+			if err := testkit.OfPublishers(t, s).Publish("in", []byte{byte(i)}, false, byte(1+i%2)); err != nil {
 				t.Fatal(err)
 			}
 			got := mqtttest.Expect[*packets.Publish](c)

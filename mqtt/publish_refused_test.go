@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -22,34 +23,34 @@ func TestMessageIsEitherRefusedOrQueued(t *testing.T) {
 		want   []string
 	}{
 		{"by their bytes", mqtt.Capabilities{MaximumDurableQueueBytes: 10_000}, func(t *testing.T, s *mqtttest.Server) {
-			publish(t, s, "t", six, 1, false)
+			testkit.Publish(t, s, "t", six, 1, false)
 			for range 2 {
 				if err := s.Publish("t", []byte(six), false, 1); err == nil {
 					t.Error("12,000 bytes were taken")
 				}
 			}
-			publish(t, s, "t", "small", 1, false)
+			testkit.Publish(t, s, "t", "small", 1, false)
 		}, []string{six, "small"}},
 		{"two at a time", mqtt.Capabilities{MaximumDurableQueueMessages: 1}, func(t *testing.T, s *mqtttest.Server) {
-			if err := s.AddHook(fnRetain(func(*mqtt.Client, *packets.Publish, int64) { // the first one has found room
-				publish(t, s, "t", "second", 1, false)
+			if err := s.AddHook(testkit.FnRetain(func(*mqtt.Client, *packets.Publish, int64) { // the first one has found room
+				testkit.Publish(t, s, "t", "second", 1, false)
 			}), nil); err != nil {
 				t.Fatal(err)
 			}
-			publish(t, s, "t", "first", 1, true)
+			testkit.Publish(t, s, "t", "first", 1, true)
 		}, []string{"second", "first"}},
 	} {
-		for _, filter := range []string{"t", sharedT} {
+		for _, filter := range []string{"t", testkit.SharedFilter} {
 			for _, inStore := range []bool{false, true} {
 				t.Run(fmt.Sprint(tt.name, " ", filter, " store ", inStore), func(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {
 						o := &mqtt.Options{SysTopicResendInterval: -1, Capabilities: tt.limits}
 						o.Capabilities.QueuePolicy = mqtt.RejectPublish
-						s := newDisk().serveIf(t, inStore, o)
-						offline(t, s, durableConnect(packets.V5, "c"), filter, 1)
+						s := testkit.NewDisk().ServeIf(t, inStore, o)
+						testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "c"), filter, 1)
 						tt.try(t, s)
-						expectMessages(t, dial(t, s, packets.V5, "c"), tt.want...)
+						testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "c"), tt.want...)
 					})
 				})
 			}
@@ -68,22 +69,22 @@ func TestRaisedMessageWithAFullQueue(t *testing.T) {
 				o := &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{
 					MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
 				}}
-				s := newDisk().serveIf(t, inStore, o, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+				s := testkit.NewDisk().ServeIf(t, inStore, o, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 					pk.QoS = 1
 					return pk, nil
 				}))
-				offline(t, s, durableConnect(packets.V5, "full"), "t", 1)
-				publish(t, s, "t", "first", 1, false)
-				live := mqtttest.Dial(t, s, cleanConnect(packets.V5, "live"))
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "full"), "t", 1)
+				testkit.Publish(t, s, "t", "first", 1, false)
+				live := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "live"))
 				live.Subscribe("t", 1)
-				pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 				pub.Publish("t", "second", 0, false)
 				pub.Ping()
 				if n := s.Stats().Dropped["queue_full"]; n != 1 {
 					t.Errorf("%d messages are counted as dropped, want 1", n)
 				}
-				expectMessages(t, live, "second")
-				expectMessages(t, dial(t, s, packets.V5, "full"), "first")
+				testkit.ExpectMessages(t, live, "second")
+				testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "full"), "first")
 			})
 		})
 	}
@@ -97,23 +98,23 @@ func TestIdleReceiversWhileMemoryIsExhausted(t *testing.T) {
 			MemoryBudget: 1 << 20, SysTopicResendInterval: -1,
 			Capabilities: mqtt.Capabilities{QueuePolicy: mqtt.RejectPublish},
 		})
-		offline(t, s, durableConnect(packets.V5, "away"), "away", 1)
-		idle := mqtttest.Dial(t, s, cleanConnect(packets.V5, "idle"))
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "away"), "away", 1)
+		idle := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "idle"))
 		idle.Subscribe("t", 1)
-		publish(t, s, "away", string(make([]byte, 1<<20)), 1, false)
-		advance(time.Second)
+		testkit.Publish(t, s, "away", string(make([]byte, 1<<20)), 1, false)
+		testkit.Advance(time.Second)
 		if err := s.Publish("away", []byte("x"), false, 1); err == nil {
 			t.Error("a queue grew")
 		}
-		publish(t, s, "t", "x", 1, false)
-		expectMessages(t, idle, "x")
+		testkit.Publish(t, s, "t", "x", 1, false)
+		testkit.ExpectMessages(t, idle, "x")
 	})
 }
 
 // What a publisher is not refused for bounds the queue all the same.
 func TestRejectPublishBoundsQueues(t *testing.T) {
 	t.Parallel()
-	deny := fnACL(func(c *mqtt.Client, _ string, write bool) (mqtt.Decision, error) {
+	deny := testkit.FnACL(func(c *mqtt.Client, _ string, write bool) (mqtt.Decision, error) {
 		if c.ID() == "denied" && !write {
 			return mqtt.Deny, nil
 		}
@@ -124,14 +125,14 @@ func TestRejectPublishBoundsQueues(t *testing.T) {
 		limits       mqtt.Capabilities
 		begin        func(t *testing.T, s *mqtttest.Server)
 	}{
-		{"a member away with QoS 0", sharedT, mqtt.Capabilities{MaximumDurableQueueMessages: 10}, func(t *testing.T, s *mqtttest.Server) {
-			offline(t, s, durableConnect(packets.V5, "other"), sharedT, 0)
+		{"a member away with QoS 0", testkit.SharedFilter, mqtt.Capabilities{MaximumDurableQueueMessages: 10}, func(t *testing.T, s *mqtttest.Server) {
+			testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "other"), testkit.SharedFilter, 0)
 		}},
-		{"a member that may not", sharedT, mqtt.Capabilities{MaximumDurableQueueMessages: 10}, func(t *testing.T, s *mqtttest.Server) {
-			offline(t, s, durableConnect(packets.V5, "denied"), sharedT, 1)
+		{"a member that may not", testkit.SharedFilter, mqtt.Capabilities{MaximumDurableQueueMessages: 10}, func(t *testing.T, s *mqtttest.Server) {
+			testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "denied"), testkit.SharedFilter, 1)
 		}},
 		{"QoS 0 waits", "t", mqtt.Capabilities{MaximumQueuedMessages: 10, QueueQoS0Messages: true}, func(t *testing.T, s *mqtttest.Server) {
-			publish(t, s, "t", "x", 0, false)
+			testkit.Publish(t, s, "t", "x", 0, false)
 		}},
 	} {
 		for _, inStore := range []bool{false, true} {
@@ -140,8 +141,8 @@ func TestRejectPublishBoundsQueues(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					o := &mqtt.Options{SysTopicResendInterval: -1, Capabilities: tt.limits}
 					o.Capabilities.QueuePolicy = mqtt.RejectPublish
-					s := newDisk().serveIf(t, inStore, o, deny)
-					offline(t, s, durableConnect(packets.V5, "c"), tt.filter, 1)
+					s := testkit.NewDisk().ServeIf(t, inStore, o, deny)
+					testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "c"), tt.filter, 1)
 					tt.begin(t, s)
 					taken := 0
 					for range 50 {

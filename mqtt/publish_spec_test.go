@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,9 +18,9 @@ import (
 func TestPublishIsAnswered(t *testing.T) {
 	// [MQTT31-3.3-1]
 	// [MQTT-3.3.4-1] [MQTT-2.2.1-5] [MQTT-2.2.1-2]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Send(&packets.Publish{Topic: "t", Payload: []byte("x")})
 		c.Ping() // QoS 0 has no answer
 		for _, id := range []uint16{1, 256, 65535} {
@@ -42,9 +43,9 @@ func TestPublishIsAnswered(t *testing.T) {
 
 func TestRequestsAreAnswered(t *testing.T) {
 	// [MQTT-2.2.1-6]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		for _, id := range []uint16{1, 256, 65535} {
 			c.Send(&packets.Subscribe{PacketID: id, Subscriptions: []packets.Subscription{{Filter: "t"}}})
 			if ack := mqtttest.Expect[*packets.Suback](c); ack.PacketID != id {
@@ -61,10 +62,10 @@ func TestRequestsAreAnswered(t *testing.T) {
 func TestAcknowledgementsOfMessages(t *testing.T) {
 	// [MQTT31-3.6-1]
 	// [MQTT-2.2.1-5] [MQTT-2.2.1-4]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		sub := mqtttest.Dial(t, s, cleanConnect(v, "sub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		sub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "sub"))
 		sub.Subscribe("t", 2)
 		seen := map[uint16]bool{}
 		for i := range 50 {
@@ -87,17 +88,17 @@ func TestAcknowledgementsOfMessages(t *testing.T) {
 func TestQoS0IsBareOnTheWire(t *testing.T) {
 	// [MQTT31-3.3-4]
 	// [MQTT-2.2.1-2] [MQTT-2.2.2-1] [MQTT-3.3.1-2] [MQTT-3.3.2-1]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub, conn := mqtttest.Dial(t, s, cleanConnect(v, "pub")), s.Conn(t)
+		pub, conn := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub")), s.Conn(t)
 		c := mqtttest.NewClient(t, conn, v)
-		c.Send(cleanConnect(v, "c"))
+		c.Send(testkit.CleanConnect(v, "c"))
 		mqtttest.Expect[*packets.Connack](c)
 		c.Subscribe("t", 0)
 		pub.Publish("t", "xyz", 0, false) // it goes on as it came
 		pub.Publish("t", "xyz", 1, false) // it is lowered to the QoS granted
 		synctest.Wait()
-		got := finishExchange(t, conn, encode(t, v, &packets.Disconnect{}))
+		got := testkit.FinishExchange(t, conn, testkit.Encode(t, v, &packets.Disconnect{}))
 		want := pk(0x30, text("t"), []byte("xyz"))
 		if v == packets.V5 {
 			want = pk(0x30, text("t"), raw(0), []byte("xyz"))
@@ -111,10 +112,10 @@ func TestQoS0IsBareOnTheWire(t *testing.T) {
 func TestRedelivery(t *testing.T) {
 	// [MQTT31-2.1-2] [MQTT31-4.2-1]
 	// [MQTT-3.3.1-1] [MQTT-3.3.1-3]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		sub := mqtttest.Dial(t, s, durableConnect(v, "sub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		sub := mqtttest.Dial(t, s, testkit.DurableConnect(v, "sub"))
 		sub.Subscribe("t", 2)
 		ids := map[string]uint16{}
 		for _, payload := range []string{"1", "2"} {
@@ -126,16 +127,16 @@ func TestRedelivery(t *testing.T) {
 			ids[string(got.Payload)] = got.PacketID
 		}
 		for range 2 {
-			lose(sub)
+			testkit.LoseConnection(sub)
 			pub.Publish("t", "3", 1, false)
-			sub = mqtttest.Dial(t, s, durableConnect(v, "sub"))
+			sub = mqtttest.Dial(t, s, testkit.DurableConnect(v, "sub"))
 			for _, payload := range []string{"1", "2"} {
 				got := mqtttest.Expect[*packets.Publish](sub)
 				if string(got.Payload) != payload || !got.Dup || got.PacketID != ids[payload] {
 					t.Errorf("sent again: %q, DUP %v, identifier %d", got.Payload, got.Dup, got.PacketID)
 				}
 			}
-			if got := wantMessage(t, sub, "t", "3"); got.Dup {
+			if got := testkit.WantMessage(t, sub, "t", "3"); got.Dup {
 				t.Error("DUP at the first sending")
 			}
 		}
@@ -145,13 +146,13 @@ func TestRedelivery(t *testing.T) {
 func TestDupIsNotForwarded(t *testing.T) {
 	// [MQTT31-3.3-5]
 	// [MQTT-3.3.1-3]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
-		w := watcher(t, s, "t")
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
+		w := testkit.Watcher(t, s, "t")
 		for qos := byte(1); qos < 3; qos++ {
 			c.Send(&packets.Publish{Topic: "t", QoS: qos, PacketID: 5, Dup: true})
-			if got := wantMessage(t, w, "t", ""); got.Dup || got.QoS != qos {
+			if got := testkit.WantMessage(t, w, "t", ""); got.Dup || got.QoS != qos {
 				t.Errorf("QoS %d came as QoS %d, DUP %v", qos, got.QoS, got.Dup)
 			}
 		}
@@ -160,7 +161,7 @@ func TestDupIsNotForwarded(t *testing.T) {
 
 func TestTopicMatches(t *testing.T) {
 	// [MQTT-3.3.2-3] [MQTT-1.5.4-3]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
 		filters := map[string][]string{
 			"a/b": {"a/b"}, "a/+": {"a/b", "a/", "a/\ufeffc"}, "a/#": {"a", "a/b", "a/", "a/\ufeffc"}, "a/\ufeffc": {"a/\ufeffc"},
@@ -169,11 +170,11 @@ func TestTopicMatches(t *testing.T) {
 		for _, topic := range []string{"a", "a/b", "a/", "a/\ufeffc", "ab", "A/b", "/a/b"} {
 			topics = append(topics, topic)
 			for _, twice := range []byte{0, 1} {
-				mqtttest.Dial(t, s, cleanConnect(v, "pub")).Publish(topic, topic, twice, twice == 1)
+				mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub")).Publish(topic, topic, twice, twice == 1)
 			}
 		}
 		for filter, want := range filters {
-			sub := mqtttest.Dial(t, s, cleanConnect(v, "sub"))
+			sub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "sub"))
 			sub.Subscribe(filter, 0)
 			var got []string
 			for range want {
@@ -185,24 +186,24 @@ func TestTopicMatches(t *testing.T) {
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: retained messages %q, want %q", filter, got, want)
 			}
-			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 			for _, topic := range topics {
 				pub.Publish(topic, topic, 1, false)
 				if slices.Contains(want, topic) {
-					wantMessage(t, sub, topic, topic)
+					testkit.WantMessage(t, sub, topic, topic)
 				}
 			}
-			nothing(t, sub)
+			testkit.ExpectNothing(t, sub)
 		}
 	})
 }
 
 func TestPropertiesAreForwarded(t *testing.T) {
 	// [MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20]
-	inVersions(t, versions5, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions5, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		w := watcherAs(t, s, "w", "t")
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		w := testkit.WatcherAs(t, s, "w", "t")
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		user := []packets.UserProperty{{Key: "z", Value: ""}, {Key: "", Value: "a"}, {Key: "a", Value: "\ufeff1"}, {Key: "z", Value: "0"}, {Key: "z", Value: "0"}}
 		zero := packets.Properties{}
 		zero.Set(packets.PropPayloadFormatIndicator)
@@ -217,7 +218,7 @@ func TestPropertiesAreForwarded(t *testing.T) {
 		} {
 			for qos := range byte(3) {
 				pub.Send(&packets.Publish{Topic: "t", QoS: qos, PacketID: uint16(1 + 3*i + int(qos)), Properties: sent.Clone()})
-				got := wantMessage(t, w, "t", "").Properties
+				got := testkit.WantMessage(t, w, "t", "").Properties
 				if got.Has(packets.PropPayloadFormatIndicator) != sent.Has(packets.PropPayloadFormatIndicator) ||
 					got.PayloadFormatIndicator != sent.PayloadFormatIndicator || got.ContentType != sent.ContentType ||
 					got.ResponseTopic != sent.ResponseTopic || !bytes.Equal(got.CorrelationData, sent.CorrelationData) ||
@@ -230,19 +231,19 @@ func TestPropertiesAreForwarded(t *testing.T) {
 }
 
 func TestPropertiesStayInV5(t *testing.T) {
-	inVersions(t, versions3, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.Versions3, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		sub := mqtttest.Dial(t, s, cleanConnect(v, "sub"))
+		sub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "sub"))
 		sub.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), Properties: packets.Properties{ContentType: "c", TopicAlias: 1, MessageExpiryInterval: 9}})
-		wantMessage(t, sub, "t", "x")
+		testkit.WantMessage(t, sub, "t", "x")
 	})
 }
 
 func TestMaximumQoS(t *testing.T) {
 	// [MQTT-3.2.2-9] [MQTT-3.2.2-10] [MQTT-3.2.2-11] [MQTT-3.2.2-12]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		for i, opts := range []*mqtt.Options{
 			{Capabilities: mqtt.Capabilities{MaximumQos: mqtt.QoS0Only}},
 			{Capabilities: mqtt.Capabilities{MaximumQos: 1}, ListenerMaximumQoS: map[string]byte{"other": 0}},
@@ -251,24 +252,24 @@ func TestMaximumQoS(t *testing.T) {
 		} {
 			maximum := i % 2
 			s := mqtttest.NewServerWith(t, opts)
-			sub := mqtttest.Dial(t, s, cleanConnect(v, "sub"))
+			sub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "sub"))
 			for qos := range byte(3) {
 				if got := sub.Subscribe(fmt.Sprint("t/", qos), qos); got != packets.Code(min(qos, byte(maximum))) {
 					t.Errorf("asked for QoS %d, granted %v", qos, got)
 				}
 			}
 			for qos := range byte(3) {
-				c := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+				c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 				c.Send(&packets.Publish{Topic: "t/2", Payload: []byte("x"), QoS: qos, PacketID: uint16(qos)})
 				switch {
 				case int(qos) <= maximum:
-					wantMessage(t, sub, "t/2", "x")
+					testkit.WantMessage(t, sub, "t/2", "x")
 				case v == packets.V5:
 					c.ExpectDisconnect(packets.ErrQoSNotSupported)
 				default:
 					c.ExpectClosed()
 				}
-				will := withWill(cleanConnect(v, "w"), "x")
+				will := testkit.WithWill(testkit.CleanConnect(v, "w"), "x")
 				will.Will.QoS = qos
 				if c := mqtttest.DialRefused(t, s, will); c.Connack.Code.Failed() != (int(qos) > maximum) {
 					t.Errorf("a will of QoS %d: %v", qos, c.Connack.Code)
@@ -279,31 +280,31 @@ func TestMaximumQoS(t *testing.T) {
 					c.ExpectClosed()
 				}
 			}
-			nothing(t, sub)
+			testkit.ExpectNothing(t, sub)
 		}
 	})
 }
 
 func TestRetainUnavailable(t *testing.T) {
 	// [MQTT-3.2.2-13] [MQTT-3.2.2-14]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{RetainAvailable: mqtt.Unavailable}})
-		w := watcher(t, s, "#")
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		w := testkit.Watcher(t, s, "#")
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Send(&packets.Publish{Topic: "t", Retain: true})
 		if v == packets.V5 {
 			c.ExpectDisconnect(packets.ErrRetainNotSupported)
 		} else {
 			c.ExpectClosed()
 		}
-		will := withWill(cleanConnect(v, "w"), "x")
+		will := testkit.WithWill(testkit.CleanConnect(v, "w"), "x")
 		will.Will.Retain = true
 		c = mqtttest.DialRefused(t, s, will)
 		if !c.Connack.Code.Failed() || v == packets.V5 && c.Connack.Code != packets.ErrRetainNotSupported {
 			t.Errorf("a retained will: %v", c.Connack.Code)
 		}
 		c.ExpectClosed()
-		nothing(t, w)
+		testkit.ExpectNothing(t, w)
 	})
 }
 
@@ -320,10 +321,10 @@ func (guarded) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.Decisi
 func TestForbiddenPublish(t *testing.T) {
 	// [MQTT31-3.3-3]
 	// [MQTT311-3.3.5-2]
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, guarded{})
-		w := watcher(t, s, "secret")
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		w := testkit.Watcher(t, s, "secret")
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		want := packets.CodeSuccess // 3.x has no other word
 		if v == packets.V5 {
 			want = packets.ErrNotAuthorized
@@ -342,7 +343,7 @@ func TestForbiddenPublish(t *testing.T) {
 			mqtttest.Expect[*packets.Pubcomp](c)
 		}
 		c.Ping()
-		nothing(t, w)
+		testkit.ExpectNothing(t, w)
 		if n := s.Stats().Refused[packets.ErrNotAuthorized.String()]; n != 3 {
 			t.Errorf("%d refusals are counted, want 3", n)
 		}
@@ -361,10 +362,10 @@ func TestMaximumPacketSizeOfTheServer(t *testing.T) {
 
 // A payload above the limit reaches nobody, and its publisher goes on.
 func TestMaximumPayloadSize(t *testing.T) {
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumPayloadSize: 100}})
-		w := watcher(t, s, "#")
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		w := testkit.Watcher(t, s, "#")
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		fits, tooLarge := strings.Repeat("x", 100), strings.Repeat("x", 101)
 		code := packets.CodeSuccess // 3.x has no other
 		if v == packets.V5 {
@@ -380,7 +381,7 @@ func TestMaximumPayloadSize(t *testing.T) {
 			t.Errorf("QoS 2 is answered by %s, want %s", ack.Code, code)
 		}
 		c.Publish("t", fits, 1, false)
-		wantMessage(t, w, "t", fits)
+		testkit.WantMessage(t, w, "t", fits)
 		if _, ok := s.RetainedMessage("t"); ok {
 			t.Error("a payload that is too large is retained")
 		}
@@ -388,9 +389,9 @@ func TestMaximumPayloadSize(t *testing.T) {
 			t.Errorf("dropped %v, refused %v; want 3 that are too large", st.Dropped, st.Refused)
 		}
 
-		with := cleanConnect(v, "will")
+		with := testkit.CleanConnect(v, "will")
 		with.WillFlag, with.Will = true, packets.Will{Topic: "will", Payload: []byte(tooLarge)}
-		if ack, ok := decodeAll(t, v, exchange(t, s, encode(t, v, with)))[0].(*packets.Connack); !ok || !ack.Code.Failed() {
+		if ack, ok := testkit.DecodeAll(t, v, testkit.Exchange(t, s, testkit.Encode(t, v, with)))[0].(*packets.Connack); !ok || !ack.Code.Failed() {
 			t.Errorf("a Will that is too large is answered by %v", ack)
 		}
 
@@ -401,25 +402,25 @@ func TestMaximumPayloadSize(t *testing.T) {
 		if err := s.PublishPacket(outside); err != nil {
 			t.Errorf("the program itself: %v", err)
 		}
-		wantMessage(t, w, "t", tooLarge)
-		nothing(t, w)
+		testkit.WantMessage(t, w, "t", tooLarge)
+		testkit.ExpectNothing(t, w)
 	})
 }
 
 // testMaximumPacketSize shows that packets of 100 bytes are accepted, and no larger
 // ones.
 func testMaximumPacketSize(t *testing.T, opts *mqtt.Options) {
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, opts)
-		w := watcher(t, s, "t")
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		w := testkit.Watcher(t, s, "t")
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		if said := c.Connack.Properties.MaximumPacketSize; v == packets.V5 && said != 100 {
 			t.Errorf("CONNACK announces %d bytes", said)
 		}
 		full := &packets.Publish{Topic: "t"}
-		full.Payload = []byte(strings.Repeat("x", 100-len(encode(t, v, full))))
+		full.Payload = []byte(strings.Repeat("x", 100-len(testkit.Encode(t, v, full))))
 		c.Send(full)
-		wantMessage(t, w, "t", string(full.Payload))
+		testkit.WantMessage(t, w, "t", string(full.Payload))
 		full.Payload = append(full.Payload, 'x')
 		c.Send(full)
 		if v == packets.V5 {
@@ -427,7 +428,7 @@ func testMaximumPacketSize(t *testing.T, opts *mqtt.Options) {
 		} else {
 			c.ExpectClosed()
 		}
-		refusedOnce(t, s, packets.ErrPacketTooLarge)
-		nothing(t, w)
+		testkit.RefusedOnce(t, s, packets.ErrPacketTooLarge)
+		testkit.ExpectNothing(t, w)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -38,15 +39,15 @@ func TestRetainedMessagesRespectTheMemoryBudget(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(fmt.Sprint(tt.v, "/", tt.qos, "/", tt.hook), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				change := fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+				change := testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 					changed := pk.Clone()
 					changed.QoS = tt.hook
 					return changed, nil
 				})
 				s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 1 << 20, SysTopicResendInterval: -1}, change)
-				live := mqtttest.Dial(t, s, cleanConnect(tt.v, "live"))
+				live := mqtttest.Dial(t, s, testkit.CleanConnect(tt.v, "live"))
 				live.Subscribe("r/+", 0)
-				pub := mqtttest.Dial(t, s, cleanConnect(tt.v, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(tt.v, "pub"))
 				publish := func(topic, payload string) packets.Code {
 					pk := &packets.Publish{Topic: topic, Payload: []byte(payload), QoS: tt.qos, Retain: true}
 					if tt.qos > 0 {
@@ -94,11 +95,11 @@ func TestRetainedMessagesRespectTheMemoryBudget(t *testing.T) {
 					t.Errorf("with room again a message is answered with %v", code)
 				}
 				live.Message()
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if st := s.Stats(); st.HeldBytes < 23*size || st.HeldBytes > 3<<18 || st.RetainedBytes != st.HeldBytes {
 					t.Errorf("%d bytes are held, %d for retained messages", st.HeldBytes, st.RetainedBytes)
 				}
-				mqtttest.Dial(t, s, cleanConnect(tt.v, "new")).Ping()
+				mqtttest.Dial(t, s, testkit.CleanConnect(tt.v, "new")).Ping()
 			})
 		})
 	}
@@ -109,12 +110,12 @@ func TestRetainedMessagesRespectTheMemoryBudget(t *testing.T) {
 func TestBudgetForRetainedMessagesFromGoAndWills(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 1 << 20, SysTopicResendInterval: -1})
-	live := mqtttest.Dial(t, s, cleanConnect(packets.V5, "live"))
+	live := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "live"))
 	live.Subscribe("w", 1)
 	if err := s.Publish("t", make([]byte, 800<<10), true, 0); err == nil || !strings.Contains(err.Error(), "memory") {
 		t.Errorf("publishing too large a message from Go: %v", err)
 	}
-	connect := cleanConnect(packets.V5, "c")
+	connect := testkit.CleanConnect(packets.V5, "c")
 	connect.WillFlag, connect.Will = true, packets.Will{Topic: "w", Payload: make([]byte, 50<<10), QoS: 1, Retain: true}
 	c := mqtttest.Dial(t, s, connect)
 	if err := s.Publish("t", make([]byte, 750<<10), true, 0); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -18,7 +19,7 @@ func TestManyRetainedMessages(t *testing.T) {
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 		MaximumInflight: 20, MaximumClientWritesPending: 256 << 10, MaximumQueueMessages: n,
 	}})
-	from := ofPublishers(t, s)
+	from := testkit.OfPublishers(t, s)
 	topic := func(i int) string { return fmt.Sprint("r/", i%100, "/", i) }
 	for i := range n {
 		if err := from.Publish(topic(i), []byte("old"), true, 1); err != nil {
@@ -31,7 +32,7 @@ func TestManyRetainedMessages(t *testing.T) {
 		for qos := range byte(2) {
 			round++
 			value := fmt.Sprint("new ", round)
-			c := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(v, fmt.Sprint(v, qos)), 10))
+			c := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(v, fmt.Sprint(v, qos)), 10))
 			replaced := make(chan error, 1)
 			go func() {
 				var err error
@@ -109,11 +110,11 @@ func (h *subscribeAmid) OnPublish(_ *mqtt.Client, pk *packets.Publish) (*packets
 // retained message or as a live one.
 func TestRetainedAtTheMomentOfSubscribe(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
 		hookPublishers(t, s, &subscribeAmid{s.Server})
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "old", 1, true)
 		pub.Publish("t", "new", 1, true)
 		c.Send(&packets.Pingreq{})
@@ -152,19 +153,19 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 			t.Parallel()
 			for qos := range byte(3) {
 				stored, goOn := make(chan struct{}), make(chan struct{})
-				s := newServer(t, fnRetain(func(*mqtt.Client, *packets.Publish, int64) {
+				s := testkit.NewServer(t, testkit.FnRetain(func(*mqtt.Client, *packets.Publish, int64) {
 					close(stored)
 					<-goOn
 				}))
-				before := mqtttest.Dial(t, s, cleanConnect(packets.V5, "before"))
+				before := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "before"))
 				before.Subscribe("a/+", 2)
-				if ofPublishers(t, s) != s { // that member must know the filter: no SUBACK may wait for the link that the hook holds up
-					mqtttest.Dial(t, s, cleanConnect(packets.V5, "earlier")).Subscribe("a/b", 0)
+				if testkit.OfPublishers(t, s) != s { // that member must know the filter: no SUBACK may wait for the link that the hook holds up
+					mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "earlier")).Subscribe("a/b", 0)
 				}
-				both := mqtttest.Dial(t, s, cleanConnect(packets.V5, "both"))
+				both := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "both"))
 				both.SubscribeWith(packets.Properties{SubscriptionIDs: []uint32{1}}, packets.Subscription{Filter: "a/#", QoS: 2})
-				during := mqtttest.Dial(t, s, cleanConnect(packets.V5, "during"))
-				pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+				during := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "during"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 				pub.Send(&packets.Publish{Topic: "a/b", Payload: []byte("x"), QoS: qos, Retain: true, PacketID: min(uint16(qos), 1)})
 				<-stored
 				sub := packets.Subscription{Filter: "a/b", QoS: 2, RetainHandling: tt.handling}
@@ -181,13 +182,13 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 				close(goOn)
 				want := []uint32{1}
 				if !tt.retained {
-					expectMessages(t, during, "x")
+					testkit.ExpectMessages(t, during, "x")
 					want = []uint32{1, 2}
 				}
 				if pk := both.Message(); pk.Retain || !slices.Equal(slices.Sorted(slices.Values(pk.Properties.SubscriptionIDs)), want) {
 					t.Errorf("QoS %d: with subscription identifiers %v, retain %v", qos, pk.Properties.SubscriptionIDs, pk.Retain)
 				}
-				expectMessages(t, before, "x")
+				testkit.ExpectMessages(t, before, "x")
 				both.Ping()
 				during.Ping()
 			}
@@ -200,13 +201,13 @@ func TestRetainedStoredWhileSubscribing(t *testing.T) {
 func TestRetainedStoredWhileReplacingSubscription(t *testing.T) {
 	t.Parallel()
 	stored, proceed := make(chan struct{}), make(chan struct{})
-	s := newServer(t, fnRetain(func(*mqtt.Client, *packets.Publish, int64) {
+	s := testkit.NewServer(t, testkit.FnRetain(func(*mqtt.Client, *packets.Publish, int64) {
 		close(stored)
 		<-proceed
 	}))
-	sub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "sub"))
+	sub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "sub"))
 	sub.Subscribe("a/+", 2)
-	pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 	pub.Send(&packets.Publish{Topic: "a/b", Payload: []byte("x"), QoS: 1, Retain: true, PacketID: 1})
 	<-stored
 	sub.Subscribe("a/+", 1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -14,10 +15,10 @@ import (
 func TestRetainedLimits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d, o := newDisk(), &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{
+		d, o := testkit.NewDisk(), &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{
 			DefaultRetainedExpiry: time.Minute, MaximumRetainedMessages: 2, MaximumRetainedPayloadSize: 3,
 		}}
-		s := d.serve(t, o)
+		s := d.NewServer(t, o)
 		expect := func(c *mqtttest.Client, want ...string) {
 			t.Helper()
 			var got []string
@@ -27,7 +28,7 @@ func TestRetainedLimits(t *testing.T) {
 			}
 		}
 		subscribe := func(clientID string) *mqtttest.Client {
-			c := dial(t, s, packets.V5, clientID)
+			c := testkit.Dial(t, s, packets.V5, clientID)
 			c.Subscribe("#", 1)
 			return c
 		}
@@ -39,24 +40,24 @@ func TestRetainedLimits(t *testing.T) {
 			}
 		}
 		s.Close()
-		s = d.serve(t, o)
+		s = d.NewServer(t, o)
 		expect(subscribe("early"), "a2", "b1")
-		advance(2 * time.Minute)
+		testkit.Advance(2 * time.Minute)
 		expect(subscribe("late"))
-		expect(dial(t, s, packets.V5, "offline"), payloads...)
+		expect(testkit.Dial(t, s, packets.V5, "offline"), payloads...)
 	})
 }
 
 func TestSystemTopicsDoNotCountAgainstTheRetainedLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newDisk().serve(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumRetainedMessages: 2}})
+		s := testkit.NewDisk().NewServer(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumRetainedMessages: 2}})
 		for _, m := range [][2]string{{"$SYS/own", "1"}, {"a", "1"}, {"a", "2"}, {"b", "1"}, {"c", "1"}, {"c", ""}, {"a", ""}, {"d", "1"}, {"e", "1"}} {
 			if err := s.Publish(m[0], []byte(m[1]), true, 1); err != nil {
 				t.Fatal(err)
 			}
 		}
-		c := dial(t, s, packets.V5, "reader")
+		c := testkit.Dial(t, s, packets.V5, "reader")
 		c.Subscribe("#", 1)
 		var got []string
 		receivePending(c, func(pk packets.Packet) { got = append(got, pk.(*packets.Publish).Topic) })

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -24,14 +25,14 @@ func TestRetainedMessagesAreMarkedOnRequest(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.retain("t/a", "old", 1)
-				c := mqtttest.Dial(t, sc.Server, durableConnect(packets.V5, "d"))
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Retain("t/a", "old", 1)
+				c := mqtttest.Dial(t, sc.Server, testkit.DurableConnect(packets.V5, "d"))
 				c.SubscribeWith(test.properties, packets.Subscription{Filter: "t/#", QoS: 1, RetainAsPublished: true})
 				if got := mqtttest.Expect[*packets.Publish](c).Properties.SubscriptionIDs; !slices.Equal(got, test.want) {
 					t.Errorf("the retained message has the identifiers %v, want %v", got, test.want)
 				}
-				sc.retain("t/a", "new", 1)
+				sc.Retain("t/a", "new", 1)
 				if got := mqtttest.Expect[*packets.Publish](c).Properties.SubscriptionIDs; !slices.Equal(got, test.properties.SubscriptionIDs) {
 					t.Errorf("a new message has the identifiers %v", got)
 				}
@@ -45,10 +46,10 @@ func TestPendingRetainedMessagesAreReportedOnRequest(t *testing.T) {
 	request := packets.Properties{User: []packets.UserProperty{{Key: "linnet-mark", Value: "retained"}}}
 	pending := []packets.UserProperty{{Key: "linnet-retained", Value: "pending"}}
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.retain("t/a", "a", 1)
-		sc.retain("t/b", "b", 1)
-		c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(durableConnect(packets.V5, "d"), 1))
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Retain("t/a", "a", 1)
+		sc.Retain("t/b", "b", 1)
+		c := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "d"), 1))
 		expectAnswer := func(properties packets.Properties, want []packets.UserProperty) {
 			t.Helper()
 			c.Send(&packets.Unsubscribe{PacketID: 2, Filters: []string{"other"}, Properties: properties})

@@ -9,17 +9,11 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
-
-func (sc *scenario) retain(topic, payload string, qos byte) {
-	sc.t.Helper()
-	if err := sc.Publish(topic, []byte(payload), true, qos); err != nil {
-		sc.t.Error(err)
-	}
-}
 
 // With Retain As Published, a topic's first message is the value that it had at the SUBSCRIBE, and every later write follows
 // once, however far the retained messages have been sent. Some writers are delayed between storing and routing.
@@ -28,18 +22,18 @@ func TestHistoriesOfWritesDuringRetainedMessages(t *testing.T) {
 	for _, seed := range need.Seeds(t, 8, 24, 1000) {
 		synctest.Test(t, func(t *testing.T) {
 			random, proceed := rand.New(rand.NewPCG(seed, 0)), make(chan struct{})
-			sc := newScenario(t, packets.V5, fnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) {
+			sc := testkit.NewScenario(t, packets.V5, testkit.FnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) {
 				if string(pk.Payload) == "delayed" {
 					<-proceed
 				}
 			}))
 			count, want := 1+random.IntN(200), map[string][]string{}
 			for i := range count {
-				sc.retain(fmt.Sprint("t/", i), "old", 1)
+				sc.Retain(fmt.Sprint("t/", i), "old", 1)
 				want[fmt.Sprint("t/", i)] = []string{"old"}
 			}
-			connect := []*packets.Connect{cleanConnect(packets.V5, "d"), durableConnect(packets.V5, "d")}[seed%2]
-			c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(connect, uint16(1+random.IntN(3))))
+			connect := []*packets.Connect{testkit.CleanConnect(packets.V5, "d"), testkit.DurableConnect(packets.V5, "d")}[seed%2]
+			c := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(connect, uint16(1+random.IntN(3))))
 			if seed%4 < 2 {
 				c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1, RetainHandling: 2})
 			}
@@ -61,7 +55,7 @@ func TestHistoriesOfWritesDuringRetainedMessages(t *testing.T) {
 				topic, payload := fmt.Sprint("t/", random.IntN(count+2)), []string{"old", "new", "delayed"}[random.IntN(3)]
 				want[topic] = append(want[topic], payload)
 				var writer sync.WaitGroup
-				writer.Go(func() { sc.retain(topic, payload, 1) })
+				writer.Go(func() { sc.Retain(topic, payload, 1) })
 				receive(random.IntN(1 + count/3))
 				if payload == "delayed" {
 					proceed <- struct{}{}
@@ -74,7 +68,7 @@ func TestHistoriesOfWritesDuringRetainedMessages(t *testing.T) {
 					t.Errorf("seed %d: %s did not get %q", seed, topic, left)
 				}
 			}
-			sc.expectAccounted()
+			sc.ExpectAccounted()
 		})
 	}
 }
@@ -93,14 +87,14 @@ func TestReplacedValueIsSentOnlyWhereNeededAndOrdered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.retain("t/a", "first", 1)
-				sc.retain("t/b", "old", tc.oldQoS)
-				c := sc.connectLimited("d", 1)
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Retain("t/a", "first", 1)
+				sc.Retain("t/b", "old", tc.oldQoS)
+				c := sc.ConnectLimited("d", 1)
 				c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 2, RetainAsPublished: tc.asPublished})
 				synctest.Wait()
-				sc.retain("t/b", "new", tc.newQoS)
-				expectMessages(t, c, tc.want...)
+				sc.Retain("t/b", "new", tc.newQoS)
+				testkit.ExpectMessages(t, c, tc.want...)
 			})
 		})
 	}
@@ -109,17 +103,17 @@ func TestReplacedValueIsSentOnlyWhereNeededAndOrdered(t *testing.T) {
 func TestReplacedValuesLeaveRoomForNewMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100}})
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: 100}})
 		retainAll := func(payload string) {
 			for i := range 95 {
-				sc.retain(fmt.Sprint("t/", i), payload, 1)
+				sc.Retain(fmt.Sprint("t/", i), payload, 1)
 			}
 		}
 		retainAll("old")
-		c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(cleanConnect(packets.V5, "d"), 1))
+		c := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "d"), 1))
 		c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1, RetainAsPublished: true})
 		synctest.Wait()
 		retainAll("new")
-		expectMessages(t, c, slices.Concat(slices.Repeat([]string{"old", "new"}, 6), slices.Repeat([]string{"new"}, 89))...)
+		testkit.ExpectMessages(t, c, slices.Concat(slices.Repeat([]string{"old", "new"}, 6), slices.Repeat([]string{"new"}, 89))...)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -16,17 +17,17 @@ func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 	for _, kind := range []string{"clean", "durable", "crash", "requested later"} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
+				sc := testkit.NewScenario(t, packets.V5)
 				var want []string
 				for i := range 200 {
 					want = append(want, fmt.Sprint(100+i))
-					sc.retain("t/"+want[i], want[i], 1)
+					sc.Retain("t/"+want[i], want[i], 1)
 				}
-				connect := durableConnect(packets.V5, "d")
+				connect := testkit.DurableConnect(packets.V5, "d")
 				if kind == "clean" {
-					connect = cleanConnect(packets.V5, "d")
+					connect = testkit.CleanConnect(packets.V5, "d")
 				}
-				c := mqtttest.Dial(t, sc.Server, withReceiveMaximum(connect, 1))
+				c := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(connect, 1))
 				subscription := packets.Subscription{Filter: "t/#", QoS: 1, RetainHandling: 1}
 				if kind == "requested later" {
 					c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "t/#", QoS: 1, RetainHandling: 2})
@@ -37,16 +38,16 @@ func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 				first := mqtttest.Expect[*packets.Publish](c)
 				c.SubscribeWith(packets.Properties{}, subscription)
 				if kind == "crash" {
-					advance(time.Second)
-					sc.crash()
-					c = sc.connect("d")
+					testkit.Advance(time.Second)
+					sc.Crash()
+					c = sc.ConnectDurable("d")
 				} else {
 					c.Send(&packets.Puback{PacketID: first.PacketID})
 					want = want[1:]
 				}
-				expectMessages(t, c, want...)
+				testkit.ExpectMessages(t, c, want...)
 				c.SubscribeWith(packets.Properties{}, subscription)
-				expectMessages(t, c)
+				testkit.ExpectMessages(t, c)
 			})
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -18,12 +19,12 @@ func TestPendingRetainedMessagesSurviveCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const all, crashes = 300, 4
 		name := func(i int) string { return fmt.Sprintf("r/%03d", i) }
-		sc := newScenario(t, packets.V5)
-		pub := sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		pub := sc.ConnectClean("pub")
 		for i := range all {
 			pub.Publish(name(i), "old", byte(1+i%2), true)
 		}
-		sub := sc.connectLimited("sub", 1)
+		sub := sc.ConnectLimited("sub", 1)
 		sub.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "r/#", QoS: 2}}})
 		mqtttest.Expect[*packets.Suback](sub)
 		pub.Publish(name(all-1), "new", 2, true) // before its turn
@@ -41,12 +42,12 @@ func TestPendingRetainedMessagesSurviveCrashes(t *testing.T) {
 		}
 		for range crashes {
 			take(all / (crashes + 1))
-			sc.failNow(errors.New("input/output error"))
-			sc.fail(nil)
-			advance(2 * time.Minute) // everything is written again, also what was acknowledged last
-			sc.crash()
-			sub = sc.connectLimited("sub", 1)
-			expectPresent(t, sub, true)
+			sc.FailNow(errors.New("input/output error"))
+			sc.Fail(nil)
+			testkit.Advance(2 * time.Minute) // everything is written again, also what was acknowledged last
+			sc.Crash()
+			sub = sc.ConnectLimited("sub", 1)
+			testkit.ExpectPresent(t, sub, true)
 		}
 		take(all + 1 - crashes*(all/(crashes+1)))
 		for message, times := range got {
@@ -58,9 +59,9 @@ func TestPendingRetainedMessagesSurviveCrashes(t *testing.T) {
 			t.Errorf("what was published did not come, but %v", got)
 		}
 		sub.Ping()
-		advance(time.Second)
-		sc.crash()
-		sub = sc.connect("sub")
+		testkit.Advance(time.Second)
+		sc.Crash()
+		sub = sc.ConnectDurable("sub")
 		sub.Ping() // all of them have come
 	})
 }
@@ -69,25 +70,25 @@ func TestPendingRetainedMessagesSurviveCrashes(t *testing.T) {
 // while, nor is it when the server crashes afterwards.
 func TestPendingRetainedMessagesWaitForTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		pub := sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		pub := sc.ConnectClean("pub")
 		pub.Publish("r/0", "0", 1, true)
 		for i := 1; i <= 9; i++ {
 			pub.Publish(fmt.Sprint("r/", i), fmt.Sprint(i), 2, true)
 		}
-		sub := sc.connectLimited("sub", 1)
+		sub := sc.ConnectLimited("sub", 1)
 		sub.Subscribe("r/#", 2)
 		first := mqtttest.Expect[*packets.Publish](sub)
-		sc.failNow(errors.New("input/output error"))
+		sc.FailNow(errors.New("input/output error"))
 		sub.Send(&packets.Puback{PacketID: first.PacketID})
 		sub.Ping()
-		sc.fail(nil)
-		advance(2 * time.Minute)
+		sc.Fail(nil)
+		testkit.Advance(2 * time.Minute)
 		for i := 1; i <= 9; i++ {
 			if i == 5 {
-				advance(time.Second)
-				sc.crash()
-				sub = sc.connectLimited("sub", 1)
+				testkit.Advance(time.Second)
+				sc.Crash()
+				sub = sc.ConnectLimited("sub", 1)
 			}
 			if m := sub.Message(); string(m.Payload) != fmt.Sprint(i) {
 				t.Fatalf("message %d: %s %q", i, m.Topic, m.Payload)

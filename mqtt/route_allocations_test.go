@@ -5,6 +5,7 @@ package mqtt_test
 import (
 	"testing"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/test/need"
 )
 
@@ -31,11 +32,11 @@ func TestAllocationsPerMessage(t *testing.T) {
 		{"QoS 1 to ten sessions that survive", 10, false, 1, 1.1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			f := newFlowOf(t, "bench/topic", tc.subscribers, tc.cleanStart, tc.qos, 64)
+			f := testkit.NewFlowOf(t, "bench/topic", tc.subscribers, tc.cleanStart, tc.qos, 64)
 			for range 20 {
-				f.run(t)
+				f.Run(t)
 			}
-			got := testing.AllocsPerRun(20, func() { f.run(t) }) / float64(f.count)
+			got := testing.AllocsPerRun(20, func() { f.Run(t) }) / float64(f.Count)
 			if got > tc.most {
 				t.Errorf("%.3f allocations per message, want at most %.2f", got, tc.most)
 			}

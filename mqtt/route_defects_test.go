@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,7 +30,7 @@ func TestASlowClientLosesNothingItWasPromisedAndStallsNobody(t *testing.T) {
 				t.Fatalf("the quick one got %d as message %d", got, i)
 			}
 		}
-		for i, m := range receive(slow, n) {
+		for i, m := range testkit.Receive(slow, n) {
 			var got int
 			if !scan(m, &got) || got != i {
 				t.Fatalf("the slow one got %d as message %d", got, i)
@@ -50,8 +51,8 @@ func scan(m *packets.Publish, n *int) bool {
 func TestANewSubscriptionSendsRetainedToTheNewSubscriberOnly(t *testing.T) {
 	forBoth(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		publish(t, s, "a/1", "x", 1, true)
-		publish(t, s, "b/1", "x", 1, true)
+		testkit.Publish(t, s, "a/1", "x", 1, true)
+		testkit.Publish(t, s, "b/1", "x", 1, true)
 		old := mqtttest.Dial(t, s, &packets.Connect{Version: v, ClientID: "old", CleanStart: true})
 		old.Subscribe("#", 1)
 		old.Message()
@@ -103,12 +104,12 @@ func TestFiltersMatchByLevels(t *testing.T) {
 			s := mqtttest.NewServer(t)
 			c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 			c.Subscribe(tt.filter, 0)
-			publish(t, s, tt.topic, "x", 0, false)
+			testkit.Publish(t, s, tt.topic, "x", 0, false)
 			if tt.want {
 				c.Message()
 			}
 			c.Ping()
-			publish(t, s, tt.topic, "x", 0, true) // retained messages are matched alike
+			testkit.Publish(t, s, tt.topic, "x", 0, true) // retained messages are matched alike
 			if tt.want {
 				c.Message()
 			}
@@ -131,7 +132,7 @@ func TestQoSIsLoweredToWhatWasGranted(t *testing.T) {
 				if code := c.Subscribe("t", granted); byte(code) != granted {
 					t.Fatalf("granted %v", code)
 				}
-				publish(t, s, "t", "x", published, false)
+				testkit.Publish(t, s, "t", "x", published, false)
 				if got := c.Message(); got.QoS != min(published, granted) { // [MQTT-3.8.4-8]
 					t.Errorf("published %d, granted %d, got %d", published, granted, got.QoS)
 				}
@@ -196,7 +197,7 @@ func TestPublishingFromGoAcceptsAnyBytes(t *testing.T) {
 	for i := range payload {
 		payload[i] = byte(i)
 	}
-	publish(t, s, "t", string(payload), 0, false)
+	testkit.Publish(t, s, "t", string(payload), 0, false)
 	if got := c.Message(); string(got.Payload) != string(payload) {
 		t.Errorf("got %q", got.Payload)
 	}

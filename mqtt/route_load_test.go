@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -26,16 +26,6 @@ import (
 
 // Tests of large numbers. LINNET_LONG=1 makes them ten times as large, and has
 // them measure latencies, which say nothing on a busy machine.
-
-var long = os.Getenv("LINNET_LONG") == "1"
-
-// heap is the memory in use without garbage.
-func heap() int64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
 
 // serveTCP starts a broker on a real socket and returns its address.
 func serveTCP(t *testing.T, opts *mqtt.Options) (s *mqtt.Server, address string) {
@@ -70,10 +60,10 @@ func send(t *testing.T, conn net.Conn, pk packets.Packet) {
 	}
 }
 
-func subscribed(t *testing.T, address, clientID, filter string, qos byte) *receiver {
+func subscribed(t *testing.T, address, clientID, filter string, qos byte) *testkit.Receiver {
 	t.Helper()
-	r := &receiver{conn: dialPlain(t, address, clientID), buf: make([]byte, 64<<10), acks: make([]byte, 0, 64<<10)}
-	send(t, r.conn, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: filter, QoS: qos}}})
+	r := &testkit.Receiver{Conn: testkit.DialPlain(t, address, clientID), Buf: make([]byte, 64<<10), Acks: make([]byte, 0, 64<<10)}
+	send(t, r.Conn, &packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: filter, QoS: qos}}})
 	return r
 }
 
@@ -82,21 +72,21 @@ func subscribed(t *testing.T, address, clientID, filter string, qos byte) *recei
 func TestMillionRetained(t *testing.T) { // not parallel: it measures memory
 	need.FullRun(t)
 	n := 100_000
-	if long {
+	if testkit.Long {
 		n = 1_000_000
 	}
 	s, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumQueueMessages: n}})
-	empty := heap()
+	empty := testkit.HeapInUse()
 	for i := range n {
 		if err := s.Publish(fmt.Sprint("r/", i%1000, "/", i), []byte(retainedPayload), true, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
-	base := heap()
+	base := testkit.HeapInUse()
 	t.Logf("%d retained messages: %d MiB, %d bytes each", n, (base-empty)>>20, (base-empty)/int64(n))
 	for qos := range byte(2) {
 		streamedInParts(t, address, qos, n)
-		if long {
+		if testkit.Long {
 			othersMeanwhile(t, s, address, qos, n)
 		}
 	}
@@ -109,17 +99,17 @@ const retainedPayload = "a retained message of 32 bytes.."
 func streamedInParts(t *testing.T, address string, qos byte, n int) {
 	t.Helper()
 	r := subscribed(t, address, fmt.Sprint("memory", qos), "r/#", qos)
-	base, resident := heap(), residentMemory(t)
-	if err := r.receive(1); err != nil { // SUBACK
+	base, resident := testkit.HeapInUse(), residentMemory(t)
+	if err := r.Receive(1); err != nil { // SUBACK
 		t.Fatal(err)
 	}
 	grown := int64(0)
 	const parts = 8
 	for part := range parts {
-		if err := r.receive(n*(part+1)/parts - n*part/parts); err != nil {
+		if err := r.Receive(n*(part+1)/parts - n*part/parts); err != nil {
 			t.Fatalf("QoS %d, part %d: %v", qos, part, err)
 		}
-		grown = max(grown, heap()-base)
+		grown = max(grown, testkit.HeapInUse()-base)
 	}
 	t.Logf("QoS %d: the heap grew by %d KiB, the process by %d KiB", qos, grown>>10, (residentMemory(t)-resident)>>10)
 	if grown > 64<<20 {
@@ -286,7 +276,7 @@ func TestLoadClient(t *testing.T) {
 		t.Logf("result: %s", strings.Trim(fmt.Sprintf("%d", list), "[]"))
 	case "drain":
 		scan(&address, &qos, &filter, &n)
-		if err := subscribed(t, address, "drain", filter, qos).receive(n + 1); err != nil {
+		if err := subscribed(t, address, "drain", filter, qos).Receive(n + 1); err != nil {
 			t.Fatal(err)
 		}
 		t.Logf("result: %d %d", time.Since(begin), processorTime(t))
@@ -311,7 +301,7 @@ func TestLoadClient(t *testing.T) {
 func feed(t *testing.T, address string, qos byte, n int, d time.Duration) {
 	t.Helper()
 	const most = 10_000
-	conn := dialPlain(t, address, "feed")
+	conn := testkit.DialPlain(t, address, "feed")
 	acknowledged := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(io.Discard, conn)
@@ -353,13 +343,13 @@ func feed(t *testing.T, address string, qos byte, n int, d time.Duration) {
 func TestPartialPacketsHoldOnlyTheBytesReceived(t *testing.T) { // not parallel: it measures memory
 	const clients, came = 200, 5000
 	_, address := serveTCP(t, &mqtt.Options{SysTopicResendInterval: -1})
-	before := heap()
+	before := testkit.HeapInUse()
 	packet, err := (&packets.Publish{Topic: "t", Payload: make([]byte, 1<<20-100)}).Append(nil, packets.V311)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range clients {
-		conn := dialPlain(t, address, fmt.Sprint(i))
+		conn := testkit.DialPlain(t, address, fmt.Sprint(i))
 		send(t, conn, &packets.Pingreq{})
 		if _, err := conn.Write(packet[:came]); err != nil {
 			t.Fatal(err)
@@ -368,7 +358,7 @@ func TestPartialPacketsHoldOnlyTheBytesReceived(t *testing.T) { // not parallel:
 			t.Fatal(err)
 		}
 	}
-	if grown := heap() - before - int64(len(packet)); grown > clients*(64<<10) {
+	if grown := testkit.HeapInUse() - before - int64(len(packet)); grown > clients*(64<<10) {
 		t.Errorf("the heap grew by %d KiB for %d clients", grown>>10, clients)
 	}
 }
@@ -378,7 +368,7 @@ func TestPartialPacketsHoldOnlyTheBytesReceived(t *testing.T) { // not parallel:
 func TestOneOfManyNeverReads(t *testing.T) {
 	t.Parallel()
 	subscribers, messages := 30, 200
-	if long {
+	if testkit.Long {
 		subscribers = 1000
 	}
 	for qos := range byte(2) {
@@ -387,13 +377,13 @@ func TestOneOfManyNeverReads(t *testing.T) {
 		}})
 		var others []*mqtttest.Client
 		for i := range subscribers {
-			c := mqtttest.Dial(t, s, cleanConnect(packets.V5, fmt.Sprint(i)))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, fmt.Sprint(i)))
 			c.Subscribe("t", qos)
 			if i > 0 { // the first never reads again
 				others = append(others, c)
 			}
 		}
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		for n := range messages {
 			payload := fmt.Sprintf("%04d", n) + strings.Repeat("x", 4<<10)
 			pub.Publish("t", payload, 1, false)
@@ -416,13 +406,13 @@ func TestOneOfManyNeverReads(t *testing.T) {
 // pair is a publisher and a subscriber that measure the way between them.
 type pair struct {
 	pub net.Conn
-	sub *receiver
+	sub *testkit.Receiver
 }
 
 func newPair(t *testing.T, address string) *pair {
 	t.Helper()
-	p := &pair{sub: subscribed(t, address, "other sub", "other", 0), pub: dialPlain(t, address, "other pub")}
-	if err := p.sub.receive(1); err != nil { // SUBACK
+	p := &pair{sub: subscribed(t, address, "other sub", "other", 0), pub: testkit.DialPlain(t, address, "other pub")}
+	if err := p.sub.Receive(1); err != nil { // SUBACK
 		t.Fatal(err)
 	}
 	return p
@@ -433,7 +423,7 @@ func (p *pair) latencies(t *testing.T, d time.Duration) (list []time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		begin := time.Now()
 		send(t, p.pub, &packets.Publish{Topic: "other", Payload: []byte("x")})
-		if err := p.sub.receive(1); err != nil {
+		if err := p.sub.Receive(1); err != nil {
 			t.Fatal(err)
 		}
 		list = append(list, time.Since(begin))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -27,11 +28,11 @@ func (h *publisherAtSent) OnPacketSent(_ *mqtt.Client, pk packets.Packet, _ []by
 // their way through hooks does not arrive before them [MQTT-4.6.0-5].
 func TestQoS0OrderAfterReconnect(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		over := make(ends, 10)
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		over := make(testkit.Disconnections, 10)
 		hook := new(publisherAtSent)
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{QueueQoS0Messages: true}}, over, hook)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 0)
 		c.Close()
 		<-over
@@ -40,6 +41,6 @@ func TestQoS0OrderAfterReconnect(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		expectMessages(t, mqtttest.Dial(t, s, durableConnect(v, "c")), "old 1", "old 2", "old 3", "new")
+		testkit.ExpectMessages(t, mqtttest.Dial(t, s, testkit.DurableConnect(v, "c")), "old 1", "old 2", "old 3", "new")
 	})
 }

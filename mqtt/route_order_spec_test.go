@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,27 +18,27 @@ import (
 // Every session with a matching subscription gets the message, connected or not.
 func TestEveryMatchingSessionGetsTheMessage(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		over := make(ends, 20)
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		over := make(testkit.Disconnections, 20)
 		s := mqtttest.NewServer(t, over)
 		filters := []string{"a/b", "a/+", "a/#", "#", "+/b", "+/+", "a/b/#"}
 		online := make([]*mqtttest.Client, len(filters))
 		for i, f := range filters {
-			online[i] = mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("on", i)))
+			online[i] = mqtttest.Dial(t, s, testkit.CleanConnect(v, fmt.Sprint("on", i)))
 			online[i].Subscribe(f, 1)
-			offline := mqtttest.Dial(t, s, durableConnect(v, fmt.Sprint("off", i)))
+			offline := mqtttest.Dial(t, s, testkit.DurableConnect(v, fmt.Sprint("off", i)))
 			offline.Subscribe(f, 1)
 			offline.Close()
 			<-over
 		}
-		not := mqtttest.Dial(t, s, cleanConnect(v, "not"))
+		not := mqtttest.Dial(t, s, testkit.CleanConnect(v, "not"))
 		not.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "a", QoS: 1}, packets.Subscription{Filter: "a/b/+", QoS: 1}, packets.Subscription{Filter: "A/b", QoS: 1})
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("a/b", "one", 1, false)
 		pub.Publish("a/b", "two", 2, false)
 		for i := range filters {
-			expectMessages(t, online[i], "one", "two")
-			expectMessages(t, mqtttest.Dial(t, s, durableConnect(v, fmt.Sprint("off", i))), "one", "two")
+			testkit.ExpectMessages(t, online[i], "one", "two")
+			testkit.ExpectMessages(t, mqtttest.Dial(t, s, testkit.DurableConnect(v, fmt.Sprint("off", i))), "one", "two")
 		}
 		not.Ping()
 	})
@@ -46,9 +47,9 @@ func TestEveryMatchingSessionGetsTheMessage(t *testing.T) {
 // [MQTT-4.6.0-2] [MQTT-4.6.0-3]
 func TestAcksLeaveInTheOrderOfTheirMessages(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t, refuseBad{})
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		var pks []packets.Packet
 		var want []string
 		for i := range 200 {
@@ -64,7 +65,7 @@ func TestAcksLeaveInTheOrderOfTheirMessages(t *testing.T) {
 		for i := range pks {
 			pk := c.Receive()
 			qos := map[packets.Type]int{packets.TypePuback: 1, packets.TypePubrec: 2}[pk.Type()]
-			if got := fmt.Sprint(qos, " ", ackID(t, pk)); got != want[i] {
+			if got := fmt.Sprint(qos, " ", testkit.AckID(t, pk)); got != want[i] {
 				t.Fatalf("acknowledgement %d is %s %s, want QoS and identifier %s", i, pk.Type(), got, want[i])
 			}
 		}
@@ -74,12 +75,12 @@ func TestAcksLeaveInTheOrderOfTheirMessages(t *testing.T) {
 // [MQTT-4.6.0-4]
 func TestPubrelsLeaveInTheOrderOfTheirPubrecs(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: testkit.OpenWindow})
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 2)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		publishMany(t, pub, "t", "m", 40, 2)
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		testkit.PublishMany(t, pub, "t", "m", 40, 2)
 		var ids []uint16
 		for range 40 {
 			ids = append(ids, mqtttest.Expect[*packets.Publish](c).PacketID)
@@ -104,15 +105,15 @@ func TestPubrelsLeaveInTheOrderOfTheirPubrecs(t *testing.T) {
 // window, queue and a new connection.
 func TestOrderPerPublisher(t *testing.T) {
 	t.Parallel()
-	overTheseVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
-		over := make(ends, 20)
+	testkit.OverTheseVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
+		over := make(testkit.Disconnections, 20)
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumInflight: 7}}, over)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t/#", 2)
 		const publishers, each = 3, 60
 		pubs := make([]*mqtttest.Client, publishers)
 		for p := range pubs {
-			pubs[p] = mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("pub", p)))
+			pubs[p] = mqtttest.Dial(t, s, testkit.CleanConnect(v, fmt.Sprint("pub", p)))
 		}
 		publish := func(from, to int) {
 			for i := from; i < to; i++ {
@@ -130,7 +131,7 @@ func TestOrderPerPublisher(t *testing.T) {
 		c.Close()
 		<-over
 		publish(each/3, each*2/3)
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		publish(each*2/3, each)
 		last := map[string]int{}
 		for got, flows := 0, 0; got < publishers*each || flows > 0; {
@@ -172,29 +173,29 @@ func TestOrderPerPublisher(t *testing.T) {
 // although others hold them up.
 func TestOrderOfQueuedQoS0(t *testing.T) {
 	t.Parallel()
-	if stored {
+	if testkit.Stored {
 		return // the others wait in the store and hold nothing up
 	}
-	overVersions(t, func(t *testing.T, v packets.Version) {
-		over := make(ends, 20)
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+		over := make(testkit.Disconnections, 20)
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{QueueQoS0Messages: true, MaximumInflight: 1}}, over)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 1)
 		c.Close()
 		<-over
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "first", 1, false)
 		pub.Publish("t", "second", 1, false)
 		pub.Publish("t", "zero 0", 0, false)
 		pub.Ping()
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
-		first := expectPublish(t, c, "first")
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
+		first := testkit.ExpectPublish(t, c, "first")
 		pub.Publish("t", "zero 1", 0, false)
 		pub.Ping()
 		c.Send(&packets.Puback{PacketID: first.PacketID})
-		expectMessages(t, c, "second", "zero 0", "zero 1")
+		testkit.ExpectMessages(t, c, "second", "zero 0", "zero 1")
 		pub.Publish("t", "zero 2", 0, false)
-		expectMessages(t, c, "zero 2")
+		testkit.ExpectMessages(t, c, "zero 2")
 	})
 }
 
@@ -202,20 +203,20 @@ func TestOrderOfQueuedQoS0(t *testing.T) {
 // A message that arrives while a long queue is being sent does not pass it.
 func TestNewMessageStaysBehindTheQueue(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		const queued = 700 // more than is sent under one lock
 		var s *mqtttest.Server
 		var once sync.Once
-		s = mqtttest.NewServer(t, fnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {
+		s = mqtttest.NewServer(t, testkit.FnQosPublish(func(*mqtt.Client, *packets.Publish, time.Time, int) {
 			once.Do(func() { publishAcross(t, s, "t", "late") })
 		}))
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 1)
 		c.Disconnect(packets.CodeSuccess)
 		for i := range queued {
 			publishAcross(t, s, "t", strconv.Itoa(i))
 		}
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		for i := range queued {
 			if got := string(c.Message().Payload); got != strconv.Itoa(i) {
 				t.Fatalf("got %q, want %d", got, i)
@@ -231,29 +232,29 @@ func TestNewMessageStaysBehindTheQueue(t *testing.T) {
 // The window has room again, since memory has, and a message waits until the next
 // acknowledgement: another one does not pass it.
 func TestNewMessageStaysBehindOneThatMemoryHeldUp(t *testing.T) {
-	inVersions(t, versionsAll, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.AllVersions, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{
 			MemoryBudget: 1 << 20, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{MaximumInflight: 2},
 		})
-		c, hog := mqtttest.Dial(t, s, durableConnect(v, "c")), mqtttest.Dial(t, s, cleanConnect(v, "hog"))
+		c, hog := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c")), mqtttest.Dial(t, s, testkit.CleanConnect(v, "hog"))
 		c.Subscribe("t", 1)
 		hog.Subscribe("hog", 1)
 		large := string(make([]byte, 64<<10)) // a smaller window may always grow
 		for _, payload := range []string{"first", large, "third"} {
 			publishAcross(t, s, "t", payload)
 		}
-		first, second := expectPublish(t, c, "first"), expectPublish(t, c, large)
+		first, second := testkit.ExpectPublish(t, c, "first"), testkit.ExpectPublish(t, c, large)
 		for range 3 { // two are in flight, one waits
 			publishAcross(t, s, "hog", string(make([]byte, 1<<20)))
 		}
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		c.Send(&packets.Puback{PacketID: first.PacketID})
-		nothing(t, c)
+		testkit.ExpectNothing(t, c)
 		hog.Close()
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		publishAcross(t, s, "t", "fourth")
-		nothing(t, c)
+		testkit.ExpectNothing(t, c)
 		c.Send(&packets.Puback{PacketID: second.PacketID})
-		expectMessages(t, c, "third", "fourth")
+		testkit.ExpectMessages(t, c, "third", "fourth")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -16,27 +17,27 @@ func TestServersOnTwoHostsShareAClock(t *testing.T) {
 	t.Parallel()
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			d, behind := newDisk(), func() time.Time { return time.Now().Add(-time.Hour) }
-			s := d.serve(t, &mqtt.Options{WallClock: behind})
+			d, behind := testkit.NewDisk(), func() time.Time { return time.Now().Add(-time.Hour) }
+			s := d.NewServer(t, &mqtt.Options{WallClock: behind})
 			session := func(id string) *packets.Connect {
-				pk := durableConnect(packets.V5, id)
+				pk := testkit.DurableConnect(packets.V5, id)
 				pk.Properties.SessionExpiryInterval = 600
 				return pk
 			}
-			offline(t, s, session("away"), "t", 1)
+			testkit.Offline(t, s, session("away"), "t", 1)
 			mqtttest.Dial(t, s, session("connected"))
 			for _, retain := range []bool{true, false} {
-				if err := s.PublishPacket(expiring("t", "m", retain)); err != nil {
+				if err := s.PublishPacket(testkit.Expiring("t", "m", retain)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			advance(100 * time.Second)
+			testkit.Advance(100 * time.Second)
 
 			next := new(mqtt.Options)
 			if shared {
 				next.WallClock = behind
 			}
-			s = d.serve(t, next)
+			s = d.NewServer(t, next)
 			for _, id := range []string{"away", "connected"} {
 				if _, kept := s.Session(id); kept != shared {
 					t.Errorf("with a shared time %v: session %q is there: %v", shared, id, kept)

@@ -6,19 +6,13 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
 // jumps are what may become of a wall clock.
 var jumps = map[string]time.Duration{"an hour forwards": time.Hour, "an hour backwards": -time.Hour}
-
-// expiring is a message that ends after ten minutes.
-func expiring(topic, payload string, retain bool) *packets.Publish {
-	pk := &packets.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, Retain: retain}
-	pk.Properties.MessageExpiryInterval = 600
-	return pk
-}
 
 // Whatever is to happen after some time does so, neither sooner nor later, when
 // somebody sets the wall clock meanwhile: also the end of messages that wait in a
@@ -29,21 +23,21 @@ func TestSettingTheWallClockDoesNotAffectTimers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := newDisk().serve(t, nil)
+				s := testkit.NewDisk().NewServer(t, nil)
 				started := time.Now()
 				at := func(seconds int) { // after the start
-					advance(time.Until(started.Add(time.Duration(seconds) * time.Second)))
+					testkit.Advance(time.Until(started.Add(time.Duration(seconds) * time.Second)))
 				}
 				session := func(id string, seconds uint32) *packets.Connect {
-					pk := durableConnect(packets.V5, id)
+					pk := testkit.DurableConnect(packets.V5, id)
 					pk.Properties.SessionExpiryInterval = seconds
 					return pk
 				}
 				online := func(id string) bool { _, is := s.Client(id); return is }
 				watcher := mqtttest.Dial(t, s, mqtttest.Connect("watcher"))
 				watcher.Subscribe("will", 1)
-				offline(t, s, session("queue", 3600), "queue", 1)
-				offline(t, s, session("brief", 600), "brief", 1)
+				testkit.Offline(t, s, session("queue", 3600), "queue", 1)
+				testkit.Offline(t, s, session("brief", 600), "brief", 1)
 				dying := session("dying", 3600)
 				dying.WillFlag, dying.Will = true, packets.Will{Topic: "will", Payload: []byte("died"), QoS: 1}
 				dying.Will.Properties.WillDelayInterval = 300
@@ -52,14 +46,14 @@ func TestSettingTheWallClockDoesNotAffectTimers(t *testing.T) {
 				silent := mqtttest.Connect("silent")
 				silent.KeepAlive = 60
 				mqtttest.Dial(t, s, silent)
-				for _, pk := range []*packets.Publish{expiring("queue", "before", false), expiring("retained", "retained", true)} {
+				for _, pk := range []*packets.Publish{testkit.Expiring("queue", "before", false), testkit.Expiring("retained", "retained", true)} {
 					if err := s.PublishPacket(pk); err != nil {
 						t.Fatal(err)
 					}
 				}
 
 				mqtt.SetWallClock(s.Server, jump)
-				if err := s.PublishPacket(expiring("queue", "after", false)); err != nil {
+				if err := s.PublishPacket(testkit.Expiring("queue", "after", false)); err != nil {
 					t.Fatal(err)
 				}
 				at(89)
@@ -73,7 +67,7 @@ func TestSettingTheWallClockDoesNotAffectTimers(t *testing.T) {
 				at(299)
 				watcher.Ping() // nothing comes before the answer
 				at(301)
-				expectMessages(t, watcher, "died")
+				testkit.ExpectMessages(t, watcher, "died")
 				at(400)
 				queue := mqtttest.Dial(t, s, session("queue", 3600))
 				for _, want := range []string{"before", "after"} {
@@ -108,16 +102,16 @@ func TestStoredMessageExpiresByTheWallClockAcrossARestart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.offline("c", "t", 1)
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Offline("c", "t", 1)
 				mqtt.SetWallClock(sc.Server.Server, jump)
-				if err := sc.PublishPacket(expiring("t", "kept", false)); err != nil {
+				if err := sc.PublishPacket(testkit.Expiring("t", "kept", false)); err != nil {
 					t.Fatal(err)
 				}
-				advance(100 * time.Second)
-				sc.crash()
+				testkit.Advance(100 * time.Second)
+				sc.Crash()
 				mqtt.SetWallClock(sc.Server.Server, jump) // it stays as it was set
-				if got := sc.connect("c").Message(); got.Properties.MessageExpiryInterval != 500 {
+				if got := sc.ConnectDurable("c").Message(); got.Properties.MessageExpiryInterval != 500 {
 					t.Errorf("%d s left, want 500", got.Properties.MessageExpiryInterval)
 				}
 			})

@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,16 +18,16 @@ import (
 // What a program publishes and subscribes before Serve meets what an earlier run left.
 func TestMessagesBeforeServeSeeTheStoredState(t *testing.T) {
 	t.Parallel()
-	d := newDisk()
-	before := d.serve(t, nil)
-	dial(t, before, packets.V5, "c").Subscribe("jobs", 1)
+	d := testkit.NewDisk()
+	before := d.NewServer(t, nil)
+	testkit.Dial(t, before, packets.V5, "c").Subscribe("jobs", 1)
 	for _, topic := range []string{"cleared", "kept", "removed", "replaced"} {
 		if err := before.Publish(topic, []byte("old"), true, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	s := mqtt.New(&mqtt.Options{Store: d.store(t), SysTopicResendInterval: -1})
+	s := mqtt.New(&mqtt.Options{Store: d.Store(t), SysTopicResendInterval: -1})
 	var got []string
 	err := errors.Join(
 		s.AddHook(new(auth.AllowHook), nil),
@@ -49,12 +50,12 @@ func TestMessagesBeforeServeSeeTheStoredState(t *testing.T) {
 	}
 	m := listeners.NewMemory("m")
 	start(t, s, m)
-	c := dialMemory(t, m, packets.V5)
-	c.Send(durableConnect(packets.V5, "c"))
+	c := testkit.DialMemory(t, m, packets.V5)
+	c.Send(testkit.DurableConnect(packets.V5, "c"))
 	mqtttest.Expect[*packets.Connack](c)
-	isPublish(t, mqtttest.Expect[*packets.Publish](c), "early", 1, false)
+	testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](c), "early", 1, false)
 
-	for name, s := range map[string]*mqtt.Server{"this run": s, "the next run": d.serve(t, nil).Server} {
+	for name, s := range map[string]*mqtt.Server{"this run": s, "the next run": d.NewServer(t, nil).Server} {
 		var retained []string
 		err := s.EachRetained("", func(m mqtt.RetainedMessage) bool {
 			retained = append(retained, m.Topic+" "+string(m.Payload))
@@ -71,24 +72,24 @@ func TestMessagesBeforeServeSeeTheStoredState(t *testing.T) {
 func TestSharedSubscriptionWithOnlyExpiredSessions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
-		before := d.serve(t, nil)
+		d := testkit.NewDisk()
+		before := d.NewServer(t, nil)
 		for _, id := range []string{"a", "b", "c"} {
-			connect := durableConnect(packets.V5, id)
+			connect := testkit.DurableConnect(packets.V5, id)
 			connect.Properties.SessionExpiryInterval = 5
-			offline(t, before, connect, sharedT, 1)
+			testkit.Offline(t, before, connect, testkit.SharedFilter, 1)
 		}
-		publishMany(t, mqtttest.Dial(t, before, mqtttest.Connect("pub")), "t", "m", 9, 1)
+		testkit.PublishMany(t, mqtttest.Dial(t, before, mqtttest.Connect("pub")), "t", "m", 9, 1)
 		if err := before.Close(); err != nil {
 			t.Fatal(err)
 		}
-		advance(time.Minute)
-		s := mqtt.New(&mqtt.Options{Store: d.store(t), SysTopicResendInterval: -1})
+		testkit.Advance(time.Minute)
+		s := mqtt.New(&mqtt.Options{Store: d.Store(t), SysTopicResendInterval: -1})
 		if err := errors.Join(s.AddHook(new(auth.AllowHook), nil), s.Publish("t", []byte("early"), false, 1)); err != nil {
 			t.Fatal(err)
 		}
 		start(t, s, listeners.NewMemory("m"))
-		advance(time.Minute)
+		testkit.Advance(time.Minute)
 		if n := s.SessionCount() + int(s.Stats().Queued); n != 0 {
 			t.Errorf("%d sessions and messages are left", n)
 		}
@@ -98,7 +99,7 @@ func TestSharedSubscriptionWithOnlyExpiredSessions(t *testing.T) {
 // A collector that is added before Serve misses nothing that is published after it.
 func TestEarlyMessagesReachCollectors(t *testing.T) {
 	t.Parallel()
-	for name, opts := range map[string]*mqtt.Options{"memory": {}, "store": {Store: newDisk().store(t)}} {
+	for name, opts := range map[string]*mqtt.Options{"memory": {}, "store": {Store: testkit.NewDisk().Store(t)}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := mqtt.New(opts)
@@ -119,7 +120,7 @@ func TestEarlyMessagesReachCollectors(t *testing.T) {
 
 func TestClosedServerAcceptsNoHandler(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}

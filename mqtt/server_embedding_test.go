@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -56,7 +57,7 @@ func TestWhoOwnsPackets(t *testing.T) {
 
 func TestNilIsAnError(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	if s.AddListener(nil) == nil {
 		t.Error("a nil listener was added")
 	}

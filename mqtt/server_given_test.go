@@ -10,6 +10,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -33,7 +34,7 @@ func TestATakenPortIsAnErrorOfRun(t *testing.T) {
 	if err := s.Serve(); err != nil || len(s.Listeners()) != 2 {
 		t.Fatalf("once the port is free: %v, with %d listeners", err, len(s.Listeners()))
 	}
-	dialPlain(t, first.Address(), "c")
+	testkit.DialPlain(t, first.Address(), "c")
 	o := s.Options()
 	if _, err := json.Marshal(o); err != nil || o.Hooks != nil || o.Listeners != nil {
 		t.Errorf("the options in force: %v, %v, %v", err, o.Hooks, o.Listeners)
@@ -57,7 +58,7 @@ func TestBadHooksAreErrorsOfRun(t *testing.T) {
 
 func TestSubscribeFunc(t *testing.T) {
 	t.Parallel()
-	s, d := newServer(t), new(diary)
+	s, d := testkit.NewServer(t), new(testkit.Recorder)
 	publish := func(payload string) {
 		t.Helper()
 		if err := s.Publish("a/b", []byte(payload), true, 1); err != nil {
@@ -66,7 +67,7 @@ func TestSubscribeFunc(t *testing.T) {
 	}
 	subscribe := func(name string) (stop func()) {
 		t.Helper()
-		stop, err := s.SubscribeFunc("a/#", func(pk *packets.Publish) { d.add("%s %s", name, pk.Payload) })
+		stop, err := s.SubscribeFunc("a/#", func(pk *packets.Publish) { d.Add("%s %s", name, pk.Payload) })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,16 +75,16 @@ func TestSubscribeFunc(t *testing.T) {
 	}
 	publish("retained")
 	stopOne, stopTwo := subscribe("one"), subscribe("two")
-	d.expect(t, "one retained", "two retained")
+	d.Expect(t, "one retained", "two retained")
 	s.Unsubscribe("a/#", 0)
 	stopOne()
 	stopOne()
 	publish("next")
-	d.expect(t, "two next")
+	d.Expect(t, "two next")
 	stopTwo()
 	publish("last")
-	if n := s.Stats().Subscriptions; n != 0 || d.len() != 0 {
-		t.Errorf("%d subscriptions are left, and got %q", n, d.take())
+	if n := s.Stats().Subscriptions; n != 0 || d.Len() != 0 {
+		t.Errorf("%d subscriptions are left, and got %q", n, d.Take())
 	}
 	if _, err := s.SubscribeFunc("a/#/b", func(*packets.Publish) {}); err == nil {
 		t.Error("an invalid filter was taken")
@@ -96,28 +97,28 @@ func TestSubscribeFunc(t *testing.T) {
 // copier publishes every message again.
 type copier struct {
 	server *mqtt.Server
-	diary  *diary
+	diary  *testkit.Recorder
 }
 
 func (c *copier) Attach(s *mqtt.Server) { c.server = s }
 
 func (c *copier) OnPublished(_ *mqtt.Client, pk *packets.Publish) {
-	c.diary.add("copied %s: %v", pk.Topic, c.server.PublishFrom(c, &packets.Publish{Topic: "copy/" + pk.Topic, QoS: 1}))
+	c.diary.Add("copied %s: %v", pk.Topic, c.server.PublishFrom(c, &packets.Publish{Topic: "copy/" + pk.Topic, QoS: 1}))
 }
 
 func TestPublishFrom(t *testing.T) {
 	t.Parallel()
-	d := new(diary)
+	d := new(testkit.Recorder)
 	own := &copier{diary: d}
-	s := newServer(t, own)
+	s := testkit.NewServer(t, own)
 	s.Publish("a", nil, false, 0)
-	d.expect(t, "copied a: <nil>")
-	funcs := mqtt.HookFuncs{OnPublish: func(_ *mqtt.Client, pk *packets.Publish) bool { d.add("saw %s", pk.Topic); return true }}
+	d.Expect(t, "copied a: <nil>")
+	funcs := mqtt.HookFuncs{OnPublish: func(_ *mqtt.Client, pk *packets.Publish) bool { d.Add("saw %s", pk.Topic); return true }}
 	if err := s.AddHook(funcs, nil); err != nil {
 		t.Fatal(err)
 	}
 	s.Publish("b", nil, false, 0)
-	d.expect(t, "saw b", "saw copy/b", "copied b: <nil>")
+	d.Expect(t, "saw b", "saw copy/b", "copied b: <nil>")
 	for _, other := range []any{nil, new(copier), *own, funcs} {
 		for _, server := range []*mqtt.Server{s.Server, mqtt.New(nil)} {
 			if err := server.PublishFrom(other, &packets.Publish{Topic: "c"}); !errors.Is(err, mqtt.ErrNoSuchHook) {
@@ -125,7 +126,7 @@ func TestPublishFrom(t *testing.T) {
 			}
 		}
 	}
-	if s.PublishFrom(own, &packets.Publish{Topic: "#"}) == nil || d.len() > 0 {
-		t.Errorf("a wildcard was taken, or hooks were told %q", d.take())
+	if s.PublishFrom(own, &packets.Publish{Topic: "#"}) == nil || d.Len() > 0 {
+		t.Errorf("a wildcard was taken, or hooks were told %q", d.Take())
 	}
 }

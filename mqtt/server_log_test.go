@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -30,7 +31,7 @@ func TestClientsThatComeAndGoAreLogged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, logged := logging(t)
-		pk := cleanConnect(packets.V311, "tv")
+		pk := testkit.CleanConnect(packets.V311, "tv")
 		pk.Username, pk.UsernameFlag = "joe", true
 		const who = "client_id=tv username=joe remote=memory listener=memory version=3.1.1"
 		for _, tt := range []struct {
@@ -53,11 +54,6 @@ func TestClientsThatComeAndGoAreLogged(t *testing.T) {
 	})
 }
 
-// refusesAll is a hook that refuses every CONNECT.
-type refusesAll struct{ err error }
-
-func (h refusesAll) OnConnect(*mqtt.Client, *packets.Connect) error { return h.err }
-
 // The log blames no client for what it cannot help.
 func TestWhoseFaultIsLogged(t *testing.T) {
 	t.Parallel()
@@ -70,7 +66,7 @@ func TestWhoseFaultIsLogged(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, logged := logging(t)
-			if err := s.AddHook(refusesAll{err}, nil); err != nil {
+			if err := s.AddHook(testkit.RefusesAll{Err: err}, nil); err != nil {
 				t.Fatal(err)
 			}
 			mqtttest.DialRefused(t, s, mqtttest.Connect("c"))
@@ -111,7 +107,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 					Capabilities: mqtt.Capabilities{MaximumQos: 1, RetainAvailable: mqtt.Unavailable},
 				})
 				c := mqtttest.NewClient(t, s.Conn(t), v)
-				connect := cleanConnect(v, "telegraf")
+				connect := testkit.CleanConnect(v, "telegraf")
 				connect.Username, connect.UsernameFlag = "joe", true
 				c.Send(connect, tt.pk)
 				synctest.Wait()
@@ -131,13 +127,13 @@ func TestLogOfManyClientsIsBounded(t *testing.T) {
 		<-time.After(time.Second) // fake time
 		logged()
 		for i := range 100 {
-			mqtttest.Dial(t, s, cleanConnect(packets.V5, fmt.Sprint("c", i)))
+			mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, fmt.Sprint("c", i)))
 		}
 		if n := strings.Count(logged(), "client connected"); n != 20 {
 			t.Errorf("%d lines, want 20", n)
 		}
 		<-time.After(time.Second) // fake time
-		mqtttest.Dial(t, s, cleanConnect(packets.V5, "last"))
+		mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "last"))
 		if text := logged(); !strings.Contains(text, `msg="more clients connected or disconnected" lines=80`) {
 			t.Errorf("the rest is not summed up: %s", text)
 		}
@@ -170,7 +166,7 @@ func TestClientsWithTheSameIdentifierAreLogged(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s, logged := logging(t)
-			pk := cleanConnect(packets.V311, "twin")
+			pk := testkit.CleanConnect(packets.V311, "twin")
 			pk.CleanStart = clean
 			mqtttest.Dial(t, s, pk)
 			mqtttest.Dial(t, s, pk)
@@ -193,7 +189,7 @@ func TestInfoLinesDoNotHideWarnings(t *testing.T) {
 			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})), SysTopicResendInterval: -1,
 			Capabilities: mqtt.Capabilities{MaximumQueueMessages: 1, MaximumDurableQueueMessages: 1},
 		})
-		sub, pub := dial(t, s, packets.V5, "sub"), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
+		sub, pub := testkit.Dial(t, s, packets.V5, "sub"), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 		sub.Subscribe("a", 1)
 		sub.Disconnect(packets.CodeSuccess)
 		for range 50 {

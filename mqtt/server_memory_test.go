@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -35,7 +36,7 @@ func TestMemoryBudgetHolds(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				synctest.Test(t, func(t *testing.T) {
 					const budget = 1 << 20
 					s := mqtttest.NewServerWith(t, &mqtt.Options{
@@ -44,7 +45,7 @@ func TestMemoryBudgetHolds(t *testing.T) {
 					})
 					conn := s.Conn(t)
 					c := mqtttest.NewClient(t, conn, v)
-					c.Send(durableConnect(v, "c"))
+					c.Send(testkit.DurableConnect(v, "c"))
 					mqtttest.Expect[*packets.Connack](c)
 					c.Subscribe("t", tt.qos)
 					if err := tt.hold(conn); err != nil {
@@ -55,9 +56,9 @@ func TestMemoryBudgetHolds(t *testing.T) {
 					if err := conn.Close(); err != nil {
 						t.Fatal(err)
 					}
-					advance(2 * time.Hour) // the session expires
-					mqtttest.Dial(t, s, cleanConnect(v, "new")).Ping()
-					advance(time.Second) // what it was sent was counted, perhaps
+					testkit.Advance(2 * time.Hour) // the session expires
+					mqtttest.Dial(t, s, testkit.CleanConnect(v, "new")).Ping()
+					testkit.Advance(time.Second) // what it was sent was counted, perhaps
 					if held := s.Stats().HeldBytes; held != 0 {
 						t.Errorf("%d bytes are held at the end", held)
 					}
@@ -70,11 +71,11 @@ func TestMemoryBudgetHolds(t *testing.T) {
 // publishBeyond publishes nine times the budget.
 func publishBeyond(t *testing.T, s *mqtttest.Server, v packets.Version, qos byte, budget int64) {
 	t.Helper()
-	pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+	pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 	payload := string(make([]byte, 32<<10))
 	for range 9 * budget / (32 << 10) {
 		pub.Publish("t", payload, qos, false)
-		advance(20 * time.Millisecond)
+		testkit.Advance(20 * time.Millisecond)
 		if held := s.Stats().HeldBytes; held > budget*3/2 {
 			t.Fatalf("%d bytes are held", held)
 		}
@@ -82,7 +83,7 @@ func publishBeyond(t *testing.T, s *mqtttest.Server, v packets.Version, qos byte
 	if got := s.Stats().MessagesDropped; got < 200 {
 		t.Errorf("only %d messages were dropped", got)
 	}
-	mqtttest.Dial(t, s, cleanConnect(v, "new")).Close() // one session cannot lock others out
+	mqtttest.Dial(t, s, testkit.CleanConnect(v, "new")).Close() // one session cannot lock others out
 	pub.Close()
 }
 
@@ -90,13 +91,13 @@ func publishBeyond(t *testing.T, s *mqtttest.Server, v packets.Version, qos byte
 // client, and no longer when it is not.
 func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{
 				MemoryBudget: 1 << 20, SysTopicResendInterval: -1,
 				Capabilities: mqtt.Capabilities{MaximumSessionExpiryInterval: 3600},
 			})
-			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 			tenPings := func() time.Duration {
 				begin := time.Now()
 				for range 10 {
@@ -108,12 +109,12 @@ func TestReadersSlowDownWhileMemoryIsShort(t *testing.T) {
 				t.Errorf("with nothing held ten answers take %v", took)
 			}
 			s.CountMemory(29 * 32 << 10) // 29/32 of the budget
-			advance(time.Second)
+			testkit.Advance(time.Second)
 			if took := tenPings(); took < 80*time.Millisecond || took > time.Second {
 				t.Errorf("with little memory left ten answers take %v", took)
 			}
 			s.CountMemory(-29 * 32 << 10)
-			advance(time.Second)
+			testkit.Advance(time.Second)
 			pub.Ping()
 			if took := tenPings(); took > 0 {
 				t.Errorf("with memory again ten answers take %v", took)
@@ -133,25 +134,25 @@ func TestQueuesStayWhileMemoryIsExhausted(t *testing.T) {
 					MemoryBudget: 1 << 20, SysTopicResendInterval: -1,
 					Capabilities: mqtt.Capabilities{QueuePolicy: mqtt.DropOldest},
 				}
-				s := newDisk().serveIf(t, inStore, o)
-				offline(t, s, durableConnect(packets.V5, "c"), "t", 1)
-				hog := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "hog"), 1))
+				s := testkit.NewDisk().ServeIf(t, inStore, o)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "c"), "t", 1)
+				hog := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "hog"), 1))
 				hog.Subscribe("hog", 1)
 				for i := range 10 {
-					publish(t, s, "t", fmt.Sprint(i), 1, false)
+					testkit.Publish(t, s, "t", fmt.Sprint(i), 1, false)
 				}
 				for range 2 {
-					publish(t, s, "hog", string(make([]byte, 1<<20)), 1, false)
+					testkit.Publish(t, s, "hog", string(make([]byte, 1<<20)), 1, false)
 				}
-				advance(time.Second)
-				publish(t, s, "t", "x", 1, false)
+				testkit.Advance(time.Second)
+				testkit.Publish(t, s, "t", "x", 1, false)
 				hog.Close()
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				want := []string{"0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "x"}
 				if !inStore { // a stored queue needs no memory
 					want = want[1:]
 				}
-				expectMessages(t, dial(t, s, packets.V5, "c"), want...)
+				testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "c"), want...)
 			})
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -28,8 +29,8 @@ func shutDown(t *testing.T, s *mqtttest.Server, timeout time.Duration) (ended <-
 // newServerInMemory starts a server without a store, also where tests have one.
 func newServerInMemory(t *testing.T, hooks ...any) *mqtttest.Server {
 	t.Helper()
-	opts := quiet()
-	opts.MemoryBudget = inMemory
+	opts := testkit.QuietOptions()
+	opts.MemoryBudget = testkit.InMemory
 	return mqtttest.NewServerWith(t, opts, hooks...)
 }
 
@@ -41,16 +42,16 @@ func TestShutdownDeliversQueuedMessages(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := newServerInMemory(t)
-				slow := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "slow"), 5))
+				slow := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "slow"), 5))
 				slow.Subscribe("t", qos)
-				pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
-				want := publishMany(t, pub, "t", "m", 500, qos)
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
+				want := testkit.PublishMany(t, pub, "t", "m", 500, qos)
 				ended := shutDown(t, s, time.Minute)
 				pub.ExpectDisconnect(packets.ErrServerShuttingDown) // nothing waits for it
 				var got []string
 				for len(got) < len(want) {
-					advance(20 * time.Millisecond)
-					got = append(got, receiveMessages(t, slow, 1)...)
+					testkit.Advance(20 * time.Millisecond)
+					got = append(got, testkit.ReceiveMessages(t, slow, 1)...)
 				}
 				if !slices.Equal(got, want) {
 					t.Errorf("got %q", got)
@@ -80,9 +81,9 @@ func TestShutdownDoesNotWaitForever(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				s := newServerInMemory(t)
-				c := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "c"), 1))
+				c := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "c"), 1))
 				c.Subscribe("t", 1)
-				publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 300, 1)
+				testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 300, 1)
 				begin := time.Now()
 				ended := shutDown(t, s, time.Minute)
 				for {
@@ -92,7 +93,7 @@ func TestShutdownDoesNotWaitForever(t *testing.T) {
 					}
 					if tt.pause > 0 {
 						c.Send(&packets.Puback{PacketID: pk.(*packets.Publish).PacketID})
-						advance(tt.pause)
+						testkit.Advance(tt.pause)
 					}
 				}
 				c.Close()
@@ -116,26 +117,26 @@ func TestRestartWaitsForNobody(t *testing.T) {
 		connect *packets.Connect
 		pings   bool
 	}{
-		{"durable, pings and acknowledges nothing", durableConnect(packets.V5, "c"), true},
-		{"not durable, pings and acknowledges nothing", cleanConnect(packets.V5, "c"), true},
-		{"durable, reads nothing", durableConnect(packets.V311, "c"), false},
-		{"not durable, reads nothing", cleanConnect(packets.V311, "c"), false},
+		{"durable, pings and acknowledges nothing", testkit.DurableConnect(packets.V5, "c"), true},
+		{"not durable, pings and acknowledges nothing", testkit.CleanConnect(packets.V5, "c"), true},
+		{"durable, reads nothing", testkit.DurableConnect(packets.V311, "c"), false},
+		{"not durable, reads nothing", testkit.CleanConnect(packets.V311, "c"), false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
+				sc := testkit.NewScenario(t, packets.V5)
 				conn := sc.Conn(t)
 				c := mqtttest.NewClient(t, conn, tt.connect.Version)
 				c.Send(tt.connect)
 				mqtttest.Expect[*packets.Connack](c)
 				c.Subscribe("t", 1)
-				publishMany(t, mqtttest.Dial(t, sc.Server, cleanConnect(packets.V5, "pub")), "t", "m", 50, 1)
+				testkit.PublishMany(t, mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 50, 1)
 				if tt.pings {
 					go func() { _, _ = io.Copy(io.Discard, conn) }() //arch:ok ends with the connection
 					go func() {                                      //arch:ok ends with the connection
 						for _, err := conn.Write([]byte{0xc0, 0}); err == nil; _, err = conn.Write([]byte{0xc0, 0}) {
-							advance(100 * time.Millisecond)
+							testkit.Advance(100 * time.Millisecond)
 						}
 					}()
 				}
@@ -146,13 +147,13 @@ func TestRestartWaitsForNobody(t *testing.T) {
 				if took := time.Since(began); took > 600*time.Millisecond {
 					t.Errorf("it took %v", took)
 				}
-				advance(time.Second) // the client notices
+				testkit.Advance(time.Second) // the client notices
 				if tt.connect.CleanStart {
 					return
 				}
-				sc.start()
+				sc.StartServer()
 				c = mqtttest.Dial(t, sc.Server, tt.connect)
-				if got := receiveMessages(t, c, 50); len(got) != 50 {
+				if got := testkit.ReceiveMessages(t, c, 50); len(got) != 50 {
 					t.Errorf("%d messages are left", len(got))
 				}
 			})

@@ -16,6 +16,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -26,7 +27,7 @@ func TestNilOptionsDenyEverybody(t *testing.T) {
 	m := listeners.NewMemory("m")
 	start(t, s, m)
 	for _, v := range versions {
-		c := dialMemory(t, m, v)
+		c := testkit.DialMemory(t, m, v)
 		c.Send(&packets.Connect{Version: v, ClientID: "c", CleanStart: true})
 		if ack := mqtttest.Expect[*packets.Connack](c); ack.Code != packets.ErrNotAuthorized {
 			t.Errorf("%v: CONNACK %v", v, ack.Code)
@@ -37,7 +38,7 @@ func TestNilOptionsDenyEverybody(t *testing.T) {
 
 func TestServeTwice(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	if err := s.Serve(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +64,7 @@ func TestServeTwice(t *testing.T) {
 func TestRunUntilContextEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtt.New(quiet())
+		s := mqtt.New(testkit.QuietOptions())
 		m := listeners.NewMemory("m")
 		if err := errors.Join(s.AddHook(new(auth.AllowHook), nil), s.AddListener(m)); err != nil {
 			t.Fatal(err)
@@ -71,7 +72,7 @@ func TestRunUntilContextEnds(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1) // the one result
 		go func() { done <- s.Run(ctx) }()
-		c := dialMemory(t, m, packets.V5)
+		c := testkit.DialMemory(t, m, packets.V5)
 		c.Send(mqtttest.Connect("c"))
 		mqtttest.Expect[*packets.Connack](c)
 		synctest.Wait()
@@ -91,7 +92,7 @@ func TestRunUntilContextEnds(t *testing.T) {
 func TestRunEndsWithClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtt.New(quiet())
+		s := mqtt.New(testkit.QuietOptions())
 		done := make(chan error, 1) // the one result
 		go func() { done <- s.Run(context.Background()) }()
 		synctest.Wait()
@@ -109,7 +110,7 @@ func TestShutdownNotifiesClients(t *testing.T) {
 	for _, v := range versions {
 		t.Run(v.String(), func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t)
+			s := testkit.NewServer(t)
 			waiting := mqtttest.NewClient(t, s.Conn(t), v) // no CONNECT yet
 			c := mqtttest.Dial(t, s, &packets.Connect{Version: v, ClientID: "c", CleanStart: true})
 			done := make(chan error, 1) // the one result
@@ -151,7 +152,7 @@ func TestShutdownDrainsSlowReaders(t *testing.T) {
 		done := make(chan error, 1) // the one result
 		go func() { done <- s.Shutdown(ctx) }()
 		for range messages {
-			advance(10 * time.Second)
+			testkit.Advance(10 * time.Second)
 			mqtttest.Expect[*packets.Publish](slow)
 		}
 		slow.ExpectDisconnect(packets.ErrServerShuttingDown)
@@ -224,7 +225,7 @@ func TestCloseAtOnce(t *testing.T) {
 
 func TestConcurrentCloseAndShutdown(t *testing.T) {
 	t.Parallel()
-	s := newServer(t)
+	s := testkit.NewServer(t)
 	for _, id := range []string{"a", "b", "c"} {
 		mqtttest.Dial(t, s, mqtttest.Connect(id))
 	}
@@ -244,20 +245,20 @@ func TestConcurrentCloseAndShutdown(t *testing.T) {
 // store that could keep it for the next server [MQTT-3.1.2-8].
 func TestWillsAtShutdown(t *testing.T) {
 	t.Parallel()
-	var log diary
-	s := newServerInMemory(t, fnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.add("%s %s", c.ID(), p.Topic) }))
+	var log testkit.Recorder
+	s := newServerInMemory(t, testkit.FnWillSent(func(c *mqtt.Client, p *packets.Publish) { log.Add("%s %s", c.ID(), p.Topic) }))
 	connect := mqtttest.Connect("c")
 	connect.WillFlag, connect.Will = true, packets.Will{Topic: "w"}
 	mqtttest.Dial(t, s, connect)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log.expect(t, "c w")
+	log.Expect(t, "c w")
 }
 
 func TestListeners(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	first := listeners.NewTCP("t", "127.0.0.1:0", nil)
 	start(t, s, first)
 	if err := s.AddListener(listeners.NewMemory("t")); !errors.Is(err, mqtt.ErrListenerIDExists) || !strings.Contains(err.Error(), `"t"`) {
@@ -270,7 +271,7 @@ func TestListeners(t *testing.T) {
 	if err := errors.Join(s.AddHook(new(auth.AllowHook), nil), s.AddListener(late)); err != nil {
 		t.Fatal(err)
 	}
-	c := dialMemory(t, late, packets.V5)
+	c := testkit.DialMemory(t, late, packets.V5)
 	c.Send(mqtttest.Connect("c"))
 	mqtttest.Expect[*packets.Connack](c)
 	if got := s.Listeners(); len(got) != 2 || got[0].ID() != "t" || got[1].ID() != "late" {
@@ -299,7 +300,7 @@ func TestWrongPortHintNamesOnlyReachablePorts(t *testing.T) {
 		{"127.0.0.1:8883", "0.0.0.0:1883", "1883"},
 		{"192.0.2.1:8883", "192.0.2.2:1883", ""},
 	} {
-		s := mqtt.New(quiet())
+		s := mqtt.New(testkit.QuietOptions())
 		here := &placedListener{Memory: listeners.NewMemory("here"), protocol: "tls", address: tt.here}
 		start(t, s, here, &placedListener{Memory: listeners.NewMemory("other"), protocol: "tcp", address: tt.other})
 		if got := here.port("tcp"); got != tt.want {
@@ -339,7 +340,7 @@ func addSlowly(s *mqtt.Server, l *slowListener) (added <-chan error) {
 // and nobody else gets its ID meanwhile.
 func TestBindingAListenerDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	m := listeners.NewMemory("m")
 	start(t, s, m)
 	if err := s.AddHook(new(auth.AllowHook), nil); err != nil {
@@ -348,7 +349,7 @@ func TestBindingAListenerDoesNotBlockOthers(t *testing.T) {
 	for _, want := range []error{errors.New("it cannot be bound"), nil} {
 		slow := newSlowListener()
 		added := addSlowly(s, slow)
-		c := dialMemory(t, m, packets.V5)
+		c := testkit.DialMemory(t, m, packets.V5)
 		c.Send(mqtttest.Connect("c"))
 		mqtttest.Expect[*packets.Connack](c)
 		if err := s.AddListener(listeners.NewMemory("slow")); !errors.Is(err, mqtt.ErrListenerIDExists) {
@@ -370,7 +371,7 @@ func TestBindingAListenerDoesNotBlockOthers(t *testing.T) {
 // One that is bound when the server has stopped is closed again.
 func TestAListenerIsBoundTooLate(t *testing.T) {
 	t.Parallel()
-	s := mqtt.New(quiet())
+	s := mqtt.New(testkit.QuietOptions())
 	start(t, s, listeners.NewMemory("m"))
 	slow := newSlowListener()
 	added := addSlowly(s, slow)
@@ -422,7 +423,7 @@ func TestInvalidOptionsAreNamed(t *testing.T) {
 // Real sockets do not live in a bubble, so goroutines are counted.
 // Not parallel, so that nobody else's count.
 func TestNoGoroutineIsLeft(t *testing.T) {
-	until(t, func() bool { return callsInFlight() == 0 }) // those of the tests before
+	testkit.Until(t, func() bool { return callsInFlight() == 0 }) // those of the tests before
 	var out bytes.Buffer
 	s := mqtt.New(&mqtt.Options{Logger: slog.New(slog.NewTextHandler(&out, nil)), RetryInterval: time.Second, MemoryBudget: 1 << 30})
 	l := listeners.NewTCP("t", "127.0.0.1:0", nil)
@@ -435,7 +436,7 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := mqtttest.NewClient(t, conn, packets.V5)
-		c.Send(durable(id))
+		c.Send(testkit.Durable(id))
 		mqtttest.Expect[*packets.Connack](c)
 		c.Subscribe("#", 2)
 		if id == "b" {
@@ -450,7 +451,7 @@ func TestNoGoroutineIsLeft(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	until(t, func() bool { return callsInFlight() == 0 })
+	testkit.Until(t, func() bool { return callsInFlight() == 0 })
 }
 
 // callsInFlight counts the methods of package mqtt that goroutines are in now. Its

@@ -14,6 +14,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -42,50 +43,12 @@ func forBoth(t *testing.T, f func(t *testing.T, v packets.Version)) {
 	}
 }
 
-// offline makes a session with a subscription and disconnects it.
-func offline(t *testing.T, s *mqtttest.Server, pk *packets.Connect, filter string, qos byte) {
-	t.Helper()
-	c := mqtttest.Dial(t, s, pk)
-	c.Subscribe(filter, qos)
-	c.Disconnect(packets.CodeSuccess)
-}
-
-func publish(t *testing.T, s *mqtttest.Server, topic, payload string, qos byte, retain bool) {
-	t.Helper()
-	if err := s.Publish(topic, []byte(payload), retain, qos); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// receive takes n messages, carrying on their flows as packets come, until all
-// of them are complete.
-func receive(c *mqtttest.Client, n int) (got []*packets.Publish) {
-	for open := 0; len(got) < n || open > 0; {
-		switch pk := c.Receive().(type) {
-		case *packets.Publish:
-			got = append(got, pk)
-			switch pk.QoS {
-			case 1:
-				c.Send(&packets.Puback{PacketID: pk.PacketID})
-			case 2:
-				open++
-				c.Send(&packets.Pubrec{PacketID: pk.PacketID})
-			}
-		case *packets.Pubrel:
-			open--
-			c.Send(&packets.Pubcomp{PacketID: pk.PacketID})
-		}
-	}
-	c.Ping()
-	return got
-}
-
 func TestPacketIDsOfBothDirectionsAreSeparate(t *testing.T) {
 	forBoth(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		offline(t, s, persistent(v, "c"), "in", 2)
-		publish(t, s, "in", "one", 1, false)
-		publish(t, s, "in", "two", 2, false)
+		testkit.Offline(t, s, persistent(v, "c"), "in", 2)
+		testkit.Publish(t, s, "in", "one", 1, false)
+		testkit.Publish(t, s, "in", "two", 2, false)
 		c := mqtttest.Dial(t, s, persistent(v, "c"))
 		one := mqtttest.Expect[*packets.Publish](c)
 		two := mqtttest.Expect[*packets.Publish](c)
@@ -115,11 +78,11 @@ func TestPacketIDsOfBothDirectionsAreSeparate(t *testing.T) {
 
 func TestAnOfflineQueueComesInOrder(t *testing.T) {
 	forBoth(t, func(t *testing.T, v packets.Version) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: openWindow})
-		offline(t, s, persistent(v, "c"), "n", 2)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: testkit.OpenWindow})
+		testkit.Offline(t, s, persistent(v, "c"), "n", 2)
 		const n = 300
 		for i := range n {
-			publish(t, s, "n", fmt.Sprint(i), byte(1+i%2), false)
+			testkit.Publish(t, s, "n", fmt.Sprint(i), byte(1+i%2), false)
 		}
 		c := mqtttest.Dial(t, s, persistent(v, "c"))
 		for i := range n { // all are sent before one is acknowledged
@@ -141,7 +104,7 @@ func TestResumingASessionDoesNotSendRetainedMessagesAgain(t *testing.T) {
 	forBoth(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
 		for i := range 50 {
-			publish(t, s, fmt.Sprint("kept/", i), "x", 1, true)
+			testkit.Publish(t, s, fmt.Sprint("kept/", i), "x", 1, true)
 		}
 		c := mqtttest.Dial(t, s, persistent(v, "c"))
 		c.Subscribe("kept/#", 1)
@@ -173,7 +136,7 @@ func TestDisconnectWithWillPublishesTheWill(t *testing.T) {
 			pk := mqtttest.Connect("c")
 			pk.WillFlag, pk.Will = true, packets.Will{Topic: "will", Payload: []byte("gone")}
 			mqtttest.Dial(t, s, pk).Disconnect(tt.code)
-			publish(t, s, "will", "marker", 0, false)
+			testkit.Publish(t, s, "will", "marker", 0, false)
 			got := watch.Message()
 			if (string(got.Payload) == "gone") != tt.want {
 				t.Errorf("got %q", got.Payload)
@@ -206,13 +169,13 @@ func TestAnExpiredSessionLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServer(t)
-		offline(t, s, persistent(packets.V5, "c"), "a/+", 1)
-		offline(t, s, persistent(packets.V5, "c"), "$share/g/a/#", 1)
-		publish(t, s, "a/b", "waits", 1, false)
+		testkit.Offline(t, s, persistent(packets.V5, "c"), "a/+", 1)
+		testkit.Offline(t, s, persistent(packets.V5, "c"), "$share/g/a/#", 1)
+		testkit.Publish(t, s, "a/b", "waits", 1, false)
 		if st := s.Stats(); st.Subscriptions != 2 || st.Queued == 0 {
 			t.Fatalf("before: %d subscriptions, %d queued", st.Subscriptions, st.Queued)
 		}
-		advance(3601 * time.Second)
+		testkit.Advance(3601 * time.Second)
 		synctest.Wait()
 		if st := s.Stats(); st.Subscriptions != 0 || st.Queued != 0 || st.QueuedBytes != 0 || st.ClientsDisconnected != 0 {
 			t.Errorf("after: %d subscriptions, %d queued, %d bytes, %d offline", st.Subscriptions, st.Queued, st.QueuedBytes, st.ClientsDisconnected)
@@ -232,9 +195,9 @@ func TestAQueueBeyondTheReceiveMaximumKeepsItsPacketIDs(t *testing.T) {
 		c.Subscribe("n", 2)
 		const n = 100
 		for i := range n {
-			publish(t, s, "n", fmt.Sprint(i), byte(1+i%2), false)
+			testkit.Publish(t, s, "n", fmt.Sprint(i), byte(1+i%2), false)
 		}
-		for i, got := range receive(c, n) {
+		for i, got := range testkit.Receive(c, n) {
 			if string(got.Payload) != fmt.Sprint(i) || got.Dup {
 				t.Fatalf("message %d is %q, dup %t", i, got.Payload, got.Dup)
 			}
@@ -261,7 +224,7 @@ func TestTakeoverKeepsTheSession(t *testing.T) {
 				c.ExpectClosed()
 			}
 			c = next
-			publish(t, s, "t", fmt.Sprint(i), 1, false)
+			testkit.Publish(t, s, "t", fmt.Sprint(i), 1, false)
 			if got := c.Message(); string(got.Payload) != fmt.Sprint(i) {
 				t.Fatalf("connection %d got %q", i, got.Payload)
 			}
@@ -279,9 +242,9 @@ func TestQoS0MessagesAreQueuedOnRequestOnly(t *testing.T) {
 		t.Run(fmt.Sprint(queue), func(t *testing.T) {
 			t.Parallel()
 			s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{QueueQoS0Messages: queue}})
-			offline(t, s, persistent(packets.V5, "c"), "q", 2)
-			publish(t, s, "q", "zero", 0, false)
-			publish(t, s, "q", "one", 1, false)
+			testkit.Offline(t, s, persistent(packets.V5, "c"), "q", 2)
+			testkit.Publish(t, s, "q", "zero", 0, false)
+			testkit.Publish(t, s, "q", "one", 1, false)
 			c := mqtttest.Dial(t, s, persistent(packets.V5, "c"))
 			if queue {
 				if got := c.Message(); string(got.Payload) != "zero" {
@@ -299,8 +262,8 @@ func TestQoS0MessagesAreQueuedOnRequestOnly(t *testing.T) {
 func TestAPersistentSessionOf3KeepsItsMessages(t *testing.T) {
 	t.Parallel()
 	s := mqtttest.NewServer(t)
-	offline(t, s, persistent(packets.V311, "c"), "q/#", 1)
-	publish(t, s, "q/a", "kept", 2, false)
+	testkit.Offline(t, s, persistent(packets.V311, "c"), "q/#", 1)
+	testkit.Publish(t, s, "q/a", "kept", 2, false)
 	c := mqtttest.Dial(t, s, persistent(packets.V311, "c"))
 	if got := c.Message(); string(got.Payload) != "kept" || got.QoS != 1 || !c.Connack.SessionPresent {
 		t.Errorf("got %q QoS %d", got.Payload, got.QoS)
@@ -310,7 +273,7 @@ func TestAPersistentSessionOf3KeepsItsMessages(t *testing.T) {
 	if c.Connack.SessionPresent { // [MQTT-3.1.2-4]
 		t.Error("clean session, yet the session is present")
 	}
-	publish(t, s, "q/a", "for nobody", 1, false)
+	testkit.Publish(t, s, "q/a", "for nobody", 1, false)
 	c.Ping()
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -35,19 +36,19 @@ func TestFullQueueIsLogged(t *testing.T) {
 					opts.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: onlyQueue}))
 					var s *mqtttest.Server
 					if inStore {
-						s = newDisk().serve(t, &opts)
+						s = testkit.NewDisk().NewServer(t, &opts)
 					} else {
 						s = mqtttest.NewServerWith(t, &opts)
 					}
-					offline(t, s, durableConnect(packets.V5, "sub"), "t", 1)
+					testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sub"), "t", 1)
 					for range 2 {
 						for range 10 {
 							_ = s.Publish("t", make([]byte, size-128), false, 1) // refused, perhaps
 						}
 						synctest.Wait() // the oldest message is dropped once it has been written
-						log.expect(t, tt.want)
-						sub := dial(t, s, packets.V5, "sub")
-						receiveMessages(t, sub, 4)
+						log.Expect(t, tt.want)
+						sub := testkit.Dial(t, s, packets.V5, "sub")
+						testkit.ReceiveMessages(t, sub, 4)
 						sub.Close()
 						synctest.Wait()
 					}
@@ -66,14 +67,14 @@ func TestFullQueuesAreLoggedTogether(t *testing.T) {
 			Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 4},
 			Logger:       slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: onlyMaximum})),
 		})
-		offline(t, s, durableConnect(packets.V5, "sub"), "t", 1)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sub"), "t", 1)
 		for range 2 {
 			for range 10 {
 				_ = s.Publish("t", nil, false, 1) // dropped, perhaps
 			}
-			log.expect(t, "maximum=4", "") // and that of the session
-			sub := dial(t, s, packets.V5, "sub")
-			receiveMessages(t, sub, 4)
+			log.Expect(t, "maximum=4", "") // and that of the session
+			sub := testkit.Dial(t, s, packets.V5, "sub")
+			testkit.ReceiveMessages(t, sub, 4)
 			sub.Close()
 			synctest.Wait()
 		}
@@ -88,10 +89,10 @@ func onlyMaximum(_ []string, a slog.Attr) slog.Attr {
 }
 
 // lineDiary collects the lines of a log.
-type lineDiary struct{ diary }
+type lineDiary struct{ testkit.Recorder }
 
 func (d *lineDiary) Write(b []byte) (int, error) {
-	d.add("%s", strings.TrimSpace(string(b)))
+	d.Add("%s", strings.TrimSpace(string(b)))
 	return len(b), nil
 }
 

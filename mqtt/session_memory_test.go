@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -38,12 +39,12 @@ func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newDisk().serveIf(t, tt.inStore, &mqtt.Options{
+				s := testkit.NewDisk().ServeIf(t, tt.inStore, &mqtt.Options{
 					MemoryBudget: budget, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{QueuePolicy: tt.policy},
 				})
-				stopped := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "stopped"), tt.window))
+				stopped := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "stopped"), tt.window))
 				stopped.Subscribe("t", 1)
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				var accepted []string
 				for i := range count {
 					payload := fmt.Sprintf("%03d", i) + strings.Repeat("x", size)
@@ -55,18 +56,18 @@ func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 					}
 					synctest.Wait()
 				}
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if held := s.Stats().HeldBytes; (held < budget-3*size && !tt.inStore) || held > budget+3*size {
 					t.Fatalf("%d%% of the budget is held", held*100/budget)
 				}
-				other := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "other"), 1))
+				other := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "other"), 1))
 				other.Subscribe("other", 1)
 				for _, payload := range []string{"a", "b", "c"} {
-					publish(t, s, "other", payload, 1, false)
+					testkit.Publish(t, s, "other", payload, 1, false)
 				}
-				expectMessages(t, other, "a", "b", "c")
+				testkit.ExpectMessages(t, other, "a", "b", "c")
 				if tt.policy == mqtt.RejectPublish || tt.inStore && tt.qos > 0 {
-					expectMessages(t, stopped, accepted...)
+					testkit.ExpectMessages(t, stopped, accepted...)
 				}
 			})
 		})
@@ -76,7 +77,7 @@ func TestStoppedSubscriberLeavesMemoryForOthers(t *testing.T) {
 // expectServed checks logins, pings, and a burst to a healthy subscriber. Nothing may be delayed.
 func expectServed(t *testing.T, s *mqtttest.Server) {
 	t.Helper()
-	lamp, button := mqtttest.Dial(t, s, withReceiveMaximum(cleanConnect(packets.V5, "lamp"), 2)), mqtttest.Dial(t, s, cleanConnect(packets.V5, "button"))
+	lamp, button := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "lamp"), 2)), mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "button"))
 	defer lamp.Close()
 	defer button.Close()
 	lamp.Subscribe("lamp", 1)
@@ -85,7 +86,7 @@ func expectServed(t *testing.T, s *mqtttest.Server) {
 		button.Publish("lamp", payload, 1, false)
 		button.Ping()
 	}
-	expectMessages(t, lamp, burst...)
+	testkit.ExpectMessages(t, lamp, burst...)
 	if took := time.Since(began); took > 0 || s.Crowded() != nil {
 		t.Fatalf("the bystanders took %v; Crowded: %v", took, s.Crowded())
 	}
@@ -105,17 +106,17 @@ func TestStoppedSubscriberHistories(t *testing.T) {
 func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
 	const budget = 2 << 20
 	policy := []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest, mqtt.RejectPublish}[random.IntN(3)]
-	s := newDisk().serveIf(t, inStore, &mqtt.Options{MemoryBudget: budget, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{QueuePolicy: policy}})
-	advance(time.Second)
+	s := testkit.NewDisk().ServeIf(t, inStore, &mqtt.Options{MemoryBudget: budget, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{QueuePolicy: policy}})
+	testkit.Advance(time.Second)
 	bound, stored := int64(budget*9/8), map[string]int{}
 	for i := range 12 {
 		id, isDurable, qos := fmt.Sprint("stopped", i), random.IntN(2) == 0, byte(min(1, random.IntN(5)))
-		connect := cleanConnect(packets.V5, id)
+		connect := testkit.CleanConnect(packets.V5, id)
 		if isDurable {
-			connect = durableConnect(packets.V5, id)
+			connect = testkit.DurableConnect(packets.V5, id)
 		}
 		connect.KeepAlive = 0
-		c := mqtttest.Dial(t, s, withReceiveMaximum(connect, []uint16{1, 1000}[random.IntN(2)]))
+		c := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(connect, []uint16{1, 1000}[random.IntN(2)]))
 		c.Subscribe(id, qos)
 		if isDurable && random.IntN(3) == 0 {
 			c.Close()
@@ -129,9 +130,9 @@ func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
 			if inStore && isDurable && qos > 0 {
 				stored[id]++
 			}
-			advance(5 * time.Millisecond)
+			testkit.Advance(5 * time.Millisecond)
 		}
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		bound += int64(128<<10 + 3*len(payload))
 		stats := s.Stats()
 		droppedEarly := qos > 0 && stats.MessagesDropped > dropped && stats.HeldBytes+int64(2*len(payload)) < budget
@@ -142,7 +143,7 @@ func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
 	}
 	expectBurstArrives(t, s, []int{200, 8000}[random.IntN(2)])
 	for id, count := range stored {
-		receiveMessages(t, dial(t, s, packets.V5, id), count)
+		testkit.ReceiveMessages(t, testkit.Dial(t, s, packets.V5, id), count)
 	}
 }
 
@@ -150,7 +151,7 @@ func stopSubscribers(t *testing.T, random *rand.Rand, inStore bool) {
 // late, and another one never does, which delays the publisher only once.
 func expectBurstArrives(t *testing.T, s *mqtttest.Server, size int) {
 	t.Helper()
-	dialClean := func(id string) *mqtttest.Client { return mqtttest.Dial(t, s, cleanConnect(packets.V5, id)) }
+	dialClean := func(id string) *mqtttest.Client { return mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, id)) }
 	healthy, pub, count := dialClean("healthy"), dialClean("bursty"), 400_000/(size+200)
 	healthy.Subscribe("burst", 1)
 	if s.Options().Capabilities.QueuePolicy != mqtt.RejectPublish {
@@ -158,14 +159,14 @@ func expectBurstArrives(t *testing.T, s *mqtttest.Server, size int) {
 	}
 	var burst []byte
 	for i := range count {
-		burst = append(burst, encode(t, packets.V5, &packets.Publish{Topic: "burst", Payload: make([]byte, size), QoS: 1, PacketID: uint16(i + 1)})...)
+		burst = append(burst, testkit.Encode(t, packets.V5, &packets.Publish{Topic: "burst", Payload: make([]byte, size), QoS: 1, PacketID: uint16(i + 1)})...)
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	began := time.Now()
 	wg.Go(func() { pub.Write(burst) })
-	advance(200 * time.Millisecond)
-	receiveMessages(t, healthy, count)
+	testkit.Advance(200 * time.Millisecond)
+	testkit.ReceiveMessages(t, healthy, count)
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("the burst took %v", took)
 	}
@@ -175,31 +176,31 @@ func TestQueuesOfGroupsAndMembersLeaveOthersServed(t *testing.T) {
 	t.Parallel()
 	const budget, count = 1 << 20, 40
 	fill := func(t *testing.T, s *mqtttest.Server) {
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		for range count {
-			publish(t, s, "t/1", strings.Repeat("x", 50<<10), 1, false)
+			testkit.Publish(t, s, "t/1", strings.Repeat("x", 50<<10), 1, false)
 		}
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		expectServed(t, s)
 	}
-	withGroup(t, &mqtt.Options{MemoryBudget: budget}, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *groupScenario) {
-		worker := sc.worker("worker", 100, 1)
+	testkit.WithGroup(t, &mqtt.Options{MemoryBudget: budget}, mqtt.ConsumerGroupOptions{}, func(t *testing.T, sc *testkit.GroupScenario) {
+		worker := sc.Worker("worker", 100, 1)
 		fill(t, sc.Server)
-		receiveMessages(t, worker, count)
+		testkit.ReceiveMessages(t, worker, count)
 	})
 	synctest.Test(t, func(t *testing.T) {
-		m := newMeshWith(t, func(name string, o *mqtt.Options) {
+		m := testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 			if name == "a" {
 				o.MemoryBudget = budget
 			}
 		}, "a", "b")
-		sub := m.durable("b", "sub")
+		sub := m.Durable("b", "sub")
 		sub.Subscribe("t/1", 1)
-		m.wire("a", "b").cut()
-		fill(t, m.at("a"))
-		m.wire("a", "b").mend()
-		advance(5 * time.Second)
-		receiveMessages(t, sub, count)
+		m.Wire("a", "b").Cut()
+		fill(t, m.At("a"))
+		m.Wire("a", "b").Restore()
+		testkit.Advance(5 * time.Second)
+		testkit.ReceiveMessages(t, sub, count)
 	})
 }
 
@@ -208,10 +209,10 @@ func TestBacklogThrottlesOnlyItsPublishers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{MemoryBudget: 4 << 20, SysTopicResendInterval: -1})
-		offline(t, s, durableConnect(packets.V5, "archive"), "t", 1)
-		publish(t, s, "t", strings.Repeat("x", 4000<<10), 1, false)
-		advance(time.Second)
-		pub, began := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), time.Now()
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "archive"), "t", 1)
+		testkit.Publish(t, s, "t", strings.Repeat("x", 4000<<10), 1, false)
+		testkit.Advance(time.Second)
+		pub, began := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), time.Now()
 		for range 10 {
 			pub.Publish("t", "x", 1, false)
 		}
@@ -222,6 +223,6 @@ func TestBacklogThrottlesOnlyItsPublishers(t *testing.T) {
 		picture := strings.Repeat("x", 300<<10)
 		pub.Publish("camera", picture, 1, true)
 		pub.Subscribe("camera", 1)
-		expectMessages(t, pub, picture)
+		testkit.ExpectMessages(t, pub, picture)
 	})
 }

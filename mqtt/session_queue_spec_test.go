@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -36,19 +37,19 @@ func TestOfflineQueue(t *testing.T) {
 		{"QoS 0 kept", mqtt.Capabilities{QueueQoS0Messages: true}, []string{"0 x", "0 y", "1 a"}, []string{"x", "y", "a"}, 0},
 		{"QoS 0 not kept", mqtt.Capabilities{}, []string{"0 x", "1 a", "0 y"}, []string{"a"}, 0},
 	}
-	if !stored { // there they do not wait for each other
+	if !testkit.Stored { // there they do not wait for each other
 		tests = append(tests, queued{"QoS 0 kept in order", mqtt.Capabilities{QueueQoS0Messages: true}, []string{"0 x", "1 a", "0 y"}, []string{"x", "a", "y"}, 0})
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
-				over := make(ends, 10)
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
+				over := make(testkit.Disconnections, 10)
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: tt.limits}, over)
-				c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+				c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 				c.Subscribe("t", 2)
 				c.Close()
 				<-over
-				pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 				for _, p := range tt.publish {
 					pub.Publish("t", p[2:], p[0]-'0', false)
 				}
@@ -60,7 +61,7 @@ func TestOfflineQueue(t *testing.T) {
 				if st.Queued != int64(len(tt.want)) {
 					t.Errorf("%d are queued, want %d", st.Queued, len(tt.want))
 				}
-				expectMessages(t, mqtttest.Dial(t, s, durableConnect(v, "c")), tt.want...)
+				testkit.ExpectMessages(t, mqtttest.Dial(t, s, testkit.DurableConnect(v, "c")), tt.want...)
 				if st = s.Stats(); st.Queued != 0 || st.QueuedBytes != 0 {
 					t.Errorf("%d messages, %d bytes are queued at the end", st.Queued, st.QueuedBytes)
 				}
@@ -72,13 +73,13 @@ func TestOfflineQueue(t *testing.T) {
 // The queue of a session that ends with its connection has limits of its own.
 func TestOnlineQueue(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumInflight: 1, MaximumQueueMessages: 2}})
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("t", 1)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		want := publishMany(t, pub, "t", "m", 5, 1)
-		expectMessages(t, c, want[:3]...)
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		want := testkit.PublishMany(t, pub, "t", "m", 5, 1)
+		testkit.ExpectMessages(t, c, want[:3]...)
 		if got := s.Stats().Dropped["queue_full"]; got != 2 {
 			t.Errorf("%d dropped, want 2", got)
 		}
@@ -87,19 +88,19 @@ func TestOnlineQueue(t *testing.T) {
 
 func TestDisconnectSlow(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 			MaximumInflight: 1, MaximumDurableQueueMessages: 2, QueuePolicy: mqtt.DisconnectSlow,
 		}})
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		c.Subscribe("t", 1)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		want := publishMany(t, pub, "t", "m", 3, 1)
-		expectPublish(t, c, want[0])
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		want := testkit.PublishMany(t, pub, "t", "m", 3, 1)
+		testkit.ExpectPublish(t, c, want[0])
 		c.Ping()
 		pub.Publish("t", "too much", 1, false)
-		expectFault(t, c, v, packets.ErrQuotaExceeded)
-		expectMessages(t, mqtttest.Dial(t, s, durableConnect(v, "c")), want...)
+		testkit.ExpectFault(t, c, v, packets.ErrQuotaExceeded)
+		testkit.ExpectMessages(t, mqtttest.Dial(t, s, testkit.DurableConnect(v, "c")), want...)
 	})
 }
 
@@ -107,82 +108,62 @@ func TestDisconnectSlow(t *testing.T) {
 func TestRejectPublish(t *testing.T) {
 	t.Parallel()
 	for qos := byte(1); qos <= 2; qos++ {
-		overVersions(t, func(t *testing.T, v packets.Version) {
+		testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 			synctest.Test(t, func(t *testing.T) {
-				over := make(ends, 10)
+				over := make(testkit.Disconnections, 10)
 				s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 					MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
 				}}, over)
-				c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+				c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 				c.Subscribe("t", 1)
 				c.Close()
 				<-over
-				other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
+				other := mqtttest.Dial(t, s, testkit.CleanConnect(v, "other"))
 				other.Subscribe("#", 0)
-				pub := mqtttest.Dial(t, s, durableConnect(v, "pub"))
+				pub := mqtttest.Dial(t, s, testkit.DurableConnect(v, "pub"))
 				pub.Publish("t", "fits", 1, false)
-				expectMessages(t, other, "fits")
+				testkit.ExpectMessages(t, other, "fits")
 				letMembersTell()
 				refused := &packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: qos, PacketID: 9, Retain: true}
 				pub.Send(refused)
-				pub = expectRejected(t, s, pub, v, qos)
+				pub = testkit.ExpectRejected(t, s, pub, v, qos)
 				other.Ping()
 				other.Subscribe("t", 0) // no retained message
 				other.Ping()
-				if got := ofPublishers(t, s).Stats().Dropped["queue_full"]; got != 1 {
+				if got := testkit.OfPublishers(t, s).Stats().Dropped["queue_full"]; got != 1 {
 					t.Errorf("%d dropped, want 1", got)
 				}
 				pub.Publish("elsewhere", "free", 1, false)
-				expectMessages(t, other, "free")
+				testkit.ExpectMessages(t, other, "free")
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("zero")}, &packets.Pingreq{}) // QoS 0 is no reason to refuse
 				mqtttest.Expect[*packets.Pingresp](pub)
-				expectMessages(t, other, "zero")
-				c = mqtttest.Dial(t, s, durableConnect(v, "c"))
-				expectMessages(t, c, "fits")
+				testkit.ExpectMessages(t, other, "zero")
+				c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
+				testkit.ExpectMessages(t, c, "fits")
 				letMembersTell()
 				refused.Dup = true
 				pub.Send(refused) // now there is room
-				expectMessages(t, c, "refused")
+				testkit.ExpectMessages(t, c, "refused")
 			})
 		})
 	}
-}
-
-// expectRejected expects the answer to a PUBLISH that found no room, and
-// returns the connection its publisher goes on with.
-func expectRejected(t *testing.T, s *mqtttest.Server, pub *mqtttest.Client, v packets.Version, qos byte) *mqtttest.Client {
-	t.Helper()
-	if v != packets.V5 {
-		pub.ExpectClosed()
-		return mqtttest.Dial(t, s, durableConnect(v, "pub"))
-	}
-	var code packets.Code
-	if qos == 1 {
-		code = mqtttest.Expect[*packets.Puback](pub).Code
-	} else {
-		code = mqtttest.Expect[*packets.Pubrec](pub).Code
-	}
-	if code != packets.ErrQuotaExceeded {
-		t.Errorf("refused with %v, want quota exceeded", code)
-	}
-	return pub
 }
 
 // A shared subscription refuses when none of its members has room.
 func TestRejectPublishForSharedSubscription(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		over := make(ends, 10)
+		over := make(testkit.Disconnections, 10)
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{
 			MaximumDurableQueueMessages: 1, QueuePolicy: mqtt.RejectPublish,
 		}}, over)
 		for _, id := range []string{"a", "b"} {
-			c := mqtttest.Dial(t, s, durableConnect(packets.V5, id))
+			c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, id))
 			c.Subscribe("$share/g/t", 1)
 			c.Close()
 			<-over
 		}
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		for i, want := range []packets.Code{packets.CodeSuccess, packets.CodeSuccess, packets.ErrQuotaExceeded} {
 			letMembersTell()
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte{byte(i)}, QoS: 1, PacketID: uint16(i + 1)})
@@ -190,8 +171,8 @@ func TestRejectPublishForSharedSubscription(t *testing.T) {
 				t.Errorf("message %d: PUBACK %v, want %v", i, ack.Code, want)
 			}
 		}
-		c := mqtttest.Dial(t, s, durableConnect(packets.V5, "a"))
-		receiveMessages(t, c, 2) // also what waits for the other
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "a"))
+		testkit.ReceiveMessages(t, c, 2) // also what waits for the other
 		c.Ping()
 	})
 }

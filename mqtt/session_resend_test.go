@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,11 +16,11 @@ func TestResendingWithASmallReceiveMaximum(t *testing.T) {
 	message := func(id uint16, released bool) mqtt.StoredMessage {
 		return mqtt.StoredMessage{ClientID: "c", Topic: "t", QoS: 2, PacketID: id, Released: released}
 	}
-	s := newServer(t, &archive{
-		clients:  []mqtt.StoredClient{storedClient("c")},
-		inflight: []mqtt.StoredMessage{message(1, false), message(2, true), message(3, false), message(4, true)},
+	s := testkit.NewServer(t, &testkit.Archive{
+		Clients:  []mqtt.StoredClient{testkit.StoredClient("c")},
+		Inflight: []mqtt.StoredMessage{message(1, false), message(2, true), message(3, false), message(4, true)},
 	})
-	connect := durable("c")
+	connect := testkit.Durable("c")
 	connect.Properties.ReceiveMaximum = 1
 	c := mqtttest.Dial(t, s, connect)
 	for _, id := range []uint16{2, 4} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -14,10 +15,10 @@ import (
 // Subscriptions and messages survive the connection, if the session does.
 func TestSessionOutlivesItsConnection(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		if c.Connack.SessionPresent {
 			t.Error("a new session is said to be present")
 		}
@@ -25,12 +26,12 @@ func TestSessionOutlivesItsConnection(t *testing.T) {
 		var want []string
 		for round := range 3 {
 			c.Close()
-			want = publishMany(t, pub, "t", string(rune('a'+round)), 5, byte(1+round%2))
-			c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+			want = testkit.PublishMany(t, pub, "t", string(rune('a'+round)), 5, byte(1+round%2))
+			c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 			if !c.Connack.SessionPresent {
 				t.Error("the session is not present")
 			}
-			expectMessages(t, c, want...)
+			testkit.ExpectMessages(t, c, want...)
 		}
 	})
 }
@@ -39,18 +40,18 @@ func TestSessionOutlivesItsConnection(t *testing.T) {
 // A session without expiry lives as long as its connection, and no longer.
 func TestSessionLivesAsLongAsItsConnection(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-			c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 			c.Subscribe("t", 1)
-			pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
-			advance(ages(100 * time.Hour))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
+			testkit.Advance(testkit.Ages(100 * time.Hour))
 			pub.Publish("t", "still there", 1, false)
-			expectMessages(t, c, "still there")
+			testkit.ExpectMessages(t, c, "still there")
 			c.Close()
 			synctest.Wait()
-			connect := durableConnect(v, "c")
+			connect := testkit.DurableConnect(v, "c")
 			if c = mqtttest.Dial(t, s, connect); c.Connack.SessionPresent {
 				t.Error("the session is present")
 			}
@@ -64,7 +65,7 @@ func TestSessionLivesAsLongAsItsConnection(t *testing.T) {
 func TestSessionExpires(t *testing.T) {
 	t.Parallel()
 	expiring := func(seconds uint32) *packets.Connect {
-		pk := durableConnect(packets.V5, "c")
+		pk := testkit.DurableConnect(packets.V5, "c")
 		pk.Properties.SessionExpiryInterval = seconds
 		return pk
 	}
@@ -82,8 +83,8 @@ func TestSessionExpires(t *testing.T) {
 		{"at once", expiring(0), (*mqtttest.Client).Close, 0, time.Second, false},
 		{"capped by the server", expiring(0xFFFFFFFF), (*mqtttest.Client).Close, 30, 31 * time.Second, false},
 		{"capped, before", expiring(0xFFFFFFFF), (*mqtttest.Client).Close, 30, 29 * time.Second, true},
-		{"3.1.1, capped", durableConnect(packets.V311, "c"), (*mqtttest.Client).Close, 30, 31 * time.Second, false},
-		{"3.1.1, never", durableConnect(packets.V311, "c"), (*mqtttest.Client).Close, 0, 365 * 24 * time.Hour, true},
+		{"3.1.1, capped", testkit.DurableConnect(packets.V311, "c"), (*mqtttest.Client).Close, 30, 31 * time.Second, false},
+		{"3.1.1, never", testkit.DurableConnect(packets.V311, "c"), (*mqtttest.Client).Close, 0, 365 * 24 * time.Hour, true},
 		{"changed by DISCONNECT", expiring(60), func(c *mqtttest.Client) {
 			pk := &packets.Disconnect{}
 			pk.Properties.SessionExpiryInterval = 600
@@ -108,12 +109,12 @@ func TestSessionExpires(t *testing.T) {
 				c := mqtttest.Dial(t, s, tt.connect)
 				c.Subscribe("t", 1)
 				tt.leave(c)
-				advance(ages(tt.wait))
+				testkit.Advance(testkit.Ages(tt.wait))
 				synctest.Wait()
 				if got := s.Stats().Subscriptions; (got == 1) != tt.present {
 					t.Errorf("%d subscriptions are left", got)
 				}
-				if c = mqtttest.Dial(t, s, durableConnect(tt.connect.Version, "c")); c.Connack.SessionPresent != tt.present {
+				if c = mqtttest.Dial(t, s, testkit.DurableConnect(tt.connect.Version, "c")); c.Connack.SessionPresent != tt.present {
 					t.Errorf("session present: %v, want %v", c.Connack.SessionPresent, tt.present)
 				}
 			})
@@ -125,7 +126,7 @@ func TestSessionExpires(t *testing.T) {
 // DISCONNECT cannot bring a session to life that CONNECT said ends at once.
 func TestExpiryFromZeroAtDisconnect(t *testing.T) {
 	t.Parallel()
-	c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(packets.V5, "c"))
+	c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(packets.V5, "c"))
 	pk := &packets.Disconnect{}
 	pk.Properties.SessionExpiryInterval = 1
 	c.Send(pk)
@@ -136,16 +137,16 @@ func TestExpiryFromZeroAtDisconnect(t *testing.T) {
 // The packet identifiers of unfinished QoS 2 messages from the client are state too.
 func TestReceivedIdentifiersSurvive(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		watcher := mqtttest.Dial(t, s, cleanConnect(v, "watcher"))
+		watcher := mqtttest.Dial(t, s, testkit.CleanConnect(v, "watcher"))
 		watcher.Subscribe("t", 0)
-		c := mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		pk := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 5}
 		c.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](c)
 		c.Close()
-		c = mqtttest.Dial(t, s, durableConnect(v, "c"))
+		c = mqtttest.Dial(t, s, testkit.DurableConnect(v, "c"))
 		pk.Dup = true
 		c.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](c)
@@ -153,6 +154,6 @@ func TestReceivedIdentifiersSurvive(t *testing.T) {
 		if comp := mqtttest.Expect[*packets.Pubcomp](c); comp.Code != packets.CodeSuccess {
 			t.Errorf("PUBCOMP with %v", comp.Code)
 		}
-		expectMessages(t, watcher, "once")
+		testkit.ExpectMessages(t, watcher, "once")
 	})
 }

@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// openWindow is for tests whose clients receive many messages before they acknowledge any.
-var openWindow = mqtt.Capabilities{InitialInflight: 65535}
 
 // windowClient is a subscriber that reads at once, and acknowledges when it is told to. It needs fake time.
 type windowClient struct {
@@ -26,8 +24,8 @@ type windowClient struct {
 // withBurst connects a subscriber, and publishes n messages for it.
 func withBurst(t *testing.T, limits mqtt.Capabilities, connect *packets.Connect, n int) *windowClient {
 	t.Helper()
-	s, c, pub := flowServer(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: limits}, connect)
-	publishMany(t, pub, "t", "", n, 1)
+	s, c, pub := testkit.FlowServer(t, &mqtt.Options{SysTopicResendInterval: -1, Capabilities: limits}, connect)
+	testkit.PublishMany(t, pub, "t", "", n, 1)
 	return &windowClient{Client: c, t: t, server: s}
 }
 
@@ -60,27 +58,27 @@ func (c *windowClient) acknowledge(n int) {
 }
 
 func TestWindowGrowsAtAnyLatency(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, []packets.Version{packets.V311, packets.V5}, func(t *testing.T, v packets.Version) {
 		for _, roundTrip := range []time.Duration{0, 700 * time.Millisecond} {
-			c := withBurst(t, mqtt.Capabilities{MaximumInflight: 100}, durableConnect(v, "c"), 400)
+			c := withBurst(t, mqtt.Capabilities{MaximumInflight: 100}, testkit.DurableConnect(v, "c"), 400)
 			for _, want := range []int{20, 40, 80, 100, 100} {
 				c.expectInflight(want)
-				advance(roundTrip)
+				testkit.Advance(roundTrip)
 				c.acknowledge(want)
 			}
 			c.expectInflight(60)
-			c.Client, c.received, c.acks = mqtttest.Dial(t, c.server, durableConnect(v, "c")), 340, nil
+			c.Client, c.received, c.acks = mqtttest.Dial(t, c.server, testkit.DurableConnect(v, "c")), 340, nil
 			c.expectInflight(20) // a new connection starts again, also with the messages that are resent
 		}
 	})
 }
 
 func TestWindowGrowsWhileLatencyRises(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
-		c := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 400)
+	testkit.InVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{}, testkit.DurableConnect(v, "c"), 400)
 		for i := range 4 {
 			c.expectInflight(20 << i)
-			advance(100 * time.Millisecond << i)
+			testkit.Advance(100 * time.Millisecond << i)
 			c.acknowledge(20 << i)
 		}
 	})
@@ -92,7 +90,7 @@ func TestFirstWindow(t *testing.T) {
 		{0, 0, 0, 20}, {0, 0, 50, 50}, {0, 5, 0, 5}, {3, 0, 0, 3}, {65535, 0, 0, 60},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			connect := cleanConnect(packets.V5, "c")
+			connect := testkit.CleanConnect(packets.V5, "c")
 			connect.Properties.ReceiveMaximum = tt.announced
 			withBurst(t, mqtt.Capabilities{InitialInflight: tt.initial, MaximumInflight: tt.maximum}, connect, 60).expectInflight(int(tt.want))
 		})
@@ -100,11 +98,11 @@ func TestFirstWindow(t *testing.T) {
 }
 
 func TestWindowOfASlowDeviceStaysSmall(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
-		c, most := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 500), 0
+	testkit.InVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c, most := withBurst(t, mqtt.Capabilities{}, testkit.DurableConnect(v, "c"), 500), 0
 		for range 500 {
 			most = max(most, c.inflight())
-			advance(30 * time.Millisecond)
+			testkit.Advance(30 * time.Millisecond)
 			c.acknowledge(1)
 		}
 		if most != 40 {
@@ -114,17 +112,17 @@ func TestWindowOfASlowDeviceStaysSmall(t *testing.T) {
 }
 
 func TestWindowGrowsToTheClientsBatch(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
-		c := withBurst(t, mqtt.Capabilities{}, durableConnect(v, "c"), 1500)
+	testkit.InVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{}, testkit.DurableConnect(v, "c"), 1500)
 		for i := range 3 {
 			c.expectInflight(20 << i)
-			advance(time.Second << i)
+			testkit.Advance(time.Second << i)
 		}
 		for range 15 {
 			if n := c.inflight(); n < 100 {
 				t.Fatalf("%d messages are in flight, too few for a batch of 100", n)
 			}
-			advance(300 * time.Millisecond)
+			testkit.Advance(300 * time.Millisecond)
 			c.acknowledge(100)
 		}
 	})
@@ -132,8 +130,8 @@ func TestWindowGrowsToTheClientsBatch(t *testing.T) {
 
 // A session holds as many messages as with a window that is fully open, and no more.
 func TestSmallWindowDoesNotOverflowTheQueue(t *testing.T) {
-	inVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
-		c := withBurst(t, mqtt.Capabilities{MaximumInflight: 200, MaximumQueueMessages: 10}, cleanConnect(v, "c"), 250)
+	testkit.InVersions(t, []packets.Version{packets.V311}, func(t *testing.T, v packets.Version) {
+		c := withBurst(t, mqtt.Capabilities{MaximumInflight: 200, MaximumQueueMessages: 10}, testkit.CleanConnect(v, "c"), 250)
 		for c.inflight() > 0 {
 			c.acknowledge(len(c.acks))
 		}

@@ -5,45 +5,37 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// flowServer starts a server and a publisher, and client "c" who subscribes to "t".
-func flowServer(t *testing.T, opts *mqtt.Options, connect *packets.Connect) (s *mqtttest.Server, c, pub *mqtttest.Client) {
-	t.Helper()
-	s = mqtttest.NewServerWith(t, opts)
-	c = mqtttest.Dial(t, s, connect)
-	c.Subscribe("t", 2)
-	return s, c, mqtttest.Dial(t, s, cleanConnect(connect.Version, "pub"))
-}
-
 // [MQTT-4.9.0-1] [MQTT-4.9.0-2] [MQTT-4.9.0-3]
 func TestReceiveMaximumOfTheClient(t *testing.T) {
 	t.Parallel()
-	_, c, pub := flowServer(t, nil, withReceiveMaximum(cleanConnect(packets.V5, "c"), 2))
-	publishMany(t, pub, "t", "one ", 2, 1)
-	publishMany(t, pub, "t", "two ", 4, 2)
-	ids := expectSequence(t, c, "PUBLISH one 0", "PUBLISH one 1") // and nothing more, but PINGRESP
+	_, c, pub := testkit.FlowServer(t, nil, testkit.WithReceiveMaximum(testkit.CleanConnect(packets.V5, "c"), 2))
+	testkit.PublishMany(t, pub, "t", "one ", 2, 1)
+	testkit.PublishMany(t, pub, "t", "two ", 4, 2)
+	ids := testkit.ExpectSequence(t, c, "PUBLISH one 0", "PUBLISH one 1") // and nothing more, but PINGRESP
 	c.Subscribe("other", 1)
 	pub.Send(&packets.Publish{Topic: "t", Payload: []byte("zero")})
-	expectPublish(t, c, "zero") // QoS 0 needs no quota
+	testkit.ExpectPublish(t, c, "zero") // QoS 0 needs no quota
 	c.Publish("away", "own messages flow too", 2, false)
 	c.Send(&packets.Puback{PacketID: ids[1]})
-	two0 := expectPublish(t, c, "two 0")
+	two0 := testkit.ExpectPublish(t, c, "two 0")
 	c.Ping()
 	c.Send(&packets.Pubrec{PacketID: two0.PacketID}) // gives no quota back
-	expectSequence(t, c, "PUBREL")
+	testkit.ExpectSequence(t, c, "PUBREL")
 	c.Send(&packets.Pubcomp{PacketID: two0.PacketID})
-	two1 := expectPublish(t, c, "two 1")
+	two1 := testkit.ExpectPublish(t, c, "two 1")
 	c.Ping()
 	c.Send(&packets.Pubrec{PacketID: two1.PacketID, Code: packets.ErrUnspecified}) // ends the flow
-	two2 := expectPublish(t, c, "two 2")
+	two2 := testkit.ExpectPublish(t, c, "two 2")
 	c.Ping()
 	c.Send(&packets.Pubcomp{PacketID: two1.PacketID}, &packets.Puback{PacketID: 999}, &packets.Puback{PacketID: two2.PacketID}) // unknown or wrong: nothing
 	c.Ping()
 	c.Send(&packets.Puback{PacketID: ids[0], Code: packets.ErrUnspecified})
-	expectPublish(t, c, "two 3")
+	testkit.ExpectPublish(t, c, "two 3")
 	c.Ping()
 }
 
@@ -51,13 +43,13 @@ func TestReceiveMaximumOfTheClient(t *testing.T) {
 // The server's own maximum holds where it is lower, and for 3.1.1.
 func TestMaximumInflight(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumInflight: 3}}
-		_, c, pub := flowServer(t, opts, withReceiveMaximum(cleanConnect(v, "c"), 100))
-		want := publishMany(t, pub, "t", "m", 10, 1)
-		expectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2")
+		_, c, pub := testkit.FlowServer(t, opts, testkit.WithReceiveMaximum(testkit.CleanConnect(v, "c"), 100))
+		want := testkit.PublishMany(t, pub, "t", "m", 10, 1)
+		testkit.ExpectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2")
 		c.Send(&packets.Puback{PacketID: 1}, &packets.Puback{PacketID: 2}, &packets.Puback{PacketID: 3})
-		expectMessages(t, c, want[3:]...)
+		testkit.ExpectMessages(t, c, want[3:]...)
 	})
 }
 
@@ -68,11 +60,11 @@ func TestInflightBytes(t *testing.T) {
 	const pending = 256 << 10
 	for size, want := range map[int]int{1: pending/(128+len("t")+1) + 1, 1000: 1024} {
 		opts := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClientWritesPending: pending, InitialInflight: 65535}}
-		s, c, pub := flowServer(t, opts, durableConnect(packets.V5, "c"))
+		s, c, pub := testkit.FlowServer(t, opts, testkit.DurableConnect(packets.V5, "c"))
 		payload := strings.Repeat("x", size)
 		for range want {
 			pub.Publish("t", payload, 1, false)
-			expectPublish(t, c, payload)
+			testkit.ExpectPublish(t, c, payload)
 		}
 		pub.Publish("t", "later", 1, false)
 		c.Ping()
@@ -80,7 +72,7 @@ func TestInflightBytes(t *testing.T) {
 			t.Errorf("%d messages of %d bytes are in flight, want %d", got, size, want)
 		}
 		c.Send(&packets.Puback{PacketID: 1})
-		expectPublish(t, c, "later")
+		testkit.ExpectPublish(t, c, "later")
 	}
 }
 
@@ -89,22 +81,22 @@ func TestInflightBytes(t *testing.T) {
 // do flows that wait for their PUBCOMP.
 func TestReceiveMaximumAfterReconnect(t *testing.T) {
 	t.Parallel()
-	s, c, pub := flowServer(t, nil, withReceiveMaximum(durableConnect(packets.V5, "c"), 5))
-	publishMany(t, pub, "t", "m", 9, 2)
-	ids := expectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2", "PUBLISH m3", "PUBLISH m4")
+	s, c, pub := testkit.FlowServer(t, nil, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "c"), 5))
+	testkit.PublishMany(t, pub, "t", "m", 9, 2)
+	ids := testkit.ExpectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2", "PUBLISH m3", "PUBLISH m4")
 	c.Send(&packets.Pubrec{PacketID: ids[1]}, &packets.Pubrec{PacketID: ids[0]})
-	expectSequence(t, c, "PUBREL", "PUBREL")
+	testkit.ExpectSequence(t, c, "PUBREL", "PUBREL")
 	c.Close()
-	c = mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "c"), 3))
-	expectSequence(t, c, "PUBREL", "PUBREL", "PUBLISH m2 dup")
+	c = mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "c"), 3))
+	testkit.ExpectSequence(t, c, "PUBREL", "PUBREL", "PUBLISH m2 dup")
 	c.Send(&packets.Pubcomp{PacketID: ids[0]})
-	expectSequence(t, c, "PUBLISH m3 dup")
+	testkit.ExpectSequence(t, c, "PUBLISH m3 dup")
 	c.Send(&packets.Pubcomp{PacketID: ids[1]})
-	expectSequence(t, c, "PUBLISH m4 dup")
+	testkit.ExpectSequence(t, c, "PUBLISH m4 dup")
 	c.Send(&packets.Pubrec{PacketID: ids[2]})
-	expectSequence(t, c, "PUBREL")
+	testkit.ExpectSequence(t, c, "PUBREL")
 	c.Send(&packets.Pubcomp{PacketID: ids[2]})
-	expectSequence(t, c, "PUBLISH m5")
+	testkit.ExpectSequence(t, c, "PUBLISH m5")
 }
 
 // [MQTT-4.9.0-2]
@@ -112,14 +104,14 @@ func TestReceiveMaximumAfterReconnect(t *testing.T) {
 // connection frees no quota: it had taken none.
 func TestLateAcknowledgementGivesNoQuota(t *testing.T) {
 	t.Parallel()
-	s, c, pub := flowServer(t, nil, withReceiveMaximum(durableConnect(packets.V5, "c"), 4))
-	publishMany(t, pub, "t", "m", 8, 1)
-	ids := expectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2", "PUBLISH m3")
+	s, c, pub := testkit.FlowServer(t, nil, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "c"), 4))
+	testkit.PublishMany(t, pub, "t", "m", 8, 1)
+	ids := testkit.ExpectSequence(t, c, "PUBLISH m0", "PUBLISH m1", "PUBLISH m2", "PUBLISH m3")
 	c.Close()
-	c = mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "c"), 1))
-	expectSequence(t, c, "PUBLISH m0 dup")
+	c = mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "c"), 1))
+	testkit.ExpectSequence(t, c, "PUBLISH m0 dup")
 	c.Send(&packets.Puback{PacketID: ids[1]}, &packets.Puback{PacketID: ids[2]})
 	c.Ping()
 	c.Send(&packets.Puback{PacketID: ids[0]})
-	expectSequence(t, c, "PUBLISH m3 dup")
+	testkit.ExpectSequence(t, c, "PUBLISH m3 dup")
 }

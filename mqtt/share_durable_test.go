@@ -9,11 +9,10 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-const sharedT = "$share/g/t"
 
 // A member that leaves gives what waits for it to another one, once, wherever
 // it waits: in memory or in the store only.
@@ -22,20 +21,20 @@ func TestSharedMessagesAreReassignedOnce(t *testing.T) {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				leaves, pub := sc.busyMember("leaves", sharedT, qos)
+				sc := testkit.NewScenario(t, packets.V5)
+				leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, qos)
 				pub.Publish("own", "waits", 1, false)
-				want := publishMany(t, pub, "t", "m", 700, qos)
-				stays := sc.connect("stays")
-				stays.Subscribe(sharedT, qos)
+				want := testkit.PublishMany(t, pub, "t", "m", 700, qos)
+				stays := sc.ConnectDurable("stays")
+				stays.Subscribe(testkit.SharedFilter, qos)
 				leaves.Close()
-				expectOnce(t, stays, want)
+				testkit.ExpectOnce(t, stays, want)
 				if st := sc.Stats(); st.Queued != 1 || st.Inflight != 1 {
 					t.Errorf("%d queued, %d in flight, want what the member that left had of its own", st.Queued, st.Inflight)
 				}
-				sc.crash()
-				leaves, stays = sc.connect("leaves"), sc.connect("stays")
-				expectMessages(t, leaves, "in flight", "waits")
+				sc.Crash()
+				leaves, stays = sc.ConnectDurable("leaves"), sc.ConnectDurable("stays")
+				testkit.ExpectMessages(t, leaves, "in flight", "waits")
 				leaves.Ping()
 				stays.Ping()
 			})
@@ -50,28 +49,28 @@ func TestSharedMessagesSentBeforeACrashStay(t *testing.T) {
 		t.Run(fmt.Sprint("session ", end), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				c := sc.connect("c")
-				c.Subscribe(sharedT, 2)
+				sc := testkit.NewScenario(t, packets.V5)
+				c := sc.ConnectDurable("c")
+				c.Subscribe(testkit.SharedFilter, 2)
 				for _, payload := range []string{"one", "two"} {
-					sc.publish("t", payload, 2)
+					sc.MustPublish("t", payload, 2)
 					mqtttest.Expect[*packets.Publish](c)
 				}
-				sc.crash()
-				other := sc.connectClean("other")
-				other.Subscribe(sharedT, 2)
+				sc.Crash()
+				other := sc.ConnectClean("other")
+				other.Subscribe(testkit.SharedFilter, 2)
 				if end == "" {
-					c = sc.connectLimited("c", 1)
-					isPublish(t, mqtttest.Expect[*packets.Publish](c), "one", 1, true)
+					c = sc.ConnectLimited("c", 1)
+					testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](c), "one", 1, true)
 					c.Close()
 					synctest.Wait()
 					other.Ping()
-					c = sc.connect("c")
-					expectMessages(t, c, "one", "two")
+					c = sc.ConnectDurable("c")
+					testkit.ExpectMessages(t, c, "one", "two")
 					return
 				}
-				sc.connectClean("c")
-				advance(time.Second)
+				sc.ConnectClean("c")
+				testkit.Advance(time.Second)
 				other.Ping()
 			})
 		})
@@ -81,17 +80,17 @@ func TestSharedMessagesSentBeforeACrashStay(t *testing.T) {
 // The messages of a member whose session ends go to another one.
 func TestSharedMessagesOfAnEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("c", sharedT, 2)
-		pub := sc.connectClean("pub")
-		want := publishMany(t, pub, "t", "m", 600, 2)
-		sc.crash() // it is read from the store
-		other := sc.connect("other")
-		other.Subscribe(sharedT, 2)
-		sc.connectClean("c")
-		expectMessages(t, other, want...)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("c", testkit.SharedFilter, 2)
+		pub := sc.ConnectClean("pub")
+		want := testkit.PublishMany(t, pub, "t", "m", 600, 2)
+		sc.Crash() // it is read from the store
+		other := sc.ConnectDurable("other")
+		other.Subscribe(testkit.SharedFilter, 2)
+		sc.ConnectClean("c")
+		testkit.ExpectMessages(t, other, want...)
 		other.Ping()
-		sc.expectNothingLeft()
+		sc.ExpectNothingLeft()
 	})
 }
 
@@ -99,23 +98,23 @@ func TestSharedMessagesOfAnEndedSession(t *testing.T) {
 // no space for that, it stays where it is.
 func TestSharedMessagesStayWhereTheDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: mqtt.Sticky}) // nothing moves before it leaves
-		leaves, pub := sc.busyMember("leaves", sharedT, 2)
-		want := publishMany(t, pub, "t", "m", 700, 2)
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 2)
-		sc.fail(kv.ErrNoSpace)
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: mqtt.Sticky}) // nothing moves before it leaves
+		leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, 2)
+		want := testkit.PublishMany(t, pub, "t", "m", 700, 2)
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 2)
+		sc.Fail(kv.ErrNoSpace)
 		leaves.Close()
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		stays.Ping()
 		stays.Close() // it would get them as soon as there is space again
-		advance(time.Second)
-		sc.fail(nil)
-		advance(time.Minute)
-		leaves = sc.connect("leaves")
-		expectMessages(t, leaves, append([]string{"in flight"}, want...)...)
-		sc.connect("stays").Ping()
-		sc.expectNothingLeft()
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		testkit.Advance(time.Minute)
+		leaves = sc.ConnectDurable("leaves")
+		testkit.ExpectMessages(t, leaves, append([]string{"in flight"}, want...)...)
+		sc.ConnectDurable("stays").Ping()
+		sc.ExpectNothingLeft()
 	})
 }
 
@@ -137,37 +136,37 @@ func TestMovesWithAnUnknownOutcome(t *testing.T) {
 
 func moveIntoTheUnknown(t *testing.T, qos byte, stored bool, crash string) {
 	t.Helper()
-	sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: openWindow, SharedStrategy: mqtt.Sticky}) // nothing moves once both are connected
-	leaves, pub := sc.busyMember("leaves", sharedT, qos)
-	want := publishMany(t, pub, "t", "m", 20, qos)
-	stays := sc.connect("stays")
-	stays.Subscribe(sharedT, qos)
+	sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: testkit.OpenWindow, SharedStrategy: mqtt.Sticky}) // nothing moves once both are connected
+	leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, qos)
+	want := testkit.PublishMany(t, pub, "t", "m", 20, qos)
+	stays := sc.ConnectDurable("stays")
+	stays.Subscribe(testkit.SharedFilter, qos)
 	broken := errors.New("input/output error")
-	if sc.fail(broken); stored {
-		sc.failUnsure(broken)
+	if sc.Fail(broken); stored {
+		sc.FailUnsure(broken)
 	}
 	leaves.Close()
-	advance(70 * time.Millisecond)
-	sc.fail(nil)
+	testkit.Advance(70 * time.Millisecond)
+	sc.Fail(nil)
 	if crash == "later" {
-		advance(10 * time.Second)
+		testkit.Advance(10 * time.Second)
 	}
 	if crash != "never" {
-		sc.crash()
-		stays = sc.connect("stays")
+		sc.Crash()
+		stays = sc.ConnectDurable("stays")
 	}
-	advance(10 * time.Second)
+	testkit.Advance(10 * time.Second)
 	seen := unacknowledged(stays)
-	for payload, n := range unacknowledged(sc.connect("leaves")) { // what was not tried stayed there
+	for payload, n := range unacknowledged(sc.ConnectDurable("leaves")) { // what was not tried stayed there
 		seen[payload] += n
 	}
-	wantEachOnce(t, seen, append(want, "in flight")...)
+	testkit.WantEachOnce(t, seen, append(want, "in flight")...)
 }
 
 // unacknowledged returns how often each message comes that a client is sent
 // without acknowledging any.
 func unacknowledged(c *mqtttest.Client) map[string]int {
-	advance(time.Second)
+	testkit.Advance(time.Second)
 	return unacknowledgedNow(c)
 }
 
@@ -192,21 +191,21 @@ func TestSharedMessagesWithAPendingCommit(t *testing.T) {
 		t.Run(fmt.Sprint("ends ", ends), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				c := sc.connectLimited("c", 1)
+				sc := testkit.NewScenario(t, packets.V5)
+				c := sc.ConnectLimited("c", 1)
 				c.Subscribe("own", 1)
-				c.Subscribe(sharedT, 1)
-				sc.publish("own", "in flight", 1)
+				c.Subscribe(testkit.SharedFilter, 1)
+				sc.MustPublish("own", "in flight", 1)
 				mqtttest.Expect[*packets.Publish](c)
-				pub := sc.connectClean("pub")
+				pub := sc.ConnectClean("pub")
 				synctest.Wait()
-				resume := sc.stop()
+				resume := sc.Stop()
 				for i, payload := range []string{"one", "two", "three"} {
 					pub.Send(&packets.Publish{Topic: "t", Payload: []byte(payload), QoS: 1, PacketID: uint16(i + 1)})
 				}
 				synctest.Wait()
-				other := sc.connectClean("other")
-				other.Subscribe(sharedT, 1)
+				other := sc.ConnectClean("other")
+				other.Subscribe(testkit.SharedFilter, 1)
 				c.Close()
 				synctest.Wait()
 				if ends {
@@ -217,9 +216,9 @@ func TestSharedMessagesWithAPendingCommit(t *testing.T) {
 					other.Ping() // nothing yet: it may not be stored in the end
 				}
 				resume()
-				expectMessages(t, other, "one", "two", "three")
+				testkit.ExpectMessages(t, other, "one", "two", "three")
 				other.Ping()
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				if st := sc.Stats(); ends && st.Queued+st.Inflight != 0 || !ends && (st.Queued != 0 || st.Inflight != 1) {
 					t.Errorf("%d queued, %d in flight", st.Queued, st.Inflight)
 				}
@@ -233,26 +232,26 @@ func TestSharedMessagesWithAPendingCommit(t *testing.T) {
 // as well.
 func TestSharedMessagesThatLeaveWhileTheQueueIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone}) // CONNACK overtakes the moves
-		leaves, pub := sc.busyMember("leaves", sharedT, 2)
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone}) // CONNACK overtakes the moves
+		leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, 2)
 		pub.Publish("own", "waits", 1, false)
-		want := publishMany(t, pub, "t", "m", 3, 2)
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 2)
-		advance(time.Second) // all that is stored
-		resume := sc.stop()
+		want := testkit.PublishMany(t, pub, "t", "m", 3, 2)
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 2)
+		testkit.Advance(time.Second) // all that is stored
+		resume := sc.Stop()
 		leaves.Close()
 		synctest.Wait()
-		release := sc.holdReads()
-		leaves = sc.connect("leaves")
-		leaves.Send(&packets.Puback{PacketID: expectPublish(t, leaves, "in flight").PacketID})
+		release := sc.HoldReads()
+		leaves = sc.ConnectDurable("leaves")
+		leaves.Send(&packets.Puback{PacketID: testkit.ExpectPublish(t, leaves, "in flight").PacketID})
 		synctest.Wait() // the queue is read
 		resume()
-		advance(time.Second) // the messages have left
+		testkit.Advance(time.Second) // the messages have left
 		release()
-		expectMessages(t, leaves, "waits")
-		expectMessages(t, stays, want...)
-		sc.expectNothingLeft()
+		testkit.ExpectMessages(t, leaves, "waits")
+		testkit.ExpectMessages(t, stays, want...)
+		sc.ExpectNothingLeft()
 	})
 }
 
@@ -260,28 +259,28 @@ func TestSharedMessagesThatLeaveWhileTheQueueIsRead(t *testing.T) {
 // flight: they are not taken from the queue once more.
 func TestSharedMessageThatComesBackBehindWhatIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves := sc.connect("leaves")
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves := sc.ConnectDurable("leaves")
 		leaves.Subscribe("own", 2)
-		leaves.Subscribe(sharedT, 1)
-		pub := sc.connectClean("pub")
+		leaves.Subscribe(testkit.SharedFilter, 1)
+		pub := sc.ConnectClean("pub")
 		pub.Publish("t", "shared", 1, false)
 		pub.Publish("own", "mine", 2, false)
-		expectPublish(t, leaves, "shared")
-		expectPublish(t, leaves, "mine")
-		stays := sc.connectLimited("stays", 1)
+		testkit.ExpectPublish(t, leaves, "shared")
+		testkit.ExpectPublish(t, leaves, "mine")
+		stays := sc.ConnectLimited("stays", 1)
 		stays.Subscribe("busy", 1)
-		stays.Subscribe(sharedT, 1)
+		stays.Subscribe(testkit.SharedFilter, 1)
 		pub.Publish("busy", "busy", 1, false)
-		sc.fail(kv.ErrNoSpace)
+		sc.Fail(kv.ErrNoSpace)
 		leaves.Close()
-		advance(time.Second)
-		sc.fail(nil)
-		leaves = sc.connect("leaves")
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		leaves = sc.ConnectDurable("leaves")
 		synctest.Wait() // the queue is read
-		expectMessages(t, leaves, "mine", "shared")
-		expectMessages(t, stays, "busy")
-		sc.expectNothingLeft()
+		testkit.ExpectMessages(t, leaves, "mine", "shared")
+		testkit.ExpectMessages(t, stays, "busy")
+		sc.ExpectNothingLeft()
 	})
 }
 
@@ -289,34 +288,34 @@ func TestSharedMessageThatComesBackBehindWhatIsInFlight(t *testing.T) {
 // [MQTT-4.8.2-4].
 func TestSharedMessagesInFlightStayBehindOneThatCameBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves := sc.connect("leaves")
-		stays := sc.connectLimited("stays", 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves := sc.ConnectDurable("leaves")
+		stays := sc.ConnectLimited("stays", 1)
 		stays.Subscribe("busy", 1)
-		leaves.Subscribe(sharedT, 1)
+		leaves.Subscribe(testkit.SharedFilter, 1)
 		leaves.Subscribe("$share/h/u", 2)
-		pub := sc.connectClean("pub")
+		pub := sc.ConnectClean("pub")
 		for _, pk := range []struct {
 			topic, payload string
 			qos            byte
 		}{{"t", "one", 1}, {"u", "two", 2}, {"u", "three", 2}} {
 			pub.Publish(pk.topic, pk.payload, pk.qos, false)
-			expectPublish(t, leaves, pk.payload)
+			testkit.ExpectPublish(t, leaves, pk.payload)
 		}
-		stays.Subscribe(sharedT, 1)
+		stays.Subscribe(testkit.SharedFilter, 1)
 		stays.Subscribe("$share/h/u", 2)
 		pub.Publish("busy", "busy", 1, false)
-		sc.fail(kv.ErrNoSpace)
+		sc.Fail(kv.ErrNoSpace)
 		leaves.Close()
-		advance(time.Second)
-		sc.fail(nil)
-		leaves = sc.connectLimited("leaves", 1)
-		expectPublish(t, leaves, "two") // and nothing else has room
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		leaves = sc.ConnectLimited("leaves", 1)
+		testkit.ExpectPublish(t, leaves, "two") // and nothing else has room
 		leaves.Close()
-		advance(time.Second)
-		expectMessages(t, stays, "busy", "one")
-		sc.expect("leaves", "two", "three")
-		sc.expectNothingLeft()
+		testkit.Advance(time.Second)
+		testkit.ExpectMessages(t, stays, "busy", "one")
+		sc.Expect("leaves", "two", "three")
+		sc.ExpectNothingLeft()
 	})
 }
 
@@ -325,19 +324,19 @@ func TestSharedMessagesInFlightStayBehindOneThatCameBack(t *testing.T) {
 // with the crash does not get it.
 func TestStoredSharedQoS2StaysWithDurableMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves, pub := sc.busyMember("leaves", sharedT, 2)
-		want := publishMany(t, pub, "t", "m", 3, 2)
-		stays := sc.connectClean("stays")
-		stays.Subscribe(sharedT, 2)
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, 2)
+		want := testkit.PublishMany(t, pub, "t", "m", 3, 2)
+		stays := sc.ConnectClean("stays")
+		stays.Subscribe(testkit.SharedFilter, 2)
 		leaves.Close()
 		synctest.Wait()
 		seen := unacknowledgedNow(stays)
-		sc.crash()
-		for payload, n := range unacknowledged(sc.connect("leaves")) {
+		sc.Crash()
+		for payload, n := range unacknowledged(sc.ConnectDurable("leaves")) {
 			seen[payload] += n
 		}
-		wantEachOnce(t, seen, want...)
+		testkit.WantEachOnce(t, seen, want...)
 	})
 }
 
@@ -345,27 +344,27 @@ func TestStoredSharedQoS2StaysWithDurableMembers(t *testing.T) {
 // server crashes when some of it has gone to another one and the session is there still.
 func TestSharedMessagesOfAnExpiredSessionMoveInTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		connect := durableConnect(packets.V5, "expires")
+		sc := testkit.NewScenario(t, packets.V5)
+		connect := testkit.DurableConnect(packets.V5, "expires")
 		connect.Properties.SessionExpiryInterval = 7
 		expires := mqtttest.Dial(t, sc.Server, connect)
-		expires.Subscribe(sharedT, 2)
+		expires.Subscribe(testkit.SharedFilter, 2)
 		expires.Close()
 		synctest.Wait()
-		pub := sc.connectClean("pub")
-		want := publishMany(t, pub, "t", "m", 300, 2)
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 2)
-		advance(6 * time.Second) // what is written now and then is
-		resume := sc.stop()
-		advance(time.Second)
+		pub := sc.ConnectClean("pub")
+		want := testkit.PublishMany(t, pub, "t", "m", 300, 2)
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 2)
+		testkit.Advance(6 * time.Second) // what is written now and then is
+		resume := sc.Stop()
+		testkit.Advance(time.Second)
 		synctest.Wait()
-		sc.step() // the first of them move
+		sc.Step() // the first of them move
 		synctest.Wait()
-		sc.crash()
+		sc.Crash()
 		resume()
-		advance(time.Minute)
-		expectOnce(t, sc.connect("stays"), want)
+		testkit.Advance(time.Minute)
+		testkit.ExpectOnce(t, sc.ConnectDurable("stays"), want)
 	})
 }
 
@@ -375,7 +374,7 @@ func TestSharedMessageSentAgain(t *testing.T) {
 	again := func(t *testing.T, s *mqtttest.Server, pk *packets.Publish) {
 		t.Helper()
 		pk.Dup = true
-		pub := dial(t, s, packets.V5, "pub")
+		pub := testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Pubrec](pub)
 	}
@@ -385,129 +384,129 @@ func TestSharedMessageSentAgain(t *testing.T) {
 	t.Run("while a member has it at QoS 1", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			leaves := sc.connect("leaves")
-			leaves.Subscribe(sharedT, 1)
-			pub, pk := sc.connect("pub"), message()
+			sc := testkit.NewScenario(t, packets.V5)
+			leaves := sc.ConnectDurable("leaves")
+			leaves.Subscribe(testkit.SharedFilter, 1)
+			pub, pk := sc.ConnectDurable("pub"), message()
 			synctest.Wait()
-			sc.fail(errDisk)
+			sc.Fail(testkit.ErrDisk)
 			pub.Send(pk)
-			isPublish(t, mqtttest.Expect[*packets.Publish](leaves), "once", 1, false)
-			expectUnanswered(t, pub)
-			sc.fail(nil)
-			advance(time.Second)
+			testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](leaves), "once", 1, false)
+			testkit.ExpectUnanswered(t, pub)
+			sc.Fail(nil)
+			testkit.Advance(time.Second)
 			again(t, sc.Server, pk)
-			stays := sc.connect("stays")
-			stays.Subscribe(sharedT, 2)
+			stays := sc.ConnectDurable("stays")
+			stays.Subscribe(testkit.SharedFilter, 2)
 			leaves.Close()
-			advance(time.Second)
-			expectMessages(t, stays, "once")
+			testkit.Advance(time.Second)
+			testkit.ExpectMessages(t, stays, "once")
 			stays.Ping()
-			sc.expect("leaves", "once") // its own copy, for which it owes a PUBACK
+			sc.Expect("leaves", "once") // its own copy, for which it owes a PUBACK
 		})
 	})
 	t.Run("while a member in memory has it", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			live := sc.connectClean("live")
-			live.Subscribe(sharedT, 2)
+			sc := testkit.NewScenario(t, packets.V5)
+			live := sc.ConnectClean("live")
+			live.Subscribe(testkit.SharedFilter, 2)
 			pk := message()
 			for range 2 { // the copy that is withheld may fail, too
-				pub := sc.connect("pub")
+				pub := sc.ConnectDurable("pub")
 				synctest.Wait()
-				sc.fail(errDisk)
+				sc.Fail(testkit.ErrDisk)
 				pub.Send(pk)
-				expectUnanswered(t, pub)
-				sc.fail(nil)
-				advance(time.Second)
+				testkit.ExpectUnanswered(t, pub)
+				sc.Fail(nil)
+				testkit.Advance(time.Second)
 				pk.Dup = true
 			}
-			stays := sc.connect("stays")
-			stays.Subscribe(sharedT, 2)
+			stays := sc.ConnectDurable("stays")
+			stays.Subscribe(testkit.SharedFilter, 2)
 			again(t, sc.Server, pk)
 			stays.Ping()
-			expectMessages(t, live, "once")
+			testkit.ExpectMessages(t, live, "once")
 		})
 	})
 	t.Run("while a member in memory has it that a hook has chosen", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5, fnSelect(func(subs *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
-				subs.SharedSelected[sharedT] = "live"
+			sc := testkit.NewScenario(t, packets.V5, testkit.FnSelect(func(subs *mqtt.Subscribers, _ *packets.Publish) *mqtt.Subscribers {
+				subs.SharedSelected[testkit.SharedFilter] = "live"
 				return subs
 			}))
-			live := sc.connectClean("live")
-			live.Subscribe(sharedT, 2)
-			pub, pk := sc.connect("pub"), message()
+			live := sc.ConnectClean("live")
+			live.Subscribe(testkit.SharedFilter, 2)
+			pub, pk := sc.ConnectDurable("pub"), message()
 			synctest.Wait()
-			sc.fail(errDisk)
+			sc.Fail(testkit.ErrDisk)
 			pub.Send(pk)
-			expectUnanswered(t, pub)
-			sc.fail(nil)
-			advance(time.Second)
+			testkit.ExpectUnanswered(t, pub)
+			sc.Fail(nil)
+			testkit.Advance(time.Second)
 			again(t, sc.Server, pk)
-			expectMessages(t, live, "once")
+			testkit.ExpectMessages(t, live, "once")
 		})
 	})
 	t.Run("while the session of a member ends that has it", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			sc.offline("stays", sharedT, 2)
-			ends := sc.connect("ends")
-			ends.Subscribe(sharedT, 1)
-			pub, pk := sc.connect("pub"), message()
+			sc := testkit.NewScenario(t, packets.V5)
+			sc.Offline("stays", testkit.SharedFilter, 2)
+			ends := sc.ConnectDurable("ends")
+			ends.Subscribe(testkit.SharedFilter, 1)
+			pub, pk := sc.ConnectDurable("pub"), message()
 			synctest.Wait()
-			resume := sc.stop()
+			resume := sc.Stop()
 			pub.Send(pk)
-			isPublish(t, mqtttest.Expect[*packets.Publish](ends), "once", 1, false)
-			sc.endUnstored("ends", resume, pub)
+			testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](ends), "once", 1, false)
+			sc.EndUnstored("ends", resume, pub)
 			again(t, sc.Server, pk)
-			sc.expect("stays", "once")
-			advance(time.Second)
-			sc.expectAccounted()
+			sc.Expect("stays", "once")
+			testkit.Advance(time.Second)
+			sc.ExpectAccounted()
 		})
 	})
 	t.Run("while the session of the last durable member ends", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			ends := sc.connect("ends")
-			ends.Subscribe(sharedT, 2)
-			pub, pk := sc.connect("pub"), message()
+			sc := testkit.NewScenario(t, packets.V5)
+			ends := sc.ConnectDurable("ends")
+			ends.Subscribe(testkit.SharedFilter, 2)
+			pub, pk := sc.ConnectDurable("pub"), message()
 			synctest.Wait()
-			resume := sc.stop()
+			resume := sc.Stop()
 			pub.Send(pk)
 			synctest.Wait()
-			live := sc.connectClean("live")
-			live.Subscribe(sharedT, 2)
-			sc.endUnstored("ends", resume, pub)
+			live := sc.ConnectClean("live")
+			live.Subscribe(testkit.SharedFilter, 2)
+			sc.EndUnstored("ends", resume, pub)
 			again(t, sc.Server, pk)
-			expectMessages(t, live, "once")
+			testkit.ExpectMessages(t, live, "once")
 			live.Ping()
-			sc.expectAccounted()
+			sc.ExpectAccounted()
 		})
 	})
 	t.Run("while the store has it for a member whose session ends", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			sc.offline("leaves", sharedT, 2)
-			pub, pk := sc.connect("pub"), message()
+			sc := testkit.NewScenario(t, packets.V5)
+			sc.Offline("leaves", testkit.SharedFilter, 2)
+			pub, pk := sc.ConnectDurable("pub"), message()
 			synctest.Wait()
 			pub.Publish("t", "waits", 2, false)
-			sc.failUnmended(sc.failUnsure)
+			sc.FailBeforeRepair(sc.FailUnsure)
 			pub.Send(pk)
-			expectUnanswered(t, pub)
-			sc.fail(nil)
-			advance(150 * time.Millisecond) // it is open again, and not mended
-			stays := sc.connect("stays")
-			stays.Subscribe(sharedT, 2)
-			sc.connectClean("leaves") // and its session ends
-			advance(time.Second)
+			testkit.ExpectUnanswered(t, pub)
+			sc.Fail(nil)
+			testkit.Advance(150 * time.Millisecond) // it is open again, and not mended
+			stays := sc.ConnectDurable("stays")
+			stays.Subscribe(testkit.SharedFilter, 2)
+			sc.ConnectClean("leaves") // and its session ends
+			testkit.Advance(time.Second)
 			again(t, sc.Server, pk)
-			expectMessages(t, stays, "waits", "once")
+			testkit.ExpectMessages(t, stays, "waits", "once")
 			stays.Ping()
 		})
 	})
@@ -524,33 +523,33 @@ func TestAcknowledgedSharedMessagesOutliveTheirMember(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
+				d := testkit.NewDisk()
 				hold, release := holdPuback(6)
-				s := d.serve(t, nil, hold)
-				offline(t, s, durableConnect(packets.V5, "stays"), sharedT, 1)
-				connect := durableConnect(packets.V5, "ends")
+				s := d.NewServer(t, nil, hold)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "stays"), testkit.SharedFilter, 1)
+				connect := testkit.DurableConnect(packets.V5, "ends")
 				if tt.waits {
-					connect = withReceiveMaximum(connect, 1)
+					connect = testkit.WithReceiveMaximum(connect, 1)
 				}
 				ends := mqtttest.Dial(t, s, connect)
 				ends.Subscribe("own", 1)
-				ends.Subscribe(sharedT, 1)
-				pub, other := dial(t, s, packets.V5, "pub"), dial(t, s, packets.V5, "other")
-				advance(time.Second)
+				ends.Subscribe(testkit.SharedFilter, 1)
+				pub, other := testkit.Dial(t, s, packets.V5, "pub"), testkit.Dial(t, s, packets.V5, "other")
+				testkit.Advance(time.Second)
 				other.Send(&packets.Publish{Topic: "own", Payload: []byte("own"), QoS: 1, PacketID: 6})
 				synctest.Wait()
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("shared"), QoS: tt.qos, PacketID: 7})
 				synctest.Wait()
 				go func() { _ = s.DeleteSession("ends") }() //arch:ok ends when the store has it
-				advance(time.Second)
-				resume := d.stop() // what follows is not stored
+				testkit.Advance(time.Second)
+				resume := d.Stop() // what follows is not stored
 				release()
 				if pk := pub.Receive(); pk.Type() != packets.TypePuback && pk.Type() != packets.TypePubrec {
 					t.Errorf("got %s", pk.Type())
 				}
-				s = d.serve(t, nil)
+				s = d.NewServer(t, nil)
 				resume()
-				if got := unacknowledged(dial(t, s, packets.V5, "stays")); got["shared"] != 1 {
+				if got := unacknowledged(testkit.Dial(t, s, packets.V5, "stays")); got["shared"] != 1 {
 					t.Errorf("after a crash %v", got)
 				}
 			})
@@ -562,22 +561,22 @@ func TestAcknowledgedSharedMessagesOutliveTheirMember(t *testing.T) {
 // one's when its session ends, also if it was never stored.
 func TestSharedMessagesThatNeedNotBeStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone})
-		ends := sc.connect("ends")
-		ends.Subscribe(sharedT, 1)
-		pub := sc.connect("pub")
-		advance(time.Second)
-		sc.fail(errDisk)
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone})
+		ends := sc.ConnectDurable("ends")
+		ends.Subscribe(testkit.SharedFilter, 1)
+		pub := sc.ConnectDurable("pub")
+		testkit.Advance(time.Second)
+		sc.Fail(testkit.ErrDisk)
 		pub.Publish("t", "shared", 1, false)
-		expectPublish(t, ends, "shared")
-		advance(time.Second)
-		sc.fail(nil)
-		advance(10 * time.Second)
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 1)
-		sc.endSession("ends")
-		expectMessages(t, stays, "shared")
-		advance(time.Second)
-		sc.expectAccounted()
+		testkit.ExpectPublish(t, ends, "shared")
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		testkit.Advance(10 * time.Second)
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 1)
+		sc.MustEndSession("ends")
+		testkit.ExpectMessages(t, stays, "shared")
+		testkit.Advance(time.Second)
+		sc.ExpectAccounted()
 	})
 }

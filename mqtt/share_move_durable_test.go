@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -16,19 +17,19 @@ import (
 // at QoS 2 is not for it.
 func TestStoredSharedQoS2AndQoS0Members(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves, pub := sc.busyMember("leaves", sharedT, 2)
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves, pub := sc.BusyMember("leaves", testkit.SharedFilter, 2)
 		pub.Publish("t", "once", 2, false)
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 0)
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 0)
 		leaves.Close()
 		synctest.Wait()
 		seen := unacknowledgedNow(stays)
-		sc.crash()
-		for payload, n := range unacknowledged(sc.connect("leaves")) {
+		sc.Crash()
+		for payload, n := range unacknowledged(sc.ConnectDurable("leaves")) {
 			seen[payload] += n
 		}
-		wantEachOnce(t, seen, "once")
+		testkit.WantEachOnce(t, seen, "once")
 	})
 }
 
@@ -36,30 +37,30 @@ func TestStoredSharedQoS2AndQoS0Members(t *testing.T) {
 // read again with an older message that comes back from a move.
 func TestReturnedMessageDoesNotRedeliverCompletedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone})
-		leaves := sc.connect("leaves")
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Durability: mqtt.DurabilityNone})
+		leaves := sc.ConnectDurable("leaves")
 		leaves.Subscribe("own", 2)
-		leaves.Subscribe(sharedT, 1)
-		pub := sc.connectClean("pub")
+		leaves.Subscribe(testkit.SharedFilter, 1)
+		pub := sc.ConnectClean("pub")
 		pk := &packets.Publish{Topic: "t", Payload: []byte("short"), QoS: 1, PacketID: 9}
 		pk.Properties.MessageExpiryInterval = 1
 		pk.Properties.Set(packets.PropMessageExpiryInterval)
 		pub.Send(pk)
 		mqtttest.Expect[*packets.Puback](pub)
-		expectPublish(t, leaves, "short")
+		testkit.ExpectPublish(t, leaves, "short")
 		pub.Publish("own", "own", 2, false)
-		own := expectPublish(t, leaves, "own")
-		stays := sc.connectClean("stays")
-		stays.Subscribe(sharedT, 1)
-		advance(3 * time.Second)
-		resume := sc.stop()
+		own := testkit.ExpectPublish(t, leaves, "own")
+		stays := sc.ConnectClean("stays")
+		stays.Subscribe(testkit.SharedFilter, 1)
+		testkit.Advance(3 * time.Second)
+		resume := sc.Stop()
 		leaves.Send(&packets.Pubrec{PacketID: own.PacketID})
 		mqtttest.Expect[*packets.Pubrel](leaves)
 		leaves.Send(&packets.Pubcomp{PacketID: own.PacketID})
 		leaves.Ping()
 		leaves.Close()
 		synctest.Wait()
-		leaves = sc.connect("leaves")
+		leaves = sc.ConnectDurable("leaves")
 		got := unacknowledgedNow(leaves)
 		synctest.Wait()
 		for k, n := range unacknowledgedNow(leaves) {
@@ -73,20 +74,20 @@ func TestReturnedMessageDoesNotRedeliverCompletedOnes(t *testing.T) {
 }
 
 // expectRest sees that a message comes to rest after a few writes of the store.
-func expectRest(t *testing.T, d *disk, s *mqtttest.Server) {
+func expectRest(t *testing.T, d *testkit.Disk, s *mqtttest.Server) {
 	t.Helper()
-	before := d.syncs.Load()
-	resume := d.stop()
+	before := d.Syncs.Load()
+	resume := d.Stop()
 	go func() { _ = s.Publish("a/t", []byte("x"), false, 1) }() //arch:ok ends when the store goes on
 	for range 50 {
 		synctest.Wait()
-		d.step()
+		d.Step()
 	}
 	synctest.Wait()
-	if n := d.syncs.Load() - before; n > 3 {
+	if n := d.Syncs.Load() - before; n > 3 {
 		t.Errorf("the store was synced %d times for one message", n)
 	}
-	d.fail(kv.ErrNoSpace)
+	d.Fail(kv.ErrNoSpace)
 	resume()
 }
 
@@ -95,17 +96,17 @@ func TestSharedMessagesAreNotMovedNeedlessly(t *testing.T) {
 	for _, denied := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("denied ", denied), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d, rules := newDisk(), new(changingRules)
-				s := d.serve(t, nil, rules)
+				d, rules := testkit.NewDisk(), new(testkit.ChangingRules)
+				s := d.NewServer(t, nil, rules)
 				const shared = "$share/g/a/t"
-				offline(t, s, durableConnect(packets.V5, "one"), shared, 1)
-				offline(t, s, durableConnect(packets.V5, "two"), shared, 1)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "one"), shared, 1)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "two"), shared, 1)
 				if denied {
-					dial(t, s, packets.V5, "connected").Subscribe(shared, 1)
-					rules.denied.Store(true)
+					testkit.Dial(t, s, packets.V5, "connected").Subscribe(shared, 1)
+					rules.Denied.Store(true)
 					s.RecheckAccess()
 				}
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				expectRest(t, d, s)
 			})
 		})
@@ -115,19 +116,19 @@ func TestSharedMessagesAreNotMovedNeedlessly(t *testing.T) {
 // The same where part of the queue was read to make room in it.
 func TestSharedMessagesAreNotMovedNeedlesslyFromAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, rules := newDisk(), new(changingRules)
+		d, rules := testkit.NewDisk(), new(testkit.ChangingRules)
 		o := &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 5, QueuePolicy: mqtt.DropOldest}}
-		s := d.serve(t, o, rules)
+		s := d.NewServer(t, o, rules)
 		const shared = "$share/g/a/t"
-		offline(t, s, durableConnect(packets.V5, "away"), shared, 1)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "away"), shared, 1)
 		for range 6 {
-			publish(t, s, "a/t", "x", 1, false)
+			testkit.Publish(t, s, "a/t", "x", 1, false)
 		}
 		synctest.Wait() // otherwise a message could move ahead of the SUBACK
-		dial(t, s, packets.V5, "connected").Subscribe(shared, 1)
-		rules.denied.Store(true)
+		testkit.Dial(t, s, packets.V5, "connected").Subscribe(shared, 1)
+		rules.Denied.Store(true)
 		s.RecheckAccess()
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		expectRest(t, d, s)
 	})
 }
@@ -136,25 +137,25 @@ func TestSharedMessagesAreNotMovedNeedlesslyFromAFullQueue(t *testing.T) {
 func TestRefusedMovesAreRetried(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		leaves := sc.connect("leaves")
-		leaves.Subscribe(sharedT, 1)
-		sc.publish("t", "m", 1)
-		expectPublish(t, leaves, "m")
-		stays := sc.connect("stays")
-		stays.Subscribe(sharedT, 1)
-		advance(time.Second)
-		sc.fail(kv.ErrNoSpace)
-		before := sc.syncs.Load()
+		sc := testkit.NewScenario(t, packets.V5)
+		leaves := sc.ConnectDurable("leaves")
+		leaves.Subscribe(testkit.SharedFilter, 1)
+		sc.MustPublish("t", "m", 1)
+		testkit.ExpectPublish(t, leaves, "m")
+		stays := sc.ConnectDurable("stays")
+		stays.Subscribe(testkit.SharedFilter, 1)
+		testkit.Advance(time.Second)
+		sc.Fail(kv.ErrNoSpace)
+		before := sc.Syncs.Load()
 		leaves.Close()
-		advance(22 * time.Second)
-		if n := sc.syncs.Load() - before; n > 15 {
+		testkit.Advance(22 * time.Second)
+		if n := sc.Syncs.Load() - before; n > 15 {
 			t.Errorf("%d attempts to write to the full store", n)
 		}
 		stays.Ping()
-		sc.fail(nil)
-		advance(10 * time.Second)
-		expectMessages(t, stays, "m")
-		sc.expect("leaves")
+		sc.Fail(nil)
+		testkit.Advance(10 * time.Second)
+		testkit.ExpectMessages(t, stays, "m")
+		sc.Expect("leaves")
 	})
 }

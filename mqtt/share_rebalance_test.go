@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -19,17 +20,17 @@ func TestIdleSubscriberTakesOverABacklog(t *testing.T) {
 		for _, joinsLate := range []bool{false, true} {
 			t.Run(fmt.Sprintf("store %t, joins late %t", inStore, joinsLate), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					s := newDisk().serveIf(t, inStore, quiet())
-					stuck, idle := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "stuck"), 1)), mqtttest.Dial(t, s, durableConnect(packets.V5, "idle"))
-					if stuck.Subscribe(sharedT, 1); !joinsLate {
-						idle.Subscribe(sharedT, 1)
+					s := testkit.NewDisk().ServeIf(t, inStore, testkit.QuietOptions())
+					stuck, idle := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "stuck"), 1)), mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "idle"))
+					if stuck.Subscribe(testkit.SharedFilter, 1); !joinsLate {
+						idle.Subscribe(testkit.SharedFilter, 1)
 					}
-					want := publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 1500, 1)
+					want := testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 1500, 1)
 					if joinsLate {
-						idle.Subscribe(sharedT, 1)
+						idle.Subscribe(testkit.SharedFilter, 1)
 					}
 					inflight := string(mqtttest.Expect[*packets.Publish](stuck).Payload)
-					expectOnce(t, idle, slices.DeleteFunc(want, func(p string) bool { return p == inflight }))
+					testkit.ExpectOnce(t, idle, slices.DeleteFunc(want, func(p string) bool { return p == inflight }))
 					if st := s.Stats(); st.Queued != 0 || st.Deliveries.Unaccounted() != 0 {
 						t.Errorf("%d queued, %d not accounted for", st.Queued, st.Deliveries.Unaccounted())
 					}
@@ -42,29 +43,29 @@ func TestIdleSubscriberTakesOverABacklog(t *testing.T) {
 func TestBacklogIsTakenOverFromBehindMessagesToResend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		stuck := sc.connectLimited("stuck", 2)
-		stuck.Subscribe(sharedT, 1)
-		want := publishMany(t, sc.connectClean("pub"), "t", "m", 10, 1)
+		sc := testkit.NewScenario(t, packets.V5)
+		stuck := sc.ConnectLimited("stuck", 2)
+		stuck.Subscribe(testkit.SharedFilter, 1)
+		want := testkit.PublishMany(t, sc.ConnectClean("pub"), "t", "m", 10, 1)
 		stuck.Close()
 		synctest.Wait()
-		sc.connectLimited("stuck", 1)
-		idle := sc.connect("idle")
+		sc.ConnectLimited("stuck", 1)
+		idle := sc.ConnectDurable("idle")
 		synctest.Wait()
-		idle.Subscribe(sharedT, 1)
-		expectOnce(t, idle, want[2:])
+		idle.Subscribe(testkit.SharedFilter, 1)
+		testkit.ExpectOnce(t, idle, want[2:])
 	})
 }
 
 func TestStoredBacklogIsNotRebalancedIntoMemory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newDisk().serve(t, quiet())
-		mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "slow"), 1)).Subscribe(sharedT, 1)
-		publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 50, 1)
-		clean := mqtttest.Dial(t, s, cleanConnect(packets.V5, "clean"))
-		clean.Subscribe(sharedT, 1)
-		advance(5 * time.Second)
+		s := testkit.NewDisk().NewServer(t, testkit.QuietOptions())
+		mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "slow"), 1)).Subscribe(testkit.SharedFilter, 1)
+		testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 50, 1)
+		clean := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "clean"))
+		clean.Subscribe(testkit.SharedFilter, 1)
+		testkit.Advance(5 * time.Second)
 		clean.Ping()
 	})
 }
@@ -74,12 +75,12 @@ func TestBacklogStaysWithAConnectedSubscriberOfItsKey(t *testing.T) {
 	t.Parallel()
 	for _, strategy := range []mqtt.ShareStrategy{mqtt.Sticky, mqtt.HashClient, mqtt.HashTopic} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: strategy})
-			slow, pub := sc.busyMember("slow", sharedT, 1)
-			publishMany(t, pub, "t", "m", 10, 1)
-			idle := sc.connect("idle")
-			idle.Subscribe(sharedT, 1)
-			advance(5 * time.Second)
+			sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{SharedStrategy: strategy})
+			slow, pub := sc.BusyMember("slow", testkit.SharedFilter, 1)
+			testkit.PublishMany(t, pub, "t", "m", 10, 1)
+			idle := sc.ConnectDurable("idle")
+			idle.Subscribe(testkit.SharedFilter, 1)
+			testkit.Advance(5 * time.Second)
 			idle.Ping()
 			slow.Ping()
 		})
@@ -91,20 +92,20 @@ func TestNewMessagesFollowTheBacklogOfAnOfflineSubscriber(t *testing.T) {
 	t.Parallel()
 	for _, inStore := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newDisk().serveIf(t, inStore, &mqtt.Options{SharedStrategy: mqtt.HashTopic, SysTopicResendInterval: -1})
-			offline(t, s, durableConnect(packets.V5, "old"), sharedT, 1)
-			pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
-			want := publishMany(t, pub, "t", "before", 1500, 1)
-			c := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "new"), 20))
-			c.Subscribe(sharedT, 1)
-			want = append(want, publishMany(t, pub, "t", "after", 50, 1)...)
-			expectMessages(t, c, want...)
-			advance(2 * time.Second)
+			s := testkit.NewDisk().ServeIf(t, inStore, &mqtt.Options{SharedStrategy: mqtt.HashTopic, SysTopicResendInterval: -1})
+			testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "old"), testkit.SharedFilter, 1)
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
+			want := testkit.PublishMany(t, pub, "t", "before", 1500, 1)
+			c := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "new"), 20))
+			c.Subscribe(testkit.SharedFilter, 1)
+			want = append(want, testkit.PublishMany(t, pub, "t", "after", 50, 1)...)
+			testkit.ExpectMessages(t, c, want...)
+			testkit.Advance(2 * time.Second)
 			pub.Publish("t", "direct", 1, false)
 			if info, _ := s.Session("old"); info.Queued > 0 {
 				t.Errorf("%d messages are still queued for the offline subscriber", info.Queued)
 			}
-			expectMessages(t, c, "direct")
+			testkit.ExpectMessages(t, c, "direct")
 		})
 	}
 }

@@ -8,21 +8,10 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// expectOnce receives these messages, in any order, and no others.
-func expectOnce(t *testing.T, c *mqtttest.Client, want []string) {
-	t.Helper()
-	got := receiveMessages(t, c, len(want))
-	advance(2 * time.Second)
-	c.Ping()
-	slices.Sort(got)
-	if want = slices.Sorted(slices.Values(want)); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
 
 // What waits while all members are away goes to whoever comes first, wherever it waits.
 func TestSharedMessagesGoToWhoeverConnects(t *testing.T) {
@@ -32,15 +21,15 @@ func TestSharedMessagesGoToWhoeverConnects(t *testing.T) {
 			t.Run(fmt.Sprintf("QoS %d %s", qos, comes), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
-					s := newServer(t)
-					offline(t, s, durableConnect(packets.V5, "one"), sharedT, qos)
-					offline(t, s, durableConnect(packets.V5, "two"), sharedT, qos)
-					want := publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 100, qos)
-					c := dial(t, s, packets.V5, comes)
+					s := testkit.NewServer(t)
+					testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "one"), testkit.SharedFilter, qos)
+					testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "two"), testkit.SharedFilter, qos)
+					want := testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 100, qos)
+					c := testkit.Dial(t, s, packets.V5, comes)
 					if comes == "new" {
-						c.Subscribe(sharedT, qos)
+						c.Subscribe(testkit.SharedFilter, qos)
 					}
-					expectOnce(t, c, want)
+					testkit.ExpectOnce(t, c, want)
 					if st := s.Stats(); st.Queued != 0 || st.Inflight != 0 || st.Deliveries.Unaccounted() != 0 {
 						t.Errorf("%d queued, %d in flight, %d not accounted for", st.Queued, st.Inflight, st.Deliveries.Unaccounted())
 					}
@@ -54,15 +43,15 @@ func TestSharedMessagesGoToWhoeverConnects(t *testing.T) {
 func TestSharedMessagesOfAnEarlierRunGoToWhoeverConnects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("one", sharedT, 1)
-		sc.offline("two", sharedT, 1)
-		want := publishMany(t, sc.connectClean("pub"), "t", "m", 1500, 1)
-		sc.crash()
-		expectOnce(t, sc.connect("two"), want)
-		sc.crash()
-		sc.expect("one")
-		sc.expect("two")
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("one", testkit.SharedFilter, 1)
+		sc.Offline("two", testkit.SharedFilter, 1)
+		want := testkit.PublishMany(t, sc.ConnectClean("pub"), "t", "m", 1500, 1)
+		sc.Crash()
+		testkit.ExpectOnce(t, sc.ConnectDurable("two"), want)
+		sc.Crash()
+		sc.Expect("one")
+		sc.Expect("two")
 	})
 }
 
@@ -77,10 +66,10 @@ func TestSharedMessagesUseAllQueues(t *testing.T) {
 					SharedStrategy: strategy, SysTopicResendInterval: -1,
 					Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 100},
 				})
-				offline(t, s, durableConnect(packets.V5, "one"), sharedT, 1)
-				offline(t, s, durableConnect(packets.V5, "two"), sharedT, 1)
-				want := publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 200, 1)
-				expectOnce(t, dial(t, s, packets.V5, "one"), want)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "one"), testkit.SharedFilter, 1)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "two"), testkit.SharedFilter, 1)
+				want := testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 200, 1)
+				testkit.ExpectOnce(t, testkit.Dial(t, s, packets.V5, "one"), want)
 			})
 		})
 	}
@@ -94,23 +83,23 @@ func TestSharedMessagesWaitForBusyMembers(t *testing.T) {
 		t.Run(fmt.Sprint("another comes ", other), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := newServer(t)
-				offline(t, s, durableConnect(packets.V5, "away"), sharedT, 1)
-				want := publishMany(t, mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub")), "t", "m", 3000, 1)
-				slow := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "slow"), 1))
-				slow.Subscribe(sharedT, 1)
+				s := testkit.NewServer(t)
+				testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "away"), testkit.SharedFilter, 1)
+				want := testkit.PublishMany(t, mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub")), "t", "m", 3000, 1)
+				slow := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "slow"), 1))
+				slow.Subscribe(testkit.SharedFilter, 1)
 				first := mqtttest.Expect[*packets.Publish](slow)
-				advance(10 * time.Second)
+				testkit.Advance(10 * time.Second)
 				if !other {
 					slow.Send(&packets.Puback{PacketID: first.PacketID})
-					expectOnce(t, slow, slices.DeleteFunc(want, func(p string) bool { return p == string(first.Payload) }))
+					testkit.ExpectOnce(t, slow, slices.DeleteFunc(want, func(p string) bool { return p == string(first.Payload) }))
 					return
 				}
-				quick := dial(t, s, packets.V5, "quick")
-				quick.Subscribe(sharedT, 1)
-				got := receiveMessages(t, quick, 2000)
+				quick := testkit.Dial(t, s, packets.V5, "quick")
+				quick.Subscribe(testkit.SharedFilter, 1)
+				got := testkit.ReceiveMessages(t, quick, 2000)
 				slow.Close()
-				got = append(got, receiveMessages(t, quick, len(want)-len(got))...)
+				got = append(got, testkit.ReceiveMessages(t, quick, len(want)-len(got))...)
 				quick.Ping()
 				slices.Sort(got)
 				if slices.Sort(want); !slices.Equal(got, want) {
@@ -139,26 +128,26 @@ func TestSharedMessagesMoveWhileMemoryIsExhausted(t *testing.T) {
 
 func moveWhileSpent(t *testing.T, policy mqtt.QueuePolicy, ends, inStore bool) {
 	o := &mqtt.Options{MemoryBudget: 1 << 20, SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{QueuePolicy: policy}}
-	s := newDisk().serveIf(t, inStore, o)
-	quick := dial(t, s, packets.V5, "quick")
-	connect := durableConnect(packets.V5, "slow")
+	s := testkit.NewDisk().ServeIf(t, inStore, o)
+	quick := testkit.Dial(t, s, packets.V5, "quick")
+	connect := testkit.DurableConnect(packets.V5, "slow")
 	if ends {
-		connect = cleanConnect(packets.V5, "slow")
+		connect = testkit.CleanConnect(packets.V5, "slow")
 	}
-	slow := mqtttest.Dial(t, s, withReceiveMaximum(connect, 1))
-	slow.Subscribe(sharedT, 1)
+	slow := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(connect, 1))
+	slow.Subscribe(testkit.SharedFilter, 1)
 	want := make([]string, 600)
 	for i := range want {
 		want[i] = fmt.Sprintf("%02000d", i)
-		publish(t, s, "t", want[i], 1, false)
+		testkit.Publish(t, s, "t", want[i], 1, false)
 	}
-	advance(time.Second)
+	testkit.Advance(time.Second)
 	if held := s.Stats().HeldBytes; held < o.MemoryBudget {
 		t.Fatalf("only %d bytes are held", held)
 	}
-	quick.Subscribe(sharedT, 1)
+	quick.Subscribe(testkit.SharedFilter, 1)
 	slow.Close()
-	expectOnce(t, quick, want)
+	testkit.ExpectOnce(t, quick, want)
 	if st := s.Stats(); st.MessagesDropped != 0 {
 		t.Errorf("dropped: %v", st.Deliveries.Dropped)
 	}

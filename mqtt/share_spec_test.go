@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -36,12 +37,12 @@ func TestShareNames(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.filter, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				want := tt.want
 				if v == packets.V311 && want.Failed() {
 					want = packets.ErrUnspecified
 				}
-				c := mqtttest.Dial(t, mqtttest.NewServer(t), cleanConnect(v, "c"))
+				c := mqtttest.Dial(t, mqtttest.NewServer(t), testkit.CleanConnect(v, "c"))
 				if got := c.Subscribe(tt.filter, 1); got != want {
 					t.Errorf("SUBACK with 0x%02X, want 0x%02X", byte(got), byte(want))
 				}
@@ -54,19 +55,19 @@ func TestShareNames(t *testing.T) {
 // Each member gets messages with what was granted to it, and each group one copy.
 func TestSharedDelivery(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		members := make([]*mqtttest.Client, 3)
 		for granted := range members {
-			members[granted] = mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("m", granted)))
+			members[granted] = mqtttest.Dial(t, s, testkit.CleanConnect(v, fmt.Sprint("m", granted)))
 			members[granted].Subscribe("$share/g/t/+", byte(granted))
 		}
-		plain := mqtttest.Dial(t, s, cleanConnect(v, "plain"))
+		plain := mqtttest.Dial(t, s, testkit.CleanConnect(v, "plain"))
 		plain.Subscribe("t/+", 0)
-		other := mqtttest.Dial(t, s, cleanConnect(v, "other"))
+		other := mqtttest.Dial(t, s, testkit.CleanConnect(v, "other"))
 		other.Subscribe("$share/other/t/+", 0)
-		publishMany(t, pub, "t/x", "m", 6, 2)
+		testkit.PublishMany(t, pub, "t/x", "m", 6, 2)
 		for granted, m := range members {
 			for range 2 { // round robin
 				if got := mqtttest.Expect[*packets.Publish](m); got.QoS != byte(granted) {
@@ -76,22 +77,22 @@ func TestSharedDelivery(t *testing.T) {
 			m.Ping()
 		}
 		for _, c := range []*mqtttest.Client{plain, other} {
-			expectMessages(t, c, "m0", "m1", "m2", "m3", "m4", "m5")
+			testkit.ExpectMessages(t, c, "m0", "m1", "m2", "m3", "m4", "m5")
 		}
 	})
 }
 
 func TestNoRetainedMessagesForSharedSubscriptions(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		s := mqtttest.NewServer(t)
-		pub := mqtttest.Dial(t, s, cleanConnect(v, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub"))
 		pub.Publish("t", "retained", 1, true)
-		c := mqtttest.Dial(t, s, cleanConnect(v, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(v, "c"))
 		c.Subscribe("$share/g/t", 1)
 		c.Ping()
 		pub.Publish("t", "live", 1, true)
-		expectMessages(t, c, "live")
+		testkit.ExpectMessages(t, c, "live")
 	})
 }
 
@@ -107,11 +108,11 @@ func shareOf(t *testing.T, strategy mqtt.ShareStrategy, v packets.Version) (byMe
 	members := map[string]*mqtttest.Client{}
 	for i := range 4 {
 		id := fmt.Sprint("member", i)
-		members[id] = mqtttest.Dial(t, s, cleanConnect(v, id))
+		members[id] = mqtttest.Dial(t, s, testkit.CleanConnect(v, id))
 		members[id].Subscribe("$share/g/#", 0)
 	}
 	for p := range shareKeys {
-		pub := mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("pub", p)))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(v, fmt.Sprint("pub", p)))
 		for topic := range shareKeys {
 			for range 2 {
 				pub.Send(&packets.Publish{Topic: fmt.Sprint("t/", topic), Payload: []byte(fmt.Sprint("pub", p))})
@@ -166,7 +167,7 @@ func TestShareStrategies(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				byMember, topics, publishers := shareOf(t, tt.strategy, v)
 				sum := 0
 				for _, n := range byMember {
@@ -183,7 +184,7 @@ func TestShareStrategies(t *testing.T) {
 // sharing is a server with two members of a shared subscription and a publisher.
 type sharing struct {
 	server *mqtttest.Server
-	over   ends
+	over   testkit.Disconnections
 	a, b   *mqtttest.Client
 	pub    *mqtttest.Client
 }
@@ -191,13 +192,13 @@ type sharing struct {
 // newSharing has "a" join first, who gets the first message of QoS 2.
 func newSharing(t *testing.T, v packets.Version, a *packets.Connect) *sharing {
 	t.Helper()
-	over := make(ends, 100)
+	over := make(testkit.Disconnections, 100)
 	x := &sharing{server: mqtttest.NewServerWith(t, &mqtt.Options{SharedStrategy: mqtt.Sticky, SysTopicResendInterval: -1}, over), over: over}
 	x.a = mqtttest.Dial(t, x.server, a)
 	x.a.Subscribe("$share/g/t", 2)
-	x.b = mqtttest.Dial(t, x.server, durableConnect(v, "b"))
+	x.b = mqtttest.Dial(t, x.server, testkit.DurableConnect(v, "b"))
 	x.b.Subscribe("$share/g/t", 2)
-	x.pub = mqtttest.Dial(t, x.server, cleanConnect(v, "pub"))
+	x.pub = mqtttest.Dial(t, x.server, testkit.CleanConnect(v, "pub"))
 	return x
 }
 
@@ -217,19 +218,23 @@ func TestSharedRedelivery(t *testing.T) {
 		a    func(v packets.Version) *packets.Connect
 		back bool // the session of a is there when it comes back
 	}{
-		{"its session stays", func(v packets.Version) *packets.Connect { return withReceiveMaximum(durableConnect(v, "a"), 3) }, true},
-		{"its session ends", func(v packets.Version) *packets.Connect { return withReceiveMaximum(cleanConnect(v, "a"), 3) }, false},
+		{"its session stays", func(v packets.Version) *packets.Connect {
+			return testkit.WithReceiveMaximum(testkit.DurableConnect(v, "a"), 3)
+		}, true},
+		{"its session ends", func(v packets.Version) *packets.Connect {
+			return testkit.WithReceiveMaximum(testkit.CleanConnect(v, "a"), 3)
+		}, false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				x := newSharing(t, v, tt.a(v))
 				x.pub.Publish("t", "one", 1, false)
 				x.pub.Publish("t", "two", 2, false)
 				x.pub.Publish("t", "three", 2, false)
-				ids := expectSequence(t, x.a, "PUBLISH one", "PUBLISH two", "PUBLISH three")
+				ids := testkit.ExpectSequence(t, x.a, "PUBLISH one", "PUBLISH two", "PUBLISH three")
 				x.a.Send(&packets.Pubrec{PacketID: ids[2]})
-				expectSequence(t, x.a, "PUBREL")
+				testkit.ExpectSequence(t, x.a, "PUBREL")
 				want := []string{"one"}
 				if v == packets.V5 { // its Receive Maximum is used up, so these wait
 					x.pub.Publish("t", "four", 1, false)
@@ -239,7 +244,7 @@ func TestSharedRedelivery(t *testing.T) {
 				}
 				x.b.Ping()
 				x.lose(x.a)
-				got := receiveMessages(t, x.b, len(want))
+				got := testkit.ReceiveMessages(t, x.b, len(want))
 				slices.Sort(got)
 				slices.Sort(want)
 				if !slices.Equal(got, want) {
@@ -250,7 +255,7 @@ func TestSharedRedelivery(t *testing.T) {
 				back.CleanStart = false
 				x.a = mqtttest.Dial(t, x.server, back)
 				if tt.back {
-					expectSequence(t, x.a, "PUBLISH two dup", "PUBREL")
+					testkit.ExpectSequence(t, x.a, "PUBLISH two dup", "PUBREL")
 				}
 				x.a.Ping()
 				x.b.Ping()
@@ -264,13 +269,13 @@ func TestSharedRedelivery(t *testing.T) {
 func TestSharedQoS2EndsWithTheExpiringSession(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := durableConnect(packets.V5, "a")
+		a := testkit.DurableConnect(packets.V5, "a")
 		a.Properties.SessionExpiryInterval = 10
 		x := newSharing(t, packets.V5, a)
 		x.pub.Publish("t", "begun", 2, false)
-		expectPublish(t, x.a, "begun")
+		testkit.ExpectPublish(t, x.a, "begun")
 		x.lose(x.a)
-		advance(20 * time.Second)
+		testkit.Advance(20 * time.Second)
 		synctest.Wait()
 		x.b.Ping()
 		if got := x.server.Stats().Dropped["session_ended"]; got != 1 {
@@ -282,14 +287,14 @@ func TestSharedQoS2EndsWithTheExpiringSession(t *testing.T) {
 // While no member is connected, messages wait in the sessions of some.
 func TestSharedMessagesWaitForMembers(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			x := newSharing(t, v, durableConnect(v, "a"))
+			x := newSharing(t, v, testkit.DurableConnect(v, "a"))
 			x.lose(x.b)
 			x.lose(x.a)
-			publishMany(t, x.pub, "t", "m", 4, 1)
-			x.a = mqtttest.Dial(t, x.server, durableConnect(v, "a"))
-			x.b = mqtttest.Dial(t, x.server, durableConnect(v, "b"))
+			testkit.PublishMany(t, x.pub, "t", "m", 4, 1)
+			x.a = mqtttest.Dial(t, x.server, testkit.DurableConnect(v, "a"))
+			x.b = mqtttest.Dial(t, x.server, testkit.DurableConnect(v, "b"))
 			synctest.Wait() // what waits in a store is read when its session is back
 			x.a.Send(&packets.Pingreq{})
 			x.b.Send(&packets.Pingreq{})
@@ -313,10 +318,10 @@ func TestSharedMessagesWaitForMembers(t *testing.T) {
 // [MQTT-4.8.2-6]
 func TestRefusedSharedMessagesAreDropped(t *testing.T) {
 	t.Parallel()
-	x := newSharing(t, packets.V5, durableConnect(packets.V5, "a"))
+	x := newSharing(t, packets.V5, testkit.DurableConnect(packets.V5, "a"))
 	x.pub.Publish("t", "one", 1, false)
 	x.pub.Publish("t", "two", 2, false)
-	ids := expectSequence(t, x.a, "PUBLISH one", "PUBLISH two")
+	ids := testkit.ExpectSequence(t, x.a, "PUBLISH one", "PUBLISH two")
 	x.a.Send(&packets.Puback{PacketID: ids[0], Code: packets.ErrUnspecified}, &packets.Pubrec{PacketID: ids[1], Code: packets.ErrQuotaExceeded})
 	x.a.Ping()
 	x.b.Ping()
@@ -330,13 +335,13 @@ func TestRefusedSharedMessagesAreDropped(t *testing.T) {
 // Members come and go in the middle of a stream: each message reaches one of them.
 func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 	t.Parallel()
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		const n = 3000
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueueMessages: n}})
-		b := mqtttest.Dial(t, s, durableConnect(v, "b"))
+		b := mqtttest.Dial(t, s, testkit.DurableConnect(v, "b"))
 		b.Subscribe("$share/g/t", 1)
 		published := make(chan error, 1)
-		from := ofPublishers(t, s)
+		from := testkit.OfPublishers(t, s)
 		go func() {
 			var err error
 			for i := 0; i < n && err == nil; i++ {
@@ -346,7 +351,7 @@ func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 		}()
 		seen := map[string]bool{}
 		for round := range 30 {
-			a := mqtttest.Dial(t, s, cleanConnect(v, fmt.Sprint("a", round)))
+			a := mqtttest.Dial(t, s, testkit.CleanConnect(v, fmt.Sprint("a", round)))
 			a.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "$share/g/t", QoS: 1}}}, &packets.Pingreq{})
 			for open := true; open; {
 				switch pk := a.Receive().(type) {
@@ -374,7 +379,7 @@ func TestSharedStreamWhileMembersComeAndGo(t *testing.T) {
 func TestSharedSubscriptionWithoutMembers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		x := newSharing(t, packets.V5, durableConnect(packets.V5, "a"))
+		x := newSharing(t, packets.V5, testkit.DurableConnect(packets.V5, "a"))
 		for _, c := range []*mqtttest.Client{x.a, x.b} {
 			c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"$share/g/t"}})
 			mqtttest.Expect[*packets.Unsuback](c)
@@ -388,18 +393,18 @@ func TestSharedSubscriptionWithoutMembers(t *testing.T) {
 }
 
 func TestSharedMessageGoesToAMemberThatCanReceiveIt(t *testing.T) {
-	inVersions(t, only5, func(t *testing.T, v packets.Version) {
-		s := newServer(t)
-		limited := cleanConnect(v, "small")
+	testkit.InVersions(t, testkit.Only5, func(t *testing.T, v packets.Version) {
+		s := testkit.NewServer(t)
+		limited := testkit.CleanConnect(v, "small")
 		limited.Properties.MaximumPacketSize = 1000
-		small, large := mqtttest.Dial(t, s, limited), mqtttest.Dial(t, s, cleanConnect(v, "large"))
+		small, large := mqtttest.Dial(t, s, limited), mqtttest.Dial(t, s, testkit.CleanConnect(v, "large"))
 		small.Subscribe("$share/g/a", 1)
 		large.Subscribe("$share/g/a", 1)
-		pub, payload := mqtttest.Dial(t, s, cleanConnect(v, "pub")), string(make([]byte, 5000))
+		pub, payload := mqtttest.Dial(t, s, testkit.CleanConnect(v, "pub")), string(make([]byte, 5000))
 		for qos := range byte(2) {
 			for range 4 {
 				pub.Publish("a", payload, qos, false)
-				wantMessage(t, large, "a", payload)
+				testkit.WantMessage(t, large, "a", payload)
 			}
 		}
 	})

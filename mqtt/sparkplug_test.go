@@ -7,6 +7,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/payload"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -26,10 +27,10 @@ const (
 func birthNaming(letter string) string { return "\x12\x05\x0a\x01" + letter + "\x10\x01" }
 
 // birthMesh has two members that record births, and keep a history of the filters if there are any.
-func birthMesh(t *testing.T, filters ...string) (*mesh, map[string]*birthHook) {
+func birthMesh(t *testing.T, filters ...string) (*testkit.Mesh, map[string]*birthHook) {
 	t.Helper()
 	hooks := map[string]*birthHook{"a": {}, "b": {}}
-	return newMeshWith(t, func(name string, o *mqtt.Options) {
+	return testkit.NewMeshWith(t, func(name string, o *mqtt.Options) {
 		if o.Hooks = append(o.Hooks, hooks[name]); filters != nil {
 			o.MessageHistories = []mqtt.MessageHistory{{Name: "plant", Filters: filters}}
 		}
@@ -43,17 +44,17 @@ func nameIn(text []byte) string {
 }
 
 // wantNames checks the names that each member reads in its history.
-func wantNames(m *mesh, hooks map[string]*birthHook, want string) {
-	m.t.Helper()
+func wantNames(m *testkit.Mesh, hooks map[string]*birthHook, want string) {
+	m.T.Helper()
 	for member, hook := range hooks {
 		got := ""
-		payloads, times := m.kept(member, mqtt.HistoryQuery{Filter: nodeData})
+		payloads, times := m.HistoryAt(member, mqtt.HistoryQuery{Filter: nodeData})
 		for i, b := range payloads {
 			_, text, _ := hook.PreviewAt(times[i], true, "", nodeData, "", []byte(b))
 			got += nameIn(text)
 		}
 		if got != want {
-			m.t.Errorf("member %s reads the names %q, want %q", member, got, want)
+			m.T.Errorf("member %s reads the names %q, want %q", member, got, want)
 		}
 	}
 }
@@ -61,17 +62,17 @@ func wantNames(m *mesh, hooks map[string]*birthHook, want string) {
 func TestMemberDecodesItsHistoryWithTheBirthsOfAnother(t *testing.T) {
 	for filter, want := range map[string]string{"spBv1.0/+/NDATA/+": "xyy", "spBv1.0/#": "xyzy"} {
 		t.Run(filter, func(t *testing.T) {
-			inMesh(t, func(t *testing.T) {
+			testkit.InMesh(t, func(t *testing.T) {
 				m, hooks := birthMesh(t, filter)
 				for name := range strings.SplitSeq(want, "") {
 					if name == "z" {
-						m.wire("a", "b").cut()
-						advance(time.Minute)
+						m.Wire("a", "b").Cut()
+						testkit.Advance(time.Minute)
 					}
-					m.say("a", nodeBirth, birthNaming(name), 0)
-					m.say("a", nodeData, aliasOneIsTwo, 0)
-					m.wire("a", "b").mend()
-					advance(time.Minute)
+					m.PublishAndWait("a", nodeBirth, birthNaming(name), 0)
+					m.PublishAndWait("a", nodeData, aliasOneIsTwo, 0)
+					m.Wire("a", "b").Restore()
+					testkit.Advance(time.Minute)
 				}
 				wantNames(m, hooks, want)
 			})
@@ -80,42 +81,42 @@ func TestMemberDecodesItsHistoryWithTheBirthsOfAnother(t *testing.T) {
 }
 
 func TestMemberLearnsBirthsWhoeverSubscribes(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
+	testkit.InMesh(t, func(t *testing.T) {
 		m, hooks := birthMesh(t)
 		for _, name := range []string{"x", "y"} {
-			m.say("a", nodeBirth, birthNaming(name), 0)
+			m.PublishAndWait("a", nodeBirth, birthNaming(name), 0)
 			if text, err := hooks["b"].AsJSON(nodeData, "", []byte(aliasOneIsTwo)); nameIn(text) != name {
 				t.Errorf("got %s, %v; want the name %s", text, err, name)
 			}
-			m.clean("b", "host").Subscribe("spBv1.0/#", 0) // from now on, the link may pass births on without routing them
-			advance(time.Second)
+			m.Clean("b", "host").Subscribe("spBv1.0/#", 0) // from now on, the link may pass births on without routing them
+			testkit.Advance(time.Second)
 		}
 	})
 }
 
 // An edge node moves to another member during an outage, and its older messages arrive there afterward.
 func TestQueuedBirthOfAnotherMemberDoesNotRenameLiveData(t *testing.T) {
-	inMesh(t, func(t *testing.T) {
+	testkit.InMesh(t, func(t *testing.T) {
 		m, hooks := birthMesh(t, "spBv1.0/#")
 		live := make(chan string, 3) // one for each data message
-		if _, err := m.at("b").AddCollector("linnet:rule", mqtt.CollectorOptions{Filters: []string{nodeData}, Choose: func(pk *packets.Publish, about *mqtt.Collected) [][]byte {
+		if _, err := m.At("b").AddCollector("linnet:rule", mqtt.CollectorOptions{Filters: []string{nodeData}, Choose: func(pk *packets.Publish, about *mqtt.Collected) [][]byte {
 			text, _ := hooks["b"].AsJSONAt(about.At, pk.Topic, "", pk.Payload)
 			live <- nameIn(text)
 			return nil
 		}}); err != nil {
 			t.Fatal(err)
 		}
-		m.wire("a", "b").cut()
-		advance(time.Minute)
-		m.say("a", nodeBirth, birthNaming("x"), 1)
-		m.say("a", nodeData, aliasOneIsTwo, 1)
-		edge := m.clean("b", "edge")
+		m.Wire("a", "b").Cut()
+		testkit.Advance(time.Minute)
+		m.PublishAndWait("a", nodeBirth, birthNaming("x"), 1)
+		m.PublishAndWait("a", nodeData, aliasOneIsTwo, 1)
+		edge := m.Clean("b", "edge")
 		edge.Publish(nodeBirth, birthNaming("y"), 1, false)
 		edge.Publish(nodeData, aliasOneIsTwo, 1, false)
-		m.wire("a", "b").mend()
-		advance(time.Minute)
+		m.Wire("a", "b").Restore()
+		testkit.Advance(time.Minute)
 		edge.Publish(nodeData, aliasOneIsTwo, 1, false)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		if got := <-live + <-live; got != "yy" {
 			t.Errorf("a rule reads the names %q, want yy", got)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,21 +16,21 @@ import (
 func TestLossesAreAttributedToClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := quiet()
+		o := testkit.QuietOptions()
 		o.Capabilities = mqtt.Capabilities{MaximumClientWritesPending: 64 << 10, MaximumDurableQueueMessages: 2, MaximumPayloadSize: 32 << 10}
-		s := mqtttest.NewServerWith(t, o, fnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+		s := mqtttest.NewServerWith(t, o, testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if topic == "secret" {
 				return mqtt.Deny, nil
 			}
 			return mqtt.Allow, nil
 		}))
-		offline(t, s, durable("away"), "t", 1)
-		slow := mqtttest.Dial(t, s, cleanConnect(packets.V5, "slow"))
+		testkit.Offline(t, s, testkit.Durable("away"), "t", 1)
+		slow := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "slow"))
 		slow.Subscribe("t", 0)
-		small := cleanConnect(packets.V5, "small")
+		small := testkit.CleanConnect(packets.V5, "small")
 		small.Properties.MaximumPacketSize = 100
 		mqtttest.Dial(t, s, small).Subscribe("t", 0)
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		for range 40 {
 			pub.Publish("t", string(make([]byte, 4<<10)), 0, false)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -17,14 +18,14 @@ import (
 // would count, store, bill or refuse them as if they came from a client.
 func TestSysTopicsPassNoPublishHooks(t *testing.T) {
 	t.Parallel()
-	var seen diary
+	var seen testkit.Recorder
 	s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: 1},
-		fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-			seen.add("publish %s", pk.Topic)
+		testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+			seen.Add("publish %s", pk.Topic)
 			return nil, mqtt.ErrRejectPacket
 		}),
-		fnPublished(func(_ *mqtt.Client, pk *packets.Publish) { seen.add("published %s", pk.Topic) }),
-		fnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { seen.add("retained %s", pk.Topic) }),
+		testkit.FnPublished(func(_ *mqtt.Client, pk *packets.Publish) { seen.Add("published %s", pk.Topic) }),
+		testkit.FnRetain(func(_ *mqtt.Client, pk *packets.Publish, _ int64) { seen.Add("retained %s", pk.Topic) }),
 	)
 	c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 	c.Subscribe("$SYS/broker/version", 1)
@@ -36,7 +37,7 @@ func TestSysTopicsPassNoPublishHooks(t *testing.T) {
 	}
 	c.Publish("t", "x", 1, false)
 	c.Ping()
-	seen.expect(t, "publish t")
+	seen.Expect(t, "publish t")
 }
 
 // Every interval the figures are published below $SYS/broker, and kept as retained
@@ -45,13 +46,13 @@ func TestSysTopics(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		s := mqtttest.NewServerWith(t, &mqtt.Options{Version: "v1.2.3", SysTopicResendInterval: 5, MemoryBudget: inMemory})
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Version: "v1.2.3", SysTopicResendInterval: 5, MemoryBudget: testkit.InMemory})
 		synctest.Wait() // the first figures
 		clients := map[string]*mqtttest.Client{}
 		for _, id := range []string{"gone", "busy", "pub", "c"} {
-			clients[id] = mqtttest.Dial(t, s, cleanConnect(packets.V5, id))
+			clients[id] = mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, id))
 		}
-		sleeper, busy, pub, c := mqtttest.Dial(t, s, durableConnect(packets.V5, "sleeper")), clients["busy"], clients["pub"], clients["c"]
+		sleeper, busy, pub, c := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "sleeper")), clients["busy"], clients["pub"], clients["c"]
 		sleeper.Subscribe("a/1", 1)
 		busy.Subscribe("a/+", 1)
 		sleeper.Close()
@@ -108,22 +109,22 @@ func TestMosquittosSysTopics(t *testing.T) {
 	t.Parallel()
 	for _, like := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			options := &mqtt.Options{Version: "v1.2.3", SysTopicResendInterval: 60, MemoryBudget: inMemory}
+			options := &mqtt.Options{Version: "v1.2.3", SysTopicResendInterval: 60, MemoryBudget: testkit.InMemory}
 			options.Capabilities.Compatibilities.MosquittoSys = like
 			s := mqtttest.NewServerWith(t, options)
 			synctest.Wait() // the first figures
-			sleeper := mqtttest.Dial(t, s, durableConnect(packets.V5, "sleeper"))
+			sleeper := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "sleeper"))
 			sleeper.Subscribe("a/#", 1)
 			sleeper.Subscribe("$share/g/b", 1)
 			sleeper.Close()
 			synctest.Wait()
-			pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+			pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 			for range 6 {
 				pub.Publish("a/1", "payload", 1, false)
 			}
-			c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+			c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 			c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "$SYS/broker/#", RetainHandling: 2})
-			advance(time.Minute)
+			testkit.Advance(time.Minute)
 			got := sysMessages(t, c, false)
 			want := map[string]string{
 				"clients/active": "2", "clients/inactive": "1", "clients/expired": "0",
@@ -176,7 +177,7 @@ func TestSysTopicsAfterRestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		s := newDisk().serve(t, &mqtt.Options{SysTopicResendInterval: 5})
+		s := testkit.NewDisk().NewServer(t, &mqtt.Options{SysTopicResendInterval: 5})
 		synctest.Wait()
 		c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
 		c.Subscribe("$SYS/broker/clients/connected", 0)
@@ -196,9 +197,9 @@ func TestSysTopicsOff(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1})
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 		c.Subscribe("$SYS/#", 0)
-		advance(time.Minute)
+		testkit.Advance(time.Minute)
 		c.Ping()
 	})
 }
@@ -207,9 +208,9 @@ func TestSysTopicsOff(t *testing.T) {
 func TestSysTopicsRetainAsPublished(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: 5, MemoryBudget: inMemory})
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: 5, MemoryBudget: testkit.InMemory})
 		synctest.Wait() // the first figures
-		c := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+		c := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 		c.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "$SYS/broker/uptime", RetainAsPublished: true, RetainHandling: 2})
 		if pk := c.Message(); !pk.Retain || string(pk.Payload) != "5" {
 			t.Errorf("retain %t, %s", pk.Retain, pk.Payload)

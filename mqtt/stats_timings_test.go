@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,17 +16,17 @@ import (
 func TestTimings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
-			advance(time.Second)
+		s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1}, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+			testkit.Advance(time.Second)
 			return pk, nil
 		}))
-		sub, pub := mqtttest.Dial(t, s, durableConnect(packets.V5, "sub")), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
+		sub, pub := mqtttest.Dial(t, s, testkit.DurableConnect(packets.V5, "sub")), mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 		sub.Subscribe("t", 1)
 		pub.Publish("t", "x", 0, false)
 		sub.Message()
 		pub.Publish("t", "x", 1, false)
 		m := mqtttest.Expect[*packets.Publish](sub)
-		advance(3 * time.Second)
+		testkit.Advance(3 * time.Second)
 		sub.Send(&packets.Puback{PacketID: m.PacketID})
 		sub.Ping()
 		x := s.Timings()
@@ -54,13 +55,13 @@ func TestTimingsOfQueuedMessages(t *testing.T) {
 	for _, retry := range []time.Duration{0, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			s := mqtttest.NewServerWith(t, &mqtt.Options{SysTopicResendInterval: -1, RetryInterval: retry})
-			sub := mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, "sub"), 64))
+			sub := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "sub"), 64))
 			sub.Subscribe("t", 1)
-			publishMany(t, mqtttest.Dial(t, s, mqtttest.Connect("pub")), "t", "m", 65, 1) // the first and the last are measured
+			testkit.PublishMany(t, mqtttest.Dial(t, s, mqtttest.Connect("pub")), "t", "m", 65, 1) // the first and the last are measured
 			first := mqtttest.Expect[*packets.Publish](sub)
-			advance(3 * time.Second)
+			testkit.Advance(3 * time.Second)
 			sub.Send(&packets.Puback{PacketID: first.PacketID})
-			receive(sub, 64)
+			testkit.Receive(sub, 64)
 			if x := s.Timings().HandOver; x.Count() != 2 || x.Sum != 3*time.Second {
 				t.Errorf("retried after %v: %d, %v", retry, x.Count(), x.Sum)
 			}
@@ -110,12 +111,12 @@ func TestSlowSubscribers(t *testing.T) {
 			o := &mqtt.Options{SysTopicResendInterval: -1}
 			s := mqtttest.NewServerWith(t, o)
 			if stored {
-				s = newDisk().serve(t, o)
+				s = testkit.NewDisk().NewServer(t, o)
 			}
 			pub := mqtttest.Dial(t, s, mqtttest.Connect("pub"))
 			subs := make(map[string]*mqtttest.Client)
 			for _, id := range []string{"prompt", "slow", "silent", "gone"} {
-				subs[id] = mqtttest.Dial(t, s, withReceiveMaximum(durableConnect(packets.V5, id), 1))
+				subs[id] = mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, id), 1))
 				subs[id].Subscribe("t", 1)
 			}
 			for i := range 4 {
@@ -126,7 +127,7 @@ func TestSlowSubscribers(t *testing.T) {
 					subs[id].Ping()
 				}
 				acknowledge("prompt")
-				advance(2 * time.Second)
+				testkit.Advance(2 * time.Second)
 				if i < 3 {
 					acknowledge("slow")
 				}

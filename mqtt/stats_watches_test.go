@@ -8,34 +8,10 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// watched returns what was counted for a filter.
-func watched(t *testing.T, s *mqtttest.Server, filter string) mqtt.TopicTraffic {
-	t.Helper()
-	for _, w := range s.Watched() {
-		if w.Filter == filter {
-			if w.Since.IsZero() || time.Since(w.Since) < 0 {
-				t.Errorf("%s: watched since %v", filter, w.Since)
-			}
-			w.Since = time.Time{}
-			return w
-		}
-	}
-	t.Fatalf("%s is not watched: %v", filter, s.Watched())
-	return mqtt.TopicTraffic{}
-}
-
-func watch(t *testing.T, s *mqtttest.Server, filters ...string) {
-	t.Helper()
-	for _, filter := range filters {
-		if err := s.Watch(filter); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // A watched filter counts the messages whose topics it matches, from the moment
 // on, also those on topics that the publisher's connection knows already.
@@ -55,7 +31,7 @@ func TestWatch(t *testing.T) {
 			p.Ping()
 		}
 		publish()
-		watch(t, s, "a/b", "a/+", "a/+", "none")
+		testkit.Watch(t, s, "a/b", "a/+", "a/+", "none")
 		publish()
 		synctest.Wait()
 		for _, want := range []mqtt.TopicTraffic{
@@ -63,7 +39,7 @@ func TestWatch(t *testing.T) {
 			{Filter: "a/+", Received: [3]int64{2, 2, 2}, ReceivedBytes: 30, Routed: [3]int64{7, 1, 1}, RoutedBytes: 45},
 			{Filter: "none"},
 		} {
-			if got := watched(t, s, want.Filter); got != want {
+			if got := testkit.Watched(t, s, want.Filter); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}
@@ -72,11 +48,11 @@ func TestWatch(t *testing.T) {
 		}
 		publish()
 		synctest.Wait()
-		if n := watched(t, s, "a/+").Received; n != [3]int64{4, 4, 4} || len(s.Watched()) != 2 {
+		if n := testkit.Watched(t, s, "a/+").Received; n != [3]int64{4, 4, 4} || len(s.Watched()) != 2 {
 			t.Errorf("%v of %v", n, s.Watched())
 		}
-		watch(t, s, "a/b") // begins anew
-		if got := watched(t, s, "a/b"); got != (mqtt.TopicTraffic{Filter: "a/b"}) {
+		testkit.Watch(t, s, "a/b") // begins anew
+		if got := testkit.Watched(t, s, "a/b"); got != (mqtt.TopicTraffic{Filter: "a/b"}) {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -88,8 +64,8 @@ func TestWatchWhatIsLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		refuse := &mqtt.HookFuncs{OnPublish: func(_ *mqtt.Client, pk *packets.Publish) bool { return pk.Topic != "w/refused" }}
-		s := mqtttest.NewServer(t, refuse, newSecrecy(true))
-		watch(t, s, "#")
+		s := mqtttest.NewServer(t, refuse, testkit.NewSecrecy(true))
+		testkit.Watch(t, s, "#")
 		kept := mqtttest.Connect("away")
 		kept.Properties.SessionExpiryInterval = 3600
 		kept.Properties.Set(packets.PropSessionExpiryInterval)
@@ -119,7 +95,7 @@ func TestWatchWhatIsLost(t *testing.T) {
 			Filter: "#", Received: [3]int64{3, 2, 1}, ReceivedBytes: 55, Routed: [3]int64{2, 2, 0}, RoutedBytes: 53,
 			Unmatched: 1, Refused: 1, Dropped: 3,
 		}
-		if got := watched(t, s, "#"); got != want {
+		if got := testkit.Watched(t, s, "#"); got != want {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
 	})
@@ -131,8 +107,8 @@ func TestWatchWhatQueuesLose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := mqtttest.NewServerWith(t, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}})
-		watch(t, s, "w/+", "w/full", "other")
-		kept := durableConnect(packets.V5, "away")
+		testkit.Watch(t, s, "w/+", "w/full", "other")
+		kept := testkit.DurableConnect(packets.V5, "away")
 		kept.Properties.SessionExpiryInterval = 60
 		away := mqtttest.Dial(t, s, kept)
 		away.Subscribe("w/+", 1)
@@ -143,7 +119,7 @@ func TestWatchWhatQueuesLose(t *testing.T) {
 		if err := s.PublishPacket(brief); err != nil {
 			t.Fatal(err)
 		}
-		advance(6 * time.Second)
+		testkit.Advance(6 * time.Second)
 		for range 5 {
 			if err := s.Publish("w/full", []byte("1"), false, 1); err != nil {
 				t.Fatal(err)
@@ -151,13 +127,13 @@ func TestWatchWhatQueuesLose(t *testing.T) {
 		}
 		check := func(filter string, queueFull, lost int64) {
 			t.Helper()
-			if got := watched(t, s, filter); got.QueueFull != queueFull || got.Lost != lost {
+			if got := testkit.Watched(t, s, filter); got.QueueFull != queueFull || got.Lost != lost {
 				t.Errorf("%s: %d found no room and %d were lost, want %d and %d", filter, got.QueueFull, got.Lost, queueFull, lost)
 			}
 		}
 		check("w/full", 3, 0)
 		check("w/+", 3, 1)
-		advance(time.Minute)
+		testkit.Advance(time.Minute)
 		synctest.Wait()
 		check("w/full", 3, 2)
 		check("w/+", 3, 3)
@@ -175,14 +151,14 @@ func TestWatchRefuses(t *testing.T) {
 		}
 	}
 	for i := range mqtt.MaximumWatches {
-		watch(t, s, fmt.Sprint("f/", i))
+		testkit.Watch(t, s, fmt.Sprint("f/", i))
 	}
 	if err := s.Watch("more"); !errors.Is(err, mqtt.ErrManyWatches) {
 		t.Errorf("one more: %v", err)
 	}
-	watch(t, s, "f/7") // is watched already
+	testkit.Watch(t, s, "f/7") // is watched already
 	if s.Unwatch("f/7"); len(s.Watched()) != mqtt.MaximumWatches-1 {
 		t.Errorf("%d are watched", len(s.Watched()))
 	}
-	watch(t, s, "more")
+	testkit.Watch(t, s, "more")
 }

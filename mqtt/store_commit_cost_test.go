@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
 )
@@ -14,17 +15,17 @@ import (
 // and waits for nothing else.
 func TestOneSyncForEachMessageOfALonePublisher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		pub := sc.connectClean("pub")
-		advance(6 * time.Second) // nothing is written now and then for the next four
-		before, began := sc.syncs.Load(), time.Now()
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		pub := sc.ConnectClean("pub")
+		testkit.Advance(6 * time.Second) // nothing is written now and then for the next four
+		before, began := sc.Syncs.Load(), time.Now()
 		const messages = 50
-		publishMany(t, pub, "t", "m", messages, 1)
+		testkit.PublishMany(t, pub, "t", "m", messages, 1)
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the acknowledgements waited %v", took)
 		}
-		if got := sc.syncs.Load() - before; got != messages {
+		if got := sc.Syncs.Load() - before; got != messages {
 			t.Errorf("%d syncs for %d messages", got, messages)
 		}
 	})
@@ -34,17 +35,17 @@ func TestOneSyncForEachMessageOfALonePublisher(t *testing.T) {
 func TestAMessageForManySessionsIsStoredOnce(t *testing.T) {
 	need.FullRun(t)
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
+		sc := testkit.NewScenario(t, packets.V5)
 		const sessions = 10_000
 		for i := range sessions {
-			c := dial(t, sc.Server, packets.V5, fmt.Sprint("c", i))
+			c := testkit.Dial(t, sc.Server, packets.V5, fmt.Sprint("c", i))
 			c.Subscribe("t", 1)
 			c.Close()
 		}
 		synctest.Wait()
-		pub := sc.connectClean("pub")
+		pub := sc.ConnectClean("pub")
 		pub.Publish("t", "for all", 1, false)
-		if bodies, references := sc.count(t, 'm'), sc.count(t, 'q'); bodies != 1 || references != sessions {
+		if bodies, references := sc.Count(t, 'm'), sc.Count(t, 'q'); bodies != 1 || references != sessions {
 			t.Errorf("%d bodies and %d references, want 1 and %d", bodies, references, sessions)
 		}
 	})

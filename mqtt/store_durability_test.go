@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -35,14 +36,14 @@ func TestDurabilityDecidesWhichAcksWaitForTheStore(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &tt.opts)
+				sc := testkit.NewScenarioWith(t, packets.V5, &tt.opts)
 				if told := sc.DurabilityOf("memory"); told != tt.told {
 					t.Errorf("the listener has %q, want %q", told, tt.told)
 				}
-				sc.offline("sub", "t/#", 2)
-				pub := sc.connect("pub")
-				advance(time.Second)
-				resume := sc.stop()
+				sc.Offline("sub", "t/#", 2)
+				pub := sc.ConnectDurable("pub")
+				testkit.Advance(time.Second)
+				resume := sc.Stop()
 				pub.Send(
 					&packets.Publish{Topic: "t/1", Payload: []byte("one"), QoS: 1, PacketID: 1},
 					&packets.Publish{Topic: "t/2", Payload: []byte("two"), QoS: 2, PacketID: 2},
@@ -59,9 +60,9 @@ func TestDurabilityDecidesWhichAcksWaitForTheStore(t *testing.T) {
 				if !tt.waits {
 					resume()
 				}
-				advance(time.Second)
-				sub := dial(t, sc.serve(t, &tt.opts), packets.V5, "sub")
-				expectMessages(t, sub, "one", "two")
+				testkit.Advance(time.Second)
+				sub := testkit.Dial(t, sc.NewServer(t, &tt.opts), packets.V5, "sub")
+				testkit.ExpectMessages(t, sub, "one", "two")
 			})
 		})
 	}
@@ -76,19 +77,19 @@ func TestDurabilityOfALoweredMessage(t *testing.T) {
 	}{{"waits", mqtt.DurabilityNone, mqtt.DurabilityFsync}, {"does not wait", mqtt.DurabilityFsync, mqtt.DurabilityNone}} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				lower := fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+				lower := testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 					lowered := pk.Clone()
 					if pk.Topic == "lowered" {
 						lowered.QoS = 0
 					}
 					return lowered, nil
 				})
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{TopicDurability: []mqtt.TopicDurability{
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{TopicDurability: []mqtt.TopicDurability{
 					{Filter: "before", Durability: tt.before}, {Filter: "lowered", Durability: tt.topic},
 				}}, lower)
-				pub := sc.connect("pub")
+				pub := sc.ConnectDurable("pub")
 				pub.Publish("before", "x", 1, false)
-				resume := sync.OnceFunc(sc.stop())
+				resume := sync.OnceFunc(sc.Stop())
 				defer resume()
 				pub.Send(&packets.Publish{Topic: "lowered", Payload: []byte("x"), QoS: 1, PacketID: 7, Retain: true})
 				if tt.topic == mqtt.DurabilityFsync {
@@ -105,14 +106,14 @@ func TestDurabilityOfALoweredMessage(t *testing.T) {
 // where they were after a restart.
 func TestFlowsThatDoNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
+		d := testkit.NewDisk()
 		opts := &mqtt.Options{Durability: mqtt.DurabilityNone}
-		s := d.serve(t, opts)
-		c := dial(t, s, packets.V5, "c")
+		s := d.NewServer(t, opts)
+		c := testkit.Dial(t, s, packets.V5, "c")
 		c.Subscribe("t", 2)
-		advance(time.Second)
-		resume := d.stop()
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
+		testkit.Advance(time.Second)
+		resume := d.Stop()
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
 		pub.Publish("t", "one", 2, false)
 		pub.Publish("t", "two", 2, false)
 		one := mqtttest.Expect[*packets.Publish](c)
@@ -120,8 +121,8 @@ func TestFlowsThatDoNotWait(t *testing.T) {
 		c.Send(&packets.Pubrec{PacketID: one.PacketID})
 		mqtttest.Expect[*packets.Pubrel](c)
 		resume()
-		advance(time.Second)
-		c = dial(t, d.serve(t, opts), packets.V5, "c")
+		testkit.Advance(time.Second)
+		c = testkit.Dial(t, d.NewServer(t, opts), packets.V5, "c")
 		got := map[bool]bool{}
 		for range 2 {
 			switch pk := c.Receive().(type) {
@@ -147,10 +148,10 @@ func TestPubrecDoesNotOvertakeItsMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
+				d := testkit.NewDisk()
 				var c *mqtttest.Client
 				var id uint16
-				s := d.serve(t, &opts, fnPublished(func(*mqtt.Client, *packets.Publish) {
+				s := d.NewServer(t, &opts, testkit.FnPublished(func(*mqtt.Client, *packets.Publish) {
 					c.Send(&packets.Pingreq{}) // whose answer takes along what is queued
 					id = mqtttest.Expect[*packets.Publish](c).PacketID
 					mqtttest.Expect[*packets.Pingresp](c)
@@ -158,9 +159,9 @@ func TestPubrecDoesNotOvertakeItsMessage(t *testing.T) {
 					if name == "server" {
 						mqtttest.Expect[*packets.Pubrel](c)
 					}
-					advance(100 * time.Millisecond)
+					testkit.Advance(100 * time.Millisecond)
 				}))
-				c = dial(t, s, packets.V5, "c")
+				c = testkit.Dial(t, s, packets.V5, "c")
 				c.Subscribe("t", 2)
 				if err := s.Publish("t", []byte("x"), false, 2); err != nil {
 					t.Fatal(err)
@@ -168,8 +169,8 @@ func TestPubrecDoesNotOvertakeItsMessage(t *testing.T) {
 				if name == "topic" {
 					mqtttest.Expect[*packets.Pubrel](c)
 				}
-				advance(time.Second)
-				c = dial(t, d.serve(t, nil), packets.V5, "c")
+				testkit.Advance(time.Second)
+				c = testkit.Dial(t, d.NewServer(t, nil), packets.V5, "c")
 				if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != id {
 					t.Errorf("PUBREL %d, want %d", rel.PacketID, id)
 				}
@@ -181,21 +182,21 @@ func TestPubrecDoesNotOvertakeItsMessage(t *testing.T) {
 // Retained messages that were on their way to a durable session when the server
 // crashed come again under their packet identifiers [MQTT-4.4.0-1].
 func TestRetainedMessagesInFlightSurviveACrash(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			pub := sc.connectClean("pub")
+			sc := testkit.NewScenario(t, v)
+			pub := sc.ConnectClean("pub")
 			pub.Publish("kept/1", "one", 1, true)
 			pub.Publish("kept/2", "two", 2, true)
-			c := sc.connect("c")
+			c := sc.ConnectDurable("c")
 			c.Subscribe("kept/+", 2)
 			first := []*packets.Publish{mqtttest.Expect[*packets.Publish](c), mqtttest.Expect[*packets.Publish](c)}
-			advance(time.Second)
-			sc.crash()
-			c = sc.connect("c")
+			testkit.Advance(time.Second)
+			sc.Crash()
+			c = sc.ConnectDurable("c")
 			for _, want := range first {
 				got := mqtttest.Expect[*packets.Publish](c)
-				isPublish(t, got, string(want.Payload), want.PacketID, true)
+				testkit.IsPublish(t, got, string(want.Payload), want.PacketID, true)
 				if !got.Retain || got.QoS != want.QoS {
 					t.Errorf("RETAIN %v, QoS %d", got.Retain, got.QoS)
 				}
@@ -207,9 +208,9 @@ func TestRetainedMessagesInFlightSurviveACrash(t *testing.T) {
 			}
 			c.Send(&packets.Pubcomp{PacketID: mqtttest.Expect[*packets.Pubrel](c).PacketID})
 			c.Ping()
-			advance(time.Second)
-			sc.crash()
-			sc.connect("c").Ping()
+			testkit.Advance(time.Second)
+			sc.Crash()
+			sc.ConnectDurable("c").Ping()
 		})
 	})
 }

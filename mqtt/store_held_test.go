@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,11 +30,11 @@ func TestOnlyTheCommitsOfABusyFleetAreHeld(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{DisableBatching: tt.disabled})
-				sc.offline("sub", "t", 1)
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{DisableBatching: tt.disabled})
+				sc.Offline("sub", "t", 1)
 				var devices []*mqtttest.Client
 				for i := range tt.devices {
-					devices = append(devices, sc.connectClean(fmt.Sprint(i)))
+					devices = append(devices, sc.ConnectClean(fmt.Sprint(i)))
 				}
 				for n := range 360 {
 					d := devices[n%len(devices)]
@@ -41,9 +42,9 @@ func TestOnlyTheCommitsOfABusyFleetAreHeld(t *testing.T) {
 						mqtttest.Expect[*packets.Puback](d)
 					}
 					d.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
-					advance(tt.gap)
+					testkit.Advance(tt.gap)
 				}
-				advance(5 * time.Millisecond)
+				testkit.Advance(5 * time.Millisecond)
 				mqtttest.Expect[*packets.Puback](devices[0])
 				for i, held := range []bool{tt.held, false} { // it then waits for each PUBACK
 					began := time.Now()
@@ -58,41 +59,41 @@ func TestOnlyTheCommitsOfABusyFleetAreHeld(t *testing.T) {
 }
 
 // holding returns a server that holds every commit that it can.
-func holding(t *testing.T, opts *mqtt.Options) *scenario {
+func holding(t *testing.T, opts *mqtt.Options) *testkit.Scenario {
 	t.Helper()
-	sc := newScenarioWith(t, packets.V5, opts)
+	sc := testkit.NewScenarioWith(t, packets.V5, opts)
 	mqtt.ForceHolding(sc.Server.Server, socket.BatchingAlways)
 	return sc
 }
 
 func TestHeldCommitIsReleased(t *testing.T) {
 	t.Parallel()
-	for name, event := range map[string]func(*scenario, *mqtttest.Client){
-		"time":            func(*scenario, *mqtttest.Client) { advance(4 * time.Millisecond) },
-		"next packet":     func(_ *scenario, pub *mqtttest.Client) { pub.Send(&packets.Pingreq{}) },
-		"close":           func(_ *scenario, pub *mqtttest.Client) { pub.Close() },
-		"takeover":        func(sc *scenario, _ *mqtttest.Client) { sc.connectClean("pub") },
-		"another message": func(sc *scenario, _ *mqtttest.Client) { sc.publish("other", "y", 1) },
-		"a new session":   func(sc *scenario, _ *mqtttest.Client) { sc.connect("new") },
-		"session's end":   func(sc *scenario, _ *mqtttest.Client) { sc.endSession("other") },
-		"shutdown":        func(sc *scenario, _ *mqtttest.Client) { sc.shutDown() },
+	for name, event := range map[string]func(*testkit.Scenario, *mqtttest.Client){
+		"time":            func(*testkit.Scenario, *mqtttest.Client) { testkit.Advance(4 * time.Millisecond) },
+		"next packet":     func(_ *testkit.Scenario, pub *mqtttest.Client) { pub.Send(&packets.Pingreq{}) },
+		"close":           func(_ *testkit.Scenario, pub *mqtttest.Client) { pub.Close() },
+		"takeover":        func(sc *testkit.Scenario, _ *mqtttest.Client) { sc.ConnectClean("pub") },
+		"another message": func(sc *testkit.Scenario, _ *mqtttest.Client) { sc.MustPublish("other", "y", 1) },
+		"a new session":   func(sc *testkit.Scenario, _ *mqtttest.Client) { sc.ConnectDurable("new") },
+		"session's end":   func(sc *testkit.Scenario, _ *mqtttest.Client) { sc.MustEndSession("other") },
+		"shutdown":        func(sc *testkit.Scenario, _ *mqtttest.Client) { sc.StopServer() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				sc := holding(t, nil)
-				sc.offline("other", "other", 1)
-				sub, pub := sc.connect("sub"), sc.connectClean("pub")
+				sc.Offline("other", "other", 1)
+				sub, pub := sc.ConnectDurable("sub"), sc.ConnectClean("pub")
 				sub.Subscribe("t", 1)
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1})
 				mqtttest.Expect[*packets.Publish](sub)
-				if synctest.Wait(); sc.count(t, 'q') != 0 {
+				if synctest.Wait(); sc.Count(t, 'q') != 0 {
 					t.Fatal("the commit was not held, or the delivery waited for it")
 				}
 				event(sc, pub)
 				synctest.Wait()
-				sc.crash()
-				sc.expect("sub", "x")
+				sc.Crash()
+				sc.Expect("sub", "x")
 			})
 		})
 	}
@@ -118,11 +119,11 @@ func TestOnlyAnAcknowledgedMessageSkipsItsWrite(t *testing.T) {
 				var deposed atomic.Bool
 				sc := holding(t, &mqtt.Options{Lease: func() bool { return !deposed.Load() }})
 				if tt.second {
-					sc.offline("second", "t", 1)
+					sc.Offline("second", "t", 1)
 				}
-				pub, sub := sc.connectClean("pub"), sc.connect("sub")
+				pub, sub := sc.ConnectClean("pub"), sc.ConnectDurable("sub")
 				sub.Subscribe("t", 1)
-				before := sc.syncs.Load()
+				before := sc.Syncs.Load()
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: tt.retain})
 				if pk := mqtttest.Expect[*packets.Publish](sub); !tt.silent {
 					sub.Send(&packets.Puback{PacketID: pk.PacketID, Code: tt.code})
@@ -130,13 +131,13 @@ func TestOnlyAnAcknowledgedMessageSkipsItsWrite(t *testing.T) {
 				synctest.Wait()
 				deposed.Store(tt.deposed)
 				ack := mqtttest.Expect[*packets.Puback](pub)
-				if syncs, stored := sc.syncs.Load()-before, sc.count(t, 'q'); ack.Code.Failed() || syncs == 0 != tt.isSkipped || stored == 0 != tt.isSkipped {
+				if syncs, stored := sc.Syncs.Load()-before, sc.Count(t, 'q'); ack.Code.Failed() || syncs == 0 != tt.isSkipped || stored == 0 != tt.isSkipped {
 					t.Errorf("PUBACK %v after %d syncs, with %d stored deliveries", ack.Code, syncs, stored)
 				}
 				if s := sc.Stats(); s.WritesBatched != 1 || s.WritesSkipped == 1 != tt.isSkipped {
 					t.Errorf("%d writes are counted as batched, and %d as skipped", s.WritesBatched, s.WritesSkipped)
 				}
-				sc.expectAccounted()
+				sc.ExpectAccounted()
 			})
 		})
 	}

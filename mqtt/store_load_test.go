@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -41,15 +42,15 @@ func TestLoadInParts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := newDisk()
-			s := d.serve(t, nil)
-			c := dial(t, s, packets.V5, "c")
+			d := testkit.NewDisk()
+			s := d.NewServer(t, nil)
+			c := testkit.Dial(t, s, packets.V5, "c")
 			c.Subscribe("a/+", 1)
 			c.Subscribe("$share/g/b", 1)
 			if err := s.Publish("kept", []byte("x"), true, 1); err != nil {
 				t.Fatal(err)
 			}
-			store := wrap(d.store(t))
+			store := wrap(d.Store(t))
 			again := mqtt.New(&mqtt.Options{Store: store, SysTopicResendInterval: -1}) // it would retain messages of its own
 			defer func() {
 				if err := again.Close(); err != nil {

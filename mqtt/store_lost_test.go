@@ -8,6 +8,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -20,18 +21,18 @@ func TestLostStoreEndsTheServer(t *testing.T) {
 		t.Run(version.String(), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk()
-				s := d.serve(t, nil)
-				away := dial(t, s, version, "away")
+				d := testkit.NewDisk()
+				s := d.NewServer(t, nil)
+				away := testkit.Dial(t, s, version, "away")
 				away.Subscribe("t", 1)
 				away.Disconnect(packets.CodeSuccess)
-				pub, idle := dial(t, s, version, "pub"), dial(t, s, version, "idle")
+				pub, idle := testkit.Dial(t, s, version, "pub"), testkit.Dial(t, s, version, "idle")
 				pub.Publish("t", "stored", 1, false)
 				pub.Publish("t", "retained", 1, true)
 				synctest.Wait()
-				before := d.dump(t)
+				before := d.Dump(t)
 
-				d.fail(kv.ErrFenced)
+				d.Fail(kv.ErrFenced)
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("late"), QoS: 1, Retain: true, PacketID: 77})
 				for _, pk := range pub.ReceiveUntilClosed() {
 					if ack, is := pk.(*packets.Puback); is {
@@ -50,16 +51,16 @@ func TestLostStoreEndsTheServer(t *testing.T) {
 				if err := s.Options().Store.Err(); !errors.Is(err, mqtt.ErrStoreLost) || !errors.Is(err, kv.ErrFenced) {
 					t.Errorf("the store's Err is %v, want ErrStoreLost", err)
 				}
-				d.fail(nil)
-				advance(mqtttest.Patience)
-				if !bytes.Equal(d.dump(t), before) {
+				d.Fail(nil)
+				testkit.Advance(mqtttest.Patience)
+				if !bytes.Equal(d.Dump(t), before) {
 					t.Error("the store was written to after it had been lost")
 				}
 
-				next := dial(t, d.serve(t, nil), version, "away")
-				expectPresent(t, next, true)
-				isPublish(t, next.Message(), "stored", 1, false)
-				isPublish(t, next.Message(), "retained", 2, false)
+				next := testkit.Dial(t, d.NewServer(t, nil), version, "away")
+				testkit.ExpectPresent(t, next, true)
+				testkit.IsPublish(t, next.Message(), "stored", 1, false)
+				testkit.IsPublish(t, next.Message(), "retained", 2, false)
 				next.Ping()
 			})
 		})
@@ -70,27 +71,14 @@ func TestLostStoreEndsTheServer(t *testing.T) {
 func TestRunReturnsLostStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
-		s := mqtt.New(&mqtt.Options{Store: d.store(t)})
+		d := testkit.NewDisk()
+		s := mqtt.New(&mqtt.Options{Store: d.Store(t)})
 		ended := make(chan error, 1)
 		go func() { ended <- s.Run(t.Context()) }() //arch:ok waited for below
 		synctest.Wait()
-		d.fail(kv.ErrFenced) // the next totals meet it
+		d.Fail(kv.ErrFenced) // the next totals meet it
 		if err := <-ended; !errors.Is(err, mqtt.ErrStoreLost) {
 			t.Errorf("Run = %v, want ErrStoreLost", err)
 		}
 	})
-}
-
-// dump returns all that is on the disk.
-func (d *disk) dump(t *testing.T) (all []byte) {
-	t.Helper()
-	err := d.memory.Range(nil, nil, false, func(k, v []byte) bool {
-		all = append(append(all, k...), v...)
-		return true
-	})
-	if err != nil {
-		t.Error(err)
-	}
-	return all
 }

@@ -1,7 +1,6 @@
 package mqtt_test
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -9,21 +8,10 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-var errDisk = errors.New("input/output error")
-
-// failUnmended lets the disk fail once more right after the server has mended what
-// it stores: it does not do so again for some seconds.
-func (d *disk) failUnmended(t *testing.T, s *mqtttest.Server, fail func(error)) {
-	t.Helper()
-	d.failNow(t, s, errDisk)
-	d.fail(nil)
-	advance(time.Second)
-	fail(errDisk)
-}
 
 // A QoS 2 message of unknown outcome leaves the store whole: if its packet
 // identifier stayed behind alone, the copy that its publisher sends after a crash
@@ -32,30 +20,30 @@ func TestUnknownOutcomeIsRolledBackAtomically(t *testing.T) {
 	for _, mends := range []bool{false, true} {
 		for _, copied := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5)
-				sc.offline("sub", "#", 2)
-				pub := sc.connect("pub")
-				sc.failUnmended(sc.failUnsure)
+				sc := testkit.NewScenario(t, packets.V5)
+				sc.Offline("sub", "#", 2)
+				pub := sc.ConnectDurable("pub")
+				sc.FailBeforeRepair(sc.FailUnsure)
 				message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 				pub.Send(message)
-				expectUnanswered(t, pub)
-				sc.fail(nil)
-				advance(time.Second)
+				testkit.ExpectUnanswered(t, pub)
+				sc.Fail(nil)
+				testkit.Advance(time.Second)
 				message.Dup = true
 				if copied {
-					pub = sc.connect("pub")
+					pub = sc.ConnectDurable("pub")
 					pub.Send(message)
 					mqtttest.Expect[*packets.Pubrec](pub)
 				}
-				sc.publish("other", "other", 2)
+				sc.MustPublish("other", "other", 2)
 				if mends {
-					advance(10 * time.Second)
+					testkit.Advance(10 * time.Second)
 				}
-				sc.crash()
-				pub = sc.connect("pub")
+				sc.Crash()
+				pub = sc.ConnectDurable("pub")
 				pub.Send(message)
 				mqtttest.Expect[*packets.Pubrec](pub)
-				got := receiveMessages(t, sc.connect("sub"), 2)
+				got := testkit.ReceiveMessages(t, sc.ConnectDurable("sub"), 2)
 				if want := "once"; got[0] != want && got[1] != want || got[0] == got[1] {
 					t.Errorf("mended %v, copied %v: got %q", mends, copied, got)
 				}
@@ -68,28 +56,28 @@ func TestUnknownOutcomeIsRolledBackAtomically(t *testing.T) {
 // message that is still on its way: a crash would leave it alone in the store.
 func TestRepairDoesNotStoreAPacketIDBeforeItsMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, held := newDisk(), make(chan struct{})
-		s := d.serve(t, nil, fnPublish(func(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+		d, held := testkit.NewDisk(), make(chan struct{})
+		s := d.NewServer(t, nil, testkit.FnPublish(func(c *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 			if c.ID() == "pub" {
 				<-held
 			}
 			return pk, nil
 		}))
 		defer close(held) // the server cannot close before
-		offline(t, s, durableConnect(packets.V5, "sub"), "t", 2)
-		pub := dial(t, s, packets.V5, "pub")
-		d.failUnmended(t, s, func(err error) { d.failNow(t, s, err) })
-		d.fail(nil)
-		advance(time.Second)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sub"), "t", 2)
+		pub := testkit.Dial(t, s, packets.V5, "pub")
+		d.FailUnmended(t, s, func(err error) { d.FailNow(t, s, err) })
+		d.Fail(nil)
+		testkit.Advance(time.Second)
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(message)
-		advance(10 * time.Second) // mends
-		s = d.serve(t, nil)
+		testkit.Advance(10 * time.Second) // mends
+		s = d.NewServer(t, nil)
 		message.Dup = true
-		pub = dial(t, s, packets.V5, "pub")
+		pub = testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(message)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, dial(t, s, packets.V5, "sub"), "once")
+		testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "sub"), "once")
 	})
 }
 
@@ -97,24 +85,24 @@ func TestRepairDoesNotStoreAPacketIDBeforeItsMessage(t *testing.T) {
 // store: it is there when both are.
 func TestRepairKeepsThePacketIDOfAPendingMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 2)
-		pub := sc.connect("pub")
-		sc.failUnmended(sc.failNow)
-		sc.fail(nil)
-		advance(time.Second)
-		resume := sc.stop()
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 2)
+		pub := sc.ConnectDurable("pub")
+		sc.FailBeforeRepair(sc.FailNow)
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		resume := sc.Stop()
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(message)
-		advance(10 * time.Second) // mends
+		testkit.Advance(10 * time.Second) // mends
 		resume()
 		mqtttest.Expect[*packets.Pubrec](pub)
-		sc.crash()
+		sc.Crash()
 		message.Dup = true
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		sc.expect("sub", "once")
+		sc.Expect("sub", "once")
 	})
 }
 
@@ -123,26 +111,26 @@ func TestRepairKeepsThePacketIDOfAPendingMessage(t *testing.T) {
 // another message, which would be taken for that copy.
 func TestRefusalsWhileACopyHasAnUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, refuse := newDisk(), false
+		d, refuse := testkit.NewDisk(), false
 		hold, release := holdPuback(6)
-		s := d.serve(t, nil, hold, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+		s := d.NewServer(t, nil, hold, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 			if refuse {
 				return pk, packets.ErrNotAuthorized
 			}
 			return pk, nil
 		}))
-		offline(t, s, durableConnect(packets.V5, "sub"), "t", 2)
-		pub, other := dial(t, s, packets.V5, "pub"), mqtttest.Dial(t, s, cleanConnect(packets.V5, "other"))
-		d.failUnmended(t, s, d.failUnsure)
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sub"), "t", 2)
+		pub, other := testkit.Dial(t, s, packets.V5, "pub"), mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "other"))
+		d.FailUnmended(t, s, d.FailUnsure)
 		message := &packets.Publish{Topic: "t", Payload: []byte("first"), QoS: 2, PacketID: 7}
 		pub.Send(message)
-		expectUnanswered(t, pub)
+		testkit.ExpectUnanswered(t, pub)
 		other.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 6}) // nothing that is done is known until release
 		synctest.Wait()
-		d.fail(nil)
-		advance(time.Second)
+		d.Fail(nil)
+		testkit.Advance(time.Second)
 		refuse = true
-		pub = dial(t, s, packets.V5, "pub")
+		pub = testkit.Dial(t, s, packets.V5, "pub")
 		message.Dup = true
 		pub.Send(message)
 		for _, pk := range pub.ReceiveUntilClosed() {
@@ -152,17 +140,17 @@ func TestRefusalsWhileACopyHasAnUnknownOutcome(t *testing.T) {
 		}
 		release()
 		synctest.Wait()
-		pub = dial(t, s, packets.V5, "pub")
+		pub = testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(message)
 		if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code != packets.ErrNotAuthorized {
 			t.Errorf("PUBREC %v", rec.Code)
 		}
 		refuse = false
-		s = d.serve(t, nil)
-		pub = dial(t, s, packets.V5, "pub")
+		s = d.NewServer(t, nil)
+		pub = testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("second"), QoS: 2, PacketID: 7})
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, dial(t, s, packets.V5, "sub"), "second")
+		testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "sub"), "second")
 	})
 }
 
@@ -170,20 +158,20 @@ func TestRefusalsWhileACopyHasAnUnknownOutcome(t *testing.T) {
 // crash would have it come after that [MQTT-4.6.0-5].
 func TestUnknownOutcomeIsRolledBackBeforeLaterMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 1)
-		sc.failUnmended(sc.failUnsure)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 1)
+		sc.FailBeforeRepair(sc.FailUnsure)
 		if sc.Publish("t", []byte("first"), false, 1) == nil {
 			t.Error("it was stored")
 		}
-		sc.fail(nil)
-		advance(time.Second)
-		sc.publish("t", "second", 1)
-		sc.expect("sub", "second")
-		advance(100 * time.Millisecond) // its PUBACK is stored
-		sc.crash()
-		sc.publish("t", "third", 1)
-		sc.expect("sub", "third")
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		sc.MustPublish("t", "second", 1)
+		sc.Expect("sub", "second")
+		testkit.Advance(100 * time.Millisecond) // its PUBACK is stored
+		sc.Crash()
+		sc.MustPublish("t", "third", 1)
+		sc.Expect("sub", "third")
 	})
 }
 
@@ -191,34 +179,34 @@ func TestUnknownOutcomeIsRolledBackBeforeLaterMessages(t *testing.T) {
 // back, what came after it is not sent [MQTT-4.6.0-6].
 func TestNothingOvertakesAMessageThatACrashMayRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
+		d := testkit.NewDisk()
 		hold, release := holdPuback(6)
-		s := d.serve(t, nil, hold, fnRetain(func(*mqtt.Client, *packets.Publish, int64) {
+		s := d.NewServer(t, nil, hold, testkit.FnRetain(func(*mqtt.Client, *packets.Publish, int64) {
 			<-time.After(100 * time.Millisecond) // the retained message is refused, not those in queues
-			d.fail(nil)
+			d.Fail(nil)
 		}))
-		sub := dial(t, s, packets.V5, "sub")
+		sub := testkit.Dial(t, s, packets.V5, "sub")
 		sub.Subscribe("t", 1)
 		sub.Close()
 		synctest.Wait()
-		other := mqtttest.Dial(t, s, cleanConnect(packets.V5, "other"))
+		other := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "other"))
 		other.Send(&packets.Publish{Topic: "t", Payload: []byte("zeroth"), QoS: 1, PacketID: 6})
 		synctest.Wait()
-		pub := mqtttest.Dial(t, s, cleanConnect(packets.V5, "pub"))
-		d.fail(kv.ErrNoSpace)
+		pub := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "pub"))
+		d.Fail(kv.ErrNoSpace)
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("first"), QoS: 1, PacketID: 7, Retain: true})
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("second"), QoS: 1, PacketID: 8})
-		advance(time.Second)
-		sub = dial(t, s, packets.V5, "sub")
-		resume := d.stop()
+		testkit.Advance(time.Second)
+		sub = testkit.Dial(t, s, packets.V5, "sub")
+		resume := d.Stop()
 		release()
 		synctest.Wait()
-		sub.Send(&packets.Puback{PacketID: expectPublish(t, sub, "zeroth").PacketID})
+		sub.Send(&packets.Puback{PacketID: testkit.ExpectPublish(t, sub, "zeroth").PacketID})
 		sub.Ping() // and the second waits
 		resume()
-		expectMessages(t, sub, "second")
-		advance(time.Second)
-		expectMessages(t, dial(t, d.serve(t, nil), packets.V5, "sub"))
+		testkit.ExpectMessages(t, sub, "second")
+		testkit.Advance(time.Second)
+		testkit.ExpectMessages(t, testkit.Dial(t, d.NewServer(t, nil), packets.V5, "sub"))
 	})
 }
 
@@ -227,31 +215,31 @@ func TestAnExpiredMessageThatCannotBeStored(t *testing.T) {
 	for _, expires := range []bool{false, true} { // false: a control
 		t.Run(fmt.Sprint("expires ", expires), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}})
-				sub := sc.connectLimited("sub", 1)
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDurableQueueMessages: 2}})
+				sub := sc.ConnectLimited("sub", 1)
 				sub.Subscribe("t", 1)
-				pub := sc.connectClean("pub")
+				pub := sc.ConnectClean("pub")
 				pub.Publish("t", "in flight", 1, false)
-				expectPublish(t, sub, "in flight")
+				testkit.ExpectPublish(t, sub, "in flight")
 				pub.Publish("t", "acknowledged", 1, false)
-				advance(time.Second)
-				resume := sc.stop()
+				testkit.Advance(time.Second)
+				resume := sc.Stop()
 				short := &packets.Publish{Topic: "t", Payload: []byte("short"), QoS: 1, PacketID: 100}
 				if expires {
 					short.Properties.MessageExpiryInterval = 1
 				}
 				pub.Send(short)
-				advance(2 * time.Second)
+				testkit.Advance(2 * time.Second)
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("last"), QoS: 1, PacketID: 101})
 				synctest.Wait()
 				sub.Close()
 				synctest.Wait()
-				sc.fail(errDisk)
+				sc.Fail(testkit.ErrDisk)
 				resume()
 				synctest.Wait()
-				sc.fail(nil)
-				advance(time.Minute)
-				sub = sc.connect("sub")
+				sc.Fail(nil)
+				testkit.Advance(time.Minute)
+				sub = sc.ConnectDurable("sub")
 				got := unacknowledged(sub)
 				pub.Publish("t", "next", 1, false)
 				for payload, n := range unacknowledged(sub) {
@@ -260,11 +248,11 @@ func TestAnExpiredMessageThatCannotBeStored(t *testing.T) {
 				if got["acknowledged"] != 1 || got["next"] != 1 {
 					t.Errorf("got %v, %+v", got, sc.Stats().Deliveries)
 				}
-				sc.failNow(errDisk)
-				sc.fail(nil)
-				advance(2 * time.Minute) // mends
-				sc.crash()
-				if got := unacknowledged(sc.connect("sub")); got["acknowledged"] != 1 {
+				sc.FailNow(testkit.ErrDisk)
+				sc.Fail(nil)
+				testkit.Advance(2 * time.Minute) // mends
+				sc.Crash()
+				if got := unacknowledged(sc.ConnectDurable("sub")); got["acknowledged"] != 1 {
 					t.Errorf("after a restart %v", got)
 				}
 			})
@@ -276,39 +264,39 @@ func TestAnExpiredMessageThatCannotBeStored(t *testing.T) {
 // the end of the queue. After a crash only that copy is left, and it waits for room in the window.
 func TestResentCopyIsQueuedAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V311)
+		sc := testkit.NewScenario(t, packets.V311)
 		connect := func() *mqtttest.Client {
-			return mqtttest.Dial(t, sc.Server, withReceiveMaximum(durableConnect(packets.V5, "sub"), 1))
+			return mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "sub"), 1))
 		}
 		sub := connect()
 		sub.Subscribe("t", 1)
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		message := &packets.Publish{Topic: "t", Payload: []byte("resent"), QoS: 1, PacketID: 7}
 		pub.Send(message)
-		isPublish(t, mqtttest.Expect[*packets.Publish](sub), "resent", 1, false)
-		sc.fail(errDisk)
+		testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](sub), "resent", 1, false)
+		sc.Fail(testkit.ErrDisk)
 		resume()
-		expectUnanswered(t, pub)
-		sc.fail(nil)
-		advance(time.Second)
-		sc.publish("t", "other", 1)
-		pub = sc.connect("pub")
+		testkit.ExpectUnanswered(t, pub)
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		sc.MustPublish("t", "other", 1)
+		pub = sc.ConnectDurable("pub")
 		message.Dup = true
 		pub.Send(message)
 		if ack := mqtttest.Expect[*packets.Puback](pub); ack.Code.Failed() {
 			t.Fatalf("PUBACK %v", ack.Code)
 		}
-		isPublish(t, mqtttest.Expect[*packets.Publish](connect()), "resent", 1, true) // the first copy, from memory
+		testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](connect()), "resent", 1, true) // the first copy, from memory
 
-		sc.crash()
+		sc.Crash()
 		sub = connect()
 		other := mqtttest.Expect[*packets.Publish](sub)
-		isPublish(t, other, "other", 2, true)
+		testkit.IsPublish(t, other, "other", 2, true)
 		synctest.Wait()
 		sub.Ping() // the window is full
 		sub.Send(&packets.Puback{PacketID: other.PacketID})
-		expectMessages(t, sub, "resent")
+		testkit.ExpectMessages(t, sub, "resent")
 	})
 }

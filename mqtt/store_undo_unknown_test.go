@@ -9,19 +9,10 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
-
-// expectUnanswered waits for the end of the connection, and for nothing before it.
-func expectUnanswered(t *testing.T, c *mqtttest.Client) {
-	t.Helper()
-	for _, pk := range c.ReceiveUntilClosed() {
-		if bye, ok := pk.(*packets.Disconnect); !ok || bye.Code != packets.ErrUnspecified {
-			t.Errorf("got %s", pk.Type())
-		}
-	}
-}
 
 // A QoS 2 message of which nobody knows whether it is stored is neither accepted
 // nor refused: its publisher sends it again, and it is delivered once, whether the
@@ -31,34 +22,34 @@ func TestUnknownOutcomeOfQoS2(t *testing.T) {
 	for _, stored := range []bool{false, true} {
 		for _, crash := range []bool{false, true} {
 			t.Run(fmt.Sprintf("stored %v crash %v", stored, crash), func(t *testing.T) {
-				overVersions(t, func(t *testing.T, v packets.Version) {
+				testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 					synctest.Test(t, func(t *testing.T) {
-						sc := newScenario(t, v)
-						sc.offline("sub", "t", 2)
-						pub := sc.connect("pub")
+						sc := testkit.NewScenario(t, v)
+						sc.Offline("sub", "t", 2)
+						pub := sc.ConnectDurable("pub")
 						synctest.Wait()
-						sc.failUnsure(errors.New("input/output error"))
+						sc.FailUnsure(errors.New("input/output error"))
 						if !stored {
-							sc.fail(errors.New("input/output error"))
+							sc.Fail(errors.New("input/output error"))
 						}
 						message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 						pub.Send(message)
-						expectUnanswered(t, pub)
-						sc.fail(nil)
+						testkit.ExpectUnanswered(t, pub)
+						sc.Fail(nil)
 						if crash {
-							sc.crash()
+							sc.Crash()
 						} else {
-							advance(150 * time.Millisecond) // it is open again, and may not be mended
+							testkit.Advance(150 * time.Millisecond) // it is open again, and may not be mended
 						}
-						pub = sc.connect("pub")
+						pub = sc.ConnectDurable("pub")
 						message.Dup = true
 						pub.Send(message)
 						if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code.Failed() {
 							t.Fatalf("PUBREC %v", rec.Code)
 						}
-						sc.crash() // at once: nothing but what was acknowledged is sure
-						sub := sc.connect("sub")
-						expectMessages(t, sub, "once")
+						sc.Crash() // at once: nothing but what was acknowledged is sure
+						sub := sc.ConnectDurable("sub")
+						testkit.ExpectMessages(t, sub, "once")
 						sub.Ping()
 					})
 				})
@@ -70,28 +61,28 @@ func TestUnknownOutcomeOfQoS2(t *testing.T) {
 // After a PUBREL whose outcome is unknown the packet identifier is not free: else
 // the message that uses it next could be swallowed after a crash [MQTT-4.3.3-11].
 func TestUnknownOutcomeOfPubrel(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, v)
-			sc.offline("sub", "t", 2)
-			pub := sc.connect("pub")
+			sc := testkit.NewScenario(t, v)
+			sc.Offline("sub", "t", 2)
+			pub := sc.ConnectDurable("pub")
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("first"), QoS: 2, PacketID: 7})
 			mqtttest.Expect[*packets.Pubrec](pub)
-			sc.fail(errors.New("input/output error"))
+			sc.Fail(errors.New("input/output error"))
 			pub.Send(&packets.Pubrel{PacketID: 7})
-			expectUnanswered(t, pub)
-			sc.fail(nil)
-			advance(150 * time.Millisecond)
-			pub = sc.connect("pub")
+			testkit.ExpectUnanswered(t, pub)
+			sc.Fail(nil)
+			testkit.Advance(150 * time.Millisecond)
+			pub = sc.ConnectDurable("pub")
 			pub.Send(&packets.Pubrel{PacketID: 7})
 			if comp := mqtttest.Expect[*packets.Pubcomp](pub); comp.Code.Failed() {
 				t.Errorf("PUBCOMP %v", comp.Code)
 			}
-			sc.crash()
-			pub = sc.connect("pub")
+			sc.Crash()
+			pub = sc.ConnectDurable("pub")
 			pub.Send(&packets.Publish{Topic: "t", Payload: []byte("second"), QoS: 2, PacketID: 7})
 			mqtttest.Expect[*packets.Pubrec](pub)
-			sc.expect("sub", "first", "second")
+			sc.Expect("sub", "first", "second")
 		})
 	})
 }
@@ -99,33 +90,33 @@ func TestUnknownOutcomeOfPubrel(t *testing.T) {
 // A PUBREL whose PUBREC is stored at last waits for the CONNACK of the connection
 // that has taken over in the meantime [MQTT-3.2.0-1].
 func TestPubrelDoesNotOvertakeConnack(t *testing.T) {
-	overVersions(t, func(t *testing.T, v packets.Version) {
+	testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 		synctest.Test(t, func(t *testing.T) {
 			var slow chan struct{}
-			sc := newScenario(t, v, fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
+			sc := testkit.NewScenario(t, v, testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 				if pk.Type() == packets.TypeConnack && slow != nil {
 					<-slow
 				}
 				return pk
 			}))
 			recover := func() {
-				sc.fail(nil)
-				advance(time.Second)
+				sc.Fail(nil)
+				testkit.Advance(time.Second)
 			}
-			sc.failNow(errors.New("input/output error"))
+			sc.FailNow(errors.New("input/output error"))
 			recover() // and mends: next time at the next round, every 5 s
-			c := sc.connect("c")
+			c := sc.ConnectDurable("c")
 			c.Subscribe("t", 2)
-			sc.publish("t", "x", 2)
+			sc.MustPublish("t", "x", 2)
 			id := mqtttest.Expect[*packets.Publish](c).PacketID
-			sc.fail(errors.New("input/output error"))
+			sc.Fail(errors.New("input/output error"))
 			c.Send(&packets.Pubrec{PacketID: id})
 			synctest.Wait()
 			recover()
 			slow = make(chan struct{})
 			c = mqtttest.NewClient(t, sc.Conn(t), v)
-			c.Send(durableConnect(v, "c"))
-			advance(6 * time.Second) // mends
+			c.Send(testkit.DurableConnect(v, "c"))
+			testkit.Advance(6 * time.Second) // mends
 			close(slow)
 			mqtttest.Expect[*packets.Connack](c)
 			if rel := mqtttest.Expect[*packets.Pubrel](c); rel.PacketID != id {
@@ -139,26 +130,26 @@ func TestPubrelDoesNotOvertakeConnack(t *testing.T) {
 // A copy of a QoS 2 message whose first copy is refused is not accepted for it.
 func TestTheFirstCopyDecides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 2)
-		pub := sc.connect("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 2)
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(message)
 		synctest.Wait()
 		message.Dup = true
 		pub.Send(message)
 		synctest.Wait()
-		sc.fail(errors.New("input/output error"))
+		sc.Fail(errors.New("input/output error"))
 		resume()
-		expectUnanswered(t, pub)
-		sc.fail(nil)
-		advance(150 * time.Millisecond)
-		pub = sc.connect("pub")
+		testkit.ExpectUnanswered(t, pub)
+		sc.Fail(nil)
+		testkit.Advance(150 * time.Millisecond)
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		sc.expect("sub", "once")
+		sc.Expect("sub", "once")
 	})
 }
 
@@ -166,7 +157,7 @@ func TestTheFirstCopyDecides(t *testing.T) {
 // release is called.
 func holdPuback(id uint16) (hook any, release func()) {
 	held := make(chan struct{})
-	return fnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
+	return testkit.FnEncode(func(_ *mqtt.Client, pk packets.Packet) packets.Packet {
 		if ack, ok := pk.(*packets.Puback); ok && ack.PacketID == id {
 			<-held
 		}
@@ -178,23 +169,23 @@ func holdPuback(id uint16) (hook any, release func()) {
 // became of the first one: then the packet identifier is free [MQTT-4.3.3-11].
 func TestPubrelAgainWaitsForTheFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDisk()
+		d := testkit.NewDisk()
 		hold, release := holdPuback(6)
-		s := d.serve(t, nil, hold)
-		sub := dial(t, s, packets.V5, "sub")
+		s := d.NewServer(t, nil, hold)
+		sub := testkit.Dial(t, s, packets.V5, "sub")
 		sub.Subscribe("t", 2)
-		pub := dial(t, s, packets.V5, "pub")
+		pub := testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("first"), QoS: 2, PacketID: 7})
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, sub, "first")
+		testkit.ExpectMessages(t, sub, "first")
 		synctest.Wait()
-		d.fail(errDisk)
+		d.Fail(testkit.ErrDisk)
 		pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 6})
 		pub.Send(&packets.Pubrel{PacketID: 7})
 		synctest.Wait()
-		d.fail(nil)
-		advance(150 * time.Millisecond)
-		pub = dial(t, s, packets.V5, "pub")
+		d.Fail(nil)
+		testkit.Advance(150 * time.Millisecond)
+		pub = testkit.Dial(t, s, packets.V5, "pub")
 		pub.Send(&packets.Pubrel{PacketID: 7})
 		synctest.Wait()
 		release()
@@ -213,23 +204,23 @@ func TestPubrelAgainWaitsForTheFirst(t *testing.T) {
 // has it is not forgotten [MQTT-4.3.3-10].
 func TestPubrelTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V311)
-		sc.offline("sub", "t", 2)
-		pub := sc.connect("pub")
+		sc := testkit.NewScenario(t, packets.V311)
+		sc.Offline("sub", "t", 2)
+		pub := sc.ConnectDurable("pub")
 		pub.Publish("t", "zeroth", 2, false)
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("first"), QoS: 2, PacketID: 7})
 		mqtttest.Expect[*packets.Pubrec](pub)
-		resume := sc.releaseTwice(pub, 7)
+		resume := sc.ReleaseTwice(pub, 7)
 		message := &packets.Publish{Topic: "t", Payload: []byte("second"), QoS: 2, PacketID: 7}
 		pub.Send(message)
 		synctest.Wait()
 		resume()
 		synctest.Wait()
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		message.Dup = true
 		pub.Send(message)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		sc.expect("sub", "zeroth", "first", "second")
+		sc.Expect("sub", "zeroth", "first", "second")
 	})
 }
 
@@ -237,29 +228,29 @@ func TestPubrelTwice(t *testing.T) {
 // that came on the next connection [MQTT-4.3.3-10].
 func TestALateRefusalLeavesTheNextCopyAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 2)
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 2)
 		hold, release := holdPuback(6)
-		store := &unopenable{NoteStore: sc.store(t).(mqtt.NoteStore)}
-		store.failing.Store(true)
+		store := &testkit.Unopenable{NoteStore: sc.Store(t).(mqtt.NoteStore)}
+		store.Failing.Store(true)
 		sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{Store: store}, hold)
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		pub.Subscribe("own", 1)
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		pub.Send(&packets.Publish{Topic: "own", Payload: []byte("stored"), QoS: 1, PacketID: 6})
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 		pub.Send(message) // is refused, since the queue cannot be read
 		synctest.Wait()
-		store.failing.Store(false)
+		store.Failing.Store(false)
 		resume()
 		synctest.Wait()
 		message.Dup = true
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
 		synctest.Wait()
 		release()
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
 		for {
 			if rec, ok := pub.Receive().(*packets.Pubrec); ok {
@@ -269,7 +260,7 @@ func TestALateRefusalLeavesTheNextCopyAlone(t *testing.T) {
 				break
 			}
 		}
-		sc.expect("sub", "once")
+		sc.Expect("sub", "once")
 	})
 }
 
@@ -280,18 +271,18 @@ func TestUnknownOutcomeOfSubscribe(t *testing.T) {
 		"unsubscribe": &packets.Unsubscribe{PacketID: 9, Filters: []string{"old"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			overVersions(t, func(t *testing.T, v packets.Version) {
+			testkit.OverVersions(t, func(t *testing.T, v packets.Version) {
 				synctest.Test(t, func(t *testing.T) {
-					sc := newScenario(t, v)
-					c := sc.connect("c")
+					sc := testkit.NewScenario(t, v)
+					c := sc.ConnectDurable("c")
 					c.Subscribe("old", 1)
-					sc.failUnsure(errors.New("input/output error"))
+					sc.FailUnsure(errors.New("input/output error"))
 					c.Send(request)
-					expectUnanswered(t, c)
-					sc.fail(nil)
-					advance(time.Second) // by then the store has what the server has
+					testkit.ExpectUnanswered(t, c)
+					sc.Fail(nil)
+					testkit.Advance(time.Second) // by then the store has what the server has
 					want := sc.Stats().Subscriptions
-					sc.crash()
+					sc.Crash()
 					if got := sc.Stats().Subscriptions; got != want {
 						t.Errorf("%d subscriptions after a crash, %d before", got, want)
 					}
@@ -305,17 +296,17 @@ func TestUnknownOutcomeOfSubscribe(t *testing.T) {
 // it was: what may have been sent to it comes with DUP [MQTT-3.3.1-1].
 func TestStateOfAnUnopenedSessionIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
 		c.Subscribe("t", 1)
-		sc.publish("t", "sent", 1)
+		sc.MustPublish("t", "sent", 1)
 		mqtttest.Expect[*packets.Publish](c)
-		sc.crash()
-		sc.failNow(errors.New("input/output error"))
-		sc.fail(nil)
-		advance(10 * time.Second)
-		sc.crash()
-		isPublish(t, mqtttest.Expect[*packets.Publish](sc.connect("c")), "sent", 1, true)
+		sc.Crash()
+		sc.FailNow(errors.New("input/output error"))
+		sc.Fail(nil)
+		testkit.Advance(10 * time.Second)
+		sc.Crash()
+		testkit.IsPublish(t, mqtttest.Expect[*packets.Publish](sc.ConnectDurable("c")), "sent", 1, true)
 	})
 }
 
@@ -323,23 +314,23 @@ func TestStateOfAnUnopenedSessionIsRepaired(t *testing.T) {
 // only, until it is erased.
 func TestOthersDoNotWaitForAnEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
-		sc.failNow(errors.New("input/output error"))
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
+		sc.FailNow(errors.New("input/output error"))
 		bye := &packets.Disconnect{}
 		bye.Properties.Set(packets.PropSessionExpiryInterval)
 		c.Send(bye)
 		c.ReceiveUntilClosed()
-		sc.connectClean("other").Ping()
-		refused := mqtttest.DialRefused(t, sc.Server, cleanConnect(packets.V5, "c"))
+		sc.ConnectClean("other").Ping()
+		refused := mqtttest.DialRefused(t, sc.Server, testkit.CleanConnect(packets.V5, "c"))
 		if code := refused.Connack.Code; code != packets.ErrServerUnavailable {
 			t.Errorf("CONNACK %v", code)
 		}
-		sc.fail(nil)
-		advance(time.Second)
-		expectPresent(t, sc.connectClean("c"), false)
-		sc.crash()
-		expectPresent(t, sc.connect("c"), false)
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		testkit.ExpectPresent(t, sc.ConnectClean("c"), false)
+		sc.Crash()
+		testkit.ExpectPresent(t, sc.ConnectDurable("c"), false)
 	})
 }
 
@@ -351,19 +342,19 @@ func TestAQueueThatCannotBeOpened(t *testing.T) {
 		t.Run(v.String(), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, v)
+				sc := testkit.NewScenario(t, v)
 				for _, id := range []string{"a", "b"} {
-					c := sc.connect(id)
+					c := sc.ConnectDurable(id)
 					c.Subscribe("t", 2)
 					c.Subscribe("$share/g/shared", 2)
 				}
-				store := &unopenable{NoteStore: sc.store(t).(mqtt.NoteStore)}
-				store.failing.Store(true)
+				store := &testkit.Unopenable{NoteStore: sc.Store(t).(mqtt.NoteStore)}
+				store.Failing.Store(true)
 				sc.Server = mqtttest.NewServerWith(t, &mqtt.Options{Store: store})
-				live := sc.connectClean("live")
+				live := sc.ConnectClean("live")
 				live.Subscribe("t", 2)
 				for _, topic := range []string{"t", "shared"} {
-					pub := sc.connectClean("pub")
+					pub := sc.ConnectClean("pub")
 					pub.Send(&packets.Publish{Topic: topic, Payload: []byte(topic), QoS: 2, PacketID: 7})
 					if v != packets.V5 {
 						pub.ExpectClosed()
@@ -372,13 +363,13 @@ func TestAQueueThatCannotBeOpened(t *testing.T) {
 					}
 				}
 				live.Ping()
-				mqtttest.DialRefused(t, sc.Server, durableConnect(v, "a"))
-				store.failing.Store(false)
-				pub := sc.connectClean("pub")
+				mqtttest.DialRefused(t, sc.Server, testkit.DurableConnect(v, "a"))
+				store.Failing.Store(false)
+				pub := sc.ConnectClean("pub")
 				pub.Publish("t", "again", 2, false)
-				expectMessages(t, live, "again")
+				testkit.ExpectMessages(t, live, "again")
 				for _, id := range []string{"a", "b"} {
-					sc.expect(id, "again")
+					sc.Expect(id, "again")
 				}
 			})
 		})
@@ -389,34 +380,34 @@ func TestAQueueThatCannotBeOpened(t *testing.T) {
 // sends all of them again [MQTT-4.6.0-6].
 func TestLaterMessagesDoNotOvertakeLostOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V311)
-		sub := mqtttest.Dial(t, sc.Server, withReceiveMaximum(durableConnect(packets.V5, "sub"), 1))
+		sc := testkit.NewScenario(t, packets.V311)
+		sub := mqtttest.Dial(t, sc.Server, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "sub"), 1))
 		sub.Subscribe("t", 1)
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		pub.Publish("t", "first", 1, false)
 		first := mqtttest.Expect[*packets.Publish](sub)
 		synctest.Wait()
-		resume := sc.stop()
+		resume := sc.Stop()
 		var lost []*packets.Publish
 		for i, payload := range []string{"second", "third"} {
 			lost = append(lost, &packets.Publish{Topic: "t", Payload: []byte(payload), QoS: 1, PacketID: uint16(i + 7)})
 			pub.Send(lost[i])
 			synctest.Wait() // so that they are two commits
 		}
-		sc.fail(errors.New("input/output error"))
+		sc.Fail(errors.New("input/output error"))
 		resume()
 		synctest.Wait() // else the second may leave before its commit has failed
 		sub.Send(&packets.Puback{PacketID: first.PacketID})
 		pub.ExpectClosed()
 		sub.Ping()
-		sc.fail(nil)
-		advance(time.Second)
-		pub = sc.connect("pub")
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		pub = sc.ConnectDurable("pub")
 		for _, pk := range lost {
 			pk.Dup = true
 			pub.Send(pk)
 		}
-		expectMessages(t, sub, "second", "third")
+		testkit.ExpectMessages(t, sub, "second", "third")
 	})
 }
 
@@ -427,24 +418,24 @@ func TestReceiversInMemoryGetItOnce(t *testing.T) {
 		t.Run(v.String(), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, v)
-				watch(t, sc.Server, "t")
-				sub := sc.connect("sub")
+				sc := testkit.NewScenario(t, v)
+				testkit.Watch(t, sc.Server, "t")
+				sub := sc.ConnectDurable("sub")
 				sub.Subscribe("t", 2)
 				sub.Close()
-				live := sc.connectClean("live")
+				live := sc.ConnectClean("live")
 				live.Subscribe("t", 2)
-				low := sc.connect("low") // is durable, but nothing of QoS 0 is stored
+				low := sc.ConnectDurable("low") // is durable, but nothing of QoS 0 is stored
 				low.Subscribe("t", 0)
-				pub := sc.connect("pub")
+				pub := sc.ConnectDurable("pub")
 				synctest.Wait()
-				sc.fail(errors.New("input/output error"))
+				sc.Fail(errors.New("input/output error"))
 				message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 				pub.Send(message)
-				expectUnanswered(t, pub)
-				sc.fail(nil)
-				advance(time.Second)
-				pub = sc.connect("pub")
+				testkit.ExpectUnanswered(t, pub)
+				sc.Fail(nil)
+				testkit.Advance(time.Second)
+				pub = sc.ConnectDurable("pub")
 				message.Dup = true
 				pub.Send(message)
 				mqtttest.Expect[*packets.Pubrec](pub)
@@ -453,11 +444,11 @@ func TestReceiversInMemoryGetItOnce(t *testing.T) {
 				message.Dup, message.Payload = false, []byte("another")
 				pub.Send(message)
 				mqtttest.Expect[*packets.Pubrec](pub)
-				expectMessages(t, live, "once", "another")
-				expectMessages(t, low, "once", "another")
-				sc.expect("sub", "once", "another")
+				testkit.ExpectMessages(t, live, "once", "another")
+				testkit.ExpectMessages(t, low, "once", "another")
+				sc.Expect("sub", "once", "another")
 				synctest.Wait() // a batch is counted when it is over
-				if got := watched(t, sc.Server, "t").Routed; got != [3]int64{0: 2, 2: 5} {
+				if got := testkit.Watched(t, sc.Server, "t").Routed; got != [3]int64{0: 2, 2: 5} {
 					t.Errorf("%v deliveries began, want three for each message and one more for the copy that only sub needed", got)
 				}
 			})
@@ -469,24 +460,24 @@ func TestReceiversInMemoryGetItOnce(t *testing.T) {
 // which is told from it though its first copy is lost: it comes with DUP, too.
 func TestAnotherMessageAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		sc.offline("sub", "t", 2)
-		live := sc.connectClean("live")
+		sc := testkit.NewScenario(t, packets.V5)
+		sc.Offline("sub", "t", 2)
+		live := sc.ConnectClean("live")
 		live.Subscribe("t", 2)
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		sc.fail(kv.ErrNoSpace)
+		sc.Fail(kv.ErrNoSpace)
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("refused"), QoS: 2, PacketID: 7})
 		if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code != packets.ErrQuotaExceeded {
 			t.Errorf("PUBREC %v", rec.Code)
 		}
-		sc.fail(nil)
-		advance(time.Second)
-		pub = sc.connect("pub")
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
+		pub = sc.ConnectDurable("pub")
 		pub.Send(&packets.Publish{Topic: "t", Payload: []byte("another"), QoS: 2, PacketID: 7, Dup: true})
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, live, "refused", "another")
-		sc.expect("sub", "another")
+		testkit.ExpectMessages(t, live, "refused", "another")
+		sc.Expect("sub", "another")
 	})
 }
 
@@ -494,34 +485,34 @@ func TestAnotherMessageAfterARefusal(t *testing.T) {
 // publisher may not learn of that, and send the message once more.
 func TestReceiversInMemoryGetItOnceDespiteARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, refuse := newDisk(), false
-		s := d.serve(t, nil, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+		d, refuse := testkit.NewDisk(), false
+		s := d.NewServer(t, nil, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 			if refuse {
 				return pk, packets.ErrQuotaExceeded
 			}
 			return pk, nil
 		}))
-		offline(t, s, durableConnect(packets.V5, "sub"), "t", 2)
-		live := mqtttest.Dial(t, s, cleanConnect(packets.V5, "live"))
+		testkit.Offline(t, s, testkit.DurableConnect(packets.V5, "sub"), "t", 2)
+		live := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "live"))
 		live.Subscribe("t", 2)
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
-		pub := dial(t, s, packets.V5, "pub")
+		pub := testkit.Dial(t, s, packets.V5, "pub")
 		synctest.Wait()
-		d.fail(errDisk)
+		d.Fail(testkit.ErrDisk)
 		pub.Send(message)
-		expectUnanswered(t, pub)
-		d.fail(nil)
-		advance(time.Second)
+		testkit.ExpectUnanswered(t, pub)
+		d.Fail(nil)
+		testkit.Advance(time.Second)
 		message.Dup = true
 		for _, refuse = range []bool{true, false} {
-			pub = dial(t, s, packets.V5, "pub")
+			pub = testkit.Dial(t, s, packets.V5, "pub")
 			pub.Send(message)
 			if rec := mqtttest.Expect[*packets.Pubrec](pub); rec.Code.Failed() != refuse {
 				t.Errorf("PUBREC %v", rec.Code)
 			}
 		}
-		expectMessages(t, live, "once")
-		expectMessages(t, dial(t, s, packets.V5, "sub"), "once")
+		testkit.ExpectMessages(t, live, "once")
+		testkit.ExpectMessages(t, testkit.Dial(t, s, packets.V5, "sub"), "once")
 	})
 }
 
@@ -529,31 +520,31 @@ func TestReceiversInMemoryGetItOnceDespiteARefusal(t *testing.T) {
 func TestReceiversInMemoryGetItOnceDespiteAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		panics := false
-		sc := newScenario(t, packets.V5, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+		sc := testkit.NewScenario(t, packets.V5, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 			if panics {
 				panic("a hook's fault")
 			}
 			return pk, nil
 		}))
-		live := sc.connectClean("live")
+		live := sc.ConnectClean("live")
 		live.Subscribe("t", 2)
 		message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
-		pub := sc.connect("pub")
+		pub := sc.ConnectDurable("pub")
 		synctest.Wait()
-		sc.fail(errDisk)
+		sc.Fail(testkit.ErrDisk)
 		pub.Send(message)
-		expectUnanswered(t, pub)
-		sc.fail(nil)
-		advance(time.Second)
+		testkit.ExpectUnanswered(t, pub)
+		sc.Fail(nil)
+		testkit.Advance(time.Second)
 		message.Dup, panics = true, true
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
-		expectUnanswered(t, pub)
+		testkit.ExpectUnanswered(t, pub)
 		panics = false
-		pub = sc.connect("pub")
+		pub = sc.ConnectDurable("pub")
 		pub.Send(message)
 		mqtttest.Expect[*packets.Pubrec](pub)
-		expectMessages(t, live, "once")
+		testkit.ExpectMessages(t, live, "once")
 	})
 }
 
@@ -564,17 +555,17 @@ func TestReceiversOfALoweredMessageGetItOnce(t *testing.T) {
 		name    string
 		lowered byte
 		filter  string
-		connect func(*scenario, string) *mqtttest.Client
+		connect func(*testkit.Scenario, string) *mqtttest.Client
 	}{
-		{"durable at QoS 0", 0, "t", (*scenario).connect},
-		{"durable member at QoS 0", 0, sharedT, (*scenario).connect},
-		{"member in memory at QoS 0", 0, sharedT, (*scenario).connectClean},
-		{"member in memory at QoS 1", 1, sharedT, (*scenario).connectClean},
+		{"durable at QoS 0", 0, "t", (*testkit.Scenario).ConnectDurable},
+		{"durable member at QoS 0", 0, testkit.SharedFilter, (*testkit.Scenario).ConnectDurable},
+		{"member in memory at QoS 0", 0, testkit.SharedFilter, (*testkit.Scenario).ConnectClean},
+		{"member in memory at QoS 1", 1, testkit.SharedFilter, (*testkit.Scenario).ConnectClean},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenario(t, packets.V5, fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+				sc := testkit.NewScenario(t, packets.V5, testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 					pk.QoS = min(pk.QoS, tt.lowered)
 					return pk, nil
 				}))
@@ -584,19 +575,19 @@ func TestReceiversOfALoweredMessageGetItOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				pub := sc.connect("pub")
+				pub := sc.ConnectDurable("pub")
 				synctest.Wait()
-				sc.fail(errDisk)
+				sc.Fail(testkit.ErrDisk)
 				message := &packets.Publish{Topic: "t", Payload: []byte("once"), QoS: 2, PacketID: 7}
 				pub.Send(message)
-				expectUnanswered(t, pub)
-				sc.fail(nil)
-				advance(time.Second)
-				pub = sc.connect("pub")
+				testkit.ExpectUnanswered(t, pub)
+				sc.Fail(nil)
+				testkit.Advance(time.Second)
+				pub = sc.ConnectDurable("pub")
 				message.Dup = true
 				pub.Send(message)
 				mqtttest.Expect[*packets.Pubrec](pub)
-				expectMessages(t, sub, "once")
+				testkit.ExpectMessages(t, sub, "once")
 				if info, _ := collector.Session(); info.Queued != 1 { // it keeps messages of QoS 0, too
 					t.Errorf("%d messages wait for the collector, want 1", info.Queued)
 				}
@@ -609,18 +600,18 @@ func TestReceiversOfALoweredMessageGetItOnce(t *testing.T) {
 // the store may still have the subscription.
 func TestUnsubscribeAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		c := sc.connect("c")
+		sc := testkit.NewScenario(t, packets.V5)
+		c := sc.ConnectDurable("c")
 		c.Subscribe("t", 1)
-		sc.failNow(errors.New("input/output error"))
+		sc.FailNow(errors.New("input/output error"))
 		for range 2 {
 			c.Send(&packets.Unsubscribe{PacketID: 9, Filters: []string{"t"}})
 			if ack := mqtttest.Expect[*packets.Unsuback](c); ack.Codes[0] != packets.ErrUnspecified {
 				t.Errorf("UNSUBACK %v, want a refusal", ack.Codes)
 			}
 		}
-		sc.fail(nil)
-		sc.crash()
+		sc.Fail(nil)
+		sc.Crash()
 		if n := sc.Stats().Subscriptions; n != 1 {
 			t.Errorf("%d subscriptions after a crash", n)
 		}
@@ -631,8 +622,8 @@ func TestUnsubscribeAgain(t *testing.T) {
 // acknowledged at last, though the server has none in memory any more.
 func TestRetainedMessageClearedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		pub := sc.connectClean("pub")
+		sc := testkit.NewScenario(t, packets.V5)
+		pub := sc.ConnectClean("pub")
 		clears := func() packets.Code {
 			id := pub.PacketID()
 			pub.Send(&packets.Publish{Topic: "t", QoS: 1, Retain: true, PacketID: id})
@@ -640,18 +631,18 @@ func TestRetainedMessageClearedAgain(t *testing.T) {
 		}
 		for range 2 { // the second time the server does not mend the store at once
 			pub.Publish("t", "kept", 1, true)
-			sc.fail(errors.New("input/output error"))
+			sc.Fail(errors.New("input/output error"))
 			if code := clears(); !code.Failed() {
 				t.Errorf("the answer is 0x%02X", byte(code))
 			}
-			sc.fail(nil)
-			advance(300 * time.Millisecond)
+			sc.Fail(nil)
+			testkit.Advance(300 * time.Millisecond)
 		}
 		if code := clears(); code.Failed() {
 			t.Fatalf("the answer is 0x%02X", byte(code))
 		}
-		sc.crash()
-		c := sc.connectClean("c")
+		sc.Crash()
+		c := sc.ConnectClean("c")
 		c.Subscribe("t", 1)
 		c.Ping()
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/need"
@@ -55,14 +56,14 @@ func playTenants(t *testing.T, seed uint64, tenants ...string) map[string][]stri
 		o.Tenants, o.Hooks = len(tenants) > 1, []any{tenantByUsername{}}
 		o.Capabilities.TopicAliasMaximum = 5
 		if seed%2 == 1 { // these hooks select the slow paths
-			o.Hooks = append(o.Hooks, fnSent(func(*mqtt.Client, packets.Packet, []byte) {}), fnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
+			o.Hooks = append(o.Hooks, testkit.FnSent(func(*mqtt.Client, packets.Packet, []byte) {}), testkit.FnPublish(func(_ *mqtt.Client, pk *packets.Publish) (*packets.Publish, error) {
 				if pk.Topic == "b" {
 					pk.Topic = "b/x"
 				}
 				return pk, nil
 			}))
 		}
-		p.scenario = newScenarioWith(t, packets.V5, o)
+		p.Scenario = testkit.NewScenarioWith(t, packets.V5, o)
 		for _, name := range tenants {
 			if o.Tenants {
 				p.create(name, mqtt.TenantQuota{})
@@ -72,18 +73,18 @@ func playTenants(t *testing.T, seed uint64, tenants ...string) map[string][]stri
 			r := rand.New(rand.NewPCG(seed, uint64(p.step)))
 			switch who, n := (tenantClient{anyOf(r, historyTenants...), anyOf(r, "1", "2", "3")}), r.IntN(100); {
 			case n < 1:
-				p.shutDown()
+				p.StopServer()
 				clear(p.clients)
-				p.start()
+				p.StartServer()
 			case n < 8:
-				advance(7 * time.Second)
+				testkit.Advance(7 * time.Second)
 			case slices.Contains(tenants, who.tenant):
 				p.act(r, who)
 			}
-			advance(time.Millisecond)
+			testkit.Advance(time.Millisecond)
 			p.collect()
 		}
-		p.expectAccounted()
+		p.ExpectAccounted()
 	})
 	for _, lines := range p.received {
 		slices.Sort(lines) // by step; within one, timers may fire in any order
@@ -103,13 +104,13 @@ func (p *tenantPlayer) act(r *rand.Rand, who tenantClient) {
 	filter := anyOf(r, "", "", "", "$share/g"+who.id+"/", "$exclusive/", "$history/1h/", "$history/1/") + anyOf(r, "#", "+", "+/x", "x", "b/#", "$own/#", "$exclusive/x")
 	switch n := r.IntN(20); {
 	case c == nil || n == 0:
-		pk := anyOf(r, cleanConnect, durableConnect, durableConnect)(anyOf(r, packets.V311, packets.V5, packets.V5), who.id)
+		pk := anyOf(r, testkit.CleanConnect, testkit.DurableConnect, testkit.DurableConnect)(anyOf(r, packets.V311, packets.V5, packets.V5), who.id)
 		pk.Username, pk.UsernameFlag, pk.KeepAlive = who.tenant, true, 0
 		pk.Properties.TopicAliasMaximum = uint16(r.IntN(2) * 50)
 		if pk.WillFlag = r.IntN(2) == 0; pk.WillFlag {
 			pk.Will = packets.Will{Topic: who.id + "/x", Payload: payload, QoS: 1, Retain: true, Properties: packets.Properties{ResponseTopic: topic}}
 		}
-		p.clients[who] = mqtttest.Dial(p.t, p.Server, pk)
+		p.clients[who] = mqtttest.Dial(p.T, p.Server, pk)
 		p.record(who, "CONNACK", p.clients[who].Connack.SessionPresent)
 	case n < 3:
 		c.Close()

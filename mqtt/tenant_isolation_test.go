@@ -12,6 +12,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -21,7 +22,7 @@ func withLimitedTenants(t *testing.T, o mqtt.Options, f func(t *testing.T, sc te
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		o.Tenants, o.SysTopicResendInterval, o.Hooks = true, -1, []any{tenantByUsername{}}
-		sc := tenantScenario{newScenarioWith(t, packets.V5, &o)}
+		sc := tenantScenario{testkit.NewScenarioWith(t, packets.V5, &o)}
 		sc.create("a", mqtt.TenantQuota{})
 		sc.create("b", mqtt.TenantQuota{})
 		f(t, sc)
@@ -39,7 +40,7 @@ func TestTenantIDIsStableAndNotReused(t *testing.T) {
 		if err := sc.Tenants().Update(t.Context(), "a", func(s *mqtt.TenantSettings) { s.Suspended = true }); err != nil {
 			t.Fatal(err)
 		}
-		sc.crash()
+		sc.Crash()
 		if restored := sc.Tenants().Get("a").ID(); first == second || restored != second {
 			t.Errorf("IDs: %s, then %s, and %s after a restart", first, second, restored)
 		}
@@ -49,7 +50,7 @@ func TestTenantIDIsStableAndNotReused(t *testing.T) {
 func TestTenantResources(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
 		var calls []string
-		ts, failure := sc.Tenants(), errDisk
+		ts, failure := sc.Tenants(), testkit.ErrDisk
 		unregister := ts.Register(mqtt.TenantResource{
 			Name:      "files",
 			InUse:     func(context.Context, string) (string, error) { return "files", nil },
@@ -83,11 +84,11 @@ func TestTenantAndOperatorDoNotShareSubscriptions(t *testing.T) {
 			withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
 				filters := map[string]string{"a": prefix + "t", "": prefix + "a/t"}
 				for tenant, filter := range filters {
-					offline(t, sc.Server, tenantConnect(tenant, "1"), filter, 1)
+					testkit.Offline(t, sc.Server, tenantConnect(tenant, "1"), filter, 1)
 				}
-				sc.publish("a/t", "before", 1)
-				sc.crash()
-				sc.publish("a/t", "after", 1)
+				sc.MustPublish("a/t", "before", 1)
+				sc.Crash()
+				sc.MustPublish("a/t", "after", 1)
 				synctest.Wait() // a message whose commit is still being completed can move ahead of older ones
 				for tenant, filter := range filters {
 					c := sc.login(tenant, "2")
@@ -96,8 +97,8 @@ func TestTenantAndOperatorDoNotShareSubscriptions(t *testing.T) {
 					} else if refused {
 						c = sc.login(tenant, "1")
 					}
-					advance(5 * time.Second)
-					expectMessages(t, c, "before", "after")
+					testkit.Advance(5 * time.Second)
+					testkit.ExpectMessages(t, c, "before", "after")
 				}
 			})
 		})
@@ -107,26 +108,26 @@ func TestTenantAndOperatorDoNotShareSubscriptions(t *testing.T) {
 func TestEndedSessionsMessagesStayWithTheirGroup(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
 		join := func(id string) {
-			offline(t, sc.Server, tenantConnect("a", id), "$share/g/t", 1)
-			offline(t, sc.Server, tenantConnect("", id), "$share/g/a/t", 1)
+			testkit.Offline(t, sc.Server, tenantConnect("a", id), "$share/g/t", 1)
+			testkit.Offline(t, sc.Server, tenantConnect("", id), "$share/g/a/t", 1)
 		}
 		join("ends")
 		join("stays")
-		sc.publish("a/t", "stored", 1) // one for each subscriber
-		sc.publish("a/t", "stored", 1)
-		advance(time.Second)
-		sc.fail(kv.ErrNoSpace)
-		sc.endSession("ends")
-		sc.endSession("@a/ends")
-		advance(time.Second)
-		store := sc.store(t)
-		sc.fail(nil)
-		o := *sc.options
+		sc.MustPublish("a/t", "stored", 1) // one for each subscriber
+		sc.MustPublish("a/t", "stored", 1)
+		testkit.Advance(time.Second)
+		sc.Fail(kv.ErrNoSpace)
+		sc.MustEndSession("ends")
+		sc.MustEndSession("@a/ends")
+		testkit.Advance(time.Second)
+		store := sc.Store(t)
+		sc.Fail(nil)
+		o := *sc.StartOptions
 		o.Store = store
 		sc.Server = mqtttest.NewServerWith(t, &o)
-		advance(time.Second)
-		expectMessages(t, sc.login("a", "stays"), "stored", "stored")
-		expectMessages(t, sc.login("", "stays"), "stored", "stored")
+		testkit.Advance(time.Second)
+		testkit.ExpectMessages(t, sc.login("a", "stays"), "stored", "stored")
+		testkit.ExpectMessages(t, sc.login("", "stays"), "stored", "stored")
 	})
 }
 
@@ -158,45 +159,45 @@ func TestCountsAfterRestart(t *testing.T) {
 	o.Capabilities.MaximumDurableQueueMessages, o.Capabilities.QueuePolicy = 20, mqtt.DropOldest
 	withLimitedTenants(t, o, func(t *testing.T, sc tenantScenario) {
 		for tenant, filter := range map[string]string{"a": "t", "": "a/t"} {
-			offline(t, sc.Server, tenantConnect(tenant, "without gaps"), filter, 1)
+			testkit.Offline(t, sc.Server, tenantConnect(tenant, "without gaps"), filter, 1)
 		}
 		c := sc.login("a", "with gaps")
 		c.Subscribe("t", 1)
 		for i := range 3 { // only the second is acknowledged
-			sc.publish("a/t", "in flight", 1)
+			sc.MustPublish("a/t", "in flight", 1)
 			if pk := mqtttest.Expect[*packets.Publish](c); i == 1 {
 				c.Send(&packets.Puback{PacketID: pk.PacketID})
 			}
 		}
-		nothing(t, c)
+		testkit.ExpectNothing(t, c)
 		c.Close()
 		synctest.Wait()
 		for i := range 100 {
-			sc.publish("a/t", strings.Repeat("x", 1000+i), 1)
+			sc.MustPublish("a/t", strings.Repeat("x", 1000+i), 1)
 		}
 		want := sc.usage("a")
-		sc.shutDown()
-		sc.start()
+		sc.StopServer()
+		sc.StartServer()
 		if got, _ := sc.Tenants().Get("a").Resources(t.Context()); got["history_bytes"] != want.HistoryBytes {
 			t.Errorf("history_bytes is %d, want %d", got["history_bytes"], want.HistoryBytes)
 		}
 		if got, queued := sc.usage("a"), sc.Stats().Queued; got != want || queued != 62 {
 			t.Errorf("usage %+v, want %+v; %d messages are queued, want 62", got, want, queued)
 		}
-		sc.shutDown()
-		sc.start()
+		sc.StopServer()
+		sc.StartServer()
 		page, _ := sc.Sessions(mqtt.SessionQuery{Order: mqtt.SessionsByQueued})
 		for i, want := range []int{22, 20, 20} {
 			if got := page.Sessions[i]; got.Queued != want {
 				t.Errorf("%s is listed with %d messages, want %d", got.ClientID, got.Queued, want)
 			}
 		}
-		receiveMessages(t, sc.login("a", "with gaps"), 22)
-		receiveMessages(t, sc.login("a", "without gaps"), 20)
+		testkit.ReceiveMessages(t, sc.login("a", "with gaps"), 22)
+		testkit.ReceiveMessages(t, sc.login("a", "without gaps"), 20)
 		if got := sc.usage("a").QueuedBytes; got != 0 {
 			t.Errorf("%d bytes remain", got)
 		}
-		sc.expectAccounted()
+		sc.ExpectAccounted()
 	})
 }
 
@@ -206,12 +207,12 @@ func (sc tenantScenario) stall(tenant string, subscribers, messages int, pause t
 		last = sc.login(tenant, fmt.Sprint("stalled", i))
 		last.Subscribe("video", 0)
 	}
-	advance(time.Millisecond) // so that the memory budget is not checked at the same instant
+	testkit.Advance(time.Millisecond) // so that the memory budget is not checked at the same instant
 	for range messages {
-		sc.publish(tenant+"/video", strings.Repeat("x", 16<<10), 0)
-		advance(pause)
+		sc.MustPublish(tenant+"/video", strings.Repeat("x", 16<<10), 0)
+		testkit.Advance(pause)
 	}
-	advance(time.Second)
+	testkit.Advance(time.Second)
 	return last
 }
 
@@ -229,13 +230,13 @@ func TestLargestTenantIsRefusedMemoryFirst(t *testing.T) {
 					t.Errorf("memory is refused to the wrong tenant; Crowded: %v", err)
 				}
 				sc.login("", "operator")
-				receiveMessages(t, sc.stall("b", 1, 20, 0), 20)
-				offline(t, sc.Server, tenantConnect("b", "offline"), "t", 1)
+				testkit.ReceiveMessages(t, sc.stall("b", 1, 20, 0), 20)
+				testkit.Offline(t, sc.Server, tenantConnect("b", "offline"), "t", 1)
 				for _, topic := range []string{"t", "t", "$delayed/1/t"} {
 					sc.login("b", "publisher").Publish(topic, strings.Repeat("x", 100<<10), 1, true)
 				}
-				advance(2 * time.Second)
-				receiveMessages(t, sc.login("b", "offline"), 3)
+				testkit.Advance(2 * time.Second)
+				testkit.ReceiveMessages(t, sc.login("b", "offline"), 3)
 			})
 		})
 	}
@@ -245,7 +246,7 @@ func TestLargestTenantIsRefusedConnectionsFirst(t *testing.T) {
 	withLimitedTenants(t, mqtt.Options{MemoryBudget: 8 << 20}, func(_ *testing.T, sc tenantScenario) {
 		sc.login("a", "first")
 		sc.Tenants().Get("a").CountMemory(7 << 20)
-		advance(time.Second)
+		testkit.Advance(time.Second)
 		sc.wantRefused("a", "new", packets.ErrQuotaExceeded)
 		sc.login("b", "new")
 	})
@@ -257,7 +258,7 @@ func TestStalledClientsOfTheLargestTenantMakeRoom(t *testing.T) {
 		sc.stall("a", 20, 50, 0)
 		sc.login("b", "new")
 		before := sc.Tenants().Get("b").Info().Restricted
-		advance(2 * time.Second)
+		testkit.Advance(2 * time.Second)
 		if after := sc.Tenants().Get("b").Info().Restricted; !before || after {
 			t.Errorf("b is restricted at first: %t, and afterward: %t", before, after)
 		}
@@ -284,7 +285,7 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 		"delayed bytes":    {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDelayedBytes: 505_000}}, publishes("$delayed/60/", false)},
 		"queued":           {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 50, QueuePolicy: mqtt.RejectPublish}}, publishes("q/", false)},
 		"connections": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClients: 50}}, func(sc tenantScenario, tenant string, i int) bool {
-			c := mqtttest.NewClient(sc.t, sc.Conn(sc.t), packets.V5)
+			c := mqtttest.NewClient(sc.T, sc.Conn(sc.T), packets.V5)
 			c.Send(tenantConnect(tenant, fmt.Sprint(i)))
 			defer synctest.Wait()
 			return !mqtttest.Expect[*packets.Connack](c).Code.Failed()
@@ -294,7 +295,7 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 			withLimitedTenants(t, tc.options, func(t *testing.T, sc tenantScenario) {
 				accepted := map[string]int{}
 				for _, tenant := range []string{"a", "b"} {
-					offline(t, sc.Server, tenantConnect(tenant, "offline"), "q/#", 1)
+					testkit.Offline(t, sc.Server, tenantConnect(tenant, "offline"), "q/#", 1)
 					for accepted[tenant] < 60 && tc.use(sc, tenant, accepted[tenant]) {
 						accepted[tenant]++
 					}
@@ -307,7 +308,7 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 				if err := sc.Tenants().Delete(t.Context(), "b"); err != nil {
 					t.Fatal(err)
 				}
-				offline(t, sc.Server, tenantConnect("a", "offline"), "q/#", 1)
+				testkit.Offline(t, sc.Server, tenantConnect("a", "offline"), "q/#", 1)
 				for i := range 50 {
 					if !tc.use(sc, "a", i) {
 						t.Fatalf("the only tenant gets %d of 50", i)
@@ -325,13 +326,13 @@ func (ignoreIdleTenants) IgnoresIdleTenants() bool { return true }
 func TestNothingReservedForIdleTenants(t *testing.T) {
 	for other, want := range map[string]int{"idle": 50, "with a session": 45, "idle again": 50} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := tenantScenario{newScenarioWith(t, packets.V5, &mqtt.Options{
+			sc := tenantScenario{testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{
 				Tenants: true, SysTopicResendInterval: -1, Hooks: []any{ignoreIdleTenants{}}, Capabilities: mqtt.Capabilities{MaximumClients: 50},
 			})}
 			sc.create("a", mqtt.TenantQuota{})
 			sc.create("b", mqtt.TenantQuota{})
 			if other != "idle" {
-				offline(t, sc.Server, tenantConnect("b", "offline"), "q/#", 1)
+				testkit.Offline(t, sc.Server, tenantConnect("b", "offline"), "q/#", 1)
 			}
 			if other == "idle again" {
 				if err := sc.Tenants().Delete(t.Context(), "b"); err != nil {

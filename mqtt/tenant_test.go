@@ -11,6 +11,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -21,12 +22,12 @@ type tenantByUsername struct{}
 func (tenantByUsername) ResolveTenant(c *mqtt.Client) (string, error) { return c.Username(), nil }
 
 // tenantScenario has the tenants a and b, and a history of h/# in each.
-type tenantScenario struct{ *scenario }
+type tenantScenario struct{ *testkit.Scenario }
 
 func withTenants(t *testing.T, quotaOfA mqtt.TenantQuota, f func(t *testing.T, sc tenantScenario), hooks ...any) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		sc := tenantScenario{newScenarioWith(t, packets.V5, &mqtt.Options{
+		sc := tenantScenario{testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{
 			Tenants: true, SysTopicResendInterval: -1, Hooks: append(hooks, tenantByUsername{}),
 			MessageHistories: []mqtt.MessageHistory{{Name: "h", Filters: []string{"+/h/#"}, MaximumAge: time.Hour}},
 		})}
@@ -37,27 +38,27 @@ func withTenants(t *testing.T, quotaOfA mqtt.TenantQuota, f func(t *testing.T, s
 }
 
 func (sc tenantScenario) create(name string, quota mqtt.TenantQuota) {
-	sc.t.Helper()
-	if _, err := sc.Tenants().Create(sc.t.Context(), name, mqtt.TenantSettings{Quota: quota}, false); err != nil {
-		sc.t.Fatal(err)
+	sc.T.Helper()
+	if _, err := sc.Tenants().Create(sc.T.Context(), name, mqtt.TenantSettings{Quota: quota}, false); err != nil {
+		sc.T.Fatal(err)
 	}
 }
 
 func tenantConnect(tenant, clientID string) *packets.Connect {
-	pk := durableConnect(packets.V5, clientID)
+	pk := testkit.DurableConnect(packets.V5, clientID)
 	pk.Username, pk.UsernameFlag, pk.KeepAlive = tenant, tenant != "", 0
 	return pk
 }
 
 func (sc tenantScenario) login(tenant, clientID string) *mqtttest.Client {
-	sc.t.Helper()
-	return mqtttest.Dial(sc.t, sc.Server, tenantConnect(tenant, clientID))
+	sc.T.Helper()
+	return mqtttest.Dial(sc.T, sc.Server, tenantConnect(tenant, clientID))
 }
 
 func (sc tenantScenario) wantRefused(tenant, clientID string, code packets.Code) {
-	sc.t.Helper()
-	if got := mqtttest.DialRefused(sc.t, sc.Server, tenantConnect(tenant, clientID)).Connack.Code; got != code {
-		sc.t.Errorf("CONNACK for %s of %q: %v, want %v", clientID, tenant, got, code)
+	sc.T.Helper()
+	if got := mqtttest.DialRefused(sc.T, sc.Server, tenantConnect(tenant, clientID)).Connack.Code; got != code {
+		sc.T.Errorf("CONNACK for %s of %q: %v, want %v", clientID, tenant, got, code)
 	}
 }
 
@@ -74,16 +75,16 @@ func TestOperatorsSeeFullNames(t *testing.T) {
 		operator.Subscribe("+/alarms/#", 0)
 		b.Subscribe("#", 0)
 		a.Send(&packets.Publish{Topic: "alarms/1", Payload: []byte("x"), Properties: packets.Properties{ResponseTopic: "reply"}})
-		if got := wantMessage(t, operator, "a/alarms/1", "x").Properties.ResponseTopic; got != "a/reply" {
+		if got := testkit.WantMessage(t, operator, "a/alarms/1", "x").Properties.ResponseTopic; got != "a/reply" {
 			t.Errorf("the operator's Response Topic is %q", got)
 		}
 		a.Publish("alarms/2", "plain", 0, false)
-		wantMessage(t, operator, "a/alarms/2", "plain")
+		testkit.WantMessage(t, operator, "a/alarms/2", "plain")
 		for _, topic := range []string{"b", "b/", "b/$x", "bb/x", "b/x"} {
 			operator.Publish(topic, "y", 0, false)
 		}
-		wantMessage(t, b, "x", "y")
-		nothing(t, b)
+		testkit.WantMessage(t, b, "x", "y")
+		testkit.ExpectNothing(t, b)
 		if n := sc.Stats().MessagesDropped; n != 0 {
 			t.Errorf("%d messages count as dropped", n)
 		}
@@ -114,12 +115,12 @@ func TestTenantMessageQuotas(t *testing.T) {
 		quota       mqtt.TenantQuota
 		release     func(sc tenantScenario)
 	}{
-		{"messages_per_second", "x/", false, mqtt.TenantQuota{MessagesPerSecond: 3}, func(tenantScenario) { advance(time.Second) }},
-		{"bytes_per_second", "x/", false, mqtt.TenantQuota{BytesPerSecond: 3500}, func(tenantScenario) { advance(time.Second) }},
-		{"queued_bytes", "q/", false, mqtt.TenantQuota{QueuedBytes: 3700}, func(sc tenantScenario) { receiveMessages(sc.t, sc.login("a", "sub"), 3) }},
+		{"messages_per_second", "x/", false, mqtt.TenantQuota{MessagesPerSecond: 3}, func(tenantScenario) { testkit.Advance(time.Second) }},
+		{"bytes_per_second", "x/", false, mqtt.TenantQuota{BytesPerSecond: 3500}, func(tenantScenario) { testkit.Advance(time.Second) }},
+		{"queued_bytes", "q/", false, mqtt.TenantQuota{QueuedBytes: 3700}, func(sc tenantScenario) { testkit.ReceiveMessages(sc.T, sc.login("a", "sub"), 3) }},
 		{"retained_bytes", "x/", true, mqtt.TenantQuota{RetainedBytes: 3500}, func(sc tenantScenario) { sc.login("a", "other").Publish("x/0", "", 1, true) }},
-		{"history_bytes", "h/", false, mqtt.TenantQuota{HistoryBytes: 3500}, func(tenantScenario) { advance(2 * time.Hour) }},
-		{"delayed_bytes", "$delayed/60/", false, mqtt.TenantQuota{DelayedBytes: 3500}, func(tenantScenario) { advance(time.Minute) }},
+		{"history_bytes", "h/", false, mqtt.TenantQuota{HistoryBytes: 3500}, func(tenantScenario) { testkit.Advance(2 * time.Hour) }},
+		{"delayed_bytes", "$delayed/60/", false, mqtt.TenantQuota{DelayedBytes: 3500}, func(tenantScenario) { testkit.Advance(time.Minute) }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			withTenants(t, tc.quota, func(t *testing.T, sc tenantScenario) {
@@ -145,7 +146,7 @@ func TestTenantMessageQuotas(t *testing.T) {
 					t.Errorf("%d refusals and %d drops are counted", refused, dropped)
 				}
 				if strings.HasSuffix(tc.name, "_bytes") {
-					sc.crash()
+					sc.Crash()
 				}
 				publish("a", 4, true)
 				if err := sc.Tenants().Get("a").Publish(&packets.Publish{Topic: tc.topic + "5", Payload: make([]byte, 1000), QoS: 1, Retain: tc.retain}); !errors.Is(err, packets.ErrQuotaExceeded) {
@@ -175,7 +176,7 @@ func TestAcknowledgedMessageReachesAllQueuesOfATenant(t *testing.T) {
 			}
 		}
 		for _, id := range ids {
-			expectMessages(t, sc.login("a", id), payload, payload)
+			testkit.ExpectMessages(t, sc.login("a", id), payload, payload)
 		}
 	})
 }
@@ -196,14 +197,14 @@ func TestExpiredMessagesFreeTheQueueQuota(t *testing.T) {
 			}
 			full := sc.usage("a").QueuedBytes
 			if restart {
-				sc.crash()
+				sc.Crash()
 			}
 			before := sc.usage("a").QueuedBytes
-			advance(time.Minute)
+			testkit.Advance(time.Minute)
 			if after := sc.usage("a").QueuedBytes; before != full || after != full/3 {
 				t.Errorf("restart %t: of %d bytes, %d count before the expiry and %d after it", restart, full, before, after)
 			}
-			receiveMessages(t, sc.login("a", "sub"), 1)
+			testkit.ReceiveMessages(t, sc.login("a", "sub"), 1)
 		})
 	}
 }
@@ -213,7 +214,7 @@ func TestFullTenantStillDeliversQoS0(t *testing.T) {
 		c := sc.login("a", "c")
 		c.Subscribe("#", 0)
 		c.Publish("h/1", "x", 0, true)
-		wantMessage(t, c, "h/1", "x")
+		testkit.WantMessage(t, c, "h/1", "x")
 		if u := sc.usage("a"); u.RetainedBytes+u.HistoryBytes != 0 {
 			t.Errorf("it was stored: %+v", u)
 		}
@@ -248,12 +249,12 @@ func TestTenantSessionQuotas(t *testing.T) {
 		}
 		sc.login("b", "1")
 		sc.wantRefused("b", "2", packets.ErrQuotaExceeded)
-		sc.crash()
+		sc.Crash()
 		if got, want := sc.usage("a"), (mqtt.TenantUsage{Sessions: 3, Subscriptions: 2}); got != want {
 			t.Errorf("usage after a restart: %+v, want %+v", got, want)
 		}
 		sc.wantRefused("a", "new", packets.ErrQuotaExceeded)
-		sc.endSession("@a/1")
+		sc.MustEndSession("@a/1")
 		sc.login("a", "new")
 	})
 }
@@ -270,11 +271,11 @@ func TestSuspendTenant(t *testing.T) {
 		suspend(true)
 		a.ExpectDisconnect(packets.ErrAdministrativeAction)
 		b.Ping()
-		sc.publish("a/x", "kept", 1)
-		sc.crash()
+		sc.MustPublish("a/x", "kept", 1)
+		sc.Crash()
 		sc.wantRefused("a", "c", packets.ErrNotAuthorized)
 		suspend(false)
-		wantMessage(t, sc.login("a", "c"), "x", "kept")
+		testkit.WantMessage(t, sc.login("a", "c"), "x", "kept")
 	})
 }
 
@@ -283,7 +284,7 @@ func TestDeleteTenant(t *testing.T) {
 		t.Run(trouble, func(t *testing.T) {
 			withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
 				for _, tenant := range []string{"a", "b"} {
-					pk := withWill(tenantConnect(tenant, "c"), "gone")
+					pk := testkit.WithWill(tenantConnect(tenant, "c"), "gone")
 					pk.Will.Retain = tenant == "a"
 					c := mqtttest.Dial(t, sc.Server, pk)
 					c.Subscribe("$exclusive/q", 1)
@@ -295,22 +296,22 @@ func TestDeleteTenant(t *testing.T) {
 				want := sc.usage("b")
 				switch trouble {
 				case "interrupted":
-					sc.Tenants().OnDelete(func(context.Context, string) error { return errDisk })
-					if err := sc.Tenants().Delete(t.Context(), "a"); !errors.Is(err, errDisk) {
+					sc.Tenants().OnDelete(func(context.Context, string) error { return testkit.ErrDisk })
+					if err := sc.Tenants().Delete(t.Context(), "a"); !errors.Is(err, testkit.ErrDisk) {
 						t.Fatal(err)
 					}
-					sc.crash()
+					sc.Crash()
 					sc.wantRefused("a", "c", packets.ErrNotAuthorized)
 				case "full store":
-					sc.failNow(kv.ErrNoSpace)
+					sc.FailNow(kv.ErrNoSpace)
 				}
 				if err := sc.Tenants().Delete(t.Context(), "a"); err != nil {
 					t.Fatal(err)
 				}
-				sc.fail(nil)
-				sc.crash()
+				sc.Fail(nil)
+				sc.Crash()
 				sc.create("a", mqtt.TenantQuota{})
-				advance(2 * time.Minute)
+				testkit.Advance(2 * time.Minute)
 				want.Connections = 0
 				if _, kept := sc.RetainedMessage("a"); !kept || sc.usage("a") != (mqtt.TenantUsage{}) || sc.usage("b") != want {
 					t.Errorf("the topic a is kept: %t; a has %+v; b has %+v, want %+v", kept, sc.usage("a"), sc.usage("b"), want)
@@ -348,14 +349,14 @@ func TestTenantOverExistingTopics(t *testing.T) {
 
 func TestSessionsFromBeforeTenantsStayWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := tenantScenario{newScenario(t, packets.V5)}
-		sc.offline("c", "#", 1)
-		sc.publish("x", "old", 1)
-		sc.options = &mqtt.Options{Tenants: true, Hooks: []any{tenantByUsername{}}}
-		sc.crash()
+		sc := tenantScenario{testkit.NewScenario(t, packets.V5)}
+		sc.Offline("c", "#", 1)
+		sc.MustPublish("x", "old", 1)
+		sc.StartOptions = &mqtt.Options{Tenants: true, Hooks: []any{tenantByUsername{}}}
+		sc.Crash()
 		sc.create("a", mqtt.TenantQuota{})
-		expectPresent(t, sc.login("a", "c"), false)
-		sc.expect("c", "old")
+		testkit.ExpectPresent(t, sc.login("a", "c"), false)
+		sc.Expect("c", "old")
 	})
 }
 
@@ -368,30 +369,30 @@ func (mountByUsername) MountPoint(c *mqtt.Client) (string, bool, error) {
 
 func TestMountPoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		acl := fnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+		acl := testkit.FnACL(func(_ *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
 			if topic == "local" || topic == "v/full" || strings.HasPrefix(topic, "m/") {
 				return mqtt.Deny, nil
 			}
 			return mqtt.Allow, nil
 		})
-		sc := tenantScenario{newScenarioWith(t, packets.V5, &mqtt.Options{SessionsOpenToAnyUser: true, Hooks: []any{mountByUsername{}, acl}})}
-		m, v, raw := mqtttest.Dial(t, sc.Server, withWill(tenantConnect("m/n/", "m"), "gone")), sc.login("v/", "v"), sc.login("raw", "raw")
+		sc := tenantScenario{testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{SessionsOpenToAnyUser: true, Hooks: []any{mountByUsername{}, acl}})}
+		m, v, raw := mqtttest.Dial(t, sc.Server, testkit.WithWill(tenantConnect("m/n/", "m"), "gone")), sc.login("v/", "v"), sc.login("raw", "raw")
 		if !answerTo(m, "local", "").Failed() || answerTo(v, "local", "").Failed() || !answerTo(v, "full", "").Failed() || !v.Subscribe("$share/g/full", 0).Failed() {
 			t.Error("the ACL sees the wrong names")
 		}
 		if !raw.Subscribe("#", 0).Failed() || raw.Subscribe("/#", 1).Failed() {
 			t.Error("without a slash, the prefix is not simply prepended")
 		}
-		sc.publish("raw/x", "in flight", 1)
-		expectPublish(t, raw, "in flight")
-		nothing(t, sc.login("other/", "raw")) // the same session
+		sc.MustPublish("raw/x", "in flight", 1)
+		testkit.ExpectPublish(t, raw, "in flight")
+		testkit.ExpectNothing(t, sc.login("other/", "raw")) // the same session
 
-		sc.offline("all", "#", 1)
+		sc.Offline("all", "#", 1)
 		m.Publish("$delayed/10/x", "later", 1, false)
-		sc.crash()
+		sc.Crash()
 		all := sc.login("", "all")
-		advance(2 * time.Minute)
-		wantMessage(t, all, "m/n/x", "later")
+		testkit.Advance(2 * time.Minute)
+		testkit.WantMessage(t, all, "m/n/x", "later")
 		if got := all.Message(); !strings.HasPrefix(got.Topic, "m/n/") || string(got.Payload) != "gone" {
 			t.Errorf("the Will: %+v", got)
 		}

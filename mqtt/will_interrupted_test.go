@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -23,10 +24,10 @@ func TestWillOfAClientThatReturnsWithAnotherID(t *testing.T) {
 		{name: "durable", user: "anna", payload: "gone", retain: true, durable: true, published: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			inVersions(t, versions4, func(t *testing.T, v packets.Version) {
-				sc := newScenario(t, v)
+			testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
+				sc := testkit.NewScenario(t, v)
 				connect := func(id, user, payload string, durable bool) {
-					pk := cleanConnect(v, id)
+					pk := testkit.CleanConnect(v, id)
 					if pk.CleanStart = !durable; durable && v == packets.V5 {
 						pk.Properties.SessionExpiryInterval = 3600
 					}
@@ -35,13 +36,13 @@ func TestWillOfAClientThatReturnsWithAnotherID(t *testing.T) {
 					mqtttest.Dial(t, sc.Server, pk).Publish("status/d", "online", 1, true)
 				}
 				connect("first", "anna", "offline", tt.durable)
-				advance(time.Second)
-				sc.crash()
+				testkit.Advance(time.Second)
+				sc.Crash()
 				connect(tt.id, tt.user, tt.payload, false)
-				watcher := mqtttest.Dial(t, sc.Server, cleanConnect(v, "watcher"))
+				watcher := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(v, "watcher"))
 				watcher.Subscribe("status/d", 0)
 				watcher.Message()
-				if advance(2 * time.Minute); tt.published && string(watcher.Message().Payload) != "offline" {
+				if testkit.Advance(2 * time.Minute); tt.published && string(watcher.Message().Payload) != "offline" {
 					t.Error("the first Will was not published")
 				}
 				watcher.Ping() // fails if there is a Will

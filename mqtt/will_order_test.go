@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -29,17 +30,17 @@ func (slowWill) OnWill(_ *mqtt.Client, w *packets.Will) (*packets.Will, error) {
 // A device that comes back says "online". The "offline" of its old connection comes
 // before that, however the old connection ends [MQTT-3.1.4-3] [MQTT-3.1.2-8].
 func TestWillComesBeforeTheNextConnection(t *testing.T) {
-	inVersions(t, versions4, func(t *testing.T, v packets.Version) {
+	testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
 		for _, tt := range []struct {
 			name        string
 			first, next *packets.Connect
 		}{
-			{"no durable session", cleanConnect(v, "c"), cleanConnect(v, "c")},
-			{"durable session resumed", durableConnect(v, "c"), durableConnect(v, "c")},
-			{"durable session replaced", durableConnect(v, "c"), cleanConnect(v, "c")},
-			{"durable session begins", cleanConnect(v, "c"), durableConnect(v, "c")},
+			{"no durable session", testkit.CleanConnect(v, "c"), testkit.CleanConnect(v, "c")},
+			{"durable session resumed", testkit.DurableConnect(v, "c"), testkit.DurableConnect(v, "c")},
+			{"durable session replaced", testkit.DurableConnect(v, "c"), testkit.CleanConnect(v, "c")},
+			{"durable session begins", testkit.CleanConnect(v, "c"), testkit.DurableConnect(v, "c")},
 		} {
-			for _, end := range []func(*mqtttest.Client){func(*mqtttest.Client) {}, (*mqtttest.Client).Close, lose} {
+			for _, end := range []func(*mqtttest.Client){func(*mqtttest.Client) {}, (*mqtttest.Client).Close, testkit.LoseConnection} {
 				for kind := range byte(6) {
 					tt.first.WillFlag, tt.first.Will = true, packets.Will{Topic: "status", Payload: []byte("offline"), QoS: kind / 2, Retain: kind%2 == 1}
 					if !comesBack(t, tt.first, tt.next, end) {
@@ -55,20 +56,20 @@ func TestWillComesBeforeTheNextConnection(t *testing.T) {
 // once, and reports whether others see it after the Will of first.
 func comesBack(t *testing.T, first, next *packets.Connect, end func(*mqtttest.Client)) bool {
 	t.Helper()
-	s := quietServer(t, slowWill{})
-	w := watcher(t, s, "status")
+	s := testkit.QuietServer(t, slowWill{})
+	w := testkit.Watcher(t, s, "status")
 	end(mqtttest.Dial(t, s, first))
 	c := mqtttest.NewClient(t, s.Conn(t), next.Version)
 	c.Send(next, &packets.Publish{Topic: "status", Payload: []byte("online"), Retain: first.Will.Retain})
 	mqtttest.Expect[*packets.Connack](c)
-	got := receiveMessages(t, w, 2)
-	nothing(t, w)
-	late := mqtttest.Dial(t, s, cleanConnect(packets.V5, "late"))
+	got := testkit.ReceiveMessages(t, w, 2)
+	testkit.ExpectNothing(t, w)
+	late := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "late"))
 	late.Subscribe("status", 0)
 	if first.Will.Retain {
-		wantMessage(t, late, "status", "online")
+		testkit.WantMessage(t, late, "status", "online")
 	}
-	nothing(t, late)
+	testkit.ExpectNothing(t, late)
 	return slices.Equal(got, []string{"offline", "online"})
 }
 
@@ -85,8 +86,8 @@ func TestWillsOfManyConnections(t *testing.T) {
 }
 
 func reconnects(t *testing.T, random *rand.Rand) {
-	s := quietServer(t, slowWill{})
-	w := watcher(t, s, "status")
+	s := testkit.QuietServer(t, slowWill{})
+	w := testkit.Watcher(t, s, "status")
 	var want []string
 	delayed := "" // the Will that waits
 	for n := range 30 {
@@ -110,7 +111,7 @@ func reconnects(t *testing.T, random *rand.Rand) {
 		case 2:
 			c.Close()
 			away = time.Duration(random.IntN(20))*time.Second + 500*time.Millisecond
-			advance(away)
+			testkit.Advance(away)
 		case 3:
 			c.Disconnect(packets.CodeSuccess)
 			continue
@@ -121,21 +122,21 @@ func reconnects(t *testing.T, random *rand.Rand) {
 			want = append(want, string(connect.Will.Payload))
 		}
 	}
-	last := mqtttest.Dial(t, s, cleanConnect(packets.V5, "c"))
+	last := mqtttest.Dial(t, s, testkit.CleanConnect(packets.V5, "c"))
 	if delayed != "" {
 		want = append(want, delayed)
 	}
-	if got := receiveMessages(t, w, len(want)); !slices.Equal(got, want) {
+	if got := testkit.ReceiveMessages(t, w, len(want)); !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	last.Disconnect(packets.CodeSuccess)
-	advance(time.Hour)
-	nothing(t, w)
+	testkit.Advance(time.Hour)
+	testkit.ExpectNothing(t, w)
 }
 
 // anyConnect returns a CONNECT with a Will, and how long that is delayed at most.
 func anyConnect(random *rand.Rand) (pk *packets.Connect, delay time.Duration) {
-	pk = cleanConnect(versions4[random.IntN(len(versions4))], "c")
+	pk = testkit.CleanConnect(testkit.VersionsSince311[random.IntN(len(testkit.VersionsSince311))], "c")
 	pk.CleanStart = random.IntN(3) == 0
 	pk.Will.QoS, pk.Will.Retain = byte(random.IntN(3)), random.IntN(2) == 0
 	if pk.Version != packets.V5 {

@@ -14,15 +14,16 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
 // online connects a client whose session ends with the connection, and whose Will Message
 // says that it is gone.
-func online(t *testing.T, sc *scenario, clientID, username string) *mqtttest.Client {
+func online(t *testing.T, sc *testkit.Scenario, clientID, username string) *mqtttest.Client {
 	t.Helper()
-	pk := cleanConnect(sc.version, clientID)
+	pk := testkit.CleanConnect(sc.Version, clientID)
 	pk.Username, pk.UsernameFlag = username, username != ""
 	pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/" + clientID, Payload: []byte("offline"), QoS: 1, Retain: true}
 	c := mqtttest.Dial(t, sc.Server, pk)
@@ -31,11 +32,11 @@ func online(t *testing.T, sc *scenario, clientID, username string) *mqtttest.Cli
 }
 
 // statuses are the retained messages of these clients.
-func statuses(t *testing.T, sc *scenario, clientIDs ...string) map[string]string {
+func statuses(t *testing.T, sc *testkit.Scenario, clientIDs ...string) map[string]string {
 	t.Helper()
 	got := make(map[string]string)
-	c := mqtttest.Dial(t, sc.Server, cleanConnect(sc.version, "reader"))
-	defer lose(c)
+	c := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(sc.Version, "reader"))
+	defer testkit.LoseConnection(c)
 	for _, id := range clientIDs {
 		c.Subscribe("status/"+id, 0)
 		pk := mqtttest.Expect[*packets.Publish](c)
@@ -47,28 +48,28 @@ func statuses(t *testing.T, sc *scenario, clientIDs ...string) map[string]string
 // The server crashes, and some of its clients never come back. Their Will Messages may be
 // late, and not missing [MQTT-3.1.2-8].
 func TestWillsOfEndingSessionsSurviveACrash(t *testing.T) {
-	inVersions(t, versions4, func(t *testing.T, v packets.Version) {
-		sc := newScenario(t, v)
+	testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
+		sc := testkit.NewScenario(t, v)
 		for _, id := range []string{"gone", "back", "other"} {
 			online(t, sc, id, "anna")
 		}
 		left := online(t, sc, "left", "")
 		left.Send(&packets.Disconnect{})
-		advance(time.Second) // the store has it, though nobody waits for that
-		sc.crash()
+		testkit.Advance(time.Second) // the store has it, though nobody waits for that
+		sc.Crash()
 		online(t, sc, "back", "anna")
-		other := cleanConnect(v, "other")
+		other := testkit.CleanConnect(v, "other")
 		other.Username, other.UsernameFlag = "bert", true // not the one that is awaited, who is gone
 		mqtttest.Dial(t, sc.Server, other)
-		advance(58 * time.Second)
+		testkit.Advance(58 * time.Second)
 		want(t, statuses(t, sc, "gone", "back", "other", "left"), "online", "online", "offline", "online")
-		advance(3 * time.Second)
+		testkit.Advance(3 * time.Second)
 		want(t, statuses(t, sc, "gone", "back", "other", "left"), "offline", "online", "offline", "online")
 
 		online(t, sc, "gone", "anna").Send(&packets.Disconnect{})
-		advance(time.Second)
-		sc.crash()
-		advance(2 * time.Minute)
+		testkit.Advance(time.Second)
+		sc.Crash()
+		testkit.Advance(2 * time.Minute)
 		want(t, statuses(t, sc, "gone", "back"), "online", "offline")
 	})
 }
@@ -106,24 +107,24 @@ func TestWillsWithADelayWaitForClientsThatReturn(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				sc := newScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: restart})
-				pk := durableConnect(packets.V5, "gone")
+				sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: restart})
+				pk := testkit.DurableConnect(packets.V5, "gone")
 				pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/gone", Payload: []byte("offline"), Retain: true}
 				pk.Will.Properties.WillDelayInterval = tt.delay
 				c := mqtttest.Dial(t, sc.Server, pk)
 				c.Publish("status/gone", "online", 1, true)
 				if tt.left {
 					c.Close()
-					advance(2 * time.Second)
+					testkit.Advance(2 * time.Second)
 				}
 				if tt.down > 0 {
-					sc.shutDown()
-					advance(tt.down)
+					sc.StopServer()
+					testkit.Advance(tt.down)
 				}
-				sc.start()
-				advance(tt.due - 6*time.Second) // the time of a crash is known to five seconds
+				sc.StartServer()
+				testkit.Advance(tt.due - 6*time.Second) // the time of a crash is known to five seconds
 				want(t, statuses(t, sc, "gone"), "online")
-				advance(7 * time.Second)
+				testkit.Advance(7 * time.Second)
 				want(t, statuses(t, sc, "gone"), "offline")
 			})
 		})
@@ -134,15 +135,15 @@ func TestWillsWithADelayWaitForClientsThatReturn(t *testing.T) {
 // records a crash could leave one when it is published.
 func TestWillOfASessionThatEndsNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
-		lose(sc.connect("c"))
-		pk := durableConnect(packets.V5, "c")
+		sc := testkit.NewScenario(t, packets.V5)
+		testkit.LoseConnection(sc.ConnectDurable("c"))
+		pk := testkit.DurableConnect(packets.V5, "c")
 		pk.Properties.SessionExpiryInterval = 0
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/c", Payload: []byte("offline")}
-		expectPresent(t, mqtttest.Dial(t, sc.Server, pk), true)
-		advance(time.Second)
+		testkit.ExpectPresent(t, mqtttest.Dial(t, sc.Server, pk), true)
+		testkit.Advance(time.Second)
 		wills := 0
-		err := sc.memory.Range([]byte("s"), []byte("t"), false, func(_, record []byte) bool {
+		err := sc.Memory.Range([]byte("s"), []byte("t"), false, func(_, record []byte) bool {
 			if bytes.Contains(record, []byte("offline")) {
 				wills++
 			}
@@ -160,15 +161,15 @@ func TestWillOfASessionThatEndsNow(t *testing.T) {
 // A server that crashes again while it waits for clients waits for them again.
 func TestWillsOfEndingSessionsSurviveTwoCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: 10 * time.Second})
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: 10 * time.Second})
 		online(t, sc, "gone", "")
-		advance(time.Second)
-		sc.crash()
-		advance(5 * time.Second)
-		sc.crash()
-		advance(9 * time.Second)
+		testkit.Advance(time.Second)
+		sc.Crash()
+		testkit.Advance(5 * time.Second)
+		sc.Crash()
+		testkit.Advance(9 * time.Second)
 		want(t, statuses(t, sc, "gone"), "online")
-		advance(2 * time.Second)
+		testkit.Advance(2 * time.Second)
 		want(t, statuses(t, sc, "gone"), "offline")
 	})
 }
@@ -177,19 +178,19 @@ func TestWillsOfEndingSessionsSurviveTwoCrashes(t *testing.T) {
 // those who are connected, and that others are settled.
 func TestWillsOfEndingSessionsAndAFailedStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenario(t, packets.V5)
+		sc := testkit.NewScenario(t, packets.V5)
 		left := online(t, sc, "left", "")
-		advance(time.Second)
-		sc.failNow(errors.New("broken"))
+		testkit.Advance(time.Second)
+		sc.FailNow(errors.New("broken"))
 		left.Send(&packets.Disconnect{})
-		pk := cleanConnect(packets.V5, "gone")
+		pk := testkit.CleanConnect(packets.V5, "gone")
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/gone", Payload: []byte("offline"), Retain: true}
 		mqtttest.Dial(t, sc.Server, pk)
-		advance(time.Second)
-		sc.fail(nil)
-		advance(time.Minute)
-		sc.crash()
-		advance(2 * time.Minute)
+		testkit.Advance(time.Second)
+		sc.Fail(nil)
+		testkit.Advance(time.Minute)
+		sc.Crash()
+		testkit.Advance(2 * time.Minute)
 		want(t, statuses(t, sc, "gone"), "offline")
 		if got := statuses(t, sc, "left")["left"]; got != "online" {
 			t.Errorf("the Will of a client that had said goodbye was published: %q", got)
@@ -216,21 +217,21 @@ func (c relayedConn) Read(p []byte) (int, error) {
 func TestWillsWaitForClientsThatReturn(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		end  func(sc *scenario, lose func())
+		end  func(sc *testkit.Scenario, lose func())
 	}{
-		{"the server crashes", func(sc *scenario, _ func()) { sc.crash() }},
-		{"the server restarts", func(sc *scenario, _ func()) { sc.shutDown(); sc.start() }},
-		{"the machine between ends", func(_ *scenario, lose func()) { lose() }},
+		{"the server crashes", func(sc *testkit.Scenario, _ func()) { sc.Crash() }},
+		{"the server restarts", func(sc *testkit.Scenario, _ func()) { sc.StopServer(); sc.StartServer() }},
+		{"the machine between ends", func(_ *testkit.Scenario, lose func()) { lose() }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			inVersions(t, versions4, func(t *testing.T, v packets.Version) {
-				sc := newScenario(t, v)
+			testkit.InVersions(t, testkit.VersionsSince311, func(t *testing.T, v packets.Version) {
+				sc := testkit.NewScenario(t, v)
 				var lost atomic.Bool
 				var ways []net.Conn
 				come := func(id string, durable bool) {
-					pk := cleanConnect(v, id)
+					pk := testkit.CleanConnect(v, id)
 					if durable {
-						pk = durableConnect(v, id)
+						pk = testkit.DurableConnect(v, id)
 					}
 					pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/" + id, Payload: []byte("offline"), QoS: 1, Retain: true}
 					client, way := net.Pipe()
@@ -246,7 +247,7 @@ func TestWillsWaitForClientsThatReturn(t *testing.T) {
 					come("durable "+id, true)
 				}
 				come("durable anew", true)
-				advance(time.Second)
+				testkit.Advance(time.Second)
 				tt.end(sc, func() {
 					lost.Store(true)
 					for _, way := range ways {
@@ -255,22 +256,22 @@ func TestWillsWaitForClientsThatReturn(t *testing.T) {
 					synctest.Wait()
 					lost.Store(false)
 				})
-				watcher := mqtttest.Dial(t, sc.Server, cleanConnect(packets.V5, "watcher"))
+				watcher := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V5, "watcher"))
 				watcher.SubscribeWith(packets.Properties{}, packets.Subscription{Filter: "status/#", RetainHandling: 2})
 				come("back", false)
 				come("durable back", true)
 				come("durable anew", false)
-				if got := receiveMessages(t, watcher, 3); !slices.Equal(got, []string{"online", "online", "online"}) {
+				if got := testkit.ReceiveMessages(t, watcher, 3); !slices.Equal(got, []string{"online", "online", "online"}) {
 					t.Errorf("while clients come back, their status is %q", got)
 				}
 				ids := []string{"gone", "durable gone", "back", "durable back"}
-				advance(58 * time.Second)
+				testkit.Advance(58 * time.Second)
 				for id, got := range statuses(t, sc, ids...) {
 					if got != "online" {
 						t.Errorf("%q is %s while it may return", id, got)
 					}
 				}
-				advance(3 * time.Second)
+				testkit.Advance(3 * time.Second)
 				for id, got := range statuses(t, sc, ids...) {
 					if want := map[bool]string{true: "offline", false: "online"}[strings.HasSuffix(id, "gone")]; got != want {
 						t.Errorf("%q is %s after a minute, want %s", id, got, want)
@@ -293,38 +294,38 @@ func (slowLoadLog) Write(line []byte) (int, error) {
 
 func TestWillRestartDelayStartsAfterLoading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sc := newScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: 10 * time.Second, Logger: slog.New(slog.NewTextHandler(slowLoadLog{}, nil))})
-		pk := durableConnect(packets.V5, "gone")
+		sc := testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{WillRestartDelay: 10 * time.Second, Logger: slog.New(slog.NewTextHandler(slowLoadLog{}, nil))})
+		pk := testkit.DurableConnect(packets.V5, "gone")
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/gone", Payload: []byte("offline"), Retain: true}
 		mqtttest.Dial(t, sc.Server, pk).Publish("status/gone", "online", 1, true)
-		sc.shutDown()
+		sc.StopServer()
 		began := time.Now()
-		if sc.start(); time.Since(began) < time.Minute {
+		if sc.StartServer(); time.Since(began) < time.Minute {
 			t.Fatal("loading was not delayed")
 		}
-		advance(9 * time.Second)
+		testkit.Advance(9 * time.Second)
 		want(t, statuses(t, sc, "gone"), "online")
-		advance(2 * time.Second)
+		testkit.Advance(2 * time.Second)
 		want(t, statuses(t, sc, "gone"), "offline")
 	})
 }
 
 // A rolling upgrade can interrupt the service twice before a client is back.
 func TestShortWillDelayAndTwoRestarts(t *testing.T) {
-	restart := func(sc *scenario) { sc.shutDown(); sc.start() }
-	for _, first := range []func(*scenario){restart, func(sc *scenario) { sc.crash() }} {
+	restart := func(sc *testkit.Scenario) { sc.StopServer(); sc.StartServer() }
+	for _, first := range []func(*testkit.Scenario){restart, func(sc *testkit.Scenario) { sc.Crash() }} {
 		synctest.Test(t, func(t *testing.T) {
-			sc := newScenario(t, packets.V5)
-			pk := durableConnect(packets.V5, "gone")
+			sc := testkit.NewScenario(t, packets.V5)
+			pk := testkit.DurableConnect(packets.V5, "gone")
 			pk.WillFlag, pk.Will = true, packets.Will{Topic: "status/gone", Payload: []byte("offline"), Retain: true}
 			pk.Will.Properties.WillDelayInterval = 2
 			mqtttest.Dial(t, sc.Server, pk).Publish("status/gone", "online", 1, true)
 			first(sc)
-			advance(10 * time.Second)
+			testkit.Advance(10 * time.Second)
 			restart(sc)
-			advance(59 * time.Second)
+			testkit.Advance(59 * time.Second)
 			want(t, statuses(t, sc, "gone"), "online")
-			advance(2 * time.Second)
+			testkit.Advance(2 * time.Second)
 			want(t, statuses(t, sc, "gone"), "offline")
 		})
 	}

@@ -19,6 +19,8 @@ func TestSourceRules(t *testing.T) {
 			return err
 		case d.IsDir() && (base == "testdata" || base == "node_modules" || base == "examples" || name != "." && base[0] == '.'):
 			return fs.SkipDir
+		case name == "mqtt/internal/testkit": // a part of the tests
+			return fs.SkipDir
 		case d.IsDir() || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}
