@@ -14,6 +14,7 @@ all=(histories seeds tenants configuration cluster members users upgrade matrix 
 	dashboard openapi keycloak samba kafka rocketmq http doors paho smallbox vm apps wine helm install)
 searches='histories seeds tenants configuration cluster fuzz'
 fuzz_time=60s
+core=(./mqtt ./mqtt/tests/...) # the tests of package mqtt
 
 # long runs the long versions of the tests that match a pattern.
 long() { LINNET_LONG=1 "$GO" test -count 1 -timeout 90m -v -run "$@" "${flags[@]}"; }
@@ -31,16 +32,16 @@ run() {
 	case $1 in
 	regression) make regression ;;
 	fuzz) nice -n 19 scripts/fuzz.sh "$fuzz_time" ;;
-	histories) long "$histories" ./mqtt ./hooks/bridge/broker ./internal/edge ;;
+	histories) long "$histories" "${core[@]}" ./hooks/bridge/broker ./internal/edge ;;
 	seeds)
 		local status=0 packages
-		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" -skip "$with_own_store" ./mqtt || status=1
+		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" -skip "$with_own_store" "${core[@]}" || status=1
 		mapfile -t packages < <(git grep -lE 'need\.(Size|Seeds)' -- topics hooks cmd rest internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
 		long "$(sized_tests "${packages[@]}")" -skip "$histories|$configuration|SeeTheirOwn" "${packages[@]}" || status=1
 		long . ./hooks/storage/... || status=1
 		long '^Test(CutConnections|Kill|PowerCut|DamagedFiles|Trouble)$' ./test/crash && return $status
 		;;
-	tenants) long SeeTheirOwn ./mqtt ./cmd/linnet/internal/serve ;;
+	tenants) long SeeTheirOwn "${core[@]}" ./cmd/linnet/internal/serve ;;
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
 	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&

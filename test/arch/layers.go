@@ -60,7 +60,7 @@ var layers = []layer{
 	{"config", "~/config/...", "config" + core},
 
 	{"loadgen", "bench/loadgen", "foundations protocol"},
-	{"tests", "test/... bench/... mqtttest mqtt/internal/testkit hooks/*/*test hooks/*/*/*test", "tests loadgen" + library},
+	{"tests", "test/... bench/... mqtttest mqtt/tests/* mqtt/internal/testkit hooks/*/*test hooks/*/*/*test", "tests loadgen" + library},
 
 	{"adapters", "rest/adapt/...", "adapters management hooks" + core},
 	{"management", "rest/... metrics dashboard/... docs", "management" + core},

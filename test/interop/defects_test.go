@@ -32,7 +32,7 @@ func TestDefectsPageNamesRealTests(t *testing.T) {
 		if len(named) == 0 {
 			t.Errorf("no test in the line %s", line)
 		}
-		dirs := []string{"mqtt"}
+		dirs := []string{"mqtt", "mqtt/tests/*"}
 		for _, in := range place.FindAllStringSubmatch(cells[1], -1) {
 			dirs = append(dirs, in[1])
 		}

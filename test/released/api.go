@@ -19,7 +19,7 @@ import (
 const module = "github.com/linnetmq/linnet"
 
 // private matches the packages without a compatibility promise.
-var private = regexp.MustCompile(`(^|/)internal(/|$)|^(tools|bench|examples|deploy|cmd|test)/|^docs$|^rest/adapt/ruleview$`)
+var private = regexp.MustCompile(`(^|/)internal(/|$)|^(tools|bench|examples|deploy|cmd|test|mqtt/tests)/|^docs$|^rest/adapt/ruleview$`)
 
 // API describes the exports of the public packages, and the types of other packages in the module that are
 // reachable from them.

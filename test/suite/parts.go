@@ -29,7 +29,7 @@ var short = part{name: "short", flags: []string{"-short"}}
 var full = []part{
 	{
 		name: "raced", race: true, flags: []string{"-shuffle=on"},
-		selects: func(d declared) bool { return d.Dir != "mqtt" && !startsPrograms(d) && !needsNoRaceDetector(d) },
+		selects: func(d declared) bool { return !inCore(d) && !startsPrograms(d) && !needsNoRaceDetector(d) },
 	},
 	{name: "programs", flags: []string{"-shuffle=on", "-p=1"}, selects: startsPrograms, startsRaced: true, likeShort: true},
 	{name: "core", race: true, flags: []string{"-shuffle=on"}, selects: inCore},
@@ -46,7 +46,8 @@ var full = []part{
 	{name: "dist", module: "tools/dist", flags: []string{"-vet=off"}},
 }
 
-func inCore(d declared) bool { return d.Dir == "mqtt" }
+// inCore reports whether a test is one of package mqtt, in that package or in one of its subjects.
+func inCore(d declared) bool { return d.Dir == "mqtt" || strings.HasPrefix(d.Dir, "mqtt/tests/") }
 
 // withoutRaces are the directories of parsers, generators and benchmark drivers. Either they and their tests start no goroutines, or they are
 // not part of the product.

@@ -1,0 +1,178 @@
+package features
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+// TestCommandHistories has the other reasons.
+func TestOutcomes(t *testing.T) {
+	t.Parallel()
+	for want, run := range map[string]func(*testkit.Scenario){
+		"acknowledged clean": func(sc *testkit.Scenario) {
+			d := sc.ConnectClean("clean")
+			d.Subscribe("#", 2)
+			sc.MustPublish("other", "x", 1)
+			sc.MustPublish("cmd/a", "x", 0)
+			sc.MustPublish("cmd/a", "x", 2)
+			testkit.ExpectMessages(sc.T, d, "x", "x", "x")
+		},
+		"dropped clean session_ended": func(sc *testkit.Scenario) {
+			d := sc.ConnectClean("clean")
+			d.Subscribe("#", 1)
+			sc.MustPublish("cmd/a", "x", 1)
+			d.Close()
+		},
+		"dropped qos0_subscriber": func(sc *testkit.Scenario) {
+			sc.Offline("d", "cmd/#", 0)
+			sc.MustPublish("cmd/a", "x", 1)
+		},
+		"dropped bridged": func(sc *testkit.Scenario) {
+			sc.AddCollector("linnet:site", mqtt.CollectorOptions{Filters: []string{"#"}, ToBroker: true})
+			sc.MustPublish("cmd/a", "x", 1)
+		},
+		"dropped d no_member": func(sc *testkit.Scenario) {
+			sc.ConnectDurable("d").Subscribe("$share/g/cmd/#", 1)
+			sc.MustPublish("cmd/a", "x", 1)
+			sc.MustEndSession("d")
+		},
+		"dropped d too_large": func(sc *testkit.Scenario) {
+			pk := testkit.DurableConnect(packets.V5, "d")
+			pk.Properties.MaximumPacketSize = 200
+			mqtttest.Dial(sc.T, sc.Server, pk).Subscribe("cmd/#", 1)
+			sc.MustPublish("cmd/a", strings.Repeat("x", 200), 1)
+		},
+		"dropped no_subscriber own": func(sc *testkit.Scenario) {
+			sc.AddCollector("linnet:audit", mqtt.CollectorOptions{Filters: []string{"#"}})
+			forged := []packets.UserProperty{{Key: mqtt.OutcomeEventProperty, Value: "acknowledged"}, {Key: "k", Value: "own"}}
+			sc.ConnectClean("pub").Send(&packets.Publish{Topic: "cmd/a", QoS: 1, PacketID: 1, Properties: packets.Properties{User: forged}})
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rule := new(testkit.OutcomeRule)
+				run(testkit.NewScenario(t, packets.V5, rule))
+				rule.Expect(t, map[string]int{want: 1})
+			})
+		})
+	}
+}
+
+// The queue takes several pages, and more memory than pending outcomes may use.
+func TestOutcomesOfALongQueue(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	const half = 300
+	for name, tc := range map[string]struct {
+		run  func(*testkit.Scenario, *testkit.OutcomeRule)
+		want map[string]int
+	}{
+		"purge": {func(sc *testkit.Scenario, _ *testkit.OutcomeRule) {
+			testkit.WantPurge(sc.T, sc.Server, "cmd/0", mqtt.PurgeResult{Removed: half})
+			testkit.ReceiveMessages(sc.T, sc.ConnectDurable("d"), half)
+		}, map[string]int{"dropped d purged": half, "acknowledged d": half}},
+		"stalled disk": {func(sc *testkit.Scenario, _ *testkit.OutcomeRule) {
+			d := sc.ConnectDurable("d")
+			defer sc.Stop()()
+			testkit.ReceiveMessages(sc.T, d, 2*half)
+		}, map[string]int{"acknowledged d": 2 * half}},
+		"crash while the session ends": {func(sc *testkit.Scenario, rule *testkit.OutcomeRule) {
+			release := sc.HoldReads()
+			sc.ConnectClean("d")
+			sc.Fail(testkit.ErrCrashed)
+			release()
+			sc.Close()
+			sc.Fail(nil)
+			sc.Crash(rule)
+		}, map[string]int{"dropped d session_ended": 2 * half}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rule := new(testkit.OutcomeRule)
+				sc := testkit.NewScenario(t, packets.V5, rule)
+				sc.Offline("d", "cmd/#", 1)
+				for i := range 2 * half {
+					sc.MustPublish(fmt.Sprint("cmd/", i%2), strings.Repeat("x", 10_000), 1)
+				}
+				tc.run(sc, rule)
+				rule.Expect(t, tc.want)
+				synctest.Wait() // the last PUBACK changes two counters
+				sc.ExpectAccounted()
+			})
+		})
+	}
+}
+
+func TestOutcomesOfDeniedMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rule, acl := new(testkit.OutcomeRule), testkit.NewSecrecy(false)
+		sc := testkit.NewScenario(t, packets.V5, rule, acl)
+		rule.SetOptions(mqtt.CollectorOptions{Filters: []string{"secret/#"}, Outcomes: mqtt.OutcomeDropped})
+		sc.Offline("d", "#", 1)
+		sc.MustPublish("secret/1", "denied in the queue", 1)
+		acl.On.Store(true)
+		sc.ConnectDurable("d").Ping()
+		sc.MustPublish("secret/2", "denied on arrival", 1)
+		rule.Expect(t, map[string]int{"dropped d not_authorized": 2})
+	})
+}
+
+func TestOutcomesAndPurgesAreRefusedWithMembers(t *testing.T) {
+	t.Parallel()
+	s := mqtt.New(&mqtt.Options{Members: &mqtt.MembersOptions{Name: "a"}})
+	defer s.Close()
+	_, ofPurge := s.PurgeQueue(t.Context(), "d", "")
+	for _, err := range []error{ofPurge, new(testkit.OutcomeRule).Attach(s)} {
+		if err == nil || !strings.Contains(err.Error(), "member") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+// The device connects while its previous session is still being emptied, and then the server crashes.
+func TestOutcomesOfASessionThatIsReplacedWhileItEnds(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*testkit.Scenario, *mqtttest.Client){
+		"deleted": func(sc *testkit.Scenario, _ *mqtttest.Client) {
+			go func() { _ = sc.DeleteSession("d") }() //arch:ok ends with the hook
+		},
+		"expired": func(_ *testkit.Scenario, d *mqtttest.Client) { d.Close() },
+	} {
+		for _, clean := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", clean ", clean), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					rule, held := new(testkit.OutcomeRule), make(chan struct{})
+					defer close(held)
+					sc := testkit.NewScenario(t, packets.V5, rule, testkit.FnUnsubscribed(func(*mqtt.Client, *packets.Unsubscribe) { <-held }))
+					pk := testkit.DurableConnect(packets.V5, "d")
+					pk.Properties.SessionExpiryInterval = 10
+					d := mqtttest.Dial(t, sc.Server, pk)
+					d.Subscribe("cmd/#", 1)
+					sc.MustPublish("cmd/a", "x", 1)
+					end(sc, d)
+					testkit.Advance(20 * time.Second)
+					if clean {
+						sc.ConnectClean("d")
+					} else {
+						testkit.ExpectPresent(t, sc.ConnectDurable("d"), false)
+					}
+					testkit.Advance(time.Second)
+					rule = new(testkit.OutcomeRule)
+					sc.Crash(rule)
+					rule.Expect(t, map[string]int{"dropped d session_ended": 1})
+					sc.Expect("d")
+				})
+			})
+		}
+	}
+}
