@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,6 +17,7 @@ import (
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/rest/internal/scan"
+	"github.com/linnetmq/linnet/test/golden"
 )
 
 // ask serves a request without a network, so that it works in fake time.
@@ -86,26 +85,8 @@ func TestGmqttAnswersAsDocumented(t *testing.T) {
 			}
 			out.WriteString("\n\n")
 		}
-		golden(t, "gmqtt.txt", out.Bytes())
+		golden.Check(t, "testdata/gmqtt.txt", out.String())
 	})
-}
-
-// golden compares with a file of testdata; REWRITE=1 writes it anew.
-func golden(t *testing.T, name string, got []byte) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if os.Getenv("REWRITE") != "" {
-		if err := os.WriteFile(path, got, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, want) {
-		t.Errorf("%s differs; have:\n%s", path, got)
-	}
 }
 
 const gmqttOK = `{"code":0,"result":[]}`

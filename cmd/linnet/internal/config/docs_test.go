@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/golden"
 )
 
 // What was committed is what the table says now.
@@ -18,17 +20,11 @@ func TestDocsAreCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{docsPage, docsSchema} {
-		have, err := os.ReadFile(filepath.Join("../../../../docs", name))
+		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if string(have) != string(want) {
-			t.Errorf("docs/%s is not what the table says: run make config-docs", name)
-		}
+		golden.Check(t, filepath.Join("../../../../docs", name), string(text))
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/linnetmq/linnet/test/golden"
 )
 
 // The printed defaults are the defaults, and so is every line that is commented
@@ -16,13 +18,7 @@ import (
 func TestDefaultFile(t *testing.T) {
 	t.Parallel()
 	text := DefaultFile()
-	want, err := os.ReadFile("testdata/default.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text != string(want) {
-		t.Errorf("have\n%s\nwant, in testdata/default.yaml, which linnet config default prints,\n%s", text, want)
-	}
+	golden.Check(t, "testdata/default.yaml", text)
 	c, err := Parse("default", []byte(text))
 	if err != nil {
 		t.Fatal(err)

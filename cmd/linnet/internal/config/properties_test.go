@@ -1,12 +1,12 @@
 package config
 
 import (
-	"bytes"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/linnetmq/linnet/test/golden"
 )
 
 func TestListenerSettingsAreClassified(t *testing.T) {
@@ -21,7 +21,6 @@ func TestListenerSettingsAreClassified(t *testing.T) {
 // The table has each setting whose properties differ from those of its section, so that a change shows up in review.
 func TestPropertiesTable(t *testing.T) {
 	t.Parallel()
-	const file = "testdata/properties.txt"
 	names := strings.Fields("restart gatewayRestart changeable editable committed perNode valuePerNode sameContent neutral transport grants reconnect reopen withAccess")
 	var table []byte
 	for _, path := range slices.Sorted(maps.Keys(properties())) {
@@ -36,12 +35,5 @@ func TestPropertiesTable(t *testing.T) {
 		}
 		table = append(table, '\n')
 	}
-	if os.Getenv("LINNET_UPDATE") == "1" {
-		if err := os.WriteFile(file, table, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want, err := os.ReadFile(file); !bytes.Equal(table, want) {
-		t.Errorf("the properties differ from %s (%v); run this test with LINNET_UPDATE=1, and review the difference", file, err)
-	}
+	golden.Check(t, "testdata/properties.txt", string(table))
 }

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -10,26 +9,8 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/test/golden"
 )
-
-var update = flag.Bool("update", false, "write the golden files anew")
-
-// golden compares a text with a file.
-func golden(t *testing.T, name, have string) {
-	t.Helper()
-	if *update {
-		if err := os.WriteFile(name, []byte(have), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if have != string(want) {
-		t.Errorf("have\n%s\nwant, in %s,\n%s", have, name, want)
-	}
-}
 
 // Each file of testdata/import leads to the file beside it, which can be read
 // and says the same.
@@ -57,7 +38,7 @@ func TestImport(t *testing.T) {
 			}
 			file := imported.File()
 			if broker != Mosquitto || runtime.GOOS != "windows" { // derived paths have backslashes there
-				golden(t, name+".golden", file)
+				golden.Check(t, name+".golden", file)
 			}
 			again, err := config.Parse("file", []byte(file))
 			if err != nil {
