@@ -24,14 +24,45 @@
 //		log.Fatal(server.Run(context.Background()))
 //	}
 //
-// The embedding program uses [Server.Publish] and [Server.SubscribeFunc], without a connection.
+// # What an embedder needs
 //
-// Hooks authenticate clients, authorize publishing and subscribing, modify packets and observe events. A hook
-// is a [HookFuncs], or a value with methods of this package's On... interfaces, such as [OnPublished].
-// Without a hook that accepts clients, nobody can connect.
+// Most programs need only these ten things. Each item ends with the symbol that has a runnable example; the
+// source of all examples is example_test.go.
 //
-// The package knows nothing of files, configuration formats, databases or HTTP: packages listeners,
-// hooks/..., rest and metrics add them from outside.
+//  1. Start and stop. [New] creates a server from [Options]. [Server.Run] blocks until its context ends.
+//     [Server.Serve] returns at once; then stop with [Server.Shutdown], or at once with [Server.Close].
+//     Examples: [Server.Run], [Server.Shutdown].
+//  2. Listen. Package [github.com/linnetmq/linnet/listeners] has TCP, TLS, WebSocket and Unix sockets, for
+//     [Options.Listeners]. [Server.EstablishConnection] serves a connection that you already have.
+//     Example: [Server.AddListener].
+//  3. Authenticate. Without a hook that accepts clients, nobody can connect. [HookFuncs.OnLogin] checks a
+//     password. Package [github.com/linnetmq/linnet/hooks/auth] has ready-made backends. Example: [HookFuncs].
+//  4. Authorize. An [ACLChecker] decides on each PUBLISH and on each filter of a SUBSCRIBE, but not on
+//     deliveries: a client that may subscribe to # receives the denied topics too, unless the hook is also a
+//     [DeliveryChecker]. Call [Server.RecheckAccess] when permissions change. Example: [ACLChecker].
+//  5. Publish and subscribe in process. [Server.Publish] and [Server.SubscribeFunc] need no connection, and
+//     bypass the ACL. A hook publishes with [Server.PublishFrom]. Examples: [Server.SubscribeFunc],
+//     [Server.PublishFrom].
+//  6. Observe and manage clients. [OnSessionEstablished], [OnDisconnect] and [OnPublished] report events.
+//     [Server.Clients] lists the clients, and [Server.Disconnect] disconnects one. Example: [OnDisconnect].
+//  7. Change or reject messages. An OnPublish hook sees each message before the subscribers do.
+//     Example: [OnPublish].
+//  8. Persist. Sessions, their queues and retained messages survive a restart only with [Options.Store].
+//     The default engine is [github.com/linnetmq/linnet/hooks/storage/pebble]. Example: [Store].
+//  9. Set limits. [Options.Capabilities] limits sizes, clients and queues, and [Options.MemoryBudget] their
+//     memory. A full queue drops messages without an error for the publisher. Package
+//     [github.com/linnetmq/linnet/hooks/limits] has rate limits. Example: [Capabilities].
+//  10. Log and measure. Set [Options.Logger], or refused clients and panics in hooks are not logged.
+//     Package [github.com/linnetmq/linnet/metrics] exports the statistics to Prometheus. Example: [Server.Stats].
+//
+// To test your program, use the broker and the client of package [github.com/linnetmq/linnet/mqtttest].
+// The rest of this package serves optional features, the management API and the linnet program.
+//
+// # Hooks
+//
+// A hook is a [HookFuncs], or a value with the methods of any of this package's hook interfaces, such as
+// [OnPublished]. Put hooks in [Options.Hooks], so that the server does not start if one is invalid. If you
+// call [Server.AddHook] instead, check its error. A hook or callback gets a message as a [packets.Publish].
 //
 // # Locks
 //

@@ -23,9 +23,9 @@ import (
 type Outcomes byte
 
 const (
-	// OutcomeAcknowledged: the client has sent a successful PUBACK or PUBREC.
+	// OutcomeAcknowledged means that the client has sent a successful PUBACK or PUBREC.
 	OutcomeAcknowledged Outcomes = 1 << iota
-	// OutcomeDropped: the server no longer expects that.
+	// OutcomeDropped means that the message was discarded without an acknowledgment, or had no subscriber.
 	OutcomeDropped
 )
 
