@@ -151,7 +151,8 @@ func (s *session) continueResumed(c *Client, r *resumption) {
 	}
 	b, k := s.backlog, c.kept()
 	s.spill()
-	b.sentBefore, b.resumed = min(b.sentBefore, r.ticket.sentBefore), true
+	b.setSentBefore(min(b.sentBefore, r.ticket.sentBefore))
+	b.resumed = true
 	for _, f := range r.Deliveries {
 		if stored := r.stored[f.ID()]; stored != nil && f.Next() != packets.TypePuback {
 			s.continueFlow(f, stored)
@@ -190,8 +191,7 @@ func (s *session) continueFlow(f resume.Flow, stored *StoredDelivery) {
 		d.state = awaitAck
 		s.window.makeFree(id)
 		slot := s.window.addDurable(d)
-		s.countInflight(1, d)
-		s.outstanding++
+		s.beginFlight(d.msg)
 		s.server.stats.restored.Add(1) // the next refill skips it, and subtracts it
 		if f.Next() == packets.TypePubrel {
 			s.resend = append(s.resend, id)

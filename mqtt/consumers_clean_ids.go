@@ -127,7 +127,5 @@ func (s *session) continueEarlierSession() {
 	if !known {
 		id = packetIDFor(rand.Uint64())
 	}
-	b.next += (packetIDCount + uint64(id) - uint64(packetIDFor(b.next))) % packetIDCount
-	b.stable = b.next
-	b.advanceFrom()
+	b.skipToPacketID(id)
 }

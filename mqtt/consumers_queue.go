@@ -353,7 +353,7 @@ func (q *groupQueue) holdLocked(d delivery) *heldMessage {
 	}
 	q.newest = m
 	q.held++
-	q.session.inflightBytes += d.msg.size()
+	q.session.addHeldBytes(d.msg.size())
 	return m
 }
 
@@ -372,7 +372,7 @@ func (q *groupQueue) releaseLocked(m *heldMessage) delivery {
 	d := m.delivery
 	m.older, m.newer, m.delivery = nil, nil, delivery{} // its lane may stay in use
 	q.held--
-	q.session.inflightBytes -= d.msg.size()
+	q.session.addHeldBytes(-d.msg.size())
 	return d
 }
 

@@ -150,16 +150,14 @@ func (w *worker) take(r *router, m *heldMessage, qos byte) bool {
 	d.state = awaitAck
 	var slot *delivery
 	if b := s.backlog; b != nil { // it needs a sequence number, but is not stored here
-		d.seq = b.next
-		b.next++
+		d.seq = b.takeSeqs(1, 0)
 		b.finishCommit(d.seq)
 		b.advanceFrom()
 		slot, _ = s.enterWindow(d)
 	} else {
 		slot = s.window.put(d, w.takeLoanID())
 	}
-	s.countInflight(1, d)
-	s.outstanding++
+	s.beginFlight(d.msg)
 	w.loans[slot.packetID] = m
 	s.transmit(w.client, slot, false, nil)
 	return true
@@ -248,8 +246,7 @@ func (s *session) withdrawForGroup(d *delivery) bool {
 }
 
 func (s *session) removeLoan(d *delivery) {
-	s.countInflight(-1, *d)
-	s.outstanding--
+	s.endFlight(d.msg)
 	s.window.remove(d)
 }
 

@@ -28,6 +28,8 @@ import (
 // and cancelMove are in share_move.go, and clearUncertain is in store_rollback.go. Independent of its state,
 // a delivery is in one of three locations: in loaded, in the store only (spilled), or in flight in the
 // session's window.
+//
+// Only this file changes the sequence numbers and the totals; test/arch checks that.
 type backlog struct {
 	sessionID uint64      // the session's number in the store
 	opened    atomic.Bool // next and the fields after it are valid; changes under the session's lock
@@ -133,6 +135,54 @@ func (b *backlog) assignSeq(d *delivery) {
 	d.seq = b.next
 	b.next++
 	b.total += uint64(d.msg.size())
+}
+
+// takeSeqs returns the first of n new sequence numbers, for deliveries that add bytes to total.
+func (b *backlog) takeSeqs(n int, bytes int64) (first uint64) {
+	first = b.next
+	b.next += uint64(n)
+	b.total += uint64(bytes)
+	return first
+}
+
+// startAt sets the first sequence number of a backlog that has assigned none.
+func (b *backlog) startAt(seq uint64) { b.next, b.sent, b.stable, b.from = seq, seq, seq, seq }
+
+// skipToPacketID skips sequence numbers until the next one has the packet identifier id. The backlog is empty, and no
+// commit is pending.
+func (b *backlog) skipToPacketID(id uint16) {
+	b.next += (packetIDCount + uint64(id) - uint64(packetIDFor(b.next))) % packetIDCount
+	b.stable = b.next
+	b.advanceFrom()
+}
+
+// restoreSent records that the deliveries before seq may have been sent before the restart.
+func (b *backlog) restoreSent(seq uint64) { b.sent, b.sentBefore = seq, seq }
+
+// restoreNext continues the sequence numbers and the total where the stored queue ends. It follows restoreSent.
+func (b *backlog) restoreNext(next, total uint64) {
+	b.restoreSent(min(b.sentBefore, next))
+	b.next, b.stable, b.from = next, next, next
+	b.total, b.fromTotal = total, total
+}
+
+// markSent records that the deliveries up to and including seq may have been sent.
+func (b *backlog) markSent(seq uint64) { b.sent = max(b.sent, seq+1) }
+
+// setSentBefore makes the deliveries before seq, and no others, count as possible duplicates when they are sent.
+func (b *backlog) setSentBefore(seq uint64) { b.sentBefore = seq }
+
+// refillFrom sets the sequence number at which the next refill starts.
+func (b *backlog) refillFrom(seq uint64) { b.from = seq }
+
+// rewind makes the next refill start at seq or earlier.
+func (b *backlog) rewind(seq uint64) { b.from, b.rewound = min(b.from, seq), true }
+
+// subtractLoaded subtracts a delivery that a refill has loaded from the size of the spilled deliveries. total is the
+// delivery's StoredReference.Total.
+func (b *backlog) subtractLoaded(size int64, total uint64) {
+	b.addSpilledBytes(-size)
+	b.fromTotal = max(b.fromTotal, min(total, b.total)) // no more can be left than was queued after the delivery
 }
 
 // reference returns the stored form of a delivery that has a sequence number.

@@ -146,7 +146,7 @@ func (s *Server) loadEnded(from *StoredSession) *session {
 	sess := s.newSession("", from.Username)
 	sess.backlog = newBacklog(from.Session)
 	sess.backlog.opened.Store(false)
-	sess.backlog.sent, sess.backlog.sentBefore = from.SentBefore, from.SentBefore
+	sess.backlog.restoreSent(from.SentBefore)
 	sess.backlog.will = from.Will // see receiverRecord
 	return sess
 }

@@ -80,15 +80,12 @@ func (s *session) openQueueLocked() error {
 	if err != nil {
 		return err
 	}
-	b.next = max(last.Place+1, b.reservedEnd())
-	b.total = last.Total
-	b.renumbered = b.sentBefore > b.next && !b.crashed && b.connection == 0
-	b.sentBefore = min(b.sentBefore, b.next)
-	b.sent, b.stable = b.sentBefore, b.next
-	b.from, b.fromTotal = b.next, b.total
+	next := max(last.Place+1, b.reservedEnd())
+	b.renumbered = b.sentBefore > next && !b.crashed && b.connection == 0
+	b.restoreNext(next, last.Total)
 	if last.Place > 0 {
 		messages, bytes := s.measureStored(&first, &last)
-		b.from = first.Place
+		b.refillFrom(first.Place)
 		b.addSpilledBytes(bytes)
 		s.countSpilled(messages)
 		s.server.stats.restored.Add(int64(b.spilled))

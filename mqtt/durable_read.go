@@ -96,7 +96,7 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 	left := max(0, b.spilled-counted)
 	switch {
 	case !more: // the range has no further deliveries
-		b.from = to
+		b.refillFrom(to)
 		left = int(b.next - to)
 	case b.from < b.next: // the count is an estimate, and there may be more
 		left = max(1, left)
@@ -136,7 +136,7 @@ func (s *session) awaitDeletes() {
 func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 	b := s.backlog
 	ref := &sd.Reference
-	b.from = ref.Place + 1
+	b.refillFrom(ref.Place + 1)
 	if b.isExcluded(ref.Place) || s.window.hasSeq(ref.Place) {
 		return false
 	}
@@ -148,8 +148,7 @@ func (s *session) refillOne(sd *StoredDelivery) (found bool) {
 		return s.resumeRelease(ref.Place)
 	}
 	d := s.restoreDelivery(sd)
-	b.addSpilledBytes(-d.msg.size())
-	b.fromTotal = max(b.fromTotal, min(ref.Total, b.total)) // no more can be left than was queued after it
+	b.subtractLoaded(d.msg.size(), ref.Total)
 	b.loaded.append(d)
 	s.countQueued(1, d)
 	return true
@@ -165,8 +164,7 @@ func (s *session) resumeRelease(seq uint64) (found bool) {
 	d := delivery{msg: new(Message), seq: seq, qos: 2, state: awaitRel}
 	s.window.makeFree(id)
 	s.window.addDurable(d)
-	s.countInflight(1, d)
-	s.outstanding++
+	s.beginFlight(d.msg)
 	if s.client != nil {
 		s.resend = append(s.resend, id)
 	}

@@ -277,7 +277,7 @@ func (s *Server) restoreInflight(from *StoredMessage) bool {
 			d.state = awaitRel
 		}
 		sess.window.restore(d, from.PacketID)
-		sess.countInflight(1, d)
+		sess.countInflight(1, d.msg)
 	case m.expired(s.clock.Now()):
 		s.stats.undelivered(DropExpired, 1, sess)
 	default:

@@ -51,23 +51,20 @@ func (s peerSession) acceptsBatch(n int) bool {
 // trackBatch assigns sequence numbers to a batch that was sent, and counts it as in flight. s.mu is held.
 func (s peerSession) trackBatch(batch outboundBatch) {
 	b, state := s.backlog, &s.peer.passThrough
-	batch.seq, batch.total = b.next, b.total
-	b.next += uint64(batch.n)
-	b.total += uint64(batch.size)
-	b.sent = max(b.sent, b.next)
+	batch.total = b.total
+	batch.seq = b.takeSeqs(batch.n, batch.size)
+	b.markSent(b.next - 1)
 	b.advanceFrom()
 	state.batches.push(batch)
 	s.countBatched(batch.n, batch.size)
-	s.outstanding += batch.n
+	s.useSendQuota(batch.n)
 }
 
 // countBatched adds batched messages to the in-flight counters, or subtracts them.
 func (s peerSession) countBatched(n int, size int64) {
 	s.peer.passThrough.batched += n
 	s.window.used += int32(n)
-	s.tally.inflight += int32(n)
-	s.inflightBytes += size
-	s.tally.inflightBytes += size
+	s.addInflight(n, size)
 }
 
 // consumePubacks handles the PUBACKs at the start of b for as long as they are the ones that the batches in
@@ -140,7 +137,7 @@ func (s peerSession) advanceBatch(batch *outboundBatch, n int) {
 			s.observeAck(batch.receivedAt, id)
 		}
 	}
-	s.outstanding -= n
+	s.returnSendQuota(n)
 	s.tally.completed += int32(n)
 	s.countBatched(-n, 0)
 	if batch.acked += n; batch.acked == batch.n {
@@ -173,7 +170,7 @@ func (s peerSession) splitBatches() {
 			d := delivery{msg: m, seq: batch.seq + uint64(i), receivedAt: batch.receivedAt, qos: 1, state: awaitAck}
 			s.window.hasFree(packetIDFor(d.seq)) // always true; called because it frees the slot
 			s.window.addDurable(d)
-			s.countInflight(1, d)
+			s.countInflight(1, d.msg)
 			state.singles.push(passThrough{seq: d.seq, ackSlot: batch.nextSlot(), total: batch.total, receivedAt: batch.receivedAt})
 		}
 		s.removeBatch()

@@ -160,8 +160,7 @@ func (s *session) appendInboundLocked(c *Client, r *router, list []inboundMessag
 		if slot == nil {
 			return i
 		}
-		s.countInflight(1, d)
-		s.outstanding++
+		s.beginFlight(d.msg)
 		pub.appendPlainLocked(c, 1, false, slot.packetID)
 		o.recordSampleLocked(slot.sample())
 	}

@@ -35,8 +35,7 @@ func (s migratingSession) offsetPacketIDs() {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.window.nextID = provisionalIDOffset; s.backlog != nil && s.backlog.next == 1 {
-		b, first := s.backlog, uint64(provisionalIDOffset+1)
-		b.next, b.sent, b.stable, b.from = first, first, first, first
+		s.backlog.startAt(provisionalIDOffset + 1)
 	}
 }
 

@@ -213,7 +213,7 @@ func (s migratingSession) removeMoved(list []delivery) {
 	}
 	for _, d := range s.window.ordered() {
 		if isGone(d) {
-			s.countInflight(-1, *d)
+			s.countInflight(-1, d.msg)
 			left(*d)
 			s.window.remove(d)
 		}

@@ -24,6 +24,7 @@ import (
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window
 //	session_window_limit.go   its size, for a client without a Receive Maximum
+//	session_inflight.go       the in-flight counters
 //	session_acks.go           acknowledgements from the client
 //	session_qos2.go           QoS 2 messages from the client
 //	session_leave.go          how a delivery leaves the session

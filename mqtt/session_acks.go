@@ -78,7 +78,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	case t == packets.TypePubrec && d.qos == 2 && !code.Failed():
 		s.recordAccepted(d)
 		if d.state == unsent {
-			s.outstanding++
+			s.useSendQuota(1)
 		}
 		if s.backlog != nil && d.state != awaitCmp {
 			s.storeRelease(d)
@@ -109,9 +109,9 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 		}
 		s.deleteStored(&gone)
 	}
-	s.countInflight(-1, gone)
+	s.countInflight(-1, gone.msg)
 	if gone.state != unsent {
-		s.outstanding--
+		s.returnSendQuota(1)
 		s.windowLimit.countAck()
 	}
 	if code.Failed() {

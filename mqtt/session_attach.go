@@ -27,7 +27,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.setOnline(nil) // new messages are queued until startSending
 	s.version = c.version
 	s.expiry.Store(expiry)
-	s.outstanding = 0
+	s.resetSendQuota()
 	s.resend, s.pubrelsSentEarly = s.resend[:0], false
 	for _, d := range s.window.ordered() {
 		switch d.state {
@@ -38,7 +38,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 			if d.state == awaitCmp {
 				d.state = awaitRel
 			}
-			s.outstanding++
+			s.useSendQuota(1)
 			s.resend = append(s.resend, d.packetID)
 		case unused:
 		}

@@ -43,7 +43,8 @@ func (s *Server) awaitedConnection(from *StoredSession, lived time.Time) uint64 
 // waits in pendingWills.
 func (s *Server) loadAwaited(from *StoredSession, connection uint64) *session {
 	b := newBacklog(from.Session)
-	b.sent, b.sentBefore, b.disconnectedAt, b.connection = ^uint64(0), ^uint64(0), s.clock.WallNow(), connection
+	b.restoreSent(^uint64(0))
+	b.disconnectedAt, b.connection = s.clock.WallNow(), connection
 	b.opened.Store(false)
 	b.resumable.Store(true)
 	stored := &StoredClient{
@@ -105,7 +106,8 @@ func (s *session) setConnection(c *Client) {
 	}
 	b := s.backlog
 	if b.resumed { // to the next connection, the resumed one is an earlier one too
-		b.sentBefore, b.resumed = b.sent, false
+		b.setSentBefore(b.sent)
+		b.resumed = false
 	}
 	b.connection, b.refused = c.connectionNumber(), false
 	b.queuesQoS0.Store(c != nil && c.Resumed()) // it is not online yet

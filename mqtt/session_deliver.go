@@ -97,8 +97,7 @@ func (s *session) transmitZeroCopy(c *Client, pub *publication, rc *receiver, qo
 	if slot == nil {
 		return false
 	}
-	s.countInflight(1, *slot)
-	s.outstanding++
+	s.beginFlight(slot.msg)
 	if out == nil {
 		pub.sendPlain(c, slot)
 	} else {

@@ -158,7 +158,7 @@ func (s *session) dropSome() (more bool) {
 	for _, d := range s.window.ordered() {
 		gone := *d
 		s.window.remove(d)
-		s.countInflight(-1, gone)
+		s.countInflight(-1, gone.msg)
 		s.server.stats.inflightDropped.Add(1)
 		s.notify(gone, s.hooks().onQosDropped)
 		if gone.qos == 2 { // already sent to this subscriber, so it must go to no other [MQTT-4.8.2-5]

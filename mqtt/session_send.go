@@ -78,7 +78,7 @@ func (s *session) resendNext(c *Client) bool {
 			return false
 		}
 		d.state = awaitAck
-		s.outstanding++
+		s.useSendQuota(1)
 		d.resends++
 		s.transmit(c, d, true, nil)
 	}
@@ -148,8 +148,7 @@ func (s *session) sendLocked(c *Client, d delivery, pub *publication) bool {
 		s.enqueueLocked(d, s.ownLimits())
 		return false
 	}
-	s.countInflight(1, d)
-	s.outstanding++
+	s.beginFlight(d.msg)
 	s.transmit(c, slot, dup, pub)
 	return true
 }
@@ -161,7 +160,7 @@ func (s *session) enterWindow(d delivery) (slot *delivery, dup bool) {
 	if b == nil {
 		return s.window.add(d), false
 	}
-	b.sent = max(b.sent, d.seq+1)
+	b.markSent(d.seq)
 	return s.window.addDurable(d), d.seq < b.sentBefore
 }
 
@@ -260,9 +259,9 @@ func (s *session) dropUnsent(d *delivery, reason DropReason) {
 // releaseUnsent replaces a QoS 2 delivery that cannot be resent with a PUBREL, since the client may hold its
 // packet identifier.
 func (s *session) releaseUnsent(d *delivery) {
-	s.countInflight(-1, *d)
+	s.countInflight(-1, d.msg)
 	d.msg, d.group = new(Message), nil
-	s.countInflight(1, *d)
+	s.countInflight(1, d.msg)
 	s.server.stats.restored.Add(1) // the message counts as dropped, and the PUBREL as another delivery
 	s.advanceLocked(s.client, packets.TypePubrec, d.packetID, packets.CodeSuccess)
 }
@@ -272,8 +271,7 @@ func (s *session) withdrawUnsent(d *delivery) {
 	gone := *d
 	s.window.remove(d)
 	s.deleteStored(&gone)
-	s.outstanding--
-	s.countInflight(-1, gone)
+	s.endFlight(gone.msg)
 }
 
 // unsendable drops a delivery that hooks made too large for the client [MQTT-3.1.2-25]. One that failed for

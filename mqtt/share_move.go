@@ -208,7 +208,8 @@ func (s *Server) leaveForLater(m *move) bool {
 	}
 	sess.cancelMove(m)
 	b := sess.backlog
-	b.sentBefore, b.returned = max(b.sentBefore, b.sent), true
+	b.setSentBefore(max(b.sentBefore, b.sent))
+	b.returned = true
 	if !b.unread { // otherwise dropSpilled is scheduled or running
 		b.unread = true
 		s.repair.addUnread(sess)
@@ -221,7 +222,7 @@ func (s *session) cancelMove(m *move) {
 	b, seq := s.backlog, m.sources[0].seq
 	b.addSpilledBytes(m.delivery.msg.size())
 	delete(b.moving, seq)
-	b.from, b.rewound = min(b.from, seq), true
+	b.rewind(seq)
 	b.shared++
 	s.countSpilled(1)
 }

@@ -131,7 +131,7 @@ func (v *visit) offerLoaded() {
 		case s.client != nil && s.delaysAdoption(d):
 			v.waiting = with(v.waiting, d.group)
 		case s.client == nil && d.qos == 1 && moves(d):
-			s.countInflight(-1, *d)
+			s.countInflight(-1, d.msg)
 			s.window.remove(d)
 		}
 	}

@@ -72,13 +72,6 @@ func (s *session) flushTally() {
 	*t = tally{}
 }
 
-func (s *session) countInflight(n int64, d delivery) {
-	bytes := n * d.msg.size()
-	s.inflightBytes += bytes
-	s.tally.inflight += int32(n)
-	s.tally.inflightBytes += bytes
-}
-
 func (s *session) countQueued(n int64, d delivery) {
 	st := &s.server.stats
 	st.queued.Add(n)

@@ -319,7 +319,8 @@ func (s *Server) loadSession(from *StoredSession, lived time.Time) *session {
 		sent = ^uint64(0)
 	}
 	b := newBacklog(from.Session)
-	b.sent, b.sentBefore, b.disconnectedAt = sent, sent, since
+	b.restoreSent(sent)
+	b.disconnectedAt = since
 	b.crashed = from.DisconnectedAt.IsZero() && !lived.IsZero()
 	b.opened.Store(false)
 	return s.restoreOffline(&StoredClient{
