@@ -10,6 +10,9 @@ import (
 // dryRunner passes a request through the functions that check a real one, so that explanations match decisions.
 type dryRunner struct{ server *Server }
 
+// dryRuns lets Server embed its dryRunner as an unexported field, for accessext.Of.
+type dryRuns = accessext.Holder[accessext.DryRunner[*Client]]
+
 func (s *Server) attachAccessChecks(hook any) {
 	if h, ok := hook.(accessext.DryRunHook[*Client]); ok {
 		h.AttachDryRunner(dryRunner{s})
@@ -50,6 +53,16 @@ func (d dryRunner) Check(c *Client, action, topic string) error {
 		}
 	}
 	return errNotAuthorized
+}
+
+func (d dryRunner) CheckMessage(c *Client, m accessext.Message) error {
+	limits := d.server.current.Load().limitsOf(c)
+	return limits.check(m, "")
+}
+
+func (d dryRunner) MaximumPayload(listener string, overhead int) int {
+	limits := d.server.current.Load().messageLimits(listener)
+	return int(limits.maximumPayload(uint(overhead)))
 }
 
 func (d dryRunner) publish(set *hookSet, c *Client, topic string) error {

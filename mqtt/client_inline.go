@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -105,10 +106,8 @@ func (s *Server) validateExternal(pk *packets.Publish) error {
 	if err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
-	if limit := s.current.Load().Capabilities.MaximumPacketSize; len(b) > int(limit) {
-		return fmt.Errorf("publish to %q: %w", pk.Topic, errPacketSize(len(b), int(limit)))
-	}
-	if err := s.current.Load().Capabilities.checkPayloadSize(pk.Payload); err != nil {
+	limits := s.current.Load().messageLimits("")
+	if err := limits.check(accessext.Message{PacketSize: uint(len(b)), PayloadSize: uint(len(pk.Payload))}, ""); err != nil {
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)
 	}
 	return nil

@@ -30,6 +30,7 @@ type republishState struct {
 	routes      map[string]*route
 	routeBytes  int
 	propertyBuf []byte
+	limits      cachedLimits
 }
 
 func (rs *collectorScratch) addRepublish(s republish) {
@@ -110,12 +111,13 @@ func (p *publisher) publishAsCollector(pk *packets.Publish) error {
 	return err
 }
 
-// swap exchanges the route cache and property buffer of p with those for collectors.
+// swap exchanges the route cache, property buffer and limits of p with those for collectors.
 func (rs *republishState) swap(p *publisher) {
 	rs.last, p.last = p.last, rs.last
 	rs.routes, p.routes = p.routes, rs.routes
 	rs.routeBytes, p.routeBytes = p.routeBytes, rs.routeBytes
 	rs.propertyBuf, p.propertyBuf = p.propertyBuf, rs.propertyBuf
+	rs.limits, p.limits = p.limits, rs.limits
 }
 
 // mayExceed reports whether a packet might be larger than limit, without encoding it.

@@ -38,8 +38,7 @@ func (s *Server) refuseCommandTopic(topic string) error {
 // handleCommand runs a command and acknowledges it. The message is neither routed nor retained.
 func (in *inbound) handleCommand(e *commandEndpoint, pub *publication, pk *packets.Publish) error {
 	c, s := in.client, in.server
-	if err := s.current.Load().Capabilities.checkPayloadSize(pk.Payload); err != nil {
-		in.traffic.unchecked++
+	if err := in.checkPayload(pk.Payload); err != nil {
 		return in.refuse(pub, e.topic, err)
 	}
 	if err := in.authorizeObserved(c.hooks(), e.topic, false); err != nil {

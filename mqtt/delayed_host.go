@@ -131,6 +131,7 @@ func (p *publisher) publishDelayed(m *delayed.Message, values *[]clientValue, st
 			return
 		}
 		if m.SentTo == "" {
+			p.loadLimits()
 			_, err = p.distribute(set, &pub, rt, &m.Publish, nil)
 			return
 		}

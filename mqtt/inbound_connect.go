@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/internal/wrongport"
 	"github.com/linnetmq/linnet/packets"
@@ -154,7 +155,7 @@ func (in *inbound) connect(pk *packets.Connect) error {
 
 // checkConnect runs the checks that need no hook, and assigns a ClientID if the client sent none.
 func (c *Client) checkConnect(pk *packets.Connect) error {
-	capabilities, maximumQoS := &c.server.current.Load().Capabilities, c.server.current.Load().maximumQoS(c.listener)
+	capabilities := &c.server.current.Load().Capabilities
 	switch {
 	case byte(pk.Version) < capabilities.MinimumProtocolVersion:
 		return protocolErrorf(packets.ErrUnsupportedProtocolVersion, "protocol version %d is not allowed; the minimum is %d", pk.Version, capabilities.MinimumProtocolVersion)
@@ -168,17 +169,16 @@ func (c *Client) checkConnect(pk *packets.Connect) error {
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "this server does not accept an empty client ID")
 	case capabilities.Compatibilities.RefuseLongKeepAlive && pk.Version < packets.V5 && c.server.current.Load().exceedsKeepAlive(pk.KeepAlive):
 		return protocolErrorf(packets.ErrClientIdentifierNotValid, "Keep Alive of %d s is not allowed; use 1 to %d s", pk.KeepAlive, c.server.current.Load().ServerKeepAlive)
-	case pk.WillFlag && pk.Will.QoS > maximumQoS: // [MQTT-3.2.2-12]
-		return protocolErrorf(packets.ErrQoSNotSupported, "Will QoS %d exceeds the maximum of %d", pk.Will.QoS, maximumQoS)
-	case pk.WillFlag && pk.Will.Retain && capabilities.RetainAvailable == Unavailable: // [MQTT-3.2.2-13]
-		return protocolErrorf(packets.ErrRetainNotSupported, "the Will is retained, but retained messages are disabled")
-	case c.server.memory.overloadedForAll():
-		return errLowMemory
 	}
 	if pk.WillFlag {
-		if err := capabilities.checkPayloadSize(pk.Will.Payload); err != nil {
+		limits := c.server.current.Load().messageLimits(c.listener)
+		will := accessext.Message{PayloadSize: uint(len(pk.Will.Payload)), QoS: pk.Will.QoS, Retain: pk.Will.Retain}
+		if err := limits.check(will, "Will: "); err != nil {
 			return err
 		}
+	}
+	if c.server.memory.overloadedForAll() {
+		return errLowMemory
 	}
 	if c.server.tenants == nil { // otherwise the full ClientID is not known yet
 		if err := c.server.checkClientLimit(pk.ClientID); err != nil {

@@ -35,7 +35,7 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 			return used, err
 		}
 		if n+size > in.maximumPacketSize {
-			return used, errPacketSize(n+size, in.maximumPacketSize)
+			return used, errPacketSize("", uint(n+size), uint(in.maximumPacketSize))
 		}
 		if used+n+size > len(b) {
 			return used, in.handlePartial(first, b[used+n:], n+size)
@@ -64,10 +64,6 @@ func (in *inbound) handlePackets(b []byte) (used int, err error) {
 		}
 	}
 	return used, nil
-}
-
-func errPacketSize(size, limit int) error {
-	return protocolErrorf(packets.ErrPacketTooLarge, "packet of %d bytes exceeds the maximum of %d", size, limit)
 }
 
 // handleConnected handles every packet after the CONNECT was accepted.

@@ -101,43 +101,15 @@ func (a *inboundAliases) resolve(pk *packets.Publish, maximum uint16, intern fun
 	return nil
 }
 
-// checkCapabilities rejects a PUBLISH that uses a feature the server has declared unavailable.
-func (p *publisher) checkCapabilities(pk *packets.Publish) error {
-	options := p.server.current.Load()
-	if pk.QoS > 0 && !p.client.inline {
-		if limit := options.maximumQoS(p.client.listener); pk.QoS > limit { // [MQTT-3.2.2-11]
-			return protocolErrorf(packets.ErrQoSNotSupported, "PUBLISH to %q: QoS %d exceeds the maximum of %d", pk.Topic, pk.QoS, limit)
-		}
-	}
-	if pk.Retain && options.Capabilities.RetainAvailable == Unavailable { // [MQTT-3.2.2-14]
-		return protocolErrorf(packets.ErrRetainNotSupported, "PUBLISH to %q: retained messages are disabled", pk.Topic)
-	}
-	if len(pk.Properties.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-		return protocolErrorf(packets.ErrProtocolError, "a PUBLISH from a client must not have a Subscription Identifier")
-	}
-	return nil
-}
-
-// checkPayloadSize returns an error for a payload above MaximumPayloadSize. The connection stays open, since
-// clients cannot be informed of this limit.
-func (c *Capabilities) checkPayloadSize(payload []byte) error {
-	if limit := c.MaximumPayloadSize; limit > 0 && uint64(len(payload)) > uint64(limit) {
-		return protocolErrorf(packets.ErrPacketTooLarge, "payload of %d bytes exceeds the maximum of %d", len(payload), limit)
-	}
-	return nil
-}
-
 // distribute authorizes a message, runs the OnPublish hooks and passes the result to fanOut, or to delay.
+// The caller has called checkCapabilities or loadLimits for the message.
 func (p *publisher) distribute(set *hookSet, pub *publication, rt *route, pk *packets.Publish, frame []byte) (receivers int, err error) {
 	if frame != nil && p.client.version == packets.V5 && set.seesMessages() {
 		copyStrings(&pk.Properties) // the topic is already the route's copy
 	}
 	pub.sampled = p.sampleNext()
-	if limits := &p.server.current.Load().Capabilities; limits.MaximumPayloadSize > 0 && (!p.client.inline || p.client.isCollector) {
-		if err := limits.checkPayloadSize(pk.Payload); err != nil {
-			p.traffic.unchecked++
-			return 0, err
-		}
+	if p.refusesPayload(pk.Payload) {
+		return 0, p.checkPayload(pk.Payload)
 	}
 	if p.server.isDelayed(pk.Topic) {
 		return 1, p.delay(set, pub, pk, "") // its receivers are not known yet

@@ -6,6 +6,7 @@ package mqtt
 type publisher struct {
 	router
 	client      *Client
+	limits      cachedLimits
 	propertyBuf []byte // encoded properties, reused for every PUBLISH
 	// unroutedID is the packet identifier of a QoS 2 PUBLISH that has been recorded but not yet routed, or 0.
 	// inbound.run needs it to clean up after a hook panics.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/ratelimit"
 	"github.com/linnetmq/linnet/internal/workerpool"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
@@ -120,6 +121,8 @@ type Server struct {
 
 	inlineMu   sync.Mutex
 	inlineSubs map[inlineKey]*inlineSubscription
+
+	dryRuns
 }
 
 type serverState int
@@ -153,6 +156,7 @@ func New(opts *Options) *Server {
 		inlineSubs: make(map[inlineKey]*inlineSubscription),
 		goroutines: workerpool.New(),
 	}
+	s.dryRuns = accessext.Hold[accessext.DryRunner[*Client]](dryRunner{s})
 	s.hooks.Store(new(hookSet))
 	s.options, s.invalid = opts.withDefaults()
 	s.storeOptions(s.options)

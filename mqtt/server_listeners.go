@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"slices"
 
@@ -157,15 +156,14 @@ func (s *Server) takeListenerLocked(id string) Listener {
 	return l
 }
 
-// SetListenerOptions replaces ListenerPacketSize, ListenerMaximumQoS and ListenerDurability with those of o, and ignores its
-// other fields. Call it before adding a listener to a running server. Do not change the values of a listener that has
-// clients, because they learn their limits when they connect. After an error nothing has changed.
+// SetListenerOptions replaces the options that are maps by listener ID, such as ListenerPacketSize, with those of o, and
+// ignores its other fields. Call it before adding a listener to a running server. Do not change the values of a listener that
+// has clients, because they learn their limits when they connect. After an error nothing has changed.
 func (s *Server) SetListenerOptions(o *Options) error {
 	s.currentMu.Lock()
 	defer s.currentMu.Unlock()
 	next := s.current.Load().Options
-	next.ListenerPacketSize, next.ListenerMaximumQoS = maps.Clone(o.ListenerPacketSize), maps.Clone(o.ListenerMaximumQoS)
-	next.ListenerDurability = maps.Clone(o.ListenerDurability)
+	next.copyListenerOptions(o)
 	if err := next.validate(); err != nil {
 		return err
 	}

@@ -1,9 +1,11 @@
 package mqtt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"time"
 
@@ -374,12 +376,27 @@ func (c *Capabilities) setDefaults() {
 	setDefault(&c.MaximumDurableQueueBytes, 256<<20)
 }
 
+// copyListenerOptions replaces the options that are set per listener with copies of those in from.
+func (o *Options) copyListenerOptions(from *Options) {
+	o.ListenerPacketSize = maps.Clone(from.ListenerPacketSize)
+	o.ListenerMaximumQoS = maps.Clone(from.ListenerMaximumQoS)
+	o.ListenerDurability = maps.Clone(from.ListenerDurability)
+}
+
+// messageLimits returns the limits for messages from the clients of a listener, or the server's for "".
+func (o *Options) messageLimits(listener string) messageLimits {
+	return messageLimits{
+		packetSize:  uint(o.packetSize(listener)),
+		payloadSize: cmp.Or(uint(o.Capabilities.MaximumPayloadSize), math.MaxUint),
+		qos:         o.maximumQoS(listener),
+		retain:      o.Capabilities.RetainAvailable != Unavailable,
+	}
+}
+
 // maximumQoS returns the highest QoS allowed for the clients of a listener.
 func (o *Options) maximumQoS(listener string) byte {
-	if len(o.ListenerMaximumQoS) > 0 { // saves a call for each message
-		if qos, ok := o.ListenerMaximumQoS[listener]; ok {
-			return qos
-		}
+	if qos, ok := o.ListenerMaximumQoS[listener]; ok {
+		return qos
 	}
 	if o.Capabilities.MaximumQos == QoS0Only {
 		return 0

@@ -1,9 +1,6 @@
 package mqtt
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // liveOptions are the options in effect. They are never changed, only replaced.
 type liveOptions struct {
@@ -27,8 +24,8 @@ func (s *Server) SetOptions(o *Options) error {
 	wanted.Logger, wanted.Store, wanted.Members, wanted.Tenants = old.Logger, old.Store, old.Members, old.Tenants
 	wanted.Lease, wanted.WallClock, wanted.Version, wanted.MessageHistories = old.Lease, old.WallClock, old.Version, old.MessageHistories
 	wanted.Capabilities.ExclusiveSubAvailable, wanted.Capabilities.DelayedAvailable = old.Capabilities.ExclusiveSubAvailable, old.Capabilities.DelayedAvailable
-	wanted.ListenerPacketSize, wanted.ListenerMaximumQoS = maps.Clone(o.ListenerPacketSize), maps.Clone(o.ListenerMaximumQoS)
-	wanted.ListenerDurability, wanted.TopicDurability = maps.Clone(o.ListenerDurability), slices.Clone(o.TopicDurability)
+	wanted.copyListenerOptions(o)
+	wanted.TopicDurability = slices.Clone(o.TopicDurability)
 	next, err := wanted.withDefaults()
 	if err != nil {
 		return err

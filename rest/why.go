@@ -34,7 +34,7 @@ type whyInput struct {
 	Topic     string `query:"topic" required:"true" minLength:"1" maxLength:"65535"`
 	QoS       byte   `query:"qos" minimum:"0" maximum:"2" default:"1" doc:"The QoS of the message."`
 	Size      int    `query:"size" minimum:"0" doc:"The payload size in bytes."`
-	Publisher string `query:"publisher" maxLength:"65535" doc:"The publisher's client ID, used to check its permissions and No Local."`
+	Publisher string `query:"publisher" maxLength:"65535" doc:"The publisher's client ID, used to check its permissions, the limits of its listener and No Local."`
 }
 
 // diagnosisAPI implements the operations for ACL decisions and undelivered messages.
@@ -69,6 +69,7 @@ func (api *diagnosisAPI) whyOperations(a huma.API) {
 			d.runForTopic(page.Subscriptions)
 		} else {
 			d.checkPublisher()
+			d.checkLimits()
 			d.checkSubscriber(page.Subscriptions)
 			d.checkDevice("client_state", "the client", in.ClientID)
 		}
@@ -342,7 +343,7 @@ func (d *diagnosis) isOnlySubscriber(sub *mqtt.SubscriptionInfo) bool {
 // checkQueue checks the queue, the in-flight window and the connection's write buffer.
 func (d *diagnosis) checkQueue(info *mqtt.SessionInfo, qos byte) {
 	o := d.server.Options()
-	d.checkSize(info, qos, &o.Capabilities)
+	d.checkSize(info, qos)
 	if !info.Connected && qos == 0 && !o.Capabilities.QueueQoS0Messages {
 		d.addFinding("queue", false, "QoS 0 messages are not queued for offline clients")
 		return
@@ -392,13 +393,8 @@ func (d *diagnosis) checkQueueLimits(info *mqtt.SessionInfo) {
 	d.addFinding("queue", false, "%s", full)
 }
 
-// checkSize checks the packet against the size limits of the broker and the client.
-func (d *diagnosis) checkSize(info *mqtt.SessionInfo, qos byte, c *mqtt.Capabilities) {
-	if limit := int(c.MaximumPacketSize); limit > 0 && d.in.Size > limit {
-		d.addFinding("size", false, "the broker accepts packets of at most %d bytes from clients", limit)
-	} else if limit := int(c.MaximumPayloadSize); limit > 0 && d.in.Size > limit {
-		d.addFinding("size", false, "the broker accepts payloads of at most %d bytes from clients", limit)
-	}
+// checkSize checks the packet against the client's Maximum Packet Size.
+func (d *diagnosis) checkSize(info *mqtt.SessionInfo, qos byte) {
 	size := publishSize(info.Version, qos, len(d.in.Topic), d.in.Size)
 	if maximum := int(info.MaximumPacketSize); maximum > 0 && size > maximum {
 		d.addFinding("size", false, "the packet is at least %d bytes, but the client accepts at most %d", size, maximum)

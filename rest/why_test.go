@@ -77,7 +77,7 @@ func TestWhy(t *testing.T) {
 		{"client_id=off&topic=plain&qos=0", "not_delivered", "QoS 0 messages are not queued"},
 		{"client_id=linnet:b&topic=bridged&qos=0", "queued", "oldest message is dropped"},
 		{"client_id=full&topic=full", "not_delivered", "queue is full"},
-		{"client_id=c&topic=plain&size=20000000", "not_delivered", "at most"},
+		{"client_id=c&topic=plain&size=20000000", "not_delivered", "exceeds the maximum of 16777216"},
 		{"client_id=c&topic=forbidden&publisher=other", "not_delivered", "does not allow the publisher to publish to this topic: publish by acl.conf:12"},
 		{"client_id=c&topic=secret/1", "not_delivered", "does not allow the client to receive this topic: receive by acl.conf:12"},
 		{"client_id=busy&topic=busy", "queued", "until the next PUBACK"},

@@ -15,6 +15,7 @@ import (
 func (d *diagnosis) runForTopic(matching []mqtt.SubscriptionInfo) {
 	const limit = 20
 	d.checkPublisher()
+	d.checkLimits()
 	matching, groups, kept := d.checkGroups(matching)
 	byClient := make(map[string][]mqtt.SubscriptionInfo)
 	for i := range matching {

@@ -32,12 +32,26 @@ const (
 	Unsubscribe = "unsubscribe"
 )
 
-// DryRunner runs a server's access checks without counting, logging or changing anything.
+// Message describes a message as far as the limits concern it. A field with its zero value exceeds no limit.
+// With more than four fields, the compiler would no longer keep a Message in registers.
+type Message struct {
+	PacketSize, PayloadSize uint // in bytes
+	QoS                     byte
+	Retain                  bool
+}
+
+// DryRunner runs a server's access checks and limits without counting, logging or changing anything. [Of] returns the
+// DryRunner of an mqtt.Server.
 type DryRunner[Client any] interface {
 	// NewClient returns a client without a connection, session or mount point. clientID is a full name.
 	NewClient(clientID, username, listener string) Client
 	// Check returns why such a client would be denied an action, or nil. The topic is a local name, with any prefix.
 	Check(c Client, action, topic string) error
+	// CheckMessage returns the error for a message from c that exceeds a limit, or nil.
+	CheckMessage(c Client, m Message) error
+	// MaximumPayload returns the size of the largest payload that the clients of a listener may send, in a packet that
+	// has overhead bytes besides the payload.
+	MaximumPayload(listener string, overhead int) int
 }
 
 // DryRunHook is a hook that receives the server's DryRunner when it is added.

@@ -187,7 +187,7 @@ func (d *device) answer(ctx context.Context, m *message.Message, datagram []byte
 		until := time.Now().Add(duplicateTime)
 		var answer *message.Message
 		if len(datagram) > maxDatagram {
-			answer = errorResponse(&tooLarge{limit: d.payloadLimit(), useBlocks: true})
+			answer = errorResponse(&tooLarge{limit: d.payloadLimit(0), useBlocks: true})
 		} else {
 			answer = d.execute(ctx, m)
 		}

@@ -2,13 +2,13 @@ package coap
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"net"
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/datagram"
 )
 
@@ -57,9 +57,10 @@ func newEndpoint(l *Listener, datagrams datagram.Conn, establish func(net.Conn) 
 	}
 }
 
-// payloadLimit returns the limit of this package or the server's current one, whichever is lower.
-func (e *endpoint) payloadLimit() int {
-	return int(min(maxPayload, cmp.Or(e.server.Options().Capabilities.MaximumPayloadSize, maxPayload)))
+// payloadLimit returns the limit of this package or the server's current one, whichever is lower. overhead is the size
+// of the PUBLISH without its payload.
+func (e *endpoint) payloadLimit(overhead int) int {
+	return min(maxPayload, accessext.Of(e.server).MaximumPayload(e.ID(), overhead))
 }
 
 // serve returns when reading fails, or the listener is closed and its devices are gone.

@@ -96,12 +96,8 @@ func (s *session) checkSize(r *request, contentType string, payload int) error {
 	if r.expiry != nil {
 		framing += 5
 	}
-	limit := s.device.payloadLimit()
-	if packet := s.client.Connack().Properties.MaximumPacketSize; packet > 0 {
-		limit = min(limit, int(packet)-len(r.topic)-len(contentType)-framing)
-	}
-	if payload > limit {
-		return &tooLarge{limit: max(limit, 0)}
+	if limit := s.device.payloadLimit(len(r.topic) + len(contentType) + framing); payload > limit {
+		return &tooLarge{limit: limit}
 	}
 	return nil
 }

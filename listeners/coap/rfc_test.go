@@ -157,6 +157,24 @@ func TestContentFormatAndAccept(t *testing.T) {
 	})
 }
 
+func TestTooLargeFollowsTheListenersCurrentPacketSize(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorldWith(t, mqtt.Capabilities{MaximumPayloadSize: 500}, Options{})
+		d := w.peer("198.51.100.1:1")
+		d.ask(codes.Changed, codes.PUT, "/ps/a"+ann, strings.Repeat("x", 300))
+		if err := w.SetListenerOptions(&mqtt.Options{ListenerPacketSize: map[string]uint32{"coap": 200}}); err != nil {
+			t.Fatal(err)
+		}
+		m := d.ask(codes.RequestEntityTooLarge, codes.PUT, "/ps/a"+ann, strings.Repeat("x", 300))
+		limit, _ := m.Options.GetUint32(message.Size1)
+		if limit != 183 { // 200, minus the topic and the framing
+			t.Fatalf("Size1 is %d, want 183", limit)
+		}
+		d.ask(codes.Changed, codes.PUT, "/ps/a"+ann, strings.Repeat("x", int(limit)))
+	})
+}
+
 func TestTooLargeNamesTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
