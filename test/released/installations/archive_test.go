@@ -20,9 +20,11 @@ func isConfiguration(path string) bool {
 	return slices.Contains([]string{linnetConfig, mosquittoConfig, environmentFile}, filepath.Base(path))
 }
 
-// isFileHistory reports whether a file records absolute paths. They follow the installation to its next directory,
-// or the broker would take its files for new ones.
-func isFileHistory(path string) bool { return strings.HasSuffix(path, "-history.json") }
+// hasAbsolutePaths reports whether a file records absolute paths. They follow the installation to its next directory,
+// or the broker would take its files and its backup directory for new ones.
+func hasAbsolutePaths(path string) bool {
+	return strings.HasSuffix(path, "-history.json") || filepath.Base(path) == "backup-disk"
+}
 
 // pack writes the site's files to an archive, with their modes and modification times.
 func (s *site) pack(path string) {
@@ -46,7 +48,7 @@ func (s *site) pack(path string) {
 		content := readFile(s.t, filepath.Join(s.dir, name))
 		if isConfiguration(name) {
 			content = s.withPlaceholders(content)
-		} else if isFileHistory(name) {
+		} else if hasAbsolutePaths(name) {
 			content = strings.ReplaceAll(content, s.dir, "{{dir}}")
 		}
 		header.Size = int64(len(content))
@@ -77,7 +79,7 @@ func (s *site) unpack(path string) {
 		}
 		content, err := io.ReadAll(archive)
 		must(s.t, err)
-		if isConfiguration(header.Name) || isFileHistory(header.Name) {
+		if isConfiguration(header.Name) || hasAbsolutePaths(header.Name) {
 			content = []byte(s.expand(string(content)))
 		}
 		must(s.t, root.WriteFile(header.Name, content, mode))

@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"strconv"
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/client"
+	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -23,7 +25,8 @@ const (
 func (t *task) connect(ctx context.Context) string {
 	name := t.args[0]
 	options := t.clientOptions()
-	options.OnMessage = t.inboxNamed(name).addPublish
+	in, details := t.inboxNamed(name), messageDetails{properties: strings.Split(t.option("properties"), ","), packetID: t.has("identifiers")}
+	options.OnMessage = func(pk *packets.Publish) { in.add(details.heading(pk), string(pk.Payload)) }
 	if t.has("stalled") {
 		options.Accept = func(pk *packets.Publish) bool {
 			options.OnMessage(pk)
@@ -125,7 +128,7 @@ func (t *task) publish(ctx context.Context) string {
 	if d == nil {
 		return notConnected
 	}
-	pk := packets.Publish{Topic: t.args[1], QoS: t.qos("1"), Retain: t.has("retain")}
+	pk := packets.Publish{Topic: t.args[1], QoS: t.qos("1"), Retain: t.has("retain"), Dup: t.has("dup")}
 	pk.Properties.ResponseTopic = t.option("response")
 	for _, payload := range expandRange(t.args[2]) {
 		pk.Payload = []byte(payload)
@@ -134,4 +137,28 @@ func (t *task) publish(ctx context.Context) string {
 		}
 	}
 	return ok
+}
+
+// reject connects a worker that answers one message with a negative acknowledgment and a Reason String.
+func (t *task) reject(ctx context.Context) string {
+	qos := t.qos("1")
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address(t.node.name))
+	must(t.t, err)
+	worker, connect := mqtttest.NewClient(t.t, conn, packets.V5), mqtttest.Connect(t.args[0])
+	if t.has("durable") {
+		connect.CleanStart, connect.Properties.SessionExpiryInterval = false, math.MaxUint32
+	}
+	worker.Send(connect)
+	mqtttest.Expect[*packets.Connack](worker)
+	worker.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: t.args[1], QoS: qos}}})
+	mqtttest.Expect[*packets.Suback](worker)
+	pk := mqtttest.Expect[*packets.Publish](worker)
+	code, reason := packets.ErrPayloadFormatInvalid, packets.Properties{ReasonString: t.args[2]}
+	if pk.QoS == 2 {
+		worker.Send(&packets.Pubrec{PacketID: pk.PacketID, Code: code, Properties: reason})
+	} else {
+		worker.Send(&packets.Puback{PacketID: pk.PacketID, Code: code, Properties: reason})
+	}
+	worker.Disconnect(packets.CodeSuccess)
+	return string(pk.Payload)
 }

@@ -40,7 +40,13 @@ func (in *inbox) add(heading, payload string) {
 	in.messages = append(in.messages, message{heading, cmp.Or(strings.TrimSpace(payload), "(empty)")})
 }
 
-func (in *inbox) addPublish(pk *packets.Publish) {
+// messageDetails selects the optional parts of a heading.
+type messageDetails struct {
+	properties []string // the keys of User Properties
+	packetID   bool
+}
+
+func (d messageDetails) heading(pk *packets.Publish) string {
 	heading := fmt.Sprintf("%s qos=%d", pk.Topic, pk.QoS)
 	if pk.Retain {
 		heading += " retain"
@@ -48,7 +54,15 @@ func (in *inbox) addPublish(pk *packets.Publish) {
 	if pk.Properties.ResponseTopic != "" {
 		heading += " response=" + pk.Properties.ResponseTopic
 	}
-	in.add(heading, string(pk.Payload))
+	if d.packetID {
+		heading += fmt.Sprintf(" id=%d", pk.PacketID)
+	}
+	for _, p := range pk.Properties.User {
+		if slices.Contains(d.properties, p.Key) {
+			heading += " " + p.Key + "=" + p.Value
+		}
+	}
+	return heading
 }
 
 // ServeHTTP adds each event of a webhook's batch, or else the whole body. The path /refuse rejects everything.

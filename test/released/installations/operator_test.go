@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -89,7 +91,10 @@ func showFields(document []byte, paths string) string {
 	return lines.String()
 }
 
-// field follows a path such as "bridges.name", through every item of a list.
+var itemSelector = regexp.MustCompile(`^\[(\w+)=(\w+)\]\.(.*)`)
+
+// field follows a path such as "bridges.name", through every item of a list. "alarms.[name=backup].text" selects
+// some items.
 func field(value any, path string) any {
 	if path == "" {
 		return value
@@ -99,6 +104,10 @@ func field(value any, path string) any {
 		name, rest, _ := strings.Cut(path, ".")
 		return field(value[name], rest)
 	case []any:
+		if match := itemSelector.FindStringSubmatch(path); match != nil {
+			isOther := func(item any) bool { return field(item, match[1]) != match[2] }
+			return field(slices.DeleteFunc(slices.Clone(value), isOther), match[3])
+		}
 		items := make([]any, len(value))
 		for i, item := range value {
 			items[i] = field(item, path)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -86,11 +87,15 @@ var verbs = map[string]func(*task, context.Context) string{
 	"authority": (*task).authority, "certificate": (*task).certificate, "token": (*task).token,
 	"connect": (*task).connect, "login": (*task).login, "disconnect": (*task).disconnect,
 	"subscribe": (*task).subscribe, "publish": (*task).publish, "receive": (*task).receive, "endpoint": (*task).endpoint,
-	"deliveries": (*task).deliveries,
+	"deliveries": (*task).deliveries, "reject": (*task).reject,
+	"mount": (*task).mount, "unmount": (*task).unmount, "written": (*task).written,
 }
 
-// run runs a line of the form "[await] [@NODE] VERB ARGUMENT...", and returns its result.
+// run runs a line of the form "[repeat COUNT] [await] [@NODE] VERB ARGUMENT...", and returns its result.
 func (s *site) run(line string, final func(string) bool) string {
+	if match := repetition.FindStringSubmatch(line); match != nil {
+		return s.runRepeatedly(match[1], match[2], final)
+	}
 	line, repeat := strings.CutPrefix(line, "await ")
 	words, name := splitWords(line), "broker"
 	for i, word := range words {
@@ -113,6 +118,17 @@ func (s *site) run(line string, final func(string) bool) string {
 		return poll(once, final)
 	}
 	return once()
+}
+
+var repetition = regexp.MustCompile(`^repeat (\d+) (.*)`)
+
+// runRepeatedly runs a line several times, with its number in place of {{n}}, and returns the distinct results.
+func (s *site) runRepeatedly(count, line string, final func(string) bool) string {
+	var results []string
+	for _, n := range expandRange("1.." + count) {
+		results = append(results, s.run(strings.ReplaceAll(line, "{{n}}", n), final))
+	}
+	return strings.Join(slices.Compact(results), "\n")
 }
 
 // poll returns the first final result, or the last one before the timeout.
