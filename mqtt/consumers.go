@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -36,15 +37,14 @@ import (
 // The exception is QoS 2, which binds a message to one session [MQTT-4.8.2-4]. Such a message is moved to the worker's
 // queue (share_move.go), and moves back if it was not sent, or as a dead letter.
 //
+// Package internal/dispatch decides which worker gets which message, and tells a poison message from an outage.
+//
 //	consumers.go              options and life cycle
 //	consumers_queue.go        adding messages to the queue, and taking them from it
-//	consumers_lanes.go        the messages that have been taken, by key
-//	consumers_dispatch.go     deciding which worker gets which message
+//	consumers_dispatch.go     running the passes of the scheduler
 //	consumers_worker.go       a worker's session: sending, acknowledgments, timeouts
 //	consumers_packet_ids.go   keeping a late PUBACK from removing another message
 //	consumers_clean_ids.go    the same for workers that start a new session
-//	consumers_poison.go       telling a poison message from an outage
-//	consumers_retry.go        what workers get while messages fail
 //	consumers_failing.go      reporting and skipping failing messages
 //	consumers_filter.go       keeping the queue when the filter changes
 //	consumers_replay.go       appending messages from a history
@@ -131,8 +131,8 @@ func (o *ConsumerGroupOptions) Check(name string) error {
 		return fmt.Errorf("invalid Order %d", o.Order)
 	case o.MaximumBytes < 0 || o.MaximumAge < 0:
 		return errors.New("MaximumBytes and MaximumAge must not be negative")
-	case o.MaximumAttempts != 0 && o.MaximumAttempts <= freeAttempts:
-		return fmt.Errorf("MaximumAttempts is %d; must be at least %d", o.MaximumAttempts, freeAttempts+1)
+	case o.MaximumAttempts != 0 && o.MaximumAttempts <= dispatch.FreeAttempts:
+		return fmt.Errorf("MaximumAttempts is %d; must be at least %d", o.MaximumAttempts, dispatch.FreeAttempts+1)
 	}
 	return (&CollectorOptions{QueuePolicy: o.QueuePolicy}).Check()
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 )
 
 // A worker with a clean session may also acknowledge a message from an earlier connection, and nothing identifies that
@@ -18,7 +20,7 @@ import (
 //   - A restart continues after the positions that are reserved in the store.
 
 const (
-	loanSpan = 2 * maximumLoans
+	loanSpan = 2 * dispatch.MaximumLoans
 	// firstLoanID leaves the low identifiers to the messages of a worker's other subscriptions.
 	firstLoanID = 4 * loanSpan
 	loanIDCount = allSlots - firstLoanID

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -29,40 +30,44 @@ type DeadLetter struct {
 	Unmatched bool
 }
 
-// deadLetterCause is why a message is dead-lettered: the Reason Code of a worker's rejection, or one of the constants.
-// Its values are stored.
-type deadLetterCause byte
+// deadLetterCause is why a message is dead-lettered, or notDead.
+type deadLetterCause = dispatch.Cause
 
-const (
-	notDead deadLetterCause = iota
-	causeAttempts
-	causeTooLarge
-	causeSessionEnded
-	causeUndeliverable
-	causeSkipped
-	causeFilterChanged
-)
+const notDead deadLetterCause = 0
 
-func (c deadLetterCause) describe(m *heldMessage) (text string, reason DropReason) {
+// deadLetterDropReason returns the reason under which a dead letter is counted as dropped.
+func deadLetterDropReason(c deadLetterCause) DropReason {
 	switch c {
-	case causeAttempts:
-		return fmt.Sprintf("workers disconnected or timed out %d times without acknowledging it, while they acknowledged other messages", m.attempts()), DropRefused
-	case causeSkipped:
-		return fmt.Sprintf("an operator skipped it after %d attempts", m.attempts()), DropRefused
-	case causeFilterChanged:
-		return "the group's filter has changed, and no longer matches it", DropRefused
-	case causeTooLarge:
-		return "it exceeds the Maximum Packet Size of the workers", DropTooLarge
-	case causeSessionEnded:
-		return "it was sent at QoS 2 to a worker whose session has ended, and may have been processed", DropSessionEnded
-	case causeUndeliverable:
-		return "it was bound to a worker whose ACL, Maximum Packet Size or queue limit no longer allows it, and may have been processed", DropRefused
+	case dispatch.CauseTooLarge:
+		return DropTooLarge
+	case dispatch.CauseSessionEnded:
+		return DropSessionEnded
 	default:
-		text = fmt.Sprintf("a worker rejected it with reason code 0x%02X (%s)", byte(c), packets.Code(c))
+		return DropRefused
+	}
+}
+
+// describeDeadLetter returns DeadLetter.Reason.
+func describeDeadLetter(m *heldMessage, c deadLetterCause) string {
+	switch c {
+	case dispatch.CauseAttempts:
+		return fmt.Sprintf("workers disconnected or timed out %d times without acknowledging it, while they acknowledged other messages", m.Attempts())
+	case dispatch.CauseSkipped:
+		return fmt.Sprintf("an operator skipped it after %d attempts", m.Attempts())
+	case dispatch.CauseFilterChanged:
+		return "the group's filter has changed, and no longer matches it"
+	case dispatch.CauseTooLarge:
+		return "it exceeds the Maximum Packet Size of the workers"
+	case dispatch.CauseSessionEnded:
+		return "it was sent at QoS 2 to a worker whose session has ended, and may have been processed"
+	case dispatch.CauseUndeliverable:
+		return "it was bound to a worker whose ACL, Maximum Packet Size or queue limit no longer allows it, and may have been processed"
+	default:
+		text := fmt.Sprintf("a worker rejected it with reason code 0x%02X (%s)", byte(c), packets.Code(c))
 		if reason := m.reasonString(); reason != "" {
 			text += fmt.Sprintf(": %q", reason)
 		}
-		return text, DropRefused
+		return text
 	}
 }
 
@@ -109,22 +114,13 @@ func (s *session) releaseReturned(seq uint64) {
 	}
 }
 
-// deadLetter passes a waiting message to storeDeadLetters. It keeps counting as waiting, so a group whose dead letters
-// cannot be stored eventually stops sending.
-func (q *groupQueue) deadLetter(m *heldMessage, why deadLetterCause) {
-	q.forgetFailures(m)
-	q.unstoredLetters++
+// DeadLetter implements dispatch.Queue. It passes the message to storeDeadLetters.
+func (q *groupQueue) DeadLetter(m *dispatch.Message, why deadLetterCause) {
+	q.publishFailing()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.deadLetters = append(q.deadLetters, result{message: m, cause: why})
+	q.deadLetters = append(q.deadLetters, dispatch.Result{Message: m, Outcome: dispatch.DeadLettered, Cause: why})
 	signal(q.wakeDeadLetters)
-}
-
-// deadLetterFirst does the same for the first message of a lane.
-func (q *groupQueue) deadLetterFirst(l *lane, why deadLetterCause) {
-	m := q.pop(l)
-	q.countWaiting(1, m)
-	q.deadLetter(m, why)
 }
 
 const (
@@ -169,17 +165,16 @@ func (q *groupQueue) storeDeadLetters(ctx context.Context) {
 
 var errGroupRemoved = errors.New("the consumer group has been removed")
 
-// storeBatch stores dead letters, and sets their outcomes.
-func (q *groupQueue) storeBatch(ctx context.Context, batch []result) (err error) {
+// storeBatch stores dead letters.
+func (q *groupQueue) storeBatch(ctx context.Context, batch []dispatch.Result) (err error) {
 	ended, g, now := q.session.hasEnded(), q.group.Load(), q.server.clock.Now()
 	letters := make([]DeadLetter, len(batch))
-	for i := range batch {
-		r, m := &batch[i], batch[i].message
+	for i, r := range batch {
+		m := heldOf(r.Message)
 		d := delivery{msg: m.msg, qos: m.msg.QoS, retain: m.msg.Retain}
-		letters[i] = DeadLetter{Packet: d.packet(now), ClientID: m.msg.Origin, At: q.server.clock.Wall(now).Add(-q.ageOf(&m.delivery, now)).Truncate(time.Second)} //arch:ok it is reported
-		letters[i].Reason, r.reason = r.cause.describe(m)
-		letters[i].Unmatched = r.cause == causeFilterChanged
-		r.outcome = outcomeDropped
+		letters[i] = DeadLetter{Packet: d.packet(now), ClientID: m.msg.Origin, At: q.server.clock.Wall(now).Add(-q.ageOf(&m.delivery, now)).Truncate(time.Second)} //arch:ok a timestamp for the dead letter; no timer depends on it
+		letters[i].Reason = describeDeadLetter(m, r.Cause)
+		letters[i].Unmatched = r.Cause == dispatch.CauseFilterChanged
 	}
 	switch store := q.options.Load().DeadLetter; {
 	case ended || store == nil:

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 )
@@ -17,34 +16,19 @@ type FailingMessage struct {
 	Attempts int
 }
 
-// failingSummary is the dispatcher's report for callers outside a pass.
-type failingSummary struct {
-	FailingMessage          // the oldest of those with the most attempts
-	ids            []uint64 // of all failing messages
-}
-
-// reviewFailing applies SkipFailing, and updates the summary.
-func (q *groupQueue) reviewFailing() {
+// takeSkips returns the IDs that SkipFailing has accepted since the last call.
+func (q *groupQueue) takeSkips() []uint64 {
 	q.mu.Lock()
+	defer q.mu.Unlock()
 	skips := q.skips
 	q.skips = nil
-	q.mu.Unlock()
-	for m := range q.failing {
-		m.failures.skipped = m.failures.skipped || slices.Contains(skips, m.number)
-	}
-	for _, l := range q.waitingLanes {
-		q.deadLetterPoison(l)
-	}
-	var worst *heldMessage
-	ids := make([]uint64, 0, len(q.failing))
-	for m := range q.failing {
-		ids = append(ids, m.number)
-		if worst == nil || cmp.Or(m.attempts()-worst.attempts(), cmp.Compare(worst.number, m.number)) > 0 {
-			worst = m
-		}
-	}
-	if worst != nil {
-		q.worstFailing.Store(&failingSummary{FailingMessage{worst.number, worst.msg.Topic, worst.msg.Origin, worst.attempts()}, ids})
+	return skips
+}
+
+// publishFailing makes the scheduler's summary of the failing messages available outside the pass.
+func (q *groupQueue) publishFailing() {
+	if summary := q.scheduler.Failing(); summary != q.failing.Load() {
+		q.failing.Store(summary)
 	}
 }
 
@@ -58,7 +42,7 @@ func (g *ConsumerGroup) SkipFailing(id uint64) error {
 	if q == nil {
 		return ErrNotFailing
 	}
-	if summary := q.worstFailing.Load(); summary == nil || !slices.Contains(summary.ids, id) {
+	if summary := q.failing.Load(); summary == nil || !slices.Contains(summary.IDs, id) {
 		return ErrNotFailing
 	}
 	q.mu.Lock()

@@ -78,8 +78,9 @@ func (g *ConsumerGroup) Info() ConsumerGroupInfo {
 	info.Messages, info.Bytes, info.OldestAge = q.lag(now)
 	info.Denied = int(q.denied.Load())
 	info.QoS0AtRisk = !info.Options.UpgradeQoS && info.Messages > 0 && q.hasQoS0(now-instant(info.OldestAge))
-	if summary := q.worstFailing.Load(); summary != nil {
-		info.Failing, info.MostFailed = len(summary.ids), summary.FailingMessage
+	if summary := q.failing.Load(); summary != nil {
+		info.Failing = len(summary.IDs)
+		info.MostFailed = FailingMessage{ID: summary.ID, Topic: summary.Topic, ClientID: summary.Publisher, Attempts: summary.Attempts}
 	}
 	q.mu.Lock()
 	info.PendingDeadLetters, info.DeadLetterErr = len(q.deadLetters), q.failure

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 )
 
 // groupQueue is the queue of a consumer group: a session, and the messages that were taken from it for workers and are
@@ -34,8 +35,8 @@ type groupQueue struct {
 	wake, wakeDeadLetters chan struct{} // capacity 1
 
 	mu          sync.Mutex // a leaf lock
-	results     []result
-	deadLetters []result
+	results     []dispatch.Result
+	deadLetters []dispatch.Result
 	failure     error // why dead letters cannot be stored
 	rates       groupRates
 	skips       []uint64 // see SkipFailing
@@ -48,14 +49,13 @@ type heldMessage struct {
 	older, newer *heldMessage // guarded by the lock of the queue's session
 	rejection    *string      // its worker's Reason String; set before the result is reported
 
-	// The dispatcher owns these.
-	number   uint64 // its position in the order of delivery
-	lane     *lane
-	next     *heldMessage   // in the lane
-	loan     uint64         // the number of its last loan
-	failures *failureRecord // nil unless it has come back
-	level    blameLevel     // see updateLevel
-	ownLane  lane           // memory for the lane, if this message is its first
+	dispatch.Message // the dispatcher owns it
+}
+
+// heldOf returns the heldMessage that embeds m.
+func heldOf(m *dispatch.Message) *heldMessage {
+	held, _ := m.Body.(*heldMessage)
+	return held
 }
 
 // A delivery in a group's queue has no Subscription Identifiers. The field holds its arrival time in seconds since 1970
@@ -122,7 +122,7 @@ func newGroupQueue(sess *session) *groupQueue {
 	q := &groupQueue{server: s, session: sess, wake: make(chan struct{}, 1), wakeDeadLetters: make(chan struct{}, 1)}
 	q.wallOffset = clock.Nanoseconds(s.clock.WallNow()) - int64(s.clock.Now())
 	q.options.Store(ConsumerGroupOptions{}.withDefaults())
-	q.lanes, q.failedTopics, q.failedPublishers = make(map[string]*lane), make(sources), make(sources)
+	q.scheduler = dispatch.New(q, s.shares.seed)
 	sess.collector.groupQueue.Store(q)
 	s.spawn(q.run)
 	return q
@@ -346,6 +346,7 @@ func (q *groupQueue) dropLocked(d delivery, reason DropReason) {
 
 func (q *groupQueue) holdLocked(d delivery) *heldMessage {
 	m := &heldMessage{delivery: d, older: q.newest}
+	m.Topic, m.Publisher, m.Size, m.Body = d.msg.Topic, d.msg.Origin, d.msg.size(), m
 	if q.newest == nil {
 		q.oldest = m
 	} else {
@@ -353,7 +354,7 @@ func (q *groupQueue) holdLocked(d delivery) *heldMessage {
 	}
 	q.newest = m
 	q.held++
-	q.session.addHeldBytes(d.msg.size())
+	q.session.addHeldBytes(m.Size)
 	return m
 }
 
@@ -371,21 +372,27 @@ func (q *groupQueue) releaseLocked(m *heldMessage) delivery {
 	}
 	d := m.delivery
 	m.older, m.newer, m.delivery = nil, nil, delivery{} // its lane may stay in use
+	m.Topic, m.Publisher = "", ""                       // they may share their memory with the payload
 	q.held--
-	q.session.addHeldBytes(-d.msg.size())
+	q.session.addHeldBytes(-m.Size)
 	return d
 }
 
 // finishLocked removes a held message from the queue. s.mu is held.
-func (q *groupQueue) finishLocked(r result) {
-	s, d := q.session, q.releaseLocked(r.message)
-	if r.outcome == outcomeDropped {
-		q.dropLocked(d, r.reason)
-		return
-	}
-	s.deleteStored(&d)
-	if s.backlog != nil && r.outcome == outcomeAcknowledged && s.server.held.any.Load() {
-		s.backlog.markAcknowledged(d.seq)
+func (q *groupQueue) finishLocked(r dispatch.Result) {
+	s, d := q.session, q.releaseLocked(heldOf(r.Message))
+	switch r.Outcome {
+	case dispatch.Expired:
+		q.dropLocked(d, DropExpired)
+	case dispatch.Deleted:
+		q.dropLocked(d, DropSessionEnded)
+	case dispatch.DeadLettered:
+		q.dropLocked(d, deadLetterDropReason(r.Cause))
+	default:
+		s.deleteStored(&d)
+		if s.backlog != nil && r.Outcome == dispatch.Acknowledged && s.server.held.any.Load() {
+			s.backlog.markAcknowledged(d.seq)
+		}
 	}
 }
 
@@ -409,7 +416,6 @@ func (q *groupQueue) heldCount() int {
 
 // moveToWorker moves a held message to a worker's stored queue, for delivery at QoS 2.
 func (q *groupQueue) moveToWorker(m *heldMessage, sub *subscription) {
-	q.forgetFailures(m)
 	s := q.session
 	s.mu.Lock()
 	d := q.releaseLocked(m)

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -29,27 +30,23 @@ type worker struct {
 	// The dispatcher owns these.
 	sub     *subscription // nil if it has left the group
 	ids     []uint32      // sub.ids()
-	lanes   int           // how many lanes it holds
 	written bool          // its connection must be flushed
-	workerEvidence
-	workerRetries
-
-	// See groupQueue.homeOf.
-	unconfirmed bool         // it has acknowledged nothing that was sent after its last QoS 0 message
-	confirmedBy *heldMessage // its first loan since that message, or nil
-	startsAt    instant      // when it may take over keys after joining; 0 once it may
+	dispatch.Worker
 }
 
-const (
-	// maximumLoans limits the messages that one worker has not acknowledged, whatever its Receive Maximum is.
-	maximumLoans = 1024
-	// maximumMoved limits the QoS 2 messages that wait in a worker's queue for their move to be stored.
-	maximumMoved = 64
-)
+// workerOf returns the worker that embeds w.
+func workerOf(w *dispatch.Worker) *worker {
+	outer, _ := w.Connection.(*worker)
+	return outer
+}
+
+// maximumMoved limits the QoS 2 messages that wait in a worker's queue for their move to be stored.
+const maximumMoved = 64
 
 // addWorker registers a worker with its session.
 func (q *groupQueue) addWorker(s *session, c *Client) *worker {
 	w := &worker{queue: q, session: s, client: c, loans: make(map[uint16]*heldMessage)}
+	w.ID, w.Connection = s.clientID, w
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.gone.Store(s.online.Load() != c); !w.gone.Load() {
@@ -100,7 +97,28 @@ func (w *worker) markReady() {
 	}
 }
 
-func (w *worker) accepts(m *heldMessage) bool { return w.sub.delivers(m.msg.Topic) && w.fits(m) }
+// Ready implements dispatch.Connection.
+func (w *worker) Ready() bool { return w.sub != nil && w.ready.Load() }
+
+// Accepts implements dispatch.Connection.
+func (w *worker) Accepts(m *dispatch.Message) (allowed, fits bool) {
+	allowed = w.sub != nil && w.sub.delivers(m.Topic)
+	return allowed, allowed && w.fits(heldOf(m))
+}
+
+// Send implements dispatch.Connection.
+func (w *worker) Send(m *dispatch.Message) (qos byte, sent bool) {
+	held := heldOf(m)
+	qos = w.qosFor(held)
+	sent = w.take(w.queue.router, held, qos)
+	if sent && qos == 0 {
+		w.queue.countCompleted()
+	}
+	return qos, sent
+}
+
+// Move implements dispatch.Connection.
+func (w *worker) Move(m *dispatch.Message) { w.queue.moveToWorker(heldOf(m), w.sub) }
 
 // fits reports whether a message is within the worker's Maximum Packet Size.
 func (w *worker) fits(m *heldMessage) bool {
@@ -116,7 +134,7 @@ func (w *worker) fits(m *heldMessage) bool {
 // qosFor returns the QoS at which the worker gets a message [MQTT-3.8.4-8]. See session.grantShared for QoS 2, which may
 // have been granted before the group was declared.
 func (w *worker) qosFor(m *heldMessage) byte {
-	if qos := min(w.queue.qosOf(m), w.sub.qos); qos < 2 || w.session.canHoldQoS2() && !m.lane.keyed {
+	if qos := min(w.queue.qosOf(m), w.sub.qos); qos < 2 || (w.session.canHoldQoS2() && !m.IsKeyed()) {
 		return qos
 	}
 	return 1
@@ -173,12 +191,12 @@ func (w *worker) hasRoom(qos byte) bool {
 		return false
 	case qos == 2:
 		r := &s.server.repair
-		return s.queued() < min(maximumMoved, min(maximumLoans, int(c.receiveMaximum))-s.outstanding) && s.hasRoom(c) && r.isClean() && !r.wasFull.Load()
+		return s.queued() < min(maximumMoved, min(dispatch.MaximumLoans, int(c.receiveMaximum))-s.outstanding) && s.hasRoom(c) && r.isClean() && !r.wasFull.Load()
 	case s.hasQueued():
 		return false
 	case qos == 0:
 		return c.hasRoom()
-	case len(w.loans) == maximumLoans || int(s.window.used) == packetIDCount || !s.hasRoom(c):
+	case len(w.loans) == dispatch.MaximumLoans || int(s.window.used) == packetIDCount || !s.hasRoom(c):
 		return false
 	case s.backlog == nil:
 		return w.findLoanID()
@@ -208,12 +226,12 @@ func (s *session) endLoan(id uint16, why deadLetterCause) bool {
 		delete(w.loans, id)
 		if why == notDead {
 			w.completed++
-			w.queue.report(result{message: m, worker: w, outcome: outcomeAcknowledged}) // the reader dispatches next
+			w.queue.report(dispatch.Result{Message: &m.Message, Worker: &w.Worker, Outcome: dispatch.Acknowledged}) // the reader dispatches next
 			return true
 		}
 		s.countQueued(1, m.delivery)
 		m.rejection = new(s.rejectionFor(why))
-		w.queue.report(result{message: m, worker: w, outcome: outcomeDead, cause: why})
+		w.queue.report(dispatch.Result{Message: &m.Message, Worker: &w.Worker, Outcome: dispatch.Rejected, Cause: why})
 		w.queue.resume()
 		return true
 	}
@@ -237,7 +255,7 @@ func (s *session) completeForGroup(d *delivery, code packets.Code) bool {
 
 // withdrawForGroup gives back a delivery that cannot be sent, and returns false if it is not a consumer group's. s.mu is held.
 func (s *session) withdrawForGroup(d *delivery) bool {
-	returned := d.qos == 1 && s.endLoan(d.packetID, causeTooLarge) || s.backlog.isStored(d) && s.returnDeadLetter(*d, causeUndeliverable)
+	returned := d.qos == 1 && s.endLoan(d.packetID, dispatch.CauseTooLarge) || s.backlog.isStored(d) && s.returnDeadLetter(*d, dispatch.CauseUndeliverable)
 	if !returned {
 		return false
 	}
@@ -253,11 +271,15 @@ func (s *session) removeLoan(d *delivery) {
 // recallLoans gives all loans back when the session loses its connection. s.mu is held.
 func (s *session) recallLoans() {
 	for _, w := range s.workerList() {
-		results := make([]result, 0, len(w.loans))
+		outcome := dispatch.Disconnected
+		if w.timedOut.Load() {
+			outcome = dispatch.TimedOut
+		}
+		results := make([]dispatch.Result, 0, len(w.loans))
 		for id, m := range w.loans {
 			s.removeLoan(s.window.find(id))
 			s.countQueued(1, m.delivery)
-			results = append(results, result{message: m, worker: w, outcome: outcomeReturned})
+			results = append(results, dispatch.Result{Message: &m.Message, Worker: &w.Worker, Outcome: outcome})
 		}
 		if s.backlog != nil {
 			s.rememberNextID()

@@ -1,6 +1,9 @@
 package mqtt
 
-import "github.com/linnetmq/linnet/packets"
+import (
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
+	"github.com/linnetmq/linnet/packets"
+)
 
 // A durable session (also called a persistent session) outlives its connection. If the server has a store,
 // such a session has a backlog: a queue in the store that holds its QoS 1 and 2 messages in place of the
@@ -150,7 +153,7 @@ func (s *session) expireDurable(fits func() bool) {
 
 // dropDurable drops a delivery that was taken from the loaded part of the backlog.
 func (s *session) dropDurable(d delivery, reason DropReason) {
-	if reason != DropExpired && s.returnDeadLetter(d, causeUndeliverable) {
+	if reason != DropExpired && s.returnDeadLetter(d, dispatch.CauseUndeliverable) {
 		s.countQueued(-1, d)
 		return
 	}

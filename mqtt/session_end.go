@@ -3,6 +3,7 @@ package mqtt
 import (
 	"errors"
 
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -162,7 +163,7 @@ func (s *session) dropSome() (more bool) {
 		s.server.stats.inflightDropped.Add(1)
 		s.notify(gone, s.hooks().onQosDropped)
 		if gone.qos == 2 { // already sent to this subscriber, so it must go to no other [MQTT-4.8.2-5]
-			if (gone.state == awaitAck || gone.state == unsent) && s.returnDeadLetter(gone, causeSessionEnded) {
+			if (gone.state == awaitAck || gone.state == unsent) && s.returnDeadLetter(gone, dispatch.CauseSessionEnded) {
 				continue
 			}
 			gone.group = nil

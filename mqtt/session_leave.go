@@ -1,5 +1,7 @@
 package mqtt
 
+import "github.com/linnetmq/linnet/mqtt/internal/dispatch"
+
 // Unless it moves to another session, a delivery leaves in two steps. First its fate is recorded, by recordAccepted or
 // discardUncounted. Only then is its message removed from the store, by dequeue or releaseStored. If the first
 // step has passed the delivery to the outcomeWriter, that performs the second, in the commit that stores the outcome.
@@ -24,7 +26,7 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 		s.reassign(d)
 		return
 	}
-	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, causeSessionEnded) {
+	if reason == DropSessionEnded && s.ended && s.returnDeadLetter(d, dispatch.CauseSessionEnded) {
 		return
 	}
 	if reason != DropNotStored { // its publisher is not acknowledged

@@ -1,5 +1,7 @@
 package mqtt
 
+import "github.com/linnetmq/linnet/mqtt/internal/dispatch"
+
 // This file moves a message of a shared subscription from one subscriber's session to another's.
 
 // move is a message being moved. If it is stored at all, it is at one of its sources. The transaction that
@@ -135,7 +137,7 @@ func (s *Server) finishMove(m *move, err error) {
 		for _, k := range m.sources {
 			k.session.finishMoveOut(k.seq, err)
 		}
-		if m.deadLetter == causeUndeliverable && m.delivery.qos == 2 {
+		if m.deadLetter == dispatch.CauseUndeliverable && m.delivery.qos == 2 {
 			m.from.releaseReturned(m.delivery.seq)
 		}
 		if m.lost {

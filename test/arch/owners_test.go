@@ -38,7 +38,7 @@ var sessionOwnership = ownership{
 		access.go admin_actions.go admin_purge.go admin_queue.go admin_sessions.go admin_subscriptions.go client_keep.go
 		client_park.go client_resume.go collector.go collector_repeats.go collector_republish.go consumers_adopt.go
 		consumers_dead_letter.go consumers_dispatch.go consumers_info.go consumers_packet_ids.go consumers_queue.go
-		consumers_replay.go consumers_retry.go consumers_worker.go durable.go durable_confirmed.go durable_ended.go durable_open.go
+		consumers_replay.go consumers_worker.go durable.go durable_confirmed.go durable_ended.go durable_open.go
 		durable_overflow.go durable_read.go durable_scan.go exclusive.go hooks_restore.go inbound_paused_burst.go
 		inbound_subscribe.go member.go member_batch.go member_batch_builder.go member_batch_inbound.go member_connects.go
 		member_dedup.go member_dedup_sets.go member_degraded.go member_flows.go member_full.go member_handshake.go member_link.go

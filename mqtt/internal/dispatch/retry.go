@@ -1,4 +1,4 @@
-package mqtt
+package dispatch
 
 import (
 	"cmp"
@@ -15,31 +15,32 @@ import (
 //
 // So a retry that takes a worker down delays the other keys only until it is back, and no worker idles. Unlike a bridge,
 // a group never probes out of order. A message that nothing else can be compared with stays queued and is retried, until
-// another key has a message or an operator calls SkipFailing.
+// another key has a message or an operator skips the message.
 
 const (
 	// windowGrowth is what an acknowledgment adds to a window, which is thus 1, 32 and 1,024 in the first three rounds.
 	windowGrowth = 31
-	// quickRetryTime is how long step 2 is left out after the first crash, and after a worker has caught up.
-	// It takes several rounds, and would otherwise slow down the search more than it helps the other keys.
+	// quickRetryTime is how long blamed messages are retried ahead of the backlog, after the first crash and after a worker
+	// has caught up. Sending the backlog takes several rounds, and would otherwise slow down the search for a poison message
+	// more than it helps the other keys.
 	quickRetryTime = 10 * time.Second
 	// sourceWeight limits how many failures of its topic, and of its publisher, count against a probe.
 	sourceWeight = 5
 )
 
-// retryState is the dispatcher's part of the order above.
+// retryState is the scheduler's part of the order above.
 type retryState struct {
-	blamedLanes []*lane // those whose first message has a level
-	catchUpFrom instant // connections that join from then on take step 2; 0 while nothing is retried
-	caughtUp    uint64  // how many messages had been admitted when step 2 last ended
-	arrivals    uint64  // how many messages had been queued in all when the last worker joined
-	idleFrom    instant // when publishing counts as ended, unless that number changes
+	blamedLanes []*lane       // those whose first message has a level
+	catchUpFrom time.Duration // connections that join from then on take step 2; 0 while nothing is retried
+	caughtUp    uint64        // how many messages had been admitted when step 2 last ended
+	arrivals    uint64        // how many messages had been queued in all when the last worker joined
+	idleFrom    time.Duration // when publishing counts as ended, unless arrivals changes
 	// isolates reports that a failure stops a worker, so that it must not have blamed and other messages together.
 	// A worker that leaves a message unacknowledged and continues would only be kept waiting for its timeout.
 	isolates bool
 }
 
-// workerRetries is a worker's part. The dispatcher owns it.
+// workerRetries is a worker's part of the order above.
 type workerRetries struct {
 	lent        int // its loans
 	lentFailing int
@@ -53,7 +54,7 @@ type workerRetries struct {
 }
 
 // countLoan counts a loan that begins (1) or ends (-1). The message's level and attempts must not change in between.
-func (w *worker) countLoan(m *heldMessage, n int) {
+func (w *Worker) countLoan(m *Message, n int) {
 	w.lent += n
 	if m.isFailing() {
 		w.lentFailing += n
@@ -73,31 +74,31 @@ func (w *worker) countLoan(m *heldMessage, n int) {
 }
 
 // batchSize returns how many blamed messages the worker may have while it has this one.
-func (w *worker) batchSize(m *heldMessage) int { return max(batchSizes[m.level], w.cleared[m.level]) }
+func (w *Worker) batchSize(m *Message) int { return max(batchSizes[m.level], w.cleared[m.level]) }
 
 // isProbing reports whether the worker has yet to show that it can process anything.
-func (w *worker) isProbing() bool { return w.acknowledged == 0 && len(w.queue.failing) > 0 }
+func (w *Worker) isProbing() bool { return w.acknowledged == 0 && len(w.scheduler.failing) > 0 }
 
-func (w *worker) hasWindow() bool {
-	if w.sub == nil || !w.ready.Load() {
+func (w *Worker) hasWindow() bool {
+	if !w.Connection.Ready() {
 		return false
 	}
-	return len(w.queue.failing) == 0 || w.lent <= windowGrowth*min(w.acknowledged, maximumLoans)
+	return len(w.scheduler.failing) == 0 || w.lent <= windowGrowth*min(w.acknowledged, MaximumLoans)
 }
 
 // isAvailable reports whether the worker may have room for a message without blame.
-func (w *worker) isAvailable() bool {
-	if w.queue.isolates {
+func (w *Worker) isAvailable() bool {
+	if w.scheduler.isolates {
 		return w.hasWindow() && w.lentBlamed == 0 && !w.draining
 	}
-	mayIgnoreProbe := w.lent == 1 && w.lentFailing+w.lentBlamed > 0 && w.sub != nil && w.ready.Load()
+	mayIgnoreProbe := w.lent == 1 && w.lentFailing+w.lentBlamed > 0 && w.Connection.Ready()
 	return w.hasWindow() || mayIgnoreProbe
 }
 
 // mayRetry reports whether the worker may have room for a blamed message.
-func (w *worker) mayRetry() bool { return w.hasWindow() && w.catchUp == 0 && !w.draining }
+func (w *Worker) mayRetry() bool { return w.hasWindow() && w.catchUp == 0 && !w.draining }
 
-func (w *worker) isAvailableFor(m *heldMessage) bool {
+func (w *Worker) isAvailableFor(m *Message) bool {
 	if m.level > 0 {
 		return w.mayRetry()
 	}
@@ -105,109 +106,105 @@ func (w *worker) isAvailableFor(m *heldMessage) bool {
 }
 
 // fitsBatch reports whether a blamed message can join the worker's loans.
-func (w *worker) fitsBatch(m *heldMessage) bool {
+func (w *Worker) fitsBatch(m *Message) bool {
 	if w.lentBlamed == 0 {
-		return w.lent == 0 || !w.queue.isolates
+		return w.lent == 0 || !w.scheduler.isolates
 	}
 	return w.lentBlamed < min(w.batchLimit, w.batchSize(m))
 }
 
 // planRetries adapts the retries to the way in which a worker has failed.
-func (q *groupQueue) planRetries(w *worker, lost []*heldMessage) {
-	if !w.timedOut.Load() {
-		q.isolates = true
-		q.catchUpFrom = cmp.Or(q.catchUpFrom, q.server.clock.After(quickRetryTime))
+func (s *Scheduler) planRetries(w *Worker, lost []*Message) {
+	if !w.timedOut {
+		s.isolates = true
+		s.catchUpFrom = cmp.Or(s.catchUpFrom, s.now+quickRetryTime)
 		return
 	}
-	hadBlamed := slices.ContainsFunc(lost, func(m *heldMessage) bool { return m.level > 0 })
-	hadOthers := slices.ContainsFunc(lost, func(m *heldMessage) bool { return m.level == 0 && m.lane != lost[0].lane })
-	q.isolates = hadBlamed && (q.isolates || hadOthers)
-	q.catchUpFrom = q.server.clock.Now()
+	hadBlamed := slices.ContainsFunc(lost, func(m *Message) bool { return m.level > 0 })
+	hadOthers := slices.ContainsFunc(lost, func(m *Message) bool { return m.level == 0 && m.lane != lost[0].lane })
+	s.isolates = hadBlamed && (s.isolates || hadOthers)
+	s.catchUpFrom = s.now
 }
 
 // catchUpNext makes the next connection take step 2, as if quickRetryTime had passed.
-func (q *groupQueue) catchUpNext() {
-	q.catchUpFrom = q.server.clock.Now()
-	q.idleFrom = q.catchUpFrom
+func (s *Scheduler) catchUpNext() {
+	s.catchUpFrom = s.now
+	s.idleFrom = s.catchUpFrom
 }
 
 // beginCatchUp is called for a worker that joins. While nothing is published, it leaves half of the backlog for probes.
-func (w *worker) beginCatchUp(now instant) {
-	q := w.queue
-	q.session.mu.Lock()
-	unread, held := q.session.queued(), q.held
-	q.session.mu.Unlock()
-	if arrivals := q.admitted + uint64(unread); arrivals != q.arrivals {
-		q.arrivals, q.idleFrom = arrivals, now+instant(quickRetryTime)
+func (w *Worker) beginCatchUp() {
+	s, now := w.scheduler, w.scheduler.now
+	unread, held := s.queue.Count()
+	if arrivals := s.admitted + uint64(unread); arrivals != s.arrivals {
+		s.arrivals, s.idleFrom = arrivals, now+quickRetryTime
 	}
-	if q.catchUpFrom == 0 || now < q.catchUpFrom {
+	if s.catchUpFrom == 0 || now < s.catchUpFrom {
 		return
 	}
 	w.catchUp = unread + held
-	for _, l := range q.blamedLanes {
+	for _, l := range s.blamedLanes {
 		w.catchUp -= l.waiting()
 	}
-	if now >= q.idleFrom {
+	if now >= s.idleFrom {
 		w.catchUp /= 2
 	}
 }
 
 // mustTakeOverdue reports whether the worker must return to step 2 before a retry that is likely to end its connection. The
 // last run of that step has left out the messages that were behind a suspect or with a broken worker.
-func (w *worker) mustTakeOverdue() bool {
-	q := w.queue
-	isIdle := q.server.clock.Now() >= q.idleFrom // the backlog is then needed for probes
+func (w *Worker) mustTakeOverdue() bool {
+	s := w.scheduler
+	isIdle := s.now >= s.idleFrom // the backlog is then needed for probes
 	if w.tookOverdue || w.lentBlamed > 0 || w.isProbing() || isIdle {
 		return false
 	}
-	return slices.ContainsFunc(q.waitingLanes, func(l *lane) bool { return l.isFree() && l.first.number <= q.caughtUp })
+	return slices.ContainsFunc(s.waitingLanes, func(l *lane) bool { return l.isFree() && l.first.number <= s.caughtUp })
 }
 
 // countUnblamed returns how many messages are queued for keys without blame.
-func (q *groupQueue) countUnblamed() int {
-	q.session.mu.Lock()
-	n := q.session.queued()
-	q.session.mu.Unlock()
-	for _, l := range q.waitingLanes {
+func (s *Scheduler) countUnblamed() int {
+	n, _ := s.queue.Count()
+	for _, l := range s.waitingLanes {
 		n += l.waiting()
 	}
 	return n
 }
 
 // advanceCatchUp counts messages of step 2.
-func (w *worker) advanceCatchUp(n int) {
+func (w *Worker) advanceCatchUp(n int) {
 	if w.catchUp == 0 {
 		return
 	}
 	w.catchUp -= n
-	if q := w.queue; w.catchUp == 0 {
-		q.catchUpFrom = q.server.clock.After(quickRetryTime)
-		q.caughtUp = q.admitted
-		q.budget = 0 // the next pass begins with step 3
+	if s := w.scheduler; w.catchUp == 0 {
+		s.catchUpFrom = s.now + quickRetryTime
+		s.caughtUp = s.admitted
+		s.budget = 0 // the next pass begins with step 3
 	}
 }
 
 // endPass ends step 2 for a worker that has been sent all that it could get, and still has room.
-func (w *worker) endPass() {
-	q := w.queue
+func (w *Worker) endPass() {
+	s := w.scheduler
 	w.draining = false
-	if w.catchUp > 0 && q.budget > 0 && w.hasWindow() && w.isAvailable() && !q.hasMoreToRead() {
+	if w.catchUp > 0 && s.budget > 0 && w.hasWindow() && w.isAvailable() && !s.hasMoreToRead() {
 		w.advanceCatchUp(w.catchUp)
 	}
 }
 
 // separateBlamed moves the blamed lanes from waitingLanes to blamedLanes. Within a level, the sources with the fewest
 // failures come first.
-func (q *groupQueue) separateBlamed() {
+func (s *Scheduler) separateBlamed() {
 	type turn struct {
 		lane     *lane
 		failures int
 	}
 	var turns []turn
-	q.waitingLanes = slices.DeleteFunc(q.waitingLanes, func(l *lane) bool {
-		q.updateLevel(l.first)
+	s.waitingLanes = slices.DeleteFunc(s.waitingLanes, func(l *lane) bool {
+		s.updateLevel(l.first)
 		if l.first.level > 0 {
-			topic, publisher := q.sourcesOf(l.first)
+			topic, publisher := s.sourcesOf(l.first)
 			turns = append(turns, turn{l, topic.returned + publisher.failures})
 		}
 		return l.first.level > 0
@@ -216,55 +213,55 @@ func (q *groupQueue) separateBlamed() {
 		return cmp.Or(cmp.Compare(a.lane.first.level, b.lane.first.level), a.failures-b.failures, compareAge(a.lane, b.lane))
 	})
 	for _, t := range turns {
-		q.blamedLanes = append(q.blamedLanes, t.lane)
+		s.blamedLanes = append(s.blamedLanes, t.lane)
 	}
-	isRetrying := func(w *worker) bool { return w.lentBlamed > 0 }
-	if len(turns)+len(q.failing) == 0 && !slices.ContainsFunc(q.workers, isRetrying) {
-		q.catchUpFrom = 0
+	isRetrying := func(w *Worker) bool { return w.lentBlamed > 0 }
+	if len(turns)+len(s.failing) == 0 && !slices.ContainsFunc(s.workers, isRetrying) {
+		s.catchUpFrom = 0
 	}
 }
 
 // sendProbes gives each worker that needs a probe the best one. All lanes must be in waitingLanes.
-func (q *groupQueue) sendProbes(r *router) {
-	for _, w := range q.workers {
+func (s *Scheduler) sendProbes() {
+	for _, w := range s.workers {
 		if !w.isProbing() || !w.hasWindow() {
 			continue
 		}
-		q.readAheadForProbe()
-		if l := q.bestProbe(w); l != nil {
-			q.offer(r, l, w)
+		s.readAheadForProbe()
+		if l := s.bestProbe(w); l != nil {
+			s.offer(l, w)
 		}
 	}
 }
 
 // readAheadForProbe looks for a message that has not failed, from a topic or a publisher that has not either.
-func (q *groupQueue) readAheadForProbe() {
+func (s *Scheduler) readAheadForProbe() {
 	isUntried := func(l *lane) bool {
 		if !l.isFree() {
 			return false
 		}
-		topic, publisher := q.sourcesOf(l.first)
+		topic, publisher := s.sourcesOf(l.first)
 		return l.first.failures == nil && min(topic.failures, publisher.failures) == 0
 	}
 	isComparable := func(l *lane) bool { return l.first != nil && l.first.level < suspectLevel }
 	depth := normalDepth
-	if !slices.ContainsFunc(q.waitingLanes, isComparable) {
+	if !slices.ContainsFunc(s.waitingLanes, isComparable) {
 		depth = probeDepth
 	}
-	for from, more := 0, true; more && !slices.ContainsFunc(q.waitingLanes[from:], isUntried); {
-		from = len(q.waitingLanes)
-		more = q.exchange(depth)
+	for from, more := 0, true; more && !slices.ContainsFunc(s.waitingLanes[from:], isUntried); {
+		from = len(s.waitingLanes)
+		more = s.exchange(depth)
 	}
 }
 
-func (q *groupQueue) bestProbe(w *worker) (best *lane) {
+func (s *Scheduler) bestProbe(w *Worker) (best *lane) {
 	var bestRank [2]int64
-	for _, l := range q.waitingLanes {
+	for _, l := range s.waitingLanes {
 		if !l.isFree() {
 			continue
 		}
-		q.updateLevel(l.first)
-		rank := q.rankProbe(l.first)
+		s.updateLevel(l.first)
+		rank := s.rankProbe(l.first)
 		isBetter := best == nil || slices.Compare(rank[:], bestRank[:]) < 0
 		if isBetter && w.mayProbeWith(l) {
 			best, bestRank = l, rank
@@ -273,21 +270,22 @@ func (q *groupQueue) bestProbe(w *worker) (best *lane) {
 	return best
 }
 
-func (w *worker) mayProbeWith(l *lane) bool {
-	q := w.queue
-	home := q.homeOf(l)
+func (w *Worker) mayProbeWith(l *lane) bool {
+	s := w.scheduler
+	home := s.homeOf(l)
 	isAtHome := home == nil || (home == w && w.startsAt == 0)
-	return isAtHome && q.matches(q.served, l.first.msg.Topic) && w.accepts(l.first)
+	matches, _ := s.queue.Matches(l.first)
+	return isAtHome && matches && w.accepts(l.first)
 }
 
 // rankProbe orders probes, the best first. Among those that have failed, the newest is the least likely cause.
-func (q *groupQueue) rankProbe(m *heldMessage) [2]int64 {
-	topic, publisher := q.sourcesOf(m)
-	risk := int64(m.attempts() + int(m.level) + min(topic.failures, sourceWeight) + min(publisher.failures, sourceWeight))
+func (s *Scheduler) rankProbe(m *Message) [2]int64 {
+	topic, publisher := s.sourcesOf(m)
+	risk := int64(m.Attempts() + int(m.level) + min(topic.failures, sourceWeight) + min(publisher.failures, sourceWeight))
 	switch {
 	case m.failures == nil:
 		return [2]int64{risk, int64(m.number)}
-	case !m.failures.confirmed && q.hasStrikes(m, 0):
+	case !m.failures.confirmed && s.hasStrikes(m, 0):
 		return [2]int64{-1, 0}
 	case m.level < strikeLevel && m.failures.workerMayBeBroken:
 		return [2]int64{-1, int64(m.number)}

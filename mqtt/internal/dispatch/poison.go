@@ -1,4 +1,4 @@
-package mqtt
+package dispatch
 
 import (
 	"cmp"
@@ -16,16 +16,16 @@ import (
 // strikes make it a dead letter. The same rule gives topics and publishers a level, until one of their messages succeeds,
 // so that the next message of a faulty device does not spoil another batch.
 //
-// This file judges, and consumers_retry.go decides what to send. None of this state is stored.
+// This file judges, and retry.go decides what to send. None of this state is stored.
 
 const (
-	// freeAttempts is how often a message comes back before it is failing. A deployment causes fewer.
-	freeAttempts = 2
+	// FreeAttempts is how often a message comes back before it is failing. A deployment causes fewer.
+	FreeAttempts = 2
 	// minimumStrikes is more than the one strike that the beginning of an outage can cause.
 	minimumStrikes = 2
-	// extraStrikes are needed while failures may have another cause.
+	// extraStrikes is how many more strikes a dead letter needs while failures may have another cause than the message.
 	extraStrikes = 15
-	// unreliableTime is how long that is so after a message has failed alone and then succeeded.
+	// unreliableTime is how long extraStrikes apply after a message has failed alone and then succeeded.
 	unreliableTime = 5 * time.Minute
 	// outageTopics is how many other topics must be failing for an outage that spares some messages.
 	outageTopics = 2
@@ -41,7 +41,7 @@ const (
 	strikeLevel  blameLevel = 6
 )
 
-var batchSizes = [strikeLevel + 1]int{maximumLoans, 256, 64, 16, 4, 1, 1}
+var batchSizes = [strikeLevel + 1]int{MaximumLoans, 256, 64, 16, 4, 1, 1}
 
 // suspicion is what speaks against a message, a topic or a publisher.
 type suspicion struct {
@@ -53,7 +53,7 @@ type suspicion struct {
 }
 
 // fail records that a connection has failed, and raises the level if there is evidence.
-func (s *suspicion) fail(w *worker, level blameLevel) (blamed bool) {
+func (s *suspicion) fail(w *Worker, level blameLevel) (blamed bool) {
 	if s.connection == w.firstLoan { // for another message from the same source
 		return false
 	}
@@ -62,7 +62,7 @@ func (s *suspicion) fail(w *worker, level blameLevel) (blamed bool) {
 		s.level = max(s.level, level)
 	}
 	if blamed || s.failures == 0 {
-		s.after = w.queue.lastLoan
+		s.after = w.scheduler.lastLoan
 	}
 	s.failures++
 	s.connection = w.firstLoan
@@ -72,7 +72,7 @@ func (s *suspicion) fail(w *worker, level blameLevel) (blamed bool) {
 // sources holds the topics or the publishers that have had a failure, and no success since.
 type sources map[string]suspicion
 
-func (all sources) fail(name string, w *worker, level blameLevel) {
+func (all sources) fail(name string, w *Worker, level blameLevel) {
 	s, known := all[name]
 	if !known && len(all) >= maximumSources {
 		for arbitrary := range all {
@@ -80,7 +80,7 @@ func (all sources) fail(name string, w *worker, level blameLevel) {
 			break
 		}
 	}
-	if level < suspectLevel && s.failures <= freeAttempts { // one poison message fails that often before its batch is split
+	if level < suspectLevel && s.failures <= FreeAttempts { // one poison message fails that often before its batch is split
 		level = 0
 	}
 	s.fail(w, level)
@@ -95,7 +95,7 @@ func (all sources) countReturned(name string) {
 	}
 }
 
-// failureRecord is what is known about a message that has come back. The dispatcher owns it.
+// failureRecord is what is known about a message that has come back.
 type failureRecord struct {
 	suspicion
 	strikes           int
@@ -105,42 +105,44 @@ type failureRecord struct {
 	// confirmed reports that it has timed out, or failed as a connection's first message. Otherwise the workers may just
 	// exit after one message.
 	confirmed bool
-	skipped   bool // see SkipFailing
+	skipped   bool // see Review.Skip
 }
 
-// poisonState is the dispatcher's part of the rule.
+// poisonState is the scheduler's state for telling a poison message from an outage.
 type poisonState struct {
-	failing                        map[*heldMessage]struct{}
+	failing                        map[*Message]struct{}
 	failedTopics, failedPublishers sources
 	lastLoan                       uint64 // loans are numbered from 1
 	successes                      uint64
-	unreliableUntil                instant
+	unreliableUntil                time.Duration
 }
 
-// workerEvidence is a worker's part of the rule. The dispatcher owns it.
+// workerEvidence is what a worker's acknowledgments contribute to blame.
 type workerEvidence struct {
 	acknowledged  int
+	timedOut      bool // its connection has ended with the outcome TimedOut
 	firstLoan     uint64
 	joinedHealthy bool   // another worker was healthy at its first loan
 	newestAcked   uint64 // the highest number of a loan that it has acknowledged
 }
 
-func (m *heldMessage) attempts() int {
+// Attempts returns how many workers have disconnected or timed out with the message.
+func (m *Message) Attempts() int {
 	if m.failures == nil {
 		return 0
 	}
 	return m.failures.failures
 }
 
-func (m *heldMessage) isFailing() bool { return m.attempts() >= freeAttempts }
+func (m *Message) isFailing() bool { return m.Attempts() >= FreeAttempts }
 
-func (q *groupQueue) sourcesOf(m *heldMessage) (topic, publisher suspicion) {
-	return q.failedTopics[m.msg.Topic], q.failedPublishers[m.msg.Origin]
+func (s *Scheduler) sourcesOf(m *Message) (topic, publisher suspicion) {
+	return s.failedTopics[m.Topic], s.failedPublishers[m.Publisher]
 }
 
 // updateLevel sets the level of a waiting message to the highest of its own, its topic's and its publisher's.
-func (q *groupQueue) updateLevel(m *heldMessage) {
-	topic, publisher := q.sourcesOf(m)
+func (s *Scheduler) updateLevel(m *Message) {
+	topic, publisher := s.sourcesOf(m)
 	m.level = max(topic.level, publisher.level)
 	if m.failures != nil {
 		m.level = max(m.level, m.failures.level)
@@ -148,50 +150,50 @@ func (q *groupQueue) updateLevel(m *heldMessage) {
 }
 
 // recordLoan numbers a loan that begins.
-func (w *worker) recordLoan(m *heldMessage) {
-	w.queue.lastLoan++
-	m.loan = w.queue.lastLoan
+func (w *Worker) recordLoan(m *Message) {
+	w.scheduler.lastLoan++
+	m.loan = w.scheduler.lastLoan
 	if w.firstLoan == 0 {
-		w.firstLoan, w.joinedHealthy = m.loan, w.queue.hasHealthyWorker()
+		w.firstLoan, w.joinedHealthy = m.loan, w.scheduler.hasHealthyWorker()
 	}
 }
 
-func (q *groupQueue) hasHealthyWorker() bool {
-	return slices.ContainsFunc(q.workers, func(w *worker) bool { return w.acknowledged > 0 })
+func (s *Scheduler) hasHealthyWorker() bool {
+	return slices.ContainsFunc(s.workers, func(w *Worker) bool { return w.acknowledged > 0 })
 }
 
-func (w *worker) recordSuccess(m *heldMessage) {
-	q := w.queue
-	if topic, publisher := q.sourcesOf(m); topic.level > 0 || publisher.level > 0 {
-		q.rescan.Store(true) // other messages lose their level too
+func (w *Worker) recordSuccess(m *Message) {
+	s := w.scheduler
+	if topic, publisher := s.sourcesOf(m); topic.level > 0 || publisher.level > 0 {
+		s.needsReview = true // other messages lose their level too
 	}
-	delete(q.failedTopics, m.msg.Topic)
-	delete(q.failedPublishers, m.msg.Origin)
+	delete(s.failedTopics, m.Topic)
+	delete(s.failedPublishers, m.Publisher)
 	if m.failures != nil && m.failures.failedAlone {
-		q.unreliableUntil = q.server.clock.After(unreliableTime)
+		s.unreliableUntil = s.now + unreliableTime
 	}
-	q.successes++
+	s.successes++
 	w.acknowledged++
 	w.newestAcked = max(w.newestAcked, m.loan)
 }
 
 // possibleCauses returns the first of a connection's unacknowledged messages, as far as they can have caused its failure.
 // If it has timed out but continued with later messages, the newest ones were merely in flight.
-func (w *worker) possibleCauses(lost []*heldMessage) []*heldMessage {
-	passedOver := slices.IndexFunc(lost, func(m *heldMessage) bool { return m.loan > w.newestAcked })
-	if w.timedOut.Load() && passedOver > 0 {
+func (w *Worker) possibleCauses(lost []*Message) []*Message {
+	passedOver := slices.IndexFunc(lost, func(m *Message) bool { return m.loan > w.newestAcked })
+	if w.timedOut && passedOver > 0 {
 		return lost[:passedOver]
 	}
 	return lost
 }
 
 // recordFailure applies the rule to the messages that one connection has left unacknowledged.
-func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
-	slices.SortFunc(lost, func(a, b *heldMessage) int { return cmp.Compare(a.loan, b.loan) })
+func (s *Scheduler) recordFailure(w *Worker, lost []*Message) {
+	slices.SortFunc(lost, func(a, b *Message) int { return cmp.Compare(a.loan, b.loan) })
 	lost = w.possibleCauses(lost)
-	q.planRetries(w, lost)
-	alone, hadFailing := len(lost) == 1, len(q.failing) > 0
-	mayBeBroken := w.acknowledged == 0 && (w.joinedHealthy || q.hasHealthyWorker())
+	s.planRetries(w, lost)
+	alone, hadFailing := len(lost) == 1, len(s.failing) > 0
+	mayBeBroken := w.acknowledged == 0 && (w.joinedHealthy || s.hasHealthyWorker())
 	for i, m := range lost {
 		level := splitLevel(len(lost))
 		if alone {
@@ -202,23 +204,23 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 		// Failing again in the middle of a batch says nothing about a source. With an order, its other messages wait anyway.
 		concernsSource := !m.lane.keyed && (i == 0 || m.failures == nil)
 		if alone || concernsSource {
-			q.failedTopics.fail(m.msg.Topic, w, level)
-			q.failedPublishers.fail(m.msg.Origin, w, level)
+			s.failedTopics.fail(m.Topic, w, level)
+			s.failedPublishers.fail(m.Publisher, w, level)
 		}
-		q.failedTopics.countReturned(m.msg.Topic)
+		s.failedTopics.countReturned(m.Topic)
 		if m.failures == nil {
-			m.failures = &failureRecord{successesBefore: q.successes}
+			m.failures = &failureRecord{successesBefore: s.successes}
 		}
 		f := m.failures
 		blamed := f.fail(w, level)
 		if blamed && alone {
-			q.strike(m)
+			s.strike(m)
 		}
 		f.failedAlone = f.failedAlone || (alone && hadFailing)
 		f.workerMayBeBroken = alone && mayBeBroken
-		f.confirmed = f.confirmed || w.timedOut.Load() || m.loan == w.firstLoan
+		f.confirmed = f.confirmed || w.timedOut || m.loan == w.firstLoan
 		if m.isFailing() {
-			q.failing = with(q.failing, m)
+			s.failing[m] = struct{}{}
 		}
 	}
 	if oldest := lost[0]; !hadFailing && oldest.isFailing() { // waiting for evidence would cost one more failure
@@ -227,29 +229,29 @@ func (q *groupQueue) recordFailure(w *worker, lost []*heldMessage) {
 }
 
 // strike counts a failure for which the message alone is blamed. An outage leaves it with just one.
-func (q *groupQueue) strike(m *heldMessage) {
-	if q.isMostlyFailing(m) {
+func (s *Scheduler) strike(m *Message) {
+	if s.isMostlyFailing(m) {
 		m.failures.strikes = 0
-		q.catchUpNext() // the others may only have shared its batch
+		s.catchUpNext() // the others may only have shared its batch
 	}
 	m.failures.strikes++
 }
 
 // isMostlyFailing reports whether the successes since a message's first failure are no evidence, because more messages of
 // other topics have failed, or wait behind one that has. Workers may acknowledge heartbeats while their database is down.
-func (q *groupQueue) isMostlyFailing(m *heldMessage) bool {
+func (s *Scheduler) isMostlyFailing(m *Message) bool {
 	topics, heldUp := make(map[string]struct{}), 0
-	for _, l := range slices.Concat(q.waitingLanes, q.blamedLanes) {
+	for _, l := range slices.Concat(s.waitingLanes, s.blamedLanes) {
 		if l.first == nil || l == m.lane {
 			continue
 		}
-		topic := l.first.msg.Topic
-		if topic != m.msg.Topic && l.first.attempts()+q.failedTopics[topic].failures > 0 {
+		topic := l.first.Topic
+		if topic != m.Topic && l.first.Attempts()+s.failedTopics[topic].failures > 0 {
 			topics[topic] = struct{}{}
 			heldUp += l.waiting()
 		}
 	}
-	return len(topics) >= outageTopics && uint64(heldUp) > q.successes-m.failures.successesBefore
+	return len(topics) >= outageTopics && uint64(heldUp) > s.successes-m.failures.successesBefore
 }
 
 // splitLevel returns the lowest level that divides a batch of n messages.
@@ -261,40 +263,40 @@ func splitLevel(n int) (level blameLevel) {
 }
 
 // forgetFailures is called when a message needs no more attempts.
-func (q *groupQueue) forgetFailures(m *heldMessage) {
+func (s *Scheduler) forgetFailures(m *Message) {
 	if !m.isFailing() {
 		return
 	}
-	delete(q.failing, m)
-	if len(q.failing) == 0 {
-		q.worstFailing.Store(nil)
+	delete(s.failing, m)
+	if len(s.failing) == 0 {
+		s.summary = nil
 	}
 }
 
 // hasStrikes reports whether a message has had all its attempts, and the strikes that they imply plus extra ones.
-func (q *groupQueue) hasStrikes(m *heldMessage, extra int) bool {
-	o := q.options.Load()
-	if o.DeadLetter == nil || m.attempts() < o.MaximumAttempts {
+func (s *Scheduler) hasStrikes(m *Message, extra int) bool {
+	o := &s.options
+	if o.MaximumAttempts == 0 || m.Attempts() < o.MaximumAttempts {
 		return false
 	}
-	return m.failures.strikes >= max(minimumStrikes, o.MaximumAttempts-freeAttempts)+extra
+	return m.failures.strikes >= max(minimumStrikes, o.MaximumAttempts-FreeAttempts)+extra
 }
 
-func (q *groupQueue) isPoison(m *heldMessage) bool {
-	isDoubtful := !m.failures.confirmed || q.server.clock.Now() < q.unreliableUntil
+func (s *Scheduler) isPoison(m *Message) bool {
+	isDoubtful := !m.failures.confirmed || s.now < s.unreliableUntil
 	if isDoubtful {
-		return q.hasStrikes(m, extraStrikes)
+		return s.hasStrikes(m, extraStrikes)
 	}
-	return q.hasStrikes(m, 0)
+	return s.hasStrikes(m, 0)
 }
 
 // deadLetterPoison dead-letters a lane's first message if its attempts are over.
-func (q *groupQueue) deadLetterPoison(l *lane) {
+func (s *Scheduler) deadLetterPoison(l *lane) {
 	switch m := l.first; {
 	case m == nil || m.failures == nil:
 	case m.failures.skipped:
-		q.deadLetterFirst(l, causeSkipped)
-	case q.isPoison(m):
-		q.deadLetterFirst(l, causeAttempts)
+		s.deadLetterFirst(l, CauseSkipped)
+	case s.isPoison(m):
+		s.deadLetterFirst(l, CauseAttempts)
 	}
 }
