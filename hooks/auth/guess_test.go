@@ -80,7 +80,7 @@ func TestAttackGuessLedger(t *testing.T) {
 					if i >= 3 {
 						want = packets.ErrQuotaExceeded
 					}
-					wantCode(t, "a wrong password", b.dialRefused(t, "", user("c", name, "wrong")).Connack.Code, want)
+					wantCode(t, "a wrong password", b.dialRefused(t, "", user("c", name, fmt.Sprint("guess", i))).Connack.Code, want)
 				}
 				wantCode(t, "the right one, too late", b.dialRefused(t, "", user("c", name, name)).Connack.Code, packets.ErrQuotaExceeded)
 			}
@@ -98,7 +98,7 @@ func TestAttackGuessAfterOpenRule(t *testing.T) {
 	b, _ := startBroker(t, opts)
 	b.dial(t, "", user("open", "rule", "any"))
 	wantCode(t, "first guess", b.dialRefused(t, "", user("c", "rule", "wrong")).Connack.Code, packets.ErrBadUsernameOrPassword)
-	wantCode(t, "second guess", b.dialRefused(t, "", user("c", "rule", "wrong")).Connack.Code, packets.ErrQuotaExceeded)
+	wantCode(t, "second guess", b.dialRefused(t, "", user("c", "rule", "false")).Connack.Code, packets.ErrQuotaExceeded)
 }
 
 // Neither the answer nor the work that a refusal costs tells which user is known,

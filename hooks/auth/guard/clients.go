@@ -16,9 +16,8 @@ type knownClients struct {
 }
 
 type clientFailures struct {
-	bucket   ratelimit.Bucket
-	password uint64 // the last wrong one
-	guesses  int    // how often that has changed since the last login
+	bucket  ratelimit.Bucket
+	guesses int // new wrong passwords since the last login
 }
 
 // maximumGuesses is how many different wrong passwords end a client's exemption. Otherwise, knowing many ClientIDs would
@@ -38,7 +37,7 @@ func (k *knownClients) exempts(who login, now time.Time) bool {
 	return f == nil || f.guesses < maximumGuesses && f.bucket.Wait(k.rate, 1, now) == 0
 }
 
-func (k *knownClients) failed(who login, now time.Time) {
+func (k *knownClients) failed(who login, isGuess bool, now time.Time) {
 	entry := k.failures.Find(who.client)
 	if entry == nil {
 		return
@@ -47,8 +46,9 @@ func (k *knownClients) failed(who login, now time.Time) {
 		*entry = new(clientFailures)
 	}
 	f := *entry
-	if f.bucket.Take(k.rate, 1, now); f.password != who.password {
-		f.password, f.guesses = who.password, f.guesses+1
+	f.bucket.Take(k.rate, 1, now)
+	if isGuess {
+		f.guesses++
 	}
 }
 

@@ -76,6 +76,9 @@ func login(t *testing.T, s *mqtttest.Server, v packets.Version, username, passwo
 
 var ids atomic.Int64
 
+// guess returns a new wrong password.
+func guess() string { return "guess " + strconv.FormatInt(ids.Add(1), 10) }
+
 func TestLogin(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -154,7 +157,7 @@ func TestFailuresAreLimitedBeforeHashing(t *testing.T) {
 			if i >= 3 {
 				want = packets.ErrQuotaExceeded
 			}
-			if ack, _ := login(t, s, packets.V5, "alice", "wrong"); ack.Code != want {
+			if ack, _ := login(t, s, packets.V5, "alice", guess()); ack.Code != want {
 				t.Errorf("attempt %d: %v, want %v", i, ack.Code, want)
 			}
 		}
@@ -187,7 +190,7 @@ func TestRememberedPasswordsAreNotGuessed(t *testing.T) {
 			t.Fatalf("the first login: %v", ack.Code)
 		}
 		for range 3 {
-			if ack, _ := login(t, s, packets.V5, "alice", "wrong"); ack.Code != packets.ErrBadUsernameOrPassword {
+			if ack, _ := login(t, s, packets.V5, "alice", guess()); ack.Code != packets.ErrBadUsernameOrPassword {
 				t.Errorf("a wrong password: %v", ack.Code)
 			}
 		}

@@ -24,6 +24,9 @@ type limiter struct {
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
 	pairs     boundedmap.Map[pair, ratelimit.Bucket] // users and the addresses they have logged in from before
 	clients   knownClients
+	// wrong is true for the passwords that have been counted against a user. Repeating one guesses nothing, so a repeat
+	// counts only against its address.
+	wrong boundedmap.Map[userPassword, bool]
 }
 
 // pair is a login, with the hash of its tenant and user.
@@ -32,6 +35,9 @@ type pair struct {
 	address netip.Prefix
 }
 
+// userPassword has the hashes of a user, as in pair, and of a password.
+type userPassword struct{ user, password uint64 }
+
 func newLimiter(o *Options) *limiter {
 	return &limiter{
 		perAddress: o.PerAddress.limit(), perUser: o.PerUser.limit(), perPair: o.PerPair.limit(), seed: maphash.MakeSeed(),
@@ -39,6 +45,7 @@ func newLimiter(o *Options) *limiter {
 		users:      boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
 		pairs:      boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
 		clients:    newKnownClients(2*o.Remember, o.PerPair.limit()),
+		wrong:      boundedmap.New[userPassword, bool](2 * o.Remember),
 		userChecks: ratelimit.NewCounter[uint64](o.PerUser.limit(), 2*o.Remember),
 		pairChecks: ratelimit.NewCounter[pair](o.PerPair.limit(), 2*o.Remember),
 	}
@@ -60,10 +67,17 @@ func (l *limiter) exhaustedLocked(who login, p pair, now time.Time) bool {
 	if l.clients.exempts(who, now) {
 		return false
 	}
+	addressIsFull := full(l.addresses.Find(l.addressOf(who)), l.perAddress)
 	if known := l.pairs.Find(p); known != nil {
-		return full(known, l.perPair)
+		return full(known, l.perPair) || (addressIsFull && l.isRepeatLocked(who, p))
 	}
-	return full(l.addresses.Find(l.addressOf(who)), l.perAddress) || full(l.users.Find(p.user), l.perUser)
+	return addressIsFull || full(l.users.Find(p.user), l.perUser)
+}
+
+// isRepeatLocked reports whether a login's password has already been counted against its user.
+func (l *limiter) isRepeatLocked(who login, p pair) bool {
+	counted := l.wrong.Find(userPassword{p.user, who.password})
+	return counted != nil && *counted
 }
 
 // exhausted reports whether there were too many failures to consider another attempt.
@@ -95,14 +109,19 @@ func (l *limiter) failed(who login, now time.Time) (counts bool) {
 	if l.exhaustedLocked(who, p, now) {
 		return false
 	}
-	l.clients.failed(who, now)
+	isRepeat, known := l.isRepeatLocked(who, p), l.pairs.Find(p)
+	*l.wrong.Get(userPassword{p.user, who.password}) = true
+	l.clients.failed(who, !isRepeat, now)
 	// Take does not overfill a bucket with the failures of exempt clients.
-	if known := l.pairs.Find(p); known != nil {
+	switch {
+	case isRepeat:
+		l.addresses.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
+	case known != nil:
 		known.Take(l.perPair, 1, now)
-		return true
+	default:
+		l.addresses.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
+		l.users.Get(p.user).Take(l.perUser, 1, now)
 	}
-	l.addresses.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
-	l.users.Get(p.user).Take(l.perUser, 1, now)
 	return true
 }
 
@@ -118,6 +137,9 @@ func (l *limiter) succeeded(who login, proven bool, now time.Time) (counts bool)
 	if proven {
 		l.pairs.Get(p)
 		l.clients.succeeded(who)
+		if counted := l.wrong.Find(userPassword{p.user, who.password}); counted != nil {
+			*counted = false // the password has become the right one
+		}
 	}
 	return true
 }

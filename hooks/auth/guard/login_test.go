@@ -116,7 +116,7 @@ func TestGuessingAPasswordOfAChain(t *testing.T) {
 					if i >= 3 {
 						want, wantTook = packets.ErrQuotaExceeded, 0
 					}
-					if ack, took := login(t, s, packets.V5, "plain", "wrong"); ack.Code != want || took != wantTook {
+					if ack, took := login(t, s, packets.V5, "plain", guess()); ack.Code != want || took != wantTook {
 						t.Errorf("attempt %d: %v after %v, want %v after %v", i, ack.Code, took, want, wantTook)
 					}
 				}
@@ -151,7 +151,7 @@ func TestGuessingAllAtOnce(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() {
-				ack, _ := login(t, s, packets.V5, "plain", "wrong")
+				ack, _ := login(t, s, packets.V5, "plain", guess())
 				mu.Lock()
 				defer mu.Unlock()
 				codes[ack.Code]++
@@ -176,8 +176,8 @@ func TestPasswordOfAClientID(t *testing.T) {
 			clientID, password string
 			want               packets.Code
 		}{
-			{"c", "wrong", packets.ErrBadUsernameOrPassword},
-			{"c", "wrong", packets.ErrBadUsernameOrPassword},
+			{"c", guess(), packets.ErrBadUsernameOrPassword},
+			{"c", guess(), packets.ErrBadUsernameOrPassword},
 			{"c", "of c", packets.ErrQuotaExceeded},
 			{"d", "wrong", packets.ErrBadUsernameOrPassword}, // another's count
 		} {
@@ -216,7 +216,7 @@ func TestAdmissionWithoutProof(t *testing.T) {
 					t.Fatalf("the first login: %v", ack.Code)
 				}
 				for i, want := range tt.want {
-					if ack, _ := login(t, s, packets.V5, "plain", "wrong"); ack.Code != want {
+					if ack, _ := login(t, s, packets.V5, "plain", guess()); ack.Code != want {
 						t.Errorf("guess %d: %v, want %v", i, ack.Code, want)
 					}
 				}

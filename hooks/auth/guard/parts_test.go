@@ -55,6 +55,7 @@ func TestLimiter(t *testing.T) {
 	for _, s := range steps {
 		now = now.Add(s.wait)
 		for _, p := range s.fails {
+			p.password = rand.Uint64()
 			l.failed(p, now)
 		}
 		for _, p := range s.passes {
@@ -62,6 +63,49 @@ func TestLimiter(t *testing.T) {
 		}
 		if got := l.exhausted(s.check, now); got != s.want {
 			t.Errorf("%s: %t, want %t", s.name, got, s.want)
+		}
+	}
+}
+
+// Devices that repeat old passwords lock nobody out. The guesses among their attempts stay within the user's limit, and all
+// failures within that of their address.
+func TestRepeatedPasswords(t *testing.T) {
+	t.Parallel()
+	const right, oldPasswords, seconds = 0, 3, 300
+	for seed := range uint64(20) {
+		random, now, hasGuesser := rand.New(rand.NewPCG(seed, 0)), time.Unix(1000, 0), seed%2 == 1
+		l := newLimiter(&Options{PerAddress: Rate{5, time.Second}, PerUser: Rate{5, time.Minute}, PerPair: Rate{5, time.Minute}, Remember: 100})
+		from := func(host int, password uint64) login {
+			who := at("fleet", "192.0.2."+strconv.Itoa(host))
+			who.password = password
+			return who
+		}
+		l.succeeded(from(0, right), true, now) // a proxy, which is also the address of outdated devices
+		guesses, failures := 0, map[int]int{}
+		for range seconds {
+			now = now.Add(time.Second)
+			for range random.IntN(20) {
+				host := random.IntN(4)
+				if l.failed(from(host, 1+random.Uint64N(oldPasswords)), now) {
+					failures[host]++
+				}
+			}
+			if hasGuesser && l.failed(from(10+random.IntN(100), random.Uint64()), now) {
+				guesses++
+			}
+			for _, host := range []int{0, 200 + random.IntN(50)} {
+				if !hasGuesser && !l.succeeded(from(host, right), true, now) {
+					t.Fatalf("seed %d: the right password is refused at host %d", seed, host)
+				}
+			}
+		}
+		if guesses > 5+seconds/60 {
+			t.Errorf("seed %d: %d guesses were answered", seed, guesses)
+		}
+		for host, n := range failures {
+			if n > 5+seconds+oldPasswords {
+				t.Errorf("seed %d: %d failures of host %d were answered", seed, n, host)
+			}
 		}
 	}
 }

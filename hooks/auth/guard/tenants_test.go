@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -39,16 +40,16 @@ func TestFailuresOfOthersDoNotLockOut(t *testing.T) {
 		g.SetTenants(tenantInClientID{})
 		const ok, wrong, limited = packets.CodeSuccess, packets.ErrBadUsernameOrPassword, packets.ErrQuotaExceeded
 		for i, step := range []struct {
-			clientID, password string
+			clientID, password string // an empty password is a new guess each time
 			times              int
 			last               packets.Code
 		}{
-			{"1@a", "expired", 25, limited},
-			{"1@c", "expired", 25, limited},
-			{"1@d", "expired", 25, limited},
+			{"1@a", "", 25, limited},
+			{"1@c", "", 25, limited},
+			{"1@d", "", 25, limited},
 			{"1@a", "fleet", 1, limited},
 			{"1@b", "fleet", 1, ok}, // the same username and address in another tenant
-			{"2@b", "old", 25, limited},
+			{"2@b", "", 25, limited},
 			{"3@b", "fleet", 1, limited},
 			{"1@b", "fleet", 1, ok}, // it has logged in before
 			{"1@b", "old", 5, wrong},
@@ -60,7 +61,7 @@ func TestFailuresOfOthersDoNotLockOut(t *testing.T) {
 		} {
 			var got packets.Code
 			for range step.times {
-				got = beginLogin(t, s, step.clientID, "fleet", step.password)()
+				got = beginLogin(t, s, step.clientID, "fleet", cmp.Or(step.password, guess()))()
 			}
 			if got != step.last {
 				t.Errorf("step %d, %+v: got %v", i, step, got)

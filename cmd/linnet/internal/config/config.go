@@ -246,9 +246,12 @@ type Flapping struct {
 
 // Sessions configures session behavior.
 type Sessions struct {
-	OpenToAnyUser  bool
-	SharedStrategy string
-	RetryInterval  time.Duration // 0: never
+	OpenToAnyUser bool
+	// ReplaceableWithoutACL lets any user discard another's session while no user is restricted. It is not a setting: the Home
+	// Assistant app sets it, because its owner cannot run a command to delete a session.
+	ReplaceableWithoutACL bool
+	SharedStrategy        string
+	RetryInterval         time.Duration // 0: never
 	// WillRestartDelay is how long clients may take to return after a restart.
 	WillRestartDelay time.Duration
 }

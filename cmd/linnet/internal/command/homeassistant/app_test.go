@@ -180,6 +180,38 @@ func TestApp(t *testing.T) {
 	admitted(false, "plug", `a: "b"`)
 }
 
+func TestDeviceWithNewLogin(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, file string
+		admitted   bool
+	}{
+		{"without an ACL", "", true},
+		{"with an ACL", "access: {acl_file: ACL}", false},
+		{"with an ACL and the option", "access: {acl_file: ACL}\nsessions: {open_to_any_user: true}", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			a, s := newApp(t)
+			put(t, a.path("config", "acl"), "pattern readwrite %u/#\n")
+			put(t, a.path("config", "linnet.yaml"), strings.ReplaceAll(tt.file, "ACL", a.path("config", "acl")))
+			defer start(t, a, s, `{"logins": [{"username": "plug", "password": "of plug"}]}`)()
+			for user, want := range []bool{true, tt.admitted} {
+				name := []string{"ann", "plug"}[user]
+				c, err := client.Dial(t.Context(), client.Options{
+					URL: "unix://" + a.path("s"), Version: packets.V311, ClientID: "garage", KeepSession: true, Username: name, Password: []byte("of " + name),
+				})
+				if (err == nil) != want {
+					t.Fatalf("%s: %v, want admitted: %t", name, err, want)
+				}
+				if err == nil {
+					c.Disconnect(t.Context(), packets.CodeNormalDisconnection)
+				}
+			}
+		})
+	}
+}
+
 func TestInvalidInput(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ options, file, want string }{

@@ -56,6 +56,7 @@ func (a *app) config(opts *options) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Sessions.ReplaceableWithoutACL = true
 	if opts.DashboardPassword != "" {
 		cfg.Admin.Address = ":8081"
 		cfg.Admin.Users = append(cfg.Admin.Users, config.AdminUser{Name: "admin", Password: config.NewSecret(opts.DashboardPassword)})

@@ -27,7 +27,7 @@ func (h lifecycle) MayReplaceSession(cl *mqtt.Client, owner string) bool {
 	reason := h.a.current.Load().protectionOf(owner, cl)
 	if reason != "" && h.a.lockouts.allows() {
 		h.a.log.Warn("another user's session is not replaced", "client_id", cl.ID(), "username", cl.Username(), "owner", owner,
-			"reason", reason, "cure", "if the device has a new username, run linnet sessions delete with its client ID")
+			"reason", reason, "cure", "if the device has a new username, run linnet sessions delete with its client ID, or set sessions.open_to_any_user")
 	}
 	return reason == ""
 }
@@ -48,6 +48,8 @@ func (a *policy) protectionOf(owner string, cl *mqtt.Client) string {
 		return "the owner may have a token"
 	case by == nil || keyOf(by) == anonymousBackend:
 		return "the client is anonymous"
+	case a.config.Sessions.ReplaceableWithoutACL && !a.mayRestrictUsers():
+		return ""
 	case a.passwords != nil && a.passwords.has(owner):
 		return "the owner is in a password file"
 	case a.ledger != nil && a.ledger.MayAccept(owner):
@@ -64,6 +66,13 @@ func (a *policy) protectionOf(owner string, cl *mqtt.Client) string {
 		}
 	}
 	return ""
+}
+
+// mayRestrictUsers reports whether anything can give one user other permissions than another.
+func (a *policy) mayRestrictUsers() bool {
+	hasACL := a.aclFiles != nil || a.ledger != nil || a.userDB != nil || a.config.Access.HTTP.Rights != ""
+	hasOtherBackend := slices.ContainsFunc(a.databases, func(d *directory.Source) bool { return d.Name() != "http" })
+	return hasACL || hasOtherBackend || a.config.Tenants.Enabled || cli.Custom.Hooks != nil
 }
 
 // mayHaveUser returns why a database may have the user of a request without a connection, or "" if it does not.
