@@ -175,8 +175,8 @@ func TestGuessesAreLimited(t *testing.T) {
 					return c
 				}
 				var guesses []*mqtttest.Client
-				for range 60 { // more than the user may have, sent before any is answered
-					guesses = append(guesses, guess("wrong"))
+				for i := range 60 { // more than the user may have, sent before any is answered
+					guesses = append(guesses, guess(fmt.Sprint("guess", i)))
 				}
 				codes := map[packets.Code]int{}
 				for _, c := range guesses {
