@@ -59,7 +59,7 @@ func (p Part) Decide(name string, f Proposed, version uint64) (Part, Verdict, er
 		return p, Behind, nil
 	case f.Base == nil, p.Digest == "":
 		p.Displaced = p.displacedBy(f.Content)
-		p.Deployed, p.Shadowed, p.Managed = f.Digest, nil, p.Managed || StampOf(f.Content) != ""
+		p.Deployed, p.Shadowed, p.ByHand, p.Managed = f.Digest, nil, nil, p.Managed || StampOf(f.Content) != ""
 		return p.With(f.Digest, f.Content, version), New, nil
 	case f.Digest == f.Base.Digest && len(p.saved) == 0, f.Since < p.Replaced[f.editID()]:
 		return p, Behind, nil
@@ -211,6 +211,9 @@ func (f OwnFile) Edits(p Part) Proposed {
 		base = f.Unstamped
 	default:
 		base = new(Revision)
+	}
+	if replacesStamped := stamp == "" && f.Base != nil && StampOf(f.Base.Content) != ""; replacesStamped {
+		base = p.withAddedByHand(base, f.Base.Content, f.Content)
 	}
 	return Proposed{f.Revision, f.Since, base}
 }

@@ -28,7 +28,7 @@ func (p Part) displacedBy(content []byte) map[string]UserChange {
 		return p.Displaced
 	}
 	inEffect, next := parseUsers(p.Content).lines, parseUsers(content).lines
-	p.Shadowed, p.Displaced = editable(p.Shadowed), editable(p.Displaced)
+	p.Shadowed, p.Displaced, p.ByHand = editable(p.Shadowed), editable(p.Displaced), editable(p.ByHand)
 	delete(p.Shadowed, untrackedKey)
 	for name := range p.Shadowed {
 		p.recordDeployedEdit(name, inEffect[name], next[name])

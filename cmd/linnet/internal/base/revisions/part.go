@@ -32,6 +32,8 @@ type Part struct {
 	// Shadowed has the users that the API has changed, each with a digest of its line in the deployed file. That line is no edit,
 	// even if it reaches a node late.
 	Shadowed map[string]string `json:"shadowed,omitempty"`
+	// ByHand has the users in Shadowed that an edit in place has added. They belong to the edited file, and end with it.
+	ByHand map[string]bool `json:"by_hand,omitempty"`
 	// Displaced has the users that were in Shadowed until a file edited them. It affects no merge; see Overridden.
 	Displaced map[string]UserChange `json:"displaced,omitempty"`
 	// ResetAt is the version of the last Reset.

@@ -11,7 +11,7 @@ func (p Part) Reset(file Revision, version uint64) Part {
 		p = p.With(file.Digest, file.Content, version)
 	}
 	p.Content, p.Deployed, p.ResetAt = file.Content, file.Digest, version
-	p.Shadowed, p.Displaced = nil, nil
+	p.Shadowed, p.Displaced, p.ByHand = nil, nil, nil
 	p.Managed = p.Managed || StampOf(file.Content) != ""
 	return p
 }

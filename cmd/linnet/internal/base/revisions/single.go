@@ -58,7 +58,7 @@ func (h history) overwritten() history {
 
 // editedByAPI records that the content that was just read is the API's edit of an earlier state.
 func (h history) editedByAPI(earlier history) history {
-	h.File = h.File.writtenOver(earlier.File)
+	h.Part, h.File = h.Part.asEditOfAPI(earlier.Part), h.File.writtenOver(earlier.File)
 	return h
 }
 

@@ -225,6 +225,7 @@ func (a *AccessFiles) Read(name, path string, content []byte, validate func([]by
 	lacksChanges := !next.Part.Matches(next.File.Revision)
 	if lacksChanges {
 		a.log.Info("a deployed password file lacks changes from the API, which stay in effect", "file", path)
+		next.Part.WarnOfMissingUsers(a.log, path, content)
 	}
 	if lacksChanges || a.editing[key] > 0 {
 		if next, err = overwrite(path, next); err != nil {
@@ -285,6 +286,7 @@ func (a *AccessFiles) beginEdit(key, path string) (err error) {
 		if a.histories[key], err = overwrite(path, h); err != nil {
 			return err
 		}
+		h.Part.WarnOfMissingUsers(a.log, path, h.File.Content)
 		a.saveLocked()
 	}
 	a.editing[key]++

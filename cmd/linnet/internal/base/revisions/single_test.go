@@ -43,6 +43,7 @@ type world struct {
 	supplied               values  // of the last accepted file that the broker has not written itself
 	likeCopy               values  // of the last file with the stamp of the copy
 	byAPI                  [3]bool // it has ever changed the setting, entry or user
+	byHand                 [3]bool // an edit in place has added the user
 	last                   int     // no value is used twice, except by the event that reverts one
 	refused                bool
 	history                string
@@ -79,8 +80,9 @@ func (w *world) replaceFile(file []byte) {
 		w.deployed = next
 	}
 	for key := range next {
-		if next[key] != base[key] || w.isYAML() && !w.byAPI[key] {
+		if next[key] != base[key] || w.isYAML() && !w.byAPI[key] || w.byHand[key] {
 			w.expect(key, next[key])
+			w.byHand[key] = false
 		}
 	}
 	w.file = file
@@ -126,14 +128,20 @@ func (w *world) changeByAPI(key, value int) {
 }
 
 var events = map[string]func(*world){
-	"restart":          func(*world) {},
-	"API changes 0":    func(w *world) { w.changeByAPI(0, w.next()) },
-	"API changes 2":    func(w *world) { w.changeByAPI(2, w.next()) },
-	"API deletes 1":    func(w *world) { w.changeByAPI(1, 0) },
-	"redeploy":         func(w *world) { w.deploy(0, w.deployed[0]) },
-	"deploy 0":         func(w *world) { w.deploy(0, w.next()) },
-	"deploy 1":         func(w *world) { w.deploy(1, w.next()) },
-	"edit 0":           func(w *world) { w.editInPlace(0, w.next()) },
+	"restart":       func(*world) {},
+	"API changes 0": func(w *world) { w.changeByAPI(0, w.next()) },
+	"API changes 2": func(w *world) { w.changeByAPI(2, w.next()) },
+	"API deletes 1": func(w *world) { w.changeByAPI(1, 0) },
+	"redeploy":      func(w *world) { w.deploy(0, w.deployed[0]) },
+	"deploy 0":      func(w *world) { w.deploy(0, w.next()) },
+	"deploy 1":      func(w *world) { w.deploy(1, w.next()) },
+	"edit 0":        func(w *world) { w.editInPlace(0, w.next()) },
+	"add 2 by hand": func(w *world) {
+		if !w.isYAML() && !w.refused && w.copied == nil && StampOf(w.file) != "" && w.want[2] == 0 {
+			w.want[2], w.byHand[2] = w.next(), true
+			w.file = w.withValue(w.file, 2, w.want[2])
+		}
+	},
 	"revert 0 by hand": func(w *world) { w.editInPlace(0, w.deployed[0]) },
 	"copy, or deploy the copy": func(w *world) {
 		switch {
@@ -201,7 +209,7 @@ func search(first broker, start values, prefix []string, length int, checksList 
 				if events[name](&w); w.copied != nil && StampOf(w.file) == StampOf(w.copied) {
 					w.likeCopy = valuesIn(w.file)
 				}
-				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.likeCopy, w.byAPI, w.supplied})
+				key := fmt.Sprintf("%s %q %q %v", encoded(w.broker), w.file, w.copied, []any{w.deployed, w.want, w.likeCopy, w.byAPI, w.byHand, w.supplied})
 				if seen[key] {
 					continue
 				}
@@ -363,6 +371,7 @@ func TestRulesWithWritableFiles(t *testing.T) {
 		breaks bool
 	}{
 		{"password file", passwordBroker{History: users}, values{1, 2}, nil, need.Quick(t, 3, need.Size(4, 6)), false},
+		{"password file with a user added by hand", passwordBroker{History: users}, values{1, 2}, []string{"API changes 0", "add 2 by hand"}, need.Quick(t, 2, need.Size(3, 4)), false},
 		{"password file of release 0.5", passwordBroker{users, true}, values{1, 2}, nil, 2, true},
 		{"configuration file", yamlBroker{}, values{1, 2, 3}, nil, need.Quick(t, 2, need.Size(3, 5)), false},
 		{"configuration file with a copy", yamlBroker{}, values{1, 2, 3}, []string{"API changes 2", "copy, or deploy the copy"}, need.Quick(t, 2, need.Size(3, 4)), false},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -59,17 +60,25 @@ func lineSum(line string) string { return Digest([]byte(line))[:16] }
 func (p *Part) recordRunTimeEdit(name, inEffect, line string) {
 	delete(p.Displaced, name)
 	p.Shadowed[name] = cmp.Or(p.Shadowed[name], lineSum(inEffect))
-	if isAsDeployed := p.Shadowed[name] == lineSum(line); isAsDeployed {
+	if inEffect == "" {
+		p.ByHand[name] = true // see asEditOfAPI
+	}
+	isAsDeployed := p.Shadowed[name] == lineSum(line)
+	if isAsDeployed {
 		delete(p.Shadowed, name)
+	}
+	if isAsDeployed || line == "" {
+		delete(p.ByHand, name)
 	}
 }
 
 // recordDeployedEdit is like recordRunTimeEdit for a deployed file.
 func (p *Part) recordDeployedEdit(name, inEffect, line string) {
-	if p.Shadowed[name] != "" {
+	if p.Shadowed[name] != "" && !p.ByHand[name] {
 		p.Displaced[name] = p.changeOf(name, inEffect)
 	}
 	delete(p.Shadowed, name)
+	delete(p.ByHand, name)
 	// An adopted deletion stays on record, because a rollback would bring the user back.
 	if isAdopted := p.Displaced[name].Line == lineSum(line); isAdopted && line != "" {
 		delete(p.Displaced, name)
@@ -83,11 +92,11 @@ func editable[V any](m map[string]V) map[string]V { return maps.Collect(maps.All
 func (p *Part) mergeUsers(before, after []byte, version uint64) Revision {
 	from, to, merged := parseUsers(before), parseUsers(after), parseUsers(p.Content)
 	deployed, changed := StampOf(after) == "", false
-	p.Shadowed, p.Displaced = editable(p.Shadowed), editable(p.Displaced)
+	p.Shadowed, p.Displaced, p.ByHand = editable(p.Shadowed), editable(p.Displaced), editable(p.ByHand)
 	for _, name := range slices.Concat(to.order, from.order) {
 		line := to.lines[name]
 		switch {
-		case line == from.lines[name], deployed && p.Shadowed[name] == lineSum(line):
+		case line == from.lines[name], deployed && p.Shadowed[name] == lineSum(line) && !p.ByHand[name]:
 			continue
 		case deployed:
 			p.recordDeployedEdit(name, merged.lines[name], line)
@@ -131,9 +140,52 @@ func (u userLines) text() (content []byte) {
 
 // WithUsers returns the part after the API has edited its content.
 func (p Part) WithUsers(content []byte, version uint64) Part {
+	earlier := p
 	p.Managed = true
 	merged := p.mergeUsers(p.Content, slices.Concat([]byte(StampPrefix+"0\n"), textfile.Lines(content)), version)
-	return p.With(merged.Digest, merged.Content, version)
+	return p.With(merged.Digest, merged.Content, version).asEditOfAPI(earlier)
+}
+
+// asEditOfAPI records that the users that were added since an earlier state are the API's. The API edits a file in place too.
+func (p Part) asEditOfAPI(earlier Part) Part {
+	p.ByHand = maps.Clone(p.ByHand)
+	maps.DeleteFunc(p.ByHand, func(name string, _ bool) bool { return !earlier.ByHand[name] })
+	return p
+}
+
+// withAddedByHand returns the base of a deployed file, plus the users that were added by hand to the file that it replaces, and
+// that it lacks. Their absence is then an edit like any other.
+func (p Part) withAddedByHand(base *Revision, replaced, deployed []byte) *Revision {
+	if len(p.ByHand) == 0 || base.Digest == "" {
+		return base
+	}
+	before, after, users := parseUsers(replaced), parseUsers(deployed), parseUsers(base.Content)
+	count := len(users.order)
+	for _, name := range before.order {
+		if p.ByHand[name] && after.lines[name] == "" {
+			users.order, users.lines[name] = append(users.order, name), before.lines[name]
+		}
+	}
+	if len(users.order) == count {
+		return base
+	}
+	return new(Of(users.text()))
+}
+
+// maxNamedUsers limits the length of a log line.
+const maxNamedUsers = 100
+
+// WarnOfMissingUsers names the users who stay in effect although the content of a password file lacks them.
+func (p Part) WarnOfMissingUsers(log *slog.Logger, path string, content []byte) {
+	missing, inFile := parseUsers(p.Content).lines, parseUsers(content).lines
+	maps.DeleteFunc(missing, func(name, _ string) bool { return inFile[name] != "" })
+	if len(missing) == 0 {
+		return
+	}
+	names := slices.Sorted(maps.Keys(missing))
+	log.Warn("a password file lacks users from the API, who can still log in, and are written to it again", "file", path,
+		"users", names[:min(len(names), maxNamedUsers)], "count", len(names),
+		"cure", `to remove one, run "linnet users delete NAME"; to discard all run-time changes, run "linnet config reset --to-files"`)
 }
 
 // untrackedKey is in Part.Shadowed, where it cannot be a username, if that lacks the changes that the API made under release 0.5.

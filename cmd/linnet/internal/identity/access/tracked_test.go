@@ -15,6 +15,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/auth"
 	"github.com/linnetmq/linnet/hooks/auth/passwd"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/test/logbuffer"
 )
 
 // TestEmptiedFileKeepsItsEntries tries each change between a full, an empty and a commented file, with and without a reload.
@@ -107,6 +108,33 @@ func TestRestartKeepsTheEntriesOfEmptiedFiles(t *testing.T) {
 	defer r.Release()
 	if err := r.Commit(); err != nil || p.passwords.has("ann") || allows() || len(p.Alarms()) > 0 {
 		t.Errorf("after an override: %v; alarms: %v", err, p.Alarms())
+	}
+}
+
+func TestNewPasswordFileKeepsOnlyUsersFromTheAPI(t *testing.T) {
+	t.Parallel()
+	b := newConfiguredBroker(t, withListener("access: {password_file: DIR/users}"), "")
+	_, ofAPI := currentUsers{b.Access}.Set("eve", "password")
+	_, byHand := passwd.Set(b.expand("DIR/users"), "bob", fileHash)
+	b.ReloadPasswords()
+	if err := errors.Join(ofAPI, byHand, b.server.Close()); err != nil || !b.passwords.has("bob") {
+		t.Fatalf("bob exists: %t; %v", b.passwords.has("bob"), err)
+	}
+	b.deploy("users", "ann:"+fileHash+"\n")
+	var log logbuffer.Buffer
+	server := mqtt.New(nil)
+	p, err := addPolicy(server, b.config, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { server.Close(); p.Close() })
+	for name, want := range map[string]bool{"ann": true, "eve": true, "bob": false, "fay": false} {
+		if p.passwords.has(name) != want {
+			t.Errorf("%s exists: %t", name, !want)
+		}
+	}
+	if text := log.String(); !strings.Contains(text, "users=[eve]") || !strings.Contains(text, "linnet users delete") {
+		t.Errorf("the log has no warning about eve:\n%s", text)
 	}
 }
 

@@ -232,6 +232,9 @@ func (c *Configuration) updateOwnFileLocked(f config.SharedFile) {
 	}
 	next := s.Overwritten(f.Keys[0], p, c.entry.Version)
 	if wholefile.Replace(f.Path, next.Content, wholefile.Kept) == nil || wholefile.Replace(f.Path, next.Content, wholefile.Own) == nil {
+		if s.err != nil || p.IsNew(s.Digest, s.Since) { // otherwise the file has merely not received the latest change yet
+			p.WarnOfMissingUsers(c.log(), f.Path, s.Content)
+		}
 		s.OwnFile = next
 		c.readLocked(f, nil)
 		c.saveSourcesLocked()

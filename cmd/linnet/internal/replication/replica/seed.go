@@ -22,6 +22,7 @@ type managedUsers struct {
 	Deployed string            `json:"deployed"` // see part
 	Content  []byte            `json:"content"`
 	Shadowed map[string]string `json:"shadowed,omitempty"`
+	ByHand   map[string]bool   `json:"by_hand,omitempty"`
 }
 
 // ArchivedState returns the cluster's state that is neither in the store nor in a node's files. A restore puts it in the
@@ -35,7 +36,7 @@ func (c *Configuration) ArchivedState() (map[string][]byte, error) {
 		files[datadir.RevokedEdgesFile], err = json.Marshal(revoked)
 	}
 	if p := c.entry.Parts[config.GeneralPasswordFile]; err == nil && p.Managed {
-		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.Content, p.Shadowed})
+		files[datadir.ManagedUsersFile], err = json.Marshal(managedUsers{p.Deployed, p.Content, p.Shadowed, p.ByHand})
 	}
 	return files, err
 }
@@ -134,7 +135,7 @@ func (c *Configuration) restoreUsersLocked(e *entry) error {
 	p.Managed, p.Deployed = true, archived.Deployed
 	if sum := revisions.Digest(archived.Content); p.Digest == sum || p.MayBeRedeployed(p.Digest) {
 		p = p.With(sum, archived.Content, e.Version)
-		p.Shadowed = archived.Shadowed
+		p.Shadowed, p.ByHand = archived.Shadowed, archived.ByHand
 	} else {
 		p.Deployed = "" // unknown: the file may be a new deployment, or have later changes of the API
 		c.log().Warn("this node's password file differs from the backup; using the node's file")
