@@ -58,7 +58,7 @@ func testWorkers(t *testing.T, goWorker string) {
 func testWorker(t *testing.T, db *testdb.Server, command ...string) {
 	schema, err := os.ReadFile("worker/schema.sql")
 	must(t, err)
-	must(t, db.Run("DROP TABLE IF EXISTS readings, malformed", string(schema)))
+	must(t, db.Run("DROP TABLE IF EXISTS readings, malformed", string(schema), "ALTER TABLE readings ADD CHECK (value >= 0)"))
 	server := mqtttest.NewServer(t)
 	listener := listeners.NewTCP("tcp", "127.0.0.1:0", nil)
 	must(t, server.AddListener(listener))
@@ -107,7 +107,7 @@ func testWorker(t *testing.T, db *testdb.Server, command ...string) {
 	await(t, "the next worker's batch", func() bool { return count(blocked) > 1 })
 	db.Kill()
 	await(t, "the batch to come back", func() bool { return group.Info().Failing > 0 })
-	malformed := []string{"{bad", "\xff\x00", "null", `{"at": 1e300, "value": 1}`}
+	malformed := []string{"{bad", "\xff\x00", "null", `{"at": 1e300, "value": 1}`, `{"at": 0, "value": -1}`}
 	for _, payload := range malformed {
 		must(t, server.Publish("meter/1", []byte(payload), false, 1))
 	}

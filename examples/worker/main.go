@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
@@ -120,7 +122,24 @@ func store(ctx context.Context, db *pgx.Conn, batch []*paho.Publish) error {
 			statements.Queue("INSERT INTO malformed VALUES ($1, $2)", m.Topic, m.Payload)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return db.SendBatch(ctx, &statements).Close()
+	err := db.SendBatch(attempt, &statements).Close()
+	if !isInvalidRow(err) {
+		return err
+	}
+	if len(batch) == 1 {
+		_, err = db.Exec(attempt, "INSERT INTO malformed VALUES ($1, $2)", batch[0].Topic, batch[0].Payload)
+		return err
+	}
+	if err := store(ctx, db, batch[:len(batch)/2]); err != nil { // find the row by halving the batch
+		return err
+	}
+	return store(ctx, db, batch[len(batch)/2:])
+}
+
+// isInvalidRow reports whether PostgreSQL has rejected a value (SQLSTATE class 22), or a row that violates a constraint (23).
+func isInvalidRow(err error) bool {
+	var e *pgconn.PgError
+	return errors.As(err, &e) && (strings.HasPrefix(e.Code, "22") || strings.HasPrefix(e.Code, "23"))
 }

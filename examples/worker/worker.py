@@ -23,9 +23,17 @@ def store(db, batch):
             readings.append((m.topic, datetime.fromtimestamp(r["at"], timezone.utc), float(r["value"])))
         except Exception:  # whatever a device sends, it must not fail the batch
             malformed.append((m.topic, m.payload))
-    with db.transaction(), db.cursor() as cursor:
-        cursor.executemany("INSERT INTO readings VALUES (%s, %s, %s) ON CONFLICT (topic, at) DO UPDATE SET value = excluded.value", readings)
-        cursor.executemany("INSERT INTO malformed VALUES (%s, %s)", malformed)
+    try:
+        with db.transaction(), db.cursor() as cursor:
+            cursor.executemany("INSERT INTO readings VALUES (%s, %s, %s) ON CONFLICT (topic, at) DO UPDATE SET value = excluded.value", readings)
+            cursor.executemany("INSERT INTO malformed VALUES (%s, %s)", malformed)
+    except (psycopg.DataError, psycopg.IntegrityError):  # a row is at fault, so find it by halving the batch
+        if len(batch) > 1:
+            store(db, batch[: len(batch) // 2])
+            store(db, batch[len(batch) // 2 :])
+        else:
+            with db.transaction():
+                db.execute("INSERT INTO malformed VALUES (%s, %s)", (batch[0].topic, batch[0].payload))
 
 
 def on_connect(client, userdata, flags, code, properties):
