@@ -195,7 +195,7 @@ func (s *session) continueFlow(f resume.Flow, stored *StoredDelivery) {
 		s.server.stats.restored.Add(1) // the next refill skips it, and subtracts it
 		if f.Next() == packets.TypePubrel {
 			s.resend = append(s.resend, id)
-			s.recordAccepted(slot)
+			s.recordAccepted(slot, packets.CodeSuccess)
 			s.storeRelease(slot)
 		}
 	}

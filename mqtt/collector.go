@@ -48,8 +48,11 @@ type CollectorOptions struct {
 	// instead of the messages themselves; see [Outcomes]. Choose may then run on any goroutine. Skip, Shortcut and
 	// TransientQoS0 do not apply. It cannot be combined with RejectPublish, or used by members.
 	Outcomes Outcomes
-	// ToBroker means that the messages go to another MQTT broker. Without a local subscriber, their outcome then has the
-	// reason "bridged" instead of "no_subscriber".
+	// Observers are the ClientIDs that do not count as receivers for Outcomes, such as that of a monitor. They have no
+	// outcomes, and a message that only they get has the reason "no_subscriber".
+	Observers []string
+	// ToBroker means that the messages go to another MQTT broker, so that they have outcomes like those of a client. A
+	// PUBACK gives the reason "bridged". One with the Reason Code 0x10 gives "expired": the message was not passed on.
 	ToBroker bool
 	// RetainedOnce keeps a new filter from delivering the retained messages that an earlier filter has delivered.
 	RetainedOnce bool
@@ -107,7 +110,7 @@ func (o *CollectorOptions) Check() error {
 }
 
 func (o CollectorOptions) withDefaults() (CollectorOptions, error) {
-	o.Filters = slices.Clone(o.Filters)
+	o.Filters, o.Observers = slices.Clone(o.Filters), slices.Clone(o.Observers)
 	setDefault(&o.MaximumMessages, 1_000_000)
 	setDefault(&o.MaximumBytes, 1<<30)
 	return o, o.Check()

@@ -66,6 +66,19 @@ func appendCollected(dst []byte, about *Collected) []byte {
 	return append(append(dst, head[:]...), value...)
 }
 
+// collectedQoS returns the QoS with which a message in a collector's queue was published.
+func collectedQoS(m *Message) byte {
+	p := m.properties
+	if len(p) < 3 {
+		return 0
+	}
+	head := 3 + int(binary.BigEndian.Uint16(p[1:])) + 2 // after the property's identifier, its name and the value's length
+	if len(p) < head+collectedHeaderSize {
+		return 0
+	}
+	return p[head+1] - '0'
+}
+
 // maximumStringSize is the maximum length of an MQTT string, in bytes.
 const maximumStringSize = 1<<16 - 1
 

@@ -28,14 +28,15 @@ import (
 //   - A command with a PUBACK has at least one outcome, once all sessions have ended.
 //   - No outcome says "acknowledged" or "refused" unless the device did that, or names another device.
 //   - Without faults, a command has exactly one outcome, and a purge leaves nothing that the device has not been sent.
-//   - A collector that never reads its full queue changes none of this.
+//   - A collector that never reads its full queue changes none of this. Nor does a monitor that is listed as an observer.
+//   - A subscriber with QoS 0 has an outcome of its own for each command.
 func TestCommandHistories(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
 	seeds := need.Seeds(t, 40, 80, 5000)
 	for _, seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			h := newCommandHistory(t, seed, func(*commandHistory) {})
+			h := newCommandHistory(t, seed, func(h *commandHistory) { h.hasListener = seed%5 == 0 })
 			for range 30 + h.random.IntN(150) {
 				h.step()
 				h.collect()
@@ -65,6 +66,8 @@ type commandHistory struct {
 	commands []*trackedCommand // the index is the payload and the packet identifier
 	calls    sync.WaitGroup
 
+	hasListener bool // a client has subscribed to all commands with QoS 0
+
 	// For TestCommandHistoriesWithLostWrites.
 	node         *keepingNode // nil if the devices connect directly
 	hasRule      bool
@@ -83,6 +86,7 @@ type trackedCommand struct {
 	packet                         packets.Publish
 	device                         string
 	answered, purgeBegan           bool
+	hadSession                     bool // when it was published
 	arrived, acknowledged, refused bool
 	commandResults
 
@@ -93,6 +97,7 @@ type trackedCommand struct {
 type commandResults struct {
 	accepted, removed bool
 	outcomes          []string
+	listenerOutcomes  int
 }
 
 // forcedBatching is a hook that selects one of batchingModes before a rule can connect.
@@ -114,6 +119,12 @@ func newCommandHistory(t *testing.T, seed uint64, configure func(*commandHistory
 	h.Scenario = &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: o}
 	configure(h)
 	h.boot()
+	if seed%3 == 0 {
+		h.Offline("monitor", "cmd/#", 1)
+	}
+	if h.hasListener {
+		h.Offline("listener", "cmd/#", 0)
+	}
 	for i := range h.devices {
 		h.devices[i].id = fmt.Sprint("d", i)
 		h.connectDevice(&h.devices[i], false)
@@ -280,6 +291,7 @@ func (h *commandHistory) command(d *commandDevice, prefix string) {
 	if h.random.IntN(4) == 0 && prefix == "" { // it could expire before it becomes a command
 		c.packet.Properties.MessageExpiryInterval = 2
 	}
+	_, c.hadSession = h.Session(d.id)
 	h.commands = append(h.commands, c)
 	h.send(h.backend, &c.packet)
 }
@@ -377,11 +389,15 @@ func (h *commandHistory) collect() {
 	}
 	for _, pk := range packetsOf[*packets.Publish](h.receipts) {
 		c, receiver, reason := h.commandOf(pk), pk.Properties.User[2].Value, pk.Properties.User[3].Value
+		h.send(h.receipts, &packets.Puback{PacketID: pk.PacketID})
+		if receiver == "listener" && reason == "qos0_subscriber" {
+			c.listenerOutcomes++
+			continue
+		}
 		c.outcomes = append(c.outcomes, reason)
 		if (reason == "" && !c.acknowledged) || (reason == "refused" && !c.refused) || (receiver != c.device) != (reason == "no_subscriber") {
 			h.errorf("%s has the false outcome %v", pk.Topic, pk.Properties.User[1:])
 		}
-		h.send(h.receipts, &packets.Puback{PacketID: pk.PacketID})
 	}
 }
 
@@ -421,6 +437,9 @@ func (h *commandHistory) finish(seen map[string]int) {
 		purged := slices.Contains(c.outcomes, "purged")
 		h.checkRemoval(c)
 		switch {
+		case h.hasListener && c.accepted && (c.listenerOutcomes == 0 || (!h.faults && c.listenerOutcomes > 1)):
+			h.errorf("%s has %d outcomes for the QoS 0 subscriber", c.packet.Topic, c.listenerOutcomes)
+		case h.hasListener && len(c.outcomes) == 0 && (h.faults || !c.hadSession): // the listener may be its only receiver
 		case c.accepted && len(c.outcomes) == 0 && h.lostOutcomes > 0:
 			h.lostOutcomes--
 		case c.removed && !purged, c.accepted && len(c.outcomes) == 0, !h.faults && len(c.outcomes) != 1:

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -18,8 +19,8 @@ import (
 //
 // An outcome is a copy of a message without its expiry, whose first User Properties are [OutcomeEventProperty],
 // [OutcomeReceiverProperty] and [OutcomeReasonProperty]. Its [Collected] has the time of the outcome, and no Username.
-// Each QoS 1 or 2 delivery to a client has at least one when it leaves the session, within the limits of the collector's
-// queue and of the store. For a stored session, that also holds across crashes.
+// Each delivery of a QoS 1 or 2 message to a client, or to a collector with ToBroker, has at least one when it leaves the
+// session, within the limits of the collector's queue and of the store. For a stored session, that also holds across crashes.
 type Outcomes byte
 
 const (
@@ -32,18 +33,25 @@ const (
 const (
 	// OutcomeEventProperty has the value "acknowledged" or "dropped".
 	OutcomeEventProperty = "linnet-event"
-	// OutcomeReceiverProperty has the subscriber's ClientID, or "" if there is none.
+	// OutcomeReceiverProperty has the subscriber's ClientID, or "" if there is none or the receiver is a bridge.
 	OutcomeReceiverProperty = "linnet-receiver"
-	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", "bridged", or "qos0_subscriber" if clients
-	// have subscribed only with QoS 0. It is "" for an acknowledged message.
+	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", "bridged", or "qos0_subscriber" if the
+	// receiver has subscribed with QoS 0. It is "" for an acknowledged message.
 	OutcomeReasonProperty = "linnet-reason"
+)
+
+// The reasons that are not the name of a DropReason.
+const (
+	reasonNoSubscriber = "no_subscriber"
+	reasonQoS0         = "qos0_subscriber"
+	reasonBridged      = "bridged"
 )
 
 // messageOutcome is what became of a message for one receiver.
 type messageOutcome struct {
 	msg        *Message // nil if it must be read from the store
-	receiver   string
-	reason     string // "" if it was acknowledged
+	receiver   string   // see session.receiverID
+	reason     string   // "" if it was acknowledged
 	at         time.Time
 	collectors []outcomeCollector
 
@@ -59,7 +67,15 @@ type outcomeCollector struct {
 	options   *CollectorOptions
 }
 
-// outcomeIndex holds the filters of those collectors. It is immutable.
+// ignores reports whether a session does not count as a receiver for the collector.
+func (c outcomeCollector) ignores(receiver string) bool {
+	return receiver != "" && slices.Contains(c.options.Observers, receiver)
+}
+
+// isBridge reports whether a result of session.receiverID is that of a collector with ToBroker.
+func isBridge(receiver string) bool { return strings.HasPrefix(receiver, CollectorPrefix) }
+
+// outcomeIndex holds the filters of the collectors of outcomes. It is immutable.
 type outcomeIndex struct {
 	filters filterIndex[string, outcomeCollector]
 }
@@ -80,16 +96,17 @@ func (cs *collectors) indexOutcomes() {
 	cs.server.outcomes.index.Store(index)
 }
 
-// match returns the collectors that want one of these outcomes of a message. None gets those of its own messages. index
-// may be nil.
-func (index *outcomeIndex) match(topic, origin string, wanted Outcomes) []outcomeCollector {
+// match returns the collectors that want one of these outcomes of a message for a receiver, which may be "". None gets
+// those of its own messages. index may be nil.
+func (index *outcomeIndex) match(topic, origin, receiver string, wanted Outcomes) []outcomeCollector {
 	if index == nil {
 		return nil
 	}
 	all := index.filters.Match(topic, nil)
 	matches := all[:0]
 	for _, c := range all {
-		if c.options.Outcomes&wanted != 0 && c.collector.clientID != origin && !slices.Contains(matches, c) {
+		isWanted := c.options.Outcomes&wanted != 0 && c.collector.clientID != origin && !c.ignores(receiver)
+		if isWanted && !slices.Contains(matches, c) {
 			matches = append(matches, c)
 		}
 	}
@@ -105,10 +122,14 @@ func (d *delivery) isAccepted() bool {
 func (s *session) outcomeCollectors(d *delivery, wanted Outcomes) []outcomeCollector {
 	index := s.server.outcomes.index.Load()
 	isUndecided := d.qos > 0 && d.msg.Topic != "" && !d.isAccepted()
-	if index == nil || !isUndecided || s.receiverID() == "" || d.group.declaredQueue() != nil {
+	if index == nil || !isUndecided || d.group.declaredQueue() != nil {
 		return nil
 	}
-	return index.match(d.msg.Topic, d.msg.Origin, wanted)
+	receiver := s.receiverID()
+	if receiver == "" || (isBridge(receiver) && collectedQoS(d.msg) == 0) {
+		return nil
+	}
+	return index.match(d.msg.Topic, d.msg.Origin, receiver, wanted)
 }
 
 // newOutcome returns the outcome of d, or nil if nobody collects it. reason is "" if it was acknowledged.
@@ -162,8 +183,8 @@ type collectorMessage struct {
 
 // appendMessages appends what the collectors make of the outcome. It calls Choose, so the caller must hold no lock.
 func (o *messageOutcome) appendMessages(list []collectorMessage, s *Server) []collectorMessage {
-	pk := o.packet()
-	about := Collected{ClientID: o.msg.Origin, At: o.at, QoS: pk.QoS, Retain: pk.Retain}
+	pk, publisher := o.packet()
+	about := Collected{ClientID: publisher, At: o.at, QoS: pk.QoS, Retain: pk.Retain}
 	if about.ClientID == s.inline.clientID {
 		about.ClientID = ""
 	}
@@ -192,16 +213,21 @@ func (o *messageOutcome) appendMessages(list []collectorMessage, s *Server) []co
 }
 
 // packet returns the message with the outcome's properties, which replace any that its publisher has set.
-func (o *messageOutcome) packet() *packets.Publish {
-	pk := &packets.Publish{Topic: o.msg.Topic, Payload: o.msg.Payload, QoS: o.msg.QoS, Retain: o.msg.Retain}
+func (o *messageOutcome) packet() (pk *packets.Publish, publisher string) {
+	pk = &packets.Publish{Topic: o.msg.Topic, Payload: o.msg.Payload, QoS: o.msg.QoS, Retain: o.msg.Retain}
 	pk.Properties, _ = o.msg.Properties()
+	publisher, receiver := o.msg.Origin, o.receiver
+	if isBridge(receiver) {
+		about, _ := TakeCollected(pk) // every message of a collector has the metadata
+		pk.QoS, pk.Retain, publisher, receiver = about.QoS, about.Retain, about.ClientID, ""
+	}
 	event := "dropped"
 	if o.reason == "" {
 		event = "acknowledged"
 	}
 	user := []packets.UserProperty{
 		{Key: OutcomeEventProperty, Value: event},
-		{Key: OutcomeReceiverProperty, Value: sanitizeString(o.receiver, maximumStringSize)},
+		{Key: OutcomeReceiverProperty, Value: sanitizeString(receiver, maximumStringSize)},
 		{Key: OutcomeReasonProperty, Value: o.reason},
 	}
 	for _, u := range pk.Properties.User {
@@ -210,7 +236,7 @@ func (o *messageOutcome) packet() *packets.Publish {
 		}
 	}
 	pk.Properties.User = user
-	return pk
+	return pk, publisher
 }
 
 // queueOutcome adds an outcome, which may be nil, to the router's transaction. The caller must hold no lock.
@@ -246,64 +272,80 @@ func (r *router) queueOutcomeMessages(list []collectorMessage) {
 
 // arrivalOutcomes collects the outcomes that a message has while it is routed.
 type arrivalOutcomes struct {
-	dropped     []*messageOutcome
-	hasReceiver bool // it was routed to a client with QoS 1 or 2
-	hasQoS0     bool // it was routed to a client with QoS 0
+	dropped []*messageOutcome
+	// unreached has the collectors for which the message has no receiver so far.
+	unreached []outcomeCollector
 }
 
 // beginOutcomes sets pub.outcomes if anyone collects them.
 func (pub *publication) beginOutcomes() {
-	index := pub.router.server.outcomes.index.Load()
-	if len(index.match(pub.topic, pub.originID, OutcomeAcknowledged|OutcomeDropped)) > 0 {
-		pub.outcomes = new(arrivalOutcomes)
+	all := pub.router.server.outcomes.index.Load().match(pub.topic, pub.originID, "", OutcomeAcknowledged|OutcomeDropped)
+	if len(all) > 0 {
+		ignoresDrops := func(c outcomeCollector) bool { return c.options.Outcomes&OutcomeDropped == 0 }
+		pub.outcomes = &arrivalOutcomes{unreached: slices.DeleteFunc(all, ignoresDrops)}
 	}
 }
 
-// countReceiver records that the message was routed to a session. a may be nil.
-func (a *arrivalOutcomes) countReceiver(s *session, qos byte) {
-	if a != nil && s.belongsToClient() {
-		a.hasReceiver, a.hasQoS0 = a.hasReceiver || qos > 0, a.hasQoS0 || qos == 0
+// countReceiver records that the message was routed to a session, if anyone collects its outcomes.
+func (pub *publication) countReceiver(s *session, qos byte) {
+	if pub.outcomes != nil {
+		pub.addReceiver(s, qos)
 	}
 }
 
-// addOutcome records that the message was dropped for a session, or for lack of one if s is nil.
-func (pub *publication) addOutcome(s *session, reason string) {
-	server := pub.router.server
-	collectors := server.outcomes.index.Load().match(pub.topic, pub.originID, OutcomeDropped)
-	if len(collectors) == 0 || (s != nil && !s.belongsToClient()) {
+// addReceiver implements countReceiver. A delivery with QoS 0 will have no other outcome.
+func (pub *publication) addReceiver(s *session, qos byte) {
+	a, receiver := pub.outcomes, s.receiverID()
+	if receiver == "" {
 		return
 	}
-	o := &messageOutcome{msg: pub.asMessage(), reason: reason, at: server.clock.WallNow(), collectors: collectors}
-	if s != nil {
-		o.receiver = s.clientID
+	a.unreached = slices.DeleteFunc(a.unreached, func(c outcomeCollector) bool { return !c.ignores(receiver) })
+	if qos == 0 {
+		pub.addOutcome(s, reasonQoS0)
 	}
-	pub.outcomes.dropped = append(pub.outcomes.dropped, o)
+}
+
+// addOutcome records that the message was dropped for a session.
+func (pub *publication) addOutcome(s *session, reason string) {
+	if receiver := s.receiverID(); receiver != "" {
+		index := pub.router.server.outcomes.index.Load()
+		pub.addOutcomeFor(index.match(pub.topic, pub.originID, receiver, OutcomeDropped), receiver, reason)
+	}
+}
+
+func (pub *publication) addOutcomeFor(collectors []outcomeCollector, receiver, reason string) {
+	if len(collectors) > 0 {
+		o := &messageOutcome{msg: pub.asMessage(), receiver: receiver, reason: reason, at: pub.router.server.clock.WallNow(), collectors: collectors}
+		pub.outcomes.dropped = append(pub.outcomes.dropped, o)
+	}
 }
 
 // finishOutcomes adds the outcomes to the publisher's transaction, after the message itself.
 func (pub *publication) finishOutcomes(rt *route) {
 	a := pub.outcomes
 	for _, s := range rt.denied {
+		pub.addReceiver(s, pub.qos)
 		pub.addOutcome(s, DropNotAuthorized.String())
 	}
-	hadReceiver := slices.ContainsFunc(rt.receivers, func(rc receiver) bool { return rc.inline == nil && pub.hadEarlierCopy(&rc) })
-	switch {
-	case a.hasReceiver || hadReceiver:
-	case slices.ContainsFunc(rt.collectors, pub.goesToBroker):
-		pub.addOutcome(nil, "bridged")
-	case a.hasQoS0:
-		pub.addOutcome(nil, "qos0_subscriber")
-	case len(rt.denied) == 0:
-		pub.addOutcome(nil, "no_subscriber")
+	if pub.repeated {
+		pub.addEarlierReceivers(rt)
 	}
+	pub.addOutcomeFor(a.unreached, "", reasonNoSubscriber)
 	pub.outcomes = nil
 	for _, o := range a.dropped {
 		pub.router.queueOutcome(o)
 	}
 }
 
-// goesToBroker reports whether a collector passes the message on to another broker, whose clients may get it.
-func (pub *publication) goesToBroker(rc receiver) bool {
-	o := rc.session.collector.options.Load()
-	return o != nil && o.ToBroker && rc.session.clientID != pub.originID
+// addEarlierReceivers counts the receivers that got the message in an attempt whose commit has failed.
+func (pub *publication) addEarlierReceivers(rt *route) {
+	for _, rc := range slices.Concat(rt.receivers, rt.collectors) {
+		switch {
+		case !pub.hadEarlierCopy(&rc):
+		case rc.group != nil:
+			pub.outcomes.unreached = nil
+		case rc.session != nil:
+			pub.addReceiver(rc.session, rc.qos)
+		}
+	}
 }

@@ -13,10 +13,11 @@ import (
 // Will of such a record.
 const receiverTopic = "$receiver"
 
-// receiverID returns the ClientID for the session's outcomes, or "" if it has none.
+// receiverID returns the ClientID for the session's outcomes, or "" if it has none. Of the collectors, only bridges to
+// other brokers have outcomes.
 func (s *session) receiverID() string {
 	switch {
-	case !s.belongsToClient():
+	case !s.belongsToClient() && !s.collector.goesToBroker():
 		return ""
 	case s.clientID == "" && s.backlog != nil && s.backlog.will != nil:
 		return string(s.backlog.will.Payload)
@@ -24,9 +25,21 @@ func (s *session) receiverID() string {
 	return s.clientID
 }
 
+// goesToBroker reports whether the collector passes its messages on to another broker; c may be nil.
+func (c *Collector) goesToBroker() bool {
+	if c == nil {
+		return false
+	}
+	o := c.options.Load()
+	return o != nil && o.ToBroker
+}
+
+// mayHaveOutcomes reports whether any of the session's deliveries can have an outcome.
+func (s *session) mayHaveOutcomes() bool { return s.server.outcomes.isActive() && s.receiverID() != "" }
+
 // receiverRecord returns the Will for the record of an ended session, or nil.
 func (s *session) receiverRecord() *packets.Will {
-	if !s.server.outcomes.isActive() || s.receiverID() == "" {
+	if !s.mayHaveOutcomes() {
 		return nil
 	}
 	return &packets.Will{Topic: receiverTopic, Payload: []byte(s.receiverID())}
@@ -34,7 +47,7 @@ func (s *session) receiverRecord() *packets.Will {
 
 // mayHaveSpilledOutcomes reports whether an ended session must read its stored queue for outcomes. s.mu is held.
 func (s *session) mayHaveSpilledOutcomes() bool {
-	return s.server.outcomes.isActive() && s.belongsToClient() && s.backlog.spilled > 0
+	return s.mayHaveOutcomes() && s.backlog.spilled > 0
 }
 
 // dropSpilledOrDrain calls dropSpilled. A client with Clean Start waits for this, so a queue that may have outcomes is
@@ -46,7 +59,7 @@ func (s *session) dropSpilledOrDrain() {
 	}
 	s.mu.Lock()
 	isSlow := s.openQueueLocked() != nil || b.spilled > maximumLoaded || (b.spilled > 0 && b.stable < b.next)
-	drains := isSlow && s.server.outcomes.isActive() && s.belongsToClient()
+	drains := isSlow && s.mayHaveOutcomes()
 	b.unread = b.unread || drains
 	s.unlock()
 	if drains {

@@ -277,7 +277,7 @@ func (o *messageOutcome) removeSource(tx StoreTx, hasMessages bool) StoreLevel {
 		tx.Release(s.backlog.sessionID, seq, s.backlog.total)
 	}
 	switch o.reason {
-	case "": // it stays true if a power failure brings the message back
+	case "", reasonBridged: // it stays true if a power failure brings the message back
 		return StoreLazy
 	case DropPurged.String():
 		return StoreSynced

@@ -162,11 +162,11 @@ func (pub *publication) route(rt *route) int {
 	if r.txn != nil && len(r.txn.refs) > 0 {
 		pub.enqueue()
 	}
-	if pub.outcomes != nil {
-		pub.finishOutcomes(rt)
-	}
 	if rt.collectors != nil {
 		n += pub.collect(rt)
+	}
+	if pub.outcomes != nil {
+		pub.finishOutcomes(rt)
 	}
 	return n
 }
@@ -202,7 +202,7 @@ func (pub *publication) deliver(rc *receiver) {
 	retain := pub.retain && rc.retainAsPublished
 	if rc.replay != nil && pub.historyTime != 0 {
 		if rc.replay.intercept(rc.session, pub) {
-			pub.outcomes.countReceiver(rc.session, qos)
+			pub.countReceiver(rc.session, qos)
 			return
 		}
 		qos = replayQoS(pub.qos, rc.qos)
@@ -211,7 +211,7 @@ func (pub *publication) deliver(rc *receiver) {
 		pub.recordGroupDelivery(rc.group, rc.session, qos)
 		r.beforeUnbatched(rc.session.peer)
 	}
-	pub.outcomes.countReceiver(rc.session, qos)
+	pub.countReceiver(rc.session, qos)
 	if qos > 0 {
 		if rc.group == nil && pub.outcomes == nil && rc.session.sendZeroCopy(pub, rc, qos, retain) {
 			return

@@ -76,7 +76,7 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	case t == packets.TypePubrec && d.qos == 2 && code.Failed() && (d.state == awaitAck || d.state == unsent):
 		s.completeLocked(d, code) // the flow is over [MQTT-4.3.3-4]
 	case t == packets.TypePubrec && d.qos == 2 && !code.Failed():
-		s.recordAccepted(d)
+		s.recordAccepted(d, code)
 		if d.state == unsent {
 			s.useSendQuota(1)
 		}
@@ -105,7 +105,7 @@ func (s *session) completeLocked(d *delivery, code packets.Code) {
 			gone.group = nil // rejected messages are discarded [MQTT-4.8.2-6]
 			s.discardUncounted(gone, DropRefused)
 		} else {
-			s.recordAccepted(&gone)
+			s.recordAccepted(&gone, code)
 		}
 		s.deleteStored(&gone)
 	}

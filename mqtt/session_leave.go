@@ -1,15 +1,24 @@
 package mqtt
 
-import "github.com/linnetmq/linnet/mqtt/internal/dispatch"
+import (
+	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
+	"github.com/linnetmq/linnet/packets"
+)
 
 // Unless it moves to another session, a delivery leaves in two steps. First its fate is recorded, by recordAccepted or
 // discardUncounted. Only then is its message removed from the store, by dequeue or releaseStored. If the first
 // step has passed the delivery to the outcomeWriter, that performs the second, in the commit that stores the outcome.
 
 // recordAccepted is called when the client has sent a successful PUBACK or PUBREC for d. s.mu is held.
-func (s *session) recordAccepted(d *delivery) {
-	if s.server.outcomes.isActive() {
+func (s *session) recordAccepted(d *delivery, code packets.Code) {
+	switch {
+	case !s.server.outcomes.isActive():
+	case s.collector == nil:
 		s.reportOutcome(d, "")
+	case code == packets.CodeSuccess:
+		s.reportOutcome(d, reasonBridged)
+	default: // see CollectorOptions.ToBroker
+		s.reportOutcome(d, DropExpired.String())
 	}
 }
 

@@ -93,6 +93,7 @@ type inflight struct {
 	doneCalled atomic.Bool // the target has called done since it last got the message
 	err        error       // the error passed to done, if the result was not final
 	accepted   bool        // the target has accepted it
+	expired    bool        // it was discarded with ErrExpired
 	probe      *probeState // nil for most messages
 	parts      partOutcomes
 	valueless  atomic.Bool // it deletes a retained message, so it has none of the values that the target needs
@@ -338,6 +339,7 @@ func (u *inflight) finish(err error) {
 		c.deadLetter(newPendingDeadLetter(u, err, nil))
 		return
 	case errors.Is(err, ErrExpired):
+		u.expired = true
 		f.expired.Add(1)
 	case errors.Is(err, routemark.ErrLoop):
 		c.bridge.recordLoop(u.message.Topic)

@@ -137,6 +137,9 @@ func (s *session) acknowledge(u *inflight, err error) {
 	if err != nil && !code.Failed() { // such as that of a normal DISCONNECT
 		code = packets.ErrUnspecified
 	}
+	if u.expired { // see mqtt.CollectorOptions.ToBroker
+		code = packets.CodeNoMatchingSubscribers
+	}
 	s.oldest.end(u.seq)
 	s.queue(func(b []byte) []byte { return packets.AppendAck(b, packets.TypePuback, packets.V5, u.id, code) })
 }

@@ -26,6 +26,8 @@ type HookOptions struct {
 	// Events is "published", the default, or one or both of "acknowledged" and "dropped". With those, the rule is
 	// evaluated on what becomes of the messages (see mqtt.Outcomes), and must be stateless.
 	Events []string
+	// Observers are the client IDs that do not count as receivers for those outcomes, such as that of a monitor.
+	Observers []string
 	// Options are the expressions.
 	Options
 	// Watch selects the topics whose last messages are available to latest(), besides those that it names as
@@ -151,7 +153,7 @@ func (h *Hook) prepare(o *HookOptions) (*instance, error) {
 // expressions change together.
 func (h *Hook) bridge(o *HookOptions, w *instance) bridge.Options {
 	queue := o.Queue
-	queue.Choose, queue.Shortcut, queue.Outcomes = w.choose, nil, o.outcomes()
+	queue.Choose, queue.Shortcut, queue.Outcomes, queue.Observers = w.choose, nil, o.outcomes(), o.Observers
 	if p, ok := o.Target.(*Publisher); ok {
 		queue.Shortcut = h.shortcut(p)
 	}

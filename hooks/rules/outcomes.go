@@ -34,6 +34,8 @@ func (r *Rule) checkEvents(o *HookOptions) error {
 		}
 	}
 	switch {
+	case o.outcomes() == 0 && len(o.Observers) > 0:
+		return errors.New("observers applies only to outcomes; set events to acknowledged or dropped, or remove observers")
 	case o.outcomes() == 0:
 	case slices.Contains(o.Events, "published"):
 		return errors.New("published cannot be combined with acknowledged or dropped; use separate rules")

@@ -41,6 +41,24 @@ func TestOutcomesFollowTheEvents(t *testing.T) {
 	})
 }
 
+func TestObserversApplyToOneRule(t *testing.T) {
+	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
+		o := onOutcomes(t, "a", "cmd", "a")
+		o.Observers = []string{"monitor"}
+		s := mqtttest.NewServerWith(t, options, mustHook(t, o), mustHook(t, onOutcomes(t, "b", "cmd", "b")))
+		l, monitor := listen(t, s, "a"), mqtttest.Dial(t, s, mqtttest.Connect("monitor"))
+		other := mqtttest.Dial(t, s, mqtttest.Connect("other"))
+		other.Subscribe("b", 0)
+		monitor.Subscribe("cmd", 1)
+		s.Publish("cmd", []byte("x"), false, 1)
+		monitor.Message()
+		<-time.After(time.Second)
+		if a, b := l.arrived(), string(other.Message().Payload); a != "a dropped::no_subscriber" || b != "acknowledged:monitor:" {
+			t.Errorf("got %s and %s", a, b)
+		}
+	})
+}
+
 // Nobody subscribes, so each result has an outcome that both rules match, and a third rule turns it into a new command.
 func TestOutcomesDoNotLoop(t *testing.T) {
 	bridgetest.BothStores(t, func(t *testing.T, options *mqtt.Options) {
@@ -82,13 +100,14 @@ func TestOutcomesOfAStuckRule(t *testing.T) {
 
 func TestOutcomesRefuseWhatCannotWork(t *testing.T) {
 	for want, change := range map[string]func(*rules.HookOptions){
-		"unknown event":   func(o *rules.HookOptions) { o.Events = append(o.Events, "delivered") },
-		"separate rules":  func(o *rules.HookOptions) { o.Events = append(o.Events, "published") },
-		"set events":      func(o *rules.HookOptions) { o.Events = nil },
-		"with window":     func(o *rules.HookOptions) { o.Window, o.Value = time.Minute, "window.count" },
-		"silence":         func(o *rules.HookOptions) { o.Silence = time.Minute },
-		"changed()":       func(o *rules.HookOptions) { o.When = "changed(reason)" },
-		"has no username": func(o *rules.HookOptions) { o.Value = "username" },
+		"unknown event":    func(o *rules.HookOptions) { o.Events = append(o.Events, "delivered") },
+		"separate rules":   func(o *rules.HookOptions) { o.Events = append(o.Events, "published") },
+		"set events":       func(o *rules.HookOptions) { o.Events = nil },
+		"remove observers": func(o *rules.HookOptions) { o.Events, o.Value, o.Observers = nil, "", []string{"monitor"} },
+		"with window":      func(o *rules.HookOptions) { o.Window, o.Value = time.Minute, "window.count" },
+		"silence":          func(o *rules.HookOptions) { o.Silence = time.Minute },
+		"changed()":        func(o *rules.HookOptions) { o.When = "changed(reason)" },
+		"has no username":  func(o *rules.HookOptions) { o.Value = "username" },
 	} {
 		o := onOutcomes(t, "r", "cmd", "out")
 		change(&o)

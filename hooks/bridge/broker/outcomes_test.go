@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
+	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -38,6 +39,52 @@ func TestCommandThatExpiredInFlightIsRefused(t *testing.T) {
 			if got, st := cloud.refused(), s.bridge.Status(); got != want || st.Dropped["expired"] != 2 {
 				t.Errorf("the remote broker counts %d refusals, want %d; the status is %+v", got, want, st)
 			}
+		})
+	}
+}
+
+// addReceipts makes each start of the site publish the outcomes of out/NAME on receipts/NAME.
+func (s *site) addReceipts() {
+	s.hooks = func() []any {
+		target, err := rules.NewPublisher(rules.PublisherOptions{Rule: "receipts", Topic: "receipts/${topic[1]}", QoS: 1})
+		must(s.t, err)
+		rule, err := rules.NewHook(rules.HookOptions{
+			Name: "receipts", Filters: []string{"out/#"}, Events: []string{"acknowledged", "dropped"}, Target: target,
+			Options: rules.Options{Value: `receiver + ":" + reason`},
+		})
+		must(s.t, err)
+		return []any{rule}
+	}
+	s.restart(false)
+}
+
+func TestReceiptsOfBridgedCommands(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		withSite(t, broker.Options{Inflight: 2}, func(t *testing.T, s *site, cloud *node) {
+			s.queue.MaximumMessages = 3
+			s.addReceipts()
+			for _, name := range []string{"blocked", "read", "queued"} { // the first two are in the bridge's window
+				s.sendExpiring("out/"+name, 1, 20)
+				wait(time.Second)
+			}
+			s.sendExpiring("out/timely", 2, 600)
+			s.sendExpiring("out/reading", 0, 600)
+			s.sendExpiring("out/excess", 1, 600)
+			wait(time.Second)
+			if restarts {
+				s.restart(true)
+			}
+			wait(25 * time.Second)
+			s.expect("receipts/timely")
+			s.settle()
+			for _, name := range []string{"blocked", "read", "queued"} {
+				s.expect("receipts/"+name, ":expired")
+			}
+			cloud.expect("out/timely", "x")
+			s.expect("receipts/timely", ":bridged")
+			s.expect("receipts/reading")
+			s.expect("receipts/excess", ":queue_full")
 		})
 	}
 }

@@ -109,11 +109,12 @@ func RepublishingRule(t *testing.T, name, topic string) *ruleengine.Hook {
 	return hook
 }
 
-// OutcomeRule is a hook that collects the outcomes of cmd/#, and has a second collector that is stuck.
+// OutcomeRule is a hook that collects the outcomes of cmd/#, except for the client "monitor". It has a second collector that is stuck.
 type OutcomeRule struct{ *mqtt.Collector }
 
 func (r *OutcomeRule) Attach(s *mqtt.Server) (err error) {
 	o := mqtt.CollectorOptions{Filters: []string{"cmd/#", "cmd/+/+"}, Outcomes: mqtt.OutcomeAcknowledged | mqtt.OutcomeDropped}
+	o.Observers = []string{"monitor"}
 	if r.Collector, err = s.AddCollector("linnet:outcomes", o); err != nil {
 		return err
 	}

@@ -32,12 +32,24 @@ func TestOutcomes(t *testing.T) {
 			sc.MustPublish("cmd/a", "x", 1)
 			d.Close()
 		},
-		"dropped qos0_subscriber": func(sc *testkit.Scenario) {
+		"dropped d qos0_subscriber": func(sc *testkit.Scenario) {
 			sc.Offline("d", "cmd/#", 0)
 			sc.MustPublish("cmd/a", "x", 1)
 		},
-		"dropped bridged": func(sc *testkit.Scenario) {
+		"dropped queue_full": func(sc *testkit.Scenario) {
+			sc.AddCollector("linnet:site", mqtt.CollectorOptions{Filters: []string{"#"}, ToBroker: true, MaximumMessages: 1})
+			sc.MustPublish("cmd/queued", "x", 1)
+			sc.MustPublish("cmd/a", "x", 0)
+			sc.MustPublish("cmd/a", "x", 1)
+		},
+		"dropped session_ended": func(sc *testkit.Scenario) {
 			sc.AddCollector("linnet:site", mqtt.CollectorOptions{Filters: []string{"#"}, ToBroker: true})
+			sc.MustPublish("cmd/a", "x", 0)
+			sc.MustPublish("cmd/a", "x", 1)
+			sc.MustEndSession("linnet:site")
+		},
+		"dropped no_subscriber": func(sc *testkit.Scenario) {
+			sc.ConnectClean("monitor").Subscribe("#", 0)
 			sc.MustPublish("cmd/a", "x", 1)
 		},
 		"dropped d no_member": func(sc *testkit.Scenario) {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -8,14 +9,15 @@ import (
 
 // Rule uses expressions to decide what happens to messages.
 type Rule struct {
-	Name    string
-	Enabled bool
-	Filters []string // of topics whose messages it looks at
-	Events  []string // empty: published
-	When    string
-	Value   string
-	Split   string
-	Per     string
+	Name      string
+	Enabled   bool
+	Filters   []string // of topics whose messages it looks at
+	Events    []string // empty: published
+	Observers []string // client IDs
+	When      string
+	Value     string
+	Split     string
+	Per       string
 	// Envelope says that Value or Split gives whole messages, not only payloads.
 	Envelope bool
 	Watch    []string // filters of the topics for latest()
@@ -47,6 +49,13 @@ func (r *Rule) SharesQueue() bool {
 func validRuleEvent(event string) error {
 	if !slices.Contains([]string{"published", "acknowledged", "dropped"}, event) {
 		return fmt.Errorf("unknown event %q", event)
+	}
+	return nil
+}
+
+func validObserver(clientID string) error {
+	if clientID == "" {
+		return errors.New("a client ID must not be empty")
 	}
 	return nil
 }
@@ -123,6 +132,11 @@ func (r *Rule) buildKeys() Keys {
 			"events", Words(&r.Events, "events: published, or acknowledged and dropped", validRuleEvent),
 			"When the rule runs. published (the default): when a message arrives. acknowledged, dropped: when a QoS 1 or 2 message has that outcome " +
 				"for a subscriber; expressions can then use event, receiver and reason. See docs/guides/device-commands.md.",
+		},
+		{
+			"observers", Words(&r.Observers, "client IDs", validObserver),
+			"Client IDs that do not count as receivers in a rule on outcomes, such as a monitor on cmd/#. They get no receipts, " +
+				"and a message that only they receive is dropped with no_subscriber. A tenant's client is @TENANT/ID, and a bridge is linnet:bridge:NAME.",
 		},
 		{
 			"when", AnyText(&r.When, "", "an expression such as payload.temp > 30"),

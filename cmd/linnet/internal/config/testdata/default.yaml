@@ -2014,6 +2014,10 @@ sparkplug: false
   #   # 1 or 2 message has that outcome for a subscriber; expressions can then use event, receiver and reason.
   #   # See docs/guides/device-commands.md. Allowed: events: published, or acknowledged and dropped.
   #   events: []
+  #   # Client IDs that do not count as receivers in a rule on outcomes, such as a monitor on cmd/#. They get
+  #   # no receipts, and a message that only they receive is dropped with no_subscriber. A tenant's client is
+  #   # @TENANT/ID, and a bridge is linnet:bridge:NAME. Allowed: client IDs.
+  #   observers: []
   #   # Condition: a boolean expression that selects which messages pass. Default: all messages pass. Allowed:
   #   # an expression such as payload.temp > 30.
   #   when: ""

@@ -176,7 +176,7 @@ func (rs *Rules) optionsOf(cfg *config.Config, r *config.Rule, sources *rules.So
 	o := rules.HookOptions{
 		Name: r.Name, Filters: r.Filters, Events: r.Events, Watch: r.Watch, Window: r.Window, Every: r.Every, Silence: r.Silence, Logger: log,
 		Options: rules.Options{When: r.When, Value: r.Value, Split: r.Split, Per: r.Per, Sources: sources},
-		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused),
+		Queue:   queueOf(&r.Queue), Refused: refusedOf(&r.Refused), Observers: r.Observers,
 	}
 	o.State = rules.StateOptions{MaximumKeys: r.State.MaximumKeys, IdleTimeout: r.State.IdleTimeout}
 	o.PerTenant = sources.Tenants != nil && r.Per != "" && slices.ContainsFunc(r.To, StaysInTenant)
