@@ -1,12 +1,16 @@
 package bridges
 
 import (
+	"fmt"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/testdb"
 )
 
@@ -37,8 +41,53 @@ func TestSQLPages(t *testing.T) {
 			text := "bridges:\n- " + strings.ReplaceAll(configs[i][1], "\n", "\n  ")
 			runStory(t, server, text, story, "SELECT topic, value FROM readings ORDER BY at")
 			runStory(t, server, recipe[1], recipe[2], "SELECT room, watts FROM averages ORDER BY watts")
+			if server.Name == "postgresql" {
+				testTableOfCommands(t, server)
+			}
 		})
 	}
+}
+
+var receiptsRule = regexp.MustCompile(`rules add receipts 'filters=(.*?)' events=(\S+) \\\s+'value=(.*?)' 'to.publish=(.*?)'`)
+
+// testTableOfCommands runs the rule, the table and the bridge of docs/guides/device-commands.md.
+func testTableOfCommands(t *testing.T, server *testdb.Server) {
+	page := readPage(t, "guides/device-commands.md")
+	rule, bridge, table := receiptsRule.FindStringSubmatch(page), yamlBlocks.FindStringSubmatch(page), sqlBlocks.FindStringSubmatch(page)
+	if rule == nil || bridge == nil || table == nil {
+		t.Fatalf("found the rule %q, the bridge %q and the table %q", rule, bridge, table)
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(server.Run(table[1]))
+	text := fmt.Sprintf("rules: [{name: receipts, filters: [%q], events: [%s], value: %q, to: [{publish: %q}]}]\n", rule[1], rule[2], rule[3], rule[4])
+	text += "bridges:\n- " + strings.ReplaceAll(bridge[1], "\n", "\n  ")
+	s := serving(t, databaseURL.ReplaceAllLiteralString(text, "url: "+server.URL()))
+	connect := mqtttest.Connect("valve7")
+	connect.Properties.SessionExpiryInterval = 3600
+	send := func(topic string, id int) {
+		must(s.Publish(topic, fmt.Appendf(nil, `{"id":%d}`, id), false, 1))
+	}
+	near, far := net.Pipe()
+	go s.EstablishConnection("pipe", far)
+	device := mqtttest.NewClient(t, near, packets.V5)
+	device.Send(connect)
+	mqtttest.Expect[*packets.Connack](device)
+	device.Subscribe("cmd/valve7/#", 1)
+	send("cmd/valve7/close", 1)
+	device.Message()
+	device.Disconnect(packets.CodeSuccess)
+	for _, id := range []int{1, 2, 2} { // a later receipt must not replace "acknowledged", or fail
+		send("cmd/valve7/open", id)
+	}
+	_, err := s.PurgeQueue(t.Context(), "valve7", "cmd/valve7/open")
+	must(err)
+	send("cmd/valve8/open", 3)
+	awaitRows(t, server, "SELECT id, device, state FROM commands ORDER BY id", []string{"1 valve7 acknowledged", "2 valve7 purged", "3  no_subscriber"})
 }
 
 // runStory publishes the lines of a story, and waits for the rows that stand after =>.
@@ -57,6 +106,11 @@ func runStory(t *testing.T, server *testdb.Server, text, story, query string) {
 			t.Fatal(err)
 		}
 	}
+	awaitRows(t, server, query, want)
+}
+
+func awaitRows(t *testing.T, server *testdb.Server, query string, want []string) {
+	t.Helper()
 	for {
 		have, err := server.Rows(t.Context(), query)
 		if err != nil {
