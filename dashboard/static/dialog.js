@@ -88,7 +88,8 @@ export async function confirmDisconnect(request) {
     return await request({ headers: { 'Linnet-Confirm': 'lockouts' } });
   } catch (err) {
     if (!(err instanceof APIError) || err.status !== 428) throw err;
-    const [title, action] = err.detail.includes('would disconnect') ? ['Disconnect clients?', 'Disconnect and continue'] : ['Lock clients out?', 'Change anyway'];
+    let [title, action] = err.detail.includes('would delete') ? ['Delete entries?', 'Delete'] : ['Lock clients out?', 'Change anyway'];
+    if (err.detail.includes('would disconnect')) [title, action] = ['Disconnect clients?', 'Disconnect and continue'];
     if (!await ask(title, `${capitalize(err.detail)}.`, action)) throw new Error('Nothing was changed.', { cause: err });
     return request({ query: { disconnect: true } });
   }

@@ -81,3 +81,34 @@ func (all StoredChanges) Export(secrets bool) (string, error) {
 	}
 	return w.b.String() + text, err
 }
+
+// EntriesNotIn returns the IDs of the entries that another configuration lacks.
+func (c *Config) EntriesNotIn(other *Config) (ids []string) {
+	for _, l := range storedLists {
+		kept := l.Names(other)
+		for _, name := range l.Names(c) {
+			if !slices.Contains(kept, name) {
+				ids = append(ids, (&StoredChange{Key: string(l), Name: name}).ID())
+			}
+		}
+	}
+	return ids
+}
+
+// Definitions returns the YAML of each entry and the value of each setting by its ID, without secrets. It includes the stored
+// changes that are not valid, and so not in effect.
+func (c *Config) Definitions() map[string]string {
+	all := c.Values()
+	for _, s := range c.Stored() {
+		if !s.Deleted && !s.Superseded {
+			all[s.ID()] = s.Masked()
+		}
+	}
+	for _, l := range storedLists {
+		for _, e := range l.Effective(c) {
+			s := StoredChange{Key: string(l), Name: e.Name, Text: e.Text}
+			all[s.ID()] = s.Masked()
+		}
+	}
+	return all
+}

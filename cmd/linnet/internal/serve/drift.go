@@ -153,7 +153,7 @@ func prepareDifferences(p *plan) startFunc {
 		}
 		m := &loginMonitor{files: r.files}
 		m.use(p.config)
-		api := configapi.DeployedFiles{Compare: r.differences, Reset: replica.PassBackReset(r.resetToFiles), AcceptOverridden: r.acceptOverridden}
+		api := configapi.DeployedFiles{Current: r.config, Compare: r.differences, Reset: replica.PassBackReset(r.resetToFiles), AcceptOverridden: r.acceptOverridden}
 		return running{
 			reload: committing(func(next *config.Config) (func(), error) { return func() { m.use(next) }, nil }),
 			alarms: []alarms.Source{m.alarms},

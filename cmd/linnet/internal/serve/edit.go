@@ -235,6 +235,9 @@ func (r *reloader) resetStored(ids []string, asks configapi.Asks) (removed []str
 	if slices.ContainsFunc(removed, config.CanDisconnect) {
 		r.asks = asks
 	}
+	if isInteractive := asks.Lockouts; isInteractive {
+		r.asks.Deletions = r.current.EntriesNotIn(next)
+	}
 	if slices.Contains(ids, config.DatabaseSetting) { // naming the setting is a change of its value
 		protect := r.protect
 		r.protect = nil

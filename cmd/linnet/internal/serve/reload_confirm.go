@@ -16,9 +16,9 @@ func (r *reloader) editAsking(asks configapi.Asks, derive func(*config.Config) (
 	})
 }
 
-// checkKeepsClients returns an error if prepared changes would disconnect clients or lock them out, and must not. The caller holds mu.
+// checkKeepsClients returns an error if prepared changes have an effect that needs a confirmation. The caller holds mu.
 func (r *reloader) checkKeepsClients(changes []change) error {
-	var effects configapi.UnconfirmedError
+	effects := configapi.UnconfirmedError{Deletions: r.asks.Deletions}
 	if r.asks.Disconnects {
 		for cl := range r.server.Clients() {
 			if slices.ContainsFunc(changes, func(c change) bool { return c.disconnects != nil && c.disconnects(cl) }) {
@@ -31,7 +31,7 @@ func (r *reloader) checkKeepsClients(changes []change) error {
 			effects.Lockouts = append(effects.Lockouts, c.lockouts...)
 		}
 	}
-	if effects.Disconnects > 0 || effects.Lockouts != nil {
+	if effects.Disconnects > 0 || effects.Lockouts != nil || effects.Deletions != nil {
 		return effects
 	}
 	return nil

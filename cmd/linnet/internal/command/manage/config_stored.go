@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -184,12 +185,33 @@ func newResetChanges(std cli.Streams) *cobra.Command {
 		if toFiles || overridden {
 			return errors.New("the broker is stopped; start it first, after resetting any change that prevents that by its ID")
 		}
+		if _, isInteractive := std.Terminal(); isInteractive && !yes {
+			if err := confirmStoppedReset(std, f.data, ids); err != nil {
+				return err
+			}
+		}
 		removed, err := resetStopped(f.data, ids)
 		if err != nil {
 			return err
 		}
 		return showReset(std, f.json, apitypes.ResetResult{Reset: append([]string{}, removed...)})
 	})
+}
+
+// confirmStoppedReset shows the definitions of the entries that a reset discards, because a stopped broker writes no audit record.
+func confirmStoppedReset(std cli.Streams, dir string, ids []string) error {
+	changes, _ := localChanges(dir) // resetStopped reports both errors
+	_, removed, _ := changes.Without(ids...)
+	entries := slices.DeleteFunc(changes, func(s config.StoredChange) bool {
+		return s.Name == "" || s.Deleted || s.Superseded || !slices.Contains(removed, s.ID())
+	})
+	if len(entries) == 0 {
+		return nil
+	}
+	for _, s := range entries {
+		cli.Eprintf(std.Err, "# %s\n%s\n", printable(s.ID()), printableText(s.Masked()))
+	}
+	return confirm(std, "linnet: this deletes these entries, unless the configuration file has them. Continue?")
 }
 
 func resetStopped(dir string, ids []string) (removed []string, err error) {

@@ -166,7 +166,19 @@ func (a *api) reset(ctx context.Context, in *resetInput) (*warned[apitypes.Reset
 	if in.Body.All == (len(in.Body.IDs) > 0) {
 		return nil, huma.Error422UnprocessableEntity("set either ids or all")
 	}
+	before := a.Current()
 	removed, done, err := a.Reset(in.Body.IDs, in.asks())
-	a.host.Audit(ctx, slog.Any("changes", removed))
+	a.host.Audit(ctx, discarded(before, removed)...)
 	return &warned[apitypes.ResetResult]{*restext.Warn(done.Warnings), apitypes.ResetResult{Reset: append([]string{}, removed...), WaitingForRestart: done.WaitingForRestart}}, problem(err)
+}
+
+// discarded returns the audit record of a reset: the IDs of the changes, and the definitions from which they can be restored.
+func discarded(before *config.Config, ids []string) []slog.Attr {
+	attrs, definitions := []slog.Attr{slog.Any("changes", ids)}, before.Definitions()
+	for _, id := range ids {
+		if text := definitions[id]; text != "" {
+			attrs = append(attrs, slog.String("before:"+id, text))
+		}
+	}
+	return attrs
 }

@@ -21,17 +21,23 @@ func (c Confirmation) asks() Asks {
 type Asks struct {
 	Disconnects bool
 	Lockouts    bool // clients may fail at their next connection
+	// Deletions are the IDs of the entries that a reset is about to delete.
+	Deletions []string
 }
 
 // UnconfirmedError means that a change was not made, because of these effects.
 type UnconfirmedError struct {
 	Disconnects int
 	Lockouts    []string
+	Deletions   []string
 }
 
 // Error is what the commands and the dashboard show before they ask.
 func (e UnconfirmedError) Error() string {
 	var effects []string
+	if e.Deletions != nil {
+		effects = append(effects, "would delete "+strings.Join(e.Deletions, ", "))
+	}
 	if e.Disconnects == 1 {
 		effects = append(effects, "would disconnect 1 client")
 	} else if e.Disconnects > 1 {

@@ -15,6 +15,7 @@ import (
 
 // DeployedFiles compares a running broker with its deployed files, and makes them its whole configuration.
 type DeployedFiles struct {
+	Current func() *config.Config
 	Compare func(context.Context) (config.Drift, error)
 	Reset   func(context.Context) (rest.Reloaded, error)
 	// AcceptOverridden forgets the run-time changes that the files have overridden, and returns their IDs.
@@ -37,7 +38,7 @@ func (f DeployedFiles) Manage(o *rest.Options) {
 		huma.Register(h.API, describe("resetToFiles", http.MethodPost, "/reset", "Discard all run-time changes, and apply this node's deployed files as they are"),
 			func(ctx context.Context, _ *struct{}) (*body[rest.Reloaded], error) {
 				if d, err := f.Compare(ctx); err == nil {
-					h.Audit(ctx, slog.Any("changes", config.DifferenceIDs(d.Differences)))
+					h.Audit(ctx, discarded(f.Current(), config.DifferenceIDs(d.Differences))...)
 				}
 				done, err := f.Reset(ctx)
 				return &body[rest.Reloaded]{done}, problem(err)
