@@ -33,6 +33,10 @@ func (api *extensionAPI) register(a huma.API) {
 			Handle: func(pattern string, handler http.HandlerFunc) {
 				h.mux.HandleFunc(pattern, h.requireScope(ScopeAdmin, handler))
 			},
+			IsAdmin: func(ctx context.Context) bool { return identityOf(ctx).may(ScopeAdmin) },
+			DescribeFor: func(scope, id, method, path, summary string) huma.Operation {
+				return (&operation{id: id, method: method, path: path, summary: summary, scope: Scope(scope), tag: routes.Tag}).describe(a)
+			},
 			Describe: func(id, method, path, summary string) huma.Operation {
 				return (&operation{id: id, method: method, path: path, summary: summary, scope: ScopeAdmin, tag: routes.Tag}).describe(a)
 			},

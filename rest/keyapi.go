@@ -26,7 +26,7 @@ type newKey struct {
 type createKeyInput struct {
 	Body struct {
 		Name    string    `json:"name" minLength:"1" maxLength:"100"`
-		Scopes  []Scope   `json:"scopes" minItems:"1" maxItems:"5" enum:"metrics,inspect,read,publish,admin" nullable:"false"`
+		Scopes  []Scope   `json:"scopes" minItems:"1" maxItems:"6" enum:"metrics,inspect,read,publish,admin,certificates" nullable:"false"`
 		Tenant  *string   `json:"tenant,omitempty" minLength:"1" maxLength:"256" nullable:"false" doc:"Confines the API key to this tenant, which must exist."`
 		Expires time.Time `json:"expires,omitzero"`
 	}

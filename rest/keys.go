@@ -36,12 +36,16 @@ const (
 	ScopePublish Scope = "publish"
 	// ScopeAdmin allows everything.
 	ScopeAdmin Scope = "admin"
+	// ScopeCertificates allows issuing device certificates to existing users. Only an API key can have it.
+	ScopeCertificates Scope = "certificates"
 )
 
-// Scopes lists all scopes, the narrowest first.
+// Scopes lists the scopes that any login can have, the narrowest first.
 func Scopes() []Scope {
 	return []Scope{ScopeMetrics, ScopeInspect, ScopeRead, ScopePublish, ScopeAdmin}
 }
+
+func keyScopes() []Scope { return append(Scopes(), ScopeCertificates) }
 
 // includes reports whether the scope grants everything that another does.
 func (s Scope) includes(other Scope) bool {
@@ -56,7 +60,7 @@ var ErrNoSuchKey = errors.New("no API key with this ID")
 type Key struct {
 	ID      string    `json:"id" doc:"The ID of the API key, which is also the public part of its token."`
 	Name    string    `json:"name" doc:"The purpose of the API key."`
-	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access."`
+	Scopes  []Scope   `json:"scopes" enum:"metrics,inspect,read,publish,admin,certificates" doc:"The permissions of the API key. metrics: read metrics and health. inspect: read everything except payloads. read: read everything. publish: publish messages. admin: full access. certificates: issue device certificates."`
 	Tenant  string    `json:"tenant,omitzero" doc:"The tenant that the API key is confined to. Omitted for an operator's key."`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
@@ -164,7 +168,7 @@ func validKey(name string, scopes []Scope, expires time.Time) error {
 		return errors.New("an API key requires a scope: " + scopeWords())
 	}
 	for _, s := range scopes {
-		if !slices.Contains(Scopes(), s) {
+		if !slices.Contains(keyScopes(), s) {
 			return fmt.Errorf("invalid scope %q; use %s", s, scopeWords())
 		}
 	}
@@ -175,8 +179,8 @@ func validKey(name string, scopes []Scope, expires time.Time) error {
 }
 
 func scopeWords() string {
-	words := make([]string, 0, len(Scopes()))
-	for _, s := range Scopes() {
+	words := make([]string, 0, len(keyScopes()))
+	for _, s := range keyScopes() {
 		words = append(words, string(s))
 	}
 	last := len(words) - 1

@@ -21,6 +21,9 @@ type Host struct {
 	API huma.API
 	// Describe returns an operation that requires the admin scope. path is relative to /api/v1.
 	Describe func(id, method, path, summary string) huma.Operation
+	// DescribeFor is like Describe for another scope. IsAdmin reports whether a request's login also has the admin scope.
+	DescribeFor func(scope, id, method, path, summary string) huma.Operation
+	IsAdmin     func(ctx context.Context) bool
 	// Handle adds a route that requires the admin scope and is not in the OpenAPI document. pattern is as for http.ServeMux.
 	Handle func(pattern string, handler http.HandlerFunc)
 	// Audit adds attributes to the audit log line of a request, which is then written even for a GET. SkipAudit omits that line.

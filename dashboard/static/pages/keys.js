@@ -26,7 +26,7 @@ export function keys({ signal }) {
   }));
   const refresh = every(10_000, signal, async () => table.update((await get('keys', {}, signal)).keys, 'No API keys. Create one for a program such as Prometheus.'));
   const name = h('input', { 'aria-label': 'Key name', placeholder: 'Name', required: true });
-  const scope = h('select', { 'aria-label': 'Key permissions' }, [['read', 'Read-only'], ['inspect', 'Read-only, no payloads'], ['metrics', 'Metrics and health'], ['read publish', 'Read and publish'], ['publish', 'Publish only'], ['admin', 'Admin']].map(([value, text]) => h('option', { value }, text)));
+  const scope = h('select', { 'aria-label': 'Key permissions' }, [['read', 'Read-only'], ['inspect', 'Read-only, no payloads'], ['metrics', 'Metrics and health'], ['read publish', 'Read and publish'], ['publish', 'Publish only'], ['certificates', 'Issue device certificates'], ['admin', 'Admin']].map(([value, text]) => h('option', { value }, text)));
   const tenant = withTenants(h('input', { 'aria-label': 'Confine to tenant', placeholder: 'Tenant (empty: all)', autocapitalize: 'none', spellcheck: 'false' }));
   const token = h('p', { role: 'status' });
   const make = (/** @type {Event} */ event) => {

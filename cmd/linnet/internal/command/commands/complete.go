@@ -24,7 +24,7 @@ var flagValues = []struct {
 	{[]string{"sub"}, "decode", "auto cbor msgpack sparkplug"},
 	{[]string{"clients", "sessions"}, "sort", "client_id connected_at queued dropped lost delivery_time"},
 	{[]string{"topics busiest"}, "sort", "received routed bytes"},
-	{[]string{"keys create"}, "scope", "metrics inspect read publish admin"},
+	{[]string{"keys create"}, "scope", "metrics inspect read publish admin certificates"},
 	{[]string{"passwd add"}, "hash", "argon2id bcrypt pbkdf2-sha512"},
 	{[]string{"acl explain"}, "action", "connect publish subscribe receive"},
 	{[]string{"store import"}, "engine", "pebble bolt badger"},

@@ -199,6 +199,8 @@ func (a *deviceUsers) ensureUser(ctx context.Context, api *apiClient, name, tena
 	switch err := api.call(ctx, http.MethodGet, users.path(name), nil, nil, nil); {
 	case err == nil && len(a.changes) > 0 && !a.mayExist:
 		return cli.Usagef("user %q already exists; omit the flags that describe it, and change it with linnet users set", name)
+	case hasStatus(err, http.StatusForbidden) && len(a.changes) == 0: // a key with the scope certificates cannot read users
+		return nil
 	case isUnknownPath(err):
 		if err := a.confirmFirstUser(ctx, api); err != nil {
 			return err

@@ -65,7 +65,7 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			_, err := fmt.Fprintln(std.Out, created.Token)
 			return err
 		})
-	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish or admin")
+	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish, certificates (issue to devices) or admin")
 	cmd.Flags().Func("tenant", "confine the key to this `tenant`", func(name string) error {
 		tenant = &name
 		return nil

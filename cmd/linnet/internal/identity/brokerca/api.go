@@ -25,18 +25,21 @@ type api struct {
 
 type body[T any] struct{ Body T }
 
-// Manage adds the operations to the API's options. All of them require the admin scope. A login that is confined to a tenant
-// reaches the certificates of the users that it can change.
+// Manage adds the operations to the API's options. Only issuing and getting the CA need no admin scope. A login that is confined to
+// a tenant reaches the certificates of the users that it can change.
 func (s *Service) Manage(o *rest.Options) {
 	restext.AddRoutes(o, "certificates", func(h restext.Host) {
 		s.cluster = o.Cluster
 		a := &api{s, h}
-		describe := func(id, method, path, summary string, statuses ...int) huma.Operation {
-			op := h.Describe(id, method, "/certificates"+path, summary)
+		describeFor := func(scope rest.Scope, id, method, path, summary string, statuses ...int) huma.Operation {
+			op := h.DescribeFor(string(scope), id, method, "/certificates"+path, summary)
 			op.Errors = append(append(op.Errors, http.StatusServiceUnavailable), statuses...)
 			return op
 		}
-		issue := describe("issueCertificate", http.MethodPost, "", "Issue a device certificate to a user",
+		describe := func(id, method, path, summary string, statuses ...int) huma.Operation {
+			return describeFor(rest.ScopeAdmin, id, method, path, summary, statuses...)
+		}
+		issue := describeFor(rest.ScopeCertificates, "issueCertificate", http.MethodPost, "", "Issue a device certificate to a user",
 			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType)
 		issue.DefaultStatus = http.StatusCreated
 		huma.Register(h.API, describe("listCertificates", http.MethodGet, "", "List the device certificates that are not revoked"), a.listCertificates)
@@ -47,7 +50,7 @@ func (s *Service) Manage(o *rest.Options) {
 		huma.Register(h.API, describe("readmitCertificate", http.MethodPost, "/readmit", "Make an unexpired device certificate valid again",
 			http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusUnsupportedMediaType), a.readmitCertificate)
 		huma.Register(h.API, describe("forgetLostCAs", http.MethodDelete, "/ca/lost", "Accept the loss of the broker's earlier CAs, which ends that alarm"), a.forgetLostCAs)
-		huma.Register(h.API, describe("getBrokerCA", http.MethodGet, "/ca", "Get the certificate of the broker's CA", http.StatusNotFound), a.getCA)
+		huma.Register(h.API, describeFor(rest.ScopeCertificates, "getBrokerCA", http.MethodGet, "/ca", "Get the certificate of the broker's CA", http.StatusNotFound), a.getCA)
 		huma.Register(h.API, describe("checkCertificate", http.MethodPost, "/check", "List the listeners that accept a client certificate from any CA",
 			http.StatusBadRequest, http.StatusUnsupportedMediaType), a.check)
 	})
@@ -55,14 +58,14 @@ func (s *Service) Manage(o *rest.Options) {
 
 func (a *api) caller(ctx context.Context) caller {
 	tenant := a.host.Tenant(ctx)
-	return caller{tenant, a.tenant(tenant).ID()}
+	return caller{tenant: tenant, tenantID: a.tenant(tenant).ID(), isFactory: !a.host.IsAdmin(ctx)}
 }
 
 func (a *api) problem(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, errConfined):
+	case errors.Is(err, errConfined), errors.Is(err, errNotADevice):
 		return huma.Error403Forbidden(err.Error())
 	case errors.As(err, new(inUseError)):
 		return huma.NewError(http.StatusPreconditionRequired, err.Error())

@@ -3,6 +3,7 @@ package brokerca
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -16,7 +17,25 @@ const maximumByTenant = 100_000
 var errConfined = errors.New("a login that is confined to a tenant")
 
 // caller is who sends a request. The zero value is an operator.
-type caller struct{ tenant, tenantID string }
+type caller struct {
+	tenant, tenantID string
+	isFactory        bool // it has only the scope certificates
+}
+
+var errNotADevice = errors.New("without the admin scope, a certificate can be issued only to a user whose login method is certificate, " +
+	"who is not an operator, and whom no other backend has")
+
+// checkDevice keeps a factory from logging in as a person or a service.
+func (s *Service) checkDevice(by caller, u *userdb.User) error {
+	if !by.isFactory {
+		return nil
+	}
+	isOperator := u.Operator || slices.Contains(s.config.Load().Tenants.Operators, u.Name)
+	if u.LoginMethod != userdb.ByCertificate || isOperator || s.IsShadowed(u.Name) {
+		return errNotADevice
+	}
+	return nil
+}
 
 func (c caller) isConfined() bool { return c.tenant != "" }
 

@@ -91,6 +91,9 @@ func (s *Service) recipient(by caller, username string) (*userdb.User, error) {
 // issue signs a certificate for an existing user.
 func (s *Service) issue(ctx context.Context, by caller, r *apitypes.CertificateRequest) (out apitypes.IssuedCertificate, warnings []string, err error) {
 	u, err := s.recipient(by, r.Username)
+	if err == nil {
+		err = s.checkDevice(by, u)
+	}
 	if err != nil {
 		return out, nil, err
 	}

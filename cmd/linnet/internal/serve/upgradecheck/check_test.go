@@ -131,6 +131,8 @@ func TestItems(t *testing.T) {
 			"/user-database/users":  `{"items": [{"username": "a", "rules": [{"allow": true, "topic": "${username}"}, {"topic": "%u"}]}], "next": "2"}`,
 			"/user-database/users2": `{"items": [{"username": "b", "rules": [{"topic": "${clientid}"}]}]}`,
 		}},
+		{"certificates of tenants", withTenants + withUsers, "tenants.enabled", nil},
+		{"certificates of tenants", withUsers, "", nil},
 		{"alarms of rules", "rules: [{name: a, to: [{alarm: x}]}, {name: b, to: [{publish: x}]}]", "rule a", nil},
 		{"JSON notifications", `alarms: {webhook: {body: '["${text}"]'}}`, "alarms.webhook.body", nil},
 		{"JSON notifications", "alarms: {webhook: {body: '[${broker}] ${text}'}}", "", nil},

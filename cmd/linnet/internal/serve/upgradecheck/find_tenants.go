@@ -13,6 +13,10 @@ import (
 
 func tenants(c *config.Config) []string { return when(c.Tenants.Enabled, "tenants.enabled") }
 
+func tenantsWithUsers(c *config.Config) []string {
+	return when(c.Tenants.Enabled && c.Access.UserDatabase && c.CanHaveCA(), "tenants.enabled")
+}
+
 func operatorsWithTenantCA(_ context.Context, in *Installation) (affected []string, err error) {
 	affected = collect(in.Config.Listeners, func(l *config.Listener) []string {
 		if !l.Operators || l.TLS.CAFile == "" || l.TLS.TenantFrom != "" {

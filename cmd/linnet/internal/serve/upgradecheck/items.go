@@ -261,6 +261,11 @@ var items = []item{
 
 	// Certificates.
 	{
+		release: "0.7", name: "certificates of tenants", find: inConfig(tenantsWithUsers),
+		text: "a tenant's existing API keys and accounts with the admin scope can now issue certificates from the broker's CA to that tenant's users; " +
+			"other systems that trust ca.pem accept those too, and after the first one, a rollback to 0.6 needs an earlier backup",
+	},
+	{
 		release: "0.7", name: "lifetime of device certificates", find: inConfig(deviceCertificateListeners),
 		text: `new certificates from "linnet certs add" and the API now last as long as the CA; to keep one year, pass --days 365, ` +
 			"above all behind a proxy that terminates TLS, where a revocation blocks the name until the certificate expires; " +
