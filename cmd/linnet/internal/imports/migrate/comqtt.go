@@ -94,7 +94,7 @@ func (im *importer) comqttBlacklist(q *comqttFile) {
 		im.skipMinor("auth.blacklist-path: the file has no acl section, and the data source that provides permissions is missing. To use the file, set access.ledger_file.")
 	default:
 		im.Config.Access.LedgerFile = q.blacklist
-		im.note("access.ledger_file", "comqtt's blacklist file, unchanged. As in comqtt, the first matching rule applies. Unlike in comqtt, the most "+
+		im.warnAt("access.ledger_file", "comqtt's blacklist file, unchanged. As in comqtt, the first matching rule applies. Unlike in comqtt, the most "+
 			"specific filter within a rule applies, and anything that no rule covers is denied. To ban individual clients, you can also use linnet bans add.")
 	}
 }
@@ -166,7 +166,7 @@ func (im *importer) comqttCapabilities(o *comqttOptions) {
 	c.SubscriptionIdentifierAvailable, c.SharedSubscriptionAvailable = o.ids == 1, o.shared == 1
 	for name, available := range map[string]int64{"wildcard_subscription": o.wildcard, "subscription_identifiers": o.ids, "shared_subscription": o.shared} {
 		if available == 0 {
-			im.note("capabilities."+name+"_available", "comqtt neither advertises nor enforces this setting; Linnet does both.")
+			im.warnAt("capabilities."+name+"_available", "comqtt neither advertises nor enforces this setting; Linnet does both.")
 		}
 	}
 	c.MinimumProtocolVersion = map[int64]string{4: "3.1.1", 5: "5.0"}[o.minimumVersion]

@@ -209,9 +209,9 @@ func (im *importer) comqttModes(f *comqttAuthFile, path string, sharedKey bool) 
 	switch {
 	case f.aclMode == 0 || f.aclMode == f.authMode:
 	case sharedKey:
-		im.skipMinor("acl-mode %d: passwords and permissions are both looked up by the name that auth-mode selects.", f.aclMode)
+		im.warn("acl-mode %d: passwords and permissions are both looked up by the name that auth-mode selects.", f.aclMode)
 	default:
-		im.note(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode is %d. If the column contains usernames, as in comqtt's samples, use ${username} here.", f.aclMode, f.authMode)
+		im.warnAt(path+".rights_query", "comqtt's acl-mode is %d and its auth-mode is %d. If the column contains usernames, as in comqtt's samples, use ${username} here.", f.aclMode, f.authMode)
 	}
 }
 

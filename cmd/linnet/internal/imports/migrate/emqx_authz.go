@@ -58,7 +58,7 @@ func (im *emqxImporter) authorization() {
 		im.warn("authorization.no_match is not set. The import assumes EMQX 5, which allows requests that no ACL rule matches. For EMQX 6, set access.order.otherwise to deny.")
 	}
 	if order.Otherwise == "allow" {
-		im.note("access.order.otherwise", "Unlike in EMQX, subscribing to $SYS/brokers/+/clients/# still requires an ACL rule.")
+		im.warnAt("access.order.otherwise", "Unlike in EMQX, subscribing to $SYS/brokers/+/clients/# still requires an ACL rule.")
 	}
 	im.writeACL(&authz)
 	order.Rights = authz.order

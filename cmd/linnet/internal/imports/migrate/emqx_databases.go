@@ -166,7 +166,7 @@ func (im *emqxImporter) sqlAuthorizer(kind string, n *hocon.Node) (err error) {
 	if s.Rights, err = im.queryOf(n); err != nil {
 		return err
 	}
-	im.note("access."+kind+".rights_query", "Allow rows that have a qos, retain or ipaddress are ignored. Only ${username} and ${clientid} are expanded "+
+	im.warnAt("access."+kind+".rights_query", "Allow rows that have a qos, retain or ipaddress are ignored. Only ${username} and ${clientid} are expanded "+
 		"in topics. With any other placeholder, an allow row allows nothing, and a deny row denies every topic that it could match.")
 	address := config.NewSecret(im.sqlURL(kind, n, kind))
 	switch {

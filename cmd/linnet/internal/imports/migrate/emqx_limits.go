@@ -232,7 +232,7 @@ func (im *emqxImporter) clients() {
 		e.Subscriptions = append(e.Subscriptions, config.AutoSubscription{
 			Filter: n.Get("topic").Text(""), QoS: number("qos"), RetainHandling: number("rh"), NoLocal: number("nl") > 0, RetainAsPublished: number("rap") > 0,
 		})
-		im.note("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these subscriptions, and they are not created for a client whose client ID or username contains a slash.")
+		im.warnAt("emqx.subscriptions", "Unlike in EMQX, the ACL must allow these subscriptions, and they are not created for a client whose client ID or username contains a slash.")
 	}
 	im.rewrites()
 }

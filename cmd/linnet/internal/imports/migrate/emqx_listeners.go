@@ -203,7 +203,7 @@ func (im *emqxImporter) webSocket(l *emqxListener) {
 		im.skipImportant("%s is not imported. Linnet reads the client's address only from X-Forwarded-For and Forwarded.", describeSetting(header))
 	}
 	if l.forwarded = !l.ProxyProtocol && header.Text("x-forwarded-for") != ""; l.forwarded {
-		im.note(l.path+".proxy_trusted", "EMQX trusts every X-Forwarded-For header. If you use a proxy, list it here; otherwise ACL rules and bans see the proxy's address.")
+		im.warnAt(l.path+".proxy_trusted", "EMQX trusts every X-Forwarded-For header. If you use a proxy, list it here; otherwise ACL rules and bans see the proxy's address.")
 	}
 	if !im.boolean(o.Get("check_origin_enable"), false) {
 		l.Origins = []string{"*"}
@@ -238,7 +238,7 @@ func (im *emqxImporter) listenerLimits(l *emqxListener) {
 		to.PerSecond = max(1, int64(float64(count)/span.Seconds()))
 	}
 	if l.Connects.PerSecond > 0 {
-		im.note(l.path+".connect_rate", "Linnet applies this limit per IP address; EMQX applies it to the entire listener.")
+		im.warnAt(l.path+".connect_rate", "Linnet applies this limit per IP address; EMQX applies it to the entire listener.")
 	}
 }
 
@@ -325,7 +325,7 @@ func (im *emqxImporter) setAnonymous(l *emqxListener) {
 		im.authn.open = append(im.authn.open, l.ID)
 		if l.TLS.Identity == "" && (len(im.authn.order) > 0 || im.Config.HasCertificateUsers()) {
 			l.IgnoreUsers, l.ClientIDs, l.UsernameAsID = true, "", false
-			im.note(l.path+".ignore_users", "Usernames are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
+			im.warnAt(l.path+".ignore_users", "Usernames are not authenticated on this listener, so ACL rules for specific users do not apply. In EMQX, they do.")
 		}
 	}
 }

@@ -215,6 +215,6 @@ func (im *importer) gmqttdOptions(o *gmqttdOptions) {
 	q.MaximumMessages, q.MaximumDurableQueueMessages = cmp.Or(o.queue, math.MaxInt32), cmp.Or(o.queue, math.MaxInt32)
 	q.QoS0 = o.qos0
 	if !o.allowEmptyClientID {
-		im.skipMinor("mqtt.allow_zero_length_clientid: clients that connect without a client ID are assigned one.")
+		im.warn("mqtt.allow_zero_length_clientid: clients that connect without a client ID are assigned one.")
 	}
 }

@@ -18,7 +18,7 @@ func (im *importer) hmq(text []byte) error {
 	im.Config.Access.Anonymous = config.Everybody
 	im.note("access.anonymous", "hmq does not require passwords. Linnet's default is loopback, which allows only clients on localhost.")
 	if h.wantsACL() {
-		im.note("access.acl_file", "Unlike in hmq, an ACL rule applies only to its own direction, %%c and %%u stand for the client ID and username in all "+
+		im.warnAt("access.acl_file", "Unlike in hmq, an ACL rule applies only to its own direction, %%c and %%u stand for the client ID and username in all "+
 			"rule types, and a filter does not match deeper topics than it specifies. Usernames are not authenticated unless access.password_file is set.")
 	}
 	im.Config.Notices.Enabled = true
@@ -28,7 +28,7 @@ func (im *importer) hmq(text []byte) error {
 	for i := range im.Config.Listeners {
 		l, path := &im.Config.Listeners[i], config.Element("listeners", i)
 		if l.Protocol == config.WebSockets && l.TLS.VerifyClient != "" {
-			im.note(path+".tls", "hmq does not request certificates from WebSocket clients. For the same behavior, remove verify_client and client_ca_file.")
+			im.warnAt(path+".tls", "hmq does not request certificates from WebSocket clients. For the same behavior, remove verify_client and client_ca_file.")
 		}
 		if l.IsWebSocket() && h.host != "" && h.host != config.DefaultHost {
 			im.note(path+".address", "hmq ignores host for WebSocket and listens on all interfaces.")

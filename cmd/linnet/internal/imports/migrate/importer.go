@@ -25,7 +25,8 @@ func newImporter(broker, file string) *importer {
 	return &importer{Imported: c.Imported, Config: c}
 }
 
-// note records how one of our options differs from the setting it came from.
+// note records how one of our options differs from the setting it came from. It appears only in a converted file, so a
+// difference in who is served needs warnAt.
 func (im *importer) note(path, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if !slices.Contains(im.Notes[path], text) {
@@ -41,6 +42,14 @@ func (im *importer) skipMinor(format string, args ...any) {
 // warn records something that the user should review.
 func (im *importer) warn(format string, args ...any) {
 	im.Warnings = append(im.Warnings, fmt.Sprintf(format, args...))
+}
+
+// warnAt records that one of our options serves other clients, or grants other permissions, than the setting it came from.
+func (im *importer) warnAt(path, format string, args ...any) {
+	text := path + ": " + fmt.Sprintf(format, args...)
+	if !slices.Contains(im.Warnings, text) {
+		im.Warnings = append(im.Warnings, text)
+	}
 }
 
 // skipImportant records an important setting that was not imported, and why.

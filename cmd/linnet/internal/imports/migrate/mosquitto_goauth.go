@@ -93,12 +93,12 @@ func (m *mosquittoFile) service(h *config.HTTPUsers) {
 	if option("with_tls") == "true" {
 		at = "https" + strings.TrimPrefix(at, "http")
 		if option("verify_peer") != "true" {
-			m.im.note("access.http.url", "Linnet verifies the service's certificate, unlike go-auth with http_verify_peer false. If you use a private CA, set ca_file.")
+			m.im.warnAt("access.http.url", "Linnet verifies the service's certificate, unlike go-auth with http_verify_peer false. If you use a private CA, set ca_file.")
 		}
 	}
 	h.Format, h.URL, h.Rights = "go-auth", config.NewSecret(at+option("getuser_uri")), at+option("aclcheck_uri")
-	m.im.note("access.http.rights_url", "Mosquitto authorizes each delivered message, whereas Linnet authorizes the subscription. Wildcard filters are "+
-		"refused unless wildcards is true. See docs/reference/backend-reference.md.")
+	m.im.warnAt("access.http.rights_url", "Mosquitto authorizes each delivered message, whereas Linnet authorizes the subscription. Wildcard filters are "+
+		"refused unless access.http.wildcards is true (LINNET_ACCESS_HTTP_WILDCARDS=true); the service must then judge filters. See docs/reference/backend-reference.md.")
 	if uri := option("superuser_uri"); uri != "" && m.checksSuperusers("http_") {
 		h.Superuser = at + uri
 	}

@@ -239,7 +239,7 @@ func (m *mosquittoFile) hoistAnonymous() {
 				continue
 			}
 			l.IgnoreUsers = true
-			m.im.note(path+".ignore_users", "Mosquitto does not check passwords on this listener. Usernames are ignored so that clients cannot impersonate "+
+			m.im.warnAt(path+".ignore_users", "Mosquitto does not check passwords on this listener. Usernames are ignored so that clients cannot impersonate "+
 				"the users of other listeners.")
 		}
 		if l.ACLFile != "" && !c.DefinesUsers() {

@@ -38,9 +38,10 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 			}
 			m.current.origins = append(m.current.origins, value)
 		},
-		"enable_proxy_protocol":    intSetting(1, 2, onCurrentListener(func(l *mosquittoListener, _ int64) { l.proxy = true })),
-		"http_dir":                 ignoredSetting("Linnet does not serve static files"),
-		"accept_protocol_versions": warnedSetting("Linnet has one setting for all listeners, capabilities.minimum_protocol_version"),
+		"enable_proxy_protocol": intSetting(1, 2, onCurrentListener(func(l *mosquittoListener, _ int64) { l.proxy = true })),
+		"http_dir":              ignoredSetting("Linnet does not serve static files"),
+		"accept_protocol_versions": warnedSetting("not applied, so this listener accepts all MQTT versions; to refuse older ones on all listeners, " +
+			"set capabilities.minimum_protocol_version (LINNET_CAPABILITIES_MINIMUM_PROTOCOL_VERSION)"),
 
 		"certfile": listenerFile(func(l *mosquittoListener) *string { return &l.tls.CertFile }),
 		"keyfile":  listenerFile(func(l *mosquittoListener) *string { return &l.tls.KeyFile }),
@@ -61,7 +62,7 @@ func mosquittoListenerSettings() map[string]mosquittoSetting {
 				m.current.tls.MinimumVersion = "1.3"
 			case "tlsv1.2":
 			default:
-				m.im.skipMinor("%s, tls_version %s: the minimum version is TLS 1.2. To accept older versions, set old_devices: true under tls.", m.where(), version)
+				m.im.warn("%s, tls_version %s: the minimum version is TLS 1.2. To accept older versions, set old_devices: true under tls.", m.where(), version)
 			}
 		}),
 		"ciphers": ignoredSetting(noCiphers), "ciphers_tls1.3": ignoredSetting(noCiphers), "dhparamfile": ignoredSetting(noCiphers),
