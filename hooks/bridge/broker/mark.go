@@ -8,8 +8,8 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// A remote Linnet sends a backlog of new messages before the rest of a replay, so a gap may not be its end. This file
-// uses what that broker tells a bridge on request.
+// A remote Linnet sends a large backlog before the rest of a replay, so a gap may not be its end. This file uses what
+// that broker tells a bridge on request. A SUBACK that reports pending values also shows that they will be marked.
 
 // questionFilter is the filter of an UNSUBSCRIBE that only asks whether more is pending. The bridge never subscribes to it.
 const questionFilter = "$linnet/retained"

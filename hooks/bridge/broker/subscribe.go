@@ -97,7 +97,8 @@ func (t *Target) handleSuback(c *conn, pk *packets.Suback) {
 		c.readRefused = slices.ContainsFunc(pk.Codes, packets.Code.Failed)
 	case expected && c.sync != nil && c.subscribing[0].retainHandling == replayAlways:
 		c.sync.replay.Begun = true
-		c.sync.replay.Reported = c.sync.replay.Reported || reportsPending(&pk.Properties)
+		c.sync.marked = c.sync.marked || reportsPending(&pk.Properties)
+		c.sync.replay.Reported = c.sync.replay.Reported || c.sync.marked
 		signal(t.notes.wake)
 	}
 	if c.applyCodes(pk.Codes); !expected || len(c.subscribing) > 0 || c.incomplete {
@@ -171,7 +172,6 @@ func (c *conn) sendUnsubscribe() {
 func (c *conn) handleUnsuback(pk *packets.Unsuback) {
 	if c.isAsking() {
 		c.sync.pending = reportsPending(&pk.Properties)
-		c.sync.prolonged = c.sync.prolonged || c.sync.pending
 	}
 	if len(c.unsubscribing) > 0 {
 		c.unsubscribing = c.unsubscribing[1:]

@@ -71,7 +71,7 @@ type syncRun struct {
 	caughtUp    bool              // the remote broker has the queue and the missed values
 	exact       map[string]string // like reading, for requestExact
 	pending     bool              // the last answer to askIfPending
-	prolonged   bool              // it was true once; from then on, only marked messages count as replayed
+	marked      bool              // the remote broker marks the replay, so all other messages are new
 	pastBarrier bool
 	restoring   bool
 }
