@@ -33,6 +33,11 @@ func (s *Server) prefixOf(filter string) uint16 {
 	return uint16(len(p.Prefix))
 }
 
+// hasHistoryPrefix reports whether a subscription's filter starts with $history/<time>/.
+func (s *Server) hasHistoryPrefix(sub *subscription) bool {
+	return sub.prefix > 0 && s.Prefixes().ParseFilter(sub.filter).Kind == topics.HistoryPrefix
+}
+
 // filterRequest is one filter of a SUBSCRIBE, with the extensions that it requests: exclusivity or history.
 type filterRequest struct {
 	plain     packets.Subscription

@@ -140,7 +140,40 @@ func (in *inbound) applySubscribe(pk *packets.Subscribe) (*packets.Suback, error
 	for _, notify := range set.onSubscribed {
 		notify(c, pk, ack.Codes)
 	}
-	return ack, nil
+	return ack, in.replaceHistorySubscriptions(granted)
+}
+
+// replaceHistorySubscriptions removes the session's earlier $history subscriptions for the filters of new ones. A client
+// that asks for a new date at each visit would otherwise get every live message once for each visit.
+func (in *inbound) replaceHistorySubscriptions(added []*subscription) error {
+	var latest map[string]*subscription
+	for _, sub := range added {
+		if !in.server.hasHistoryPrefix(sub) {
+			continue
+		}
+		if latest == nil {
+			latest = make(map[string]*subscription)
+		}
+		latest[sub.plain()] = sub
+	}
+	if latest == nil {
+		return nil
+	}
+	var replaced packets.Unsubscribe
+	sess := in.session()
+	sess.mu.Lock()
+	sess.subscriptions.all(func(old *subscription) {
+		if sub := latest[old.plain()]; sub != nil && sub != old && sess.subscriptions.has(sub) && in.server.hasHistoryPrefix(old) {
+			local, _ := in.client.ns.Local(old.filter) //arch:ok not a time
+			replaced.Filters = append(replaced.Filters, local)
+		}
+	})
+	sess.unlock()
+	if len(replaced.Filters) == 0 {
+		return nil
+	}
+	_, err := in.applyUnsubscribe(&replaced, nil)
+	return err
 }
 
 func (c *Client) reportRefusedSubscription(filter string, err error) {

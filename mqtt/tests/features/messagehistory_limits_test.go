@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -124,5 +125,24 @@ func TestHistoryAfterTheClockWasAhead(t *testing.T) {
 		}
 		offset.Store(0)
 		sc.ExpectHistory("s/c", "behind")
+	})
+}
+
+func TestHistorySubscriptionReplacesTheEarlierOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := testkit.NewScenarioWith(t, packets.V5, testkit.HistoryOptions(mqtt.MessageHistory{MaximumBytes: 1 << 20}))
+		c := sc.ConnectDurable("d")
+		for _, filter := range []string{"$history/1h/s/other", "$history/1h/s/#", "$history/2h/s/#", "$history/3h/s/#"} {
+			c.Subscribe(filter, 1)
+		}
+		sc.Crash()
+		c = sc.ConnectDurable("d")
+		c.Subscribe("$history/4h/s/#", 1)
+		sc.Keep("s/a", "x")
+		testkit.ExpectMessages(t, c, "x")
+		if info, _ := sc.Session("d"); info.Subscriptions != 2 {
+			t.Errorf("%d subscriptions, want one for each of two filters", info.Subscriptions)
+		}
 	})
 }
