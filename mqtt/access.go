@@ -138,6 +138,12 @@ func (sub *subscription) delivers(topic string) bool {
 	return check == nil || (*check)(topic)
 }
 
+// matches reports whether the subscription's filter, without its prefixes, matches a topic.
+func (sub *subscription) matches(topic string) bool {
+	_, filter, _ := topics.SplitShare(sub.plain())
+	return topics.Match(filter, topic)
+}
+
 // RecheckAccess applies changed ACLs to connected clients. Clients that an OnReadmit hook rejects are
 // disconnected, and the OnDeliveryCheck hooks are called again for all subscriptions of the others. It blocks
 // until that is done, which takes a while with very many clients. CONNECTs and SUBSCRIBEs in progress are
@@ -194,19 +200,15 @@ func (s *Server) recheckDeliveries(set *hookSet, c *Client) {
 		}
 		c.renewExclusive(sess, sub.filter)
 	}
-	queued := queueCheck(subs)
-	sess.setBacklogCheck(queued)
-	if queued != nil {
-		sess.dropDenied(*queued)
-	}
+	sess.dropDenied(sess.queueCheck(subs))
 	sess.requestShared() // it may now be allowed to take messages from offline subscribers
 }
 
 // queueCheck combines the checks of a session's subscriptions into one check for its queue, or returns nil if
 // there are none. Each check applies only to the topics that its filter matches, and a message stays queued
 // if any matching subscription allows it. A message that matches no subscription, such as one queued before
-// an UNSUBSCRIBE, must pass all checks.
-func queueCheck(subs []*subscription) *deliveryCheck {
+// an UNSUBSCRIBE, must pass all checks. The result is called with s.mu held.
+func (s *session) queueCheck(subs []*subscription) *deliveryCheck {
 	var checks []deliveryCheck
 	for _, sub := range subs {
 		if check := sub.check.Load(); check != nil {
@@ -217,10 +219,7 @@ func queueCheck(subs []*subscription) *deliveryCheck {
 		return nil
 	}
 	matching := func(topic string) []*subscription {
-		return slices.DeleteFunc(slices.Clone(subs), func(sub *subscription) bool {
-			_, filter, _ := topics.SplitShare(sub.plain())
-			return !topics.Match(filter, topic)
-		})
+		return slices.DeleteFunc(slices.Clone(subs), func(sub *subscription) bool { return !sub.matches(topic) })
 	}
 	if len(subs) > listMaximum {
 		index := new(topics.Index[int, *subscription])
@@ -231,7 +230,15 @@ func queueCheck(subs []*subscription) *deliveryCheck {
 		matching = func(topic string) []*subscription { return index.Match(topic, nil) }
 	}
 	combined := deliveryCheck(func(topic string) bool {
-		if found := matching(topic); len(found) > 0 {
+		found := matching(topic)
+		if len(found) == 0 { // the session may have subscribed since
+			s.subscriptions.all(func(sub *subscription) {
+				if sub.matches(topic) {
+					found = append(found, sub)
+				}
+			})
+		}
+		if len(found) > 0 {
 			return slices.ContainsFunc(found, func(sub *subscription) bool { return sub.delivers(topic) })
 		}
 		return !slices.ContainsFunc(checks, func(check deliveryCheck) bool { return !check(topic) })
@@ -249,44 +256,19 @@ func (s *session) invalidateRoutes(sub *subscription) {
 	}
 }
 
-// dropDenied removes the queued messages that the check denies. Those of shared subscriptions go to other
-// subscribers.
-func (s *session) dropDenied(check deliveryCheck) {
+// dropDenied removes the queued messages in memory that the check denies, and keeps the check for resends and the
+// rest of the backlog. check may be nil.
+func (s *session) dropDenied(check *deliveryCheck) {
 	s.mu.Lock()
 	defer s.unlock()
-	denied := func(d *delivery) bool { return !check(d.msg.Topic) }
-	s.queue.dropWhere(denied, func(d delivery) {
-		if d.group != nil {
-			s.discardLocked(d, DropSessionEnded)
-			return
-		}
-		s.discardLocked(d, DropNotAuthorized)
-	})
-	if s.backlog != nil {
-		s.backlog.loaded.dropWhere(denied, s.dropDeniedDurable)
-	}
-}
-
-// setBacklogCheck sets the check that applies to messages read from the store; nil removes it.
-func (s *session) setBacklogCheck(check *deliveryCheck) {
-	if s.backlog == nil {
+	s.check = check
+	if check == nil {
 		return
 	}
-	s.mu.Lock()
-	defer s.unlock()
-	s.backlog.check = check
-}
-
-// dropDeniedDurable disposes of a denied delivery that was taken from the loaded part of the backlog. One
-// from a shared subscription goes to another subscriber. s.mu is held.
-func (s *session) dropDeniedDurable(d delivery) {
-	switch {
-	case d.group == nil || s.backlog.sentEarlier(&d):
-		s.dropDurable(d, DropNotAuthorized)
-	case s.backlog.isStored(&d): // it must be stored for another subscriber before it is deleted here
-		s.countQueued(-1, d)
-		s.reassign(d)
-	default:
-		s.dropDurable(d, DropSessionEnded)
+	denied := func(d *delivery) bool { return !(*check)(d.msg.Topic) }
+	drop := func(d delivery) { s.dropStale(d, DropNotAuthorized) }
+	s.queue.dropWhere(denied, drop)
+	if s.backlog != nil {
+		s.backlog.loaded.dropWhere(denied, drop)
 	}
 }

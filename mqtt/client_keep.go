@@ -166,7 +166,7 @@ func (s *session) issueTicket(c *Client) {
 	}
 	s.mu.Lock()
 	defer s.unlock()
-	k.ticket.sentBefore = s.backlog.sent
+	k.ticket.sentBefore = s.sentBound()
 	if len(s.cursors) > 0 || s.queue.qos0 > 0 {
 		k.confirmRetainedAfter(confirmSubscribed)
 	} else {

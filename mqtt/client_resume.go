@@ -166,18 +166,6 @@ func (s *session) continueResumed(c *Client, r *resumption) {
 	s.server.awaited.recordResume()
 }
 
-// sendResumed starts a resumed connection with its queued QoS 0 messages, because a refresh repeats the current retained
-// value only if that has QoS 0. s.mu has been held since c went online.
-func (s *session) sendResumed(c *Client) {
-	s.spill()
-	s.refreshRetained(c.kept())
-	for range min(s.queue.qos0, pumpBudget) {
-		if !s.sendQueued(c) {
-			return
-		}
-	}
-}
-
 // continueFlow puts a QoS 2 delivery back into the window. s.mu is held.
 func (s *session) continueFlow(f resume.Flow, stored *StoredDelivery) {
 	id := f.ID()

@@ -192,7 +192,7 @@ func (w *worker) hasRoom(qos byte) bool {
 	case qos == 2:
 		r := &s.server.repair
 		return s.queued() < min(maximumMoved, min(dispatch.MaximumLoans, int(c.receiveMaximum))-s.outstanding) && s.hasRoom(c) && r.isClean() && !r.wasFull.Load()
-	case s.hasQueued():
+	case !s.lineIsEmpty():
 		return false
 	case qos == 0:
 		return c.hasRoom()
@@ -335,4 +335,9 @@ func (q *groupQueue) disconnectStalled() {
 		}
 		w.client.stop(protocolErrorf(packets.ErrAdministrativeAction, "a message of consumer group %s was not acknowledged within %s", g.name, timeout))
 	}
+}
+
+// hasLoan reports whether a packet identifier belongs to a consumer group's message. s.mu is held.
+func (s *session) hasLoan(id uint16) bool {
+	return slices.ContainsFunc(s.workerList(), func(w *worker) bool { return w.loans[id] != nil })
 }

@@ -54,21 +54,19 @@ func (s *session) deliverDurable(pub *publication, d delivery) {
 	}
 	if !s.makeRoom(&d, s.limitsFor(&d, pub)) {
 		s.discardArriving(pub, d, DropQueueFull)
-		victim := s.client
-		s.unlockFor(r)
-		victim.overflowed()
+		s.unlockQueued(r, d.qos, true)
 		return
 	}
 	d.storeFirst = d.storeFirst || d.qos == 2 && s.backlog.connection != 0 // see findUnfinished
 	r.addReference(s, &d)
 	c := s.online.Load()
-	if c != nil && s.backlog.idle() && !s.mustWait(&d) && len(s.resend) == 0 && s.hasRoom(c) && s.window.hasFree(packetIDFor(d.seq)) {
+	if c != nil && s.mayPass(c, &d) && !s.mustWait(&d) && s.window.hasFree(packetIDFor(d.seq)) {
 		s.backlog.advanceFrom()
 		s.sendLocked(c, d, pub)
 	} else {
 		s.pushDurable(d)
 	}
-	s.unlockFor(r)
+	s.unlockQueued(r, d.qos, false)
 }
 
 // addReference assigns d its sequence number in the session's backlog and adds it to r's transaction. s.mu is
@@ -133,7 +131,9 @@ func (s *session) makeRoom(d *delivery, limits queueLimits) bool {
 	}
 	s.expireDurable(fits)
 	for !fits() && s.queue.qos0 > 0 {
-		s.discardLocked(s.queue.takeQoS0(), DropQueueFull)
+		if oldest := s.queue.takeQoS0(); !s.sendEarly(oldest) {
+			s.discardLocked(oldest, DropQueueFull)
+		}
 	}
 	if limits.policy == DropOldest {
 		return s.dropOldestFor(d, limits) && !s.ended
@@ -228,7 +228,8 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 		s.storeDeferredRelease(d)
 	}
 	next := b.loaded.peek()
-	return (s.online.Load() != nil || s.groupQueue() != nil) && (next != nil && (next.storeFirst || next.seq < b.holdUntilStored) || b.needsRefill())
+	nextMayHaveWaited := next != nil && (next.storeFirst || next.seq < b.holdUntilStored)
+	return (s.online.Load() != nil || s.groupQueue() != nil) && (nextMayHaveWaited || b.needsRefill() || s.holdsQoS0())
 }
 
 // dropUnstored handles a delivery whose commit failed. If it is still queued it is dropped, or returned to
@@ -238,6 +239,9 @@ func (s *session) dropUnstored(seq uint64, done *commit, removed bool) {
 	b, m, unknown := s.backlog, done.move, unknownOutcome(done.err)
 	b.holdUntilStored = b.next
 	lost := !removed && s.withdrawUnstored(seq, done)
+	if done.step != nil {
+		s.failDownloadStep(done.step)
+	}
 	switch {
 	case m != nil && lost:
 		m.lost = true
@@ -324,17 +328,16 @@ func (s *session) sendDurable(c *Client) bool {
 	if next == nil || !c.hasRoom() {
 		return false
 	}
-	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
-		s.dropDurable(b.loaded.pop(), DropExpired)
+	if reason, isStale := s.checkStale(next, s.check); isStale {
+		if s.awaitsAdoption(next) && reason != DropExpired {
+			return false
+		}
+		s.dropStale(b.loaded.pop(), reason)
 		s.resendNext(c) // sends the PUBREL, if releaseDropped added one
 		return true
 	}
 	if s.awaitsAdoption(next) {
 		return false
-	}
-	if b.check != nil && !(*b.check)(next.msg.Topic) {
-		s.dropDeniedDurable(b.loaded.pop())
-		return true
 	}
 	if c.Ending() || s.mustWait(next) || !s.windowHasRoom(c) || !s.window.hasFree(packetIDFor(next.seq)) { // the delivery check may have called HoldBack
 		return false

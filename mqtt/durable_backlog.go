@@ -36,7 +36,7 @@ type backlog struct {
 
 	next       uint64 // sequence number of the next delivery
 	total      uint64 // cumulative size of all deliveries before next, in bytes
-	sent       uint64 // deliveries before this sequence number may have been sent
+	sent       uint64 // deliveries before this sequence number may have been sent; see also session.sentBound
 	sentBefore uint64 // deliveries before this one may have been sent before the restart
 
 	seqStates
@@ -55,7 +55,8 @@ type backlog struct {
 	renumbered bool    // the sequence numbers have started again below the record's SentBefore
 	unreadable bool    // the last refill has failed
 
-	overflow *overflow // nil unless the queue is beyond its limit
+	overflow *overflow   // nil unless the queue is beyond its limit
+	line     *storedLine // nil unless its order differs from the line's; see session_line.go
 
 	emptied      bool // session.end has dropped what the session had in memory
 	returned     bool // a message could not be reassigned since dropSpilled last began
@@ -64,8 +65,6 @@ type backlog struct {
 	erased       bool // the session has been deleted from the store
 
 	eraseAttempts int // attempts to record the session's end in the store; guarded by storeRepair.mu
-
-	check *deliveryCheck // applies to deliveries read from the store; nil allows all
 
 	reservation *reservation // nil unless the session has subscribed to a consumer group
 
@@ -109,6 +108,17 @@ func packetIDFor(seq uint64) uint16 { return uint16((seq-1)%packetIDCount) + 1 }
 // idle reports whether the backlog is empty.
 func (b *backlog) idle() bool { return b.loaded.len == 0 && b.spilled == 0 }
 
+// oldest returns a lower bound for the sequence numbers that wait, or next if none does.
+func (b *backlog) oldest() uint64 {
+	switch {
+	case b.loaded.len > 0:
+		return b.loaded.peek().seq
+	case b.spilled > 0:
+		return b.from
+	}
+	return b.next
+}
+
 func (b *backlog) len() int { return b.loaded.len + b.spilled }
 
 // bytes returns the total size of the queued deliveries.
@@ -128,6 +138,19 @@ func (b *backlog) addSpilledBytes(n int64) {
 func (b *backlog) assign(d *delivery) StoredReference {
 	b.assignSeq(d)
 	return b.reference(d, b.total)
+}
+
+// assignAhead is assign for a delivery that goes straight to the window, even if others wait.
+func (b *backlog) assignAhead(d *delivery) StoredReference {
+	ref := b.assign(d)
+	if b.idle() {
+		b.markSent(d.seq)
+	} else {
+		b.recordPassing(d.seq)
+		b.addSpilledBytes(-d.msg.size())
+	}
+	b.advanceFrom()
+	return ref
 }
 
 // assignSeq gives d the next sequence number.

@@ -93,6 +93,7 @@ func (s *session) openQueueLocked() error {
 		b.expires = 1 // unknown, so assume that some have expired
 	}
 	b.opened.Store(true)
+	s.placeBehindStored()
 	return nil
 }
 

@@ -86,6 +86,11 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 	}
 	found, counted := 0, len(list)
 	for _, sd := range list {
+		if _, hasPassed := b.line.findPassing(sd.Reference.Place); hasPassed { // it was never spilled
+			b.refillFrom(sd.Reference.Place + 1)
+			counted--
+			continue
+		}
 		if seq := sd.Reference.Place; b.isLeaving(seq) || b.removed[seq] == untilRead { // spilled no longer includes it
 			counted--
 		}
@@ -97,7 +102,7 @@ func (s *session) refill(from, to uint64, generation int) (read bool) {
 	switch {
 	case !more: // the range has no further deliveries
 		b.refillFrom(to)
-		left = int(b.next - to)
+		left = b.countWaitingFrom(to)
 	case b.from < b.next: // the count is an estimate, and there may be more
 		left = max(1, left)
 	}

@@ -31,7 +31,7 @@ func (s *session) storeLevel() StoreLevel {
 func (s *session) record() *StoredSession {
 	r := &StoredSession{
 		Session: s.backlog.sessionID, ClientID: s.clientID, Username: s.username, Version: s.version,
-		SessionExpiryInterval: s.expiry.Load(), SentBefore: s.backlog.sent,
+		SessionExpiryInterval: s.expiry.Load(), SentBefore: s.sentBound(),
 	}
 	from := s.client
 	if from != nil {

@@ -2,7 +2,6 @@ package mqtt_test
 
 import (
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -29,6 +28,8 @@ type modelSession struct {
 	may      map[int]byte
 	got      map[int]bool
 	newest   map[string]int // last message number by publisher, topic and QoS
+
+	windowIsFull bool
 }
 
 // sharedMessage is a message for the shared subscription.
@@ -96,11 +97,11 @@ func (m *model) connect(clientID string, clean bool, expiry time.Duration) (s *m
 	return s, present
 }
 
-// settled finds QoS 0 messages that did not come at once.
+// settled finds QoS 0 messages that did not come at once. They may wait behind retained messages while the window is full.
 func (m *model) settled() {
 	for _, s := range m.sessions {
 		for n, qos := range s.must {
-			if qos == 0 {
+			if qos == 0 && !s.windowIsFull {
 				m.fault("%s did not get message %d with QoS 0", s.clientID, n)
 			}
 		}
@@ -109,7 +110,12 @@ func (m *model) settled() {
 
 // disconnect is the end of the session's connection.
 func (m *model) disconnect(s *modelSession) {
-	maps.DeleteFunc(s.must, func(_ int, qos byte) bool { return qos == 0 })
+	for n, qos := range s.must {
+		if qos == 0 { // it has been waiting, and the next connection may get it
+			s.may[n] = qos
+			delete(s.must, n)
+		}
+	}
 	if s.expiry == 0 {
 		m.end(s)
 		return

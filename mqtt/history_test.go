@@ -52,6 +52,11 @@ func (h *history) run() {
 	for range 120 {
 		h.step()
 		h.settle()
+		for _, c := range h.clients {
+			if c.line != nil {
+				c.session.windowIsFull = len(c.unacked) >= c.receiveMaximum
+			}
+		}
 		h.model.settled()
 		h.checkGauges()
 		if len(h.model.faults) > 0 {

@@ -237,7 +237,7 @@ func (s *Server) loadSubscription(sess *session, from *StoredSubscription) {
 	sub.at = sess.disconnectedAt // the subscription's own time is not stored
 	s.addSubscription(sess, sub, false)
 	if from.RetainedUntil > 0 {
-		sess.cursors.add(s.retained.resume(sub, from.RetainedAfter), &sess.subscriptions)
+		sess.addCursor(s.retained.resume(sub, from.RetainedAfter))
 	}
 }
 

@@ -128,7 +128,7 @@ func (s *session) sendInbound(r *router, list []inboundMessage) (sent int) {
 	s.mu.Lock()
 	c := s.online.Load()
 	if c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
-		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
+		s.lineIsEmpty() && s.hasRoom(c) {
 		c.out.mu.Lock()
 		sent = s.appendInboundLocked(c, r, list)
 		c.out.mu.Unlock()

@@ -351,3 +351,6 @@ func (c *Client) delaysShutdown(since instant) bool {
 	return !c.Ending() && s.clock.Now()-since < instant(linkproto.PeerTimeout) &&
 		(s.stats.connected.Load() > 0 || c.hasUndelivered())
 }
+
+// isLink reports whether the session is the queue for a peer.
+func (s *session) isLink() bool { return s.peer != nil }

@@ -26,25 +26,25 @@ type digestRequest struct {
 
 // retain makes a message from the peer the retained message of its topic, unless a later version is present
 // or memory is short. The results are those of retained.set.
-func (l *link) retain(pub *publication, pk *packets.Publish, version linkproto.VersionID, changes *storeChanges) (result int64, w retainedWrite) {
+func (l *link) retain(pub *publication, pk *packets.Publish, version linkproto.VersionID, changes *storeChanges) (result int64, seq uint64) {
 	s, msg := l.members.server, pub.asMessage()
 	if s.current.Load().Capabilities.RetainAvailable == Unavailable {
-		return 0, w
+		return 0, 0
 	}
 	if !s.memory.mayRetain(msg) {
 		s.stats.drop(DropNotRetained, nil)
 		if s.limitedWarnings.allows() {
 			s.log.Warn("message from another member not retained: not enough memory in the budget", "member", l.name, "topic", msg.Topic)
 		}
-		return 0, w
+		return 0, 0
 	}
 	msg.setVersionID(version)
-	if result, w = l.members.retainIfLater(msg, changes); result != 0 {
+	if result, seq = l.members.retainIfLater(msg, changes); result != 0 {
 		for _, tell := range l.client.hooks().onRetainMessage {
 			tell(l.client, pk.Clone(), result)
 		}
 	}
-	return result, w
+	return result, seq
 }
 
 // handleRetainedCopy handles a copy of a retained message or of a tombstone.

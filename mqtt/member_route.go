@@ -209,20 +209,18 @@ func (l *link) distribute(in *inbound, pub *publication, rt *route, pk *packets.
 	if set.seesMessages() {
 		copyStrings(&pk.Properties)
 	}
-	var write retainedWrite
 	if meta.Has(linkproto.Retain) {
 		var changes *storeChanges
 		if !meta.Has(linkproto.DegradedCopy) {
 			changes = in.changes(rt.topic)
 		}
-		_, write = l.retain(pub, pk, linkproto.VersionID(meta.Value()), changes)
-		rt = in.lookupBefore(rt.topic, write.seq)
+		_, seq := l.retain(pub, pk, linkproto.VersionID(meta.Value()), changes)
+		rt = in.lookupBefore(rt.topic, seq)
 	}
 	if pub.isSparkplug() && !meta.Has(linkproto.OnlyGroup) && !meta.Has(linkproto.DegradedCopy) {
 		pub.recordBirth(l.provenanceOf(meta))
 	}
 	to := in.selected(set, l.recv.receivers(rt, meta), pk)
-	pub.sendReplaced(to, write)
 	if meta.Has(linkproto.OnlyGroup) {
 		if meta.Value() != 0 {
 			pub.originID += ":" + strconv.FormatUint(meta.Value(), 36)

@@ -77,21 +77,21 @@ func (m *Members) versionNow() linkproto.VersionID {
 
 // retainNew assigns a version to a locally published message and retains it. The results are those of
 // retained.set.
-func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, w retainedWrite) {
+func (m *Members) retainNew(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	put := func(topic string, value []byte) { m.storeTombstone(topic, value, changes) }
 	m.retained.Write(msg.Topic, len(msg.Payload) == 0, m.versionNow(), put, func(version linkproto.VersionID) {
 		msg.setVersionID(version)
-		result, w = m.server.retained.replace(msg, time.Time{}, changes)
+		result, seq = m.server.retained.replace(msg, time.Time{}, changes)
 	})
-	return result, w
+	return result, seq
 }
 
 // retainIfLater retains a message from a peer unless a later version is present, in which case it returns
 // zeros. The results are those of retained.set.
-func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int64, w retainedWrite) {
+func (m *Members) retainIfLater(msg *Message, changes *storeChanges) (result int64, seq uint64) {
 	put := func(topic string, value []byte) { m.storeTombstone(topic, value, changes) }
-	m.retained.Merge(msg.Topic, (*versionedMessage)(msg), put, func() { result, w = m.server.retained.replace(msg, time.Time{}, changes) })
-	return result, w
+	m.retained.Merge(msg.Topic, (*versionedMessage)(msg), put, func() { result, seq = m.server.retained.replace(msg, time.Time{}, changes) })
+	return result, seq
 }
 
 // expired is called before an expired retained message is removed. m may be nil.

@@ -51,15 +51,14 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 		p.clearOutdated(set, pub, pk)
 		return to, nil
 	}
-	result, w := s.retained.set(pub.asMessage(), p.changes(pk.Topic))
+	result, seq := s.retained.set(pub.asMessage(), p.changes(pk.Topic))
 	for _, notify := range set.onRetainMessage {
 		notify(c, pk, result)
 	}
 	// Subscriptions created before the message was retained expect it from the publisher.
-	if now := p.lookupBefore(pk.Topic, w.seq); now != rt {
+	if now := p.lookupBefore(pk.Topic, seq); now != rt {
 		to = p.selected(set, now, pk)
 	}
-	pub.sendReplaced(to, w)
 	return to, nil
 }
 
@@ -125,10 +124,11 @@ func (pub *publication) getsReasonCode() bool {
 }
 
 // set stores m as the retained message of its topic, or clears it if the payload is empty [MQTT-3.3.1-6]
-// [MQTT-3.3.1-7]. The result is as for OnRetainMessage: 1 stored, -1 cleared, 0 nothing to clear.
+// [MQTT-3.3.1-7]. The result is as for OnRetainMessage: 1 stored, -1 cleared, 0 nothing to clear. seq is that
+// of a stored message, and otherwise 0.
 //
 // The change is committed to the store; changes, if not nil, receives the result.
-func (r *retained) set(m *Message, changes *storeChanges) (result int64, w retainedWrite) {
+func (r *retained) set(m *Message, changes *storeChanges) (result int64, seq uint64) {
 	if members := r.server.members; members != nil && !isSystemTopic(m.Topic) {
 		return members.retainNew(m, changes)
 	}
@@ -136,9 +136,9 @@ func (r *retained) set(m *Message, changes *storeChanges) (result int64, w retai
 }
 
 // replace is set without the versioning that members need. published is zero if the version has the time.
-func (r *retained) replace(m *Message, published time.Time, changes *storeChanges) (result int64, w retainedWrite) {
+func (r *retained) replace(m *Message, published time.Time, changes *storeChanges) (result int64, seq uint64) {
 	if len(m.Payload) == 0 {
-		return r.clear(m.Topic, changes), w
+		return r.clear(m.Topic, changes), 0
 	}
 	if lifetime := r.server.current.Load().Capabilities.DefaultRetainedExpiry; lifetime > 0 && m.expires == 0 && !isSystemTopic(m.Topic) {
 		m = new(*m) // queued copies do not expire
@@ -148,27 +148,24 @@ func (r *retained) replace(m *Message, published time.Time, changes *storeChange
 }
 
 // put inserts a message with a payload. store is called under the lock, so that commits are in order.
-func (r *retained) put(m *Message, published time.Time, store func(seq uint64)) (result int64, w retainedWrite) {
+func (r *retained) put(m *Message, published time.Time, store func(seq uint64)) (result int64, seq uint64) {
 	entry := &retainedMessage{message: m, server: r.server}
 	if m.expires != 0 {
 		entry.deadline = &clock.Timer{Owner: entry}
 	}
 	r.mu.Lock()
 	r.seq = nextRetainedSeq(r.seq, published)
-	w.seq = r.seq
-	entry.seq.Store(w.seq)
+	seq = r.seq
+	entry.seq.Store(seq)
 	old := r.tree.put(entry)
-	if old != nil {
-		w.replaced, w.replacedSeq = old.message, old.seq.Load()
-	}
 	r.countLocked(m.Topic, old, entry)
-	store(w.seq)
+	store(seq)
 	r.mu.Unlock()
 	old.invalidate()
 	if entry.deadline != nil {
 		r.server.deadlines.Set(entry.deadline, m.expires)
 	}
-	return 1, w
+	return 1, seq
 }
 
 // load inserts a message from the store unless it has expired. It is fastest if topics arrive nearly in

@@ -11,6 +11,8 @@ import (
 // retainedCursor iterates over the retained messages that match a new subscription, as fast as its session
 // can send them. A million matches need only the memory of a few.
 type retainedCursor struct {
+	place      place        // in the session's line
+	pace       retainedPace // the first cursor has that of the session
 	sub        *subscription
 	requester  *subscription // nil unless sub has taken the cursor over from it
 	filter     string
@@ -27,6 +29,10 @@ type retainedCursor struct {
 	queued     string             // topic of the last match that was added to the backlog
 	refresh    bool               // it is for a resumed connection; see retained_refresh.go
 	oldest     uint64             // a refresh skips the messages up to this seq
+
+	// After a failed commit; see retained_download.go.
+	unstored []*downloadStep // the messages that were sent, and are neither stored nor acknowledged
+	rewound  bool            // it continues once the store has been repaired
 }
 
 // cursor creates a cursor and, atomically with that, calls put to add the subscription to the index. The
@@ -90,11 +96,8 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
 		cur.next++
-		switch isCurrent := e.seq.Load() <= cur.newest; {
-		case isCurrent && !cur.skips(e) && cur.delivers(e.message, now):
+		if e.seq.Load() <= cur.newest && !cur.skips(e) && cur.delivers(e.message, now) {
 			return e.message, false
-		case !isCurrent && cur.expectsReplaced():
-			r.writers.recordSkip(e.message.Topic, cur)
 		}
 	}
 	return nil, cur.ended
@@ -176,6 +179,9 @@ func (cur *retainedCursor) isStored() bool {
 func (cur *retainedCursor) stored() *StoredSubscription {
 	r := cur.sub.stored()
 	r.RetainedUntil, r.RetainedAfter = cur.newest, cur.queued
+	if len(cur.unstored) > 0 {
+		r.RetainedAfter = cur.unstored[0].after
+	}
 	return r
 }
 
@@ -186,8 +192,15 @@ func (r *retained) resume(sub *subscription, after string) *retainedCursor {
 	r.seq = max(r.seq, sub.newest)
 	r.mu.Unlock()
 	cur := newCursor(sub, sub.plain())
-	cur.newest, cur.last, cur.queued, cur.begun = sub.newest, after, after, after != ""
+	cur.newest = sub.newest
+	cur.seek(after)
 	return &cur
+}
+
+// seek makes the cursor continue after a topic, or from the start if that is "".
+func (cur *retainedCursor) seek(after string) {
+	cur.last, cur.queued, cur.begun = after, after, after != ""
+	cur.found, cur.next, cur.ended = nil, 0, false
 }
 
 // cursorQueue holds a session's retained cursors, which are served in order. session.mu guards it.
@@ -204,11 +217,10 @@ func (q *cursorQueue) add(cur *retainedCursor, subs *subscriptionSet) {
 // transfer gives the retained messages that old has not been sent yet to the subscription that replaces it, which is not in
 // the index yet. It returns their cursor, or nil.
 func (q *cursorQueue) transfer(old, sub *subscription) *retainedCursor {
-	for i, cur := range *q {
+	for _, cur := range *q {
 		if cur.sub == old && !cur.refresh {
-			cur = new(*cur) // retainedWriters may be reading the original
 			cur.sub, cur.requester = sub, cmp.Or(cur.requester, old)
-			sub.newest, (*q)[i] = old.newest, cur
+			sub.newest = old.newest
 			return cur
 		}
 	}
@@ -217,6 +229,9 @@ func (q *cursorQueue) transfer(old, sub *subscription) *retainedCursor {
 
 // pop removes the first cursor.
 func (q *cursorQueue) pop() {
+	if len(*q) > 1 {
+		(*q)[1].pace = (*q)[0].pace
+	}
 	(*q)[0] = nil
 	*q = (*q)[1:]
 	if len(*q) == 0 {

@@ -30,16 +30,8 @@ func (in *inbound) reportPendingRetained(request, ack *packets.Properties) {
 	}
 }
 
-// hasUnsentRetained looks only at the loaded part of a backlog, since sendRetained waits while any of it is spilled.
 func (s *session) hasUnsentRetained() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if b := s.backlog; b != nil {
-		for p := b.loaded.first; p < b.loaded.next; p++ {
-			if b.loaded.at(p).fromRetained {
-				return true
-			}
-		}
-	}
 	return len(s.cursors) > 0
 }

@@ -31,7 +31,7 @@ func TestPumpScansForALimitedTime(t *testing.T) {
 	for more := true; more; rounds++ {
 		sess.mu.Lock()
 		more = sess.pumpLocked(c) || sess.streamPaused
-		sess.pace, sess.streamPaused = new(retainedPace), false
+		sess.streamPaused = false
 		sess.unlock()
 	}
 	if c.out.pending == 0 || len(sess.cursors) > 0 {
@@ -83,9 +83,10 @@ func TestStreamingAloneDoesNotPause(t *testing.T) {
 			}
 			s.stats.add(1, &traffic{bytesIn: bytes})
 		}
+		pace := new(retainedPace)
 		check := func(when string, alone bool) {
 			t.Helper()
-			if is := sess.isAlone(s.clock.Now()); is != alone {
+			if is := sess.isAlone(pace, s.clock.Now()); is != alone {
 				t.Errorf("%s: alone %v, want %v", when, is, alone)
 			}
 		}
@@ -104,13 +105,13 @@ func TestStreamingAloneDoesNotPause(t *testing.T) {
 		check("when somebody else says something", false)
 		<-time.After(aloneAfter + 1)
 		check("when that is long ago", true)
-		other.isAlone(s.clock.Now())
+		other.isAlone(new(retainedPace), s.clock.Now())
 		check("when another session streams", false)
 	})
 }
 
 // After a burst of retained messages a session pauses, so that others come
-// first; what is published meanwhile does not wait, and the rest follows.
+// first; the rest follows, and then what is published meanwhile.
 func TestStreamingPausesAfterABurst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -128,15 +129,15 @@ func TestStreamingPausesAfterABurst(t *testing.T) {
 		sess.attach(c, 0)
 		sess.online.Store(c)
 		s.subscribe(sess, newSubscription(packets.Subscription{Filter: "r/#"}, 0, nil), nil)
-		sess.pace = &retainedPace{spent: burstTime} // time stands still in here
+		sess.cursors[0].pace.spent = burstTime // time stands still in here
 		sess.pump(c)
 		sent := func() int64 { return s.Stats().SentByQoS[0] }
 		if got := sent(); got != pumpBudget || !sess.streamPaused || s.pausing.Load() != 1 {
 			t.Fatalf("%d messages are sent, pausing is %v, %d sessions pause", got, sess.streamPaused, s.pausing.Load())
 		}
 		sess.deliver(&publication{router: &router{server: s}}, delivery{msg: &Message{Topic: "live"}, qos: 1})
-		if sess.window.used != 1 {
-			t.Error("a message waits for the pause to end")
+		if sess.window.used != 0 {
+			t.Error("a message has passed the retained ones")
 		}
 		<-time.After(burstTime)
 		synctest.Wait()

@@ -109,11 +109,10 @@ func (k *keptConnection) expectAllRetained() {
 }
 
 // refreshRetained starts sending the retained messages that a resumed client may have missed. Those that this leader has
-// retained are in the session's queue. They are included if that has overflowed, or if they may overtake older values with
-// QoS 1 or 2. s.mu is held.
+// retained are in the session's queue. They are included if that has overflowed. s.mu is held.
 func (s *session) refreshRetained(k *keptConnection) {
 	newest := s.server.awaited.position.seq
-	if s.lost.Load() != nil || s.isCatchingUp() {
+	if s.lost.Load() != nil {
 		newest = seqAtStart
 	}
 	s.subscriptions.all(func(sub *subscription) { s.addRefresh(sub, k.ticket.retainedSeq, newest) })
@@ -122,18 +121,12 @@ func (s *session) refreshRetained(k *keptConnection) {
 	}
 }
 
-// isCatchingUp reports whether a resumed connection's QoS 1 and 2 messages are being queued, so that those with QoS 0
-// overtake them. s.mu is held.
-func (s *session) isCatchingUp() bool {
-	return s.backlog.resumed && (!s.backlog.idle() || s.awaitsEarlierAcks())
-}
-
-// addRefresh sends a subscription the retained messages after oldest and up to newest, once the queue is empty. s.mu is held.
+// addRefresh sends a subscription the retained messages after oldest and up to newest. s.mu is held.
 func (s *session) addRefresh(sub *subscription, oldest, newest uint64) {
 	if _, filter, shared := topics.SplitShare(sub.plain()); oldest < newest && !shared && sub.retainHandling != 2 {
 		cur := newCursor(sub, filter)
 		cur.refresh, cur.oldest, cur.newest = true, oldest, newest
-		s.cursors.add(&cur, &s.subscriptions)
+		s.addCursor(&cur)
 	}
 }
 

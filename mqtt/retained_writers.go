@@ -19,8 +19,6 @@ type retainedWriters struct {
 	issued uint64
 	last   map[string]uint64        // the ticket of each topic's last writer
 	next   map[uint64]chan struct{} // wakes the writer that follows a ticket
-
-	skips map[string][]*retainedCursor // the cursors that have skipped a topic while it was being written
 }
 
 // enter waits for the earlier writers of a topic, and returns the ticket for leave.
@@ -28,7 +26,6 @@ func (w *retainedWriters) enter(topic string, limit time.Duration) (ticket uint6
 	w.mu.Lock()
 	if w.last == nil {
 		w.last, w.next = make(map[string]uint64), make(map[uint64]chan struct{})
-		w.skips = make(map[string][]*retainedCursor)
 	}
 	w.issued++
 	ticket, previous := w.issued, w.last[topic]
@@ -52,32 +49,10 @@ func (w *retainedWriters) leave(topic string, ticket uint64) {
 	defer w.mu.Unlock()
 	if w.last[topic] == ticket {
 		delete(w.last, topic)
-		delete(w.skips, topic)
 		return
 	}
 	close(w.next[ticket])
 	delete(w.next, ticket)
-}
-
-// recordSkip tells a topic's writer, if there is one, that a cursor has passed it without sending the replaced value.
-func (w *retainedWriters) recordSkip(topic string, cur *retainedCursor) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.last[topic] != 0 {
-		w.skips[topic] = append(w.skips[topic], cur)
-	}
-}
-
-// skippedBy returns the cursors of a session that recordSkip has recorded.
-func (w *retainedWriters) skippedBy(topic string, s *session) (cursors []*retainedCursor) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, cur := range w.skips[topic] {
-		if cur.sub.session == s {
-			cursors = append(cursors, cur)
-		}
-	}
-	return cursors
 }
 
 func (set *hookSet) writerWait() time.Duration {

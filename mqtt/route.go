@@ -220,9 +220,8 @@ func (pub *publication) deliver(rc *receiver) {
 		return
 	}
 	c := rc.session.online.Load()
-	if c != nil && !rc.session.qos0Waits.Load() {
+	if c != nil && rc.session.mayBypass(pub.retain) {
 		if pub.retain {
-			rc.session.awaitRetained()
 			c.kept().confirmRetainedAfter(confirmDelivered)
 		}
 		pub.sendQoS0(c, rc, retain)

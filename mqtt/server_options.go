@@ -280,6 +280,9 @@ type Capabilities struct {
 	QueuePolicy QueuePolicy
 	// QueueQoS0Messages queues QoS 0 messages for offline durable sessions.
 	QueueQoS0Messages bool
+	// DropExpiredResends drops an unacknowledged QoS 1 message that has expired, instead of resending it. MQTT requires
+	// the resend [MQTT-4.4.0-1], but a command may do harm if it arrives late.
+	DropExpiredResends bool
 	// Compatibilities relax the protocol for clients that need it.
 	Compatibilities Compatibilities
 }

@@ -21,6 +21,7 @@ import (
 //	session_deliver.go        accepting a delivery from a publisher
 //	session_queue.go          the in-memory queue (for the stored one, see durable.go)
 //	session_limits.go         queue limits and flow control
+//	session_line.go           the order of outgoing messages
 //	session_send.go           sending and resending
 //	session_window.go         the in-flight window
 //	session_window_limit.go   its size, for a client without a Receive Maximum
@@ -42,11 +43,8 @@ type session struct {
 
 	// online mirrors client for lock-free readers. It is set by startSending, after the CONNACK.
 	online atomic.Pointer[Client]
-	// qos0Waits reports whether QoS 0 messages are queued or on their way out of the queue. Later ones must
-	// not overtake them.
-	qos0Waits atomic.Bool
-	// sendsRetained reports whether retained messages are being sent for a new subscription; see awaitRetained.
-	sendsRetained atomic.Bool
+	// qos0Waits reports whether all QoS 0 messages must join the line, and retainedWaits whether those with RETAIN must.
+	qos0Waits, retainedWaits atomic.Bool
 	// queueLevel approximates the queue length for lock-free readers. unlock updates it.
 	queueLevel atomic.Uint32
 	// visitsLater reports whether the session is in redistributor.later.
@@ -59,9 +57,8 @@ type session struct {
 	ending           bool            // it ends with the connection that just detached; nobody may attach
 	deletedOnline    bool            // deleteSession has closed its connection, whose OnDisconnect reports the end
 	ended            bool
-	offlineCounted   bool // it is counted as offline in Stats
-	runningCallbacks bool // a goroutine is running callbacks
-	retainedNext     bool
+	offlineCounted   bool          // it is counted as offline in Stats
+	runningCallbacks bool          // a goroutine is running callbacks
 	streamPaused     bool          // pausing between bursts of retained messages
 	pubrelsSentEarly bool          // the PUBRELs in resend have been sent ahead of blocked PUBLISH packets
 	warnedFull       bool          // the warning about a full queue has been logged
@@ -75,11 +72,11 @@ type session struct {
 	outstanding      int      // deliveries in the window that count against this connection's Receive Maximum
 	resend           []uint16 // packet identifiers to resend on this connection, in order
 	qos2             incomingQoS2
-	cursors          cursorQueue   // retained messages still to be sent
-	pace             *retainedPace // nil until retained messages are streamed
-	replays          *replayQueue  // nil until the session requests history
-	will             *delayedWill  // waits for its Will Delay Interval
-	callbacks        []func()      // deferred hook calls, run by unlock
+	check            *deliveryCheck // for resends and the backlog, which predate the connection's permissions; nil allows all
+	cursors          cursorQueue    // retained messages still to be sent
+	replays          *replayQueue   // nil until the session requests history
+	will             *delayedWill   // waits for its Will Delay Interval
+	callbacks        []func()       // deferred hook calls, run by unlock
 	tally            tally
 
 	hookCache atomic.Pointer[hookSet] // like Client.hookCache, for when the session is offline
@@ -136,11 +133,12 @@ func (s *session) unlockFor(r *router) {
 		return
 	}
 	if len(s.callbacks) == 0 {
-		s.resumeDirectQoS0()
+		s.updateBypass()
 		s.mu.Unlock()
 		return
 	}
 	s.runningCallbacks = true
+	s.retainedWaits.Store(true) // the callbacks may send messages
 	for len(s.callbacks) > 0 {
 		calls, c := s.callbacks, s.client
 		s.callbacks = nil
@@ -160,16 +158,8 @@ func (s *session) unlockFor(r *router) {
 		s.mu.Lock()
 	}
 	s.runningCallbacks = false
-	s.resumeDirectQoS0()
+	s.updateBypass()
 	s.mu.Unlock()
-}
-
-// resumeDirectQoS0 lets QoS 0 messages bypass the session again, once all queued ones have reached the
-// outbound buffer. s.mu is held.
-func (s *session) resumeDirectQoS0() {
-	if s.queue.qos0 == 0 && s.qos0Waits.Load() {
-		s.qos0Waits.Store(false)
-	}
 }
 
 var errHookPanic = errors.New("a hook panicked")

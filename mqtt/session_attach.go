@@ -29,7 +29,7 @@ func (s *session) attach(c *Client, expiry uint32) replaced {
 	s.expiry.Store(expiry)
 	s.resetSendQuota()
 	s.resend, s.pubrelsSentEarly = s.resend[:0], false
-	for _, d := range s.window.ordered() {
+	for _, d := range s.inflightInOrder() {
 		switch d.state {
 		case awaitAck, unsent:
 			d.state = unsent
@@ -67,10 +67,11 @@ func (s *session) setExpiry(c *Client, expiry uint32) {
 func (s *session) startSending(c *Client) {
 	s.mu.Lock()
 	if s.client == c {
-		s.setOnline(c)
 		if c.Resumed() {
-			s.sendResumed(c)
+			s.spill()
+			s.refreshRetained(c.kept())
 		}
+		s.setOnline(c)
 	}
 	s.unlock()
 	s.pump(c)

@@ -47,7 +47,7 @@ func (s *session) deliver(pub *publication, d delivery) {
 		return
 	}
 	c := s.online.Load()
-	if c != nil && s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) {
+	if c != nil && s.mayPass(c, &d) {
 		s.sendLocked(c, d, pub)
 		s.unlockFor(pub.router)
 		return
@@ -56,8 +56,23 @@ func (s *session) deliver(pub *publication, d delivery) {
 		d.state = unsent // see Server.PurgeQueue
 	}
 	full := s.enqueueLocked(d, s.limitsFor(&d, pub))
-	victim := s.client
-	s.unlockFor(pub.router)
+	s.unlockQueued(pub.router, d.qos, full)
+}
+
+// unlockQueued is unlockFor after a delivery has joined the line or, if full is set, has found no room there.
+func (s *session) unlockQueued(r *router, qos byte, full bool) {
+	c, victim := s.online.Load(), s.client
+	mayHaveSent := c != nil && (qos == 0 || s.qos0Waits.Load())
+	if mayHaveSent {
+		s.giveWay(c)
+	}
+	s.unlockFor(r)
+	switch {
+	case mayHaveSent && r != nil:
+		r.flushIfLarge(c)
+	case mayHaveSent:
+		c.flush()
+	}
 	if full {
 		victim.overflowed()
 	}
@@ -78,7 +93,7 @@ func (s *session) sendZeroCopy(pub *publication, rc *receiver, qos byte, retain 
 	s.mu.Lock()
 	c := s.online.Load() // sendInbound repeats this condition: a shared function measurably slows this path
 	ok = c != nil && !c.hooks().wantsMessages() && !s.durable() && !s.ending && !s.ended && !s.runningCallbacks && len(s.callbacks) == 0 &&
-		s.queue.len == 0 && len(s.resend) == 0 && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
+		s.lineIsEmpty() && s.hasRoom(c) && s.transmitZeroCopy(c, pub, rc, qos, retain)
 	s.unlock()
 	return ok
 }
@@ -122,16 +137,22 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 		d.seq = s.window.seq
 	}
 	ok := s.queue.push(d, s.memoryQueueLimits(limits), s.server.clock.Now(), func(gone delivery, reason DropReason) {
-		if gone.msg == d.msg && !gone.queued() {
+		switch {
+		case reason == DropQueueFull && s.sendEarly(gone):
+		case gone.queued():
+			s.discardLocked(gone, reason)
+		default:
+			full = true
 			s.discardUncounted(gone, reason)
-			return
 		}
-		s.discardLocked(gone, reason)
 	})
+	if ok && s.backlog != nil {
+		s.placeQoS0(&d)
+	}
 	if ok {
 		s.resetFullWarning()
 		s.countQueued(1, d)
 		s.notify(d, s.hooks().onPublishQueued)
 	}
-	return !ok
+	return full
 }

@@ -20,9 +20,8 @@ func (s *session) pump(c *Client) {
 	s.serveGroups(nil)
 }
 
-// pumpLocked sends pending messages to c. It first resends what an earlier connection left unacknowledged, in
-// the original order [MQTT-4.6.0-1]. It then alternates between the queue and the retained messages for new
-// subscriptions. It returns true if it ran out of budget with work left.
+// pumpLocked sends pending messages to c. It first resends what an earlier connection left unacknowledged, and then sends
+// the rest of the line. It returns true if it ran out of budget with work left.
 func (s *session) pumpLocked(c *Client) (more bool) {
 	if s.dedup.hasFlows() {
 		s.dedup.sendFlows(c)
@@ -30,36 +29,25 @@ func (s *session) pumpLocked(c *Client) (more bool) {
 	}
 	for s.resendNext(c) {
 	}
-	if len(s.resend) > 0 {
+	if len(s.resend) > 0 && !s.isStaging() {
 		return false
 	}
 	var now instant
-	if s.isStreaming() {
+	if len(s.cursors) > 0 && !s.streamPaused {
 		now = s.server.clock.Now()
 		defer s.recordStreaming(now)
 	}
-	for budget := pumpBudget; budget > 0; budget-- {
-		if s.isStreaming() && (s.retainedNext && !s.cursors[0].refresh || !s.hasQueued()) { // a refresh must follow older values
-			s.retainedNext = false
-			sent, room := s.sendRetained(c, now)
-			if !room {
-				return false
-			}
-			if !sent {
-				budget = 0 // it scanned many without a match
-			}
-			continue
-		}
-		s.retainedNext = true
-		if !s.sendQueued(c) && !s.advanceReplay(c) {
-			return false
+	for range pumpBudget {
+		again, scanned := s.sendLine(c, now)
+		if !again || scanned {
+			return again
 		}
 	}
 	return true
 }
 
-// resendNext sends the next PUBLISH, with DUP, or PUBREL of an earlier
-// connection under its packet identifier [MQTT-4.4.0-1].
+// resendNext sends the next PUBLISH, with DUP, or PUBREL of an earlier connection under its packet identifier
+// [MQTT-4.4.0-1]. It also sends staged deliveries.
 func (s *session) resendNext(c *Client) bool {
 	if len(s.resend) == 0 {
 		return false
@@ -72,17 +60,72 @@ func (s *session) resendNext(c *Client) bool {
 	case d.state == awaitRel:
 		d.state = awaitCmp
 		s.appendPubrel(c, d.packetID, packets.CodeSuccess)
-	case d.state == unsent:
-		if !s.hasRoom(c) {
+	case d.state == unsent && !s.dropIfStale(d):
+		isFirst := d.isStaged()
+		if (isFirst && s.mustWait(d)) || !s.hasRoom(c) {
 			s.resendReleases(c)
 			return false
 		}
-		d.state = awaitAck
+		d.state, d.storeFirst = awaitAck, false
 		s.useSendQuota(1)
-		d.resends++
-		s.transmit(c, d, true, nil)
+		if !isFirst {
+			d.resends++
+		}
+		s.transmit(c, d, !isFirst, nil)
 	}
 	s.resend = s.resend[1:]
+	return true
+}
+
+// checkStale reports whether a delivery that has waited may no longer be sent, and why. It applies to first sends and
+// resends alike. check may be nil.
+func (s *session) checkStale(d *delivery, check *deliveryCheck) (reason DropReason, isStale bool) {
+	hasExpired := d.msg.expires != 0 && d.msg.expired(s.server.clock.Now())
+	isResend := !d.queued() && !d.isStaged()
+	if hasExpired && (!isResend || s.server.current.Load().Capabilities.DropExpiredResends) { // [MQTT-3.3.2-5]
+		return DropExpired, true
+	}
+	return DropNotAuthorized, check != nil && !(*check)(d.msg.Topic)
+}
+
+// dropStale disposes of a delivery that is counted as queued, for the reason that checkStale has given. A denied one
+// from a shared subscription goes to another subscriber.
+func (s *session) dropStale(d delivery, reason DropReason) {
+	isInBacklog := s.backlog != nil && d.qos > 0
+	if reason == DropNotAuthorized && d.group != nil && !s.backlog.sentEarlier(&d) {
+		reason = DropSessionEnded
+		if s.backlog.isStored(&d) { // it must be stored for another subscriber before it is deleted here
+			s.countQueued(-1, d)
+			s.reassign(d)
+			return
+		}
+	}
+	if isInBacklog {
+		s.dropDurable(d, reason)
+	} else {
+		s.discardLocked(d, reason)
+	}
+}
+
+// dropIfStale drops a QoS 1 delivery from the window instead of resending it, and reports whether it did. A QoS 2 flow must
+// be completed, a peer applies the checks itself, and a consumer group decides about its own loans.
+func (s *session) dropIfStale(d *delivery) bool {
+	if d.qos != 1 || s.peer != nil || s.hasLoan(d.packetID) {
+		return false
+	}
+	reason, isStale := s.checkStale(d, s.check)
+	if !isStale {
+		return false
+	}
+	gone := *d
+	s.window.remove(d)
+	s.countInflight(-1, gone.msg)
+	if gone.state != unsent {
+		s.returnSendQuota(1)
+	}
+	s.notify(gone, s.hooks().onQosDropped)
+	s.countQueued(1, gone)
+	s.dropStale(gone, reason)
 	return true
 }
 
@@ -104,20 +147,17 @@ func (s *session) resendReleases(c *Client) {
 	})
 }
 
-// sendQueued sends the oldest queued message, and reports whether the caller should try the next.
+// sendQueued sends the oldest message of the in-memory queue, which has one, and reports whether the caller should try the next.
 func (s *session) sendQueued(c *Client) bool {
-	if s.backlog != nil && s.sendDurable(c) {
-		return true
-	}
 	next := s.queue.peek()
-	if next == nil || !c.hasRoom() {
+	if !c.hasRoom() {
 		return false
 	}
-	if next.msg.expires != 0 && next.msg.expired(s.server.clock.Now()) { // [MQTT-3.3.2-5]
-		s.discardLocked(s.queue.pop(), DropExpired)
+	if reason, isStale := s.checkStale(next, nil); isStale { // dropDenied has applied s.check to the queue
+		s.dropStale(s.queue.pop(), reason)
 		return true
 	}
-	if next.qos > 0 && !s.windowHasRoom(c) || s.awaitsAdoption(next) {
+	if (next.qos > 0 && !s.windowHasRoom(c)) || s.awaitsAdoption(next) {
 		return false
 	}
 	d := s.queue.pop()
@@ -315,7 +355,7 @@ func (s *Server) runRetries() {
 		s.registry.each(func(sess *session) bool {
 			if c := sess.online.Load(); c != nil && c.version != packets.V5 {
 				sess.retry(c, s.clock.Now()-instant(o.RetryInterval))
-				c.flush()
+				sess.sendWaiting() // a dropped message has made room
 			}
 			return true
 		})
@@ -329,13 +369,16 @@ func (s *session) retry(c *Client, before instant) {
 	if s.client != c {
 		return
 	}
-	for _, d := range s.window.ordered() {
+	for _, d := range s.inflightInOrder() {
 		if d.receivedAt > before || !c.hasRoom() {
 			continue
 		}
 		switch d.state {
 		case awaitAck:
 			if d.msg == zeroCopyPlaceholder { // it was sent before SetOptions turned retries on
+				continue
+			}
+			if s.dropIfStale(d) {
 				continue
 			}
 			d.resends++

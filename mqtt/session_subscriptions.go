@@ -72,9 +72,6 @@ func (s *Server) subscribe(sess *session, sub *subscription, changes *storeChang
 	if cur != nil {
 		sess.client.kept().expectAllRetained()
 	}
-	if sub.qos > 0 && sess.isCatchingUp() {
-		sess.addRefresh(sub, sub.newest, seqAtStart)
-	}
 	if !sub.repeats(old) || cur.isStored() || sub.replay != nil || old.replay != nil {
 		sess.backlog.confirmed.invalidate()
 	}
@@ -138,15 +135,16 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		return nil
 	}
 	put := func() { s.index.Put(filter, sub.indexKey(), sub) }
-	if !fresh || sub.retainHandling == 2 {
+	if !fresh || (sub.retainHandling == 2 && old == nil) {
 		put()
 		return nil
 	}
-	if sub.retainHandling == 1 && old != nil {
+	if sub.retainHandling != 0 && old != nil {
 		cur := sess.cursors.transfer(old, sub)
 		put()
 		return cur
 	}
+	sess.qos0Waits.Store(true) // a cursor may follow; otherwise unlock clears it
 	cur := s.retained.cursorIfNeeded(sub, filter, func() {
 		if old != nil { // what old would have been routed is still routed [MQTT-3.8.4-4]
 			sub.newest = old.newest
@@ -154,7 +152,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 		put()
 	})
 	if cur != nil {
-		sess.cursors.add(cur, &sess.subscriptions)
+		sess.addCursor(cur)
 	}
 	return cur
 }

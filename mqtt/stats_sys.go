@@ -55,8 +55,8 @@ func (s *Server) publishSys(loads *sysLoads) {
 // hooks still see it.
 func (p *publisher) publishSystem(pk *packets.Publish) {
 	pub := publication{router: &p.router, from: p.client, retain: true, topic: pk.Topic, payload: pk.Payload, originID: p.client.clientID}
-	_, w := p.server.retained.set(pub.asMessage(), nil)
-	pub.route(p.selected(p.client.hooks(), p.lookupBefore(pk.Topic, w.seq), pk))
+	_, seq := p.server.retained.set(pub.asMessage(), nil)
+	pub.route(p.selected(p.client.hooks(), p.lookupBefore(pk.Topic, seq), pk))
 }
 
 type sysTopic struct{ topic, value string }

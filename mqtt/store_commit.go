@@ -190,6 +190,8 @@ type commit struct {
 	client  *Client
 	pubrels []uint16
 
+	step *downloadStep // the message of a cursor that it stores, or nil
+
 	uncertain  []durableDelivery // the deliveries whose outcome is unknown
 	rolledBack []*rollback       // the rollbacks that it performs, if it is a rollback commit
 }

@@ -2,12 +2,20 @@ package edge_test
 
 import (
 	"context"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/resume"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/faketime"
+	"github.com/linnetmq/linnet/test/need"
 )
 
 func TestPublisherIsKeptOnlyIfItsRetainedStateIsStored(t *testing.T) {
@@ -61,7 +69,7 @@ func (d slowResume) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool 
 }
 
 func TestValuesDuringAResumeEndWithTheCurrentOne(t *testing.T) {
-	for firstQoS, want := range [][]string{{"old", "new"}, {"new", "old", "new"}} {
+	for firstQoS := range 2 {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, resume.Durable, slowResume(time.Second))
 			c.elect()
@@ -70,8 +78,87 @@ func TestValuesDuringAResumeEndWithTheCurrentOne(t *testing.T) {
 			c.failOver()
 			c.leader.Publish("state", []byte("old"), true, byte(firstQoS))
 			c.leader.Publish("state", []byte("new"), true, byte(1-firstQoS))
-			expect(t, client, want...)
+			expect(t, client, "old", "new")
 			client.Ping() // fails if there is a message
 		})
+	}
+}
+
+// A slow subscriber's connection is kept through failovers in the middle of its download, while values of every QoS are written.
+// Apart from repeats, a topic's values arrive in order, and the subscriber ends with the retained ones. Until the first
+// failover, nothing passes the download.
+func TestKeptConnectionHistoriesOfDownloads(t *testing.T) {
+	for _, seed := range need.Seeds(t, 10, 40, 1000) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { runDownloadHistory(t, rand.New(rand.NewPCG(seed, 4))) })
+		})
+	}
+}
+
+func runDownloadHistory(t *testing.T, r *rand.Rand) {
+	c := newCluster(t, resume.Durable)
+	c.elect()
+	number, count, retained := 0, 1+r.IntN(60), map[string]int{}
+	write := func(index int) {
+		number++
+		topic := "t/" + strconv.Itoa(index)
+		retained[topic] = number
+		if err := c.leader.Publish(topic, []byte(strconv.Itoa(number)), true, byte(r.IntN(3))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range count {
+		write(i)
+	}
+	connect := device("c", 60)
+	connect.Properties.ReceiveMaximum = uint16(1 + r.IntN(4))
+	client := c.dialAt(0, connect)
+	client.Subscribe("t/#", 2)
+
+	current, newest, seen := map[string]int{}, map[string]int{}, map[int]bool{}
+	hasLive, hasFailedOver := false, false
+	receive := func(limit int) {
+		for ; limit > 0 && !maps.Equal(current, retained); limit-- {
+			pk := nextMessage(client)
+			n, _ := strconv.Atoi(string(pk.Payload))
+			if n < newest[pk.Topic] && !seen[n] {
+				t.Fatalf("%s got %d after %d", pk.Topic, n, newest[pk.Topic])
+			}
+			if pk.Retain && hasLive && !hasFailedOver {
+				t.Fatalf("retained message %d came after a live one", n)
+			}
+			current[pk.Topic], newest[pk.Topic], seen[n] = n, max(n, newest[pk.Topic]), true
+			hasLive = hasLive || !pk.Retain
+		}
+	}
+	for range 3 + r.IntN(6) {
+		for range r.IntN(8) {
+			write(r.IntN(count))
+		}
+		receive(r.IntN(10))
+		if r.IntN(2) == 0 {
+			faketime.Wait(100 * time.Millisecond) // until the QoS 0 values are stored
+			c.failOver()
+			hasFailedOver = true
+		}
+	}
+	receive(math.MaxInt)
+}
+
+// nextMessage acknowledges and returns the next PUBLISH. It completes the QoS 2 flows of earlier ones on the way.
+func nextMessage(c *mqtttest.Client) *packets.Publish {
+	for {
+		switch pk := c.Receive().(type) {
+		case *packets.Pubrel:
+			c.Send(&packets.Pubcomp{PacketID: pk.PacketID})
+		case *packets.Publish:
+			switch pk.QoS {
+			case 1:
+				c.Send(&packets.Puback{PacketID: pk.PacketID})
+			case 2:
+				c.Send(&packets.Pubrec{PacketID: pk.PacketID})
+			}
+			return pk
+		}
 	}
 }

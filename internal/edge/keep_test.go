@@ -502,7 +502,7 @@ func TestLimitsExtendWhileResumesProgress(t *testing.T) {
 	})
 }
 
-// The QoS 1 value is queued behind what the failover has left, and the QoS 0 value overtakes it.
+// The QoS 1 value is queued behind what the failover has left, and the QoS 0 value follows it.
 func TestSubscriptionAfterAResumeEndsWithTheCurrentValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, resume.Durable)
@@ -516,7 +516,7 @@ func TestSubscriptionAfterAResumeEndsWithTheCurrentValue(t *testing.T) {
 		c.leader.Publish("state", []byte("old"), true, 1)
 		c.leader.Publish("state", []byte("new"), true, 0)
 		client.Send(&packets.Puback{PacketID: job.PacketID})
-		expect(t, client, "new", "job", "old", "new")
+		expect(t, client, "job", "old", "new")
 	})
 }
 

@@ -44,7 +44,7 @@ var sessionOwnership = ownership{
 		member_dedup.go member_dedup_sets.go member_degraded.go member_flows.go member_full.go member_handshake.go member_link.go
 		member_migration.go member_migration_inflight.go member_migration_session.go member_passthrough.go member_share.go
 		member_status.go member_will.go messagehistory_catchup.go messagehistory_replay.go outcome_ended.go outcome_writer.go
-		publish_qos2.go retained_mark.go retained_refresh.go retained_replaced.go retained_send.go route.go server_shutdown.go
+		publish_qos2.go retained_mark.go retained_refresh.go retained_send.go route.go server_shutdown.go
 		session.go session_acks.go session_attach.go session_awaited.go session_deliver.go session_end.go session_limits.go
 		session_registry.go session_send.go session_subscriptions.go session_window_limit.go share_move.go share_redistribute.go
 		share_schedule.go store_held_skip.go store_load.go store_repair.go store_rollback.go tenant_memory.go tenant_queues.go

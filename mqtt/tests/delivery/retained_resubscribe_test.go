@@ -11,10 +11,10 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// With Retain Handling 1, only the first SUBSCRIBE requests retained messages, so a second one must not cancel them.
+// With Retain Handling 1 or 2, only the first SUBSCRIBE requests retained messages, so a second one must not cancel them.
 func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 	t.Parallel()
-	for _, kind := range []string{"clean", "durable", "crash", "requested later"} {
+	for _, kind := range []string{"clean", "durable", "crash", "requested later", "Retain Handling 2"} {
 		t.Run(kind, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				sc := testkit.NewScenario(t, packets.V5)
@@ -36,6 +36,9 @@ func TestSubscribingAgainKeepsUnsentRetainedMessages(t *testing.T) {
 					c.SubscribeWith(packets.Properties{}, subscription)
 				}
 				first := mqtttest.Expect[*packets.Publish](c)
+				if kind == "Retain Handling 2" {
+					subscription.RetainHandling = 2
+				}
 				c.SubscribeWith(packets.Properties{}, subscription)
 				if kind == "crash" {
 					testkit.Advance(time.Second)

@@ -1,0 +1,134 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/linnetmq/linnet/hooks/storage"
+	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/hooks/storage/memory"
+	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/mqtt/internal/testkit"
+	"github.com/linnetmq/linnet/mqtttest"
+	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/test/need"
+)
+
+func retainMany(tb testing.TB, s *mqtttest.Server, n int, qos byte) {
+	for i := range n {
+		if err := s.Publish(fmt.Sprintf("t/%06d", i), []byte("old"), true, qos); err != nil {
+			tb.Fatal(err)
+		}
+	}
+}
+
+// The download has used higher sequence numbers than the command, which has not been sent.
+func TestMessageBehindADownloadCanBePurged(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			sc := testkit.NewScenario(t, packets.V5)
+			retainMany(t, sc.Server, 10, 1)
+			d := sc.ConnectLimited("d", 1)
+			d.Subscribe("t/#", 1)
+			sc.MustPublish("t/command", "open", 1)
+			d.Message()
+			last := mqtttest.Expect[*packets.Publish](d)
+			d.Send(&packets.Puback{PacketID: last.PacketID})
+			last = mqtttest.Expect[*packets.Publish](d)
+			if restart { // only an unacknowledged message of the download makes the store overstate what was sent
+				testkit.LoseConnection(d)
+				sc.StopServer()
+				sc.StartServer()
+				testkit.WantPurge(t, sc.Server, "t/command", mqtt.PurgeResult{Sent: 1})
+				return
+			}
+			testkit.WantPurge(t, sc.Server, "t/command", mqtt.PurgeResult{Removed: 1})
+			d.Send(&packets.Puback{PacketID: last.PacketID})
+			testkit.ExpectMessages(t, d, "old", "old", "old", "old", "old", "old", "old")
+			sc.ExpectNothingLeft()
+		})
+	}
+}
+
+// After a crash, two stored messages with one packet identifier could be mistaken for each other.
+func TestLongDownloadGivesWayBeforePacketIdentifiersRepeat(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	synctest.Test(t, func(t *testing.T) {
+		const count, limit = 33_000, 32_767
+		sc := testkit.NewScenario(t, packets.V5)
+		retainMany(t, sc.Server, count, 1)
+		d := sc.ConnectLimited("d", 1)
+		d.Subscribe("t/#", 1)
+		sc.MustPublish("t/live", "new", 1)
+		for i := range count + 1 {
+			if pk := d.Message(); pk.Retain == (i == limit) {
+				t.Fatalf("message %d is %s", i, pk.Topic)
+			}
+		}
+		sc.ExpectNothingLeft()
+	})
+}
+
+// The subscriber acknowledges nothing, so the download never ends.
+func TestQoS0GivesUpItsPlaceInsteadOfBeingDropped(t *testing.T) {
+	t.Parallel()
+	for _, stored := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const limit = 20
+			options := testkit.QuietOptions()
+			options.Capabilities.MaximumDurableQueueMessages, options.MemoryBudget = limit, testkit.InMemory
+			s := testkit.NewDisk().ServeIf(t, stored, options)
+			retainMany(t, s, 2, 1)
+			d := mqtttest.Dial(t, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "d"), 1))
+			d.Subscribe("t/#", 1)
+			mqtttest.Expect[*packets.Publish](d)
+			testkit.Publish(t, s, "t/command", "waits", 1, false)
+			for i := range 10 * limit {
+				testkit.Publish(t, s, "t/state", fmt.Sprint(i), 0, true)
+			}
+			for i := range 9 * limit {
+				testkit.ExpectPublish(t, d, fmt.Sprint(i))
+			}
+			if info, _ := s.Session("d"); info.Dropped != 0 || info.Queued != limit {
+				t.Errorf("%d queued, dropped: %+v", info.Queued, info.Dropped)
+			}
+		})
+	}
+}
+
+// BenchmarkStoredDownload sends 20,000 retained messages to a durable session, with a store in memory.
+func BenchmarkStoredDownload(b *testing.B) {
+	const count = 20_000
+	for _, qos := range []byte{1, 2} {
+		b.Run(fmt.Sprint("QoS ", qos), func(b *testing.B) {
+			options := testkit.QuietOptions()
+			var err error
+			if options.Store, err = storage.New(func() (kv.KV, error) { return memory.New(), nil }, storage.Options{}); err != nil {
+				b.Fatal(err)
+			}
+			s := mqtttest.NewServerWith(b, options)
+			retainMany(b, s, count, qos)
+			c := mqtttest.Dial(b, s, testkit.WithReceiveMaximum(testkit.DurableConnect(packets.V5, "d"), 100))
+			for b.Loop() {
+				c.Subscribe("t/#", qos)
+				for left := count; left > 0; {
+					switch pk := c.Receive().(type) {
+					case *packets.Pubrel:
+						c.Send(&packets.Pubcomp{PacketID: pk.PacketID})
+						left--
+					case *packets.Publish:
+						if qos == 2 {
+							c.Send(&packets.Pubrec{PacketID: pk.PacketID})
+							continue
+						}
+						c.Send(&packets.Puback{PacketID: pk.PacketID})
+						left--
+					}
+				}
+			}
+		})
+	}
+}
