@@ -252,6 +252,7 @@ type Sessions struct {
 	ReplaceableWithoutACL bool
 	SharedStrategy        string
 	RetryInterval         time.Duration // 0: never
+	ResendExpired         bool
 	// WillRestartDelay is how long clients may take to return after a restart.
 	WillRestartDelay time.Duration
 }

@@ -423,6 +423,10 @@ func (s *Sessions) keys() Keys {
 			"Time after which an unacknowledged message is resent to a connected MQTT 3.x client. MQTT 5.0 does not allow such retries.",
 		},
 		{
+			"resend_expired", Boolean(&s.ResendExpired, true),
+			"Resend an unacknowledged QoS 1 message even if it has expired, as MQTT requires. Set it to false if a late command could do harm.",
+		},
+		{
 			"will_restart_delay", Duration(&s.WillRestartDelay, time.Minute, time.Second, day, 1),
 			"Time allowed for clients to reconnect after a broker restart before their Will Messages are published.",
 		},

@@ -113,6 +113,7 @@ func capabilities(cfg *config.Config) mqtt.Capabilities {
 		MaximumDurableQueueAge:             q.MaximumDurableQueueAge,
 		MaximumQueuedMessages:              q.TotalMaximumMessages,
 		QueuePolicy:                        config.QueuePolicies[q.Policy],
+		DropExpiredResends:                 !cfg.Sessions.ResendExpired,
 		QueueQoS0Messages:                  q.QoS0,
 		Compatibilities: mqtt.Compatibilities{
 			ObscureNotAuthorized:     c.Compatibilities.ObscureNotAuthorized,

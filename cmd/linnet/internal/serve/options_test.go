@@ -46,7 +46,7 @@ limits:
   read_buffer_size: 12KiB
   write_buffer_size: 13KiB
   batching: false
-sessions: {open_to_any_user: true, shared_strategy: hash_topic, retry_interval: 14s, will_restart_delay: 22s}
+sessions: {open_to_any_user: true, shared_strategy: hash_topic, retry_interval: 14s, resend_expired: false, will_restart_delay: 22s}
 queues:
   maximum_messages: 15
   maximum_bytes: 16KiB
@@ -86,7 +86,7 @@ listeners: [{id: one, durability: none, maximum_packet_size: 1KiB}, {id: two}]
 			MaximumDurableQueueBytes: 18 << 10, MaximumDurableQueueAge: 20 * time.Minute, MaximumQueuedMessages: 21, QueuePolicy: mqtt.RejectPublish, QueueQoS0Messages: true,
 			ExclusiveSubAvailable: mqtt.Unavailable, DelayedAvailable: mqtt.Unavailable, MaximumDelayedMessages: 23, MaximumDelayedBytes: 24 << 10,
 			MaximumDelayedMessagesPerPublisher: 2, MaximumDelayedBytesPerPublisher: 3 << 10, MaximumHistoryTopics: 28,
-			AssignedClientIDPrefix: "auto-",
+			AssignedClientIDPrefix: "auto-", DropExpiredResends: true,
 			Compatibilities: mqtt.Compatibilities{
 				ObscureNotAuthorized: true, PassiveClientDisconnect: true, AlwaysReturnResponseInfo: true, RestoreSysInfoOnRestart: true, MosquittoSys: true,
 				LongClientIDs: true, RefuseEmptyClientIDs: true, RefuseLongKeepAlive: true,

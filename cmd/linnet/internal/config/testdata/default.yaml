@@ -1129,6 +1129,9 @@ sessions:
   # Time after which an unacknowledged message is resent to a connected MQTT 3.x client. MQTT 5.0 does not
   # allow such retries. Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m, or never.
   retry_interval: never
+  # Resend an unacknowledged QoS 1 message even if it has expired, as MQTT requires. Set it to false if a late
+  # command could do harm.
+  resend_expired: true
   # Time allowed for clients to reconnect after a broker restart before their Will Messages are published.
   # Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m.
   will_restart_delay: 1m
