@@ -2,8 +2,10 @@ package rest
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -23,7 +25,7 @@ type Alarm struct {
 	Ended    time.Time `json:"ended,omitzero" doc:"When the alarm cleared. Omitted while it is active."`
 
 	MutedUntil time.Time `json:"muted_until,omitzero" doc:"Until this time, the alarm sends no notifications and does not affect the health status."`
-	EndReason  string    `json:"end_reason,omitzero" doc:"Why a rule's alarm has ended: resolved (by a message), expired (by its timer), dismissed (by an administrator) or withdrawn (it is no longer monitored or listed). Only resolved means that the problem is gone."`
+	EndReason  string    `json:"end_reason,omitzero" doc:"Why a rule's alarm has ended: resolved (by a message), expired (by its timer), dismissed (by an administrator) or withdrawn (it is no longer monitored). Only resolved means that the problem is gone."`
 }
 
 // Alarms gives access to a broker's alarms. It is safe for concurrent use.
@@ -37,17 +39,39 @@ type Alarms interface {
 type alarmList struct {
 	Alarms []Alarm `json:"alarms" nullable:"false" doc:"Active alarms, most severe first."`
 	Past   []Alarm `json:"past" nullable:"false" doc:"Cleared alarms, most recent first."`
+
+	Omitted int `json:"omitted,omitzero" doc:"How many active alarms per_kind has left out."`
+}
+
+type alarmQuery struct {
+	Search  string `query:"search" maxLength:"1000" doc:"Selects the alarms whose name, subject, text or end reason contains this string, ignoring case."`
+	PerKind int    `query:"per_kind" minimum:"0" doc:"The most alarms with the same name, rule, severity and mute status in each list. Default: all."`
+}
+
+// apply returns the alarms that the query selects, and how many it has omitted.
+func (q *alarmQuery) apply(all []Alarm) (selected []Alarm, omitted int) {
+	selected = []Alarm{}
+	sample, search := restext.AlarmSample{PerKind: q.PerKind}, strings.ToLower(q.Search)
+	for _, a := range all {
+		if search != "" && !strings.Contains(strings.ToLower(a.Name+" "+a.Subject+" "+a.Text+" "+a.EndReason), search) {
+			continue
+		}
+		if sample.Takes(fmt.Sprint(restext.AlarmKind(a.Name, a.Subject), a.Critical, a.MutedUntil.IsZero())) {
+			selected = append(selected, a)
+		}
+	}
+	return selected, sample.Omitted
 }
 
 func (api *nodeAPI) alarmOperations(a huma.API) {
 	register(a, operation{
 		id: "listAlarms", method: http.MethodGet, path: "/alarms", scope: ScopeInspect, tag: "node",
 		summary: "List alarms with their start times and remedies",
-	}, func(ctx context.Context, _ *struct{}) (*body[alarmList], error) {
+	}, func(ctx context.Context, in *alarmQuery) (*body[alarmList], error) {
 		list := alarmList{Alarms: []Alarm{}, Past: []Alarm{}}
 		if api.options.Alarms != nil {
-			list.Alarms = append(list.Alarms, redactAlarms(ctx, api.options.Alarms.Active())...)
-			list.Past = append(list.Past, redactAlarms(ctx, api.options.Alarms.Past())...)
+			list.Alarms, list.Omitted = in.apply(redactAlarms(ctx, api.options.Alarms.Active()))
+			list.Past, _ = in.apply(redactAlarms(ctx, api.options.Alarms.Past()))
 		}
 		return respond(list), nil
 	})
@@ -73,8 +97,9 @@ func (api *nodeAPI) health(ctx context.Context) healthView {
 		v.Warnings = append(v.Warnings, api.options.Warnings()...)
 	}
 	if api.options.Alarms != nil {
+		sample := restext.AlarmSample{PerKind: restext.SummarizedAlarms}
 		for _, alarm := range redactAlarms(ctx, api.options.Alarms.Active()) {
-			if !alarm.MutedUntil.IsZero() {
+			if !alarm.MutedUntil.IsZero() || !sample.Takes(restext.AlarmKind(alarm.Name, alarm.Subject)) {
 				continue
 			}
 			if !slices.Contains(v.Reasons, alarm.Text) {
@@ -83,6 +108,9 @@ func (api *nodeAPI) health(ctx context.Context) healthView {
 			if !slices.Contains(v.Alarms, alarm.Name) {
 				v.Alarms = append(v.Alarms, alarm.Name)
 			}
+		}
+		if sample.Omitted > 0 {
+			v.Warnings = append(v.Warnings, sample.Remainder())
 		}
 	}
 	return v

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -84,6 +85,33 @@ func TestRuleAlarmTextRequiresTheReadScope(t *testing.T) {
 		path  string
 	}{{ScopeMetrics, "/health"}, {ScopeInspect, "/health"}, {ScopeInspect, "/alarms"}, {ScopeRead, "/health"}, {ScopeRead, "/alarms"}} {
 		if text := a.expect("GET "+tc.path, "", 200, "disk full", as(a.token(tc.scope))); strings.Contains(text, "door code") != (tc.scope == ScopeRead) {
+			t.Errorf("%v: %s", tc, text)
+		}
+	}
+}
+
+func TestDisplaysOfManyAlarmsAreTruncated(t *testing.T) {
+	t.Parallel()
+	var all sameAlarms
+	for i := range 30 {
+		all = append(all, Alarm{Name: "rule_alarm", Subject: "offline: valve" + strconv.Itoa(i), Text: "gone"})
+	}
+	a := newTestAPI(t, func(o *Options) {
+		o.Alarms = append(all, Alarm{Name: "rule_alarm", Subject: "burst: north", Text: "water"})
+	})
+	for _, tc := range []struct {
+		scope      Scope
+		path, want string
+		gone       int // in both lists
+	}{
+		{ScopeRead, "/alarms", "water", 60},
+		{ScopeRead, "/alarms?per_kind=2", "water", 4},
+		{ScopeRead, "/alarms?per_kind=2", `"omitted":28`, 4},
+		{ScopeRead, "/alarms?search=VALVE29", "valve29", 2},
+		{ScopeInspect, "/alarms?search=water", `"alarms":[]`, 0},
+		{ScopeRead, "/health", `"water","more alarms of these kinds are active: 20"`, 10},
+	} {
+		if text := a.expect("GET "+tc.path, "", 200, tc.want, as(a.token(tc.scope))); strings.Count(text, "gone") != tc.gone {
 			t.Errorf("%v: %s", tc, text)
 		}
 	}

@@ -116,7 +116,7 @@ export const alarms = {
     { title: 'Duration', kind: 'number wide', text: alarmDuration },
     { title: 'Alarm', kind: 'fill', text: (a) => alarmText(a) + (a.end_reason ? ` (${a.end_reason})` : '') },
   ],
-  find: async (search, _, signal) => having((await get('alarms', {}, signal)).past, search),
+  find: async (search, limit, signal) => (await get('alarms', { search, per_kind: limit }, signal)).past,
 };
 
 /** @type {Kind<API.Change>} */

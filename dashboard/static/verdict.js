@@ -9,19 +9,20 @@ import { to, toClient } from './route.js';
 /**
  * @param {string[]} reasons why the broker is not ready
  * @param {API.Alarm[]} all most severe first
+ * @param {number} omitted how many more the broker has
  */
-export function verdict(reasons, all) {
+export function verdict(reasons, all, omitted = 0) {
   const alarms = all.filter((a) => !a.muted_until);
   const more = (/** @type {number} */ n, /** @type {string} */ noun) => h('a', { href: to(['alarms']) }, counted(n, noun));
-  if (reasons.length + alarms.length === 0) return h('p', { class: 'good' }, all.length > 0 ? ['Healthy, apart from ', more(all.length, 'muted alarm'), '.'] : 'Healthy. The broker is ready, and no alarms are active.');
+  if (reasons.length + alarms.length === 0) return h('p', { class: 'good' }, all.length > 0 ? ['Healthy, apart from ', more(all.length + omitted, 'muted alarm'), '.'] : 'Healthy. The broker is ready, and no alarms are active.');
   const shown = alarms.filter((a, i) => alarms.slice(0, i).filter((other) => other.name === a.name).length < shownPerName);
   return h('ul', { class: 'alarms' },
     reasons.filter((reason) => !shown.some((a) => a.text === reason)).map((reason) => h('li', { class: 'bad' }, `Not ready: ${visible(reason)}`)),
     shown.map((a) => h('li', { class: a.critical ? 'bad' : 'warn', 'data-alarm': a.name }, describe(a, reasons.includes(a.text)))),
-    alarms.length > shown.length && h('li', { class: 'warn' }, more(alarms.length - shown.length, 'more alarm')));
+    alarms.length + omitted > shown.length && h('li', { class: 'warn' }, more(alarms.length + omitted - shown.length, 'more alarm')));
 }
 
-const shownPerName = 3;
+export const shownPerName = 3;
 
 /** An alarm's text, a link to the details, and the remedy. @param {API.Alarm} a */
 export const describe = (a, notReady = false) => [
@@ -41,7 +42,7 @@ const sentence = (text, name) => `${name && text.startsWith(name) ? text : capit
  */
 function link({ name, subject = '', client }) {
   if (client) return h('a', { class: 'id', href: toClient(subject) }, visible(subject));
-  if (name === 'messages_lost' && subject !== 'no_subscriber') return h('a', { href: to(['dropped'], { search: subject }) }, 'Show affected clients');
+  if (name === 'messages_lost' && subject !== 'no_subscriber') return h('a', { href: to(['dropped'], { search: subject.split(':')[0] }) }, 'Show affected clients');
   if (name === 'logins_refused' || name === 'handshakes_failing') return h('a', { href: to(['history', 'refused']) }, 'Show refused clients');
   if (name === 'certificate') return h('a', { href: to(['settings', 'listeners']) }, 'Show listeners');
   if (name === 'device_certificates' || name === 'devices_locked_out') return h('a', { href: to(['users', 'certificates']) }, 'Show devices');

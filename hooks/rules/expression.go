@@ -45,6 +45,7 @@ type compiler struct {
 	aggregates       []*aggregate
 	tables           map[string]string // the tables that are looked up, each with the option that uses it
 	latest           latestUse
+	fields           *conditionFields
 	readsPayload     bool
 	whenReadsPayload bool
 
@@ -65,7 +66,7 @@ type precomputed struct {
 
 func newCompiler(o *HookOptions, m *ruleState) *compiler {
 	c := &compiler{
-		sources: o.Sources, state: m, hasWindow: o.Window > 0,
+		sources: o.Sources, state: m, hasWindow: o.Window > 0, fields: newConditionFields(&o.Options),
 		accessors: make(map[string]*accessor), precomputed: make(map[string]precomputed), tables: make(map[string]string),
 	}
 	for _, p := range messageAccessors() {
@@ -130,6 +131,7 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 		}
 		if p := c.accessors[n.Value]; p != nil && env[n.Value] == nil {
 			env[n.Value], x.reads = p.is, append(x.reads, p)
+			c.fields.add(c.option, p)
 			c.readsPayload = c.readsPayload || p.part != nil
 			if c.option == "when" {
 				c.whenReadsPayload = c.whenReadsPayload || p.part != nil || p.name == "bytes"

@@ -181,6 +181,7 @@ func (h *Hook) Change(o HookOptions) error {
 			now.silent.swapTarget(previous)
 			return err
 		}
+		now.rule.fields.enabled.Store(o.SkipMissingFields)
 		now.setObserver(o.Observer)
 		now.rule.quota.options.Store(next.rule.quota.limits())
 		return nil

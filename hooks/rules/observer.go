@@ -9,6 +9,7 @@ type Observer interface {
 	Met(m *bridge.Message, payload []byte)
 	// Unmet is called for a message that has no output. It is not called if the evaluation has failed, for the deletion
 	// of a retained message, or if the message would pass had its calls of lasts, held and hysteresis been true before.
+	// See also Options.SkipMissingFields.
 	Unmet(topic string)
 }
 
@@ -30,6 +31,7 @@ func (r *Rule) notify(in *evalContext, k *entry, payloads [][]byte) {
 	case o == nil, deletesRetained(&in.message):
 	case len(payloads) > 0:
 		(*o).Met(&in.message, payloads[len(payloads)-1])
+	case r.fields.lacksAny(in):
 	case k == nil || !r.isSustained(in, k):
 		(*o).Unmet(in.message.Topic)
 	}
@@ -76,6 +78,8 @@ func (r *Rule) decideAndNotify(in *evalContext, k *entry) ([][]byte, error) {
 	payloads, err := r.decide(in, r.when)
 	if err == nil {
 		r.notify(in, k, payloads)
+	} else if r.fields.excuses(in, err) {
+		return nil, nil
 	}
 	return payloads, err
 }

@@ -101,8 +101,16 @@ func (b *builder) binary(n *ast.BinaryNode) code {
 // logical returns the code for an operator that short-circuits when the left side is decisive.
 func (b *builder) logical(n *ast.BinaryNode, decisive bool) code {
 	left, right := b.condition(n, n.Left), b.code(n.Right)
+	fields := b.fields
+	isAlternative := decisive && b.option == fields.option
 	return func(r *evalContext) (any, error) {
-		if holds, err := left(r); holds == decisive || err != nil {
+		holds, err := left(r)
+		if err != nil && isAlternative && fields.excuses(r, err) { // the message may have only the fields on the right
+			if other, _ := right(r); other == true {
+				return true, nil
+			}
+		}
+		if holds == decisive || err != nil {
 			return holds, err
 		}
 		return right(r)

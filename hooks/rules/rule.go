@@ -46,6 +46,11 @@ type Options struct {
 	Sources *Sources
 	// State limits the state of windows and of functions like changed(payload).
 	State StateOptions
+	// SkipMissingFields is for a condition that describes a state, on topics that also carry other messages. It concerns
+	// the payload fields in When, or in Split without When, unless the expression handles their absence with ??, nil or in.
+	// A message that lacks one of those fields is no failure and is not reported to Observer.Unmet. If the message has
+	// none of the expression's fields, it does not pass and changes no state.
+	SkipMissingFields bool
 }
 
 // MaximumElements is how many messages one message may be split into.
@@ -62,6 +67,7 @@ type Rule struct {
 	perTenant               bool
 	state                   *ruleState // nil if the rule is stateless
 	calls                   []*call
+	fields                  *conditionFields
 	prefilter               prefilter
 	window                  *window // nil without one
 	slots                   int     // the size of evalContext.results
@@ -142,7 +148,7 @@ func newRule(o *HookOptions) (_ *Rule, err error) {
 		}
 	}
 	r.calls, r.slots, r.tables, r.readsPayload = c.calls, len(c.precomputed), c.tables, c.readsPayload
-	r.whenReadsPayload = c.whenReadsPayload
+	r.whenReadsPayload, r.fields = c.whenReadsPayload, c.fields
 	if r.window != nil {
 		r.window.aggregates = c.aggregates
 	}
@@ -214,12 +220,13 @@ func (r *Rule) prepareContext(in *evalContext) {
 func (r *Rule) evaluate(in *evalContext) (payloads [][]byte, err error) {
 	r.prepareContext(in)
 	switch {
+	case r.state != nil && !r.recordLatest(in):
+		return nil, nil
+	case r.fields.lacksAll(in):
 	case r.state == nil:
 		payloads, err = r.decideAndNotify(in, nil)
-	case r.recordLatest(in):
-		payloads, err = r.evaluateStateful(in)
 	default:
-		return nil, nil
+		payloads, err = r.evaluateStateful(in)
 	}
 	r.matched.Add(1)
 	if err != nil || payloads != nil {

@@ -10,7 +10,7 @@ var modules = []struct{ root, users patterns }{
 	{"github.com/coreos/go-oidc/v3", "~/identity/adminauth"},
 	{"github.com/danielgtaylor/huma/v2", "rest internal/restext ~/identity/brokerca ~/identity/userapi ~/integration/bridges ~/operations/alarms ~/operations/configapi"},
 	{"github.com/dgraph-io/badger", "hooks/storage/badger"},
-	{"github.com/expr-lang/expr", "hooks/rules/..."},
+	{"github.com/expr-lang/expr", "hooks/rules/... internal/optionalfield"},
 	{"github.com/fxamacker/cbor/v2", "internal/payload"},
 	{"github.com/go-asn1-ber/asn1-ber", "~/identity/ldapauth"},
 	{"github.com/go-jose/go-jose/v4", "hooks/auth/jwt ~/identity/adminauth"},

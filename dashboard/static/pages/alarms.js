@@ -2,12 +2,14 @@
 
 import { every, get, send } from '../api.js';
 import { ask, attempt, notice } from '../dialog.js';
-import { h, put } from '../dom.js';
-import { alarmText, moment, visible } from '../format.js';
+import { h, put, say } from '../dom.js';
+import { alarmText, counted, moment, visible } from '../format.js';
 import { alarms as pastAlarms, pastList } from '../past.js';
 import { to } from '../route.js';
 import { Table } from '../table.js';
 import { describe } from '../verdict.js';
+
+const shownPerKind = 50;
 
 const durations = [['1h', '1 hour'], ['8h', '8 hours'], ['1d', '1 day'], ['7d', '1 week'], ['30d', '30 days']];
 
@@ -59,11 +61,19 @@ export function alarms({ root, query, signal, may }) {
       ...may('admin') ? [{ title: 'Actions', kind: 'number', text: severity, draw: (/** @type {API.Alarm} */ a) => h('span', {}, a.name === 'rule_alarm' && [dismissButton(a), ' '], button(a)) }] : [],
     ],
   }));
+  const field = h('input', { type: 'search', 'aria-label': 'Search active alarms', placeholder: 'Search alarms', autocapitalize: 'none', spellcheck: 'false', oninput: () => refresh() });
+  const remainder = h('p', { class: 'quiet' });
+  const searchBar = h('div', { class: 'bar', hidden: true }, remainder, field);
   /** @type {() => void} */
-  const refresh = every(2000, signal, async () => table.update((await get('alarms', {}, signal)).alarms, 'No alarms are active.'));
+  const refresh = every(2000, signal, async () => {
+    const { alarms: found, omitted = 0 } = await get('alarms', { search: field.value, per_kind: shownPerKind }, signal);
+    table.update(found, field.value ? 'No active alarm matches.' : 'No alarms are active.');
+    say(remainder, omitted > 0 ? `Not shown: ${counted(omitted, 'similar alarm')}. Search for a name, topic or text.` : '');
+    if (omitted > 0) searchBar.hidden = false;
+  });
   const past = pastList(pastAlarms, { signal, rows: 20, search: query.get('search') ?? '' });
   put(root, h('div', { class: 'bar title' }, h('h1', {}, 'Alarms'), may('admin') && [
     h('button', { type: 'button', onclick: () => attempt(sendTest) }, 'Send test notification'),
     h('a', { class: 'button', href: to(['settings', 'alarms']) }, 'Thresholds and notifications'), h('a', { class: 'button main', href: to(['rule'], { recipe: 'lost' }) }, 'Create alarm rule')]),
-  table.element, h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Past alarms'), past.field), past.parts));
+  searchBar, table.element, h('section', { class: 'card' }, h('div', { class: 'bar' }, h('h2', {}, 'Past alarms'), past.field), past.parts));
 }

@@ -33,7 +33,7 @@ export function bridges(view) {
     const refused = (await get('refused', {}, signal)).bridges;
     /** @type {API.Source[]} */
     const sources = (await get('sources', {}, signal)).sources;
-    const empty = (await get('alarms', {}, signal)).alarms.filter((a) => a.name === 'empty_placeholder' && !a.muted_until);
+    const empty = (await get('alarms', { search: 'empty_placeholder' }, signal)).alarms.filter((a) => a.name === 'empty_placeholder' && !a.muted_until);
     const status = summary(found, refused, sources);
     put(state, empty.length > 0 ? [verdict([], empty), !status.matches('.good') && status] : status);
     sourceList.update(sources);

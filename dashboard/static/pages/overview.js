@@ -11,7 +11,7 @@ import { internalSessions, isInternal } from '../internal.js';
 import { remember, to, toClient } from '../route.js';
 import { perMinute, smoothed } from '../smooth.js';
 import { Table } from '../table.js';
-import { verdict } from '../verdict.js';
+import { shownPerName, verdict } from '../verdict.js';
 import { connectCard } from './connect.js';
 import { members } from './members.js';
 
@@ -98,11 +98,11 @@ export function overview(view) {
   every(2000, signal, async () => {
     const stats = await get('stats', {}, signal);
     const [recent, health, alarms, store] = await Promise.all([
-      get('stats/series', { since: earlier(stats, 60) }, signal), get('health', {}, signal), get('alarms', {}, signal), get('store', {}, signal),
+      get('stats/series', { since: earlier(stats, 60) }, signal), get('health', {}, signal), get('alarms', { per_kind: shownPerName }, signal), get('store', {}, signal),
     ]);
     figures.update(stats, recent.points);
     figures.room(store);
-    put(state, verdict(health.reasons, alarms.alarms));
+    put(state, verdict(health.reasons, alarms.alarms, alarms.omitted));
     const latest = recent.points.at(-1);
     if (!latest || guide.hidden) return;
     guide.hidden = !view.may('admin') || connected(latest) > 0 || !guide.hasChildNodes() && await hasFleet(signal);

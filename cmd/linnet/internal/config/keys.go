@@ -117,9 +117,9 @@ func (c *Config) buildKeys() Keys {
 				"subscriber_lag", Duration(&c.SubscriberLag, 30*time.Second, time.Second, day, time.Second),
 				"How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm is raised.",
 			},
-			{"mail", Group(c.Mail.keys()), "Email notifications, sent when an alarm is raised or cleared. At most ten are sent per hour; changes in " +
+			{"mail", Group(c.Mail.keys()), "Email notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent per minute; changes in " +
 				"between are included in the next email."},
-			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour."},
+			{"webhook", Group(c.AlarmWebhook.keys()), "Webhook notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent per minute."},
 		})), `Thresholds and notifications for the alarms that "linnet alarms" lists.`},
 		{"tracing", with(changeable|editable, Group(c.Tracing.keys())), "OpenTelemetry tracing of messages. See docs/guides/tracing.md."},
 		{"metrics", with(changeable|editable, Group(Keys{

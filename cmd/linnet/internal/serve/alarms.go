@@ -14,7 +14,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/alarms"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/replica"
-	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -119,12 +118,7 @@ func alarmChannels(cfg *config.Config) ([]alarms.Channel, error) {
 const alarmsTopic = "$SYS/broker/alarms"
 
 func (b *broker) publishAlarms(active []rest.Alarm) {
-	for i := range active {
-		a := &active[i]
-		a.Text = restext.RedactedAlarmText(a.Name, a.Subject, a.Text)
-	}
-	active = alarms.WithoutClients(active)                          // do not reveal client IDs to $SYS subscribers
-	payload, err := json.Marshal(append([]rest.Alarm{}, active...)) // [] and not null
+	payload, err := json.Marshal(alarms.ForSubscribers(active))
 	if err == nil {
 		err = b.Publish(alarmsTopic, payload, true, 0)
 	}

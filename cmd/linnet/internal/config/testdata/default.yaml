@@ -2244,8 +2244,8 @@ alarms:
   # How long a message may be queued or unacknowledged for a connected client before the slow_subscriber alarm
   # is raised. Allowed: a duration from 1s to 1d, such as 10s, 5m or 1h30m, in whole seconds.
   subscriber_lag: 30s
-  # Email notifications, sent when an alarm is raised or cleared. At most ten are sent per hour; changes in
-  # between are included in the next email.
+  # Email notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent
+  # per minute; changes in between are included in the next email.
   mail:
     # SMTP server. Port 465 uses implicit TLS, and all other ports use STARTTLS. Unencrypted connections are
     # allowed only to localhost. Default: no email is sent. Allowed: host:port, such as smtp.example.com:587.
@@ -2273,7 +2273,8 @@ alarms:
     # Environment variable that contains the value of password. Allowed: the name of an environment variable,
     # without $; do not also set password or password_file.
     #password_env: ""
-  # Webhook notifications, sent when an alarm is raised or cleared. At most ten are sent per hour.
+  # Webhook notifications, sent when an alarm is raised or cleared. After a burst of ten, at most one is sent
+  # per minute.
   webhook:
     # URL to send notifications to, such as a Slack or Mattermost incoming webhook. Default: no notifications
     # are sent. Allowed: an http or https URL.

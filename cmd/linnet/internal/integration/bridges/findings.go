@@ -22,13 +22,14 @@ import (
 )
 
 const (
-	findingPrefix  = "finding/"
-	findingEnd     = "finding0" // the first key after those with the prefix
-	maxFindings    = 1000       // per rule
-	listedFindings = 10         // per rule and tenant; one more alarm counts the others
-	maxListed      = 100        // per rule; as many beyond maxFindings are reserved for tenants that have few
-	maxFindingText = 1000       // bytes; also applies to the topic
-	findingTimeout = 3 * time.Second
+	findingPrefix = "finding/"
+	findingEnd    = "finding0" // the first key after those with the prefix
+	maxFindings   = 20_000     // per rule
+	// Beyond maxFindings, a rule has room for reservedFindings more, for tenants that have fewer than tenantFindings.
+	reservedFindings = 1000
+	tenantFindings   = 10
+	maxFindingText   = 1000 // bytes; also applies to the topic
+	findingTimeout   = 3 * time.Second
 	// endedRetention is how long the end of an alarm is reported: until the list of alarms has stored it, but not until
 	// that list would take it for a new alarm.
 	endedRetention = 30 * time.Second
@@ -46,7 +47,6 @@ type finding struct {
 
 	stored time.Time // the value of Until in the store
 	hidden bool      // as of the last call of alarms
-	polled bool      // a call of alarms has seen it
 }
 
 func (f *finding) isActive() bool { return f != nil && f.EndReason == "" }
@@ -69,9 +69,10 @@ type findings struct {
 	mu      sync.Mutex
 	byRule  map[string]map[string]*finding // by topic
 	unsaved map[string]*finding            // by key; nil for a deletion
+	full    map[string]*fullRule           // by rule; discarded by each call of alarms
 	urgent  bool                           // unsaved has more than new message text and small extensions
 	lastMet time.Time                      // of the newest message that has met a condition
-	lastEnd time.Time                      // no message up to this time can raise an alarm again; see conditionAlarm.deliver
+	lastEnd time.Time                      // no message up to this time can raise an alarm again; see conditionAlarm.recoverLocked
 }
 
 func (fs *findings) topicsOf(rule string) map[string]*finding {
@@ -93,11 +94,11 @@ func (fs *findings) target(r *config.Rule, number int, sources *rules.Sources) (
 	case r.Silence > 0:
 		lasts = cmp.Or(r.To[number].AlarmDuration, 30*24*time.Hour)
 	}
-	deliver := func(ctx context.Context, m *bridge.Message) error { return fs.raise(ctx, name, m, lasts) }
+	target := &alarmTarget{findings: fs, applyLocked: func(m *bridge.Message) { fs.raiseLocked(name, m, lasts) }}
 	if followsMessages(r) {
-		deliver = (&conditionAlarm{findings: fs, rule: name}).deliver
+		target.applyLocked = (&conditionAlarm{findings: fs, rule: name}).recoverLocked
 	}
-	w, err := rules.NewRewriter(bridge.Deliver(deliver), "", r.To[number].Alarm)
+	w, err := rules.NewRewriter(target, "", r.To[number].Alarm)
 	if m, ok := errors.AsType[*rules.Mistake](err); ok {
 		return nil, &rules.Mistake{Option: "alarm", Err: m.Err}
 	}
@@ -107,18 +108,11 @@ func (fs *findings) target(r *config.Rule, number int, sources *rules.Sources) (
 
 func isAlarm(t config.RuleTarget) bool { return t.Alarm != "" }
 
-// raise adds or extends an alarm, and stores it. If lasts is 0, the alarm has no timer.
-func (fs *findings) raise(ctx context.Context, rule string, m *bridge.Message, lasts time.Duration) error {
-	fs.mu.Lock()
-	fs.raiseLocked(rule, m, lasts)
-	fs.mu.Unlock()
-	return fs.save(ctx)
-}
-
-// raiseLocked adds or extends an alarm. An extension is stored at once only if it is more than a tenth of the duration.
+// raiseLocked adds or extends an alarm, which has no timer if lasts is 0.
+// An extension is stored at once only if it is more than a tenth of the duration.
 func (fs *findings) raiseLocked(rule string, m *bridge.Message, lasts time.Duration) {
 	all, topic, now := fs.topicsOf(rule), textfile.Excerpt(m.Topic, maxFindingText), time.Now()
-	if all[topic] == nil && !fs.makeRoomLocked(all, topic) {
+	if all[topic] == nil && !fs.makeRoomLocked(rule, topic) {
 		topic, lasts = "", min(cmp.Or(lasts, time.Hour), time.Hour) // no message clears it
 	}
 	f, wasActive := all[topic], all[topic].isActive()
@@ -128,7 +122,6 @@ func (fs *findings) raiseLocked(rule string, m *bridge.Message, lasts time.Durat
 	}
 	text := textfile.Excerpt(strings.ToValidUTF8(string(m.Payload), "?"), maxFindingText)
 	f.Until, f.EndReason, f.hidden = time.Time{}, "", false
-	f.polled = f.polled && wasActive
 	if lasts > 0 {
 		f.Until = now.Add(lasts)
 	}
@@ -155,63 +148,78 @@ func (fs *findings) deleteLocked(f *finding) {
 	fs.saveSoonLocked()
 }
 
-// makeRoomLocked reports whether a rule can have a finding for another topic, if necessary in place of a hidden or ended one.
-func (fs *findings) makeRoomLocked(all map[string]*finding, topic string) bool {
-	if fs.hasRoom(all, topic) {
+// fullRule describes the findings of a rule that has reached maxFindings, so that not every message has to scan them.
+type fullRule struct {
+	hidden    []*finding
+	perTenant map[*mqtt.Tenant]int
+}
+
+// makeRoomLocked reports whether a rule can have a finding for another topic, if necessary in place of a hidden one.
+func (fs *findings) makeRoomLocked(rule, topic string) bool {
+	all := fs.byRule[rule]
+	if len(all) < maxFindings {
 		return true
 	}
-	for _, f := range all {
-		if f.hidden || !f.isActive() {
+	full := fs.full[rule]
+	if full == nil {
+		full = &fullRule{perTenant: map[*mqtt.Tenant]int{}}
+		fs.full[rule] = full
+		for _, f := range all {
+			full.perTenant[fs.tenants.OfTopic(f.Topic)]++
+			if f.hidden {
+				full.hidden = append(full.hidden, f)
+			}
+		}
+	}
+	for len(full.hidden) > 0 {
+		f := full.hidden[0]
+		if full.hidden = full.hidden[1:]; f.hidden && all[f.Topic] == f {
 			fs.deleteLocked(f)
 			return true
 		}
 	}
-	return false
-}
-
-// hasRoom reports whether a rule with these findings can have another one for a topic.
-func (fs *findings) hasRoom(all map[string]*finding, topic string) bool {
-	if len(all) < maxFindings {
-		return true
-	}
-	if len(all) >= maxFindings+maxListed {
+	tenant := fs.tenants.OfTopic(topic)
+	if len(all) >= maxFindings+reservedFindings || full.perTenant[tenant] >= tenantFindings {
 		return false
 	}
-	tenant, own := fs.tenants.OfTopic(topic), 0
-	for other := range all {
-		if fs.tenants.OfTopic(other) == tenant {
-			if own++; own == listedFindings {
-				return false
-			}
-		}
-	}
+	full.perTenant[tenant]++
 	return true
 }
 
-// alarms returns the active findings that are not hidden, followed by those that have ended recently.
+// alarms returns the findings that are active or have ended recently, unless they are hidden, oldest first.
 // endReason returns "" for a finding that its rule still supports.
-func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding) bool) (all []rest.Alarm) {
+func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding) bool) []rest.Alarm {
+	found := fs.poll(endReason, hidden)
+	slices.SortFunc(found, func(a, b finding) int {
+		return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Rule, b.Rule), strings.Compare(a.Topic, b.Topic))
+	})
+	all := make([]rest.Alarm, len(found))
+	for i := range found {
+		all[i] = found[i].alarm()
+	}
+	return all
+}
+
+// poll ends and deletes the findings that are due, and returns copies of those to report.
+func (fs *findings) poll(endReason func(*finding) string, hidden func(*finding) bool) (found []finding) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	clear(fs.full)
 	for rule, byTopic := range fs.byRule {
-		var active, ended []*finding
 		for _, f := range byTopic {
-			if reason := endReason(f); f.isActive() && reason != "" {
-				fs.endLocked(f, reason)
-			}
-			if !f.isActive() {
-				ended = append(ended, f)
-				if time.Since(f.Until).Abs() >= endedRetention {
-					fs.deleteLocked(f)
+			if f.isActive() {
+				f.hidden = hidden(f)
+				if reason := endReason(f); reason != "" {
+					fs.endLocked(f, reason)
 				}
-				continue
 			}
-			f.hidden, f.polled = hidden(f), true
 			if !f.hidden {
-				active = append(active, f)
+				found = append(found, *f)
+			}
+			if !f.isActive() && (f.hidden || time.Since(f.Until).Abs() >= endedRetention) {
+				fs.deleteLocked(f)
 			}
 		}
-		all = slices.Concat(all, fs.alarmsOf(rule, active), endedAlarms(ended))
 		if len(byTopic) == 0 {
 			delete(fs.byRule, rule)
 		}
@@ -219,54 +227,22 @@ func (fs *findings) alarms(endReason func(*finding) string, hidden func(*finding
 	if len(fs.unsaved) > 0 { // new message text, or a write has failed
 		fs.saveSoonLocked()
 	}
-	return all
-}
-
-// endedAlarms reports why the findings of a rule have ended. A problem that began and was resolved between two polls
-// is first reported as active, so that it is notified.
-func endedAlarms(ended []*finding) (all []rest.Alarm) {
-	brief := 0
-	for _, f := range ended {
-		if f.Topic == "" {
-			continue
-		}
-		a := f.alarm()
-		isBrief := !f.polled && (f.EndReason == restext.AlarmResolved || f.EndReason == restext.AlarmDismissed)
-		if isBrief && brief < listedFindings {
-			all = append(all, a)
-			brief++
-		}
-		a.EndReason, f.polled = f.EndReason, true
-		all = append(all, a)
-	}
-	return all
+	return found
 }
 
 func (f *finding) alarm() rest.Alarm {
-	help := "this alarm comes from rule " + f.Rule
-	if f.Until.IsZero() {
-		help += ", and lasts until a message resolves it, or you dismiss it"
+	a := rest.Alarm{Name: "rule_alarm", Subject: f.Rule + ": " + f.Topic, Text: f.Text, Help: "this alarm comes from rule " + f.Rule}
+	switch {
+	case !f.isActive():
+		a.Ended, a.EndReason = f.Until, f.EndReason
+	case f.Until.IsZero():
+		a.Help += ", and lasts until a message resolves it, or you dismiss it"
 	}
-	return rest.Alarm{Name: "rule_alarm", Subject: f.Rule + ": " + f.Topic, Text: f.Text, Help: help}
-}
-
-func (fs *findings) alarmsOf(rule string, active []*finding) (all []rest.Alarm) {
-	slices.SortFunc(active, func(a, b *finding) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Topic, b.Topic)) })
-	help := "this alarm comes from rule " + rule
-	listed := map[*mqtt.Tenant]int{}
-	for _, f := range active {
-		if t := fs.tenants.OfTopic(f.Topic); f.Topic != "" && listed[t] < listedFindings && len(all) < maxListed {
-			listed[t]++
-			all = append(all, f.alarm())
-		}
+	if f.Topic == "" {
+		a.Subject = f.Rule
+		a.Text = fmt.Sprintf("rule %s has raised its alarm for more topics than the limit of %d, most recently: %s", f.Rule, maxFindings, f.Text)
 	}
-	if n := len(active) - len(all); n > 0 {
-		all = append(all, rest.Alarm{
-			Name: "rule_alarm", Subject: rule, Help: help,
-			Text: fmt.Sprintf("rule %s has raised its alarm for more topics (at least %d), most recently: %s", rule, n, active[len(active)-1].Text),
-		})
-	}
-	return all
+	return a
 }
 
 // deleteTenant deletes the findings for a tenant's topics, which no message could clear any longer.

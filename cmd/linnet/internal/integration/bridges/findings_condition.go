@@ -1,8 +1,6 @@
 package bridges
 
 import (
-	"context"
-
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
@@ -65,16 +63,13 @@ func (c *conditionAlarm) Unmet(topic string) {
 	}
 }
 
-// deliver receives the rule's output from its queue, and holds it there until its alarm is stored. If the alarm is
-// missing although none has ended since the message arrived, a crash has lost it, and it is raised again.
-func (c *conditionAlarm) deliver(ctx context.Context, m *bridge.Message) error {
+// recoverLocked receives the rule's output from its queue. If the alarm is missing although none has ended since the
+// message arrived, a crash has lost it, and it is raised again.
+func (c *conditionAlarm) recoverLocked(m *bridge.Message) {
 	fs := c.findings
-	fs.mu.Lock()
 	if !fs.findLocked(c.rule, m.Topic).isActive() && m.At.After(fs.lastEnd) {
 		fs.raiseLocked(c.rule, m, 0)
 	}
-	fs.mu.Unlock()
-	return fs.save(ctx)
 }
 
 func (fs *findings) findLocked(rule, topic string) *finding {

@@ -157,7 +157,7 @@ func searchAlarmHistory(t *testing.T, r *rand.Rand) {
 			}
 		}
 	}
-	<-time.After(62 * time.Minute) // beyond the limit on notifications per hour
+	<-time.After(62 * time.Minute) // the end of a flapping alarm is notified after an hour
 	for topic, n := range starts {
 		sent := s.notifications(topic)
 		if len(sent) == 0 || len(sent) > 2*n || sent[len(sent)-1] != last[topic] {
@@ -228,18 +228,72 @@ func TestAlarmIsRecoveredFromTheQueueAfterACrash(t *testing.T) {
 	})
 }
 
-func TestAlarmsBeyondTheListedOnesAreNotReportedAsResolved(t *testing.T) {
+func TestSilenceOfAFleetIsNotified(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newAlarmSite(t, alarmRule("when: payload > 30", "condition"))
-		for i := range listedFindings + 1 {
-			s.publish(fmt.Sprint(10+i), "40")
+		s := newAlarmSite(t, alarmRule("silence: 1m", "condition"))
+		for i := range 3 * maxUnstored {
+			s.publish(fmt.Sprint(i), "40")
 		}
-		s.active()
-		s.publish("10", "20")
-		<-time.After(2 * time.Minute)
-		if summary, have := s.notifications("r"), s.active(); !slices.Equal(summary, []string{"", "withdrawn"}) || have["20"] != "40" {
-			t.Errorf("the summary was notified as %q, and %v are active", summary, have)
+		<-time.After(time.Minute + notificationDeadline)
+		s.restart()
+		active := s.active()
+		for i := range 3 * maxUnstored {
+			if sent := s.notifications(fmt.Sprint(i)); len(sent) != 1 || active[fmt.Sprint(i)] != "40" {
+				t.Fatalf("device %d has the alarm %q, and the notifications %q", i, active[fmt.Sprint(i)], sent)
+			}
 		}
 	})
+}
+
+func TestMessageWithoutTheFieldDecidesNothing(t *testing.T) {
+	t.Parallel()
+	const battery = `{"battery": 3}`
+	for _, tt := range []struct {
+		settings, raises, neutral, resolves string
+	}{
+		{"when: payload.bar > 8", `{"bar": 9}`, battery, `{"bar": 2}`},
+		{"when: payload.bar > 8", `{"bar": 9}`, `{"bar": null}`, `{"bar": 2}`},
+		{"when: payload.leak", `{"leak": true}`, battery, `{"leak": false}`},
+		{"when: payload.leak == true", `{"leak": true}`, battery, `{"leak": false}`},
+		{`when: payload.state != "ok"`, `{"state": "bad"}`, battery, `{"state": "ok"}`},
+		{"when: float(payload.a.b) > 8", `{"a": {"b": "9"}}`, `{"a": {}}`, `{"a": {"b": "2"}}`},
+		{`when: 'payload.type == "p" && payload.bar > 8'`, `{"type": "p", "bar": 9}`, `{"type": "beat"}`, `{"type": "p", "bar": 2}`},
+		{"when: payload.a > 8 || payload.b > 8", `{"b": 9}`, `{"a": 2}`, `{"a": 2, "b": 2}`},
+		{"when: payload.a > 8 || payload.error != nil", `{"error": "x"}`, battery, `{"a": 2}`},
+		{"when: 'payload.a > (payload.limit ?? 8)'", `{"a": 9}`, `{"limit": 20}`, `{"a": 2}`},
+		{"when: 'hysteresis(payload.bar, 5, 8)'", `{"bar": 9}`, battery, `{"bar": 2}`},
+		{`when: 'held(payload.door == "open", "1s")'`, `{"door": "open"}`, battery, `{"door": "closed"}`},
+		{"split: 'filter(payload.bars, # > 8)'", `{"bars": [9]}`, battery, `{"bars": [2]}`},
+		// These conditions handle the missing field, and get advice.
+		{"when: payload.error != nil", `{"error": "x"}`, "", battery},
+		{"when: '(payload?.bar ?? 0) > 8'", `{"bar": 9}`, "", battery},
+		{"when: 'payload.a != nil && payload.a.b > 8'", `{"a": {"b": 9}}`, "", battery},
+		{`when: '"bar" in payload && payload.bar > 8'`, `{"bar": 9}`, "", battery},
+	} {
+		t.Run(tt.settings, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newAlarmSite(t, alarmRule(tt.settings, "auto"))
+				s.edit(alarmRule(tt.settings, "condition"))
+				for i, payload := range []string{tt.neutral, tt.raises, tt.neutral, tt.resolves, tt.neutral} {
+					if payload == "" {
+						continue
+					}
+					s.publish("t", payload)
+					<-time.After(2 * time.Second)
+					if _, have := s.active()["t"]; have != (i == 1 || i == 2) {
+						t.Errorf("after message %d, %s, the alarm is active: %t", i, payload, have)
+					}
+				}
+				r := s.rules.named("r")
+				if stats := r.hook.Stats(); stats.Failed > 0 {
+					t.Errorf("the rule has failed: %v", stats.Failure.Err)
+				}
+				advice, _ := r.config.AlarmAdvice()
+				if handles := strings.Contains(tt.settings, "??") || strings.Contains(tt.settings, "nil") || tt.neutral == ""; handles != (advice != "") {
+					t.Errorf("the advice is %q", advice)
+				}
+			})
+		})
+	}
 }

@@ -20,6 +20,7 @@ func (fs *findings) load(book *mqtt.Notebook, log *slog.Logger) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.book, fs.log, fs.byRule, fs.unsaved = book, log, map[string]map[string]*finding{}, map[string]*finding{}
+	fs.full = map[string]*fullRule{}
 	err := book.Range(findingPrefix, findingEnd, func(_ string, value []byte) bool {
 		if f := new(finding); json.Unmarshal(value, f) == nil {
 			f.stored = f.Until

@@ -25,23 +25,40 @@ func withTenantAlarms(t *testing.T, n int) *Rules {
 	}
 	raise := func(tenant string, count int) {
 		_, err := s.Tenants().Create(t.Context(), tenant, mqtt.TenantSettings{}, false)
-		for i := 0; i < count && err == nil; i++ {
-			err = set.findings.raise(t.Context(), "r", &bridge.Message{Topic: fmt.Sprint(tenant, "/", i)}, time.Hour)
-		}
 		if err != nil {
 			t.Fatal(err)
 		}
+		topics := make([]string, count)
+		for i := range topics {
+			topics[i] = fmt.Sprint(tenant, "/", i)
+		}
+		raiseAlarms(t, &set.findings, topics...)
 	}
 	raise("a", n)
 	raise("ab", 1)
 	return set
 }
 
+func raiseAlarms(t *testing.T, fs *findings, topics ...string) {
+	t.Helper()
+	fs.mu.Lock()
+	for _, topic := range topics {
+		fs.raiseLocked("r", &bridge.Message{Topic: topic}, time.Hour)
+	}
+	fs.mu.Unlock()
+	if err := fs.save(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTenantCannotHideTheRuleAlarmsOfAnother(t *testing.T) {
 	t.Parallel()
-	all := withTenantAlarms(t, maxFindings+maxListed).Alarms()
-	if len(all) != listedFindings+2 || !slices.ContainsFunc(all, func(a rest.Alarm) bool { return a.Subject == "r: ab/0" }) {
-		t.Errorf("have %+v", all)
+	all := withTenantAlarms(t, maxFindings+reservedFindings).Alarms()
+	has := func(subject string) bool {
+		return slices.ContainsFunc(all, func(a rest.Alarm) bool { return a.Subject == subject })
+	}
+	if len(all) != maxFindings+2 || !has("r: ab/0") || !has("r") {
+		t.Errorf("have %d alarms, the other tenant's: %t, one for the limit: %t", len(all), has("r: ab/0"), has("r"))
 	}
 }
 
@@ -84,9 +101,7 @@ func TestHiddenAlarmsMakeRoom(t *testing.T) {
 	set := withTenantAlarms(t, maxFindings)
 	fs := &set.findings
 	fs.alarms(func(*finding) string { return "" }, func(*finding) bool { return true })
-	if err := fs.raise(t.Context(), "r", &bridge.Message{Topic: "a/freezer"}, time.Hour); err != nil {
-		t.Fatal(err)
-	}
+	raiseAlarms(t, fs, "a/freezer")
 	for _, when := range []string{"in memory", "in the store"} {
 		if all := fs.byRule["r"]; len(all) != maxFindings+1 || all["a/freezer"] == nil {
 			t.Errorf("%s: have %d alarms, and %+v for the new topic", when, len(all), all["a/freezer"])

@@ -1,29 +1,43 @@
 package alarms
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
 const (
-	maxClients   = 10 // alarms of one source about individual clients
+	maxClients   = 10_000 // alarms of one source about individual clients; the largest page of sessions
 	silenceLimit = time.Minute
 	scanInterval = interval - maxStaleness // so that every periodic poll scans
 )
 
-// WithoutClients removes client IDs and topics from a list, in place, and returns it.
-func WithoutClients(list []rest.Alarm) []rest.Alarm {
-	for i := range list {
-		if list[i].Client || list[i].Name == "rule_alarm" || list[i].Name == "silent_client" { // earlier releases stored that alarm without Client
-			list[i].Subject = ""
+// ForSubscribers returns the active alarms as $SYS shows them: the first of each kind, without client IDs, topics and
+// payload values. One more entry counts the others.
+func ForSubscribers(active []rest.Alarm) []rest.Alarm {
+	shown, sample := []rest.Alarm{}, restext.AlarmSample{PerKind: restext.SummarizedAlarms}
+	var firstOmitted rest.Alarm
+	for _, a := range active {
+		if !sample.Takes(kindOf(&a)) {
+			firstOmitted = cmp.Or(firstOmitted, a)
+			continue
 		}
+		a.Text = restext.RedactedAlarmText(a.Name, a.Subject, a.Text)
+		if a.Client || a.Name == "rule_alarm" || a.Name == "silent_client" { // earlier releases stored that alarm without Client
+			a.Subject = ""
+		}
+		shown = append(shown, a)
 	}
-	return list
+	if sample.Omitted > 0 {
+		shown = append(shown, rest.Alarm{Name: firstOmitted.Name, Critical: firstOmitted.Critical, Since: firstOmitted.Since, Text: sample.Remainder(), Help: "run linnet alarms"})
+	}
+	return shown
 }
 
 // cached limits how often a source runs, and how many clients it reports.
@@ -54,25 +68,38 @@ func sessionScan(s sessionCounter, period time.Duration, scan Source) Source {
 }
 
 // firstSessions is like firstPage, but skips the scan if the statistics show that no client is behind.
-func firstSessions(s *mqtt.Server, order mqtt.SessionOrder, connected *bool) []mqtt.SessionInfo {
+func firstSessions(s *mqtt.Server, order mqtt.SessionOrder, connected *bool, isAffected func(*mqtt.SessionInfo) bool) []mqtt.SessionInfo {
 	if st := s.Stats(); st.Queued == 0 && (st.Inflight == 0 || order == mqtt.SessionsByQueued) {
 		return nil
 	}
-	return firstPage(s, order, connected)
+	return firstPage(s, order, connected, isAffected)
 }
 
-// firstPage returns the first page of sessions, without the broker's own, which have other alarms.
-func firstPage(s *mqtt.Server, order mqtt.SessionOrder, connected *bool) []mqtt.SessionInfo {
+// firstPage returns the first page of sessions, without the broker's own, which have other alarms. The page is small,
+// unless its last session is still affected.
+func firstPage(s *mqtt.Server, order mqtt.SessionOrder, connected *bool, isAffected func(*mqtt.SessionInfo) bool) []mqtt.SessionInfo {
 	page, _ := s.Sessions(mqtt.SessionQuery{Order: order, Connected: connected}) // only a cursor can be invalid
+	if page.Next != "" && isAffected(&page.Sessions[len(page.Sessions)-1]) {
+		page, _ = s.Sessions(mqtt.SessionQuery{Order: order, Connected: connected, Limit: maxClients})
+	}
 	return slices.DeleteFunc(page.Sessions, func(c mqtt.SessionInfo) bool { return strings.HasPrefix(c.ClientID, mqtt.CollectorPrefix) })
 }
+
+func isSilent(c *mqtt.SessionInfo) bool { return c.Silence >= silenceLimit }
+
+// queueUsage returns the share of its limits that a session's queue uses.
+func queueUsage(c *mqtt.SessionInfo) float64 {
+	return max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
+}
+
+func isNearlyFull(c *mqtt.SessionInfo) bool { return queueUsage(c) >= 0.8 }
 
 // Clients reports connected clients that have acknowledged nothing they received for a minute; if
 // there are many, those silent the longest.
 func Clients(s *mqtt.Server) Source {
 	return sessionScan(s, scanInterval, func() (all []rest.Alarm) {
-		for _, c := range firstSessions(s, mqtt.SessionsBySilence, new(true)) {
-			if c.Silence >= silenceLimit {
+		for _, c := range firstSessions(s, mqtt.SessionsBySilence, new(true), isSilent) {
+			if isSilent(&c) {
 				all = append(all, rest.Alarm{
 					Name: "silent_client", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a client has not acknowledged a message for %v: %d messages are in flight, %d are queued", c.Silence.Round(time.Second), c.Inflight, c.Queued),
@@ -104,7 +131,8 @@ func slowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 		all := backlogs.check(s)
 		before := known
 		known = make(map[string]queueProgress)
-		for _, c := range append(firstSessions(s, mqtt.SessionsByLag, new(true)), firstSessions(s, mqtt.SessionsByQueued, new(true))...) {
+		lags := func(c *mqtt.SessionInfo) bool { return c.Lag >= limit }
+		for _, c := range append(firstSessions(s, mqtt.SessionsByLag, new(true), lags), firstSessions(s, mqtt.SessionsByQueued, new(true), lags)...) {
 			if _, seen := known[c.ClientID]; seen {
 				continue
 			}
@@ -114,7 +142,7 @@ func slowSubscribers(s *mqtt.Server, limit time.Duration) Source {
 			if lag >= limit {
 				backlogs.lagging[c.ClientID] = c.ConnectedAt
 			}
-			if lag >= limit && c.Silence < silenceLimit {
+			if lag >= limit && !isSilent(&c) {
 				all = append(all, rest.Alarm{
 					Name: "slow_subscriber", Subject: c.ClientID, Client: true,
 					Text: fmt.Sprintf("a subscriber is at least %v behind: %d messages are in flight, %d are queued", lag.Round(time.Second), c.Inflight, c.Queued),
@@ -182,18 +210,17 @@ func Queues(s *mqtt.Server) Source {
 	// After a restart, the statistics that firstSessions relies on lack the stored queues until a scan has opened those.
 	scan := firstPage
 	return sessionScan(s, scanInterval, func() (all []rest.Alarm) {
-		longest := scan(s, mqtt.SessionsByQueued, nil)
+		longest := scan(s, mqtt.SessionsByQueued, nil, isNearlyFull)
 		scan = firstSessions
 		for _, c := range longest {
-			used := max(float64(c.Queued)/float64(max(1, c.QueuedMaximum)), float64(c.QueuedBytes)/float64(max(1, c.QueuedBytesMaximum)))
 			limits := "the limits under queues"
 			if tenant, _ := mqtt.SplitClientID(c.ClientID); tenant != "" && s.Tenants() != nil {
 				limits = "the tenant's queued_bytes quota or " + limits
 			}
-			if used >= 0.8 {
+			if isNearlyFull(&c) {
 				all = append(all, rest.Alarm{
 					Name: "queue_nearly_full", Subject: c.ClientID, Client: true,
-					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, used), c.Queued),
+					Text: fmt.Sprintf("a client's queue is %.0f%% full, with %d messages", 100*min(1, queueUsage(&c)), c.Queued),
 					Help: "check the client, raise " + limits + ", or remove an unused session with linnet sessions delete" + sharedQueueAdvice(s, c.ClientID),
 				})
 			}

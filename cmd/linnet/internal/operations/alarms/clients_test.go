@@ -118,7 +118,7 @@ func TestTakeovers(t *testing.T) {
 			mqtttest.Dial(t, s, mqtttest.Connect("script")).Disconnect(packets.CodeSuccess)
 		}
 		expect(t, hook.Alarms, time.Second, "client_takeover twin")
-		if got := WithoutClients(hook.Alarms())[0]; strings.Contains(got.Subject+got.Text+got.Help, "twin") {
+		if got := ForSubscribers(hook.Alarms())[0]; strings.Contains(got.Subject+got.Text+got.Help, "twin") {
 			t.Errorf("$SYS would reveal the client: %+v", got)
 		}
 		expect(t, hook.Alarms, takeoverGap, "")

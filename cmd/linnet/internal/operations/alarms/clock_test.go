@@ -22,7 +22,7 @@ func TestAlarmEndsAfterTheClockWasSetBack(t *testing.T) {
 			l.All = []entry{{Alarm: stored}}
 			expect(t, l.Active, 0, "")
 			expect(t, l.Active, clearDelay, "")
-			if got := report(l.Outboxes["pager"].Waiting); !strings.Contains(got, want) {
+			if got := report(l.Outboxes["pager"].due(time.Now())); !strings.Contains(got, want) {
 				t.Errorf("notification %q, want %q", got, want)
 			}
 		}

@@ -51,7 +51,7 @@ func NewFleet(s *mqtt.Server, book *mqtt.Notebook, log *slog.Logger) *Fleet {
 	}
 	f.storedUsual, _ = strconv.ParseInt(string(usual), 10, 64) // 0 at the first start
 
-	previous, _ := loadState(book) // the List logs the error
+	previous, _, _ := loadState(book) // the List logs the error
 	f.connections.resume(f.storedUsual, previous.hasActive(fallAlarm))
 
 	isNew := err == nil && usual == nil // it is saved with the first known client

@@ -45,9 +45,13 @@ func (f *Fleet) subscriptionAlarms() (all []rest.Alarm) {
 	for _, s := range refused {
 		byFilter[s.detail]++
 	}
-	for _, s := range refused[:min(len(refused), maxClients)] {
-		page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{Filter: s.detail, Limit: 1}) // an invalid filter has no subscribers
-		if n := byFilter[s.detail]; n >= manyFailures || isLargeShare(n, n+int64(page.Total)) {
+	isReported := make(map[string]bool)
+	for filter, n := range byFilter {
+		page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{Filter: filter, Limit: 1}) // an invalid filter has no subscribers
+		isReported[filter] = n >= manyFailures || isLargeShare(n, n+int64(page.Total))
+	}
+	for _, s := range refused {
+		if isReported[s.detail] {
 			all = append(all, subscriptionAlarm(s.subject))
 		}
 	}
@@ -92,7 +96,7 @@ func (f *Fleet) findRevoked(ctx context.Context) {
 	}
 	subscribers := make(map[string]int64)
 	page, _ := f.server.Subscriptions(mqtt.SubscriptionQuery{After: f.revoked.cursor, Limit: 10_000}) // the cursor is valid
-	for i := 0; i < len(page.Subscriptions) && len(clients) < maxClients && ctx.Err() == nil; i++ {
+	for i := 0; i < len(page.Subscriptions) && ctx.Err() == nil; i++ {
 		sub := &page.Subscriptions[i]
 		c, ok := f.server.Client(sub.ClientID)
 		if !ok || !f.known.has(subscriptionKey(c, sub.Filter)) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/mqtt"
@@ -80,7 +81,7 @@ func History(stats func() mqtt.MessageHistoryStats) Source {
 
 // lossCauses are the drop reasons that raise an alarm. The others are what the clients asked for: messages
 // that expired, that a subscriber rejected, or whose session ended. Rejections by a bridge's target have
-// their own alarms.
+// their own alarms, and so have tenants at a quota.
 var lossCauses = []struct {
 	reason mqtt.DropReason
 	text   string
@@ -92,7 +93,6 @@ var lossCauses = []struct {
 	{mqtt.DropNotAuthorized, "the publisher was not authorized"},
 	{mqtt.DropByHook, "a limit or a hook rejected the publish"},
 	{mqtt.DropNotRetained, "there was no memory for retained messages"},
-	{mqtt.DropTenantQuota, "a tenant had reached a quota"},
 	{mqtt.DropThrottled, "a client was disconnected while it was over its rate limit"},
 	{mqtt.DropNotStored, "a write to the store failed"},
 }
@@ -122,6 +122,47 @@ func Losses(stats func() *mqtt.Stats) Source {
 		}
 		return all
 	}
+}
+
+// messageQuotas are the quotas of a tenant that reject or drop messages.
+var messageQuotas = []string{"messages_per_second", "bytes_per_second", "queued_bytes", "retained_bytes", "history_bytes", "delayed_bytes"}
+
+func quotaSubject(tenant string) string { return mqtt.DropTenantQuota.String() + ": " + tenant }
+
+// TenantLosses reports each tenant that has recently lost messages at a quota. tenants may be nil.
+func TenantLosses(tenants *mqtt.Tenants) Source {
+	if tenants == nil {
+		return func() []rest.Alarm { return nil }
+	}
+	var known map[[2]string]recentCounter // by the tenant's ID and the quota
+	return cached(scanInterval, func() (all []rest.Alarm) {
+		before := known
+		known = make(map[[2]string]recentCounter)
+		for _, t := range tenants.All() {
+			var reached []string
+			var lost int64
+			refused := t.Info().Refused
+			for _, quota := range messageQuotas {
+				if refused[quota] == 0 {
+					continue
+				}
+				key := [2]string{t.ID(), quota}
+				counter := before[key]
+				if n := counter.update(refused[quota]); n > 0 {
+					reached, lost = append(reached, quota), lost+n
+				}
+				known[key] = counter
+			}
+			if lost > 0 {
+				all = append(all, rest.Alarm{
+					Name: "messages_lost", Subject: quotaSubject(t.Name()),
+					Text: fmt.Sprintf("the broker recently dropped %s because tenant %s had reached a quota: %s", messages(lost), t.Name(), strings.Join(reached, ", ")),
+					Help: "run linnet drops to see the affected clients, or raise the tenant's quota",
+				})
+			}
+		}
+		return all
+	})
 }
 
 // FailingRules reports rules that cannot be evaluated for a large share of their messages. counts returns the totals by rule.

@@ -1,5 +1,9 @@
 // Package alarms tracks a broker's current, imminent and past problems: when each began, and what to do
 // about it.
+//
+// Every alarm that a source reports is listed, logged and handed to each channel by name. Only displays, such as the text
+// of a chat message, are truncated. A channel sends all queued changes together, at a limited rate (outbox.go), and the
+// returns of an alarm that flaps are not queued at all (lifecycle.go).
 package alarms
 
 import (
@@ -13,8 +17,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/linnetmq/linnet/internal/restext"
-	"github.com/linnetmq/linnet/internal/textfile"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
@@ -23,12 +25,12 @@ const (
 	interval     = 15 * time.Second // between two checks
 	maxStaleness = time.Second      // how old a check may be when a query is answered
 	clearDelay   = time.Minute      // how long a problem must be gone before its return is a new alarm
-	maxAlarms    = 200              // alarms, including those that have ended
 	maxTextBytes = 1000             // bytes of a subject, and of a string
 )
 
 // Source returns the current problems. Name and Subject identify an alarm; the List sets its times.
-// An alarm with an EndReason is not a problem, but explains the end of one that was reported before it.
+// An alarm with an EndReason reports a problem that was over at the time Ended, and may have begun since the last call.
+// A source repeats such a report for less than clearDelay.
 type Source func() []rest.Alarm
 
 // Options are what a List needs besides its sources. Log must be set.
@@ -55,17 +57,14 @@ type List struct {
 	channels   []Channel
 	senders    *senders // nil unless the list is watched
 
-	saving sync.Mutex // held while the state is persisted
+	saving  sync.Mutex       // held while the state is persisted
+	records map[string]entry // what the store has besides stateKey, without texts; guarded by saving
 
 	mu sync.Mutex // guards the fields below
 	state
 	unsaved bool
-	changes int // incremented when an alarm begins or ends
-}
-
-type entry struct {
-	rest.Alarm
-	Over bool `json:"over,omitzero"` // the problem has been gone for long enough
+	changes int    // incremented when an alarm begins or ends
+	lastID  uint64 // of an entry
 }
 
 // New returns a List of the alarms that the sources report. It polls them whenever it is queried, and
@@ -147,67 +146,11 @@ func (l *List) poll() {
 		l.changes++
 		l.unsaved = true
 	}
-}
-
-// reconcile updates the list from the problems found, and reports whether any alarm began or ended. l.mu must
-// be held.
-func (l *List) reconcile(found []rest.Alarm, now time.Time) (changed bool) {
-	changed = l.applyMutes(now)
-	stillActive := make(map[int]bool)
-	for _, alarm := range found {
-		alarm.Subject, alarm.Text = textfile.Excerpt(alarm.Subject, maxTextBytes), textfile.Excerpt(alarm.Text, maxTextBytes)
-		alarm.MutedUntil = l.mutedUntil(&alarm)
-		i := slices.IndexFunc(l.All, func(e entry) bool { return !e.Over && e.Name == alarm.Name && e.Subject == alarm.Subject })
-		if alarm.EndReason != "" {
-			if i >= 0 {
-				l.All[i].EndReason, stillActive[i] = alarm.EndReason, false
-			}
-			continue
-		}
-		if i < 0 {
-			i = len(l.All)
-			l.All = append(l.All, entry{Alarm: rest.Alarm{Since: now, Ended: now}})
-			alarm.Since = now
-			l.enqueue(alarm)
-			l.log.Warn("alarm", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
-		}
-		stillActive[i] = true
-		e := &l.All[i]
-		changed = changed || !e.Ended.IsZero()
-		alarm.Since = e.Since
-		if e.Name != "" && e.Critical != alarm.Critical {
-			changed = true
-			if alarm.Critical {
-				l.enqueue(alarm)
-				l.log.Warn("alarm escalated to critical", "name", alarm.Name, "subject", alarm.Subject, "text", alarm.Text, "help", alarm.Help)
-			}
-		}
-		e.Alarm = alarm
-	}
-	for i := range l.All {
-		e := &l.All[i]
-		switch {
-		case stillActive[i] || e.Over:
-		case e.Ended.IsZero():
-			e.Ended, changed = now, true
-			if e.Name == "rule_alarm" && e.EndReason == "" { // its absence does not show that the problem is gone
-				e.EndReason = restext.AlarmWithdrawn
-			}
-		case now.Sub(e.Ended).Abs() >= clearDelay: // the clock may have been set back
-			e.Over = true
-			l.enqueue(e.Alarm)
-			l.log.Info("alarm cleared", "name", e.Name, "subject", e.Subject, "lasted", max(0, e.Ended.Sub(e.Since)).Round(time.Second), "reason", endReason(&e.Alarm))
+	for name, o := range l.Outboxes {
+		if n := o.compact(2 * max(maxEnded, len(l.All))); n > 0 {
+			l.log.Error("too many alarm notifications are queued, discarding the oldest", "channel", name, "count", n)
 		}
 	}
-	tooMany := len(l.All) - maxAlarms
-	l.All = slices.DeleteFunc(l.All, func(e entry) bool {
-		if !e.Over || tooMany <= 0 {
-			return false
-		}
-		tooMany--
-		return true
-	})
-	return changed
 }
 
 // enqueue queues an alarm change for all channels, unless the alarm is muted. l.mu must be held.
@@ -217,7 +160,7 @@ func (l *List) enqueue(a rest.Alarm) {
 	}
 	for channel, o := range l.Outboxes {
 		if a.Name != channel || a.Subject != channelKey(channel) { // a notification about its own failure could fail in turn
-			o.add(a)
+			o.Waiting = append(o.Waiting, entry{Alarm: a})
 		}
 	}
 }
@@ -262,19 +205,37 @@ func (l *List) Past() []rest.Alarm {
 	return list
 }
 
-var desc = prometheus.NewDesc("linnet_alarms", "Active alarms that are not muted, by name.", []string{"alarm", "critical"}, nil)
+var (
+	activeDesc = prometheus.NewDesc("linnet_alarms", "Active alarms that are not muted, by name.", []string{"alarm", "critical"}, nil)
+	endedDesc  = prometheus.NewDesc("linnet_alarms_ended", "Alarms that ended in the last minute and are not muted, by name.", []string{"alarm", "critical"}, nil)
+)
 
 // Describe implements prometheus.Collector.
-func (l *List) Describe(out chan<- *prometheus.Desc) { out <- desc }
+func (l *List) Describe(out chan<- *prometheus.Desc) {
+	out <- activeDesc
+	out <- endedDesc
+}
 
-// Collect implements prometheus.Collector.
+// Collect implements prometheus.Collector. It also counts ended alarms, since an alarm may begin and end between two scrapes.
 func (l *List) Collect(out chan<- prometheus.Metric) {
-	type kind struct{ name, critical string }
-	counts := make(map[kind]float64)
-	for _, alarm := range withoutMuted(l.Active()) {
-		counts[kind{alarm.Name, strconv.FormatBool(alarm.Critical)}]++
+	type series struct {
+		desc           *prometheus.Desc
+		name, critical string
 	}
-	for k, n := range counts {
-		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, n, k.name, k.critical)
+	counts := make(map[series]float64)
+	l.poll()
+	l.mu.Lock()
+	for i := range l.All {
+		e, desc := &l.All[i], endedDesc
+		if e.Ended.IsZero() {
+			desc = activeDesc
+		}
+		if !e.Over && e.MutedUntil.IsZero() {
+			counts[series{desc, e.Name, strconv.FormatBool(e.Critical)}]++
+		}
+	}
+	l.mu.Unlock()
+	for s, n := range counts {
+		out <- prometheus.MustNewConstMetric(s.desc, prometheus.GaugeValue, n, s.name, s.critical)
 	}
 }

@@ -115,11 +115,11 @@ func TestPastAlarmsAreBounded(t *testing.T) {
 			i++
 			return []rest.Alarm{{Name: "certificate"}, {Name: "client", Subject: fmt.Sprint(i)}} // the first lasts
 		})
-		for range 3 * maxAlarms {
+		for range 3 * maxPast {
 			<-time.After(interval)
 			l.Active()
 		}
-		if n := len(l.Past()); n < maxAlarms/2 || n > maxAlarms+10 {
+		if n := len(l.Past()); n < maxPast || n > int(flapPeriod/interval)+1 {
 			t.Errorf("%d are kept", n)
 		}
 	})
@@ -128,6 +128,7 @@ func TestPastAlarmsAreBounded(t *testing.T) {
 func TestDeleteTenantMutes(t *testing.T) {
 	t.Parallel()
 	for alarm, remaining := range map[string]int{
+		"messages_lost tenant_quota: a": 0, "messages_lost tenant_quota": 1,
 		"rule_alarm r: a/t": 0, "silent_client @a/c": 0, "rule_alarm r: ab/t": 1, "silent_client @ab/c": 1, "rule_alarm a": 1, "bridge a": 1, "silent_client": 1,
 	} {
 		name, subject, _ := strings.Cut(alarm, " ")

@@ -39,7 +39,7 @@ type deferral struct {
 }
 
 // maxDeferred is how many alarms are kept, in memory, for such a recipient.
-const maxDeferred = 200
+const maxDeferred = 2 * maxEnded
 
 func newMailer(cfg *config.Mail, broker string) (*mailer, error) {
 	password, err := cfg.Password.Reveal()

@@ -16,7 +16,10 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-const maxMute = 366 * 24 * time.Hour
+const (
+	maxMute  = 366 * 24 * time.Hour
+	maxMutes = 200
+)
 
 // mute silences the alarms with a name for a time. An empty subject matches all.
 type mute struct {
@@ -26,6 +29,9 @@ type mute struct {
 }
 
 func (m *mute) matches(name, subject string) bool {
+	if m.Name == "messages_lost" && !strings.Contains(m.Subject, ": ") {
+		subject, _, _ = strings.Cut(subject, ": ") // a reason covers all tenants
+	}
 	return m.Name == name && (m.Subject == "" || m.Subject == subject)
 }
 
@@ -45,7 +51,11 @@ func (l *List) applyMutes(now time.Time) (changed bool) {
 	l.Mutes = slices.DeleteFunc(l.Mutes, func(m mute) bool { return !m.Until.After(now) })
 	for i := range l.All {
 		e := &l.All[i]
-		if until := l.mutedUntil(&e.Alarm); !until.Equal(e.MutedUntil) {
+		until := l.mutedUntil(&e.Alarm)
+		if mayReturn := !e.Ended.IsZero() && !e.Over; mayReturn && until.IsZero() { // update announces its return
+			continue
+		}
+		if !until.Equal(e.MutedUntil) {
 			if e.MutedUntil, changed = until, true; e.Ended.IsZero() {
 				l.enqueue(e.Alarm)
 			}
@@ -73,7 +83,7 @@ func (l *List) setMute(ctx context.Context, m mute) error {
 		return huma.Error404NotFound("this alarm is not muted")
 	case !slices.ContainsFunc(l.All, func(e entry) bool { return m.matches(e.Name, e.Subject) }):
 		return huma.Error404NotFound("no active or past alarm has this name and subject")
-	case len(others) >= maxAlarms:
+	case len(others) >= maxMutes:
 		return huma.Error409Conflict("too many alarms are muted; unmute some, or omit the subject")
 	}
 	l.Mutes, l.unsaved = append(others, m), true
@@ -93,7 +103,7 @@ func (l *List) DeleteMutes(isRemoved func(name, subject string) bool) {
 		}
 		for i := range l.All {
 			if e := &l.All[i]; m.matches(e.Name, e.Subject) {
-				if e.Over = true; e.Ended.IsZero() {
+				if e.Over, e.EndHeld = true, false; e.Ended.IsZero() {
 					e.Ended = time.Now()
 				}
 			}
@@ -109,6 +119,9 @@ func (l *List) DeleteTenantMutes(ctx context.Context, tenant string) error {
 		if name == "rule_alarm" {
 			_, topic, _ := strings.Cut(subject, ": ")
 			return strings.HasPrefix(topic, tenant+"/")
+		}
+		if name == "messages_lost" {
+			return subject == quotaSubject(tenant)
 		}
 		owner, _ := mqtt.SplitClientID(subject)
 		return owner == tenant

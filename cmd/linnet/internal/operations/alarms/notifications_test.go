@@ -124,44 +124,85 @@ func TestNotificationsOverRestarts(t *testing.T) {
 	})
 }
 
-// Ten notices an hour are enough, also of a broker that restarts all the time, and minor alarms
-// leave three to critical ones; what comes then is told in the next one.
-func TestNotificationsPerHour(t *testing.T) {
+// After a burst, a channel sends once a minute, even if the broker keeps restarting. Nothing waits longer.
+func TestNotificationRate(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		minor      int // alarms, before the critical ones
-		now, later string
-	}{
-		{0, "+0!,+1!,+2!,+3!,+4!,+5!,+6!,+7!,+8!,+9!,,,,", "+10! +11! +12! +13!"},
-		{10, "+0,+1,+2,+3,+4,+5,+6,,,,+7 +8 +9 +10!,+11!,+12!,", "+13!"},
-		{14, "+0,+1,+2,+3,+4,+5,+6,,,,,,,", "+7 +8 +9 +10 +11 +12 +13"},
+	synctest.Test(t, func(t *testing.T) {
+		n := &night{book: mqtt.New(nil).Notebook("alarms")}
+		var wrong []rest.Alarm
+		var sent []string
+		for i := range 20 {
+			n.start()
+			wrong = append(wrong, rest.Alarm{Name: fmt.Sprint(i)})
+			sent = append(sent, n.pass(interval, false, wrong...))
+		}
+		n.stop()
+		if got := strings.Join(sent, ","); got != "+0,+1,+2,+3,+4,+5,+6,+7,+8,+9,+10,+11,+12,,,,+13 +14 +15 +16,,," {
+			t.Error(got)
+		}
+	})
+}
+
+// Whatever its period, an alarm that flaps all day uses little more than half of the smallest daily quota in the guide.
+func TestFlappingAlarmDoesNotFlood(t *testing.T) {
+	t.Parallel()
+	const most = 144
+	for name, pauses := range map[string][]time.Duration{
+		"fast":  {interval},
+		"slow":  {2 * time.Minute},
+		"rare":  {flapPeriod + interval},
+		"worst": {clearDelay + interval, clearDelay + interval, flapPeriod + interval},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &night{book: mqtt.New(nil).Notebook("alarms")}
-			var wrong []rest.Alarm
-			var sent []string
-			for i := range 14 {
-				n.start()
-				wrong = append(wrong, rest.Alarm{Name: fmt.Sprint(i), Critical: i >= tt.minor})
-				sent = append(sent, n.pass(interval, false, wrong...))
+			n.start()
+			var sent string
+			for i, began := 0, time.Now(); time.Since(began) < 24*time.Hour; i++ {
+				if sent += n.pass(interval, false, rest.Alarm{Name: "a"}); !strings.HasSuffix(sent, "+a") {
+					t.Fatalf("%s: the alarm is active, but the notifications are %s", name, sent)
+				}
+				if sent += n.pass(pauses[i%len(pauses)], false); i%50 == 0 {
+					n.start()
+				}
 			}
-			if now, later := strings.Join(sent, ","), n.pass(time.Hour, false, wrong...); now != tt.now || later != tt.later {
-				t.Errorf("%d minor ones: %q, then %q", tt.minor, now, later)
-			}
+			sent += n.pass(flapPeriod+interval, false)
 			n.stop()
+			if count := strings.Count(sent, "a"); count > most || strings.Repeat("+a-a", count/2) != strings.ReplaceAll(sent, ", ", "") {
+				t.Errorf("%s: %d notifications: %s", name, count, sent)
+			}
 		})
 	}
 }
 
-// Minor alarms push a critical one neither out of the notice that waits, nor out of its headline.
+// A flapping alarm is announced to a new channel, and when it becomes critical.
+func TestFlappingAlarmHasNews(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, a := new(night), rest.Alarm{Name: "a"}
+		n.start()
+		defer n.stop()
+		flap := func(a rest.Alarm) string { return n.pass(interval, false, a) + n.pass(2*time.Minute, false) }
+		got := []string{flap(a), flap(a), flap(a), flap(a), flap(rest.Alarm{Name: "a", Critical: true})}
+		n.list.SetChannels([]Channel{{Name: "other", Send: n.send}})
+		n.pass(interval, false)
+		if have := strings.Join(append(got, flap(a)), ","); have != "+a-a,+a-a,+a,,-a +a!,+a-a" {
+			t.Error(have)
+		}
+	})
+}
+
+// Minor alarms push a critical one neither out of a full queue, nor out of the headline.
 func TestCriticalAmongMinor(t *testing.T) {
 	t.Parallel()
-	var o outbox
-	o.add(rest.Alarm{Text: "full", Critical: true})
-	for range 2 * maxAlarms {
-		o.add(rest.Alarm{Text: "silent"})
+	o := outbox{Waiting: []entry{{Alarm: rest.Alarm{Text: "full", Critical: true}}}}
+	for i := range 400 {
+		o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Subject: fmt.Sprint(i), Text: "silent"}})
 	}
-	for _, changes := range [][]rest.Alarm{o.Waiting, append(o.Waiting[1:], o.Waiting[0])} {
+	if n := o.compact(200); n != 201 {
+		t.Errorf("%d changes were discarded", n)
+	}
+	queued := o.due(time.Now())
+	for _, changes := range [][]rest.Alarm{queued, append(queued[1:], queued[0])} {
 		if got := headline("box", changes); got != "Linnet box: full (and 199 more)" {
 			t.Error(got)
 		}
@@ -210,7 +251,7 @@ func TestWebhook(t *testing.T) {
 	if err := errors.Join(send("/right"), json.Unmarshal(<-bodies, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(got.Text, "@\u200ball, it says &lt;!here&gt;\nSuggested action: look") || got.Broker != "box" || got.Alarms[0].Subject != "@channel" {
+	if !strings.Contains(got.Text, "@\u200ball, it says &lt;!here&gt; (\"@\u200bchannel\")\nSuggested action: look") || got.Broker != "box" || got.Alarms[0].Subject != "@channel" {
 		t.Errorf("%+v", got)
 	}
 	if err := send("/hush"); err == nil || !strings.Contains(err.Error(), "404") || strings.Contains(err.Error(), "hush") {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,33 +14,6 @@ import (
 
 	"github.com/linnetmq/linnet/rest"
 )
-
-func TestWarningsLeaveANotificationForARuleAlarm(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		n := new(night)
-		n.start()
-		defer n.stop()
-		for i := range notificationsPerHour {
-			n.pass(interval, false, rest.Alarm{Name: "crash", Subject: strconv.Itoa(i)})
-		}
-		for _, step := range []struct {
-			alarm rest.Alarm
-			sent  bool
-		}{
-			{rest.Alarm{Name: "disk"}, false},
-			{rest.Alarm{Name: "rule_alarm", Subject: "freezer"}, true},
-			{rest.Alarm{Name: "rule_alarm", Subject: "door"}, false},
-			{rest.Alarm{Name: "store_full", Critical: true}, true},
-			{rest.Alarm{Name: "store_down", Critical: true}, true},
-			{rest.Alarm{Name: "no_leader", Critical: true}, false},
-		} {
-			if got := n.pass(interval, false, step.alarm); (got != "") != step.sent {
-				t.Errorf("%s %s: notifications %q, want one: %v", step.alarm.Name, step.alarm.Subject, got, step.sent)
-			}
-		}
-	})
-}
 
 func TestOnlyAServerThatRefusesGetsLongPauses(t *testing.T) {
 	t.Parallel()

@@ -24,7 +24,7 @@ type ChannelResult struct {
 // testTimeout is shorter than the timeouts of the API's clients, so that they receive the cause.
 const testTimeout = 8 * time.Second
 
-// testChannels sends a notification to every channel. It bypasses the queues and the hourly limit.
+// testChannels sends a notification to every channel. It bypasses the queues and the rate limit.
 func (l *List) testChannels(ctx context.Context, _ *struct{}) (*struct{ Body NotificationTest }, error) {
 	l.mu.Lock()
 	channels, outboxes := l.channels, l.Outboxes

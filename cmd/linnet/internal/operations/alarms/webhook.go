@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
@@ -21,7 +21,7 @@ type webhook struct {
 	config *config.AlarmWebhook
 }
 
-// The smallest limits of common receivers.
+// The smallest limits of common receivers. The alarms in the default body are not truncated.
 const (
 	maxBodyBytes    = 4096 // of a message in ntfy: https://docs.ntfy.sh/publish/
 	maxMessageBytes = 2000 // Discord allows as many characters in "content"
@@ -62,20 +62,6 @@ var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@"
 // mentions does the same for a template, whose receiver may show HTML entities literally.
 var mentions = strings.NewReplacer("<", "<\u200b", "@", "@\u200b")
 
-// plainID matches the client IDs that cannot be a mention or a link.
-var plainID = regexp.MustCompile(`^([\w-]{1,64}|[[:xdigit:]:]{17})$`)
-
-// withPlainClients is like WithoutClients, but returns a copy, and keeps harmless IDs. A client could call itself @channel.
-func withPlainClients(changes []rest.Alarm) []rest.Alarm {
-	shown := WithoutClients(slices.Clone(changes))
-	for i := range changes {
-		if changes[i].Client && plainID.MatchString(changes[i].Subject) {
-			shown[i].Subject = changes[i].Subject
-		}
-	}
-	return shown
-}
-
 // withoutEndReasons returns a copy with only the fields that existing receivers know. The text has the reasons.
 func withoutEndReasons(changes []rest.Alarm) []rest.Alarm {
 	sent := slices.Clone(changes)
@@ -85,19 +71,40 @@ func withoutEndReasons(changes []rest.Alarm) []rest.Alarm {
 	return sent
 }
 
-// render returns a request's body, and whether it is within the limits.
-func (w *webhook) render(changes []rest.Alarm) (body []byte, fits bool) {
-	text := "Linnet " + w.broker + "\n" + report(withPlainClients(changes))
-	if w.config.Body == "" {
-		text = chatMarkup.Replace(text)
-		body, _ = json.Marshal(notification{text, w.broker, withoutEndReasons(changes)}) // strings and recent times cannot fail
-	} else {
-		const maxTitleBytes = 200
-		text = mentions.Replace(text)
-		title := shorten(mentions.Replace(headline(w.broker, changes)), maxTitleBytes)
-		body = []byte(w.config.FillBody(w.escape(text), w.escape(title), w.escape(w.broker)))
+// render returns a request's body. Its text is the most detailed one that is within the limits.
+func (w *webhook) render(changes []rest.Alarm) []byte {
+	const maxTitleBytes, digestWidth = 200, 500
+	title := shorten(mentions.Replace(headline(w.broker, changes)), maxTitleBytes)
+	fits := func(report string) bool {
+		text := w.message(report)
+		return len(text) <= maxMessageBytes && len(w.fill(text, title)) < maxBodyBytes
 	}
-	return body, len(body) < maxBodyBytes && len(text) <= maxMessageBytes
+	text := report(changes)
+	if !fits(text) {
+		all := lastChanges(byPriority(changes))
+		if text = digest(all, digestWidth); !fits(text) {
+			const maxNamed = maxMessageBytes / 4 // more cannot fit
+			text = summary(all, sort.Search(min(len(all), maxNamed), func(n int) bool { return !fits(summary(all, n+1)) }))
+		}
+	}
+	if w.config.Body != "" {
+		return w.fill(w.message(text), title)
+	}
+	body, _ := json.Marshal(notification{w.message(text), w.broker, withoutEndReasons(changes)}) // strings and recent times cannot fail
+	return body
+}
+
+// message returns the text for a chat, in which nothing that a client or a tenant has chosen is a mention or markup.
+func (w *webhook) message(report string) string {
+	if w.config.Body == "" {
+		return chatMarkup.Replace("Linnet " + w.broker + "\n" + report)
+	}
+	return mentions.Replace("Linnet " + w.broker + "\n" + report)
+}
+
+// fill returns the body for the template, which is empty if there is none.
+func (w *webhook) fill(text, title string) []byte {
+	return []byte(w.config.FillBody(w.escape(text), w.escape(title), w.escape(w.broker)))
 }
 
 func (w *webhook) escape(value string) string {
@@ -108,36 +115,12 @@ func (w *webhook) escape(value string) string {
 	return string(quoted[1 : len(quoted)-1])
 }
 
-func shorten(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes], "") + "..."
-}
-
-// capacity returns how many of the changes fit into one request, and at least 1.
-func (w *webhook) capacity(changes []rest.Alarm) int {
-	for n := 1; n < len(changes); n++ {
-		if _, fits := w.render(changes[:n+1]); !fits {
-			return n
-		}
-	}
-	return len(changes)
-}
-
-// send shortens an alarm that does not fit even on its own.
 func (w *webhook) send(ctx context.Context, changes []rest.Alarm) error {
-	changes = slices.Clone(changes)
-	body, fits := w.render(changes)
-	for a, bytes := &changes[0], maxMessageBytes/2; !fits && bytes > 0; bytes /= 2 {
-		a.Text, a.Subject, a.Help = shorten(a.Text, bytes), shorten(a.Subject, bytes), shorten(a.Help, bytes)
-		body, fits = w.render(changes)
-	}
 	contentType := "text/plain; charset=utf-8"
 	if w.config.HasJSONBody() {
 		contentType = "application/json"
 	}
-	refused, err := w.sender.Post(ctx, contentType, body)
+	refused, err := w.sender.Post(ctx, contentType, w.render(changes))
 	if refused {
 		return fmt.Errorf("%w: %w", errContentRefused, err)
 	}

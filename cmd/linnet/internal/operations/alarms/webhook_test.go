@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/rest"
@@ -26,7 +27,7 @@ func webhookList(t *testing.T, template string, respond func(body string) int) *
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if isJSON := r.Header.Get("Content-Type") == "application/json"; len(body) > 4096 || isJSON != json.Valid(body) {
+		if isJSON := r.Header.Get("Content-Type") == "application/json"; (template != "" && len(body) > 4096) || isJSON != json.Valid(body) {
 			t.Errorf("%d bytes, JSON %t: %s", len(body), isJSON, body)
 		}
 		w.WriteHeader(respond(string(body)))
@@ -68,12 +69,13 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 		})
 		o := l.Outboxes["webhook"]
 		for i := range 40 {
-			if o.add(rest.Alarm{Name: fmt.Sprint("a", i), Critical: i == 39, Text: strings.Repeat("x", r.IntN(300))}); r.IntN(20) == 0 {
-				o.add(rest.Alarm{Name: fmt.Sprint("forbidden", i)})
+			o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Name: fmt.Sprint("a", i), Critical: i == 20, Text: strings.Repeat("x", r.IntN(300))}})
+			if r.IntN(20) == 0 {
+				o.Waiting = append(o.Waiting, entry{Alarm: rest.Alarm{Name: fmt.Sprint("forbidden", i)}})
 			}
 		}
 		for range 100 {
-			o.Sent = nil // an hour passes
+			o.Rested = time.Time{} // time passes
 			l.send(t.Context(), l.channels[0])
 		}
 		for i := range 40 {
@@ -81,7 +83,7 @@ func TestAlarmsReachAStrictReceiver(t *testing.T) {
 				t.Fatalf("seed %d: alarm %d arrived %d times", seed, i, n)
 			}
 		}
-		if len(o.Waiting) > 0 || !strings.Contains(accepted[0], `"a39"`) {
+		if len(o.Waiting) > 0 || !strings.Contains(accepted[0], `"a20"`) {
 			t.Errorf("seed %d: %d are queued, and the first request is %s", seed, len(o.Waiting), accepted[0])
 		}
 	}
@@ -121,7 +123,7 @@ func TestRefusalRaisesAnAlarmUntilATestSucceeds(t *testing.T) {
 	t.Parallel()
 	var status atomic.Int32
 	l := webhookList(t, "", func(string) int { return int(status.Load()) })
-	l.Outboxes["webhook"].add(rest.Alarm{Name: "a"})
+	l.Outboxes["webhook"].Waiting = []entry{{Alarm: rest.Alarm{Name: "a"}}}
 	for _, code := range []int32{http.StatusBadRequest, http.StatusOK} {
 		status.Store(code)
 		l.send(t.Context(), l.channels[0])
@@ -147,7 +149,7 @@ func TestPastedTemplates(t *testing.T) {
 		{"'${broker}'", `'"'`, 0},
 	} {
 		w := webhook{broker: `"`, config: &config.AlarmWebhook{Body: tt.template}}
-		if body, _ := w.render([]rest.Alarm{{}}); string(body) != tt.want || len(w.config.Warnings()) != tt.warnings {
+		if body := w.render([]rest.Alarm{{}}); string(body) != tt.want || len(w.config.Warnings()) != tt.warnings {
 			t.Errorf("%q: have %s, with the warnings %q", tt.template, body, w.config.Warnings())
 		}
 	}
