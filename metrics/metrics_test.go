@@ -202,7 +202,7 @@ func TestDashboardAndAlertsAskForWhatIsThere(t *testing.T) {
 	text := busy(t)
 	names := regexp.MustCompile(`\b(?:linnet|go|process)_[a-z_]+\b`)
 	// The program adds these: alarms.txt, bridges.txt, clusterfiles.txt, TestStoreMetrics, TestTenantSeriesAreBounded and package members look for them.
-	program := regexp.MustCompile(`^linnet_(?:alarms$|bridge_|certificate_|cluster_|config_|disk_|history_|member_|node_|rule_|store_|tenants?_)`)
+	program := regexp.MustCompile(`^linnet_(?:alarms$|alarms_ended$|bridge_|certificate_|cluster_|config_|consumer_group_|disk_|history_|member_|node_|rule_|store_|tenants?_)`)
 	manual, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)

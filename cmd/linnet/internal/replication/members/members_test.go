@@ -404,7 +404,7 @@ func TestDialedTLSHasRawTransport(t *testing.T) {
 	}
 }
 
-func TestAlertsAskForWhatIsThere(t *testing.T) {
+func TestDashboardAsksForWhatIsThere(t *testing.T) {
 	t.Parallel()
 	a := newMember(t, "a", nil, "127.0.0.1")
 	a.knows(t, config.Member{Name: "b", Addresses: []string{"127.0.0.1:1"}})
@@ -418,10 +418,10 @@ func TestAlertsAskForWhatIsThere(t *testing.T) {
 	for _, f := range families {
 		there[f.GetName()] = true
 	}
-	rules, err := os.ReadFile("../../../../../deploy/prometheus/alerts.yml")
-	asked := regexp.MustCompile(`\blinnet_member\w+`).FindAllString(string(rules), -1)
+	dashboard, err := os.ReadFile("../../../../../deploy/grafana/linnet.json")
+	asked := regexp.MustCompile(`\blinnet_member\w+`).FindAllString(string(dashboard), -1)
 	if len(asked) == 0 || slices.ContainsFunc(asked, func(name string) bool { return !there[name] }) {
-		t.Errorf("alerts ask for %q, there are %v: %v", asked, there, err)
+		t.Errorf("the dashboard asks for %q, there are %v: %v", asked, there, err)
 	}
 }
 
