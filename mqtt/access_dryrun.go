@@ -43,6 +43,9 @@ func (d dryRunner) Check(c *Client, action, topic string) error {
 		if err := set.custom.explainDelivery(c, topic); err != nil {
 			return err
 		}
+		if set.checksEachDelivery && set.checkACL(c, topic, false) != nil {
+			return errNotAuthorized
+		}
 		if check := set.hookDeliveryCheck(c, topic); check == nil || (*check)(topic) {
 			return nil
 		}

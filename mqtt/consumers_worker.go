@@ -254,13 +254,31 @@ func (s *session) completeForGroup(d *delivery, code packets.Code) bool {
 }
 
 // withdrawForGroup gives back a delivery that cannot be sent, and returns false if it is not a consumer group's. s.mu is held.
-func (s *session) withdrawForGroup(d *delivery) bool {
-	returned := d.qos == 1 && s.endLoan(d.packetID, dispatch.CauseTooLarge) || s.backlog.isStored(d) && s.returnDeadLetter(*d, dispatch.CauseUndeliverable)
+func (s *session) withdrawForGroup(d *delivery, reason DropReason) bool {
+	cause := dispatch.CauseUndeliverable
+	if reason == DropTooLarge {
+		cause = dispatch.CauseTooLarge
+	}
+	returned := d.qos == 1 && s.endLoan(d.packetID, cause) || s.backlog.isStored(d) && s.returnDeadLetter(*d, dispatch.CauseUndeliverable)
 	if !returned {
 		return false
 	}
 	s.removeLoan(d)
 	return true
+}
+
+// returnLoan gives a loan back that the ACL has withheld from its worker. s.mu is held.
+func (s *session) returnLoan(d *delivery) {
+	id := d.packetID
+	s.removeLoan(d)
+	for _, w := range s.workerList() {
+		if m := w.loans[id]; m != nil {
+			delete(w.loans, id)
+			s.countQueued(1, m.delivery)
+			w.queue.report(dispatch.Result{Message: &m.Message, Worker: &w.Worker, Outcome: dispatch.Withheld})
+			w.queue.resume()
+		}
+	}
 }
 
 func (s *session) removeLoan(d *delivery) {

@@ -37,9 +37,9 @@
 //     Example: [Server.AddListener].
 //  3. Authenticate. Without a hook that accepts clients, nobody can connect. [HookFuncs.OnLogin] checks a
 //     password. Package [github.com/linnetmq/linnet/hooks/auth] has ready-made backends. Example: [HookFuncs].
-//  4. Authorize. An [ACLChecker] decides on each PUBLISH and on each filter of a SUBSCRIBE, but not on
-//     deliveries: a client that may subscribe to # receives the denied topics too, unless the hook is also a
-//     [DeliveryChecker]. Call [Server.RecheckAccess] when permissions change. Example: [ACLChecker].
+//  4. Authorize. An [ACLChecker] decides on each PUBLISH and on each filter of a SUBSCRIBE. Set
+//     [Options.CheckACLOnDelivery], so that it also keeps the denied topics from a subscriber to #, or make the
+//     hook a [DeliveryChecker], which is faster. Call [Server.RecheckAccess] when permissions change. Example: [ACLChecker].
 //  5. Publish and subscribe in process. [Server.Publish] and [Server.SubscribeFunc] need no connection, and
 //     bypass the ACL. A hook publishes with [Server.PublishFrom]. Examples: [Server.SubscribeFunc],
 //     [Server.PublishFrom].
@@ -52,7 +52,8 @@
 //  9. Set limits. [Options.Capabilities] limits sizes, clients and queues, and [Options.MemoryBudget] their
 //     memory. A full queue drops messages without an error for the publisher. Package
 //     [github.com/linnetmq/linnet/hooks/limits] has rate limits. Example: [Capabilities].
-//  10. Log and measure. Set [Options.Logger], or refused clients and panics in hooks are not logged.
+//  10. Log and measure. Warnings and errors, such as panics in hooks, go to standard error. Set
+//     [Options.Logger] to redirect them, and to see refused clients.
 //     Package [github.com/linnetmq/linnet/metrics] exports the statistics to Prometheus. Example: [Server.Stats].
 //
 // To test your program, use the broker and the client of package [github.com/linnetmq/linnet/mqtttest].
@@ -107,7 +108,7 @@ package mqtt
 // Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
 // starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, groupQueue, retained, watches, ackQueue, completer,
-// heldCommits, storeRepair, outcomeWriter, Client, the timers and topics.Index.
+// heldCommits, deniedTopics, storeRepair, outcomeWriter, Client, the timers and topics.Index.
 //
 // State that changes under a lock is committed under the same lock, so that the store sees changes in the
 // order the server made them. This is cheap because StoreTx.Commit does not block. No hook call, store read,

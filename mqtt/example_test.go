@@ -128,26 +128,15 @@ func ExampleHookFuncs_login() {
 // adminOnlySecrets is a hook that reserves the topics under secret/ for the user admin.
 type adminOnlySecrets struct{}
 
-func (adminOnlySecrets) allows(username, topic string) bool {
-	return username == "admin" || !strings.HasPrefix(topic, "secret/")
-}
-
-// OnACLCheck gets the topic of a PUBLISH, or a filter of a SUBSCRIBE.
-func (h adminOnlySecrets) OnACLCheck(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
-	if h.allows(c.Username(), topic) {
+// OnACLCheck gets the topic of a PUBLISH or of a delivery, or a filter of a SUBSCRIBE.
+func (adminOnlySecrets) OnACLCheck(c *mqtt.Client, topic string, _ bool) (mqtt.Decision, error) {
+	if c.Username() == "admin" || !strings.HasPrefix(topic, "secret/") {
 		return mqtt.Allow, nil
 	}
 	return mqtt.Deny, nil
 }
 
-// OnDeliveryCheck keeps the secrets from filters such as # and +/key, which OnACLCheck allows.
-func (h adminOnlySecrets) OnDeliveryCheck(c *mqtt.Client, _ string) func(topic string) bool {
-	username := c.Username()
-	return func(topic string) bool { return h.allows(username, topic) }
-}
-
-// A hook that denies topics needs both OnACLCheck and OnDeliveryCheck. Without OnDeliveryCheck, the guest would
-// receive the secrets by subscribing to #.
+// Without CheckACLOnDelivery, the guest would receive the secrets by subscribing to #.
 func ExampleACLChecker() {
 	passwords := map[string]string{"admin": "correct horse", "guest": "welcome"}
 	login := func(_ *mqtt.Client, username string, password []byte) bool {
@@ -158,6 +147,8 @@ func ExampleACLChecker() {
 	server := mqtt.New(&mqtt.Options{
 		Listeners: []mqtt.Listener{tcp},
 		Hooks:     []any{mqtt.HookFuncs{OnLogin: login}, adminOnlySecrets{}},
+
+		CheckACLOnDelivery: true,
 	})
 	defer server.Close()
 	if err := server.Serve(); err != nil {

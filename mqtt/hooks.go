@@ -30,6 +30,8 @@ var ErrIgnorePacket = errors.New("packet ignored")
 // and then Attach(*Server), which may return an error; Shutdown calls Stop() error, in
 // reverse order of adding. config is nil for hooks created by a constructor. A hook
 // whose Init fails is not added and not stopped.
+//
+// Serve logs a warning about each hook that was refused, and about such a method with another signature.
 func (s *Server) AddHook(hook, config any) error {
 	if hooks, ok := hook.(accessext.DryRun); ok {
 		_, err := newHookSet(hooks)
@@ -38,6 +40,12 @@ func (s *Server) AddHook(hook, config any) error {
 	if s.isClosed() {
 		return ErrServerClosed
 	}
+	err := s.addHook(hook, config)
+	s.reviewAdded(hook, err)
+	return err
+}
+
+func (s *Server) addHook(hook, config any) error {
 	name := hookName(hook)
 	var alone hookSet
 	if err := addEvents(&alone, hook, name); err != nil {
@@ -133,6 +141,10 @@ func (set *hookSet) add(hook any) error {
 		set.custom.adding = bool(marker)
 		return nil
 	}
+	if _, ok := hook.(accessext.CheckEachDelivery); ok {
+		set.checkEachDelivery()
+		return nil
+	}
 	if meters, ok := hook.(*slowness.Group); ok {
 		set.custom.meters = meters
 		return nil
@@ -175,7 +187,7 @@ func addEvents(set *hookSet, hook any, name string) error {
 	}
 	found := false
 	switch hook.(type) {
-	case TenantResolver, mounter, pacer, accessext.CustomHooks, *slowness.Group:
+	case TenantResolver, mounter, pacer, accessext.CustomHooks, accessext.CheckEachDelivery, *slowness.Group:
 		found = true
 	}
 	for m := range reflect.TypeOf(hook).Methods() {

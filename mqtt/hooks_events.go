@@ -52,6 +52,9 @@ type ConnectAuthenticator interface {
 // a shared subscription is passed without its $share prefix. An error denies access; if it contains a
 // packets.Code, that code is sent to the client. A hook may implement OnACLCheck(*Client, string, bool) bool
 // instead: true is Allow and false is Pass.
+//
+// Denying a filter does not keep its topics from a wider one, such as #. For that, set
+// [Options.CheckACLOnDelivery], or implement [DeliveryChecker]. Serve warns if neither is the case.
 type ACLChecker interface {
 	OnACLCheck(c *Client, topic string, write bool) (Decision, error)
 }

@@ -30,6 +30,7 @@ type hookSet struct {
 	aclCheckers          []func(*Client, string, bool) (Decision, error)
 	allowsByDefault      bool             // allow topics that no ACL checker decides, see HookFuncs.OnConnect
 	hasAllowList         bool             // an ACL checker returns a bool, so it can only list what is allowed
+	checksEachDelivery   bool             // see Options.CheckACLOnDelivery
 	filterChecker        filterChecker    // may be nil
 	filterCheckerAt      int              // its index in aclCheckers
 	clientIDReplacer     clientIDReplacer // may be nil

@@ -2,33 +2,83 @@ package mqtt
 
 import (
 	"fmt"
-	"log/slog"
-	"os"
+	"maps"
+	"reflect"
 	"slices"
+
+	"github.com/linnetmq/linnet/internal/hookext"
 )
 
-// hookWarningLog returns the logger for warnings about misconfigured hooks. They must be visible even if no
-// Logger is set.
-func hookWarningLog(opts *Options) *slog.Logger {
-	if opts != nil && opts.Logger != nil {
-		return opts.Logger
+// reviewAdded records the result of AddHook for Serve, since a program may ignore it. Once the server runs, it warns at once.
+func (s *Server) reviewAdded(hook any, refusal error) {
+	kind := fmt.Sprintf("%T", hook) // a later hook of this type counts as another attempt
+	s.mu.Lock()
+	isRunning := s.state != stateNew
+	if refusal == nil {
+		delete(s.refusedHooks, kind)
+	} else if !isRunning {
+		s.refusedHooks[kind] = refusal
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, nil))
+	s.mu.Unlock()
+	if isRunning && refusal == nil {
+		s.warnAboutHook(s.hooks.Load(), hook)
+	}
+}
+
+// warnAboutHook warns about one hook of a set that does less than it appears to.
+func (s *Server) warnAboutHook(set *hookSet, hook any) {
+	if method := pointerMethod(hook); method != "" {
+		s.log.Warn("hook method is never called", "hook", hookName(hook), "method", method, "cure", "add the hook as a pointer")
+	}
+	_, inits := hook.(hookext.Initializer)
+	_, attaches := hook.(hookext.Attacher[*Server])
+	_, attachesOrFails := hook.(hookext.FallibleAttacher[*Server])
+	_, stops := hook.(hookext.Stopper)
+	for _, m := range []struct {
+		name, signature string
+		isCalled        bool
+	}{
+		{"Init", "Init(config any) error", inits},
+		{"Attach", "Attach(*mqtt.Server)", attaches || attachesOrFails},
+		{"Stop", "Stop() error", stops},
+	} {
+		if !m.isCalled && hasMethod(hook, m.name) {
+			s.log.Warn("hook method is never called", "hook", hookName(hook), "method", m.name,
+				"cure", "declare it as "+m.signature+", and add the hook as a pointer if the method has a pointer receiver")
+		}
+	}
+	if !set.checksEachDelivery && checksOnlyFilters(hook) {
+		s.log.Warn("a subscriber to a wider filter, such as #, receives the topics that a hook's OnACLCheck denies", "hook", hookName(hook),
+			"cure", "set mqtt.Options.CheckACLOnDelivery, or give the hook an OnDeliveryCheck method, which may return nil if it restricts only publishing")
+	}
+}
+
+// hasMethod reports whether a hook, or a pointer to it, has a method with any signature.
+func hasMethod(hook any, name string) bool {
+	t := reflect.TypeOf(hook)
+	_, ofValue := t.MethodByName(name)
+	_, ofPointer := reflect.PointerTo(t).MethodByName(name)
+	return ofValue || ofPointer
 }
 
 // warnAboutHooks warns about sets of hooks that are valid but probably not what their
 // author meant.
 func (s *Server) warnAboutHooks() {
-	set, log := s.hooks.Load(), s.hookWarningLog
+	set, log := s.hooks.Load(), s.log
+	s.mu.Lock()
+	refused := maps.Clone(s.refusedHooks)
+	s.mu.Unlock()
+	for _, kind := range slices.Sorted(maps.Keys(refused)) {
+		log.Warn("the server runs without a hook that AddHook has refused", "hook", kind, "err", refused[kind],
+			"cure", "check the error of AddHook, or put the hook in mqtt.Options.Hooks, so that the server does not start without it")
+	}
 	if set.authenticators != nil && set.aclCheckers == nil && set.logins == nil && !set.allowsByDefault {
 		log.Warn("a hook authenticates clients but none authorizes topics, so clients cannot publish or subscribe",
 			"cure", "check passwords in mqtt.HookFuncs.OnLogin, or add a hook with OnACLCheck; auth.AllowHook would accept wrong passwords")
 	}
 	allowsAll := slices.IndexFunc(set.hooks, isAllowHook)
 	for i, hook := range set.hooks {
-		if method := pointerMethod(hook); method != "" {
-			log.Warn("hook method is never called", "hook", hookName(hook), "method", method, "cure", "add the hook as a pointer")
-		}
+		s.warnAboutHook(set, hook)
 		_, listsUsers := hook.(boolAuthenticator)
 		_, listsTopics := hook.(boolACLChecker)
 		switch {

@@ -163,7 +163,7 @@ func (set *dedupSet) sendFlows(c *Client) {
 		f.sentOn = c
 		packetID, msg := f.PacketID, f.Message
 		s.later(func() {
-			if msg == nil || !s.clientMayGet(msg.Topic) || c.appendPacket(flowPacket(msg, packetID, s.server.clock)) != nil {
+			if msg == nil || !s.clientMayGet(msg.Topic) || c.appendDelivery(flowPacket(msg, packetID, s.server.clock), msg.Topic, false) != nil {
 				c.appendAck(packets.TypePubrel, packetID, packets.CodeSuccess, "")
 			}
 		})

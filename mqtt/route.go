@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -354,9 +355,13 @@ func (pub *publication) sendQoS0Observed(c *Client, rc *receiver, retain bool) {
 	}
 	var err error
 	if set.wantsSent() {
-		err = c.appendPacket(out.packet())
+		err = c.appendDelivery(out.packet(), pub.topic, rc.group != nil)
 	} else if !c.appendPublish(&out, nil) {
 		err = errOutboundClosed
+	}
+	if errors.Is(err, errPassOn) {
+		pub.deliverShared(rc.group)
+		return
 	}
 	if rc.session.countQoS0(err); err != nil {
 		pub.tally.countDropped()

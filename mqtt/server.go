@@ -25,7 +25,6 @@ type Server struct {
 	options            Options
 	invalid            error // the configuration error that New found; Serve returns it
 	log                *slog.Logger
-	hookWarningLog     *slog.Logger // log, or standard error if log is the discarding default
 	limitedInfo        *limitedLog
 	limitedWarnings    *limitedLog
 	limitedErrors      *limitedLog
@@ -38,6 +37,7 @@ type Server struct {
 	started  time.Time
 
 	hooks          atomic.Pointer[hookSet]
+	refusedHooks   map[string]error // by type; guarded by mu
 	registry       *registry
 	collectors     collectors
 	outcomes       outcomeWriter
@@ -158,6 +158,7 @@ func New(opts *Options) *Server {
 	}
 	s.dryRuns = accessext.Hold[accessext.DryRunner[*Client]](dryRunner{s})
 	s.hooks.Store(new(hookSet))
+	s.refusedHooks = make(map[string]error)
 	s.options, s.invalid = opts.withDefaults()
 	s.storeOptions(s.options)
 	s.clock = clock.New(s.options.WallClock)
@@ -184,7 +185,6 @@ func New(opts *Options) *Server {
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)
 	s.inline = s.NewClient(nil, "local", "inline", true)
-	s.hookWarningLog = hookWarningLog(opts)
 	var err error
 	if s.members, err = newMembers(s, s.options.Members); err != nil {
 		s.invalid = errors.Join(s.invalid, err)
@@ -198,6 +198,9 @@ func New(opts *Options) *Server {
 // return them.
 func (s *Server) adoptOptions() {
 	hooks := s.options.Hooks
+	if s.options.CheckACLOnDelivery {
+		hooks = append([]any{accessext.CheckEachDelivery{}}, hooks...)
+	}
 	s.pendingListeners = slices.Clone(s.options.Listeners)
 	s.options.Hooks, s.options.Listeners = nil, nil
 	for _, hook := range hooks {

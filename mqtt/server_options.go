@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/stderrlog"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -25,10 +26,19 @@ type Options struct {
 	// Capabilities limit what clients may do. Unset fields keep their defaults.
 	Capabilities Capabilities
 
-	// Logger receives the server's events. nil discards them, except for startup warnings about
-	// hooks that do not work as they appear to, which go to standard error. A handler that
-	// publishes events on this server must do so from its own goroutine, because locks may be
-	// held.
+	// CheckACLOnDelivery also calls the OnACLCheck hooks each time that a message is about to be sent to a client,
+	// with its topic and write set to false. Without it, a client that may subscribe to # receives the topics
+	// that a hook denies, unless the hook is a [DeliveryChecker], which is faster.
+	//
+	// No lock is held, but the call may run on a publisher's goroutine, so it should not block. A denied message is
+	// dropped. One from a shared subscription or consumer group goes to another subscriber, which is best effort
+	// at QoS 0, and the client is not offered that topic again until it reconnects or [Server.RecheckAccess] is called.
+	// With [OrderByClient], the publisher's messages on other topics may overtake the first one that is denied.
+	CheckACLOnDelivery bool
+
+	// Logger receives the server's events. With nil, warnings and errors go to standard error, each kind at most five
+	// times a minute; use [slog.DiscardHandler] for silence. A handler that publishes events on this server must do so
+	// from its own goroutine, because locks may be held.
 	Logger *slog.Logger
 
 	// SysTopicResendInterval is the publishing interval of the $SYS topics in seconds; default 10. A negative
@@ -338,7 +348,7 @@ func (o *Options) withDefaults() (Options, error) {
 		out = *o
 	}
 	if out.Logger == nil {
-		out.Logger = slog.New(slog.DiscardHandler)
+		out.Logger = stderrlog.New()
 	}
 	setDefault(&out.SysTopicResendInterval, 10)
 	setDefault(&out.ClientNetReadBufferSize, 256<<10)

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -117,6 +118,12 @@ func (s *session) dropIfStale(d *delivery) bool {
 	if !isStale {
 		return false
 	}
+	s.dropInflight(d, reason)
+	return true
+}
+
+// dropInflight is dropStale for a delivery in the window.
+func (s *session) dropInflight(d *delivery, reason DropReason) {
 	gone := *d
 	s.window.remove(d)
 	s.countInflight(-1, gone.msg)
@@ -126,7 +133,6 @@ func (s *session) dropIfStale(d *delivery) bool {
 	s.notify(gone, s.hooks().onQosDropped)
 	s.countQueued(1, gone)
 	s.dropStale(gone, reason)
-	return true
 }
 
 // resendReleases sends the PUBRELs that are stuck behind a PUBLISH for which there is no room. They need no
@@ -243,9 +249,11 @@ func (s *session) transmit(c *Client, d *delivery, dup bool, pub *publication) {
 		s.notify(*d, set.onRetainPublished)
 	}
 	if set.wantsSent() || s.runningCallbacks || len(s.callbacks) > 0 {
-		pk, qos, id := out.packet(), d.qos, d.packetID
+		pk, qos, id, topic := out.packet(), d.qos, d.packetID, d.msg.Topic
+		isShared := d.group != nil || len(s.workerList()) > 0
 		s.later(func() {
-			if err := c.appendPacket(pk); qos == 0 {
+			err := c.appendDelivery(pk, topic, isShared)
+			if qos == 0 {
 				s.countQoS0(err)
 			} else if err != nil {
 				s.unsendable(c, id, err)
@@ -284,7 +292,7 @@ func (d *delivery) packet(now instant) *packets.Publish {
 }
 
 func (s *session) dropUnsent(d *delivery, reason DropReason) {
-	if s.withdrawForGroup(d) {
+	if s.withdrawForGroup(d, reason) {
 		return
 	}
 	s.discardUncounted(*d, reason)
@@ -314,15 +322,22 @@ func (s *session) withdrawUnsent(d *delivery) {
 	s.endFlight(gone.msg)
 }
 
-// unsendable drops a delivery that hooks made too large for the client [MQTT-3.1.2-25]. One that failed for
+// unsendable disposes of a delivery that hooks have denied, or made too large for the client [MQTT-3.1.2-25]. One that failed for
 // another reason is resent on the next connection.
 func (s *session) unsendable(c *Client, id uint16, err error) {
-	if unsentReason(err) != DropTooLarge {
+	reason := unsentReason(err)
+	if reason == DropNotConnected {
 		return
 	}
 	s.mu.Lock()
-	if d := s.window.find(id); d != nil && d.state == awaitAck && s.client == c {
-		s.dropUnsent(d, DropTooLarge)
+	switch d := s.window.find(id); {
+	case d == nil || d.state != awaitAck || s.client != c:
+	case !errors.Is(err, errPassOn), d.qos == 2 && d.resends > 0: // the client may hold such a packet identifier
+		s.dropUnsent(d, reason)
+	case s.hasLoan(id):
+		s.returnLoan(d)
+	default:
+		s.dropInflight(d, reason)
 	}
 	s.unlock()
 	s.pump(c) // there is room for another

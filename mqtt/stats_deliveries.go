@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"errors"
+
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -98,6 +100,9 @@ func (s *session) countQoS0(err error) {
 
 // unsentReason returns the drop reason for a packet that a connection did not accept.
 func unsentReason(err error) DropReason {
+	if errors.Is(err, errWithheld) || errors.Is(err, errPassOn) {
+		return DropNotAuthorized
+	}
 	if codeFor(err) == packets.ErrPacketTooLarge {
 		return DropTooLarge
 	}

@@ -61,7 +61,10 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	server := mqtt.New(&mqtt.Options{SysTopicResendInterval: -1}) // the hook would report $SYS messages too
+	server := mqtt.New(&mqtt.Options{
+		CheckACLOnDelivery:     true, // OnACLCheck also decides what a wildcard subscription receives
+		SysTopicResendInterval: -1,   // the hook would report $SYS messages too
+	})
 	tcp := listeners.NewTCP("t1", *addr, nil)
 	if err := errors.Join(server.AddHook(shouter{}, nil), server.AddListener(tcp)); err != nil {
 		log.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -111,6 +112,11 @@ func (o *Options) limitsTopics() bool {
 
 // ID returns the hook's ID.
 func (*topicLimit) ID() string { return "limits-topics" }
+
+var _ accessext.NoSecrets = (*topicLimit)(nil)
+
+// KeepsNoSecrets implements accessext.NoSecrets.
+func (*topicLimit) KeepsNoSecrets() {}
 
 // OnACLCheck refuses, or leaves the decision to others.
 func (l *topicLimit) OnACLCheck(_ *mqtt.Client, topic string, write bool) (mqtt.Decision, error) {

@@ -95,3 +95,9 @@ type CustomHooks bool
 
 // DryRun is a list of hooks that AddHook only validates. It neither initializes nor adds them.
 type DryRun []any
+
+// CheckEachDelivery is a marker that is added like a hook. It turns on mqtt.Options.CheckACLOnDelivery.
+type CheckEachDelivery struct{}
+
+// NoSecrets is a hook whose OnACLCheck does not decide who may read a topic, so it needs no OnDeliveryCheck.
+type NoSecrets interface{ KeepsNoSecrets() }

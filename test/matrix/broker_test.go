@@ -131,6 +131,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 		path = program.Linnet(t)
 	}
 	b.process = &crash.Process{Program: path, Dir: filepath.Join(b.dir, "data"), Args: []string{"--config", filepath.Join(b.dir, "linnet.yaml")}, Patience: timeout}
+	if ctl.onDelivery {
+		b.process.Env = []string{"MATRIX_ON_DELIVERY=1"}
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("the end of the broker's log:\n%s", b.process.Log())

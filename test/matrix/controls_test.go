@@ -49,6 +49,8 @@ type control struct {
 	ldap bool
 	// customHook runs the build in testdata/custom.
 	customHook bool
+	// onDelivery has that hook grant wildcard filters, and relies on mqtt.Options.CheckACLOnDelivery.
+	onDelivery bool
 	// edge makes the broker the only data node of a cluster, and connects the clients to an edge node.
 	edge bool
 	// tenant is that of the cells' users and API keys. It needs userDatabase.
@@ -71,6 +73,7 @@ var controls = []control{
 	{name: "edge node", edge: true},
 	{name: "deny", write: refuses, read: refuses, early: revokePermissions},
 	{name: "custom hook", write: refuses, read: refuses, customHook: true},
+	{name: "ACL hook on each delivery", only: "TestRead", read: refuses, customHook: true, onDelivery: true},
 	{name: "permission revoked", write: refuses, read: refuses, apply: revokePermissions},
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
 	{name: "ACL file replaced by a reload", write: refuses, read: refuses, apply: replaceFile("acl", commonRules)},

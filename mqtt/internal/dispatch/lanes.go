@@ -65,7 +65,11 @@ func (s *Scheduler) putBack(returned []*Message) {
 	slices.SortFunc(returned, func(a, b *Message) int { return cmp.Compare(b.number, a.number) })
 	for _, m := range returned {
 		l := m.lane
-		m.next, l.first = l.first, m
+		at := &l.first
+		for *at != nil && (*at).number < m.number { // withheld messages come back one at a time
+			at = &(*at).next
+		}
+		m.next, *at = *at, m
 		if m.next == nil {
 			l.last = m
 		}

@@ -58,6 +58,7 @@ const (
 	Rejected             // the message must become a dead letter
 	Disconnected         // the worker's connection has ended without an answer
 	TimedOut             // the worker was disconnected for not acknowledging
+	Withheld             // the worker may not receive the message, and has not seen it
 	DeadLettered         // Queue.DeadLetter has completed
 	SentOnce             // the message was sent at QoS 0
 	Expired              // see Queue.Expired

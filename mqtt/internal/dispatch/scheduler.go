@@ -92,6 +92,9 @@ func (s *Scheduler) Begin(now time.Duration, results []Result) (needsReview bool
 			returned[w] = append(returned[w], m)
 			w.timedOut = r.Outcome == TimedOut
 			continue
+		case Withheld:
+			s.putBack([]*Message{m})
+			continue
 		case Rejected:
 			s.countWaiting(1, m)
 			s.deadLetter(m, r.Cause)

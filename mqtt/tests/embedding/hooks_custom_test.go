@@ -26,6 +26,9 @@ type listsTopics bool
 
 func (l listsTopics) OnACLCheck(*mqtt.Client, string, bool) bool { return bool(l) }
 
+func (decidesTopics) OnDeliveryCheck(*mqtt.Client, string) func(string) bool { return nil }
+func (listsTopics) OnDeliveryCheck(*mqtt.Client, string) func(string) bool   { return nil }
+
 func TestCustomHooksOnlyRestrict(t *testing.T) {
 	t.Parallel()
 	login := func(ok bool) any {

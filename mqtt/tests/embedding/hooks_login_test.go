@@ -95,6 +95,20 @@ type halfByPointer struct{}
 func (halfByPointer) OnStarted()  {}
 func (*halfByPointer) OnStopped() {}
 
+type (
+	startsOnly    struct{}
+	wrongInit     struct{ startsOnly }
+	wrongAttach   struct{ startsOnly }
+	wrongStop     struct{ startsOnly }
+	stopByPointer struct{ startsOnly }
+)
+
+func (startsOnly) OnStarted()      {}
+func (wrongInit) Init() error      { return nil }
+func (wrongAttach) Attach()        {}
+func (wrongStop) Stop()            {}
+func (*stopByPointer) Stop() error { return nil }
+
 func TestAdviceOnHooks(t *testing.T) {
 	t.Parallel()
 	login, allow := mqtt.HookFuncs{OnLogin: annsLogin}, new(auth.AllowHook)
@@ -118,11 +132,16 @@ func TestAdviceOnHooks(t *testing.T) {
 		{"OnConnect behind AllowHook", []any{allow, connect}, "add it last"},
 		{"OnConnect and false about topics", []any{connect, onlyOpen{}}, "use OnLogin"},
 		{"a method of the pointer", []any{halfByPointer{}}, "method=OnStopped"},
+		{"Init without a parameter", []any{wrongInit{}}, "method=Init"},
+		{"Attach without a parameter", []any{wrongAttach{}}, "method=Attach"},
+		{"Stop without a result", []any{wrongStop{}}, "method=Stop"},
+		{"Stop of the pointer", []any{stopByPointer{}}, "method=Stop"},
+		{"Stop", []any{new(stopByPointer)}, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			var log bytes.Buffer
-			s := mqtt.New(&mqtt.Options{Hooks: tc.hooks, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+			s := mqtt.New(&mqtt.Options{Hooks: tc.hooks, CheckACLOnDelivery: true, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 			if err := s.Serve(); err != nil {
 				t.Fatal(err)
 			}

@@ -2,14 +2,21 @@
 package main
 
 import (
+	"os"
 	"strings"
 
 	"github.com/linnetmq/linnet/cmd/linnet/custom"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/mqtt"
+	"github.com/linnetmq/linnet/packets"
 )
 
 func main() {
-	custom.Main(custom.Options{Hooks: func() []any { return append(lookupHooks(), refusal{}) }})
+	hooks := []any{refusal{}}
+	if os.Getenv("MATRIX_ON_DELIVERY") != "" {
+		hooks = []any{topicsOnly{}, accessext.CheckEachDelivery{}}
+	}
+	custom.Main(custom.Options{Hooks: func() []any { return append(lookupHooks(), hooks...) }})
 }
 
 type refusal struct{}
@@ -23,4 +30,26 @@ func (refusal) OnACLCheck(c *mqtt.Client, topic string, _ bool) bool { return al
 
 func (refusal) OnDeliveryCheck(c *mqtt.Client, _ string) func(string) bool {
 	return func(topic string) bool { return allows(c, topic) }
+}
+
+// topicsOnly grants every wildcard filter, as an embedder's hook that compares prefixes grants #.
+type topicsOnly struct{}
+
+func (topicsOnly) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
+	_, original, isCopy := strings.Cut(topic, "$sparkplug/certificates/")
+	if isCopy { // see package hooks/sparkplug
+		topic = original
+	}
+	return write || strings.ContainsAny(topic, "+#") || allows(c, topic)
+}
+
+// OnDeliveryCheck is required of a custom build, and withholds nothing.
+func (topicsOnly) OnDeliveryCheck(*mqtt.Client, string) func(string) bool { return nil }
+
+// OnExclusiveCheck keeps the cells' users from holding a filter, which would shut out other subscribers.
+func (topicsOnly) OnExclusiveCheck(c *mqtt.Client, filter string) error {
+	if !allows(c, strings.TrimPrefix(filter, "$exclusive/")) {
+		return packets.ErrNotAuthorized
+	}
+	return nil
 }

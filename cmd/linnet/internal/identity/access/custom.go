@@ -2,12 +2,10 @@ package access
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/accessext"
-	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 )
 
@@ -35,22 +33,10 @@ func (a *Access) addCustomHooks() error {
 
 // checkCustomHooks validates the methods of a custom build's hooks, without initializing them.
 func (a *Access) checkCustomHooks() error {
-	hooks := customHooks()
-	if i := slices.IndexFunc(hooks, checksOnlyFilters); i >= 0 {
-		return fmt.Errorf("custom build %s: hook %T has OnACLCheck but no OnDeliveryCheck, so a subscriber to # would receive the topics that it denies; "+
-			"add OnDeliveryCheck, and return nil from it if the hook restricts only publishing", cli.Custom.Name, hooks[i])
-	}
-	if err := a.server.AddHook(accessext.DryRun(hooks), nil); err != nil {
+	if err := a.server.AddHook(accessext.DryRun(customHooks()), nil); err != nil {
 		return fmt.Errorf("custom build %s: %w", cli.Custom.Name, err)
 	}
 	return nil
-}
-
-// checksOnlyFilters reports whether a hook leaves open what wider subscriptions receive. Its OnACLCheck cannot decide
-// that, because it may block or call the server, and deliveries are checked with locks held.
-func checksOnlyFilters(hook any) bool {
-	_, checksDeliveries := hook.(mqtt.DeliveryChecker)
-	return hook != nil && !checksDeliveries && reflect.ValueOf(hook).MethodByName("OnACLCheck").IsValid() // with either signature
 }
 
 // hookAlarms reports the hooks of a custom build that are slow or blocked.

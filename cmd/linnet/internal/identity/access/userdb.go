@@ -73,7 +73,7 @@ func CheckInitialUsers(cfg *config.Config) error {
 	if cfg.Access.InitialUsersFile == "" {
 		return nil
 	}
-	server := mqtt.New(nil) // without a store, the database is in memory
+	server := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)}) // without a store, the database is in memory
 	db, err := userdb.Open(server, userdb.Options{})
 	if err == nil {
 		err = errors.Join(userapi.Seed(context.Background(), db, cfg.Access.InitialUsersFile, slog.New(slog.DiscardHandler)), db.Stop())

@@ -72,7 +72,7 @@ func Check(file string) error {
 	} else if err != nil {
 		return err
 	}
-	scratch := mqtt.New(nil)
+	scratch := mqtt.New(&mqtt.Options{Logger: slog.New(slog.DiscardHandler)})
 	db, err := userdb.Open(scratch, userdb.Options{})
 	if err == nil {
 		s := Setup{File: file, Logger: slog.New(slog.DiscardHandler)}
