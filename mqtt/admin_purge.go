@@ -2,11 +2,13 @@ package mqtt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"strings"
+	"sync"
 
 	"github.com/linnetmq/linnet/mqtt/internal/delayed"
 	"github.com/linnetmq/linnet/topics"
@@ -14,14 +16,35 @@ import (
 
 // PurgeResult counts the messages that matched a purge.
 type PurgeResult struct {
-	// Removed messages have not been sent, and never will be. All others stay in the session.
+	// Removed messages have not been sent, and never will be.
 	Removed int
-	// Sent messages are on their way, or may be.
+	// Sent messages stay in the session, as do Shared and Retained ones. They are on their way, or may be.
 	Sent int
 	// Shared messages belong to a shared subscription, whose other subscribers may have been sent them.
 	Shared int
 	// Retained messages are still their topic's retained message, which the client gets whenever it subscribes.
 	Retained int
+	// MayHaveArrived messages were removed because of PurgeOptions.Sent. They may have been sent, but will not be sent again.
+	MayHaveArrived int
+}
+
+func (r *PurgeResult) add(other PurgeResult) {
+	r.Removed += other.Removed
+	r.Sent += other.Sent
+	r.Shared += other.Shared
+	r.Retained += other.Retained
+	r.MayHaveArrived += other.MayHaveArrived
+}
+
+// PurgeOptions select the messages that [Server.Purge] removes. ClientID or Filter is required.
+type PurgeOptions struct {
+	// ClientID selects one session. "" selects those of all clients, or of Tenant's clients if that is set.
+	ClientID, Tenant string
+	// Filter is a topic filter; "" selects all messages.
+	Filter string
+	// Sent also selects the QoS 1 messages that may have been sent, if their session is offline. A message stays if a
+	// rule, a bridge or a delay may still publish another copy of it.
+	Sent bool
 }
 
 var errMembersPurge = errors.New("mqtt: a member cannot purge a queue, because another member may have a copy of a message; delete the session instead")
@@ -37,22 +60,98 @@ var errMembersPurge = errors.New("mqtt: a member cannot purge a queue, because a
 // After an error, some messages may have been removed; call it again. An unknown ClientID gives [ErrNoSession]. Members
 // refuse to purge.
 func (s *Server) PurgeQueue(ctx context.Context, clientID, filter string) (PurgeResult, error) {
-	if err := validPurgeFilter(filter); err != nil {
+	return s.purgeWith(ctx, &PurgeOptions{ClientID: clientID, Filter: filter}, s.purgeOne)
+}
+
+// Purge is like [Server.PurgeQueue], but can also remove messages that may have been sent, and purge all sessions.
+func (s *Server) Purge(ctx context.Context, o PurgeOptions) (PurgeResult, error) {
+	switch {
+	case o.ClientID != "":
+		return s.purgeWith(ctx, &o, s.purgeOne)
+	case o.Filter == "":
+		return PurgeResult{}, errors.New("mqtt: a purge of all sessions needs a topic filter")
+	}
+	return s.purgeWith(ctx, &o, s.purgeAll)
+}
+
+func (s *Server) purgeWith(ctx context.Context, o *PurgeOptions, run func(context.Context, *PurgeOptions) (PurgeResult, error)) (PurgeResult, error) {
+	if err := validPurgeFilter(o.Filter); err != nil {
 		return PurgeResult{}, err
 	}
 	if s.isMember() {
 		return PurgeResult{}, errMembersPurge
 	}
-	sess, err := s.clientSession(ctx, clientID)
+	result, err := run(ctx, o)
 	if err != nil {
 		return PurgeResult{}, err
 	}
-	defer sess.sendWaiting()
-	p := purge{session: sess, filter: filter, seed: maphash.MakeSeed()}
-	if err := p.run(ctx); err != nil {
-		return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", clientID, err)
+	s.log.Info("queue purged", "client_id", o.ClientID, "filter", o.Filter, "removed", result.Removed, "sent", result.Sent,
+		"may_have_arrived", result.MayHaveArrived)
+	return result, nil
+}
+
+func (s *Server) purgeOne(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
+	sess, err := s.clientSession(ctx, o.ClientID)
+	if err != nil {
+		return PurgeResult{}, err
 	}
-	s.log.Info("queue purged", "client_id", clientID, "filter", filter, "removed", p.result.Removed, "sent", p.result.Sent)
+	return sess.purge(ctx, o)
+}
+
+// concurrentPurges is how many sessions purgeAll works on at a time, so that they share their commits.
+const concurrentPurges = 32
+
+// purgeAll continues after an error, so that one unreadable queue does not keep a command in all others.
+func (s *Server) purgeAll(ctx context.Context, o *PurgeOptions) (total PurgeResult, first error) {
+	if err := s.awaitClosed(ctx, s.serving); err != nil {
+		return total, err
+	}
+	var mu sync.Mutex
+	var workers sync.WaitGroup
+	sessions := make(chan *session)
+	for range concurrentPurges {
+		workers.Go(func() {
+			for sess := range sessions {
+				result, err := sess.purge(ctx, o)
+				mu.Lock()
+				total.add(result)
+				first = cmp.Or(first, err)
+				mu.Unlock()
+			}
+		})
+	}
+	s.registry.each(func(sess *session) bool {
+		tenant, _ := SplitClientID(sess.clientID)
+		isSelected := sess.belongsToClient() && (o.Tenant == "" || tenant == o.Tenant)
+		if isSelected && sess.mayHaveMessages() {
+			sessions <- sess
+		}
+		return ctx.Err() == nil && !s.isClosed()
+	})
+	close(sessions)
+	workers.Wait()
+	if s.isClosed() {
+		return total, ErrServerClosed
+	}
+	return total, cmp.Or(first, context.Cause(ctx))
+}
+
+// mayHaveMessages reports whether anything is queued, in flight, or not yet deleted by an earlier purge.
+func (s *session) mayHaveMessages() bool {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.openQueueLocked() != nil {
+		return true
+	}
+	return s.queued() > 0 || s.window.used > 0 || (s.backlog != nil && len(s.backlog.leaving) > 0)
+}
+
+func (s *session) purge(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
+	defer s.sendWaiting()
+	p := purge{session: s, filter: o.Filter, removesSent: o.Sent, seed: maphash.MakeSeed()}
+	if err := p.run(ctx); err != nil {
+		return PurgeResult{}, fmt.Errorf("purge of the queue of %q is incomplete; repeat it: %w", s.clientID, err)
+	}
 	return p.result, nil
 }
 
@@ -69,14 +168,16 @@ func validPurgeFilter(filter string) error {
 	return nil
 }
 
-// purge is one call of PurgeQueue.
+// purge is the purge of one session.
 type purge struct {
-	session *session
-	filter  string
-	result  PurgeResult
+	session     *session
+	filter      string
+	removesSent bool
+	result      PurgeResult
 
-	// retransmitted has hashes of the messages with DUP. These stay, so removing their first copy would withdraw nothing.
-	retransmitted map[uint64]struct{}
+	// retransmitted has hashes of the messages with DUP. While these stay, removing their first copy would withdraw nothing.
+	// The value is true if one stays even with removesSent.
+	retransmitted map[uint64]bool
 	seed          maphash.Seed
 	// finalBefore has, for each collector with messages here, the sequence number before which it will not publish them again.
 	finalBefore map[resultSource]uint64
@@ -106,8 +207,8 @@ func (p *purge) findRepeats(ctx context.Context) error {
 	server := p.session.server
 	p.finalBefore = make(map[resultSource]uint64)
 	err := p.findRetransmitted(ctx, func(e *queueEntry) {
-		if isFromCollector(e.msg) && !e.maybeSent && p.mayMatch(e.msg) {
-			p.finalBefore[p.sourceOf(e)] = e.seq + 1
+		if isFromCollector(e.msg) && (!e.maybeSent || p.removesSent) && p.mayMatch(e.msg) {
+			p.finalBefore[p.sourceOf(e)] = max(p.finalBefore[p.sourceOf(e)], e.seq+1)
 		}
 	})
 	if err != nil || len(p.finalBefore) == 0 {
@@ -131,17 +232,20 @@ func (p *purge) sourceOf(e *queueEntry) resultSource {
 func (p *purge) findRetransmitted(ctx context.Context, visit func(*queueEntry)) error {
 	s := p.session
 	err := s.server.delayed.ListRepeats(func(m *delayed.Message) {
-		p.addRetransmitted(&Message{Topic: m.Publish.Topic, Payload: m.Publish.Payload})
+		p.addRetransmitted(&Message{Topic: m.Publish.Topic, Payload: m.Publish.Payload}, true)
 	})
 	inspect := func(entries []queueEntry) {
 		for i := range entries {
 			visit(&entries[i])
 			if entries[i].dup {
-				p.addRetransmitted(entries[i].msg)
+				p.addRetransmitted(entries[i].msg, entries[i].qos == 2)
 			}
 		}
 	}
 	s.mu.Lock()
+	for _, d := range s.unstoredInflight() {
+		visit(new(d.entry()))
+	}
 	for pos := s.queue.first; pos < s.queue.next; pos++ {
 		if d := s.queue.at(pos); d.msg != nil {
 			inspect([]queueEntry{d.entry()})
@@ -161,9 +265,12 @@ func (p *purge) hash(m *Message) uint64 {
 	return 31*maphash.String(p.seed, m.Topic) + maphash.Bytes(p.seed, m.Payload)
 }
 
-func (p *purge) addRetransmitted(m *Message) {
-	if len(p.retransmitted) < maximumRetransmitted {
-		p.retransmitted = with(p.retransmitted, p.hash(m))
+func (p *purge) addRetransmitted(m *Message, stays bool) {
+	if p.retransmitted == nil {
+		p.retransmitted = make(map[uint64]bool)
+	}
+	if hash := p.hash(m); len(p.retransmitted) < maximumRetransmitted {
+		p.retransmitted[hash] = p.retransmitted[hash] || stays
 	}
 }
 
@@ -171,23 +278,35 @@ func (p *purge) mayMatch(m *Message) bool {
 	return p.filter == "" || m == zeroCopyPlaceholder || topics.Match(p.filter, m.Topic)
 }
 
-func (p *purge) wasRetransmitted(m *Message) bool {
-	_, found := p.retransmitted[p.hash(m)]
-	return found || len(p.retransmitted) == maximumRetransmitted
+// findCopy reports whether m has a copy with DUP, and whether that stays even with removesSent.
+func (p *purge) findCopy(m *Message) (found, stays bool) {
+	if len(p.retransmitted) == maximumRetransmitted {
+		return true, true
+	}
+	stays, found = p.retransmitted[p.hash(m)]
+	return found, stays
 }
 
-// removes counts an entry, and reports whether to remove it. session.mu is held.
+// removes counts an entry, and reports whether to remove it. It also completes e.maybeSent. session.mu is held.
 func (p *purge) removes(e *queueEntry) bool {
+	if !p.mayMatch(e.msg) || p.session.ended {
+		return false
+	}
 	// A bridge can download a retained message again, even if it was deleted here.
 	mayBeRepeated := isFromCollector(e.msg) && (e.msg.Retain || e.seq >= p.finalBefore[p.sourceOf(e)])
+	hasCopy, copyStays := p.findCopy(e.msg)
+	e.maybeSent = e.maybeSent || mayBeRepeated || hasCopy
+	canWithdraw := p.removesSent && e.qos < 2 && p.session.isOffline() && !mayBeRepeated && !copyStays
 	switch {
-	case !p.mayMatch(e.msg) || p.session.ended:
-	case e.maybeSent || mayBeRepeated || p.wasRetransmitted(e.msg):
+	case e.maybeSent && !canWithdraw:
 		p.result.Sent++
 	case e.shared:
 		p.result.Shared++
 	case e.msg.Retain && p.session.server.retained.hasCopyOf(e.msg):
 		p.result.Retained++
+	case e.maybeSent:
+		p.result.MayHaveArrived++
+		return true
 	default:
 		p.result.Removed++
 		return true
@@ -199,11 +318,21 @@ func (p *purge) dropInMemory() {
 	s := p.session
 	s.mu.Lock()
 	defer s.unlock()
-	removes := func(d *delivery) bool { return p.removes(new(d.entry())) }
 	for _, d := range s.unstoredInflight() {
-		removes(d) // counts it as sent
+		if e := d.entry(); p.removes(&e) {
+			s.removeInflight(d)
+			s.discardEntry(&e, DropPurged)
+		}
 	}
-	s.queue.dropWhere(removes, func(d delivery) { s.discardLocked(d, DropPurged) })
+	var e queueEntry
+	removes := func(d *delivery) bool {
+		e = d.entry()
+		return p.removes(&e)
+	}
+	s.queue.dropWhere(removes, func(d delivery) {
+		s.countQueued(-1, d)
+		s.discardEntry(&e, DropPurged)
+	})
 }
 
 // hasCopyOf reports whether the retained message of m's topic has the same payload.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -21,6 +23,9 @@ type QueuedMessage struct {
 	Sent bool
 	// Shared reports whether it arrived through a shared subscription.
 	Shared bool
+	// QueuedAt is when it was queued, to about a second. It is zero if that is unknown, as for a message that was retained,
+	// imported, moved from another session, or queued by release 0.7.
+	QueuedAt time.Time
 }
 
 // QueuePage is a part of a session's messages.
@@ -47,7 +52,7 @@ func (s *Server) QueuedMessages(ctx context.Context, clientID, after string, lim
 	if err != nil {
 		return page, err
 	}
-	l := queueListing{limit: cmp.Or(max(0, limit), 100), now: s.clock.Now()}
+	l := queueListing{limit: cmp.Or(max(0, limit), 100), clock: s.clock}
 	if sess.backlog != nil && from < memoryCursor {
 		if err := l.addStored(ctx, sess, from); err != nil {
 			return page, fmt.Errorf("list the queue of %q: %w", clientID, err)
@@ -80,7 +85,7 @@ type queueListing struct {
 	page  QueuePage
 	limit int
 	bytes int64
-	now   instant
+	clock clock.Clock
 }
 
 // add appends an entry. If the page is full, it ends it at the entry's cursor and returns false.
@@ -91,7 +96,12 @@ func (l *queueListing) add(e queueEntry, cursor uint64) bool {
 	}
 	l.bytes += e.msg.size()
 	e.retain = e.msg.Retain
-	l.page.Messages = append(l.page.Messages, QueuedMessage{Packet: e.packet(l.now), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared})
+	if at := e.arrivalTime(); at != 0 { // it is not in the store
+		e.queuedAt = l.clock.Wall(at)
+	}
+	l.page.Messages = append(l.page.Messages, QueuedMessage{
+		Packet: e.packet(l.clock.Now()), Publisher: e.msg.Origin, Sent: e.maybeSent, Shared: e.shared, QueuedAt: e.queuedAt,
+	})
 	return true
 }
 

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"cmp"
 	"context"
+	"time"
 )
 
 // This file visits a whole backlog page by page, without loading it, while its session keeps working.
@@ -10,6 +11,7 @@ import (
 // queueEntry is a delivery that a session has not completed.
 type queueEntry struct {
 	delivery
+	queuedAt  time.Time // zero if it is unknown
 	inFlight  bool
 	maybeSent bool // the client may have it; see Server.PurgeQueue
 	dup       bool // it was published with DUP
@@ -47,8 +49,9 @@ func (s *session) scanPage(from, end uint64, limit int, visit func([]queueEntry)
 			return false
 		}
 		if !sd.Released {
-			e := queueEntry{delivery: s.restoreDelivery(sd), dup: sd.Body.Seq == retransmittedSeq, shared: sd.Reference.Share != ""}
-			e.maybeSent = sd.Body.Seq != s.server.epoch.id
+			epoch, queuedAt := splitQueuedSeq(sd.Body.Seq)
+			e := queueEntry{delivery: s.restoreDelivery(sd), queuedAt: queuedAt, dup: epoch == retransmittedID, shared: sd.Reference.Share != ""}
+			e.maybeSent = epoch != s.server.epoch.id
 			page, bytes = append(page, e), bytes+e.msg.size()
 		}
 		return true
@@ -91,7 +94,8 @@ func (s *session) scan(ctx context.Context, visit func([]queueEntry)) error {
 	return err
 }
 
-// dropStored drops the deliveries that drop selects. drop is called with s.mu held, and must not select one in flight.
+// dropStored drops the deliveries that drop selects. drop is called with s.mu held, and must not select one in
+// flight, unless that has QoS 1 and the session is offline.
 func (s *session) dropStored(ctx context.Context, reason DropReason, drop func(*queueEntry) bool) error {
 	defer s.recountSpilled()
 	return s.scan(ctx, func(page []queueEntry) { s.dropEntries(page, reason, drop) })
@@ -105,12 +109,15 @@ func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*q
 		if !drop(e) {
 			continue
 		}
-		s.discardUncounted(e.delivery, reason)
+		if e.inFlight {
+			s.removeInflight(s.window.find(packetIDFor(e.seq)))
+		}
+		s.discardEntry(e, reason)
 		if !b.isLeaving(e.seq) { // nobody collects its outcome
 			s.beginLeaving(e.seq, &messageOutcome{reason: reason.String()})
 		}
 		switch {
-		case e.seq < b.from:
+		case e.seq < b.from || e.inFlight:
 		case b.spilled > 1 || s.ended:
 			s.unspill(&e.delivery)
 		default: // spilled is an estimate, and only a refill may conclude that nothing is left

@@ -25,6 +25,8 @@ import (
 //
 //   - A command that a purge or an outcome reports as removed never reaches the device, before or afterward. That requires
 //     that its publisher does not send it again after the purge.
+//   - A command that a purge reports as "may have arrived" is never sent afterward. Without faults, such a purge leaves an
+//     offline device no QoS 1 command.
 //   - A command with a PUBACK has at least one outcome, once all sessions have ended.
 //   - No outcome says "acknowledged" or "refused" unless the device did that, or names another device.
 //   - Without faults, a command has exactly one outcome, and a purge leaves nothing that the device has not been sent.
@@ -45,7 +47,7 @@ func TestCommandHistories(t *testing.T) {
 		})
 	}
 	t.Log(seen)
-	for _, reason := range []string{"", "purged", "expired", "queue_full", "refused", "session_ended", "no_subscriber"} {
+	for _, reason := range []string{"", "purged", "purged_sent", "expired", "queue_full", "refused", "session_ended", "no_subscriber"} {
 		if seen[reason] == 0 && len(seeds) >= 40 {
 			t.Errorf("no history had an outcome with the reason %q", reason)
 		}
@@ -90,14 +92,14 @@ type trackedCommand struct {
 	arrived, acknowledged, refused bool
 	commandResults
 
-	mu sync.Mutex // for removed
+	mu sync.Mutex // for removed and withdrawn
 }
 
 // commandResults is what the server has reported about a command.
 type commandResults struct {
-	accepted, removed bool
-	outcomes          []string
-	listenerOutcomes  int
+	accepted, removed, withdrawn bool
+	outcomes                     []string
+	listenerOutcomes             int
 }
 
 // forcedBatching is a hook that selects one of batchingModes before a rule can connect.
@@ -324,11 +326,16 @@ func (h *commandHistory) purge(d *commandDevice) {
 	server, c := h.Server, h.commands[max(0, len(h.commands)-1-h.random.IntN(5))]
 	if c != nil && h.random.IntN(4) > 0 {
 		c.purgeBegan = true
+		o := mqtt.PurgeOptions{ClientID: []string{c.device, ""}[h.random.IntN(2)], Filter: c.topic(), Sent: h.random.IntN(2) == 0}
 		h.calls.Go(func() {
-			result, _ := server.PurgeQueue(context.Background(), c.device, c.topic())
+			result, _ := server.Purge(context.Background(), o)
+			if _, hasMonitor := server.Session("monitor"); hasMonitor && o.ClientID == "" { // the result may count its copy
+				return
+			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.removed = c.removed || result.Removed > 0
+			c.withdrawn = c.withdrawn || (result.MayHaveArrived > 0 && result.Sent == 0)
 		})
 		return
 	}
@@ -340,7 +347,11 @@ func (h *commandHistory) purgeAll(d *commandDevice) {
 	for _, c := range h.commands[1:] {
 		c.purgeBegan = true
 	}
-	h.calls.Go(func() { server.PurgeQueue(context.Background(), d.id, "") })
+	o := mqtt.PurgeOptions{ClientID: d.id, Sent: h.random.IntN(2) == 0}
+	if o.Sent && h.random.IntN(2) == 0 {
+		h.disconnectDevice(d)
+	}
+	h.calls.Go(func() { server.Purge(context.Background(), o) })
 	if h.faults {
 		return
 	}
@@ -348,7 +359,7 @@ func (h *commandHistory) purgeAll(d *commandDevice) {
 	h.collect()
 	page, _ := server.QueuedMessages(context.Background(), d.id, "", 0)
 	for _, m := range page.Messages {
-		if !m.Sent {
+		if !m.Sent || (o.Sent && d.line == nil && m.Packet.QoS == 1) {
 			h.errorf("a purge has left %s", m.Packet.Topic)
 		}
 	}
@@ -381,6 +392,7 @@ func (h *commandHistory) collect() {
 			switch pk := pk.(type) {
 			case *packets.Publish:
 				h.checkAllowed(d, pk)
+				h.checkNotWithdrawn(h.commandOf(pk))
 				h.commandOf(pk).arrived, d.unacked = true, append(d.unacked, pk)
 			case *packets.Pubrel:
 				h.send(d.line, &packets.Pubcomp{PacketID: pk.PacketID})
@@ -398,6 +410,14 @@ func (h *commandHistory) collect() {
 		if (reason == "" && !c.acknowledged) || (reason == "refused" && !c.refused) || (receiver != c.device) != (reason == "no_subscriber") {
 			h.errorf("%s has the false outcome %v", pk.Topic, pk.Properties.User[1:])
 		}
+	}
+}
+
+func (h *commandHistory) checkNotWithdrawn(c *trackedCommand) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.withdrawn {
+		h.errorf("%s was sent after it was withdrawn", c.packet.Topic)
 	}
 }
 
@@ -442,7 +462,8 @@ func (h *commandHistory) finish(seen map[string]int) {
 		case h.hasListener && len(c.outcomes) == 0 && (h.faults || !c.hadSession): // the listener may be its only receiver
 		case c.accepted && len(c.outcomes) == 0 && h.lostOutcomes > 0:
 			h.lostOutcomes--
-		case c.removed && !purged, c.accepted && len(c.outcomes) == 0, !h.faults && len(c.outcomes) != 1:
+		case c.removed && !purged, c.withdrawn && !slices.Contains(c.outcomes, "purged_sent"),
+			c.accepted && len(c.outcomes) == 0, !h.faults && len(c.outcomes) != 1:
 			h.errorf("%s has the outcomes %q; removed: %t, acknowledged: %t", c.packet.Topic, c.outcomes, c.removed, c.acknowledged)
 		}
 		for _, reason := range c.outcomes {

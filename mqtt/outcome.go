@@ -35,8 +35,8 @@ const (
 	OutcomeEventProperty = "linnet-event"
 	// OutcomeReceiverProperty has the subscriber's ClientID, or "" if there is none or the receiver is a bridge.
 	OutcomeReceiverProperty = "linnet-receiver"
-	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", "bridged", or "qos0_subscriber" if the
-	// receiver has subscribed with QoS 0. It is "" for an acknowledged message.
+	// OutcomeReasonProperty has the name of a [DropReason], "no_subscriber", "bridged", "qos0_subscriber" if the
+	// receiver has subscribed with QoS 0, or "purged_sent" for PurgeResult.MayHaveArrived. It is "" for an acknowledged message.
 	OutcomeReasonProperty = "linnet-reason"
 )
 
@@ -44,6 +44,7 @@ const (
 const (
 	reasonNoSubscriber = "no_subscriber"
 	reasonQoS0         = "qos0_subscriber"
+	reasonPurgedSent   = "purged_sent"
 	reasonBridged      = "bridged"
 )
 

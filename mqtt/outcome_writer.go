@@ -279,7 +279,7 @@ func (o *messageOutcome) removeSource(tx StoreTx, hasMessages bool) StoreLevel {
 	switch o.reason {
 	case "", reasonBridged: // it stays true if a power failure brings the message back
 		return StoreLazy
-	case DropPurged.String():
+	case DropPurged.String(), reasonPurgedSent:
 		return StoreSynced
 	}
 	return s.storeLevel()

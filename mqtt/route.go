@@ -172,17 +172,14 @@ func (pub *publication) route(rt *route) int {
 	return n
 }
 
-// retransmittedSeq is the StoredBody.Seq of a queued message that was published with DUP.
-const retransmittedSeq = 1
-
 // enqueue adds the message to the transaction, for the receivers that have added references.
 func (pub *publication) enqueue() {
 	r := pub.router
-	seq := r.server.epoch.id
+	epoch := r.server.epoch.id
 	if pub.dup {
-		seq = retransmittedSeq
+		epoch = retransmittedID
 	}
-	r.txn.enqueueWithSeq(r.server, pub.stored(), seq)
+	r.txn.enqueueWithSeq(r.server, pub.stored(), queuedSeq(epoch))
 }
 
 // hadEarlierCopy reports whether a receiver already got an earlier copy of the message.

@@ -68,6 +68,9 @@ func (s *session) isAwaited() bool {
 	return s.client == nil && s.backlog != nil && s.backlog.connection != 0
 }
 
+// isOffline reports whether the client has no connection, here or at another node. s.mu is held.
+func (s *session) isOffline() bool { return s.client == nil && !s.isAwaited() }
+
 // awaitsResume reports whether a session that is not online is awaited, or is being resumed. It takes no lock.
 func (s *session) awaitsResume() bool { return s.backlog != nil && s.backlog.queuesQoS0.Load() }
 

@@ -44,6 +44,28 @@ func (s *session) discardUncounted(d delivery, reason DropReason) {
 	s.countDiscarded(d, reason)
 }
 
+// discardEntry is discardUncounted for the result of a scan. The outcome "purged" promises that the client does not have the message.
+func (s *session) discardEntry(e *queueEntry, reason DropReason) {
+	if reason != DropPurged || !e.maybeSent {
+		s.discardUncounted(e.delivery, reason)
+		return
+	}
+	s.reportOutcome(&e.delivery, reasonPurgedSent)
+	s.countDiscarded(e.delivery, reason)
+}
+
+// removeInflight takes an unacknowledged QoS 1 delivery out of the window. The caller discards it. s.mu is held.
+func (s *session) removeInflight(d *delivery) (gone delivery) {
+	gone = *d
+	s.window.remove(d)
+	s.countInflight(-1, gone.msg)
+	if gone.state != unsent {
+		s.returnSendQuota(1)
+	}
+	s.notify(gone, s.hooks().onQosDropped)
+	return gone
+}
+
 // discardArriving drops a delivery of pub that never entered the backlog. Nothing in the store could repeat its outcome
 // after a crash, so that joins the publisher's commit. s.mu is held.
 func (s *session) discardArriving(pub *publication, d delivery, reason DropReason) {

@@ -201,8 +201,8 @@ type StoredBody struct {
 	// ExpiresAt is in nanoseconds since 1970; 0 means never. A store must preserve all of its bits.
 	ExpiresAt int64
 	// Seq is the sequence number of a retained message, higher for later ones. It also encodes the time of publication,
-	// so a store must preserve all of its bits. For a queued message, the server uses it to decide whether a purge
-	// may remove it.
+	// so a store must preserve all of its bits. For a queued message, it tells the server when that was queued,
+	// and whether a purge may remove it.
 	Seq uint64
 }
 

@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/mqtt/internal/clock"
 )
 
 // storeEpoch identifies a period in which the session records have covered everything that was sent. Each queued message
@@ -30,10 +32,27 @@ const (
 	epochWithdrawn = 0
 	epochUnknown   = 1 << 63 // a write is pending or has failed
 
-	// An ID is random, because a restore would rewind a counter. It takes four bytes as a varint.
+	// An ID is random, because a restore would rewind a counter.
+	epochIDBits  = 28
 	firstEpochID = 1 << 21
-	epochIDCount = 1<<28 - firstEpochID
+	epochIDCount = 1<<epochIDBits - firstEpochID
+
+	// retransmittedID replaces the ID in a queued message that was published with DUP.
+	retransmittedID = 1
 )
+
+// queuedSeq returns the StoredBody.Seq of a message that is queued now: the Unix time, followed by the epoch's ID.
+func queuedSeq(epoch uint64) uint64 {
+	return uint64(max(0, time.Now().Unix()))<<epochIDBits | epoch //arch:ok it is only shown
+}
+
+// splitQueuedSeq is the inverse of queuedSeq. The time is zero for a message that was queued without one.
+func splitQueuedSeq(seq uint64) (epoch uint64, queuedAt time.Time) {
+	if seconds := seq >> epochIDBits; seconds != 0 {
+		queuedAt = clock.FromUnix(int64(seconds), 0)
+	}
+	return seq & (1<<epochIDBits - 1), queuedAt
+}
 
 // loadEpoch continues the stored epoch, or begins a new one.
 func (s *Server) loadEpoch() error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -14,10 +15,11 @@ import (
 // queuedMessageView is a message that a client has not acknowledged.
 type queuedMessageView struct {
 	MessageView
-	PayloadBytes int    `json:"payload_bytes"`
-	Publisher    string `json:"publisher,omitempty" doc:"The publisher's client ID."`
-	Sent         bool   `json:"sent" doc:"Whether the message was sent to the client, or may have been. A purge does not remove it."`
-	Shared       bool   `json:"shared,omitempty" doc:"Whether the message belongs to a shared subscription. A purge does not remove it."`
+	PayloadBytes int       `json:"payload_bytes"`
+	Publisher    string    `json:"publisher,omitempty" doc:"The publisher's client ID."`
+	Sent         bool      `json:"sent" doc:"Whether the message was sent to the client, or may have been. A purge removes it only with the option sent."`
+	QueuedAt     time.Time `json:"queued_at,omitzero" doc:"When the message was queued. Omitted if that is unknown."`
+	Shared       bool      `json:"shared,omitempty" doc:"Whether the message belongs to a shared subscription. A purge does not remove it."`
 }
 
 // queuePage is a page of a session's messages.
@@ -35,6 +37,14 @@ type purgeQueueInput struct {
 	ClientInput
 	Body struct {
 		Filter *string `json:"filter,omitempty" nullable:"false" minLength:"1" maxLength:"65535" doc:"Select only messages whose topic matches this filter. Default: all messages."`
+		Sent   bool    `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline."`
+	}
+}
+
+type purgeQueuesInput struct {
+	Body struct {
+		Filter string `json:"filter" minLength:"1" maxLength:"65535" doc:"Select the messages whose topic matches this filter."`
+		Sent   bool   `json:"sent,omitempty" doc:"Also remove QoS 1 messages that may have been sent, if their session is offline."`
 	}
 }
 
@@ -51,6 +61,12 @@ func (api *clientAPI) queueOperations(a huma.API) {
 		description: "The session keeps its subscriptions and its connection. After an error, some messages may have been removed; repeat the request. " +
 			"Members refuse to purge.",
 	}, api.purgeQueue)
+	register(a, operation{
+		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: ScopeAdmin, tag: "clients",
+		summary: "Remove the messages of some topics from all sessions", errors: []int{http.StatusServiceUnavailable},
+		description: "Purges the session of every client, for example to withdraw a broadcast. The queues of bridges, rules and consumer groups " +
+			"do not change. After an error, some messages may have been removed; repeat the request. Members refuse to purge.",
+	}, api.purgeQueues)
 }
 
 func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[queuePage], error) {
@@ -73,7 +89,9 @@ func (v tenantView) queuedMessage(m mqtt.QueuedMessage, withContent bool) queued
 	if !withContent {
 		view = MessageView{Topic: view.Topic, QoS: view.QoS, Retain: view.Retain, MessageExpiryInterval: view.MessageExpiryInterval}
 	}
-	return queuedMessageView{MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared}
+	return queuedMessageView{
+		MessageView: view, PayloadBytes: len(m.Packet.Payload), Publisher: v.localID(m.Publisher), Sent: m.Sent, Shared: m.Shared, QueuedAt: m.QueuedAt.UTC(),
+	}
 }
 
 func (api *clientAPI) purgeQueue(ctx context.Context, in *purgeQueueInput) (*body[apitypes.PurgeResult], error) {
@@ -82,10 +100,23 @@ func (api *clientAPI) purgeQueue(ctx context.Context, in *purgeQueueInput) (*bod
 		filter = *in.Body.Filter
 	}
 	addAudit(ctx, slog.String("client_id", in.ClientID), slog.String("filter", filter))
-	result, err := api.server.PurgeQueue(ctx, v.fullID(in.ClientID), v.fullFilter(filter))
+	if in.ClientID == "" { // it would select all sessions
+		return nil, problemOf(mqtt.ErrNoSession)
+	}
+	return api.purge(ctx, mqtt.PurgeOptions{ClientID: v.fullID(in.ClientID), Filter: v.fullFilter(filter), Sent: in.Body.Sent})
+}
+
+func (api *clientAPI) purgeQueues(ctx context.Context, in *purgeQueuesInput) (*body[apitypes.PurgeResult], error) {
+	v := viewOf(ctx)
+	addAudit(ctx, slog.String("filter", in.Body.Filter))
+	return api.purge(ctx, mqtt.PurgeOptions{Tenant: v.name(), Filter: v.fullFilter(in.Body.Filter), Sent: in.Body.Sent})
+}
+
+func (api *clientAPI) purge(ctx context.Context, o mqtt.PurgeOptions) (*body[apitypes.PurgeResult], error) {
+	result, err := api.server.Purge(ctx, o)
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent))
+	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent), slog.Int("may_have_arrived", result.MayHaveArrived))
 	return respond(apitypes.PurgeResult(result)), nil
 }

@@ -39,6 +39,7 @@ var confinedCalls = map[string][]confinedCall{
 	"disconnectClient": {{"/clients/c/disconnect", "{}", 202, ""}, {otherClient + "/disconnect", "{}", 404, ""}},
 	"listClientQueue":  {{"/clients/c/queue", "", 200, `"messages"`}, {otherClient + "/queue", "", 404, ""}, {"/clients/hidden/queue", "", 404, ""}},
 	"purgeClientQueue": {{"/clients/c/purge", "{}", 200, `"removed":0`}, {otherClient + "/purge", "{}", 404, ""}, {"/clients/hidden/purge", "{}", 404, ""}},
+	"purgeQueues":      {{"/queues/purge", `{"filter":"#"}`, 200, `"removed":0`}},
 	"deleteClient":     {{"/clients/c", "", 204, ""}, {otherClient, "", 404, ""}},
 	"forgetClient":     {{"/clients/c/forget", "", 409, ""}, {"/clients/@acme-hidden%2Fleft/forget", "", 404, ""}, {"/clients/left/forget", "", 204, ""}},
 	"deleteClients":    {{"/clients?tenant=acme-hidden", "", 403, ""}, {"/clients?search=me/", "", 200, `"deleted":0`}, {"/clients?connected=true", "", 200, `"deleted":1`}},

@@ -37,6 +37,7 @@ var validCalls = map[string]call{
 	"getClient":               {path: "/clients/a%2Fb"},
 	"listClientQueue":         {path: "/clients/c/queue", status: 200},
 	"purgeClientQueue":        {path: "/clients/c/purge", body: `{"filter":"cmd/#"}`, status: 200},
+	"purgeQueues":             {path: "/queues/purge", body: `{"filter":"cmd/#","sent":true}`, status: 200},
 	"disconnectClient":        {path: "/clients/c/disconnect", body: `{"reason":"go"}`, status: 202},
 	"deleteClient":            {path: "/clients/gone", status: 204},
 	"planRetirement":          {path: "/clients/left/retirement", status: 200},

@@ -30,4 +30,11 @@ func TestClientQueue(t *testing.T) {
 	p.see(".notices", "1 message removed, 0 already sent")
 	p.gone(".queue", "cmd/0")
 	p.see("main", "purged by an operator")
+	p.fill("Topics to purge", "cmd/1")
+	p.fill("Also sent messages", "")
+	p.fill("From all clients", "")
+	p.click("Purge")
+	p.see("dialog", "Every client will lose its unacknowledged messages for cmd/1")
+	p.click("Remove messages")
+	p.see(".notices", "1 message removed, of which 0 may have arrived")
 }

@@ -3,7 +3,7 @@
 import { APIError, clientPath, every, get, send } from './api.js';
 import { ask, attempt } from './dialog.js';
 import { h } from './dom.js';
-import { bytes, count, counted, duration, visible } from './format.js';
+import { ago, bytes, count, counted, duration, visible } from './format.js';
 import { brief } from './payload.js';
 import { Table, pager } from './table.js';
 
@@ -40,6 +40,7 @@ function messageTable() {
       { title: 'Payload', text: (m) => (m.payload || m.payload_base64 ? brief(m) : bytes(m.payload_bytes)) },
       { title: 'QoS', kind: 'number', text: (m) => String(m.qos ?? 0) },
       { title: 'State', text: (m) => (m.sent ? 'sent' : 'queued') },
+      { title: 'Age', text: (m) => (m.queued_at ? ago(m.queued_at) : '–') },
       { title: 'Expires', text: (m) => expiryText(m.message_expiry_interval) },
     ],
   }));
@@ -57,20 +58,41 @@ function expiryText(seconds) {
  */
 function purgeForm(id, refresh) {
   const input = h('input', { 'aria-label': 'Topics to purge', placeholder: 'All topics' });
+  const withSent = h('input', { type: 'checkbox' });
+  const everywhere = h('input', { type: 'checkbox', onchange: () => { input.required = everywhere.checked; } });
   const purge = async (/** @type {Event} */ event) => {
     event.preventDefault();
     const filter = input.value;
-    const which = filter ? `its unsent messages for ${visible(filter)}` : 'all of its unsent messages';
-    if (!await ask('Purge this queue?', `${visible(id)} will lose ${which}. This cannot be undone.`, 'Remove messages')) return;
+    const kind = withSent.checked ? 'unacknowledged' : 'unsent';
+    const which = filter ? `its ${kind} messages for ${visible(filter)}` : `all of its ${kind} messages`;
+    const [title, who] = everywhere.checked ? ['Purge all queues?', 'Every client'] : ['Purge this queue?', visible(id)];
+    if (!await ask(title, `${who} will lose ${which}. This cannot be undone.`, 'Remove messages')) return;
     await attempt(async () => {
-      const { removed, sent, shared, retained } = await send('POST', `${clientPath(id)}/purge`, { body: filter ? { filter } : {} });
+      const sent = withSent.checked;
+      const result = everywhere.checked
+        ? await send('POST', 'queues/purge', { body: { filter, sent } })
+        : await send('POST', `${clientPath(id)}/purge`, { body: filter ? { filter, sent } : { sent } });
       await refresh();
-      return [
-        `${counted(removed, 'message')} removed, ${count(sent)} already sent.`,
-        shared && `${counted(shared, 'message')} of shared subscriptions not removed.`,
-        retained && `${counted(retained, 'retained message')} not removed; delete those on the Retained page first.`,
-      ].filter(Boolean).join(' ');
+      return describePurge(result, sent);
     });
   };
-  return h('form', { class: 'inline', onsubmit: purge }, input, h('button', { class: 'danger' }, 'Purge'));
+  return h('form', { class: 'inline', onsubmit: purge }, input,
+    h('label', { class: 'check' }, withSent, 'Also sent messages'), h('label', { class: 'check' }, everywhere, 'From all clients'), h('button', { class: 'danger' }, 'Purge'));
+}
+
+/**
+ * @param {API.PurgeResult} result
+ * @param {boolean} withSent
+ */
+function describePurge({ removed, sent, shared, retained, may_have_arrived: mayHaveArrived }, withSent) {
+  return [
+    withSent
+      ? `${counted(removed + mayHaveArrived, 'message')} removed, of which ${count(mayHaveArrived)} may have arrived.`
+      : `${counted(removed, 'message')} removed, ${count(sent)} already sent.`,
+    sent && (withSent
+      ? `${counted(sent, 'sent message')} not removed: the client is connected, the QoS is 2, or a rule, bridge or delay may publish another copy.`
+      : '“Also sent messages” removes those with QoS 1 while the client is offline.'),
+    shared && `${counted(shared, 'message')} of shared subscriptions not removed.`,
+    retained && `${counted(retained, 'retained message')} not removed; delete those on the Retained page first.`,
+  ].filter(Boolean).join(' ');
 }

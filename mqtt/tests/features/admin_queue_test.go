@@ -203,3 +203,48 @@ func TestPurgeLeavesCommandsOfChainedRulesAndSources(t *testing.T) {
 		})
 	}
 }
+
+func TestPurgeOfSentMessages(t *testing.T) {
+	t.Parallel()
+	for _, after := range []string{"a dead link", "a crash", "a dead link without a store"} {
+		t.Run(after, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rule := new(testkit.OutcomeRule)
+				sc := &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5}
+				if strings.HasSuffix(after, "store") {
+					sc.Server = mqtttest.NewServer(t, rule)
+				} else {
+					sc.StartServer(rule)
+				}
+				purge := func(want mqtt.PurgeResult) {
+					t.Helper()
+					if got, err := sc.Purge(t.Context(), mqtt.PurgeOptions{ClientID: "d", Sent: true}); err != nil || got != want {
+						t.Errorf("got %+v, %v; want %+v", got, err, want)
+					}
+				}
+				d, backend, began := sc.ConnectDurable("d"), sc.ConnectClean("backend"), time.Now()
+				d.Subscribe("cmd/#", 2)
+				for qos := range byte(2) {
+					backend.Publish("cmd/a", fmt.Sprint("QoS ", qos+1), qos+1, false)
+					mqtttest.Expect[*packets.Publish](d)
+				}
+				purge(mqtt.PurgeResult{Sent: 2})
+				if after == "a crash" {
+					rule = new(testkit.OutcomeRule)
+					sc.Crash(rule)
+				}
+				d.Close()
+				testkit.Advance(time.Minute)
+				page, err := sc.QueuedMessages(t.Context(), "d", "", 1)
+				if err != nil || page.Messages[0].QueuedAt.Sub(began).Abs() > time.Second {
+					t.Errorf("the queue is %+v, %v; want the time %v", page, err, began)
+				}
+				sc.MustPublish("cmd/a", "unsent", 1)
+				purge(mqtt.PurgeResult{Removed: 1, Sent: 1, MayHaveArrived: 1})
+				rule.Expect(t, map[string]int{"dropped d purged": 1, "dropped d purged_sent": 1})
+				sc.Expect("d", "QoS 2")
+				sc.ExpectAccounted()
+			})
+		})
+	}
+}

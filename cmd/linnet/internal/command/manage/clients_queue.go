@@ -18,12 +18,16 @@ type queuedEntry struct {
 	retainedEntry
 	PayloadBytes int `json:"payload_bytes"`
 	Sent         bool
+	QueuedAt     time.Time `json:"queued_at"`
 }
 
 func (m *queuedEntry) cells() []string {
-	state, expires, payload := "queued", "never", m.preview()
+	state, age, expires, payload := "queued", "-", "never", m.preview()
 	if m.Sent {
 		state = "sent"
+	}
+	if !m.QueuedAt.IsZero() {
+		age = max(0, time.Since(m.QueuedAt)).Truncate(time.Second).String()
 	}
 	switch seconds := m.MessageExpiryInterval; {
 	case seconds == nil:
@@ -35,7 +39,7 @@ func (m *queuedEntry) cells() []string {
 	if payload == "" && m.PayloadBytes > 0 {
 		payload = "(requires the read scope)"
 	}
-	return []string{m.Topic, digits(m.QoS), state, expires, payload}
+	return []string{m.Topic, digits(m.QoS), state, age, expires, payload}
 }
 
 func newSessionQueue(std cli.Streams) *cobra.Command {
@@ -44,7 +48,7 @@ func newSessionQueue(std cli.Streams) *cobra.Command {
 		"List the messages that a client has not acknowledged, oldest first.\n"+
 			`The state is "sent" if the client has been sent the message, or may have been.`, f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "EXPIRES", "PAYLOAD").ifEmpty(std.Err, "no messages are queued")
+			t := newTable(std.Out, f.json, "TOPIC", "QOS", "STATE", "AGE", "EXPIRES", "PAYLOAD").ifEmpty(std.Err, "no messages are queued")
 			return printPages(ctx, api, std, pages{clientPath(args[0]) + "/queue", "messages", url.Values{}, limit}, t, (*queuedEntry).cells)
 		})
 	limitFlag(cmd, &limit)
@@ -52,33 +56,51 @@ func newSessionQueue(std cli.Streams) *cobra.Command {
 }
 
 func newPurgeSession(std cli.Streams) *cobra.Command {
-	f, filter := &apiFlags{}, ""
+	f, all := &apiFlags{}, false
+	var request struct {
+		Filter string `json:"filter,omitempty"`
+		Sent   bool   `json:"sent,omitempty"`
+	}
 	var cmd *cobra.Command
-	cmd = apiCommand("purge CLIENT", "Remove the unsent messages of a session",
-		"Permanently remove the messages that have not been sent to a client.\n"+
-			"The session keeps its subscriptions and its connection.", f, 1, 1,
+	cmd = apiCommand("purge [CLIENT]", "Remove queued messages from a session, or from all",
+		"Permanently remove the messages that have not been sent to a client, or with --all to any client.\n"+
+			"A session keeps its subscriptions and its connection.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
-			request := map[string]string{}
-			if filter != "" {
-				request["filter"] = filter
-			} else if cmd.Flags().Changed("topic") {
+			path := "/queues/purge"
+			switch {
+			case all == (len(args) == 1):
+				return cli.Usagef("pass either a client ID or --all")
+			case all && request.Filter == "":
+				return cli.Usagef("--all requires --topic with a filter")
+			case request.Filter == "" && cmd.Flags().Changed("topic"):
 				return cli.Usagef("--topic is empty; pass a filter, or omit the flag to remove all unsent messages")
+			case !all:
+				path = clientPath(args[0]) + "/purge"
 			}
 			var result apitypes.PurgeResult
-			err := api.call(ctx, http.MethodPost, clientPath(args[0])+"/purge", nil, request, printedOrDecoded(std.Out, f.json, &result))
+			err := api.call(ctx, http.MethodPost, path, nil, request, printedOrDecoded(std.Out, f.json, &result))
 			if err != nil || f.json {
 				return err
 			}
-			return std.Print(describePurge(result))
+			return std.Print(describePurge(result, request.Sent))
 		})
-	cmd.Flags().StringVarP(&filter, "topic", "t", "", "only messages whose topic matches this `filter`")
+	cmd.Flags().StringVarP(&request.Filter, "topic", "t", "", "only messages whose topic matches this `filter`")
+	cmd.Flags().BoolVar(&request.Sent, "sent", false, "also remove QoS 1 messages that may have been sent, if their session is offline")
+	cmd.Flags().BoolVar(&all, "all", false, "purge the sessions of all clients; requires --topic")
 	return cmd
 }
 
-func describePurge(r apitypes.PurgeResult) string {
+func describePurge(r apitypes.PurgeResult, withSent bool) string {
 	text := fmt.Sprintf("%s removed, %d already sent\n", plural(r.Removed, "message"), r.Sent)
-	if r.Sent > 0 {
-		text += "sent messages may have arrived, and are repeated until they are acknowledged or the session is deleted\n"
+	if withSent {
+		text = fmt.Sprintf("%s removed, of which %d may have arrived\n", plural(r.Removed+r.MayHaveArrived, "message"), r.MayHaveArrived)
+	}
+	switch {
+	case r.Sent == 0:
+	case withSent:
+		text += plural(r.Sent, "sent message") + " not removed: the client is connected, the QoS is 2, or a rule, bridge or delay may publish another copy\n"
+	default:
+		text += "sent messages may have arrived, and are repeated until they are acknowledged; --sent removes those with QoS 1 from an offline session\n"
 	}
 	if r.Shared > 0 {
 		text += plural(r.Shared, "message") + " of shared subscriptions not removed\n"
