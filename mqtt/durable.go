@@ -113,6 +113,7 @@ func (s *session) mustWait(d *delivery) bool {
 func (s *session) pushDurable(d delivery) {
 	s.resetFullWarning()
 	s.notify(d, s.hooks().onPublishQueued)
+	s.scheduleExpiry(&d)
 	hasMemory := s.server.stats.queuedBytes.Load() < maximumQueueMemory && s.memoryRoom() >= d.msg.size()
 	if s.backlog.push(d, (s.client != nil || s.groupQueue() != nil) && hasMemory) {
 		s.countQueued(1, d)

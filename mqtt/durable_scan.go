@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/linnetmq/linnet/mqtt/internal/expiry"
 )
 
 // This file visits a whole backlog page by page, without loading it, while its session keeps working.
@@ -116,6 +118,7 @@ func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*q
 		if !b.isLeaving(e.seq) { // nobody collects its outcome
 			s.beginLeaving(e.seq, &messageOutcome{reason: reason.String()})
 		}
+		s.releaseDropped(&e.delivery, reason)
 		switch {
 		case e.seq < b.from || e.inFlight:
 		case b.spilled > 1 || s.ended:
@@ -131,7 +134,55 @@ func (s *session) dropEntries(page []queueEntry, reason DropReason, drop func(*q
 func (s *session) recountSpilled() {
 	s.mu.Lock()
 	defer s.unlock()
-	if s.backlog.spilled == 1 && !s.ended {
+	if s.backlog != nil && s.backlog.spilled == 1 && !s.ended {
 		s.refillNow()
 	}
+}
+
+// scheduleWholeQueue has the expirer read the queue, if it may have messages that match the filters.
+func (s *session) scheduleWholeQueue(filters []string) {
+	s.mu.Lock()
+	defer s.unlock()
+	if s.ended || !s.mayHaveOutcomes() || !s.subscribesToAny(filters) {
+		return
+	}
+	if s.openQueueLocked() != nil || s.queued() > 0 || s.window.used > 0 {
+		s.server.expirer.schedule.AddAll(s)
+	}
+}
+
+// expireRange drops the overdue deliveries in the first page of a range, schedules the rest again, and returns how many it dropped.
+func (s *session) expireRange(r expiry.Range) (dropped int) {
+	s.mu.Lock()
+	defer s.unlock()
+	b, retryAt := s.backlog, s.server.clock.After(expiryRetry)
+	switch {
+	case s.ended:
+		return 0
+	case b == nil:
+		return s.expireInMemory(r)
+	case s.openQueueLocked() != nil:
+		s.expireLater(r, retryAt)
+		return 0
+	}
+	s.expireLater(expiry.Range{From: max(r.From, b.stable), To: min(r.To, b.next)}, retryAt) // these are still being written
+	if r.To = min(r.To, b.stable); r.From >= r.To {
+		return 0
+	}
+	s.unlock()
+	next, err := s.scanPage(r.From, r.To, maximumLoaded, func(page []queueEntry) {
+		before := len(b.leaving)
+		s.dropEntries(page, DropExpired, s.isOverdue)
+		dropped = len(b.leaving) - before
+	})
+	s.mu.Lock()
+	if err != nil {
+		if s.server.limitedErrors.allows() {
+			s.server.log.Error("cannot read queued messages", "client_id", s.clientID, "err", err)
+		}
+		s.expireLater(r, retryAt)
+		return 0
+	}
+	s.expireLater(expiry.Range{From: next, To: r.To}, 0)
+	return dropped
 }

@@ -28,6 +28,8 @@ import (
 //   - A command that a purge reports as "may have arrived" is never sent afterward. Without faults, such a purge leaves an
 //     offline device no QoS 1 command.
 //   - A command with a PUBACK has at least one outcome, once all sessions have ended.
+//   - Ten seconds after its expiry, a command has left its queue, unless it is in flight or the disk is failing. One without
+//     an expiry is never reported as expired.
 //   - No outcome says "acknowledged" or "refused" unless the device did that, or names another device.
 //   - Without faults, a command has exactly one outcome, and a purge leaves nothing that the device has not been sent.
 //   - A collector that never reads its full queue changes none of this. Nor does a monitor that is listed as an observer.
@@ -118,6 +120,7 @@ func newCommandHistory(t *testing.T, seed uint64, configure func(*commandHistory
 	o := &mqtt.Options{}
 	o.Capabilities.MaximumDurableQueueMessages = 3 + h.random.IntN(8)
 	o.Capabilities.QueuePolicy = []mqtt.QueuePolicy{mqtt.DropNewest, mqtt.DropOldest}[h.random.IntN(2)]
+	o.Capabilities.DropExpiredResends = seed%3 == 1
 	h.Scenario = &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: o}
 	configure(h)
 	h.boot()
@@ -264,6 +267,8 @@ func (h *commandHistory) step() {
 		h.purge(d)
 	case n < 71:
 		h.calls.Go(func() { server.DeleteSession(d.id) })
+	case n < 72 && !h.faults:
+		h.checkExpiredOnTime()
 	case n < 79:
 		testkit.Advance([]time.Duration{time.Millisecond, 5 * time.Millisecond, 3 * time.Second}[h.random.IntN(3)])
 	case n < 81:
@@ -365,6 +370,24 @@ func (h *commandHistory) purgeAll(d *commandDevice) {
 	}
 }
 
+// checkExpiredOnTime requires a working disk.
+func (h *commandHistory) checkExpiredOnTime() {
+	testkit.Advance(12 * time.Second) // commands expire after two
+	h.collect()
+	for i := range h.devices {
+		id, expired := h.devices[i].id, 0
+		page, _ := h.QueuedMessages(context.Background(), id, "", 0)
+		for _, m := range page.Messages {
+			if h.commandOf(m.Packet).packet.Properties.MessageExpiryInterval > 0 {
+				expired++
+			}
+		}
+		if info, _ := h.Session(id); expired > info.Inflight {
+			h.errorf("%s has %d expired commands, and only %d in flight", id, expired, info.Inflight)
+		}
+	}
+}
+
 func (h *commandHistory) readOutcomes() {
 	conn, err := h.rule.Connect(context.Background())
 	if err != nil {
@@ -407,7 +430,9 @@ func (h *commandHistory) collect() {
 			continue
 		}
 		c.outcomes = append(c.outcomes, reason)
-		if (reason == "" && !c.acknowledged) || (reason == "refused" && !c.refused) || (receiver != c.device) != (reason == "no_subscriber") {
+		isUnfounded := (reason == "" && !c.acknowledged) || (reason == "refused" && !c.refused) ||
+			(reason == "expired" && c.packet.Properties.MessageExpiryInterval == 0)
+		if isUnfounded || (receiver != c.device) != (reason == "no_subscriber") {
 			h.errorf("%s has the false outcome %v", pk.Topic, pk.Properties.User[1:])
 		}
 	}
@@ -435,6 +460,7 @@ func (h *commandHistory) finish(seen map[string]int) {
 	h.heal()
 	testkit.Advance(time.Minute)
 	h.calls.Wait()
+	h.checkExpiredOnTime()
 	for i := range h.devices {
 		d := &h.devices[i]
 		h.connectDevice(d, false)

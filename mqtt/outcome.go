@@ -26,7 +26,8 @@ type Outcomes byte
 const (
 	// OutcomeAcknowledged means that the client has sent a successful PUBACK or PUBREC.
 	OutcomeAcknowledged Outcomes = 1 << iota
-	// OutcomeDropped means that the message was discarded without an acknowledgment, or had no subscriber.
+	// OutcomeDropped means that the message was discarded without an acknowledgment, or had no subscriber. A queued
+	// message for which a collector wants this outcome is dropped within seconds of its expiry.
 	OutcomeDropped
 )
 
@@ -79,22 +80,34 @@ func isBridge(receiver string) bool { return strings.HasPrefix(receiver, Collect
 // outcomeIndex holds the filters of the collectors of outcomes. It is immutable.
 type outcomeIndex struct {
 	filters filterIndex[string, outcomeCollector]
+	// dropFilters has the filters of the collectors that want OutcomeDropped, and dropObservers their observers. Both are sorted.
+	dropFilters, dropObservers []string
 }
 
 // indexOutcomes rebuilds the outcomeIndex. collectors.mu is held.
 func (cs *collectors) indexOutcomes() {
-	index := &outcomeIndex{new(topics.Index[string, outcomeCollector])}
+	index := &outcomeIndex{filters: new(topics.Index[string, outcomeCollector])}
 	for clientID, c := range cs.byID {
 		if o := c.options.Load(); o != nil && o.Outcomes != 0 {
 			for _, filter := range o.Filters {
 				index.filters.Put(filter, clientID, outcomeCollector{c, o})
 			}
+			if o.Outcomes&OutcomeDropped != 0 {
+				index.dropFilters, index.dropObservers = append(index.dropFilters, o.Filters...), append(index.dropObservers, o.Observers...)
+			}
 		}
 	}
 	if index.filters.Len() == 0 {
-		index = nil
+		cs.server.outcomes.index.Store(nil)
+		return
 	}
-	cs.server.outcomes.index.Store(index)
+	slices.Sort(index.dropFilters)
+	slices.Sort(index.dropObservers)
+	old := cs.server.outcomes.index.Swap(index)
+	isSame := old != nil && slices.Equal(old.dropFilters, index.dropFilters) && slices.Equal(old.dropObservers, index.dropObservers)
+	if !isSame && len(index.dropFilters) > 0 {
+		cs.server.expirer.rebuild()
+	}
 }
 
 // match returns the collectors that want one of these outcomes of a message for a receiver, which may be "". None gets

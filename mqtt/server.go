@@ -41,6 +41,7 @@ type Server struct {
 	registry       *registry
 	collectors     collectors
 	outcomes       outcomeWriter
+	expirer        expirer
 	consumers      consumerGroups
 	members        *Members // nil unless the server is a member
 	tenants        *Tenants // nil without Options.Tenants
@@ -181,6 +182,7 @@ func New(opts *Options) *Server {
 	s.delayedRecords = s.internalNotebook(delayedNotebook)
 	s.delayed = newDelayedScheduler(s)
 	s.deadlines = clock.NewTimers(s.clock)
+	s.expirer.init(s)
 	s.held.init(s)
 	s.completer.wake = make(chan struct{}, 1)
 	s.repair.wake = make(chan struct{}, 1)

@@ -119,6 +119,9 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.scheduleLocked()
 	s.releaseShared()
 	s.storeOffline()
+	if s.mayHaveOutcomes() {
+		s.window.all(s.scheduleExpiry)
+	}
 	return true, false
 }
 

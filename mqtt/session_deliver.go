@@ -152,6 +152,7 @@ func (s *session) enqueueLocked(d delivery, limits queueLimits) (full bool) {
 	if ok {
 		s.resetFullWarning()
 		s.countQueued(1, d)
+		s.scheduleExpiry(&d)
 		s.notify(d, s.hooks().onPublishQueued)
 	}
 	return full

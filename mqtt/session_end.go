@@ -131,6 +131,7 @@ func (s *session) markEnded() (c *Client, will *delayedWill, subs subscriptionSe
 	s.client, s.will = nil, nil
 	s.setOnline(nil)
 	s.server.deadlines.Retire(&s.deadline)
+	s.server.expirer.schedule.Forget(s)
 	subs, s.subscriptions = s.subscriptions, subscriptionSet{}
 	s.cursors, s.resend, s.replays = nil, nil, nil
 	return c, will, subs, true

@@ -154,9 +154,9 @@ func (q *queue) dropWhere(drop func(*delivery) bool, dropped func(delivery)) {
 // expiries is a min-heap for finding the expired deliveries of a full queue. It is built when a queue first
 // becomes full, since most never do. Entries for deliveries that left the queue otherwise stay in the heap
 // until they expire, or until they are the majority and the heap is discarded.
-type expiries struct{ heap []expiry }
+type expiries struct{ heap []queuedExpiry }
 
-type expiry struct {
+type queuedExpiry struct {
 	at  instant
 	pos uint64 // position in the queue
 }
@@ -167,7 +167,7 @@ func (q *queue) dropExpired(now instant, dropped func(delivery, DropReason)) {
 		q.expiries = new(expiries)
 		for p := q.first; p < q.next; p++ {
 			if d := q.at(p); d.msg != nil && d.msg.expires != 0 {
-				q.expiries.push(expiry{d.msg.expires, p})
+				q.expiries.push(queuedExpiry{d.msg.expires, p})
 			}
 		}
 	}
@@ -187,10 +187,10 @@ func (q *queue) trackExpiry(pos uint64, d *delivery) {
 		q.expiries = nil
 		return
 	}
-	q.expiries.push(expiry{d.msg.expires, pos})
+	q.expiries.push(queuedExpiry{d.msg.expires, pos})
 }
 
-func (h *expiries) push(e expiry) {
+func (h *expiries) push(e queuedExpiry) {
 	h.heap = append(h.heap, e)
 	i := len(h.heap) - 1
 	for i > 0 {
@@ -205,7 +205,7 @@ func (h *expiries) push(e expiry) {
 }
 
 // pop removes the earliest.
-func (h *expiries) pop() expiry {
+func (h *expiries) pop() queuedExpiry {
 	top, last := h.heap[0], h.heap[len(h.heap)-1]
 	h.heap = h.heap[:len(h.heap)-1]
 	n := len(h.heap)

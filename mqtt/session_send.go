@@ -124,13 +124,7 @@ func (s *session) dropIfStale(d *delivery) bool {
 
 // dropInflight is dropStale for a delivery in the window.
 func (s *session) dropInflight(d *delivery, reason DropReason) {
-	gone := *d
-	s.window.remove(d)
-	s.countInflight(-1, gone.msg)
-	if gone.state != unsent {
-		s.returnSendQuota(1)
-	}
-	s.notify(gone, s.hooks().onQosDropped)
+	gone := s.removeInflight(d)
 	s.countQueued(1, gone)
 	s.dropStale(gone, reason)
 }

@@ -227,6 +227,9 @@ func (s *session) cancelMove(m *move) {
 	b.rewind(seq)
 	b.shared++
 	s.countSpilled(1)
+	waiting := m.delivery
+	waiting.seq = seq
+	s.scheduleExpiry(&waiting)
 }
 
 // finishMoveOut records that a delivery has moved away. If err is not nil, the store may still have it here,

@@ -191,6 +191,9 @@ func (v *visit) offerSpilled(open []*shareGroup) (complete bool) {
 	return s.eachSpilled(from, to, func(d delivery) bool {
 		s.mu.Lock()
 		defer s.unlock()
+		if b.isExcluded(d.seq) { // it has just expired
+			return true
+		}
 		if d.seq >= stable && !d.group.isPaused() { // reassignCommitted handles it
 			return true
 		}

@@ -88,6 +88,7 @@ type inflight struct {
 	id         uint16 // 0 for QoS 0
 	message    *Message
 	receivedAt time.Time   // when it arrived from the session
+	deadline   time.Time   // when it expires in the inbox, whose lock guards the field; zero if it does not
 	seq        uint64      // position among the session's messages
 	sendSeq    uint64      // position among the messages sent to the target
 	doneCalled atomic.Bool // the target has called done since it last got the message
@@ -182,6 +183,7 @@ func (c *forwarder) clearInbox() {
 			c.bridge.stats.overrun.Add(1)
 		}
 	}
+	c.inbox.stopTimer()
 }
 
 // attach switches to a new connection, or to none.
@@ -200,6 +202,9 @@ func (c *forwarder) handlePublish(s *session, pk *packets.Publish) error {
 	}
 	u := &inflight{forwarder: c, session: s, id: pk.PacketID, message: m, receivedAt: time.Now(), delivered: skipped}
 	m.inflight = u
+	if seconds := m.Properties.MessageExpiryInterval; seconds > 0 && c.broker != nil && pk.QoS > 0 { // its outcome must be on time
+		u.deadline = u.receivedAt.Add(time.Duration(seconds) * time.Second)
+	}
 	if pk.QoS > 0 {
 		u.seq = s.oldest.begin(m.At)
 	} else if c.inbox.size() >= c.window { // the remaining room is for QoS 1 and 2, which the window bounds

@@ -3,6 +3,7 @@ package bridge
 import (
 	"slices"
 	"sync"
+	"time"
 )
 
 // inbox is a FIFO queue of the messages that have been read from the session but not yet sent to the target.
@@ -13,6 +14,10 @@ type inbox struct {
 	mu   sync.Mutex
 	list []*inflight
 	next int // index of the first message in list that has not been popped
+
+	// A message with a deadline is discarded at that time, even while the target is unreachable.
+	timer   *time.Timer // nil until one has a deadline
+	timerAt time.Time   // zero while the timer is stopped
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
@@ -25,14 +30,67 @@ func (q *inbox) push(u *inflight) {
 		q.list, q.next = q.list[:left], 0
 	}
 	q.list = append(q.list, u)
+	q.scheduleLocked(u.deadline)
 	q.mu.Unlock()
 	notify(q.wake)
+}
+
+// scheduleLocked makes discardExpired run at a deadline, which may be zero, or up to a second later.
+func (q *inbox) scheduleLocked(deadline time.Time) {
+	if deadline.IsZero() || (!q.timerAt.IsZero() && q.timerAt.Sub(deadline) <= time.Second) {
+		return
+	}
+	q.timerAt = deadline.Add(time.Second)
+	if q.timer == nil {
+		q.timer = time.AfterFunc(time.Until(q.timerAt), q.discardExpired)
+	} else {
+		q.timer.Reset(time.Until(q.timerAt))
+	}
+}
+
+// discardExpired finishes the messages whose deadline has passed.
+func (q *inbox) discardExpired() {
+	var expired []*inflight
+	q.mu.Lock()
+	now := time.Now()
+	q.timerAt = time.Time{}
+	left := slices.DeleteFunc(q.list[q.next:], func(u *inflight) bool {
+		if u.deadline.IsZero() || u.deadline.After(now) {
+			q.scheduleLocked(u.deadline)
+			return false
+		}
+		expired = append(expired, u)
+		return true
+	})
+	q.list = q.list[:q.next+len(left)]
+	q.mu.Unlock()
+	for _, u := range expired {
+		u.finish(ErrExpired)
+	}
+}
+
+// stopTimer is called when the inbox has been emptied.
+func (q *inbox) stopTimer() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.timerAt = time.Time{}
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+}
+
+// clearDeadlines leaves messages to sendLoop, which has other references to them. The inbox's lock is held.
+func clearDeadlines(list []*inflight) {
+	for _, u := range list {
+		u.deadline = time.Time{}
+	}
 }
 
 // pushFront inserts messages at the front of the queue.
 func (q *inbox) pushFront(first ...*inflight) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	clearDeadlines(first)
 	if len(first) > q.next {
 		q.list, q.next = slices.Concat(first, q.list[q.next:]), 0
 		return
@@ -41,10 +99,11 @@ func (q *inbox) pushFront(first ...*inflight) {
 	copy(q.list[q.next:], first)
 }
 
-// all returns a copy of the queue.
+// all returns a copy of the queue. Those messages no longer expire in it.
 func (q *inbox) all() []*inflight {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	clearDeadlines(q.list[q.next:])
 	return slices.Clone(q.list[q.next:])
 }
 

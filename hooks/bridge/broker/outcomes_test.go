@@ -64,8 +64,8 @@ func TestReceiptsOfBridgedCommands(t *testing.T) {
 		withSite(t, broker.Options{Inflight: 2}, func(t *testing.T, s *site, cloud *node) {
 			s.queue.MaximumMessages = 3
 			s.addReceipts()
-			for _, name := range []string{"blocked", "read", "queued"} { // the first two are in the bridge's window
-				s.sendExpiring("out/"+name, 1, 20)
+			for i, name := range []string{"blocked", "read", "queued"} { // the first two are in the bridge's window
+				s.sendExpiring("out/"+name, 1, uint32(20-5*i))
 				wait(time.Second)
 			}
 			s.sendExpiring("out/timely", 2, 600)
@@ -75,12 +75,15 @@ func TestReceiptsOfBridgedCommands(t *testing.T) {
 			if restarts {
 				s.restart(true)
 			}
-			wait(25 * time.Second)
+			wait(15 * time.Second)
+			s.expect("receipts/read", ":expired")
+			s.expect("receipts/blocked")
+			wait(10 * time.Second)
 			s.expect("receipts/timely")
-			s.settle()
 			for _, name := range []string{"blocked", "read", "queued"} {
 				s.expect("receipts/"+name, ":expired")
 			}
+			s.settle()
 			cloud.expect("out/timely", "x")
 			s.expect("receipts/timely", ":bridged")
 			s.expect("receipts/reading")

@@ -143,20 +143,18 @@ func (t *Target) Open(link bridge.Link) error {
 	return nil
 }
 
-// Send sends a message. It blocks while disconnected and while the in-flight window is full.
+// Send sends a message. It blocks while disconnected and while the in-flight window is full, or until the message expires.
 func (t *Target) Send(m *bridge.Message, done func(error)) {
 	given := time.Now()
 	signal(t.notes.wake) // see recoverOverflow
 	t.mu.Lock()
+	hasExpired := t.awaitRoom(m, given)
+	if hasExpired {
+		t.mu.Unlock()
+		done(bridge.ErrExpired) // there may be no connection whose writer would report it
+		return
+	}
 	defer t.mu.Unlock()
-	t.waiting++
-	if t.conn == nil && t.o.Idle > 0 {
-		t.changed.Broadcast() // triggers an on-demand connection
-	}
-	for !t.closed && (!t.hasRoom() || t.isHeld(m)) {
-		t.changed.Wait()
-	}
-	t.waiting--
 	if t.closed {
 		return
 	}
@@ -180,6 +178,35 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		f.risky = m.Alone() || isRisky(topic, &m.Properties)
 		t.transmit(f)
 	}
+}
+
+// awaitRoom waits until m can be sent, the Target is closed, or m has expired. The caller holds t.mu.
+func (t *Target) awaitRoom(m *bridge.Message, given time.Time) (hasExpired bool) {
+	t.waiting++
+	defer func() { t.waiting-- }()
+	if t.conn == nil && t.o.Idle > 0 {
+		t.changed.Broadcast() // triggers an on-demand connection
+	}
+	mustWait := func() bool { return !t.closed && (!t.hasRoom() || t.isHeld(m)) }
+	if !mustWait() {
+		return false
+	}
+	lifetime := time.Duration(m.Properties.MessageExpiryInterval) * time.Second
+	mayExpire := lifetime > 0 && t.outbox.parked[m] == nil // transmit ends the flow of a parked message
+	if mayExpire {
+		defer time.AfterFunc(lifetime, func() {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.changed.Broadcast()
+		}).Stop()
+	}
+	for mustWait() {
+		if mayExpire && time.Since(given) >= lifetime {
+			return true
+		}
+		t.changed.Wait()
+	}
+	return false
 }
 
 // outboundFor assigns an outbox slot to a message, or returns its previous slot if it is parked. The caller

@@ -188,3 +188,70 @@ func TestOutcomesOfASessionThatIsReplacedWhileItEnds(t *testing.T) {
 		}
 	}
 }
+
+// The device stays offline. Its queue takes several pages, and the expiries are in no order.
+func TestExpiryIsReportedOnTime(t *testing.T) {
+	t.Parallel()
+	const each = 300
+	for _, event := range []string{"nothing", "no store", "crash", "new rule", "full store"} {
+		t.Run(event, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rule, o := new(testkit.OutcomeRule), &mqtt.Options{}
+				o.Capabilities.DropExpiredResends = true
+				o.Capabilities.MaximumQueueMessages, o.Capabilities.MaximumDurableQueueMessages = 10*each, 10*each
+				sc := &testkit.Scenario{Disk: testkit.NewDisk(), T: t, Version: packets.V5, StartOptions: o}
+				switch event {
+				case "no store":
+					sc.Server = mqtttest.NewServerWith(t, o, rule)
+				case "new rule":
+					sc.StartServer()
+				default:
+					sc.StartServer(rule)
+				}
+				d := sc.ConnectLimited("d", 1)
+				d.Subscribe("#", 1)
+				send := func(topic string, seconds uint32) {
+					if err := sc.PublishPacket(&packets.Publish{Topic: topic, QoS: 1, Properties: packets.Properties{MessageExpiryInterval: seconds}}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				send("cmd/in-flight", 20)
+				mqtttest.Expect[*packets.Publish](d)
+				d.Close()
+				for range each {
+					send("cmd/late", 100)
+					send("cmd/early", 20)
+					send("other", 1000)
+				}
+				testkit.Advance(time.Second)
+				switch event {
+				case "crash":
+					rule = new(testkit.OutcomeRule)
+					sc.Crash(rule)
+				case "new rule":
+					if err := sc.AddHook(rule, nil); err != nil {
+						t.Fatal(err)
+					}
+				case "full store":
+					sc.FillUp()
+					testkit.Advance(30 * time.Second)
+					sc.Fail(nil)
+				}
+				expectQueued := func(after time.Duration, want int) {
+					t.Helper()
+					testkit.Advance(after)
+					if info, _ := sc.Session("d"); info.Queued+info.Inflight != want {
+						t.Errorf("%d messages are queued and %d in flight, want %d in all", info.Queued, info.Inflight, want)
+					}
+				}
+				if event != "full store" {
+					expectQueued(18*time.Second, 3*each+1)
+				}
+				expectQueued(10*time.Second, 2*each)
+				expectQueued(80*time.Second, each)
+				rule.Expect(t, map[string]int{"dropped d expired": 2*each + 1})
+				sc.ExpectAccounted()
+			})
+		})
+	}
+}
