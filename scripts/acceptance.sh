@@ -24,7 +24,7 @@ sized_tests() {
 	echo "^($(git grep -lE 'need\.(Size|Seeds)' -- "$@" | xargs sed -nE 's/^func (Test[[:alnum:]_]+).*/\1/p' | paste -sd '|'))\$"
 }
 
-with_own_store='BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
+with_own_store='OrderHistories|BatchedHistories|HistoriesWithBatching' # LINNET_TEST_STORE does not affect them
 histories="AcrossMembers|HistoriesOfMembers|FiltersOfAnotherMember|DeliveriesAreConserved|NothingIsLeftInTheStore|$with_own_store|GroupHistories|HistoriesOf.*Group|BridgeHistories|KeptConnectionHistories|LimitsExtend|StoppedSubscriberHistories|TestCommandHistories"
 configuration='CheckAndStartAgree|TestConfigurationModel|TestRules(In|On|With)'
 
@@ -36,8 +36,8 @@ run() {
 	seeds)
 		local status=0 packages
 		LINNET_TEST_STORE=1 long "$(sized_tests mqtt)" -skip "$with_own_store" "${core[@]}" || status=1
-		mapfile -t packages < <(git grep -lE 'need\.(Size|Seeds)' -- topics hooks cmd rest internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
-		long "$(sized_tests "${packages[@]}")" -skip "$histories|$configuration|SeeTheirOwn" "${packages[@]}" || status=1
+		mapfile -t packages < <(git grep -lE 'need\.(Size|Seeds)' -- topics hooks cmd rest internal mqtt/internal | sed 's|^|./|; s|/[^/]*$||' | sort -u)
+		long "$(sized_tests "${packages[@]}")" -skip "$histories|$configuration|SeeTheirOwn|OfLostReplies" "${packages[@]}" || status=1
 		long . ./hooks/storage/... || status=1
 		long '^Test(CutConnections|Kill|PowerCut|DamagedFiles|Trouble)$' ./test/crash && return $status
 		;;
@@ -45,6 +45,7 @@ run() {
 	matrix) long . ./test/matrix -edge ;;
 	members) long 'TestMembers|TestRollingRestart' ./test/crash ;;
 	cluster) long 'TestCluster|TestRestartsAreInvisible|TestFailoverWithHistory|TestBatching|TestConsumerGroup|TestCommandsThrough' ./test/crash &&
+		long TestHistoriesOfLostReplies ./cmd/linnet/internal/replication/cluster &&
 		long TestMemoryOfAnIdleKept -tags acceptance ./internal/edge ;;
 	configuration) long "$configuration" ./cmd/linnet/internal/{serve,config,base/revisions,replication/replica} ./test/crash ;;
 	users) long TestUserDatabase ./test/crash ./test/released ;;

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node that starts blank has no election timer until it has caught up. Meanwhile it passes through the cluster's earlier
-// memberships, and it is the only voter in one of them if it once bootstrapped the cluster or was forced. Raft would then
+// A node that starts blank has no election timer until it has caught up. A leader of release 0.7 or earlier can send it an
+// obsolete snapshot, in which it is the only voter if it once bootstrapped the cluster or was forced. Raft would then
 // elect it without sending a request that the transport could block.
 
 // noElection is an election timeout that never passes. Raft can double it without an overflow.

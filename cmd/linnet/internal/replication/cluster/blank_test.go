@@ -25,7 +25,7 @@ func (c cutConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// A young cluster's only snapshot lists the node that bootstrapped it as the only voter. That node gets a new disk, and
+// Up to release 0.7, a young cluster's only snapshot lists the node that bootstrapped it as the only voter. That node gets a new disk, and
 // loses its leader between the snapshot and the rest of the log.
 func TestBlankNodeDoesNotElectItself(t *testing.T) {
 	t.Parallel()
@@ -49,7 +49,8 @@ func TestBlankNodeDoesNotElectItself(t *testing.T) {
 	g.start(0, 1, 2)
 	defer g.stop(0, 1, 2)
 	g.writeToAll("a", 5)
-	first := slices.Index(g.opts[0].Machines, slices.Min(g.opts[0].Machines))
+	g.restoreFirstSnapshots()
+	first := g.founder()
 	others := []int{(first + 1) % 3, (first + 2) % 3}
 	g.stop(first)
 	if err := os.RemoveAll(g.opts[first].Dir); err != nil {

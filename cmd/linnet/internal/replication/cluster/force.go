@@ -84,15 +84,10 @@ func Force(ctx context.Context, o Options, agree func(ForcePreview) error) (err 
 var errAlone = errors.New("the node has already been forced to run alone; start its broker")
 
 // storedVoters returns the voters according to this node's log. Raft must not be running.
-func (n *Node) storedVoters() (all []string, err error) {
+func (n *Node) storedVoters() ([]string, error) {
 	_, trans := raft.NewInmemTransport(raft.ServerAddress(n.opts.Address))
 	conf, err := raft.GetConfiguration(n.raftConfig(), n.state, n.log, n.log, &snapshots{log: n.log, state: n.state}, trans)
-	for _, s := range conf.Servers {
-		if s.Suffrage == raft.Voter {
-			all = append(all, string(s.ID))
-		}
-	}
-	return all, err
+	return votersIn(conf.Servers), err
 }
 
 // checkForce probes all other nodes, and returns an error if this one must not be forced.
@@ -127,7 +122,9 @@ func (n *Node) checkForce(ctx context.Context, voters []string) (p ForcePreview,
 			continue
 		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && !n.sameGeneration(r):
 			return p, fmt.Errorf("%s is serving clients, and %s", m, Apart)
-		case r.servedSince(2*stableTimeouts*n.opts.Timeout) && r.Outside:
+		case n.isExcludedBy(&r) && !isMajority(n.countExcluding(answers), len(names)):
+			return p, fmt.Errorf("%s is serving clients without this node; %s", m, DisputeRemedy)
+		case n.isExcludedBy(&r):
 			return p, fmt.Errorf("%s is serving clients in the cluster, and this node was removed from that cluster%s; %s", m, after(p.Current), RejoinRemedy)
 		case r.servedSince(2 * stableTimeouts * n.opts.Timeout):
 			return p, fmt.Errorf("%s is part of a running cluster; start this node's broker and it will catch up", m)
@@ -178,6 +175,25 @@ func (s *logStore) lastPosition() (last position, err error) {
 
 // probeTimeout is how long Force waits for the other nodes.
 const probeTimeout = 5 * time.Second
+
+// DisputeRemedy is the advice while only a minority says that a node is outside the cluster.
+const DisputeRemedy = `most nodes have not confirmed that, so remove no data; start all nodes, and compare "linnet cluster status" on each`
+
+// isExcludedBy reports whether a node serves in a cluster that lacks this one.
+func (n *Node) isExcludedBy(r *report) bool {
+	return r.Outside && n.sameGeneration(*r) && r.servedSince(2*stableTimeouts*n.opts.Timeout)
+}
+
+func (n *Node) countExcluding(reports []report) (count int) {
+	for i := range reports {
+		if n.isExcludedBy(&reports[i]) {
+			count++
+		}
+	}
+	return count
+}
+
+func isMajority(count, of int) bool { return 2*count > of }
 
 // RejoinRemedy explains how to readmit a node that was removed.
 const RejoinRemedy = `to add the node again, move its data directory aside, start it with an empty directory, and run "linnet cluster add"`

@@ -90,7 +90,7 @@ func (s *logStore) LastIndex() (uint64, error) {
 func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	value, err := s.db.Get(entryKey(index), nil)
 	if errors.Is(err, kv.ErrNotFound) {
-		return raft.ErrLogNotFound
+		return s.lastOfSnapshot(index, entry)
 	}
 	if err == nil && len(value) < entryHeader {
 		err = fmt.Errorf("the entry is truncated (%d bytes)", len(value))
@@ -101,6 +101,25 @@ func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{
 		Index: index, Term: binary.BigEndian.Uint64(value), Type: raft.LogType(value[entryHeader-1]), Data: value[entryHeader:],
 	}
+	return nil
+}
+
+// lastOfSnapshot answers for the last entry of the snapshot, which a log lacks after that was installed. Raft accepts entries
+// only if their predecessor is its last entry or is in the log (appendEntries in raft.go). So if the reply to the first entries
+// after a snapshot was lost, it would refuse them forever. A leader could send the placeholder only after the entry before it,
+// so there is none while the log has earlier entries.
+func (s *logStore) lastOfSnapshot(index uint64, entry *raft.Log) error {
+	if first, _ := s.FirstIndex(); first != 0 && first <= index {
+		return raft.ErrLogNotFound
+	}
+	meta, err := (&snapshots{log: s}).last()
+	if err != nil {
+		return s.fail(fmt.Errorf("read the snapshot's metadata: %w", err))
+	}
+	if meta == nil || meta.Index != index {
+		return raft.ErrLogNotFound
+	}
+	*entry = raft.Log{Index: index, Term: meta.Term, Type: raft.LogNoop}
 	return nil
 }
 

@@ -36,6 +36,7 @@ type Node struct {
 	edges  edgeTable
 
 	reconfiguring sync.Mutex // see reconfigure
+	snapshotting  sync.Mutex // serializes snapshots, each of which sets its own TrailingLogs
 	revoking      sync.Mutex // serializes SetRevoked
 	marking       sync.Mutex // serializes changes of memberKey
 
@@ -235,6 +236,7 @@ func (n *Node) raftConfig() *raft.Config {
 	conf.LeaderLeaseTimeout = n.opts.Timeout - time.Millisecond // a little less, see triggerElection
 	conf.MaxAppendEntries = 16                                  // an entry has up to a megabyte
 	conf.SnapshotThreshold = 1 << 62                            // see compactLog
+	conf.TrailingLogs = 0                                       // a snapshot from the leader replaces all earlier entries; see lastOfSnapshot
 	conf.NoSnapshotRestoreOnStart = true                        // the replica is persistent
 	conf.NotifyCh, conf.Logger = n.leads, newRaftLog(n.opts.Logger)
 	conf.NoLegacyTelemetry = true

@@ -72,7 +72,7 @@ func (n *Node) Status() Status {
 		m.Release, m.Filling, m.Free, m.Full, m.Hangs, m.Slow = r.Release, r.Blank, r.Free, r.Full, r.Hangs, r.Slow
 		m.Vote, m.Behind, m.Listed = slices.Contains(voters, m.Address), r.Last, slices.Contains(n.opts.Machines, m.Address)
 		m.Expires, m.Clients, m.Unfit, m.Load, m.Config = r.Expires, r.Clients, r.Unfit, r.Load, r.Config
-		m.Removed = r.Outside && n.sameGeneration(r) && r.servedSince(2*stableTimeouts*n.opts.Timeout) && slices.Contains(voters, n.opts.Address)
+		m.Removed = n.isExcludedBy(&r) && slices.Contains(voters, n.opts.Address)
 		m.Connections, m.Unverified = r.DialProblems, r.Unverified
 		if r.CredentialsProblem != "" {
 			m.Connections = append([]string{r.CredentialsProblem}, m.Connections...)
@@ -95,6 +95,26 @@ func (n *Node) Status() Status {
 		s.Machines[i].Behind = last - s.Machines[i].Behind
 	}
 	return s
+}
+
+// IsRemoved reports whether most of the other nodes say that this one was removed.
+func (s *Status) IsRemoved() bool {
+	return isMajority(s.count(func(m *Machine) bool { return m.Removed }), len(s.Machines)-1)
+}
+
+// MayExclude reports whether the voters that this node knows are most of the nodes other than any one outside them. Otherwise
+// this node may be the one that is wrong.
+func (s *Status) MayExclude() bool {
+	return isMajority(s.count(func(m *Machine) bool { return m.Vote }), len(s.Machines)-1)
+}
+
+func (s *Status) count(is func(*Machine) bool) (n int) {
+	for i := range s.Machines {
+		if is(&s.Machines[i]) {
+			n++
+		}
+	}
+	return n
 }
 
 // Spare returns how many more nodes may fail before no leader can be elected. It is negative if that is

@@ -417,6 +417,15 @@ func (n *Node) compactLog() {
 	if !s.busy.CompareAndSwap(false, true) {
 		return
 	}
+	if (&snapshots{log: n.log, state: n.state}).isObsolete() {
+		n.wg.Go(func() {
+			defer s.busy.Store(false)
+			if err := n.snapshot(wholeLog); err != nil {
+				n.opts.Logger.Debug("snapshot with the new voters postponed", "err", err)
+			}
+		})
+		return
+	}
 	bytes, last := n.log.written()
 	if grown := bytes - s.bytes; grown < compactBytes && last-min(last, s.index) < compactEntries ||
 		n.leadingTerm() != nil && n.logNeededByPeer(s.index) && grown < n.maxLogGrowth() {
@@ -456,10 +465,16 @@ func (n *Node) maxLogGrowth() uint64 {
 	return min(store.Stats().DiskBytes, free/2)
 }
 
+// wholeLog is more entries than a log can have.
+const wholeLog = 1 << 62
+
 // snapshot takes a snapshot and compacts the log to its last keep entries.
 func (n *Node) snapshot(keep uint64) error {
+	n.snapshotting.Lock()
+	defer n.snapshotting.Unlock()
 	if err := n.reconfigure(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = keep }); err != nil {
 		return err
 	}
-	return n.raft.Snapshot().Error()
+	err := n.raft.Snapshot().Error()
+	return errors.Join(err, n.reconfigure(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = 0 }))
 }

@@ -407,8 +407,10 @@ func (n *Node) isOutside(node string) bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(s raft.Server) bool { return string(s.ID) == node })
 }
 
-func (n *Node) voters() (all []string) {
-	for _, s := range n.configuration() {
+func (n *Node) voters() []string { return votersIn(n.configuration()) }
+
+func votersIn(nodes []raft.Server) (all []string) {
+	for _, s := range nodes {
 		if s.Suffrage == raft.Voter {
 			all = append(all, string(s.ID))
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,6 +44,21 @@ func (s *snapshots) last() (*raft.SnapshotMeta, error) {
 	}
 	last := new(raft.SnapshotMeta)
 	return last, json.Unmarshal(text, last)
+}
+
+// isObsolete reports whether the voters have changed since the last snapshot. A node that installs a snapshot acts on its
+// voters, and could elect itself if it was once the only one. So such a snapshot is never sent, and compactLog replaces it.
+// The entries after a snapshot are applied again at each start, which covers the snapshots of Force and of earlier releases.
+func (s *snapshots) isObsolete() bool {
+	current := s.state.membership.Load()
+	if current == nil {
+		return false
+	}
+	last, err := s.last()
+	if err != nil || last == nil || last.Index >= current.index {
+		return false
+	}
+	return !slices.Equal(votersIn(last.Configuration.Servers), votersIn(current.nodes.Servers))
 }
 
 // saveMeta records meta as the latest snapshot. It fails if there is a later one, as when a compaction has waited for the
@@ -109,6 +125,9 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	if _, err := os.Stat(filepath.Join(s.state.dir, incomingDir)); err == nil {
 		return last, io.NopCloser(strings.NewReader("")), nil
+	}
+	if s.isObsolete() {
+		return nil, nil, fmt.Errorf("snapshot %s lists earlier voters, and is about to be replaced", id)
 	}
 	dir := filepath.Join(s.state.dir, fmt.Sprint("sent", s.sent.Add(1), partSuffix))
 	if err := s.state.current().Snapshot(dir); err != nil {

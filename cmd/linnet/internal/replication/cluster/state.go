@@ -38,6 +38,7 @@ type state struct {
 	fileChanges atomic.Uint64 // see files.go
 	clusterID   atomic.Value  // a string; see loadClusterID
 	checksums   checksummer
+	membership  atomic.Pointer[membership] // the last one that was applied since the start, or nil
 
 	installs slowness.Meter // the disk writes for a snapshot from the leader, during which the log is idle
 }
@@ -132,8 +133,16 @@ func (s *state) apply(entry *raft.Log) error {
 	return s.current().Apply(&b.Batch, false)
 }
 
-// StoreConfiguration makes Raft count membership entries as applied, so that a snapshot may follow one.
-func (s *state) StoreConfiguration(uint64, raft.Configuration) {}
+// membership is a committed list of nodes.
+type membership struct {
+	index uint64
+	nodes raft.Configuration
+}
+
+// StoreConfiguration applies a membership entry. It also makes Raft count those as applied, so that a snapshot may follow one.
+func (s *state) StoreConfiguration(index uint64, nodes raft.Configuration) {
+	s.membership.Store(&membership{index, nodes})
+}
 
 // Snapshot starts a snapshot, after which the log up to this point can be discarded.
 func (s *state) Snapshot() (raft.FSMSnapshot, error) {

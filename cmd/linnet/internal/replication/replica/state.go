@@ -93,8 +93,10 @@ func clusterState(s cluster.Status) rest.ClusterState {
 		v.Problems = append(v.Problems, fmt.Sprintf("%s has left the cluster until it is restarted: %v", own.Address, s.Err))
 	case !slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Vote }):
 		v.Problems = append(v.Problems, "the cluster has not been bootstrapped and is not serving clients; it starts once all its nodes are running")
-	case slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Removed }):
+	case s.IsRemoved():
 		v.Problems = append(v.Problems, fmt.Sprintf("%s was removed from the cluster, which is running without it; stop the node; %s", own.Address, cluster.RejoinRemedy))
+	case slices.ContainsFunc(s.Machines, func(m cluster.Machine) bool { return m.Removed }):
+		v.Problems = append(v.Problems, fmt.Sprintf("another node is serving clients without %s; %s", own.Address, cluster.DisputeRemedy))
 	case isForeign(&s):
 		v.Problems = append(v.Problems, own.Address+" is refused by the other nodes: "+cluster.ForeignRemedy)
 	case s.Leader == "" && s.Reached():
@@ -116,7 +118,7 @@ func clusterState(s cluster.Status) rest.ClusterState {
 		if isReachable(m) {
 			one.Load = restLoad(m.Load)
 		}
-		one.Problems = append(one.Problems, nodeProblems(m, own, one.State)...)
+		one.Problems = append(one.Problems, nodeProblems(&s, m, one.State)...)
 		v.Machines = append(v.Machines, one)
 	}
 	v.Edges = edgeStates(s.Edges)
@@ -227,7 +229,8 @@ func nodeState(m *cluster.Machine, leader string) string {
 // nodes' clocks.
 const clockTolerance = time.Second
 
-func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
+func nodeProblems(s *cluster.Status, m *cluster.Machine, state string) (all []string) {
+	own := &s.Machines[0]
 	say := func(is bool, format string, args ...any) {
 		if is {
 			all = append(all, fmt.Sprintf(format, args...))
@@ -242,7 +245,7 @@ func nodeProblems(m, own *cluster.Machine, state string) (all []string) {
 		say(m.Slow, "its disk was slow when it last responded; check the disk's latency and I/O limits") // it is silent while it installs a snapshot
 		return all
 	case "outside":
-		return []string{whyOutside(m, own)}
+		return []string{whyOutside(s, m)}
 	case "joining":
 		say(true, "catching up; the node counts toward the quorum once it has all data")
 	}
@@ -272,7 +275,8 @@ func whyUnreachable(m *cluster.Machine) string {
 	return "no response yet"
 }
 
-func whyOutside(m, own *cluster.Machine) string {
+func whyOutside(s *cluster.Status, m *cluster.Machine) string {
+	own := &s.Machines[0]
 	switch {
 	case !isReachable(m):
 		return fmt.Sprintf("unreachable and not part of the cluster; start the node, check the network, or remove it from cluster.machines on %s (%s)", own.Address, whyUnreachable(m))
@@ -280,6 +284,8 @@ func whyOutside(m, own *cluster.Machine) string {
 		return "one of the two nodes was forced to run alone; wait 30 seconds for them to determine which one continues"
 	case m.Apart:
 		return cluster.Apart
+	case !s.MayExclude():
+		return fmt.Sprintf("not part of the cluster according to %s; %s", own.Address, cluster.DisputeRemedy)
 	}
 	return "not part of the cluster; stop the node, move its data directory aside, and start it with an empty directory"
 }

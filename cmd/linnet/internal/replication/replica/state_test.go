@@ -125,8 +125,14 @@ func TestClusterProblems(t *testing.T) {
 			b.Full, s.Machines[2].Full = true, true
 		}, "follows", 0, []string{"too few nodes can write to disk", "b:1: disk full", "c:1: disk full"}},
 		{"removed itself", func(s *cluster.Status, b *cluster.Machine) {
-			s.Leader, b.Removed = "", true
+			s.Leader, b.Removed, s.Machines[2].Removed = "", true, true
 		}, "follows", 1, []string{"a:1 was removed from the cluster, which is running without it; stop the node; to add the node again, move"}},
+		{"removed according to a minority", func(_ *cluster.Status, b *cluster.Machine) {
+			b.Removed = true
+		}, "follows", 1, []string{"another node is serving clients without a:1; most nodes have not confirmed that, so remove no data"}},
+		{"the only voter", func(s *cluster.Status, b *cluster.Machine) {
+			b.Vote, s.Machines[2].Vote = false, false
+		}, "outside", 0, []string{"the cluster stops serving", "b:1: not part of the cluster according to a:1; most", "c:1: not part of the cluster according to a:1; most"}},
 		{"no leader", func(s *cluster.Status, b *cluster.Machine) {
 			s.Leader, b.Err, s.Machines[2].Err = "", errors.New("refused"), errors.New("refused")
 		}, "silent", 0, []string{"the cluster has no leader", "b:1: unreachable", "c:1: unreachable"}},
