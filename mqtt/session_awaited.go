@@ -12,7 +12,7 @@ import (
 // all sessions together, when no connection has been resumed for a while.
 
 const (
-	// maximumAwaitTime is that while, unless WillRestartDelay is shorter. Nodes hold a connection for half as long.
+	// maximumAwaitTime is that while, unless WillRestartDelay is shorter. Nodes resume a connection as soon as the server answers.
 	maximumAwaitTime = 30 * time.Second
 	// maximumLeaderGap is how long the store may have been without a server for its sessions to be awaited.
 	maximumLeaderGap = 2 * time.Minute

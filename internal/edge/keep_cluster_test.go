@@ -35,6 +35,8 @@ type cluster struct {
 	turn  atomic.Int64
 	space atomic.Int32
 
+	leased atomic.Bool // a leader that does not answer yet holds a lease
+
 	// These apply to the next leader.
 	options   mqtt.Options
 	hooks     []any
@@ -91,7 +93,8 @@ func newCluster(t *testing.T, mode resume.Mode, hooks ...any) *cluster {
 	for range 2 {
 		n := &node{changed: make(chan struct{})}
 		n.Keeper = edge.NewKeeper(edge.KeeperOptions{
-			Link: n.await, Timeout: holdTime, Isolated: n.isolated.Load, MemoryBudget: 8 << 20, Log: func() *slog.Logger { return slog.New(slog.DiscardHandler) },
+			Link: n.await, Timeout: holdTime, Isolated: n.isolated.Load, Leased: c.leased.Load,
+			MemoryBudget: 8 << 20, Log: func() *slog.Logger { return slog.New(slog.DiscardHandler) },
 		})
 		c.nodes = append(c.nodes, n)
 		c.wg.Go(func() { n.Run(ctx) })

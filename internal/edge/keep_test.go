@@ -545,3 +545,37 @@ func TestRepeatedValueIsFollowedByTheCurrentOne(t *testing.T) {
 		})
 	}
 }
+
+// A leader with a large fleet holds its lease while it stops, and so does the next one while it loads the store.
+func TestNodesWaitForALeaderThatIsStillWorking(t *testing.T) {
+	const s = time.Second
+	for name, tt := range map[string]struct {
+		phases []time.Duration // alternately with and without a lease
+		kept   bool
+	}{
+		"a slow stop and a slow load":         {[]time.Duration{45 * s, 2 * s, 20 * s}, true},
+		"the next leader dies while it loads": {[]time.Duration{0, 10 * s, 40 * s, 10 * s, 40 * s}, true},
+		"no lease":                            {[]time.Duration{45 * s, holdTime + 2*s}, false},
+		"the load hangs":                      {[]time.Duration{100 * s, 2 * s, 20 * s}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, resume.Durable)
+				c.elect()
+				client := c.dialAt(0, device("c", 600))
+				c.leader.crash()
+				for i, phase := range tt.phases {
+					c.leased.Store(i%2 == 0)
+					<-time.After(phase)
+				}
+				c.elect()
+				if tt.kept {
+					client.Ping()
+					return
+				}
+				client.ExpectClosed()
+				c.expectClosed(map[resume.Reason]uint64{resume.NoLeader: 1})
+			})
+		})
+	}
+}

@@ -18,10 +18,12 @@ import (
 type KeeperOptions struct {
 	// Link returns a link to the leader, and waits for one until ctx ends.
 	Link func(ctx context.Context) (*Uplink, error)
-	// Timeout is how long a connection is held while no leader answers for any connection.
+	// Timeout is how long a connection is held while no leader answers for any connection, or holds a lease.
 	Timeout time.Duration
 	// Isolated reports whether the node is cut off from the cluster, so that its clients should try another. It may be nil.
 	Isolated func() bool
+	// Leased reports whether a leader holds a lease, as it does while it stops or loads its store. It may be nil.
+	Leased func() bool
 	// MemoryBudget limits the copies of unanswered packets, in bytes.
 	MemoryBudget int64
 	// Log returns the current logger.
@@ -43,6 +45,7 @@ type Keeper struct {
 	mu         sync.Mutex
 	queue      []*held
 	answeredAt time.Time // when a leader last accepted or refused a connection
+	leasedAt   time.Time // when a leader was last seen with a lease
 	stopped    bool
 	stats      KeeperStats
 }
@@ -72,6 +75,8 @@ const (
 	keeperRound = time.Second
 	// isolatedTimeout is how long an isolated node holds its clients.
 	isolatedTimeout = 3 * time.Second
+	// leasedTimeout is how long a connection is held while a leader has a lease but does not answer.
+	leasedTimeout = 2 * time.Minute
 	// answerTimeouts is how long a leader may take to answer, in multiples of the timeout. It may have to hash passwords.
 	answerTimeouts = 4
 )
@@ -219,9 +224,31 @@ func (k *Keeper) expire() {
 		k.isolatedAt = now
 	}
 	isolated := !k.isolatedAt.IsZero() && now.Sub(k.isolatedAt) >= isolatedTimeout
-	k.closeWhere(resume.NoLeader, func(h *held) bool {
-		return isolated || min(now.Sub(h.since), now.Sub(k.answeredAt)) >= k.options.Timeout
-	})
+	k.observeLease(now)
+	k.closeWhere(resume.NoLeader, func(h *held) bool { return isolated || !k.awaitsLocked(h.since, now) })
+}
+
+// Awaits reports whether a client that lost its leader at the given time should still wait for the next one.
+func (k *Keeper) Awaits(since time.Time) bool {
+	now := time.Now()
+	k.observeLease(now)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.awaitsLocked(since, now)
+}
+
+func (k *Keeper) awaitsLocked(since, now time.Time) bool {
+	unanswered := min(now.Sub(since), now.Sub(k.answeredAt))
+	return min(unanswered, now.Sub(k.leasedAt)) < k.options.Timeout && unanswered < max(leasedTimeout, k.options.Timeout)
+}
+
+func (k *Keeper) observeLease(now time.Time) {
+	if k.options.Leased == nil || !k.options.Leased() {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.leasedAt = now
 }
 
 // runRound starts resumes until no connection is held, or the round is over.

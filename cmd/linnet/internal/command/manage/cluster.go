@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -48,6 +49,9 @@ func newClusterStatus(std cli.Streams) *cobra.Command {
 				err = printJSON(std.Out, raw)
 			} else if err == nil {
 				err = showCluster(std, &s)
+			}
+			if err == nil && wait > 0 && !s.Clustered {
+				return errors.New("no other node would serve this broker's clients during a restart; check its cluster settings")
 			}
 			if conflicts := replica.AccessConflicts(&s); err == nil && wait > 0 && len(conflicts) > 0 {
 				return fmt.Errorf("it is not safe to upgrade a node: %s: %s", strings.Join(conflicts, ", "), replica.AccessConflictRemedy)

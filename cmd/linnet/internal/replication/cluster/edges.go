@@ -65,6 +65,7 @@ type view struct {
 	Leader     string   `json:"leader,omitempty"`
 	Generation uint64   `json:"generation,omitempty"`
 	Term       uint64   `json:"term,omitempty"`
+	Leased     bool     `json:"leased,omitempty"` // this node leads, and holds the lease
 
 	Answers time.Duration `json:"answers,omitempty"` // see EdgeStatus.Sent
 
@@ -202,6 +203,7 @@ func (n *Node) view() (view, <-chan struct{}) {
 	}
 	n.mu.Unlock()
 	v := view{Machine: n.opts.Address, Machines: []string{n.opts.Address}, Leader: leader, Generation: n.generation.Load().number, Term: term}
+	v.Leased = leader == n.opts.Address && n.SeesLease()
 	v.Named, v.Cluster, v.Credentials = true, n.ClusterID(), n.opts.TLS.Current().Digest
 	for _, o := range n.allPeers() {
 		v.Machines = append(v.Machines, o.address)

@@ -85,6 +85,13 @@ func (s *serviceTracker) record(now time.Time, timeout time.Duration) {
 	}
 }
 
+// isCurrent reports whether the cluster has served within a timeout.
+func (s *serviceTracker) isCurrent(now time.Time, timeout time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return now.Sub(s.last) <= timeout
+}
+
 // adopt takes over the leader's result of ago, which a follower that has just started could not know.
 func (s *serviceTracker) adopt(now time.Time, ago time.Duration) {
 	s.mu.Lock()

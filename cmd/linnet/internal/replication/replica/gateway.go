@@ -46,6 +46,7 @@ type leaderFinder interface {
 	DialLeader(ctx context.Context) (node string, conn net.Conn, err error)
 	DialLink(ctx context.Context) (node string, conn net.Conn, err error)
 	ReachesQuorum() bool
+	SeesLease() bool
 }
 
 var errOldLeader = errors.New("the leader runs an earlier release")
@@ -61,7 +62,7 @@ func (g *gateway) start(ctx context.Context, node leaderFinder, supportsLinks fu
 	}
 	g.supportsLinks = supportsLinks
 	g.relay = &relay{leader: node.Leader, dialLeader: node.DialLeader, ctx: ctx, log: g.log.Load}
-	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node.ReachesQuorum, memoryBudget)
+	g.links = startUplinks(&relay{leader: node.Leader, dialLeader: dialLink, ctx: ctx, log: g.log.Load}, node, memoryBudget)
 	g.relay.check = &g.links.check
 }
 

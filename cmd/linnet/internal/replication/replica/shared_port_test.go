@@ -54,7 +54,7 @@ func newTestNode(t *testing.T) *testNode {
 		ctx: t.Context(), log: n.log.Load, leader: func() (string, <-chan struct{}) { return "", nil },
 		dialLeader: func(context.Context) (string, net.Conn, error) { return "", nil, errNoLink },
 	}
-	n.links, n.reloads = &uplinks{dialer: n.relay, reachesQuorum: func() bool { return true }}, make(chan ReloadRequest)
+	n.links, n.reloads = &uplinks{dialer: n.relay, node: fakeNode{quorum: true}, keeper: fakeNode{}.newKeeper()}, make(chan ReloadRequest)
 	n.metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RemoteAddr) })
 	n.api = newFollowerAPI(&n.gateway, nil, n.listeners)
 	n.wg.Go(func() {

@@ -27,10 +27,10 @@ type uplinks struct {
 	reachable retry.State
 	draining  atomic.Bool // see Drainer
 
-	reachesQuorum func() bool
-	check         listenerCheck
-	memoryBudget  int64         // for all links; 0 if there is none
-	overBudget    atomic.Uint64 // clients that were disconnected for it
+	node         leaderFinder
+	check        listenerCheck
+	memoryBudget int64         // for all links; 0 if there is none
+	overBudget   atomic.Uint64 // clients that were disconnected for it
 
 	mu        sync.Mutex
 	links     []*edge.Uplink // empty while there is no leader
@@ -45,14 +45,14 @@ type uplinks struct {
 const defaultCopyBudget = 256 << 20
 
 // startUplinks keeps links open until the dialer's context ends. The caller must then call wait.
-func startUplinks(dialer *relay, reachesQuorum func() bool, memoryBudget int64) *uplinks {
+func startUplinks(dialer *relay, node leaderFinder, memoryBudget int64) *uplinks {
 	pollers, err := edge.NewPollers()
 	if err != nil {
 		dialer.log().Warn("cannot start poller; idle connections use more memory", "err", err)
 	}
-	u := &uplinks{dialer: dialer, pollers: pollers, reachesQuorum: reachesQuorum, memoryBudget: memoryBudget, changed: make(chan struct{})}
+	u := &uplinks{dialer: dialer, pollers: pollers, node: node, memoryBudget: memoryBudget, changed: make(chan struct{})}
 	u.keeper = edge.NewKeeper(edge.KeeperOptions{
-		Link: u.await, Timeout: relayTimeout, Isolated: func() bool { return !reachesQuorum() },
+		Link: u.await, Timeout: relayTimeout, Isolated: func() bool { return !node.ReachesQuorum() }, Leased: node.SeesLease,
 		MemoryBudget: cmp.Or(memoryBudget/4, defaultCopyBudget), Log: dialer.log,
 	})
 	u.wg.Go(u.run)
@@ -249,9 +249,9 @@ func (u *uplinks) healthy(ctx context.Context) bool {
 
 func (u *uplinks) expectsLeader() bool {
 	u.mu.Lock()
-	electing := time.Since(u.lostAt) < relayTimeout && u.err == nil
+	lostAt, failed := u.lostAt, u.err != nil
 	u.mu.Unlock()
-	return electing && u.reachesQuorum()
+	return !failed && u.node.ReachesQuorum() && u.keeper.Awaits(lostAt)
 }
 
 var errDraining = errors.New("this node is shutting down")

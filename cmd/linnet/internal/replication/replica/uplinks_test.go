@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/internal/edge"
 )
 
 func unlinked(t *testing.T) *uplinks {
@@ -17,14 +18,33 @@ func unlinked(t *testing.T) *uplinks {
 	return &uplinks{dialer: &relay{ctx: t.Context(), log: func() *slog.Logger { return slog.New(slog.DiscardHandler) }}}
 }
 
+// fakeNode is a node without a link to a leader.
+type fakeNode struct {
+	leaderFinder
+	quorum, leased bool
+}
+
+func (n fakeNode) ReachesQuorum() bool { return n.quorum }
+
+func (n fakeNode) newKeeper() *edge.Keeper {
+	return edge.NewKeeper(edge.KeeperOptions{Timeout: relayTimeout, Leased: func() bool { return n.leased }})
+}
+
 func TestHealthCheckWithoutALeader(t *testing.T) {
 	for _, tt := range []struct {
-		since        time.Duration
-		quorum, want bool
-	}{{10 * time.Second, true, true}, {time.Second, false, false}, {relayTimeout, true, false}} {
+		since time.Duration
+		node  fakeNode
+		want  bool
+	}{
+		{10 * time.Second, fakeNode{quorum: true}, true},
+		{time.Second, fakeNode{}, false},
+		{relayTimeout, fakeNode{quorum: true}, false},
+		{time.Minute, fakeNode{quorum: true, leased: true}, true},
+		{2 * time.Minute, fakeNode{quorum: true, leased: true}, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			u, began := unlinked(t), time.Now()
-			u.lostAt, u.reachesQuorum = began.Add(-tt.since), func() bool { return tt.quorum }
+			u.lostAt, u.node, u.keeper = began.Add(-tt.since), tt.node, tt.node.newKeeper()
 			if got := u.healthy(t.Context()); got != tt.want || time.Since(began) >= time.Second {
 				t.Errorf("%+v: got %t after %v", tt, got, time.Since(began))
 			}
