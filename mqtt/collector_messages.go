@@ -231,13 +231,12 @@ func (c *Collector) retainedMetadata(m *Message) Collected {
 	return about
 }
 
-// annotateRetained adds the metadata property to the delivery of a retained message, and raises its QoS to at
-// least 1.
+// annotateRetained adds the metadata property to the delivery of a retained message.
 func (c *Collector) annotateRetained(d *delivery) {
 	m := *d.msg
 	about := c.retainedMetadata(&m)
 	m.properties = append(appendCollected(nil, &about), m.properties...)
-	d.msg, d.qos = &m, max(1, d.qos)
+	d.msg = &m
 }
 
 // Add queues a message from the program itself, such as an event, for this collector only, in order with its

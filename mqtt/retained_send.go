@@ -27,7 +27,10 @@ func (s *session) sendRetained(c *Client, cur *retainedCursor, now instant) (sen
 	if m == nil {
 		return false, true
 	}
-	qos := min(m.QoS, sub.qos)                                  // [MQTT-3.3.1-8]
+	qos := min(m.QoS, sub.qos) // [MQTT-3.3.1-8]
+	if s.collector != nil {
+		qos = max(1, qos)
+	}
 	usesWindow := qos > 0 || s.collector != nil                 // annotateRetained raises the QoS
 	if c.Ending() || (usesWindow && !s.hasRoomForRetained(c)) { // the delivery check may have called HoldBack
 		cur.next--
