@@ -8,10 +8,9 @@ import (
 )
 
 // HasSubscriber implements hookext.InboundQueue.
-func (q *queueControl) HasSubscriber(topic string, specific bool) bool {
+func (q *queueControl) HasSubscriber(topic string) bool {
 	receives := func(s mqtt.SubscriptionInfo) bool {
-		isMonitor := specific && s.Filter == "#"
-		return !s.Denied && !isMonitor && s.ClientID != q.bridge.collector.ClientID()
+		return !s.Denied && s.ClientID != q.bridge.collector.ClientID()
 	}
 	for query := (mqtt.SubscriptionQuery{Topic: topic}); ; {
 		page, err := q.bridge.server.Subscriptions(query)

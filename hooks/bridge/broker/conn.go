@@ -154,7 +154,7 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	}
 	if t.queue != nil {
 		t.prepareSync(alive, c)
-		t.skipWaitForNewSession(c)
+		t.detectReplacement(c)
 	}
 	if t.begin(c) {
 		t.up()
@@ -163,7 +163,6 @@ func (t *Target) serve(ctx context.Context, c *conn) (better *conn, err error) {
 	work.Go(func() { end(t.read(alive, c)) })
 	if c.sync != nil {
 		work.Go(func() { t.synchronize(alive, c) })
-		work.Go(func() { t.awaitSubscribers(alive) })
 	}
 	if c.addrIndex > 0 && !t.o.RoundRobin {
 		work.Go(func() {

@@ -11,13 +11,10 @@ import (
 // This file detects a connection that is open but does only part of its work.
 
 // reportHealth reports an open connection to the bridge: as up, unless a subscription is refused, an
-// acknowledgment is overdue, inbound messages are held, or messages only close connections.
+// acknowledgment is overdue, or messages only close connections.
 func (t *Target) reportHealth() {
 	t.mu.Lock()
 	err := t.refusal
-	if err == nil && len(t.replacement.held) > 0 {
-		err = errAwaitsSubscribers
-	}
 	if t.fruitless >= maxFruitless {
 		err = errCausesDisconnect
 	}

@@ -65,7 +65,7 @@ type syncState struct {
 
 	RecordedSince int64 `json:"recorded_since,omitempty"` // when the records of crossed.go begin, in Unix milliseconds; 0 without them
 
-	SubscriberWait int32 `json:"subscriber_wait,omitempty"` // the seconds that are left; see replacement.go
+	SubscriberWait int32 `json:"subscriber_wait,omitempty"` // positive until the first connection on a new store; see replacement.go
 
 	downloaded string // the value of Inbound at the last refresh of this session, if that is known; not stored
 }
@@ -145,7 +145,7 @@ func (t *Target) loadNotes() error {
 		r.Counts = maps.Clone(r.Counts)
 		t.replays = append(t.replays, &r)
 	}
-	t.replacement.secondsLeft.Store(state.SubscriberWait)
+	t.neverConnected = state.SubscriberWait > 0
 	t.recallHandshake(&state)
 	sum := sha256.Sum256([]byte(state.Seed + t.o.ClientID)) // a cloned broker needs another client ID, and so gets another mark
 	t.setMark(base32.StdEncoding.EncodeToString(sum[:]))

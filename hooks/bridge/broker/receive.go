@@ -86,7 +86,7 @@ func (t *Target) toLocal(ctx context.Context, c *conn, pk *packets.Publish) *pac
 func (c *conn) losesRetain() bool { return c.version < packets.V5 && !c.asBridge }
 
 // track records a QoS 1 or 2 message, and returns it if it should be published now. It returns nil for a
-// duplicate, for a message that is held, joins a backlog or is discarded, and while the Target is closing, since the
+// duplicate, for a message that joins a backlog or is discarded, and while the Target is closing, since the
 // next Target will then receive it.
 func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 	noSubscriber := local != nil && t.lacksSubscriber(local)
@@ -116,14 +116,6 @@ func (t *Target) track(c *conn, pk, local *packets.Publish) *inbound {
 		t.ackInbound(a, packets.CodeSuccess)
 		return nil
 	}
-	if t.replacement.holdForSubscriber(a) {
-		return nil
-	}
-	return t.admit(a)
-}
-
-// admit returns a message for publishing, or nil if it joins a backlog. The caller holds t.mu.
-func (t *Target) admit(a *inbound) *inbound {
 	if b := t.backlogs[a.packet.Topic]; b != nil {
 		b.waiting = append(b.waiting, a)
 		return nil

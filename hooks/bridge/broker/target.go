@@ -24,7 +24,7 @@ import (
 //   - connect.go chooses an address and negotiates the protocol version; conn.go runs the connection.
 //   - session.go resumes the remote session; subscribe.go subscribes; subscriptions.go combines nested filters.
 //   - send.go, outbox.go, confirm.go and rate.go handle outbound messages and flow control.
-//   - receive.go and backlog.go handle inbound messages; replacement.go holds them for the subscribers of a new store.
+//   - receive.go and backlog.go handle inbound messages; replacement.go reports those that a new store loses.
 //   - health.go detects missing acknowledgments; offline.go discards messages between connections.
 //   - sync.go, values.go and notes.go synchronize retained messages; retained.go keeps resent ones in order.
 //   - restore.go and crossed.go decide which values cross again; sync_status.go reports whether the brokers agree.
@@ -62,7 +62,9 @@ type Target struct {
 
 	carriedOver []*packets.Publish // the QoS 0 messages that compareAddresses has left for the next connection's reader
 
-	replacement replacement
+	// See replacement.go. These change only while no connection is read.
+	neverConnected bool
+	reportUntil    time.Time
 
 	mu       sync.Mutex
 	changed  *sync.Cond // uses mu; wakes Send, Close and waitForDemand
@@ -100,7 +102,6 @@ func New(o Options) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{o: o, notes: newNotes(), last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
-	t.replacement.held = make(map[string][]*inbound)
 	t.setMark(rand.Text())
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {

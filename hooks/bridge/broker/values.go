@@ -195,7 +195,7 @@ func (t *Target) judge(ctx context.Context, c *conn, pk *packets.Publish, topic 
 	if a.replayed {
 		t.countReplayed(r.replay, pk)
 	}
-	a.fromBridge = t.backlogs[topic] != nil || t.replacement.holdsRetained(topic) // an earlier message is waiting to become the local value
+	a.fromBridge = t.backlogs[topic] != nil // an earlier message is waiting to become the local value
 	// No refresh would repeat a deletion, so it yields only to a value that is sure to be sent after it.
 	a.unsent = a.missed && !r.caughtUp && (len(pk.Payload) > 0 || t.notes.isMissed(topic))
 	t.mu.Unlock()

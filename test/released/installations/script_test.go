@@ -1,6 +1,7 @@
 package installations
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -76,6 +77,7 @@ func splitWords(task string) []string {
 // program must then give the new result, so an exception that is no longer needed fails the test.
 func applyException(recordings map[string][]step, exception step) error {
 	name, task, _ := strings.Cut(exception.task, ": ")
+	task, replacement, _ := strings.Cut(task, " => ")
 	steps, matches := recordings[name], func(s step) bool { return s.task == task }
 	switch i := slices.IndexFunc(steps, matches); {
 	case strings.Trim(exception.comment, "# \n") == "":
@@ -87,7 +89,7 @@ func applyException(recordings map[string][]step, exception step) error {
 	case steps[i].result == exception.result:
 		return fmt.Errorf("%q has the recorded result; delete it", exception.task)
 	default:
-		steps[i].result = exception.result
+		steps[i].task, steps[i].result = cmp.Or(replacement, task), exception.result
 		return nil
 	}
 }

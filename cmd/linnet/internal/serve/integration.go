@@ -69,7 +69,7 @@ func prepareBridges(p *plan) startFunc {
 	})
 	return func() (running, error) {
 		set.DeliverBacklog(b.migrated.BacklogUntil)
-		set.AwaitSubscribers(b.migrated.CreatedAt)
+		set.ReportNewStore(!b.migrated.CreatedAt.IsZero())
 		return running{
 			reload: trying(b.prepareBridges),
 			alarms: []alarms.Source{set.Alarms}, metrics: []prometheus.Collector{set}, manage: set.Manage,

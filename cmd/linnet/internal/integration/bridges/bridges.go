@@ -35,12 +35,10 @@ func New(srv *mqtt.Server, decoder *payload.Decoder, log *slog.Logger) *Set {
 // such setting. Call it before the first bridge starts.
 func (set *Set) DeliverBacklog(upgraded time.Time) { set.upgraded = upgraded }
 
-// AwaitSubscribers lets the MQTT bridges of a new store hold inbound messages until clients have subscribed again. It does
+// ReportNewStore lets the MQTT bridges of a store that began empty report inbound messages without a subscriber. It does
 // not apply to a member, whose subscribers may be on its peers. Call it before the first bridge starts.
-func (set *Set) AwaitSubscribers(storeCreated time.Time) {
-	if set.server.Members() == nil {
-		set.newStore.created = storeCreated
-	}
+func (set *Set) ReportNewStore(beganEmpty bool) {
+	set.newStore.beganEmpty = beganEmpty && set.server.Members() == nil
 }
 
 // Prepare creates the targets of bridges that are new, changed or not working. After apply the set matches

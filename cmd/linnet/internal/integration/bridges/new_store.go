@@ -9,16 +9,13 @@ import (
 	"github.com/linnetmq/linnet/rest"
 )
 
-const (
-	newStoreAge   = time.Hour       // leaves time to add the bridges after the first start
-	lossAlarmTime = 5 * time.Minute // as for the other reasons of messages_lost
-)
+const lossAlarmTime = 5 * time.Minute // as for the other reasons of messages_lost
 
-// newStore is what the MQTT bridges share while they wait for subscribers; see Set.AwaitSubscribers.
+// newStore is what the MQTT bridges share to report messages without a subscriber; see Set.ReportNewStore.
 type newStore struct {
-	created  time.Time
-	lost     atomic.Int64
-	lastLoss atomic.Pointer[time.Time]
+	beganEmpty bool
+	lost       atomic.Int64
+	lastLoss   atomic.Pointer[time.Time]
 }
 
 func (s *newStore) alarms() []rest.Alarm {
@@ -35,7 +32,7 @@ func (s *newStore) alarms() []rest.Alarm {
 
 // HasNewStore implements hookext.NewStoreReporter.
 func (l *watchedLink) HasNewStore() bool {
-	return time.Since(l.target.newStore.created).Abs() < newStoreAge
+	return l.target.newStore.beganEmpty
 }
 
 // ReportNoSubscriber implements hookext.NewStoreReporter.

@@ -3,14 +3,13 @@ package bridges
 import (
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
 )
 
-func TestStoreIsNewForAnHour(t *testing.T) {
+func TestLinkReportsANewStore(t *testing.T) {
 	t.Parallel()
 	set := New(mqtttest.NewServer(t).Server, nil, slog.New(slog.DiscardHandler))
 	cfg := configOf(t, "bridges: [{name: b, mqtt: {addresses: ['mqtt://remote.invalid'], topics: [{filter: a, direction: in}]}}]")
@@ -19,10 +18,10 @@ func TestStoreIsNewForAnHour(t *testing.T) {
 		t.Fatal(err)
 	}
 	link := &watchedLink{target: target.(*watchedTarget)}
-	for created, want := range map[time.Time]bool{{}: false, time.Now(): true, time.Now().Add(-2 * time.Hour): false} {
-		set.AwaitSubscribers(created)
+	for _, want := range []bool{false, true} {
+		set.ReportNewStore(want)
 		if got := link.HasNewStore(); got != want {
-			t.Errorf("created at %v: new is %t", created, got)
+			t.Errorf("new is %t, want %t", got, want)
 		}
 	}
 }
