@@ -108,6 +108,10 @@ type ConsumerGroupOptions struct {
 	// since the last one that counted, so an outage does not use them up. At least two such attempts are made, and 15
 	// more if messages have recently failed by chance.
 	MaximumAttempts int
+	// DeadLetterBlocking makes an ordered group dead-letter a message after MaximumAttempts even if no other message
+	// succeeds, so that it cannot block the group. An outage then dead-letters valid messages too, with pauses that double
+	// from five seconds to an hour.
+	DeadLetterBlocking bool
 	// DeadLetter stores messages that a worker has rejected, that are too large for all workers, or that have reached
 	// MaximumAttempts. They leave the queue once it returns nil; after an error it is called again. It may block until
 	// ctx ends. bridge.DeadLetters provides one. If it is nil, rejected and oversized messages are dropped

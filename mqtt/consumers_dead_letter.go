@@ -51,6 +51,9 @@ func deadLetterDropReason(c deadLetterCause) DropReason {
 func describeDeadLetter(m *heldMessage, c deadLetterCause) string {
 	switch c {
 	case dispatch.CauseAttempts:
+		if m.WasBlocking() {
+			return fmt.Sprintf("it blocked its key for %d attempts; it may be valid if the workers had an outage", m.Attempts())
+		}
 		return fmt.Sprintf("workers disconnected or timed out %d times without acknowledging it, while they acknowledged other messages", m.Attempts())
 	case dispatch.CauseSkipped:
 		return fmt.Sprintf("an operator skipped it after %d attempts", m.Attempts())

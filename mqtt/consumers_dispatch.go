@@ -84,7 +84,7 @@ func (q *groupQueue) schedulerOptions() dispatch.Options {
 	o := q.options.Load()
 	options := dispatch.Options{MaximumBytes: min(o.MaximumBytes/2, q.server.memory.limit()/4)}
 	if o.DeadLetter != nil {
-		options.MaximumAttempts = o.MaximumAttempts
+		options.MaximumAttempts, options.DeadLetterBlocking = o.MaximumAttempts, o.DeadLetterBlocking
 	}
 	return options
 }

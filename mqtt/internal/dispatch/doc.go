@@ -9,6 +9,8 @@
 //   - An outage of any length dead-letters nothing. Afterward, the workers are back at their full rate within a few rounds.
 //   - A poison message holds up only its own key. It becomes a dead letter once enough connections have failed at it
 //     after acknowledging other messages.
+//   - With [Options.DeadLetterBlocking], it does so without other messages too. An outage then dead-letters at most one
+//     message for each of a series of doubling pauses.
 //
 // None of its state is stored. After a restart, a new Scheduler reads the queue from its beginning.
 //
@@ -18,6 +20,7 @@
 //	lanes.go      the messages that have been taken, by key
 //	assign.go     choosing a worker
 //	poison.go     telling a poison message from an outage
+//	blocking.go   dead letters without evidence
 //	retry.go      what workers get while messages fail
 //	failing.go    reporting and skipping failing messages
 package dispatch

@@ -104,8 +104,9 @@ type failureRecord struct {
 	workerMayBeBroken bool // its last worker had acknowledged nothing, unlike another one
 	// confirmed reports that it has timed out, or failed as a connection's first message. Otherwise the workers may just
 	// exit after one message.
-	confirmed bool
-	skipped   bool // see Review.Skip
+	confirmed   bool
+	skipped     bool // see Review.Skip
+	wasBlocking bool // see Message.WasBlocking
 }
 
 // poisonState is the scheduler's state for telling a poison message from an outage.
@@ -172,6 +173,7 @@ func (w *Worker) recordSuccess(m *Message) {
 	if m.failures != nil && m.failures.failedAlone {
 		s.unreliableUntil = s.now + unreliableTime
 	}
+	s.resetBlockingPause(m)
 	s.successes++
 	w.acknowledged++
 	w.newestAcked = max(w.newestAcked, m.loan)
@@ -298,5 +300,7 @@ func (s *Scheduler) deadLetterPoison(l *lane) {
 		s.deadLetterFirst(l, CauseSkipped)
 	case s.isPoison(m):
 		s.deadLetterFirst(l, CauseAttempts)
+	case s.mayUnblock(l):
+		s.unblock(l)
 	}
 }

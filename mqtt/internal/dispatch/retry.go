@@ -15,7 +15,7 @@ import (
 //
 // So a retry that takes a worker down delays the other keys only until it is back, and no worker idles. Unlike a bridge,
 // a group never probes out of order. A message that nothing else can be compared with stays queued and is retried, until
-// another key has a message or an operator skips the message.
+// another key has a message, an operator skips the message, or blocking.go applies.
 
 const (
 	// windowGrowth is what an acknowledgment adds to a window, which is thus 1, 32 and 1,024 in the first three rounds.
@@ -122,7 +122,8 @@ func (s *Scheduler) planRetries(w *Worker, lost []*Message) {
 	}
 	hadBlamed := slices.ContainsFunc(lost, func(m *Message) bool { return m.level > 0 })
 	hadOthers := slices.ContainsFunc(lost, func(m *Message) bool { return m.level == 0 && m.lane != lost[0].lane })
-	s.isolates = hadBlamed && (s.isolates || hadOthers)
+	mustFailAlone := s.options.DeadLetterBlocking && lost[0].lane.keyed // see mayUnblock
+	s.isolates = mustFailAlone || (hadBlamed && (s.isolates || hadOthers))
 	s.catchUpFrom = s.now
 }
 

@@ -27,6 +27,7 @@ type Scheduler struct {
 
 	poisonState
 	retryState
+	blockingState
 	summary *Failing // nil if no message is failing
 
 	// These belong to the current pass.
@@ -43,6 +44,8 @@ type Options struct {
 	MaximumBytes int64
 	// MaximumAttempts is how many attempts a poison message gets at least. With 0 it never becomes a dead letter.
 	MaximumAttempts int
+	// DeadLetterBlocking makes a message with a key a dead letter after MaximumAttempts, even if no other one succeeds.
+	DeadLetterBlocking bool
 }
 
 const (

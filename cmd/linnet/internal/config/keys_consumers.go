@@ -20,6 +20,7 @@ type ConsumerGroup struct {
 	Policy       string
 
 	Tries                  int
+	Blocking               string
 	RefusedMaximumMessages int
 	RefusedMaximumBytes    int64
 }
@@ -69,6 +70,11 @@ func (g *ConsumerGroup) keys() Keys {
 		{"refused", Group(Keys{
 			{"tries", Number(&g.Tries, 5, 3, 1000), "Number of workers that can disconnect or time out with a message before it is dead-lettered. Failures during an outage do not count."},
 			{
+				"blocking", Choice(&g.Blocking, "wait", "wait", "dead_letter"),
+				"What an ordered group does with a failing message while no other message succeeds. wait: keep retrying it. dead_letter: dead-letter it after " +
+					"its tries. An outage then dead-letters a few valid messages too, with growing pauses.",
+			},
+			{
 				"maximum_messages", Number(&g.RefusedMaximumMessages, 10_000, 1, 1_000_000),
 				"Maximum number of messages in the dead-letter queue. While it is full, further ones stay in the group's queue.",
 			},
@@ -82,7 +88,7 @@ func (g *ConsumerGroup) Options() mqtt.ConsumerGroupOptions {
 	return mqtt.ConsumerGroupOptions{
 		Filter: g.Filter, Tenant: g.Tenant, Order: consumerOrders[g.Order], AckTimeout: cmp.Or(g.AckTimeout, -1),
 		MaximumBytes: g.MaximumBytes, MaximumAge: g.MaximumAge, QueuePolicy: QueuePolicies[g.Policy], MaximumAttempts: g.Tries,
-		UpgradeQoS: g.UpgradeQoS, KeepQueue: true,
+		DeadLetterBlocking: g.Blocking == "dead_letter", UpgradeQoS: g.UpgradeQoS, KeepQueue: true,
 	}
 }
 

@@ -119,7 +119,7 @@ func describeConsumerGroup(g *apitypes.ConsumerGroup) string {
 	}
 	if m := g.MostFailed; m != nil {
 		line("failing", "%s; one on %s has come back %d times", plural(g.Failing, "message"), m.Topic, m.Attempts)
-		line("", "it is dead-lettered only while others succeed, or with: linnet consumers skip %s", g.Name)
+		line("", "it is dead-lettered only while others succeed, with refused.blocking=dead_letter, or with: linnet consumers skip %s", g.Name)
 	}
 	if g.QoS0AtRisk {
 		line("warning", "a worker that fails can lose all queued QoS 0 messages; run: linnet consumers set %s upgrade_qos=true", g.Name)

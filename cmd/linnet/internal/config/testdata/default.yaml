@@ -1290,6 +1290,10 @@ backups:
   #     # Number of workers that can disconnect or time out with a message before it is dead-lettered.
   #     # Failures during an outage do not count. Allowed: an integer from 3 to 1000.
   #     tries: 5
+  #     # What an ordered group does with a failing message while no other message succeeds. wait: keep
+  #     # retrying it. dead_letter: dead-letter it after its tries. An outage then dead-letters a few valid
+  #     # messages too, with growing pauses. Allowed: wait or dead_letter.
+  #     blocking: wait
   #     # Maximum number of messages in the dead-letter queue. While it is full, further ones stay in the
   #     # group's queue. Allowed: an integer from 1 to 1000000.
   #     maximum_messages: 10000

@@ -328,7 +328,8 @@ var items = []item{
 	{
 		release: "0.7", name: "poison messages of consumer groups", find: inConfig(allConsumerGroups),
 		text: "a failing message is now dead-lettered only while other messages succeed, and after at least 4 tries; without traffic on other keys, " +
-			`or while most messages fail, it stays queued and blocks its key, so watch the alarm consumer_group_stalled, and use "linnet consumers skip"`,
+			`or while most messages fail, it stays queued and blocks its key, so watch the alarm consumer_group_stalled, and use "linnet consumers skip"; ` +
+			"with refused.blocking: dead_letter, an ordered group continues by itself",
 	},
 	{
 		release: "0.7", name: "filters of consumer groups", find: inConfig(allConsumerGroups),
