@@ -50,13 +50,6 @@ func wholeSeconds(seconds float64) string { return (time.Duration(seconds) * tim
 
 func consumerPath(name string) string { return "/consumers/" + url.PathEscape(name) }
 
-// hasBacklog reports whether a consumer group has queued messages, or cannot be asked.
-func (c *apiClient) hasBacklog(ctx context.Context, name string) bool {
-	var g apitypes.ConsumerGroup
-	err := c.call(ctx, http.MethodGet, consumerPath(name), nil, nil, &g)
-	return err != nil || g.Messages > 0
-}
-
 // confirmDeclaration asks before adding a group that cannot order its backlog. A script only gets the warning.
 func (c entryCommands) confirmDeclaration(ctx context.Context, api *apiClient, text string) error {
 	if _, interactive := c.std.Terminal(); !interactive {

@@ -188,21 +188,14 @@ func (c entryCommands) hasRetention() bool {
 	return c.list == config.HistoryList || c.list == config.ConsumerList
 }
 
-// confirmRetention asks for confirmation if text lowers a retention limit, or narrows the filter of a group with a backlog.
+// confirmRetention asks for confirmation if text lowers a retention limit.
 func (c entryCommands) confirmRetention(ctx context.Context, api *apiClient, name, text string) error {
 	var tested restext.ConfigEntryTest
 	err := api.call(ctx, http.MethodPost, c.route()+"/test", nil, map[string]any{"text": text, "replaces": name, "validate_only": true}, &tested)
-	var losses []string
-	if slices.Contains(tested.Warnings, restext.LowerRetentionWarning) {
-		losses = append(losses, restext.LowerRetentionWarning)
-	}
-	if slices.Contains(tested.Warnings, restext.NarrowerFilterWarning) && api.hasBacklog(ctx, name) {
-		losses = append(losses, restext.NarrowerFilterWarning)
-	}
-	if err != nil || len(losses) == 0 {
+	if err != nil || !slices.Contains(tested.Warnings, restext.LowerRetentionWarning) {
 		return err
 	}
-	if err := confirm(c.std, strings.Join(losses, " ")+" Save anyway?"); err != nil {
+	if err := confirm(c.std, restext.LowerRetentionWarning+" Save anyway?"); err != nil {
 		return fmt.Errorf("the %s was not changed: %w", c.list.Noun(), err)
 	}
 	return nil
