@@ -35,7 +35,7 @@ func (t *Target) explain(topic string, err error) error {
 	case errors.Is(err, kerr.UnsupportedForMessageFormat), errors.Is(err, kerr.UnsupportedCompressionType):
 		hint = "set compression to none; Azure Event Hubs supports only gzip, and only in the Premium and Dedicated tiers"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		hint = "grant the user IdempotentWrite on the cluster, which Kafka requires before version 3.0"
+		hint = "grant the user Write on the topic; Kafka before version 3.0 also requires IdempotentWrite on the cluster"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		hint = "check username, password and mechanism"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):

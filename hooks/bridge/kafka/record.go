@@ -23,12 +23,6 @@ func validTopic(name string) bool {
 	return name != "" && len(name) <= maxTopicLength && name != "." && name != ".."
 }
 
-// fixedTopic reports whether all records go to one topic.
-func (e *encoder) fixedTopic() bool {
-	_, fixed := e.topic.Constant()
-	return fixed
-}
-
 func (e *encoder) record(m *bridge.Message) *kgo.Record {
 	r := &kgo.Record{Timestamp: m.At}
 	if name, fixed := e.topic.Constant(); fixed {

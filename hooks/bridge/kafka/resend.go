@@ -21,7 +21,8 @@ const (
 	checkTimeout      = 10 * time.Second
 	upCheckInterval   = 10 * time.Second // between checks while Kafka is up
 	downCheckInterval = time.Second
-	minBackoff        = 100 * time.Millisecond // before failed records are resent; doubles up to downCheckInterval
+	minBackoff        = 100 * time.Millisecond // before failed records are resent; doubles up to maxBackoff
+	maxBackoff        = 5 * time.Second
 )
 
 // run monitors the connection and resends failed records. It is started by Open and stopped by Close.
@@ -131,7 +132,7 @@ func (t *Target) stuck(before uint64) (uint64, error) {
 // found.
 func (t *Target) resendFailed() {
 	queue := t.takeFailed()
-	size, pauses := len(queue), retry.Backoff{First: minBackoff, Longest: downCheckInterval}
+	size, pauses := len(queue), retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for len(queue) > 0 {
 		size = min(size, len(queue))
 		t.resend(queue[:size])
@@ -149,6 +150,8 @@ func (t *Target) resendFailed() {
 		case !isRecordError(back[first].err) && !isAmbiguous(back[first].err):
 			t.reportState(t.explain(back[first].record.Topic, back[first].err))
 			pauses.Wait(t.ctx.Done())
+			// franz-go keeps a topic's former ID, and the failure to get a producer ID, for as long as the client lives.
+			t.replaceClient(back[first].err)
 		case size > 1:
 			size /= 2
 		case isRecordError(back[0].err):

@@ -14,13 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
 )
 
 // Records are produced asynchronously with an idempotent producer, and normally complete in the client's
 // callback. When one fails, order is preserved as follows: the context of all buffered records is canceled,
 // Send blocks, and the run goroutine resends the failed records in order, bisecting to find one that is at
 // fault (resend.go). A client that keeps losing its connection (hangups.go) or stops making progress
-// (stall.go) is replaced, which fails its records and leads to the same path.
+// (stall.go) is replaced, which fails its records and leads to the same path. So is a client after any failure
+// that is not a record's fault.
 
 // Target forwards messages to Kafka. Create one with New. done must not call Send, which may wait for it.
 type Target struct {
@@ -29,6 +31,7 @@ type Target struct {
 	options      []kgo.Opt
 	tls          *tls.Config
 	encoder      *encoder
+	topics       *blame.Destinations
 	maxMessage   int
 	username     string
 	createTopics bool
@@ -85,6 +88,7 @@ func New(o Options) (*Target, error) {
 		options: options, tls: o.TLS.Clone(), encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
 		linger: o.Linger, dials: dials{changed: make(chan struct{}, 1)}, failureWake: make(chan struct{}, 1), failedKeys: map[orderKey]struct{}{}, refused: map[string]bool{},
 	}
+	t.topics = blame.NewDestinations(e.topic)
 	t.change.L = &t.mu
 	t.enablePreview()
 	return t, nil
@@ -173,6 +177,9 @@ func (t *Target) produce(ctx context.Context, s *outbound) {
 // outcome is called by the client for one record at a time, in order within a
 // partition.
 func (t *Target) outcome(s *outbound, err error) {
+	if err == nil {
+		t.topics.Accepted(s.record.Topic)
+	}
 	err = t.classify(s, err)
 	if t.holdForResend(s, err) {
 		return
@@ -240,8 +247,7 @@ type permanentError struct{ error }
 
 func (r *permanentError) Unwrap() error { return r.error }
 
-// classify wraps an error in permanentError if it is permanent. A missing topic is permanent only if its name
-// comes from the message: otherwise any client could block all others.
+// classify wraps an error in permanentError if it is permanent.
 func (t *Target) classify(s *outbound, err error) error {
 	if err == nil {
 		return nil
@@ -252,7 +258,7 @@ func (t *Target) classify(s *outbound, err error) error {
 		return cmp.Or(t.replaced, err)
 	}
 	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)
-	if errors.Is(err, kerr.InvalidTopicException) || missing && !t.encoder.fixedTopic() {
+	if errors.Is(err, kerr.InvalidTopicException) || (missing && t.topics.IsMessageFault(s.record.Topic)) {
 		return &permanentError{t.explain(s.record.Topic, err)}
 	}
 	return err

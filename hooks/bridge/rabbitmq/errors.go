@@ -33,16 +33,16 @@ func (t *Target) explain(err error) error {
 }
 
 // isMessageError reports whether RabbitMQ closed the channel because of a message that it will never accept:
-// one that is too large, or whose routing key the user may not write to. If the routing key is fixed,
-// messages stay queued until the permission is granted.
+// one that is too large, or whose routing key the user may not write to.
 func (t *Target) isMessageError(err error) bool {
 	refusal, ok := errors.AsType[*amqp.Error](err)
 	if !ok || !refusal.Server {
 		return false
 	}
-	_, fixed := t.encoder.key.Constant()
-	return refusal.Code == amqp.PreconditionFailed || refusal.Code == amqp.ContentTooLarge ||
-		refusal.Code == amqp.AccessRefused && strings.Contains(refusal.Reason, "access to topic") && !fixed
+	if refusal.Code == amqp.AccessRefused && strings.Contains(refusal.Reason, "access to topic") {
+		return slices.ContainsFunc(t.pending, func(s *outbound) bool { return t.keys.IsMessageFault(s.key) })
+	}
+	return refusal.Code == amqp.PreconditionFailed || refusal.Code == amqp.ContentTooLarge
 }
 
 // isServerError reports whether RabbitMQ gave a reason that no message can have caused.

@@ -19,6 +19,14 @@ const maxInflight = 8192
 
 const initialWindow = 256
 
+// RabbitMQ closes the channel for a message that it refuses, and all unconfirmed ones must be published again. To bound those
+// repeats, the window stays at initialWindow or less for cautionTime, and shrinks by searchDivisor until the message is
+// alone. That repeats the messages that were pending, and at most 256 + 64 + 16 + 4 more.
+const (
+	cautionTime   = time.Minute
+	searchDivisor = 4
+)
+
 // inflight holds the in-flight messages. Each stays until RabbitMQ has confirmed it, and is published again
 // after a reconnect.
 type inflight struct {
@@ -33,6 +41,8 @@ type inflight struct {
 	// and quadruples with each round that RabbitMQ accepts. This reveals which message RabbitMQ closes a
 	// channel for, and lets an alarm arrive before much is written.
 	window         int
+	maxWindow      int // less than maxInflight until cautiousUntil
+	cautiousUntil  time.Time
 	backoff        <-chan time.Time // nothing is published until it fires; nil if there is no backoff
 	blocked        bool             // by a RabbitMQ resource alarm
 	nackBackoff    retry.Backoff    // backoff after a nack; reset when a message is accepted
@@ -54,7 +64,7 @@ func (t *Target) serve(c *connection) error {
 	t.requeue()
 	t.returned, t.backoff, t.blocked = map[string]string{}, nil, false
 	if !t.unverified {
-		t.window = initialWindow
+		t.window = min(initialWindow, t.maxWindow)
 		t.reportState(nil)
 	}
 	stopping, inbox := t.stopping, t.inbox
@@ -144,22 +154,20 @@ func (t *Target) handleConfirm(c *connection) {
 	_, behind := t.clients[s.client]
 	why, unrouted := t.unrouted(c, s)
 	switch {
-	case unrouted:
-		s.done(fmt.Errorf("rabbitmq: the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key))
+	case unrouted && t.keys.IsMessageFault(s.key):
+		s.done(t.unroutable(s, why))
 		t.accepted()
-	case !ack && len(t.pending)+len(t.nacked) == 0 && (s.nacks >= maxNacks || s.message.Alone()):
-		t.handBack(s, bridge.SuspectOrAway(errNack))
+	case unrouted:
+		t.publishAgain(s, t.unroutable(s, why))
 	case !ack:
 		// RabbitMQ "was unable to process the messages and refuses responsibility for them", so they may be
 		// published again (docs/confirms.md, "Negative Acknowledgments for Publishes"). The same happens when
 		// a queue is full whose overflow is reject-publish (docs/maxlength.md).
-		s.nacks++
-		t.clients[s.client] = struct{}{}
-		t.nacked = append(t.nacked, s)
-		t.reportState(errNack)
+		t.publishAgain(s, errNack)
 	case behind:
 		t.nacked = append(t.nacked, s)
 	default:
+		t.keys.Accepted(s.key)
 		s.done(nil)
 		t.accepted()
 	}
@@ -169,9 +177,16 @@ func (t *Target) handleConfirm(c *connection) {
 	}
 }
 
-// maxNacks is how many nacks, in about six seconds, make a message a suspect. A queue that is full only
-// briefly does not cause that many.
-const maxNacks = 6
+// publishAgain keeps a message that RabbitMQ cannot accept now, through no fault of the message.
+func (t *Target) publishAgain(s *outbound, why error) {
+	t.clients[s.client] = struct{}{}
+	t.nacked = append(t.nacked, s)
+	t.reportState(why)
+}
+
+func (t *Target) unroutable(s *outbound, why string) error {
+	return fmt.Errorf("rabbitmq: the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key)
+}
 
 var errNack = errors.New("rabbitmq: the server is rejecting messages (basic.nack): a queue with overflow set to reject-publish is full, or a queue " +
 	"has failed; see rabbitmqctl list_queues and the RabbitMQ log")
@@ -184,8 +199,11 @@ func (t *Target) accepted() {
 	if len(t.nacked) == 0 && !t.blocked {
 		t.reportState(nil)
 	}
+	if t.maxWindow < maxInflight && time.Now().After(t.cautiousUntil) {
+		t.maxWindow = maxInflight
+	}
 	if t.window > 0 {
-		t.window = min(t.window+3, maxInflight)
+		t.window = min(t.window+3, t.maxWindow)
 	}
 }
 
@@ -222,15 +240,20 @@ func (t *Target) alarm(a amqp.Blocking) {
 }
 
 // isolate rejects the message for which RabbitMQ closed the channel. If several were pending, the culprit is
-// unknown, and the next connection publishes them one at a time. It reports false if none was pending.
+// unknown, and the next connection publishes fewer at a time. It reports false if none was pending.
 func (t *Target) isolate(err error) bool {
-	if len(t.pending) == 1 {
-		t.pending[0].done(bridge.Refuse(t.explain(err)))
-		t.pending = nil
-		t.connectBackoff.Reset()
+	if len(t.pending) == 0 {
+		return false
+	}
+	t.cautiousUntil = time.Now().Add(cautionTime)
+	if len(t.pending) > 1 {
+		t.maxWindow = min(max(1, len(t.pending)/searchDivisor), initialWindow)
 		return true
 	}
-	return len(t.pending) > 0
+	t.pending[0].done(bridge.Refuse(t.explain(err)))
+	t.pending, t.maxWindow = nil, initialWindow
+	t.connectBackoff.Reset()
+	return true
 }
 
 // suspect handles the second connection in a row that closed for no known reason, with a single message

@@ -29,7 +29,6 @@ type outbound struct {
 	done       func(error)
 
 	confirmation *amqp.DeferredConfirmation // of the last time it was published
-	nacks        int                        // how often RabbitMQ has nacked it
 }
 
 // maxShort is the longest "short string" of AMQP 0-9-1: exchanges, routing keys, names of headers, and all

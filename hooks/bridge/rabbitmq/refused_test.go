@@ -8,11 +8,8 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"testing"
-
-	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
@@ -38,26 +35,26 @@ func TestGoodMessagesPassRefusedOnes(t *testing.T) {
 	wantNumbered(t, s.consume(t, "among"), load)
 }
 
-// A queue that stays full holds up no messages for others.
-func TestGoodMessagesPassNackedOne(t *testing.T) {
+// Each refused message repeats a bounded number of others.
+func TestRepeatsAfterRefusals(t *testing.T) {
 	t.Parallel()
 	s := rabbit(t)
-	s.queue(t, "past", "past.*", nil)
-	s.queue(t, "stuffed", "stuffed", amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
-	filler, _ := open(t, s, rabbitmq.Options{})
-	if errs := bridgetest.Send(t, filler, bridgetest.Load{Devices: 1, Messages: 1}.Published("stuffed")...); errs[0] != nil {
-		t.Fatal(errs[0])
+	s.queue(t, "repeats", "pump.repeats", nil)
+	target, _ := open(t, s, rabbitmq.Options{Username: "pump", Password: "secret"})
+	const refusals, between, bound = 4, 1000, 340
+	messages := bridgetest.Load{Devices: 1, Messages: refusals*between + 1}.Published("pump/repeats")
+	for i := 0; i < len(messages); i += between { // the first one has no others before it
+		messages[i].Topic = "forbidden"
 	}
-	target, err := rabbitmq.New(rabbitmq.Options{Addresses: []string{s.plain}, Username: "ann", Password: "secret", Exchange: "amq.topic"})
-	if err != nil {
-		t.Fatal(err)
+	for i, err := range bridgetest.Send(t, target, messages...) {
+		if (err != nil) != (i%between == 0) {
+			t.Errorf("message %d: %v", i, err)
+		}
 	}
-	load := bridgetest.Load{Devices: 4, Messages: 250}
-	refused := load.AmongRefused(t, target, "past/", func(pk *packets.Publish) { pk.Topic = "stuffed" })
-	if !strings.Contains(refused[0].Reason, "basic.nack") {
-		t.Errorf("the reason is %q", refused[0].Reason)
+	queue, err := s.channel(t).QueueDeclarePassive("repeats", true, false, false, false, nil)
+	if repeats := queue.Messages - refusals*(between-1); err != nil || repeats < 0 || repeats > refusals*bound {
+		t.Errorf("%d repeats: %v", repeats, err)
 	}
-	wantNumbered(t, s.consume(t, "past"), load)
 }
 
 const fatal = "ends the connection"

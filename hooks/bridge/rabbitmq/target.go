@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -18,6 +19,7 @@ type Target struct {
 
 	options Options
 	encoder *encoder
+	keys    *blame.Destinations
 
 	link     bridge.Link
 	ctx      context.Context // for run; canceled by Close
@@ -43,6 +45,7 @@ func New(o Options) (*Target, error) {
 	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
 	t.connectBackoff = retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	t.nackBackoff = t.connectBackoff
+	t.keys, t.maxWindow = blame.NewDestinations(e.key), maxInflight
 	t.enablePreview()
 	return t, nil
 }

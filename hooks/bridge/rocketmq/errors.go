@@ -115,7 +115,7 @@ func (t *Target) explain(topic string, err error) error {
 	case isCode(err, topicNotFound, notFound):
 		return fmt.Errorf("rocketmq: topic %q does not exist; create it with mqadmin updateTopic -t %s -a +message.type=FIFO (%w)", topic, topic, err)
 	case isCode(err, forbidden):
-		return fmt.Errorf("rocketmq: %w; grant access with mqadmin createAcl -s User:%s -r Topic:%s -a Pub -d Allow", err, t.options.AccessKey, topic)
+		return fmt.Errorf("rocketmq: %w; grant access with mqadmin createAcl -s User:%s -r Topic:%s -a Pub -d Allow, or start the broker if it is down", err, t.options.AccessKey, topic)
 	case isCode(err, wrongType):
 		return fmt.Errorf("rocketmq: topic %q: %w; use a FIFO or NORMAL topic", topic, err)
 	case isCode(err, unauthorized):
@@ -135,16 +135,15 @@ func (t *Target) explain(topic string, err error) error {
 	return fmt.Errorf("rocketmq: %w; %s", err, hint)
 }
 
-// isPermanent reports whether RocketMQ will never accept a message. A problem with its topic is permanent
-// only if the name comes from the message: otherwise any client could block all others.
+// isPermanent reports whether RocketMQ will never accept a message.
 func (c *connection) isPermanent(topic string, err error) bool {
 	if isCode(err, illegalTag, illegalKey, illegalGroup, illegalProperty, corrupted, payloadTooLarge, bodyTooLarge, bodyEmpty, headersTooLarge, propertiesTooLarge) {
 		return true
 	}
-	if _, fixed := c.target.encoder.topic.Constant(); fixed {
+	if !c.target.topics.IsMessageFault(topic) {
 		return false
 	}
-	return isCode(err, illegalTopic, wrongType, forbidden) || isCode(err, notFound, topicNotFound) && c.neverExisted(topic)
+	return isCode(err, illegalTopic, wrongType) || (isCode(err, notFound, topicNotFound, forbidden) && c.knowsLastTopic())
 }
 
 // isAmbiguous reports whether a RocketMQ error could be caused by either the message or the server. The proxy
@@ -162,12 +161,9 @@ func isAmbiguous(err error) bool {
 	})
 }
 
-// neverExisted reports whether a missing topic really does not exist. RocketMQ forgets topics while their
-// broker is down, so it must still know some other topic.
-func (c *connection) neverExisted(topic string) bool {
-	if _, was := c.target.topics.Load(topic); was {
-		return false
-	}
+// knowsLastTopic reports whether RocketMQ still serves the topic that last accepted a message. While a broker is down, a
+// separate proxy forgets its topics, and denies all access because it cannot load the ACLs.
+func (c *connection) knowsLastTopic() bool {
 	other := c.target.lastTopic.Load()
 	if other == nil {
 		return false

@@ -46,7 +46,8 @@ type server struct {
 	clients  map[string]bool // that have said hello
 	sending  map[string]bool // groups with a request under way
 	stored   []*message
-	more     chan struct{}         // closed when something is stored
+	more     chan struct{} // closed when something is stored
+	denied   func(topic string) bool
 	overload func(m *message) bool // whether it is not taken at the moment
 }
 
@@ -258,6 +259,8 @@ func (s *server) answer(method string, h http.Header, request parsed) []byte {
 	switch {
 	case strings.Contains(h.Get("Authorization"), "=reader/"):
 		return status(40100, "User:reader has no permission to access Topic:"+name+" from 127.0.0.1, no matched policies.")
+	case s.denied != nil && s.denied(name):
+		return status(40300, "no permission")
 	case !known:
 		return status(40402, "CODE: 17  DESC: No topic route info in name server for the topic: "+name+"\nFor more information, please visit the url")
 	case method == "QueryRoute":

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -30,7 +31,7 @@ type Target struct {
 	stopping chan struct{} // closed when no more messages are accepted
 	health   health
 
-	topics    sync.Map // topics that have accepted a message
+	topics    *blame.Destinations
 	lastTopic atomic.Pointer[string]
 	inflight
 }
@@ -47,6 +48,7 @@ func New(o Options) (*Target, error) {
 	t := &Target{options: o, encoder: e, clientID: "linnet@" + rand.Text()[:12], stopping: make(chan struct{})}
 	_, _ = rand.Read(t.id[:]) // it never fails
 	t.host, _ = os.Hostname() // informational only
+	t.topics = blame.NewDestinations(e.topic)
 	t.init()
 	t.enablePreview()
 	return t, nil
@@ -97,7 +99,7 @@ func (t *Target) Close(ctx context.Context) error {
 // found records that a topic exists.
 func (t *Target) found(topic string) {
 	if last := t.lastTopic.Load(); last == nil || *last != topic {
-		t.topics.Store(topic, nil)
+		t.topics.Accepted(topic)
 		t.lastTopic.Store(&topic)
 	}
 }

@@ -269,10 +269,11 @@ func TestLogin(t *testing.T) {
 func TestPermissionDenied(t *testing.T) {
 	t.Parallel()
 	s := start(t, false)
-	s.users = map[string]string{"reader": "secret"}
-	target, _ := open(t, s.address, rocketmq.Options{AccessKey: "reader", SecretKey: "secret", Topic: "${topic}"})
-	if err := bridgetest.Send(t, target, bridgetest.Published("a", "fifo", "x"))[0]; err == nil || !strings.Contains(err.Error(), "has no permission") {
-		t.Error(err)
+	s.denied = func(topic string) bool { return topic == "fifo" }
+	target, _ := open(t, s.address, rocketmq.Options{Topic: "${topic}"})
+	errs := bridgetest.Send(t, target, bridgetest.Published("a", "fifo", "x"), bridgetest.Published("b", "normal", "x"))
+	if errs[0] == nil || !strings.Contains(errs[0].Error(), "no permission") || errs[1] != nil {
+		t.Error(errs)
 	}
 }
 
