@@ -24,7 +24,7 @@ func TestBridges(t *testing.T) {
 	b := startBroker(t, "--config", file)
 	b.api("POST", "publish", `{"topic":"greenhouse/light","payload":"on","qos":1}`, nil)
 	p := logIn(t, b)
-	p.see(".state", "The target of bridge cloud is unreachable")
+	p.see(".state", "The target of bridge cloud is not accepting messages")
 	p.click("Bridges")
 	p.see(".state", "cloud is not connected: 1 message queued.")
 	p.see(".card", "connection refused")

@@ -99,16 +99,16 @@ func (ws *Webhooks) Alarms() (all []rest.Alarm) {
 
 // targetAlarm describes a bridge that is down, and what happens to its messages.
 func targetAlarm(s *bridge.Status, offlineQueue string) rest.Alarm {
-	state, help := "is unreachable", "run linnet bridges try "+s.Name+" to reconnect immediately and see the error. "
+	state, help := "is not accepting messages", "run linnet bridges try "+s.Name+" to reconnect immediately and see the error. "
 	switch {
 	case s.Degraded:
 		state, help = "is connected, but some messages are not forwarded", "correct the cause; the bridge retries automatically"
 	case offlineQueue == "none":
-		help += "Messages are discarded until the target is reachable"
+		help += "Messages are discarded until the target accepts them"
 	case offlineQueue == "except_qos0":
-		help += "QoS 0 messages are discarded, and others are queued until the target is reachable"
+		help += "QoS 0 messages are discarded, and others are queued until the target accepts them"
 	default:
-		help += "Messages are queued until the target is reachable"
+		help += "Messages are queued until the target accepts them"
 	}
 	return rest.Alarm{Name: "bridge", Subject: s.Name, Text: fmt.Sprintf("the target of bridge %s %s: %s", s.Name, state, quote.Omit(s.LastError)), Help: help}
 }
@@ -121,9 +121,6 @@ func deadLetterCommand(queue string) string {
 	return "linnet bridges refused " + queue
 }
 
-// minDeadLetters keeps a single odd message from raising an alarm.
-const minDeadLetters = 2
-
 // Alarms reports targets of bridges, rules and webhooks that refuse every message or have dead letters.
 // Only the alarm of a bridge has the reason, like its other alarm:
 // a rule's reason may contain values of a message.
@@ -131,7 +128,7 @@ func (dlq Refused) Alarms() (all []rest.Alarm) {
 	for _, b := range dlq.all() {
 		s := b.Status()
 		if !s.Refusing {
-			if s.Refused >= minDeadLetters {
+			if s.Refused > 0 {
 				all = append(all, rest.Alarm{
 					Name: "dead_letters", Subject: s.Name, Text: fmt.Sprintf("the dead-letter queue of %s is not empty (%d undelivered)", s.Name, s.Refused),
 					Help: "run " + deadLetterCommand(s.Name) + " to see the reasons, then resend or delete the messages",

@@ -32,7 +32,8 @@ rules:
 			wait     time.Duration
 			want     string
 		}{
-			{2, "secret", 2 * time.Minute, "dead_letters rule:wrong"},
+			{1, "secret", time.Second, "dead_letters rule:wrong"},
+			{1, "secret", 2 * time.Minute, "dead_letters rule:wrong"},
 			{3, "secret", time.Second, "rule_limit few, bridge_refusing rule:wrong"},
 			{9, "secret", 11 * time.Minute, "bridge_refusing rule:wrong"},
 			{1, `{"id":1}`, time.Minute, "dead_letters rule:wrong"},
@@ -103,9 +104,9 @@ func TestTargetAlarm(t *testing.T) {
 		degraded                 bool
 		offlineQueue, text, help string
 	}{
-		{false, "all", "is unreachable", "Messages are queued"},
-		{false, "none", "is unreachable", "Messages are discarded"},
-		{false, "except_qos0", "is unreachable", "QoS 0 messages are discarded"},
+		{false, "all", "is not accepting messages", "Messages are queued"},
+		{false, "none", "is not accepting messages", "Messages are discarded"},
+		{false, "except_qos0", "is not accepting messages", "QoS 0 messages are discarded"},
 		{true, "all", "is connected", "retries automatically"},
 	} {
 		if a := targetAlarm(&bridge.Status{Degraded: tt.degraded}, tt.offlineQueue); !strings.Contains(a.Text, tt.text) || !strings.Contains(a.Help, tt.help) {
