@@ -191,8 +191,9 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		t.reportHealth()
 	}
 	if code.Failed() {
-		f.done(classify(&client.RejectedError{Code: code, Reason: reason}))
+		f.done(t.classify(f.topic, &client.RejectedError{Code: code, Reason: reason}))
 	} else {
+		t.remoteTopics.Accepted(f.topic)
 		f.done(nil)
 	}
 }
@@ -203,8 +204,11 @@ func isBusy(code packets.Code) bool {
 }
 
 // classify distinguishes a rejection that blames the message from one that may have any cause, such as a
-// failing store.
-func classify(err *client.RejectedError) error {
+// failing store, or a permission that was withdrawn. A broker may also give Not Authorized for a message's content.
+func (t *Target) classify(topic string, err *client.RejectedError) error {
+	if err.Code == packets.ErrNotAuthorized && !t.remoteTopics.IsMessageFault(topic) {
+		return bridge.Suspect(err)
+	}
 	switch err.Code {
 	case packets.ErrNotAuthorized, packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
 		return bridge.Refuse(err)

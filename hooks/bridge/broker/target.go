@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -62,6 +63,8 @@ type Target struct {
 
 	carriedOver []*packets.Publish // the QoS 0 messages that compareAddresses has left for the next connection's reader
 
+	remoteTopics *blame.Destinations
+
 	// See replacement.go. These change only while no connection is read.
 	neverConnected bool
 	reportUntil    time.Time
@@ -102,6 +105,7 @@ func New(o Options) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{o: o, notes: newNotes(), last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
+	t.remoteTopics = blame.NewDestinations(nil)
 	t.setMark(rand.Text())
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {

@@ -25,9 +25,12 @@ type Destinations struct {
 	accepted map[uint64]struct{}
 }
 
-// NewDestinations returns an empty record for the destinations that a template names.
+// NewDestinations returns an empty record for the destinations that a template names. With nil, each message names its own.
 func NewDestinations(template *bridge.Template) *Destinations {
-	_, fixed := template.Constant()
+	fixed := false
+	if template != nil {
+		_, fixed = template.Constant()
+	}
 	return &Destinations{fixed: fixed, seed: maphash.MakeSeed(), accepted: map[uint64]struct{}{}}
 }
 
