@@ -174,9 +174,9 @@ func definitions() map[string]any {
 	return object{
 		"queues":            []object{queue("killed"), queue("kills")},
 		"bindings":          []object{bind("killed", "killed"), bind("kills", "kills.*")},
-		"users":             []object{user("ann"), user("pump"), user("reader"), user("device")},
+		"users":             []object{user("ann"), user("pump"), user("reader"), user("device"), user("repairs")},
 		"vhosts":            []object{{"name": "/"}, {"name": "other"}},
-		"permissions":       []object{may("ann", ".*"), may("pump", ".*"), may("reader", "^$"), may("device", ".*")},
+		"permissions":       []object{may("ann", ".*"), may("pump", ".*"), may("reader", "^$"), may("device", ".*"), may("repairs", ".*")},
 		"topic_permissions": []object{{"user": "pump", "vhost": "/", "exchange": "amq.topic", "write": `^pump\.`, "read": ".*"}},
 	}
 }
