@@ -182,7 +182,7 @@ func (r *reloader) store(next *config.Config, edits []config.StoredChange) (done
 		}
 	}
 	if c := r.process.committed(); c != nil {
-		if err := c.CheckEvents(r.current, next); err != nil {
+		if err := c.CheckReleases(r.current, next); err != nil {
 			return done, err
 		}
 	}

@@ -2,8 +2,11 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"runtime/debug"
+	"slices"
+	"strings"
 )
 
 // nextRelease is the version that development builds lead up to.
@@ -51,8 +54,17 @@ func describe(info *debug.BuildInfo) string {
 	return nextRelease + revision + modified
 }
 
-var before07 = regexp.MustCompile(`^v?0\.[0-6]\.`)
+// IsBefore reports whether a node's release lacks the features of another. A development build has those of the release that it
+// leads up to, and a patch adds none. The result is false if a release is unknown.
+func IsBefore(release, other string) bool {
+	a, b := majorAndMinor(release), majorAndMinor(other)
+	return a != nil && b != nil && release != Release() && slices.Compare(a, b) < 0
+}
 
-// IsBefore07 reports whether a cluster node with this release lacks the features of release 0.7. This build has them,
-// whatever its number.
-func IsBefore07(release string) bool { return before07.MatchString(release) && release != Release() }
+func majorAndMinor(release string) []int {
+	var major, minor int
+	if _, err := fmt.Sscanf(strings.TrimPrefix(release, "v"), "%d.%d.", &major, &minor); err != nil {
+		return nil
+	}
+	return []int{major, minor}
+}

@@ -94,7 +94,7 @@ func (s *Service) hasOldNode() bool {
 	}
 	nodes := s.cluster.State().Machines
 	for i := range nodes {
-		if cli.IsBefore07(nodes[i].Release) {
+		if cli.IsBefore(nodes[i].Release, "0.7.0") {
 			return true
 		}
 	}

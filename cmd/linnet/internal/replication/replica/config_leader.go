@@ -136,7 +136,7 @@ func (c *Configuration) Commit(cfg *config.Config, p Proposal) (next *config.Con
 			err = c.current.CheckStoredStayActive(next)
 		}
 		if err == nil {
-			err = c.CheckEvents(c.current, next)
+			err = c.CheckReleases(c.current, next)
 		}
 		if err != nil {
 			return nil, nil, err

@@ -1,0 +1,26 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/replication/cluster"
+)
+
+// CheckReleases refuses a change that a data node could not read. That node would lead without the whole entry, or not at all.
+func (c *Configuration) CheckReleases(current, next *config.Config) error {
+	return checkReleases(current.FeaturesAddedBy(next), c.node.Status().Machines)
+}
+
+func checkReleases(added []config.Feature, nodes []cluster.Machine) error {
+	for _, f := range added {
+		for i := range nodes {
+			if m := &nodes[i]; cli.IsBefore(m.Release, cmp.Or(f.Release, cli.Release())) {
+				return fmt.Errorf("node %s runs release %s, which does not support %q; upgrade all data nodes first", m.Address, m.Release, f.Name)
+			}
+		}
+	}
+	return nil
+}
