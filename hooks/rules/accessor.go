@@ -79,6 +79,7 @@ type part struct {
 	member  string      // of the outermost object; "" if path begins at the payload
 	path    bridge.Path // the rest of the path
 	lenient bool        // a payload that is not JSON has no parts, as in payload?.temp
+	parent  *part       // nil for the payload itself
 }
 
 // isWhole reports whether it leads to the payload itself.
@@ -99,6 +100,25 @@ func (p *part) read(r *evalContext) (any, error) {
 	case r.noJSON != nil:
 		return nil, noJSON{r.noJSON}
 	}
+	text := p.find(r)
+	if len(text) == 0 {
+		return nil, nil
+	}
+	return r.parse(text)
+}
+
+// isNull reports whether the part, or a field that would contain it, is an explicit null. The payload has been checked.
+func (p *part) isNull(r *evalContext) bool {
+	for ; r.noJSON == nil && !p.isWhole(); p = p.parent {
+		if text := p.find(r); len(text) > 0 {
+			return string(text) == "null"
+		}
+	}
+	return false
+}
+
+// find returns the part's text in a valid JSON payload, which is empty if there is none.
+func (p *part) find(r *evalContext) []byte {
 	text := r.document.Text
 	if p.member != "" {
 		text = r.document.Member(p.member)
@@ -106,8 +126,5 @@ func (p *part) read(r *evalContext) (any, error) {
 	if len(p.path) > 0 {
 		text = p.path.Find(text)
 	}
-	if len(text) == 0 {
-		return nil, nil
-	}
-	return r.parse(text)
+	return text
 }

@@ -25,6 +25,7 @@ type function func(r *evalContext, values []any) (any, error)
 type builder struct {
 	*compiler
 	traced    bool
+	strict    bool // see errUnknown
 	depth     int
 	nodes     int        // built so far
 	variables []string   // indexed like evalContext.lets
@@ -54,6 +55,9 @@ func (b *builder) code(node ast.Node) code {
 func (b *builder) step(node ast.Node) code {
 	switch n := node.(type) {
 	case *ast.IdentifierNode:
+		if b.strict {
+			return b.strictIdentifier(n.Value, b.identifier(n))
+		}
 		return b.identifier(n)
 	case *ast.UnaryNode:
 		return b.unary(n)
@@ -142,7 +146,9 @@ func (b *builder) let(n *ast.VariableDeclaratorNode) code {
 	b.variables = b.variables[:slot]
 	return func(r *evalContext) (any, error) {
 		v, err := first(r)
-		if err != nil {
+		if errors.Is(err, errUnknown) { // the result may not need the variable
+			v = unknownVariable{err}
+		} else if err != nil {
 			return nil, err
 		}
 		r.lets = append(r.lets, v)

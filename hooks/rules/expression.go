@@ -18,6 +18,7 @@ import (
 // expression is a compiled expression that can be evaluated on messages.
 type expression struct {
 	plain, traced code
+	strict        code        // see errUnknown; nil outside the rule's condition
 	site          *site       // the whole expression
 	reads         []*accessor // the parts of a message it refers to
 	atEnd         bool        // it refers to a window, so it is evaluated when the window ends
@@ -148,6 +149,9 @@ func (c *compiler) build(node ast.Node) (*expression, reflect.Type, error) {
 		return nil, nil, c.explained(c.source.String(), err)
 	}
 	x.plain, x.traced = (&builder{compiler: c}).code(node), (&builder{compiler: c, traced: true}).code(node)
+	if c.option == c.fields.option {
+		x.strict = (&builder{compiler: c, strict: true}).code(node)
+	}
 	return x, gives, c.err
 }
 
@@ -212,6 +216,7 @@ func (c *compiler) member(n *ast.MemberNode) bool {
 		return false
 	}
 	p := *from
+	p.parent = from
 	p.lenient = p.lenient || p.isWhole() && n.Optional
 	switch member, isMember := n.Property.(*ast.StringNode); {
 	case isIndex:

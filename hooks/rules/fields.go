@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -36,37 +37,111 @@ func (f *conditionFields) add(option string, p *accessor) {
 	}
 }
 
+// lacks reports whether a message lacks a field. An explicit null is a value.
 func lacks(in *evalContext, p *accessor) bool {
 	v, err := in.at(p)
-	return v == nil && err == nil
+	return v == nil && err == nil && !p.part.isNull(in)
 }
 
-// lacksAny reports whether a message lacks a required field, so that it cannot show that the condition has ended.
+// lacksAny reports whether a message lacks a required field.
 func (f *conditionFields) lacksAny(in *evalContext) bool {
-	if !f.enabled.Load() {
-		return false
-	}
-	for _, p := range f.required {
-		if lacks(in, p) {
-			if in.trace != nil {
-				in.trace.note(p.name + " is missing, so this message cannot end the condition")
+	return f.enabled.Load() && slices.ContainsFunc(f.required, func(p *accessor) bool { return lacks(in, p) })
+}
+
+// isConditionError reports whether an error comes from the condition.
+func (f *conditionFields) isConditionError(err error) bool {
+	p, ok := errors.AsType[*evalError](err)
+	return ok && p.option == f.option
+}
+
+// errUnknown is the third truth value: the result depends on a field that the message lacks. Only an expression's
+// strict code returns it. There, false && unknown is false and true || unknown is true, in either order.
+var errUnknown = errors.New("the result depends on a missing field")
+
+func unknownError(option, reason string) error {
+	return &evalError{text: option + ": " + reason, option: option, reason: reason, cause: errUnknown}
+}
+
+// unknownVariable is the value of a variable whose definition is unknown.
+type unknownVariable struct{ err error }
+
+// strictIdentifier wraps the code of an identifier, so that it fails with errUnknown if its value is unknown.
+func (b *builder) strictIdentifier(name string, read code) code {
+	if slices.Contains(b.variables, name) {
+		return func(r *evalContext) (any, error) {
+			v, err := read(r)
+			if u, ok := v.(unknownVariable); ok {
+				return nil, u.err
 			}
-			return true
+			return v, err
 		}
 	}
-	return false
+	if a, ok := b.precomputed[name]; ok {
+		return b.strictResult(name, a.slot)
+	}
+	p, unknown := b.accessors[name], unknownError(b.option, name+" is missing")
+	if !slices.Contains(b.fields.required, p) {
+		return read
+	}
+	return func(r *evalContext) (any, error) {
+		if lacks(r, p) {
+			return nil, unknown
+		}
+		return read(r)
+	}
 }
 
-// lacksAll reports whether a message has nothing to do with the condition.
-func (f *conditionFields) lacksAll(in *evalContext) bool {
-	if !f.enabled.Load() || slices.ContainsFunc(f.all, func(p *accessor) bool { return !lacks(in, p) }) {
+// strictResult returns the code for a stateful call, which is unknown if an argument is, or if it has not been evaluated.
+func (b *builder) strictResult(name string, slot int) code {
+	var args []*expression
+	if i := slices.IndexFunc(b.calls, func(c *call) bool { return c.name == name }); i >= 0 {
+		args = b.calls[i].args
+	}
+	unknown := unknownError(b.option, name+" has no input")
+	return func(r *evalContext) (any, error) {
+		outer := r.lets
+		r.lets = nil // an argument has its own variables
+		defer func() { r.lets = outer }()
+		for _, x := range args {
+			if _, err := x.strict(r); errors.Is(err, errUnknown) {
+				return nil, err
+			}
+		}
+		if slot >= len(r.results) {
+			return nil, unknown
+		}
+		return r.results[slot], nil
+	}
+}
+
+// dependsOnMissing reports whether the condition's result depends on a field that the message lacks. The caller holds the
+// lock of the rule's state, if any.
+func (r *Rule) dependsOnMissing(in *evalContext) bool {
+	if !r.fields.lacksAny(in) {
 		return false
 	}
-	return f.lacksAny(in)
+	r.prepareContext(in)
+	_, err := cmp.Or(r.when, r.split).strict(in)
+	p, ok := errors.AsType[*evalError](err)
+	if !ok || !errors.Is(p, errUnknown) {
+		return false
+	}
+	if in.trace != nil {
+		in.trace.note(p.reason + ", so this message cannot end the condition")
+	}
+	return true
 }
 
-// excuses reports whether an error comes from the condition, for a message that lacks a required field.
-func (f *conditionFields) excuses(in *evalContext, err error) bool {
-	p, ok := errors.AsType[*evalError](err)
-	return ok && p.option == f.option && f.lacksAny(in)
+// isUnrelated reports whether a message has none of the condition's fields, and the condition needs one.
+func (r *Rule) isUnrelated(in *evalContext) bool {
+	if !r.fields.enabled.Load() || slices.ContainsFunc(r.fields.all, func(p *accessor) bool { return !lacks(in, p) }) {
+		return false
+	}
+	if r.state != nil {
+		r.state.mu.Lock()
+		defer r.state.mu.Unlock()
+	}
+	clear(in.results)
+	in.results = in.results[:0] // no call has observed the message
+	return r.dependsOnMissing(in)
 }

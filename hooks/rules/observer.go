@@ -31,8 +31,8 @@ func (r *Rule) notify(in *evalContext, k *entry, payloads [][]byte) {
 	case o == nil, deletesRetained(&in.message):
 	case len(payloads) > 0:
 		(*o).Met(&in.message, payloads[len(payloads)-1])
-	case r.fields.lacksAny(in):
-	case k == nil || !r.isSustained(in, k):
+	case k != nil && r.isSustained(in, k):
+	case !r.dependsOnMissing(in): // with the results of calls that isSustained has assumed
 		(*o).Unmet(in.message.Topic)
 	}
 }
@@ -78,7 +78,7 @@ func (r *Rule) decideAndNotify(in *evalContext, k *entry) ([][]byte, error) {
 	payloads, err := r.decide(in, r.when)
 	if err == nil {
 		r.notify(in, k, payloads)
-	} else if r.fields.excuses(in, err) {
+	} else if r.fields.isConditionError(err) && r.dependsOnMissing(in) {
 		return nil, nil
 	}
 	return payloads, err

@@ -101,13 +101,18 @@ func (b *builder) binary(n *ast.BinaryNode) code {
 // logical returns the code for an operator that short-circuits when the left side is decisive.
 func (b *builder) logical(n *ast.BinaryNode, decisive bool) code {
 	left, right := b.condition(n, n.Left), b.code(n.Right)
-	fields := b.fields
-	isAlternative := decisive && b.option == fields.option
+	fields, strict := b.fields, b.strict
+	lacksOperand := func(r *evalContext, err error) bool {
+		if strict {
+			return errors.Is(err, errUnknown)
+		}
+		return fields.isConditionError(err) && fields.lacksAny(r)
+	}
 	return func(r *evalContext) (any, error) {
 		holds, err := left(r)
-		if err != nil && isAlternative && fields.excuses(r, err) { // the message may have only the fields on the right
-			if other, _ := right(r); other == true {
-				return true, nil
+		if err != nil && lacksOperand(r, err) { // the right side may decide alone
+			if other, otherErr := right(r); otherErr == nil && other == decisive {
+				return decisive, nil
 			}
 		}
 		if holds == decisive || err != nil {

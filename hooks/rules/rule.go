@@ -48,8 +48,9 @@ type Options struct {
 	State StateOptions
 	// SkipMissingFields is for a condition that describes a state, on topics that also carry other messages. It concerns
 	// the payload fields in When, or in Split without When, unless the expression handles their absence with ??, nil or in.
-	// A message that lacks one of those fields is no failure and is not reported to Observer.Unmet. If the message has
-	// none of the expression's fields, it does not pass and changes no state.
+	// If the result depends on such a field that a message lacks, the message is no failure and is not reported to
+	// Observer.Unmet. If the message also has none of the expression's fields, it does not pass and changes no state.
+	// An explicit null is a value.
 	SkipMissingFields bool
 }
 
@@ -222,7 +223,7 @@ func (r *Rule) evaluate(in *evalContext) (payloads [][]byte, err error) {
 	switch {
 	case r.state != nil && !r.recordLatest(in):
 		return nil, nil
-	case r.fields.lacksAll(in):
+	case r.isUnrelated(in):
 	case r.state == nil:
 		payloads, err = r.decideAndNotify(in, nil)
 	default:

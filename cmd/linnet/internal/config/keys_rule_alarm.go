@@ -89,7 +89,7 @@ func (r *Rule) missingFieldAdvice() string {
 		return ""
 	}
 	return "a message without " + strings.Join(fields, " or ") + ", such as a heartbeat, can resolve the alarm, because the condition handles the missing field; " +
-		"unless that is intended, remove the default or the check, and such messages will change nothing"
+		"unless that is intended, remove the default or the check, and a message will not resolve the alarm if the result depends on the missing field"
 }
 
 // RuleAlarmAdvice is like Rule.AlarmAdvice, for the YAML of a rule. It returns "" if that is invalid.

@@ -248,17 +248,26 @@ func TestSilenceOfAFleetIsNotified(t *testing.T) {
 
 func TestMessageWithoutTheFieldDecidesNothing(t *testing.T) {
 	t.Parallel()
-	const battery = `{"battery": 3}`
+	const battery, failing, healthy = `{"battery": 3}`, `{"s": "error", "code": 500}`, `{"s": "ok"}`
 	for _, tt := range []struct {
 		settings, raises, neutral, resolves string
 	}{
 		{"when: payload.bar > 8", `{"bar": 9}`, battery, `{"bar": 2}`},
-		{"when: payload.bar > 8", `{"bar": 9}`, `{"bar": null}`, `{"bar": 2}`},
+		{`when: payload.fault == "leak"`, `{"fault": "leak"}`, battery, `{"fault": null }`},
+		{"when: payload.fault.code == 3", `{"fault": {"code": 3}}`, `{"fault": {}}`, `{"fault": null}`},
+		{"when: payload.fault.code == 3", `{"fault": {"code": 3}}`, battery, `{"fault": {"code": null }}`},
 		{"when: payload.leak", `{"leak": true}`, battery, `{"leak": false}`},
 		{"when: payload.leak == true", `{"leak": true}`, battery, `{"leak": false}`},
 		{`when: payload.state != "ok"`, `{"state": "bad"}`, battery, `{"state": "ok"}`},
 		{"when: float(payload.a.b) > 8", `{"a": {"b": "9"}}`, `{"a": {}}`, `{"a": {"b": "2"}}`},
-		{`when: 'payload.type == "p" && payload.bar > 8'`, `{"type": "p", "bar": 9}`, `{"type": "beat"}`, `{"type": "p", "bar": 2}`},
+		{`when: 'payload.s == "error" && payload.code > 100'`, failing, `{"s": "error"}`, healthy},
+		{`when: 'payload.code > 100 && payload.s == "error"'`, failing, `{"code": 500}`, healthy},
+		{`when: '!(payload.code <= 100 || payload.s == "ok")'`, failing, `{"s": "error"}`, healthy},
+		{`when: 'payload.s == "error" ? payload.code > 100 : false'`, failing, `{"code": 500}`, healthy},
+		{`when: 'let c = payload.code; c == 500 && payload.s == "error"'`, failing, `{"s": "error"}`, healthy},
+		{`when: 'held(payload.code > 100 && payload.s == "error", "1s")'`, failing, battery, healthy},
+		{`when: 'held(payload.s == "error", "4s") && payload.code == 500'`, failing, `{"s": "error"}`, healthy},
+		{"when: payload.t > 30 && payload.muted != true", `{"t": 35}`, battery, `{"t": 20}`},
 		{"when: payload.a > 8 || payload.b > 8", `{"b": 9}`, `{"a": 2}`, `{"a": 2, "b": 2}`},
 		{"when: payload.a > 8 || payload.error != nil", `{"error": "x"}`, battery, `{"a": 2}`},
 		{"when: 'payload.a > (payload.limit ?? 8)'", `{"a": 9}`, `{"limit": 20}`, `{"a": 2}`},
