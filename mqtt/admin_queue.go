@@ -96,7 +96,7 @@ func (l *queueListing) add(e queueEntry, cursor uint64) bool {
 	}
 	l.bytes += e.msg.size()
 	e.retain = e.msg.Retain
-	if at := e.arrivalTime(); at != 0 { // it is not in the store
+	if at := e.arrivalTime(); at != 0 && e.queuedAt.IsZero() { // it is not in the store
 		e.queuedAt = l.clock.Wall(at)
 	}
 	l.page.Messages = append(l.page.Messages, QueuedMessage{

@@ -114,7 +114,7 @@ func (s *Server) Subscriptions(q SubscriptionQuery) (SubscriptionPage, error) {
 			return true
 		})
 	case q.Topic != "":
-		for _, sub := range s.index.Match(q.Topic, nil) {
+		for _, sub := range s.tenants.trueMatches(s.index.Match(q.Topic, nil), q.Topic) {
 			list.entry(sub)
 		}
 	default:
@@ -177,7 +177,7 @@ func (l *subscriptionList) session(s *session, shard int, topic string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.subscriptions.all(func(sub *subscription) {
-		if _, filter, _ := topics.SplitShare(sub.plain()); topic == "" || topics.Match(filter, topic) {
+		if _, filter, _ := topics.SplitShare(sub.plain()); topic == "" || (topics.Match(filter, topic) && !sub.isFalseMatch(topic)) {
 			l.add(sub, shard)
 		}
 	})

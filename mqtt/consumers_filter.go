@@ -109,17 +109,22 @@ func (q *groupQueue) matches(share *shareGroup, topic string) bool {
 	return q.session.tenancy == nil || !(&subscription{session: q.session, filter: share.entry.filter}).isFalseMatch(topic)
 }
 
-// otherFilters returns the undeclared shared subscriptions that have the group's name and a connected subscriber.
+// otherFilters returns the undeclared shared subscriptions that have the group's name and a connected subscriber. Those in
+// another tenant than the group's have their full names.
 func (g *ConsumerGroup) otherFilters() (filters []string) {
-	sh, prefix := &g.server.shares, g.tenant.ID()+"$share/"+g.name+"/"
+	sh, prefix := &g.server.shares, "$share/"+g.name+"/"
 	isConnected := func(sub *subscription) bool { return sub.isConnected() }
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	for key, share := range sh.groups {
-		if strings.HasPrefix(key, prefix) && share.queue.Load() == nil && slices.ContainsFunc(share.subscribers.all(), isConnected) {
-			filter, _ := g.namespace().Local(share.entry.filter) //arch:ok not a time
-			filters = append(filters, filter)
+		filter := share.entry.filter
+		if !strings.HasPrefix(filter, prefix) || share.queue.Load() != nil || !slices.ContainsFunc(share.subscribers.all(), isConnected) {
+			continue
 		}
+		if strings.HasPrefix(key, g.tenant.ID()+prefix) {
+			filter, _ = g.namespace().Local(filter) //arch:ok not a time
+		}
+		filters = append(filters, filter)
 	}
 	slices.Sort(filters)
 	return filters

@@ -29,7 +29,7 @@ type ConsumerGroupInfo struct {
 	// messages from before the server started, only the oldest are examined.
 	QoS0AtRisk bool
 	// OtherFilters is set while the group has no workers. It lists the undeclared shared subscriptions with the group's
-	// name to which connected clients subscribe, probably because of a typo.
+	// name to which connected clients subscribe, probably because of a typo or a wrong Tenant.
 	OtherFilters []string
 	// PendingDeadLetters is the number of messages that wait for DeadLetter, and DeadLetterErr its last result.
 	PendingDeadLetters int

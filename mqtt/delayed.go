@@ -90,13 +90,17 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 	if pub.storeFull {
 		return errDueNeedsStore
 	}
-	if err := c.tenant().checkDelayed(&later); err != nil {
+	t := c.tenantOf(later.Topic)
+	if err := t.checkDelayed(&later); err != nil {
 		return err
 	}
 	key, value, err := s.delayed.Admit(&delayed.Message{
 		Due: date, Publish: later, SentTo: sentTo, Repeat: pub.mayQueueRepeat(),
 		ClientID: c.clientID, Username: c.username, Listener: c.listener, Remote: c.Remote().String(), Version: c.version, Inline: c.inline,
 	}, due, c.detachedValues())
+	if errors.Is(err, packets.ErrQuotaExceeded) {
+		return t.markLimit(err)
+	}
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 	n := s.delayedRecords
 	var tenantOf func(string) string
 	if s.options.Tenants {
-		tenantOf = func(clientID string) string { return s.tenants.ofClient(clientID).ID() }
+		tenantOf = func(topic string) string { return s.tenants.ofTopic(topic).ID() }
 	}
 	return delayed.New(delayed.Config{
 		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf, SeveralTenants: func() bool { return s.tenants.compete() },

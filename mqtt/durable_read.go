@@ -229,6 +229,7 @@ func (s *session) addReaders(n int) {
 func (s *session) restoreDelivery(sd *StoredDelivery) delivery {
 	ref := &sd.Reference
 	d := delivery{subscriptionIDs: ref.IDs, qos: ref.QoS, retain: ref.Retain, seq: ref.Place, msg: s.server.storedMessage(&sd.Body)}
+	d.receivedAt = s.restoredArrival(sd, d.msg.Topic)
 	if ref.Share != "" {
 		d.group = s.findGroup(ref.Share)
 	}

@@ -162,8 +162,7 @@ func (ns *Namespace) localizeResponse(properties *packets.Properties) bool {
 }
 
 // enterNamespace gives a PUBLISH from the client its full names, charges it to the tenant, and returns its route.
-func (in *inbound) enterNamespace(ns *Namespace, pk *packets.Publish) (rt *route, err error) {
-	size := chargedSize(pk)
+func (in *inbound) enterNamespace(ns *Namespace, pk *packets.Publish, size int) (rt *route, err error) {
 	if pk.Topic == "" || pk.Topic[0] == '$' {
 		rt = in.lookupNext(ns.FullTopic(pk.Topic))
 	} else { // without an allocation; lookup copies the topic

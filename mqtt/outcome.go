@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -56,6 +57,8 @@ type messageOutcome struct {
 	reason     string   // "" if it was acknowledged
 	at         time.Time
 	collectors []outcomeCollector
+
+	ofEarlierTenant bool // see hookext.EarlierTenantProperty
 
 	// For the outcomeWriter.
 	source      durableDelivery // the zero value if the delivery is not in a backlog
@@ -156,7 +159,35 @@ func (s *session) newOutcome(d *delivery, reason string) *messageOutcome {
 	if len(collectors) == 0 {
 		return nil
 	}
-	return &messageOutcome{msg: d.msg, receiver: s.receiverID(), reason: reason, at: s.server.clock.WallNow(), collectors: collectors}
+	return &messageOutcome{
+		msg: d.msg, receiver: s.receiverID(), reason: reason, at: s.server.clock.WallNow(), collectors: collectors,
+		ofEarlierTenant: s.mayBeOfEarlierTenant(d),
+	}
+}
+
+// mayBeOfEarlierTenant reports whether d may be older than the tenant that has reused the name in its topic. Only
+// the sessions of operators outlive a tenant.
+func (s *session) mayBeOfEarlierTenant(d *delivery) bool {
+	createdAt, isReused := s.server.tenants.reusedAt(d.msg.Topic)
+	if !isReused || s.tenant() != nil {
+		return false
+	}
+	isSendTime := !d.queued() && s.server.current.Load().RetryInterval != 0
+	return d.arrivalTime() == 0 || isSendTime || s.server.clock.Wall(d.arrivalTime()).Before(createdAt)
+}
+
+// restoredArrival returns the arrival time of a stored delivery for mayBeOfEarlierTenant, or 0 if the message may be an
+// earlier tenant's or the name was not reused. The stored time of a shared subscription's delivery can be that of a move.
+func (s *session) restoredArrival(sd *StoredDelivery, topic string) instant {
+	createdAt, isReused := s.server.tenants.reusedAt(topic)
+	if !isReused || s.tenant() != nil || sd.Reference.Share != "" {
+		return 0
+	}
+	_, queuedAt := splitQueuedSeq(sd.Body.Seq)
+	if queuedAt.Before(createdAt) {
+		return 0
+	}
+	return max(1, s.server.clock.At(queuedAt))
 }
 
 // reportOutcome passes the outcome of d to the outcomeWriter, if anyone collects it. s.mu is held.
@@ -243,6 +274,9 @@ func (o *messageOutcome) packet() (pk *packets.Publish, publisher string) {
 		{Key: OutcomeEventProperty, Value: event},
 		{Key: OutcomeReceiverProperty, Value: sanitizeString(receiver, maximumStringSize)},
 		{Key: OutcomeReasonProperty, Value: o.reason},
+	}
+	if o.ofEarlierTenant {
+		user = append(user, packets.UserProperty{Key: hookext.EarlierTenantProperty, Value: "true"})
 	}
 	for _, u := range pk.Properties.User {
 		if u.Key != OutcomeEventProperty && u.Key != OutcomeReceiverProperty && u.Key != OutcomeReasonProperty {

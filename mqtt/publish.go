@@ -34,8 +34,10 @@ func (in *inbound) publishNow(pk *packets.Publish, frame []byte) error {
 		return err
 	}
 	var rt *route
+	var charged int
 	if ns := in.client.ns; ns != nil {
-		if rt, err = in.enterNamespace(ns, pk); err != nil {
+		charged = chargedSize(pk)
+		if rt, err = in.enterNamespace(ns, pk, charged); err != nil {
 			return in.refuseAndPause(&pub, rt, err)
 		}
 	} else if e := in.server.commands.Load(); e != nil && pk.Topic == e.topic && !in.client.inline {
@@ -47,6 +49,7 @@ func (in *inbound) publishNow(pk *packets.Publish, frame []byte) error {
 	receivers, err := in.distribute(in.client.hooks(), &pub, rt, pk, frame)
 	if err != nil {
 		in.countRefused(rt.watched)
+		in.client.tenant().countSent(-1, charged)
 		return in.refuse(&pub, rt.topic, err)
 	}
 	in.accept(&pub, receivers)
@@ -138,13 +141,17 @@ func (p *publisher) fanOut(set *hookSet, pub *publication, rt *route, pk *packet
 		return 0, err
 	}
 	to := p.selected(set, rt, pk)
-	if t := p.client.tenant(); t != nil {
+	var t *Tenant
+	if p.server.tenants != nil {
+		t = p.client.tenantOf(pub.topic)
+	}
+	if t != nil {
 		if err := t.admit(rt, to, pub); err != nil {
 			return 0, err
 		}
 	}
 	if err := p.admit(to, pub); err != nil {
-		return 0, err
+		return 0, t.markFullQueue(err, to, pub.size())
 	}
 	if pk.Retain {
 		defer p.releaseWriterTicket(pub.topic) // a hook may panic before finishRetain

@@ -65,8 +65,9 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 // checkRetainedLimits reports whether pub may be retained, and counts it as dropped if not. An error rejects the whole message.
 func (p *publisher) checkRetainedLimits(pub *publication) (bool, error) {
 	s, c := p.server, p.client
-	if err := s.tenants.checkRetained(c, pub.asMessage()); err != nil {
-		if pub.getsReasonCode() && !pub.due {
+	t := c.tenantOf(pub.topic)
+	if err := t.checkRetained(pub.asMessage()); err != nil {
+		if pub.mayRejectForQuota() && !t.Deleted() {
 			return false, err
 		}
 		s.stats.drop(DropTenantQuota, c.session.Load())
@@ -81,7 +82,7 @@ func (p *publisher) checkRetainedLimits(pub *publication) (bool, error) {
 	}
 	if !s.memory.mayRetain(pub.asMessage()) {
 		if pub.getsReasonCode() {
-			return false, errNoRoomRetained
+			return false, t.markLimit(errNoRoomRetained)
 		}
 		s.stats.drop(DropNotRetained, c.session.Load())
 		if s.limitedInfo.allows() {

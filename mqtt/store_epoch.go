@@ -43,7 +43,7 @@ const (
 
 // queuedSeq returns the StoredBody.Seq of a message that is queued now: the Unix time, followed by the epoch's ID.
 func queuedSeq(epoch uint64) uint64 {
-	return uint64(max(0, time.Now().Unix()))<<epochIDBits | epoch //arch:ok it is only shown
+	return uint64(max(0, time.Now().Unix()))<<epochIDBits | epoch //arch:ok a stored date
 }
 
 // splitQueuedSeq is the inverse of queuedSeq. The time is zero for a message that was queued without one.

@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -93,7 +94,7 @@ type TenantUsage struct {
 	RetainedBytes int64 `json:"retained_bytes"`
 	HistoryBytes  int64 `json:"history_bytes"`
 	DelayedBytes  int64 `json:"delayed_bytes"`
-	// Messages and Bytes count what the tenant has sent within its rates since the server started.
+	// Messages and Bytes count what the server has accepted from the tenant since it started.
 	Messages int64 `json:"messages"`
 	Bytes    int64 `json:"bytes"`
 }
@@ -163,7 +164,27 @@ func (t *Tenant) Info() TenantInfo {
 }
 
 // Publish is [Server.PublishExternal] for a message from the tenant: it has local names, and the quotas apply.
-func (t *Tenant) Publish(pk *packets.Publish) error {
+func (t *Tenant) Publish(pk *packets.Publish) error { return t.publish(pk, false) }
+
+// PublishWait is like Publish, but waits for the tenant's rates instead of failing, until ctx ends.
+func (t *Tenant) PublishWait(ctx context.Context, pk *packets.Publish) error {
+	const pause = 100 * time.Millisecond // much shorter than a burst, so that all of the rate is used
+	s := t.ns.server
+	for t.checkActive() == nil {
+		if _, ok := t.takeRates(t.limits(), s.clock.Now(), float64(chargedSize(pk))); ok {
+			break
+		}
+		if !s.wait(pause) {
+			return ErrServerClosed
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	return t.publish(pk, true)
+}
+
+func (t *Tenant) publish(pk *packets.Publish, ratesTaken bool) error {
 	s := t.ns.server
 	if err := s.validateExternal(pk); err != nil {
 		return err
@@ -172,7 +193,9 @@ func (t *Tenant) Publish(pk *packets.Publish) error {
 	t.publishing.RLock()
 	defer t.publishing.RUnlock()
 	err := t.checkActive()
-	if err == nil {
+	if err == nil && ratesTaken {
+		t.countSent(1, chargedSize(pk))
+	} else if err == nil {
 		err = t.charge(s.clock.Now(), chargedSize(pk))
 	}
 	if err != nil {
@@ -180,7 +203,11 @@ func (t *Tenant) Publish(pk *packets.Publish) error {
 	}
 	c := s.NewClient(nil, s.inline.listener, t.ns.FullID(s.inline.clientID), true)
 	c.ns = &t.ns
-	return s.InjectPacket(c, pk)
+	err = s.InjectPacket(c, pk)
+	if err != nil {
+		t.countSent(-1, chargedSize(pk))
+	}
+	return err
 }
 
 // checkActive returns an error if the tenant is suspended or being deleted.

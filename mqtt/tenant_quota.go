@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/linnetmq/linnet/mqtt/internal/usage"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
-// TenantQuota limits what all clients of a tenant use together. In each field, 0 selects the default from
+// The tenant of a message's topic decides which limits apply to storing and queuing the message, whoever publishes it. A
+// rejection by such a limit matches hookext.ErrTenantLimit, so that rules continue with other tenants.
+
+// TenantQuota limits what a tenant uses. In each field, 0 selects the default from
 // [Tenants.SetDefaultQuota], and -1 means unlimited. What exceeds a quota is rejected with Reason Code 0x97.
 // Lowering a quota removes nothing.
 type TenantQuota struct {
@@ -24,8 +27,8 @@ type TenantQuota struct {
 	BytesPerSecond    int64 `json:"bytes_per_second"`
 	// QueuedBytes limits the messages that are queued for its sessions or in flight to them.
 	QueuedBytes int64 `json:"queued_bytes"`
-	// RetainedBytes, HistoryBytes and DelayedBytes limit what is stored under its topics. The messages of
-	// operators count too, but are not rejected.
+	// RetainedBytes, HistoryBytes and DelayedBytes limit what is stored under its topics. Like QueuedBytes, they
+	// apply to every publisher.
 	RetainedBytes int64 `json:"retained_bytes"`
 	HistoryBytes  int64 `json:"history_bytes"`
 	DelayedBytes  int64 `json:"delayed_bytes"`
@@ -75,6 +78,27 @@ func (q TenantQuota) withDefaults(defaults TenantQuota) TenantQuota {
 	return q
 }
 
+// tenantLimitError marks a rejection by any limit of the topic's tenant.
+type tenantLimitError struct{ error }
+
+func (e *tenantLimitError) Unwrap() []error { return []error{e.error, hookext.ErrTenantLimit} }
+
+// markLimit marks an error as a rejection by a limit of t, unless t is nil.
+func (t *Tenant) markLimit(err error) error {
+	if t == nil {
+		return err
+	}
+	return &tenantLimitError{err}
+}
+
+// tenantOf returns the tenant of a topic that the client publishes to, or nil.
+func (c *Client) tenantOf(topic string) *Tenant {
+	if t := c.tenant(); t != nil { // it cannot leave its namespace
+		return t
+	}
+	return c.server.tenants.ofTopic(topic)
+}
+
 // quotaError marks the rejections that count as DropTenantQuota.
 type quotaError struct{ error }
 
@@ -83,7 +107,7 @@ func (e *quotaError) Unwrap() error { return e.error }
 // quotaErrors are preallocated, so that a flood of rejected messages does not allocate.
 var quotaErrors = func() (all [quotaKinds]error) {
 	for kind, name := range quotaNames {
-		all[kind] = &quotaError{protocolErrorf(packets.ErrQuotaExceeded, "the tenant has reached its %s quota", name)}
+		all[kind] = &quotaError{&tenantLimitError{protocolErrorf(packets.ErrQuotaExceeded, "the tenant has reached its %s quota", name)}}
 	}
 	return all
 }()
@@ -143,9 +167,16 @@ func (t *Tenant) charge(now instant, bytes int) error {
 			return t.exceeded(kind)
 		}
 	}
-	t.messages.Add(1)
-	t.bytes.Add(int64(bytes))
+	t.countSent(1, bytes)
 	return nil
+}
+
+// countSent adds a message to the tenant's usage, or with a sign of -1 subtracts one that was rejected after all; t may be nil.
+func (t *Tenant) countSent(sign, bytes int) {
+	if t != nil {
+		t.messages.Add(int64(sign))
+		t.bytes.Add(int64(sign * bytes))
+	}
 }
 
 // tenantRates are two leaky buckets that hold one second's worth. Two ratelimit.Buckets would add a third to the
@@ -178,24 +209,47 @@ func (t *Tenant) takeRates(limits *TenantQuota, now instant, bytes float64) (exc
 	return 0, true
 }
 
-// admit applies the quotas for queues and histories to a message from the tenant. If the history is full and the
-// publisher cannot be told, the message is delivered without being recorded.
+// admit applies the limits for queues and histories to a message on the tenant's topics. If the history is full and the
+// publisher cannot be told, the message is delivered without being recorded. A tenant that is being deleted records nothing.
 func (t *Tenant) admit(rt, to *route, pub *publication) error {
 	s, limits := t.ns.server, t.limits()
-	if limits.QueuedBytes > 0 && pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending() {
+	isAcknowledged := pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending()
+	// An MQTT 3.x publisher is rejected by closing its connection, which an operator also uses for other tenants.
+	if limits.QueuedBytes > 0 && isAcknowledged && (pub.from.tenant() == t || pub.mayRejectForQuota()) {
 		if t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) {
 			return t.exceeded(quotaQueued)
 		}
 		pub.withinQuota = true
 	}
+	pub.unrecorded = t.Deleted()
 	if limits.HistoryBytes > 0 && rt.history != nil && s.histories.Usage(t.name)+int64(len(pub.topic)+len(pub.payload)+len(pub.properties)) > limits.HistoryBytes {
-		if err := t.exceeded(quotaHistory); pub.getsReasonCode() && !pub.due && !pub.clearsRetained() {
+		if err := t.exceeded(quotaHistory); pub.mayRejectForQuota() && !pub.clearsRetained() {
 			return err
 		}
 		pub.unrecorded = true
 		s.stats.drop(DropTenantQuota, pub.from.session.Load())
 	}
 	return nil
+}
+
+// mayRejectForQuota reports whether the publisher would learn that a quota has rejected its message.
+func (pub *publication) mayRejectForQuota() bool {
+	return pub.getsReasonCode() && !pub.due && (pub.sentQoS > 0 || !pub.from.isCollector)
+}
+
+// markFullQueue marks an error of publisher.admit if one of the tenant's own queues rejects the message; t may be nil.
+func (t *Tenant) markFullQueue(err error, to *route, size int64) error {
+	if t == nil || refusalReason(err) != DropQueueFull {
+		return err
+	}
+	sessionRejects := t.ns.server.current.Load().Capabilities.QueuePolicy == RejectPublish && t.anyFull(to, size)
+	groupRejects := to.hasConsumerGroup(func(q *groupQueue) bool {
+		return q.session.tenant() == t && q.options.Load().QueuePolicy == RejectPublish && q.session.full(size, false)
+	})
+	if sessionRejects || groupRejects {
+		return t.markLimit(err)
+	}
+	return err
 }
 
 func (pub *publication) clearsRetained() bool { return pub.retain && len(pub.payload) == 0 }
@@ -206,27 +260,40 @@ func (t *Tenant) anyFull(to *route, size int64) bool {
 		switch rc := &to.receivers[i]; {
 		case rc.session != nil && rc.session.tenant() == t && rc.qos > 0 && rc.session.full(size, false):
 			return true
-		case rc.session == nil && rc.group != nil && t.ns.contains(rc.group.filter) && rc.group.full(to.topic, size):
+		case rc.session == nil && rc.group != nil && t.ownsGroup(rc.group) && rc.group.full(to.topic, size):
 			return true
 		}
 	}
 	return false
 }
 
-// checkRetained applies the quota for retained messages; ts may be nil. It covers the tenant's own messages and those
-// on its $ topics, which the server derives from them, such as Sparkplug certificates.
-func (ts *Tenants) checkRetained(from *Client, m *Message) error {
-	if ts == nil || len(m.Payload) == 0 {
+// ownsGroup reports whether a shared subscription is the tenant's. The operators can have one with the same filter.
+func (t *Tenant) ownsGroup(g *shareGroup) bool {
+	if q := g.queue.Load(); q != nil {
+		return q.session.tenant() == t
+	}
+	slots := g.subscribers.slots()
+	for i := range slots {
+		if sub := slots[i].Load(); sub != nil {
+			return sub.session.tenant() == t
+		}
+	}
+	return false
+}
+
+var errTenantDeleting = &tenantLimitError{protocolErrorf(packets.ErrNotAuthorized, "the topic's tenant is being deleted")}
+
+// checkRetained applies the quota for retained messages; t may be nil.
+func (t *Tenant) checkRetained(m *Message) error {
+	switch {
+	case t == nil || len(m.Payload) == 0:
+		return nil
+	case t.Deleted():
+		return errTenantDeleting
+	case t.limits().RetainedBytes == 0:
 		return nil
 	}
-	t := from.tenant()
-	if name := usage.Level(m.Topic); t == nil && name != "" && m.Topic[len(name)+1] == '$' {
-		t = ts.find(name)
-	}
-	if t == nil || t.limits().RetainedBytes == 0 {
-		return nil
-	}
-	r := &ts.server.retained
+	r := &t.ns.server.retained
 	if growth := m.size() - r.sizeOf(m.Topic); growth > 0 && r.usageOf(t.name)+growth > t.limits().RetainedBytes {
 		return t.exceeded(quotaRetained)
 	}
@@ -235,6 +302,9 @@ func (ts *Tenants) checkRetained(from *Client, m *Message) error {
 
 // checkDelayed applies the quota for delayed messages; t may be nil.
 func (t *Tenant) checkDelayed(pk *packets.Publish) error {
+	if t.Deleted() {
+		return errTenantDeleting
+	}
 	if t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(chargedSize(pk)) > t.limits().DelayedBytes {
 		return t.exceeded(quotaDelayed)
 	}

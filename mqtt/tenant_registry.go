@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -46,6 +47,7 @@ type Tenants struct {
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
+	deletedAt map[string]time.Time // by name; see DeletedSince
 	defaults  TenantQuota
 	resources []*TenantResource // replaced, never changed
 	started   bool              // Serve has loaded the tenants
@@ -58,7 +60,10 @@ func newTenants(s *Server) *Tenants {
 	if !s.options.Tenants {
 		return nil
 	}
-	return &Tenants{server: s, notebook: s.internalNotebook(tenantsNotebook), byName: make(map[string]*Tenant), resources: s.tenantResources()}
+	return &Tenants{
+		server: s, notebook: s.internalNotebook(tenantsNotebook), resources: s.tenantResources(),
+		byName: make(map[string]*Tenant), deletedAt: make(map[string]time.Time),
+	}
 }
 
 // load reads the stored tenants; ts may be nil.
@@ -77,7 +82,65 @@ func (ts *Tenants) load() (damaged error) {
 		}
 		return true
 	})
-	return errors.Join(damaged, err)
+	return errors.Join(damaged, err, ts.loadDeletions())
+}
+
+// loadDeletions reads the deletions that the binary has recorded.
+func (ts *Tenants) loadDeletions() error {
+	return ts.server.internalNotebook(hookext.DeletedTenantsNotebook).Range("", "", func(name string, value []byte) bool {
+		var record struct {
+			At time.Time `json:"at"`
+		}
+		if ValidTenantName(name) == nil && json.Unmarshal(value, &record) == nil {
+			ts.mu.Lock()
+			defer ts.mu.Unlock()
+			ts.deletedAt[strings.Clone(name)] = record.At.Add(time.Second) // it was rounded down
+		}
+		return true
+	})
+}
+
+// DeletedSince reports whether data from the time at must not be published to a full topic, because the topic's tenant
+// is deleted or newer than the data. A zero time means that the age is unknown. ts may be nil.
+//
+// Only the linnet binary remembers the names of deleted tenants across a restart.
+func (ts *Tenants) DeletedSince(topic string, at time.Time) bool {
+	if ts == nil {
+		return false
+	}
+	ts.server.loadOrLog()
+	name := usage.Level(topic)
+	ts.mu.RLock()
+	t, cutoff := ts.byName[name], ts.deletedAt[name]
+	ts.mu.RUnlock()
+	const precision = time.Millisecond // of the times of messages
+	switch {
+	case t.Deleted():
+		return true
+	case at.IsZero():
+		return !cutoff.IsZero()
+	case t != nil:
+		cutoff, at = t.CreatedAt(), at.Add(precision)
+	default:
+		at = at.Add(-precision)
+	}
+	isClockSetBack := ts.server.clock.WallNow().Add(time.Second).Before(cutoff) //arch:ok a stored date
+	return at.Before(cutoff) && !isClockSetBack
+}
+
+// reusedAt returns when the tenant of a topic was created, if an earlier tenant had its name. ts may be nil.
+func (ts *Tenants) reusedAt(topic string) (at time.Time, isReused bool) {
+	if ts == nil {
+		return at, false
+	}
+	name := usage.Level(topic)
+	ts.mu.RLock()
+	t, deletedAt := ts.byName[name], ts.deletedAt[name]
+	ts.mu.RUnlock()
+	if t == nil || deletedAt.IsZero() {
+		return at, false
+	}
+	return t.CreatedAt(), true
 }
 
 // apply creates or changes a tenant in memory.
@@ -295,6 +358,7 @@ func (ts *Tenants) remove(ctx context.Context, name string) error {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	delete(ts.byName, name)
+	ts.deletedAt[strings.Clone(name)] = ts.server.clock.WallNow().Round(0) //arch:ok compared with stored dates
 	ts.several.Store(len(ts.byName) > 1)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/linnetmq/linnet/internal/restext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest/internal/compat"
 )
 
@@ -98,6 +99,9 @@ func (api *banAPI) addBan(ctx context.Context, in *addBanInput) (*restext.Warnin
 	var warnings []string
 	if api.hasTenants && b.Username != "" && b.Tenant == "" && b.ClientID == "" {
 		warnings = append(warnings, "the ban applies to this username in all tenants; to ban one tenant's user, specify the tenant")
+	}
+	if tenant, _ := mqtt.SplitClientID(b.ClientID); api.hasTenants && b.ClientID != "" && tenant == "" && b.Tenant == "" {
+		warnings = append(warnings, "the ban applies only to an operator's client with this ID; to ban a tenant's client, specify the tenant")
 	}
 	return restext.Warn(warnings), problemOf(api.bans.Add(b))
 }

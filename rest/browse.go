@@ -44,7 +44,7 @@ func (api *browseAPI) register(a huma.API) {
 			return nil, problemOf(err)
 		}
 		found, err := scan.Run(ctx, api.scans, nil, false, func() (browse.TopicMatches, error) {
-			return api.browser.Search(ctx, viewOf(ctx).root(), viewOf(ctx).selector(in.Filter), in.Search, in.Limit)
+			return api.browser.Search(ctx, viewOf(ctx).root(), viewOf(ctx).selector(in.Filter), in.Search, in.Limit, viewOf(ctx).mayRead)
 		})
 		viewOf(ctx).localizeTopics(found.Topics, &found.Warnings)
 		return respond(found), problemOf(err)
@@ -54,6 +54,9 @@ func (api *browseAPI) register(a huma.API) {
 // localizeTopics converts the paths of a result, and replaces its warnings, which describe the whole broker.
 func (v tenantView) localizeTopics(nodes []browse.TopicNode, warnings *[]string) {
 	for i := range nodes {
+		if !v.mayRead(nodes[i].Path) {
+			nodes[i].Value = nil
+		}
 		nodes[i].Path = v.localTopic(nodes[i].Path)
 	}
 	if v.confined() && len(*warnings) > 0 {

@@ -77,7 +77,7 @@ func (api *clientAPI) listQueue(ctx context.Context, in *listQueueInput) (*body[
 	}
 	out := queuePage{Messages: []queuedMessageView{}, Next: page.Next}
 	for _, m := range page.Messages {
-		if v.local(m.Packet.Topic) != "" {
+		if v.local(m.Packet.Topic) != "" && v.mayRead(m.Packet.Topic) {
 			out.Messages = append(out.Messages, v.queuedMessage(m, mayRead))
 		}
 	}

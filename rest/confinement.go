@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 )
 
@@ -31,6 +32,8 @@ var confinedRoutes = map[string]bool{
 	"POST /api/v1/queues/purge":                    true,
 	"GET /api/v1/subscriptions":                    true,
 	"GET /api/v1/events":                           true,
+	"GET /api/v1/consumers":                        true,
+	"GET /api/v1/consumers/{name}":                 true,
 	"GET /api/v1/trace":                            true,
 
 	"POST /api/v1/publish":            true,
@@ -100,7 +103,7 @@ func (h *Handler) bindTenant(who *identity) error {
 		err = h.tenantLogins.check(who, t)
 	}
 	if err == nil {
-		who.view = tenantView{h.server.Tenants(), t}
+		who.view = tenantView{h.server.Tenants(), t, restext.Of(&h.options).Reserved}
 		who.proof += "\x00" + who.tenant + "\x00" + t.CreatedAt().UTC().Format(time.RFC3339Nano)
 	}
 	return err

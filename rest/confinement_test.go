@@ -57,27 +57,29 @@ var confinedCalls = map[string][]confinedCall{
 	"unsubscribeClient": {
 		{"/clients/c/unsubscribe", `{"filters":["$share/g/s"]}`, 200, `"reason_code":0`}, {otherClient + "/unsubscribe", `{"filters":["$share/g/s"]}`, 404, ""},
 	},
-	"streamEvents":    {{"/events", "", 200, `"filters":["t"]`}},
-	"streamMessages":  {{"/messages?filter=%23&retained=true", "", 200, `"topic":"last"`}},
-	"trace":           {{"/trace?topic=%23&payload=true", "", 200, `"topic":"last"`}, {"/trace?client_id=late", "", 200, `"topic":"last"`}},
-	"publish":         {{"/publish", `{"topic":"s","retain":true,"payload":"x"}`, 200, `"subscriptions":1`}, {"/publish", `{"topic":"acme-hidden/t","retain":true}`, 200, ""}},
-	"publishBulk":     {{"/publish/bulk", `{"messages":[{"topic":"$delayed/3600/acme-hidden/t"},{"topic":"acme","retain":true}]}`, 200, `"failed":0`}},
-	"decodePayloads":  {{"/payloads/decode", `{"payloads":[{"payload_base64":"AQ==","format":"cbor"}]}`, 200, `"json":"1"`}},
-	"listTopics":      {{"/topics", "", 200, `"path":"t"`}, {"/topics?prefix=acme-hidden/", "", 200, "[]"}},
-	"browseTopics":    {{"/topics/tree", "", 200, `"path":"t"`}},
-	"searchTopics":    {{"/topics/search", "", 200, `"path":"t"`}, {"/topics/search?search=hid", "", 200, `"topics":[]`}},
-	"listRetained":    {{"/retained", "", 200, `"publisher":"c"`}, {"/retained?filter=%2B/t", "", 200, "[]"}},
-	"getRetained":     {{"/retained/message?topic=t", "", 200, `"topic":"t"`}, {"/retained/message?topic=acme", "", 404, ""}},
-	"deleteRetained":  {{"/retained/message?topic=t", "", 204, ""}, {"/retained/message?topic=acme-hidden/t", "", 404, ""}},
-	"clearRetained":   {{"/retained?filter=%23", "", 200, `"deleted":2`}},
-	"exportRetained":  {{"/retained/export", "", 200, `"topic":"notice"`}},
-	"importRetained":  {{"/retained/import", `{"topic":"acme-hidden/t","payload":"x"}`, 200, `"stored":1`}},
-	"readHistory":     {{"/history", "", 200, `"topic":"t"`}, {"/history?format=csv&last=1", "", 200, ",t,1,true,c,"}},
-	"deleteHistory":   {{"/history?filter=%23", "", 200, `"deleted":3`}},
-	"getHistoryCurve": {{"/history/curve?topic=t", "", 200, `"field":"acme"`}, {"/history/curve?topic=acme", "", 200, `"messages":0`}},
-	"listDelayed":     {{"/delayed", "", 200, `"total":2`}, {"/delayed?publisher=hidden", "", 200, "[]"}},
-	"clearDelayed":    {{"/delayed?username=of-acme-hidden", "", 200, `"deleted":0`}, {"/delayed?filter=%23", "", 200, `"deleted":2`}},
-	"deleteDelayed":   {{"/delayed/{acme-hidden/t}", "", 404, ""}, {"/delayed/{acme}", "", 404, ""}, {"/delayed/{acme/t}", "", 204, ""}},
+	"listConsumerGroups": {{"/consumers", "", 200, `"name":"acme-jobs"`}},
+	"getConsumerGroup":   {{"/consumers/acme-jobs", "", 200, `"tenant":"acme"`}, {"/consumers/acme-hidden-jobs", "", 404, ""}},
+	"streamEvents":       {{"/events", "", 200, `"filters":["t"]`}},
+	"streamMessages":     {{"/messages?filter=%23&retained=true", "", 200, `"topic":"last"`}},
+	"trace":              {{"/trace?topic=%23&payload=true", "", 200, `"topic":"last"`}, {"/trace?client_id=late", "", 200, `"topic":"last"`}},
+	"publish":            {{"/publish", `{"topic":"s","retain":true,"payload":"x"}`, 200, `"subscriptions":1`}, {"/publish", `{"topic":"acme-hidden/t","retain":true}`, 200, ""}},
+	"publishBulk":        {{"/publish/bulk", `{"messages":[{"topic":"$delayed/3600/acme-hidden/t"},{"topic":"acme","retain":true}]}`, 200, `"failed":0`}},
+	"decodePayloads":     {{"/payloads/decode", `{"payloads":[{"payload_base64":"AQ==","format":"cbor"}]}`, 200, `"json":"1"`}},
+	"listTopics":         {{"/topics", "", 200, `"path":"t"`}, {"/topics?prefix=acme-hidden/", "", 200, "[]"}},
+	"browseTopics":       {{"/topics/tree", "", 200, `"path":"t"`}},
+	"searchTopics":       {{"/topics/search", "", 200, `"path":"t"`}, {"/topics/search?search=hid", "", 200, `"topics":[]`}},
+	"listRetained":       {{"/retained", "", 200, `"publisher":"c"`}, {"/retained?filter=%2B/t", "", 200, "[]"}},
+	"getRetained":        {{"/retained/message?topic=t", "", 200, `"topic":"t"`}, {"/retained/message?topic=acme", "", 404, ""}},
+	"deleteRetained":     {{"/retained/message?topic=t", "", 204, ""}, {"/retained/message?topic=acme-hidden/t", "", 404, ""}},
+	"clearRetained":      {{"/retained?filter=%23", "", 200, `"deleted":2`}},
+	"exportRetained":     {{"/retained/export", "", 200, `"topic":"notice"`}},
+	"importRetained":     {{"/retained/import", `{"topic":"acme-hidden/t","payload":"x"}`, 200, `"stored":1`}},
+	"readHistory":        {{"/history", "", 200, `"topic":"t"`}, {"/history?format=csv&last=1", "", 200, ",t,1,true,c,"}},
+	"deleteHistory":      {{"/history?filter=%23", "", 200, `"deleted":3`}},
+	"getHistoryCurve":    {{"/history/curve?topic=t", "", 200, `"field":"acme"`}, {"/history/curve?topic=acme", "", 200, `"messages":0`}},
+	"listDelayed":        {{"/delayed", "", 200, `"total":2`}, {"/delayed?publisher=hidden", "", 200, "[]"}},
+	"clearDelayed":       {{"/delayed?username=of-acme-hidden", "", 200, `"deleted":0`}, {"/delayed?filter=%23", "", 200, `"deleted":2`}},
+	"deleteDelayed":      {{"/delayed/{acme-hidden/t}", "", 404, ""}, {"/delayed/{acme}", "", 404, ""}, {"/delayed/{acme/t}", "", 204, ""}},
 }
 
 // populateTenants gives both tenants the same client and topics, and adds an operator who uses acme's topics too.
@@ -148,6 +150,14 @@ func TestConfinedOperations(t *testing.T) {
 			t.Parallel()
 			a := newTenantAPI(t)
 			other := populateTenants(a)
+			for _, tenant := range []string{"acme", otherTenant} {
+				if !strings.Contains(id, "Consumer") {
+					break
+				}
+				if _, err := a.server.AddConsumerGroup(tenant+"-jobs", mqtt.ConsumerGroupOptions{Tenant: tenant, Filter: "jobs"}); err != nil {
+					t.Fatal(err)
+				}
+			}
 			key, before := a.keyOf("acme"), foreignData(a)
 			for _, c := range calls {
 				a.server.DelayedMessages(time.Time{}, 0, func(m *mqtt.DelayedMessage) bool {

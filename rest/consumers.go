@@ -33,22 +33,28 @@ func (api *consumerAPI) register(a huma.API) {
 	register(a, operation{
 		id: "listConsumerGroups", method: http.MethodGet, path: "/consumers", scope: ScopeInspect, tag: "consumers",
 		summary: "List the consumer groups, with their lag and workers",
-	}, func(context.Context, *struct{}) (*body[consumerGroupList], error) {
+	}, func(ctx context.Context, _ *struct{}) (*body[consumerGroupList], error) {
 		list := consumerGroupList{Consumers: []apitypes.ConsumerGroup{}}
 		for _, g := range api.server.ConsumerGroups() {
-			list.Consumers = append(list.Consumers, viewConsumerGroup(new(g.Info())))
+			if view, visible := viewOf(ctx).consumerGroup(g); visible {
+				list.Consumers = append(list.Consumers, view)
+			}
 		}
 		return respond(list), nil
 	})
 	register(a, operation{
 		id: "getConsumerGroup", method: http.MethodGet, path: "/consumers/{name}", scope: ScopeInspect, tag: "consumers",
 		summary: "Get a consumer group", errors: []int{http.StatusNotFound},
-	}, func(_ context.Context, in *consumerGroupInput) (*body[apitypes.ConsumerGroup], error) {
+	}, func(ctx context.Context, in *consumerGroupInput) (*body[apitypes.ConsumerGroup], error) {
 		g, err := api.find(in.Name)
 		if err != nil {
 			return nil, err
 		}
-		return respond(viewConsumerGroup(new(g.Info()))), nil
+		view, visible := viewOf(ctx).consumerGroup(g)
+		if !visible {
+			return nil, errNoConsumerGroup()
+		}
+		return respond(view), nil
 	})
 	register(a, operation{
 		id: "getConsumerSeries", method: http.MethodGet, path: "/consumers/{name}/series", scope: ScopeInspect, tag: "consumers",
@@ -70,7 +76,25 @@ func (api *consumerAPI) find(name string) (*mqtt.ConsumerGroup, error) {
 			return g, nil
 		}
 	}
-	return nil, huma.Error404NotFound("no consumer group has this name")
+	return nil, errNoConsumerGroup()
+}
+
+func errNoConsumerGroup() error { return huma.Error404NotFound("no consumer group has this name") }
+
+// consumerGroup converts a group, and reports whether the caller may see it. A tenant does not see what concerns the operator.
+func (v tenantView) consumerGroup(g *mqtt.ConsumerGroup) (view apitypes.ConsumerGroup, visible bool) {
+	view = viewConsumerGroup(new(g.Info()))
+	if !v.confined() {
+		return view, true
+	}
+	view.Session, view.DeadLetterError, view.OtherSubscriptions = "", "", nil
+	for i := range view.Workers {
+		view.Workers[i].ClientID = v.localID(view.Workers[i].ClientID)
+	}
+	if failed := view.MostFailed; failed != nil {
+		failed.ClientID, failed.Topic = v.localID(failed.ClientID), v.localTopic(failed.Topic)
+	}
+	return view, view.Tenant == v.name()
 }
 
 func viewConsumerGroup(g *mqtt.ConsumerGroupInfo) apitypes.ConsumerGroup {

@@ -62,7 +62,7 @@ func (api *delayedAPI) register(a huma.API) {
 		id: "listDelayed", method: http.MethodGet, path: "/delayed", scope: ScopeRead, tag: "delayed",
 		summary: "List pending delayed messages",
 	}, func(ctx context.Context, in *listDelayedInput) (*body[delayedPage], error) {
-		page, err := api.delayedPage(viewOf(ctx), in.Filter, &in.DelayedPublisherInput, in.PageInput)
+		page, err := api.delayedPage(viewOf(ctx), in, viewOf(ctx).mayRead)
 		return respond(page), problemOf(err)
 	})
 	register(a, operation{
@@ -84,8 +84,9 @@ func (api *delayedAPI) register(a huma.API) {
 	}, api.clearDelayed)
 }
 
-func (api *delayedAPI) delayedPage(v tenantView, filter string, from *DelayedPublisherInput, in PageInput) (page delayedPage, err error) {
-	if err := validatePlainFilter(filter); filter != "" && err != nil {
+// delayedPage returns the selected messages whose full topic is allowed.
+func (api *delayedAPI) delayedPage(v tenantView, in *listDelayedInput, allowed func(topic string) bool) (page delayedPage, err error) {
+	if err := validatePlainFilter(in.Filter); in.Filter != "" && err != nil {
 		return page, err
 	}
 	var due time.Time
@@ -101,13 +102,13 @@ func (api *delayedAPI) delayedPage(v tenantView, filter string, from *DelayedPub
 	if v.confined() {
 		page.Total, each = int64(len(v.tenant.DelayedIDs())), v.tenant.DelayedMessages
 	}
-	filter, bytes := v.selector(filter), 0
+	filter, bytes := v.selector(in.Filter), 0
 	err = each(due, id, func(m *mqtt.DelayedMessage) bool {
 		clientID, username := v.localID(m.ClientID), m.Username
 		if v.confined() && clientID == "" { // an operator has published it
 			username = ""
 		}
-		if filter != "" && !topics.Match(filter, m.Publish.Topic) || !from.selects(clientID, username) {
+		if (filter != "" && !topics.Match(filter, m.Publish.Topic)) || !in.selects(clientID, username) || !allowed(m.Publish.Topic) {
 			return true
 		}
 		if n := len(page.Messages); n == in.Limit || bytes >= delayedPageBytes {
@@ -125,7 +126,7 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 	if in.Filter == "" && in.DelayedPublisherInput == (DelayedPublisherInput{}) {
 		return nil, huma.Error422UnprocessableEntity("filter, publisher or username is required")
 	}
-	page, err := api.delayedPage(viewOf(ctx), in.Filter, &in.DelayedPublisherInput, in.PageInput)
+	page, err := api.delayedPage(viewOf(ctx), in, viewOf(ctx).mayWrite)
 	if err != nil {
 		return nil, problemOf(err)
 	}
@@ -139,8 +140,22 @@ func (api *delayedAPI) clearDelayed(ctx context.Context, in *listDelayedInput) (
 }
 
 func (api *delayedAPI) deleteOne(ctx context.Context, id int64) (deleted int, err error) {
-	if v := viewOf(ctx); v.confined() && !slices.Contains(v.tenant.DelayedIDs(), id) {
-		return 0, nil
+	if v := viewOf(ctx); v.confined() {
+		var topic string
+		if slices.Contains(v.tenant.DelayedIDs(), id) { // saves reading the store for an unknown ID
+			err = v.tenant.DelayedMessages(time.Time{}, 0, func(m *mqtt.DelayedMessage) bool {
+				if m.ID == id {
+					topic = m.Publish.Topic
+				}
+				return topic == ""
+			})
+		}
+		if topic == "" {
+			return 0, err
+		}
+		if !v.mayWrite(topic) {
+			return 0, errReserved(v.localTopic(topic))
+		}
 	}
 	return api.server.DeleteDelayed(ctx, id)
 }

@@ -77,7 +77,9 @@ func New(o Options) (*Handler, error) {
 		origins: http.NewCrossOriginProtection(), mux: http.NewServeMux(),
 		scans: scan.NewLimiter(o.Server), traffic: traffic.NewMonitor(o.Server), cancel: cancel,
 	}
-	h.recorder = recorder.New(recorder.Options{Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, DiskFree: o.DiskFree, OnSample: h.traffic.Tick})
+	h.recorder = recorder.New(recorder.Options{
+		Server: o.Server, Logger: o.Logger, AuditFile: o.AuditFile, DiskFree: o.DiskFree, OnSample: h.traffic.Tick, TenantOfUser: restext.Of(&o).TenantOfUser,
+	})
 	h.browser = browse.New(o.Server, h.traffic)
 	h.events = newClientEvents(h.recorder)
 	h.auditor = &auditor{log: cmp.Or(o.Audit, o.Logger), recorder: h.recorder, remoteAddr: h.remoteAddr}

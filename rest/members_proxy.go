@@ -120,7 +120,7 @@ func (w *proxyWriter) Write(b []byte) (int, error) {
 // AnswerMember handles a request that another member has forwarded. The caller must have authenticated that
 // member.
 func (h *Handler) AnswerMember(ctx context.Context, q MemberQuestion, w http.ResponseWriter) {
-	who := &identity{name: cmp.Or(q.Who, "another member"), alone: q.Alone}
+	who := &identity{name: cmp.Or(q.Who, "another member"), fromPeer: true, alone: q.Alone}
 	if ScopeRead.includes(q.Scope) {
 		who.scopes = []Scope{q.Scope}
 	}

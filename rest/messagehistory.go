@@ -77,7 +77,11 @@ func (api *historyAPI) register(a huma.API) {
 		summary:     "Delete the message history of topics that match a filter",
 		description: "Retained messages and messages queued for sessions are not affected.", errors: []int{http.StatusServiceUnavailable},
 	}, func(ctx context.Context, in *deleteHistoryInput) (*body[apitypes.DeletedHistory], error) {
-		deleted, err := api.server.DeleteMessageHistory(ctx, viewOf(ctx).selector(in.Filter))
+		filter := viewOf(ctx).selector(in.Filter)
+		if !viewOf(ctx).mayWrite(filter) {
+			return nil, errReserved(in.Filter)
+		}
+		deleted, err := api.server.DeleteMessageHistory(ctx, filter)
 		api.browser.ForgetHistory()
 		addAudit(ctx, slog.String("filter", in.Filter), slog.Int64("deleted", deleted))
 		return respond(apitypes.DeletedHistory{Deleted: deleted}), problemOf(err)
@@ -143,6 +147,9 @@ func (api *historyAPI) readHistory(ctx context.Context, in *readHistoryInput) (*
 		w.Header().Set("Content-Type", kind)
 		written := 0
 		err := api.server.ReadMessageHistory(ctx.Context(), q, func(m *mqtt.HistoryMessage) bool {
+			if !v.mayRead(m.Topic) {
+				return true
+			}
 			written++
 			return write(v.historyLine(m)) == nil && written != in.Limit
 		})

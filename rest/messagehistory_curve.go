@@ -53,6 +53,9 @@ func (api *historyAPI) getHistoryCurve(ctx context.Context, in *curveInput) (*bo
 	if err != nil {
 		return nil, err
 	}
+	if !viewOf(ctx).mayRead(q.Filter) {
+		return nil, errReserved(in.Topic)
+	}
 	c := curve{curveView: curveView{Field: in.Field, Fields: []string{}, Points: []curvePoint{}}, parts: in.Points, end: cmp.Or(q.To, time.Now())}
 	err = api.server.ReadMessageHistory(ctx, q, func(m *mqtt.HistoryMessage) bool {
 		c.Messages++

@@ -91,7 +91,7 @@ func (api *publishAPI) publish(v tenantView, m *MessageView) (publishResult, err
 		if page, err := api.server.Subscriptions(mqtt.SubscriptionQuery{Tenant: v.name(), Topic: v.fullTopic(m.Topic), Limit: 1}); err == nil {
 			p.Subscriptions = page.Total + api.server.UnattendedConsumerGroups(v.name(), v.fullTopic(m.Topic))
 		}
-		err = v.publish(api.server, pk)
+		err = v.publish(api.server, pk, (*mqtt.Tenant).Publish)
 	}
 	p.OK = err == nil
 	return p, err

@@ -71,6 +71,9 @@ func (api *retainedAPI) register(a huma.API) {
 		summary: "Get the retained message of a topic", errors: []int{http.StatusNotFound},
 	}, func(ctx context.Context, in *retainedInput) (*body[receivedView], error) {
 		m, ok := api.server.RetainedMessage(viewOf(ctx).fullTopic(in.Topic))
+		if !viewOf(ctx).mayRead(viewOf(ctx).fullTopic(in.Topic)) {
+			return nil, errReserved(in.Topic)
+		}
 		if !ok {
 			return nil, huma.Error404NotFound("this topic has no retained message")
 		}
@@ -138,7 +141,7 @@ func (api *retainedAPI) listRetained(ctx context.Context, in *listRetainedInput)
 			return nil, problemOf(err)
 		}
 		for _, m := range page.Messages {
-			if matcher.Match(v.localTopic(m.Topic), m.Payload) {
+			if v.mayRead(m.Topic) && matcher.Match(v.localTopic(m.Topic), m.Payload) {
 				out.Messages = append(out.Messages, v.retained(m))
 				size += len(m.Payload)
 			}
@@ -152,7 +155,11 @@ func (api *retainedAPI) listRetained(ctx context.Context, in *listRetainedInput)
 
 func (api *retainedAPI) deleteRetained(ctx context.Context, in *retainedInput) (*struct{}, error) {
 	addAudit(ctx, slog.String("topic", in.Topic))
-	cleared, err := api.server.ClearRetained(viewOf(ctx).fullTopic(in.Topic))
+	topic := viewOf(ctx).fullTopic(in.Topic)
+	if !viewOf(ctx).mayWrite(topic) {
+		return nil, errReserved(in.Topic)
+	}
+	cleared, err := api.server.ClearRetained(topic)
 	if err == nil && !cleared {
 		err = huma.Error404NotFound("this topic has no retained message")
 		return nil, err
@@ -167,6 +174,9 @@ func (api *retainedAPI) clearRetained(ctx context.Context, in *deleteRetainedInp
 	}
 	out := apitypes.DeletedPage{Next: page.Next}
 	for _, m := range page.Messages {
+		if !viewOf(ctx).mayWrite(m.Topic) {
+			continue
+		}
 		cleared, err := api.server.ClearRetained(m.Topic)
 		if err != nil {
 			return nil, problemOf(err)
@@ -193,7 +203,7 @@ func (api *retainedAPI) exportRetained(ctx context.Context, in *exportInput) (*h
 		enc := json.NewEncoder(b)
 		enc.SetEscapeHTML(false)
 		err := api.server.EachRetained(in.Filter, func(m mqtt.RetainedMessage) bool {
-			return ctx.Context().Err() == nil && enc.Encode(v.retained(m)) == nil
+			return ctx.Context().Err() == nil && (!v.mayRead(m.Topic) || enc.Encode(v.retained(m)) == nil)
 		})
 		if err = errors.Join(err, ctx.Context().Err(), b.Flush(), out.err); err != nil {
 			panic(http.ErrAbortHandler) // the reader must not mistake it for a complete response
@@ -223,6 +233,8 @@ func (p *deadlineWriter) Write(b []byte) (int, error) {
 
 const maximumLine = 16 << 20
 
+var errLineTooLong = errors.New("the line is longer than 16 MiB; write one message per line, and publish larger messages over MQTT")
+
 func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 	r, w := humago.Unwrap(ctx)
 	control := http.NewResponseController(w)
@@ -234,9 +246,10 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 				err = logPanic(api.log, r, p)
 			}
 		}()
-		return viewOf(ctx.Context()).publish(api.server, pk)
+		return viewOf(ctx.Context()).publish(api.server, pk, func(t *mqtt.Tenant, pk *packets.Publish) error { return t.PublishWait(ctx.Context(), pk) })
 	})
-	for n := 1; !x.failed() && lines.Scan(); n++ {
+	n := 1
+	for ; !x.failed() && lines.Scan(); n++ {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
 			continue
 		}
@@ -248,7 +261,11 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 	}
 	x.tasks.Wait()
 	addAudit(ctx.Context(), slog.Int("stored", x.stored))
-	if err := errors.Join(x.err, lines.Err()); err != nil {
+	unread := lines.Err()
+	if errors.Is(unread, bufio.ErrTooLong) {
+		unread = fmt.Errorf("line %d: %w", n, errLineTooLong)
+	}
+	if err := errors.Join(x.err, unread); err != nil {
 		before := x.stored
 		if x.err != nil {
 			before = x.before
@@ -263,7 +280,7 @@ func (api *retainedAPI) importRetained(a huma.API, ctx huma.Context) {
 
 // importStatus distinguishes a line that is not JSON from one with an invalid value.
 func importStatus(err error) int {
-	if _, unreadable := errors.AsType[*json.SyntaxError](err); unreadable || errors.Is(err, bufio.ErrTooLong) {
+	if _, unreadable := errors.AsType[*json.SyntaxError](err); unreadable || errors.Is(err, errLineTooLong) {
 		return http.StatusBadRequest
 	}
 	if _, wrongType := errors.AsType[*json.UnmarshalTypeError](err); wrongType {

@@ -172,7 +172,7 @@ func (api *streamAPI) streamMessages(ctx context.Context, in *messagesInput) (*h
 	limit := &messageLimiter{perSecond: in.Most}
 	begin := func(f *feed) (stop func(), err error) {
 		return api.server.SubscribeFunc(filter, func(pk *packets.Publish) {
-			if pk.Retain || f.stopped.Load() { // retained messages are sent below, at the reader's pace
+			if pk.Retain || f.stopped.Load() || !v.mayRead(pk.Topic) { // retained messages are sent below, at the reader's pace
 				return
 			}
 			if api.payloads != nil {
@@ -223,6 +223,9 @@ func (l *messageLimiter) allow(now time.Time) (skipped int, wanted bool) {
 func (api *streamAPI) sendRetained(ctx context.Context, w *eventWriter, filter string) error {
 	var failed error
 	err := api.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
+		if !viewOf(ctx).mayRead(m.Topic) {
+			return true
+		}
 		if failed = ctx.Err(); failed != nil {
 			return false
 		}

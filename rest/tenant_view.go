@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -15,8 +16,9 @@ import (
 // tenantView converts between the names that a caller uses and the server's full names. The zero value is an operator's,
 // and changes nothing.
 type tenantView struct {
-	tenants *mqtt.Tenants
-	tenant  *mqtt.Tenant
+	tenants  *mqtt.Tenants
+	tenant   *mqtt.Tenant
+	reserved func(filter string, write bool) bool // see restext.Extensions; may be nil
 }
 
 // viewOf returns the view of a request's caller.
@@ -55,6 +57,20 @@ func (v tenantView) root() string {
 		return ""
 	}
 	return v.name() + "/"
+}
+
+// mayRead reports whether the caller may see the messages on a full topic.
+func (v tenantView) mayRead(topic string) bool {
+	return v.reserved == nil || !v.reserved(v.localTopic(topic), false)
+}
+
+// mayWrite reports whether the caller may publish to, and erase, all topics that a full topic or selector matches.
+func (v tenantView) mayWrite(filter string) bool {
+	return v.reserved == nil || !v.reserved(v.localTopic(filter), true)
+}
+
+func errReserved(name string) error {
+	return huma.Error403Forbidden(fmt.Sprintf("%.200q matches a topic that the broker's operator has reserved", name))
 }
 
 // fullID converts a client ID. An empty one stays empty, as in fullTopic and fullFilter.
@@ -138,12 +154,15 @@ func (v tenantView) client(s *mqtt.SessionInfo, member string) clientView {
 	return c
 }
 
-// publish publishes a message with the view's names, within the quotas of its tenant.
-func (v tenantView) publish(server *mqtt.Server, pk *packets.Publish) error {
+// publish publishes a message with the view's names, within the quotas of its tenant. send is the tenant's method for that.
+func (v tenantView) publish(server *mqtt.Server, pk *packets.Publish, send func(*mqtt.Tenant, *packets.Publish) error) error {
 	if !v.confined() {
 		return server.PublishExternal(pk)
 	}
-	err := v.tenant.Publish(pk)
+	if !v.mayWrite(v.fullTopic(server.Prefixes().ParseName(pk.Topic).Topic)) {
+		return errReserved(pk.Topic)
+	}
+	err := send(v.tenant, pk)
 	if errors.Is(err, packets.ErrQuotaExceeded) {
 		return huma.Error429TooManyRequests(err.Error())
 	}

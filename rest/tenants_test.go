@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,9 +10,11 @@ import (
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/memory"
 	"github.com/linnetmq/linnet/internal/payload"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // tenantByUsername takes a client's tenant from a username such as of-acme.
@@ -36,6 +39,12 @@ const otherTenant = "acme-hidden"
 // newTenantAPI has the empty tenants acme and otherTenant, and the account "customer" of acme.
 func newTenantAPI(t *testing.T) *testAPI {
 	t.Helper()
+	return newReservingAPI(t, false)
+}
+
+// newReservingAPI is newTenantAPI with the option to reserve billing/#.
+func newReservingAPI(t *testing.T, reserves bool) *testAPI {
+	t.Helper()
 	store, err := memory.NewStore(storage.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -46,6 +55,7 @@ func newTenantAPI(t *testing.T) *testAPI {
 	a := newTestAPIWith(t, server, func(o *Options) {
 		o.Payloads, o.Metrics, o.Profiles = new(payload.Decoder), http.NotFoundHandler(), http.NotFoundHandler()
 		o.Accounts = []Account{{Name: "customer", Password: "password", Scopes: []Scope{ScopeAdmin}, Tenant: "acme"}}
+		restext.Of(o).Reserved = func(filter string, _ bool) bool { return reserves && topics.Overlaps("billing/#", filter) }
 		o.Explain = func(_ context.Context, q AccessQuestion) (AccessAnswer, error) {
 			return AccessAnswer{Decision: "deny", Rule: "hidden rule for " + q.ClientID + " on " + q.Topic}, nil
 		}
@@ -165,4 +175,90 @@ func TestNewTenantInheritsNothing(t *testing.T) {
 	a.expect("GET /connections/ended", "", 200, `"connections":[]`)
 	a.expect("GET /connections/clients", "", 200, `"clients":[]`)
 	a.expect("GET /topics/tree", "", 200, `"levels":[]`, a.keyOf("acme"))
+}
+
+func TestReservedTopics(t *testing.T) {
+	t.Parallel()
+	a := newReservingAPI(t, true)
+	key, operator, device := a.keyOf("acme"), a.clientOf("", "operator"), a.clientOf("acme", "c")
+	device.Subscribe("billing/#", 1)
+	stream := a.stream(t, "/api/v1/trace?topic=%23&payload=true", key)
+	operator.Publish("acme/billing/plan", "secret", 1, true)
+	operator.Publish("$delayed/3600/acme/billing/plan", "secret", 1, false)
+	device.Message()
+	device.Publish("last", "open", 1, true)
+	for data := ""; !strings.Contains(data, `"topic":"last"`); {
+		if _, data = stream.next(); data == "" || strings.Contains(data, "c2VjcmV0") || strings.Contains(data, "secret") {
+			t.Fatalf("the trace has %q", data)
+		}
+	}
+	for request, status := range map[string]int{
+		"GET /history": 200, "GET /clients/c/queue": 200, "GET /history/curve?topic=billing/plan": 403, "GET /topics/search?search=secret": 200,
+		"DELETE /history?filter=%23": 403, "DELETE /history?filter=last": 200, "DELETE /retained?filter=%23": 200, "POST /retained/import": 403,
+		fmt.Sprint("DELETE /delayed/", a.server.Tenants().Get("acme").DelayedIDs()[0]): 403,
+	} {
+		body := ""
+		if strings.HasPrefix(request, "POST") {
+			body = `{"topic":"billing/plan","payload":"gold"}`
+		}
+		if text := a.expect(request, body, status, "", key); strings.Contains(text, "secret") {
+			t.Errorf("%s returns %s", request, text)
+		}
+	}
+	a.expect("POST /publish", `{"topic":"$delayed/1/billing/plan"}`, 403, "reserved", key)
+	for _, path := range []string{"/history", "/retained", "/delayed"} {
+		a.expect("GET "+path, "", 200, "secret")
+	}
+}
+
+func TestEmptySelectorIsRefused(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	a.clientOf("acme", "c")
+	for _, request := range []string{"DELETE /clients?connected=true&tenant=", "DELETE /clients?connected=true&search=", "DELETE /delayed?filter=a&username", "GET /retained?filter="} {
+		a.expect(request, "", 422, "is empty")
+	}
+	a.expect("GET /clients?sort=client_id&search=&cursor=", "", 200, `"total":1`)
+}
+
+func TestTopicsTenantLimitsOperators(t *testing.T) {
+	t.Parallel()
+	for quota, topic := range map[string]string{"retained_bytes": "acme/t", "history_bytes": "acme/t", "delayed_bytes": "$delayed/60/acme/t"} {
+		a := newTenantAPI(t)
+		a.expect("PATCH /tenants/acme", `{"quota":{"`+quota+`":1}}`, 200, "")
+		if err := a.server.Publish(topic, []byte("x"), true, 1); err == nil || !strings.Contains(err.Error(), quota) {
+			t.Errorf("%s: got %v", quota, err)
+		}
+		a.expect("POST /publish", `{"topic":"`+strings.Replace(topic, "acme/", "", 1)+`","payload":"x","retain":true}`, 429, quota, a.keyOf("acme"))
+		a.expect("GET /tenants/acme", "", 200, `"messages":0,"bytes":0`)
+	}
+}
+
+func TestImportWaitsForTheRate(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	a.expect("PATCH /tenants/acme", `{"quota":{"messages_per_second":50}}`, 200, "")
+	var lines strings.Builder
+	for i := range 60 {
+		fmt.Fprintf(&lines, `{"topic":"t/%d","payload":"x"}`+"\n", i)
+	}
+	a.expect("POST /retained/import", lines.String(), 200, `"stored":60`, a.keyOf("acme"))
+}
+
+func TestTenantsWildcardOmitsDollarTopics(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	a.clientOf("acme", "c").Subscribe("#", 0)
+	a.expect("GET /why?client_id=@acme/c&topic=acme/$x/y", "", 200, "none of the client's subscriptions")
+	a.expect("GET /subscriptions?topic=acme/$x/y", "", 200, `"subscriptions":[]`)
+}
+
+func TestGroupNoticesWorkersInATenant(t *testing.T) {
+	t.Parallel()
+	a := newTenantAPI(t)
+	if _, err := a.server.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "jobs"}); err != nil {
+		t.Fatal(err)
+	}
+	a.clientOf("acme", "c").Subscribe("$share/g/jobs", 1)
+	a.expect("GET /consumers/g", "", 200, `"other_subscriptions":["$share/g/acme/jobs"]`)
 }

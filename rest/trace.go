@@ -170,6 +170,9 @@ func (t *trace) emit(s traceStep) {
 		return
 	}
 	if v := t.view; v.confined() {
+		if s.Payload != nil && !v.mayRead(t.server.Prefixes().ParseName(s.Topic).Topic) {
+			s.Payload = nil
+		}
 		s.ClientID, s.Topic, s.Filters = v.localID(s.ClientID), v.local(s.Topic), mapNames(s.Filters, v.local)
 	}
 	s.Member = cmp.Or(s.Member, t.member)

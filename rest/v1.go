@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -157,6 +158,31 @@ func register[I, O any](a huma.API, op operation, f func(context.Context, *I) (*
 	})
 }
 
+// selectors are the query parameters that narrow what a request applies to.
+var selectors = []string{
+	"address", "client_id", "connected", "filter", "group", "id", "ip", "listener", "machine", "network", "publisher", "remote", "role",
+	"search", "serial", "subject", "tenant", "topic", "username",
+}
+
+// emptySelector returns the name of a selector that is present but empty, or "". Ignoring such a value, which usually comes
+// from an unset variable, would select everything. Only a listing may have an empty search, as a search box sends it.
+func emptySelector(ctx huma.Context) string {
+	path := ctx.Operation().Path
+	isQuestion := path == "/api/v1/why" || path == "/api/v1/access/explain" // their parameters describe a case
+	if isQuestion || identityOf(ctx.Context()).fromPeer {                   // members pass on a checked request with all its parameters
+		return ""
+	}
+	address := ctx.URL()
+	query := address.Query()
+	for _, p := range ctx.Operation().Parameters {
+		isSearchBox := p.Name == "search" && ctx.Method() == http.MethodGet
+		if p.In == "query" && slices.Contains(selectors, p.Name) && slices.Contains(query[p.Name], "") && !isSearchBox {
+			return p.Name
+		}
+	}
+	return ""
+}
+
 func (op *operation) describe(a huma.API) huma.Operation {
 	scope := op.scope
 	var reading time.Duration // 0 selects huma's default of 5 s
@@ -177,6 +203,10 @@ func (op *operation) describe(a huma.API) huma.Operation {
 				return
 			}
 			addAudit(ctx.Context(), slog.String("operation", op.id))
+			if name := emptySelector(ctx); name != "" {
+				_ = huma.WriteErr(a, ctx, http.StatusUnprocessableEntity, "the parameter "+name+" is empty; give it a value, or omit it") // as above
+				return
+			}
 			if op.readOnly {
 				skipAudit(ctx.Context())
 			}

@@ -279,6 +279,10 @@ func ackError(code packets.Code, p *packets.Properties) error {
 	if !code.Failed() {
 		return nil
 	}
+	detail, isTenantLimit := strings.CutPrefix(p.ReasonString, hookext.ErrTenantLimit.Error())
+	if isTenantLimit {
+		return fmt.Errorf("%w: %w%s", code, hookext.ErrTenantLimit, detail)
+	}
 	if p.ReasonString != "" {
 		return fmt.Errorf("%w: %s", code, p.ReasonString)
 	}

@@ -171,3 +171,20 @@ func TestUnacknowledgedInboundMessagesAreResent(t *testing.T) {
 		}
 	})
 }
+
+// An inbound message has no dead-letter queue, so the target must keep it until the tenant has room.
+func TestTenantsLimitIsTemporaryForInboundMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		to := &target{}
+		b := newBridge(t, bridge.Options{Target: to})
+		s := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, b)
+		if _, err := s.Tenants().Create(t.Context(), "a", mqtt.TenantSettings{Quota: mqtt.TenantQuota{RetainedBytes: 1}}, false); err != nil {
+			t.Fatal(err)
+		}
+		result := make(chan error, 1)
+		to.link.Publish(&packets.Publish{Topic: "a/x", Payload: []byte("x"), QoS: 1, Retain: true}, func(err error) { result <- err })
+		if err := <-result; !bridge.IsPassing(err) || b.Status().Dropped["refused"] != 0 {
+			t.Errorf("got %v with %+v, want a temporary error", err, b.Status())
+		}
+	})
+}

@@ -41,7 +41,8 @@ type HookOptions struct {
 	// last one once no other has passed for this long. 0 disables it.
 	Silence time.Duration
 	// PerTenant gives each tenant its own state for a value of Per. Set it if tenants receive the rule's results.
-	// Otherwise, equal values share their state, as for a total of all tenants.
+	// Otherwise, equal values share their state, as for a total of all tenants. In outcomes on a tenant's topics, it also
+	// hides the ClientIDs of the operators' subscribers.
 	PerTenant bool
 	// Target is the destination of the messages; see Several for more than one.
 	Target bridge.Target
@@ -270,6 +271,9 @@ func (w *instance) choose(pk *packets.Publish, about *mqtt.Collected) (payloads 
 	if len(pk.Properties.User) > 0 && bridge.Passed(pk.Properties.User, w.mark) && !routemark.IsTenant(about.ClientID) {
 		w.ignored.Add(pk.Topic, false)
 		return nil
+	}
+	if w.rule.perTenant && w.sources.foreignReceiver(pk.Properties.User, pk.Topic) >= 0 {
+		return w.chooseWithoutReceiver(*pk, *about)
 	}
 	in, ok := about.Shared.(*evalContext)
 	if !ok || in.sources != w.sources {

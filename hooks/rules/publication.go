@@ -2,9 +2,11 @@ package rules
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -13,6 +15,9 @@ type publication struct {
 	packet *packets.Publish
 	since  time.Time // when its Message Expiry Interval starts
 	done   func(error)
+
+	topic      string    // without $delayed
+	receivedAt time.Time // see the function receivedAt
 }
 
 // retryDelay is the delay before retrying a message that the broker rejected temporarily.
@@ -28,6 +33,10 @@ func (p *Publisher) publish(pub *publication) {
 	}
 	p.outstanding++
 	p.mu.Unlock()
+	if p.options.Origin.Sources.tenants().DeletedSince(pub.topic, pub.receivedAt) {
+		p.handleResult(pub, bridge.Malformed(errTenantDeleted))
+		return
+	}
 	if expiry := &pub.packet.Properties.MessageExpiryInterval; *expiry > 0 { // the remaining interval [MQTT-3.3.2-6]
 		waited := time.Since(pub.since) / time.Second
 		if waited >= time.Duration(*expiry) {
@@ -51,7 +60,9 @@ func (p *Publisher) handleResult(pub *publication, err error) {
 		return
 	}
 	isRetried := len(p.refused) > 0 && p.refused[0] == pub
-	if bridge.IsPassing(err) {
+	if errors.Is(err, hookext.ErrTenantLimit) { // waiting would hold up the other tenants
+		err = bridge.Malformed(err)
+	} else if bridge.IsPassing(err) {
 		if !isRetried {
 			p.refused = append(p.refused, pub)
 		}

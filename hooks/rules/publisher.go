@@ -33,7 +33,7 @@ type PublisherOptions struct {
 }
 
 // Publisher is a bridge.Target that republishes to the local broker. A message that the broker rejects
-// temporarily is retried, and later messages wait.
+// temporarily is retried, and later messages wait. One that a tenant's limit rejects is dead-lettered.
 type Publisher struct {
 	options        PublisherOptions
 	topic, payload *bridge.Template
@@ -142,6 +142,7 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 	p.options.Origin.relabel(&pk.Properties, pk.Payload, p.payload != nil)
 	pk.Properties.User = bridge.Marked(routemark.Bounded(trustedRoute(m), m.ClientID), p.options.Origin.Sources.withPublisher(p.mark, m))
 	routemark.RemoveStamps(pk.Properties.User)
+	pk.Properties.User = p.options.Origin.Sources.hideReceiver(pk.Properties.User, p.prefixes.ParseName(pk.Topic).Topic)
 	return p.allows(pk.Topic)
 }
 
@@ -159,14 +160,11 @@ func (p *Publisher) Send(m *bridge.Message, done func(error)) {
 		return
 	}
 	pk, err := p.Packet(m)
-	if err == nil && p.options.Origin.Sources.outlivedTenant(m, p.prefixes.ParseName(pk.Topic).Topic) {
-		err = errTenantDeleted
-	}
 	if err != nil {
 		done(bridge.Malformed(err))
 		return
 	}
-	x := &publication{packet: pk, since: time.Now(), done: done}
+	x := &publication{packet: pk, topic: p.prefixes.ParseName(pk.Topic).Topic, receivedAt: receivedAt(m), since: time.Now(), done: done}
 	p.mu.Lock()
 	for len(p.refused) > 0 && !p.closed {
 		p.changed.Wait()

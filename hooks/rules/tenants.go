@@ -9,12 +9,13 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
 )
 
-var errTenantDeleted = errors.New("the message belongs to a tenant that was deleted")
+var errTenantDeleted = errors.New("the message may belong to a tenant that was deleted")
 
 // tenantResource describes what the rule holds for tenants.
 func (w *instance) tenantResource(h *Hook) mqtt.TenantResource {
@@ -120,24 +121,50 @@ func (w *instance) reconcile(tenants *mqtt.Tenants) {
 	})
 }
 
-// isFromDeletedTenant reports whether a message is from the client of a tenant that was deleted, and maybe created again.
-// Times are not compared if the clock has been set back to before that creation.
+// isFromDeletedTenant reports whether a record of release 0.4.0, which has no tenant ID, is from a deleted tenant's client.
 func isFromDeletedTenant(tenants *mqtt.Tenants, clientID string, at time.Time) bool {
 	name, _ := mqtt.SplitClientID(clientID)
-	if name == "" {
-		return false
-	}
-	t := tenants.Get(name)
-	return t == nil || t.Deleted() || !at.IsZero() && t.CreatedAt().Sub(at) > time.Millisecond && !time.Now().Before(t.CreatedAt())
+	return name != "" && (tenants.Get(name) == nil || tenants.DeletedSince(name+"/+", at))
 }
 
-// outlivedTenant reports whether a deleted tenant's message would be published under that tenant's name; s may be nil.
-func (s *Sources) outlivedTenant(m *bridge.Message, topic string) bool {
-	if s == nil || s.Tenants == nil {
-		return false
+// tenants returns the server's tenants, or nil; s may be nil.
+func (s *Sources) tenants() *mqtt.Tenants {
+	if s == nil {
+		return nil
 	}
-	name, _ := mqtt.SplitClientID(m.ClientID)
-	return isUnder(topic, name) && isFromDeletedTenant(s.Tenants, m.ClientID, m.At)
+	return s.Tenants
+}
+
+// foreignReceiver returns the position of the receiver among the User Properties of an outcome, if the topic has a
+// tenant and the receiver is not its client. Otherwise it returns -1.
+func (s *Sources) foreignReceiver(user []packets.UserProperty, topic string) int {
+	i := slices.IndexFunc(user, func(p packets.UserProperty) bool { return p.Key == mqtt.OutcomeReceiverProperty })
+	if i < 0 || user[i].Value == "" {
+		return -1
+	}
+	name, _ := mqtt.SplitClientID(user[i].Value)
+	if t := s.tenants().OfTopic(topic); t == nil || t.Name() == name {
+		return -1
+	}
+	return i
+}
+
+// hideReceiver returns User Properties without the ID of a receiver that the topic's tenant must not see.
+func (s *Sources) hideReceiver(user []packets.UserProperty, topic string) []packets.UserProperty {
+	if i := s.foreignReceiver(user, topic); i >= 0 {
+		user = slices.Clone(user)
+		user[i].Value = ""
+	}
+	return user
+}
+
+// receivedAt returns the time that decides whether a message is older than a tenant. It is zero for the outcome of a
+// message that an operator's subscriber or a bridge has held since before the deletion of its tenant.
+func receivedAt(m *bridge.Message) time.Time {
+	if slices.ContainsFunc(m.Properties.User, func(p packets.UserProperty) bool { return p.Key == hookext.EarlierTenantProperty }) {
+		return time.Time{}
+	}
+	return m.At
 }
 
 // trustedRoute returns a message's User Properties, without the marks of this process's rules if a tenant has sent them.
@@ -154,4 +181,11 @@ func trustedRoute(m *bridge.Message) []packets.UserProperty {
 		}
 	}
 	return user
+}
+
+// chooseWithoutReceiver is choose for an outcome at an operator's subscriber. It works on copies, because other rules may
+// see the receiver.
+func (w *instance) chooseWithoutReceiver(pk packets.Publish, about mqtt.Collected) [][]byte {
+	pk.Properties.User, about.Shared = w.sources.hideReceiver(pk.Properties.User, pk.Topic), nil
+	return w.choose(&pk, &about)
 }

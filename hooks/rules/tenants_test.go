@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/hooks/rules"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtttest"
 	"github.com/linnetmq/linnet/packets"
@@ -277,5 +278,70 @@ func TestSilenceAfterItsConditionSelectsAnotherTenant(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestTenantsLimitDeadLettersOnlyItsResults(t *testing.T) {
+	withTenantRule(t, rules.HookOptions{}, func(b *tenantBroker) {
+		b.rule.Filters, b.rule.Name = []string{"+/in/#"}, "r"
+		b.rule.Target = mustPublisher(t, rules.PublisherOptions{Rule: "r", Topic: "${topic[0]}/out", Within: []string{"+/out"}, QoS: 1})
+		b.check(b.hook.Change(b.rule))
+		_, err := b.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Tenant: "a", Filter: "out", MaximumBytes: 1, QueuePolicy: mqtt.RejectPublish})
+		b.check(err)
+		for range 300 {
+			b.check(b.Publish("a/in/x", []byte("x"), false, 1))
+		}
+		b.send("b", "in/x", "passes")
+		b.expect("a/out x, b/out passes")
+		<-time.After(time.Second)
+		if st := b.hook.Status(); st.Waiting != 0 || st.Refused != 299 {
+			t.Errorf("want 299 dead letters: %+v", st)
+		}
+	})
+}
+
+// An operator's subscriber outlives a tenant. The next tenant gets the receipts for its own commands, and no others.
+func TestReceiptsOfAnOperatorsSubscriber(t *testing.T) {
+	for _, how := range []string{"connected", "offline", "restart"} {
+		t.Run(how, func(t *testing.T) {
+			withTenantRule(t, rules.HookOptions{}, func(b *tenantBroker) {
+				b.check(b.RemoveHook(b.hook))
+				addRule := func() {
+					sources := &rules.Sources{Tenants: b.Tenants()}
+					b.check(b.AddHook(mustHook(t, rules.HookOptions{
+						Name: "receipts", Filters: []string{"+/cmd"}, Events: []string{"acknowledged"}, PerTenant: true,
+						Options: rules.Options{Value: `string(payload) + " by:" + receiver`, Sources: sources},
+						Target:  mustPublisher(t, rules.PublisherOptions{Rule: "receipts", Topic: "${topic[0]}/out", Within: []string{"+/out"}, Origin: rules.Origin{Sources: sources}}),
+					}), nil))
+				}
+				addRule()
+				connect := mqtttest.Connect("archive")
+				connect.CleanStart, connect.Properties.SessionExpiryInterval = false, 3600
+				archive := mqtttest.Dial(b.t, b.Server, connect)
+				archive.Subscribe("+/cmd", 1)
+				if how != "connected" {
+					archive.Close()
+				}
+				b.send("a", "cmd", "old")
+				b.replace("a")
+				<-time.After(time.Second)
+				b.send("a", "cmd", "new")
+				if how == "restart" {
+					record := []byte(`{"at":"2000-01-01T00:00:01Z"}`) // as the binary writes it
+					b.check(b.Notebook(hookext.DeletedTenantsNotebook).Write(b.t.Context(), mqtt.Note{Key: "a", Value: record}))
+					<-time.After(time.Second)
+					b.restartWithoutRule()
+					b.out = listen(b.t, b.Server, "+/out")
+					addRule()
+				}
+				if how != "connected" {
+					archive = mqtttest.Dial(b.t, b.Server, connect)
+				}
+				archive.Message()
+				archive.Message()
+				<-time.After(time.Second)
+				b.expect("a/out new by:")
+			})
+		})
 	}
 }

@@ -306,6 +306,31 @@ func TestPostComesAgain(t *testing.T) {
 	})
 }
 
+// A source has no dead-letter queue, so it waits for a tenant's limit.
+func TestPostAboveTenantsLimitComesAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		origin, err := source.NewReceiver(withKey("${payload}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := source.New(source.Options{Name: "posts", Origin: origin, Topic: "a/x", QoS: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		srv := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, s)
+		if _, err := srv.Tenants().Create(t.Context(), "a", mqtt.TenantSettings{}, true); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := srv.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Tenant: "a", Filter: "x", MaximumBytes: 1, QueuePolicy: mqtt.RejectPublish}); err != nil {
+			t.Fatal(err)
+		}
+		if first, second := post(s, "", "1", login), post(s, "", "2", login); first != "200" || !strings.HasPrefix(second, "503") || !s.Status().Blocked {
+			t.Errorf("have %s and %s: %+v", first, second, s.Status())
+		}
+	})
+}
+
 func TestOptionsRefused(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]source.ReceiverOptions{

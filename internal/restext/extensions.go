@@ -26,6 +26,11 @@ type Extensions struct {
 	// RestoredAt, if set, returns the time of a restore during the first run after it, and otherwise nil. It is called
 	// once the tenants are loaded.
 	RestoredAt func() *time.Time
+	// Reserved, if set, reports whether a local topic or filter matches a topic that tenants may not read, or with write
+	// may not publish to or erase. It must not block.
+	Reserved func(filter string, write bool) bool
+	// TenantOfUser, if set, returns the tenant of the user whom a refused client has named, or "".
+	TenantOfUser func(username string) string
 }
 
 // HandshakeObserver is called for a connection that has failed before its CONNECT.

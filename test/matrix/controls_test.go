@@ -13,9 +13,10 @@ type effect int
 const (
 	delivers effect = iota
 	refuses
-	moves  // messages arrive under other topics
-	defers // they are refused until the control is released
-	hides  // they are accepted, but stay in another tenant
+	moves       // messages arrive under other topics
+	defers      // they are refused until the control is released
+	hides       // they are accepted, but stay in another tenant
+	deadLetters // they are accepted, but a rule dead-letters their results
 )
 
 // control restricts the users of all cells.
@@ -91,11 +92,12 @@ var controls = []control{
 	{name: rateQuota, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, tenant: home, early: setQuota("bytes_per_second", 1), exhaustRate: true},
 	{name: "subscription quota", deniesNothing: true, only: "TestRead", read: refuses, userDatabase: true, tenant: home, early: useUpSubscriptions, lift: setQuota("subscriptions", -1)},
 	{
-		name: "queue quota", deniesNothing: true, write: defers, userDatabase: true, tenant: home, config: "queues: {policy: reject_publish}",
+		name: queueQuota, deniesNothing: true, write: defers, userDatabase: true, tenant: home, config: "queues: {policy: reject_publish}",
 		early: setQuota("queued_bytes", 1), apply: fillQueues,
 	},
+	{name: delayedQuota, deniesNothing: true, only: "TestWrite", userDatabase: true, tenant: home, early: setQuota("delayed_bytes", 1)},
 	{name: tenantBan, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: banUsers},
-	{name: "enforced group", only: "TestWrite", write: refuses, userDatabase: true, tenant: home, apply: enforceGroup},
+	{name: enforcedGroup, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: enforceGroup},
 	{name: certificatesOnly, only: "TestWrite", write: refuses, userDatabase: true, apply: requireCertificates},
 	{name: "mount point", mountPoint: true},
 	{name: "listener without the backend", alwaysRestart: true, write: refuses, read: refuses, listener: "backends: [user_database]"},

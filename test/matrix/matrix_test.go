@@ -57,7 +57,7 @@ func topicsUnder(e effect, numbers ...string) (topics []string) {
 			topics = append(topics, "m/"+n)
 		case moves:
 			topics = append(topics, "moved/"+n)
-		case refuses, hides:
+		case refuses, hides, deadLetters:
 		}
 	}
 	return topics

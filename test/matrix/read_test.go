@@ -242,6 +242,7 @@ func (r *readers) expected(w *readWay) []string {
 		e = refuses
 	case w.onlyRetained && (r.ctl.retention == retainsNone || r.ctl.retention == retainsBriefly):
 		e = refuses
+	case strings.HasPrefix(r.ctl.name, enforcedGroup) && !w.successor: // it applies to API keys too
 	case strings.HasPrefix(r.ctl.name, suspended), w.successor && r.ctl.lift != nil: // these apply to the whole tenant
 	case w.access == asOperator, w.successor, e == moves && w.topic != "":
 		e = delivers

@@ -16,8 +16,15 @@ const (
 
 // The controls that also restrict a tenant's API keys.
 const (
-	suspended = "tenant suspended"
-	rateQuota = "rate quota"
+	suspended     = "tenant suspended"
+	rateQuota     = "rate quota"
+	enforcedGroup = "enforced group"
+)
+
+// The controls that restrict everyone who publishes to the tenant's topics.
+const (
+	delayedQuota = "delayed quota"
+	queueQuota   = "queue quota"
 )
 
 func setSuspended(on bool) func(*broker) {

@@ -109,7 +109,7 @@ func refuseOlderCertificates(b *broker) {
 }
 
 func enforceGroup(b *broker) {
-	b.mustCall(http.MethodPost, "/user-database/roles", json.RawMessage(`{"name":"r","rules":[{"allow":false,"action":"publish","topic":"m/${username}/#"}]}`))
+	b.mustCall(http.MethodPost, "/user-database/roles", json.RawMessage(`{"name":"r","rules":[{"allow":false,"action":"all","topic":"m/${username}/#"},{"allow":false,"action":"all","topic":"spBv1.0/${username}/#"}]}`))
 	b.mustCall(http.MethodPost, "/user-database/groups", json.RawMessage(`{"name":"g","roles":[{"name":"r"}]}`))
 	b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(`{"settings":{"enforced_group":"g"}}`))
 }

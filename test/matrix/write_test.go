@@ -151,7 +151,7 @@ func sendTestMessage(c *cell) answer {
 func publishWithScope(scope string, a access) writeWay {
 	var documented map[string]effect
 	if a == asOperator {
-		documented = map[string]effect{"another tenant": hides, suspended: refuses, rateQuota: refuses}
+		documented = map[string]effect{"another tenant": hides, suspended: refuses, rateQuota: refuses, enforcedGroup: refuses}
 	}
 	return writeWay{
 		name: "REST with the scope " + scope, access: a, documented: documented,
@@ -293,8 +293,11 @@ func (w *writeWay) effect(ctl *control) effect {
 			return e
 		}
 	}
+	isRule, isDelayed := strings.HasPrefix(w.name, "rule"), strings.Contains(w.name, "$delayed")
 	switch {
-	case w.access == never:
+	case isRule && ((base == queueQuota && !isDelayed) || (base == delayedQuota && isDelayed)):
+		return deadLetters
+	case w.access == never, base == delayedQuota && isDelayed:
 		return refuses
 	case w.access == asOperator && ctl.write != defers:
 		return delivers

@@ -28,8 +28,8 @@ type Config struct {
 	// ErrClosed is the error with which Host and Bucket report that the server is stopping.
 	ErrClosed error
 	Limits    func() Limits
-	// TenantOf returns the ID of the tenant of a ClientID. It is nil without tenants, which disables Usage.
-	TenantOf func(clientID string) string
+	// TenantOf returns the ID of the tenant of a topic. It is nil without tenants, which disables Usage.
+	TenantOf func(topic string) string
 	// SeveralTenants reports whether tenants compete for the limits. It is required with TenantOf, and must not block.
 	SeveralTenants func() bool
 }
@@ -102,7 +102,7 @@ var streamSeed = maphash.MakeSeed()
 // identify sets the fields of e that follow from its message.
 func (s *Scheduler) identify(e *entry, m *Message) {
 	if s.cfg.TenantOf != nil {
-		e.owner.tenant, e.level = s.cfg.TenantOf(m.ClientID), strings.Clone(usage.Level(m.Publish.Topic))
+		e.owner.tenant, e.level = s.cfg.TenantOf(m.Publish.Topic), strings.Clone(usage.Level(m.Publish.Topic))
 	}
 	switch {
 	case m.Inline:

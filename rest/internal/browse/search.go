@@ -57,8 +57,8 @@ type TopicMatches struct {
 }
 
 // Search returns up to limit topics that match a filter, and whose name or last message contains text. The prefix root
-// of the names is not searched.
-func (b *Browser) Search(ctx context.Context, root, filter, text string, limit int) (TopicMatches, error) {
+// of the names is not searched, nor are the topics that mayRead refuses.
+func (b *Browser) Search(ctx context.Context, root, filter, text string, limit int, mayRead func(topic string) bool) (TopicMatches, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	live, full, err := b.traffic.LastValues()
@@ -68,7 +68,7 @@ func (b *Browser) Search(ctx context.Context, root, filter, text string, limit i
 	nodes, matcher, history := nodeSet{}, NewMatcher(text), b.history.get(ctx)
 	out := TopicMatches{Warnings: warnings(history, full)}
 	err = b.server.EachRetained(filter, func(m mqtt.RetainedMessage) bool {
-		if matcher.Match(strings.TrimPrefix(m.Topic, root), m.Payload) {
+		if mayRead(m.Topic) && matcher.Match(strings.TrimPrefix(m.Topic, root), m.Payload) {
 			nodes.at(m.Topic).offer(preview("retained", traffic.ValueOf(m.Message, m.PublishedAt)))
 		}
 		return len(nodes) <= limit && ctx.Err() == nil
@@ -80,7 +80,7 @@ func (b *Browser) Search(ctx context.Context, root, filter, text string, limit i
 		out.Warnings = append(out.Warnings, "The search timed out before it had read all retained messages. Narrow it with a topic filter.")
 	}
 	consider := func(topic string, v *TopicPreview) {
-		if topics.Match(filter, topic) && matcher.matchPreview(strings.TrimPrefix(topic, root), v) {
+		if topics.Match(filter, topic) && mayRead(topic) && matcher.matchPreview(strings.TrimPrefix(topic, root), v) {
 			nodes.at(topic).offer(v)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // The device log has one small entry for each client, and promises:
 //
 //  1. A client is listed as devices_rule.go specifies. Within the limits, no other client affects whether it is.
-//  2. Failed logins neither evict a client that has logged in, nor appear in a tenant's list under a new ID.
+//  2. Failed logins neither evict a client that has logged in, nor appear in a tenant's list under a new ID, unless they
+//     name a user of that tenant.
 //  3. A restart preserves the entries of the last save. Messages, reconnects and failed logins cause no write.
 
 const (
@@ -84,6 +85,8 @@ type tenantLogin struct{ localID, username string }
 type deviceLog struct {
 	limit int // maximumDevices, except in tests
 	seed  maphash.Seed
+	// tenantOfUser is nil without tenants; see Options.
+	tenantOfUser func(username string) string
 
 	mu        sync.Mutex
 	devices   map[string]*device
@@ -225,6 +228,12 @@ func (d *device) lastMessageAt() time.Time {
 
 // refused counts a failed login. Anyone can use a device's ID, so the username must be the same too.
 func (l *deviceLog) refused(cl *mqtt.Client, c *Connection, err error) {
+	id := cl.ID()
+	if l.tenantOfUser != nil && cl.Tenant() == "" {
+		if tenant := l.tenantOfUser(cl.Username()); tenant != "" {
+			id = "@" + tenant + "/" + id
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := l.devices[cl.ID()]
@@ -233,22 +242,22 @@ func (l *deviceLog) refused(cl *mqtt.Client, c *Connection, err error) {
 	}
 	switch {
 	case d == nil:
-		l.addRefusedLocked(cl, c, err)
+		l.addRefusedLocked(id, cl, c, err)
 	case d.left != nil:
 		d.countRefusal(err, c.At)
 	}
 }
 
 // addRefusedLocked lists a client for its failed login, unless its ID belongs to one that has logged in.
-func (l *deviceLog) addRefusedLocked(cl *mqtt.Client, c *Connection, err error) {
-	previous := l.devices[cl.ID()]
+func (l *deviceLog) addRefusedLocked(id string, cl *mqtt.Client, c *Connection, err error) {
+	previous := l.devices[id]
 	tenant, _ := mqtt.SplitClientID(cl.ID())
 	isForeignID := tenant != cl.Tenant() || (previous != nil && !previous.isOnlyRefused())
 	if isForeignID || cl.ID() == "" || !isDevice(cl) || l.removedUsers.has(cl.Username()) {
 		return
 	}
 	d := &device{left: departureOf(c)}
-	d.left.onlyRefused, d.left.Reason = true, causeOf(err)
+	d.left.id, d.left.onlyRefused, d.left.Reason = id, true, causeOf(err)
 	if previous != nil {
 		d.trouble = previous.trouble
 		l.removeLocked(previous)

@@ -32,7 +32,7 @@ import (
 	"github.com/linnetmq/linnet/rest/internal/format"
 )
 
-// Options configure a Recorder. All fields except AuditFile and DiskFree are required.
+// Options configure a Recorder. All fields except AuditFile, DiskFree and TenantOfUser are required.
 type Options struct {
 	Server *mqtt.Server
 	Logger *slog.Logger
@@ -42,6 +42,8 @@ type Options struct {
 	DiskFree func() int64
 	// OnSample is called every second, with the time of the sample.
 	OnSample func(time.Time)
+	// TenantOfUser returns the tenant of the user whom a refused client has named, or "".
+	TenantOfUser func(username string) string
 }
 
 // Recorder holds the recorded data of one server. It is safe for concurrent use. Methods that read
@@ -80,6 +82,9 @@ func New(o Options) *Recorder {
 		o.OnSample(at)
 	})
 	r.series.diskFree = o.DiskFree
+	if o.Server.Tenants() != nil {
+		r.devices.tenantOfUser = o.TenantOfUser
+	}
 	r.open = newOpenConnections(r.record)
 	r.persister = newPersister(o.Server, o.Logger,
 		r.series.minutes, r.series.hours, r.changes, r.failedLogins, r.ended, r.refused, r.open, &r.clients, r.drops, r.devices)

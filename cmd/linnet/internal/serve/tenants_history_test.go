@@ -82,10 +82,11 @@ func playCustomers(t *testing.T, seed uint64, only int) map[int][]string {
 		if only == allCustomers {
 			h.must("POST /tenants", `{"name":"greedy"}`)
 		}
+		h.reserve()
 		h.backUp()
 		// Shuffling a fixed list puts every kind of step into every history.
 		var steps []string
-		for _, kind := range []string{"1 backup", "1 restore", "1 restart", "3 delete", "4 move", "4 greed", "8 old", "100 act"} {
+		for _, kind := range []string{"1 backup", "1 restore", "1 restart", "3 delete", "4 move", "4 greed", "8 old", "8 command", "6 reserved", "100 act"} {
 			var n int
 			fmt.Sscan(kind, &n, &kind)
 			steps = append(steps, slices.Repeat([]string{kind}, n)...)
@@ -129,6 +130,10 @@ func (h *customerHistory) play(r *rand.Rand, kind string) {
 		h.moveRover(c)
 	case kind == "act" && h.plays(c):
 		h.act(r, c)
+	case kind == "command" && h.plays(c):
+		h.command(c)
+	case kind == "reserved" && h.plays(c):
+		h.tryReservedTopic(c)
 	case kind == "greed":
 		if h.only == allCustomers {
 			h.useEverything(h.step)
@@ -182,6 +187,7 @@ func (h *customerHistory) delete(slot int) {
 		}
 	}
 	if h.plays(c) {
+		h.command(c) // the deletion drops it
 		h.must("DELETE /tenants/"+c.tenant, "")
 		for name := range c.clients {
 			c.expectDisconnected(name)
@@ -258,6 +264,45 @@ func (h *customerHistory) act(r *rand.Rand, c *customer) {
 	}
 }
 
+// command queues a command of the operator for an offline device.
+func (h *customerHistory) command(c *customer) {
+	valve := h.connect(fmt.Sprint("valve", h.step), "device@"+c.tenant, c.password)
+	mqtttest.Expect[*packets.Connack](valve)
+	valve.Send(&packets.Subscribe{PacketID: 1, Subscriptions: []packets.Subscription{{Filter: "cmd", QoS: 1}}})
+	mqtttest.Expect[*packets.Suback](valve)
+	valve.Close()
+	synctest.Wait()
+	h.must("POST /publish", fmt.Sprintf(`{"topic":"%s/cmd","payload":"command %d","qos":1}`, c.tenant, c.number))
+	h.collect()
+}
+
+// tryReservedTopic checks that none of a customer's credentials can read, change or erase the operator's message. collect
+// checks what its clients receive.
+func (h *customerHistory) tryReservedTopic(c *customer) {
+	h.must("POST /publish", fmt.Sprintf(`{"topic":"%s/reserved/plan","payload":"secret","qos":1,"retain":true}`, c.tenant))
+	h.must("POST /publish", fmt.Sprintf(`{"topic":"$delayed/3/%s/reserved/plan","payload":"secret","qos":1}`, c.tenant))
+	for _, request := range []string{
+		"GET /retained", "GET /retained/export", "GET /retained/message?topic=reserved/plan", "GET /delayed", "GET /topics/tree?prefix=reserved/",
+		"GET /topics/search?search=plan", "DELETE /retained?filter=reserved/%23", "DELETE /retained/message?topic=reserved/plan",
+		"DELETE /delayed?filter=reserved/%23", "POST /publish",
+	} {
+		if _, text := h.call(c.apiKey, request, `{"topic":"reserved/plan","payload":"changed","retain":true}`); strings.Contains(text, "secret") {
+			h.t.Errorf("step %d: %s returns %s", h.step, request, text)
+		}
+	}
+	for _, login := range [][2]string{{"device@" + c.tenant, c.password}, {"everybody", c.token}} {
+		client := h.connect("intruder", login[0], login[1])
+		mqtttest.Expect[*packets.Connack](client)
+		client.Send(&packets.Publish{Topic: "reserved/plan", Payload: []byte("changed"), QoS: 1, PacketID: 1, Retain: true})
+		mqtttest.Expect[*packets.Puback](client)
+		client.Close()
+		h.must("DELETE /clients/@"+c.tenant+"%2Fintruder", "")
+	}
+	if left := h.must("GET /retained?filter="+c.tenant+"/reserved/plan", "") + h.must("GET /delayed?filter="+c.tenant+"/reserved/plan", ""); strings.Count(left, "secret") != 2 {
+		h.t.Errorf("step %d: the operator's messages were changed: %s", h.step, left)
+	}
+}
+
 // tryOldCredentials checks that nothing works that a former customer has.
 func (h *customerHistory) tryOldCredentials() {
 	attempts := map[string]*mqtttest.Client{} // their refusals are delayed, so they run together
@@ -301,6 +346,9 @@ func (h *customerHistory) collect() {
 				for pk := client.Receive(); pk.Type() != packets.TypePingresp; pk = client.Receive() {
 					more = true
 					m, isMessage := pk.(*packets.Publish)
+					if isMessage && strings.HasPrefix(m.Topic, "reserved/") {
+						h.t.Errorf("step %d: %s receives %s: %s", h.step, name, m.Topic, m.Payload)
+					}
 					if !isMessage {
 						encoded, _ := pk.Append(nil, packets.V5)
 						h.record(c, name, pk.Type(), string(encoded))

@@ -10,6 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -62,6 +63,7 @@ listeners:
 access: {user_database: true, jwt: {secret: %[4]s}}
 tenants: {enabled: true, from: [jwt]}
 limits: {memory_budget: 2MiB}
+delayed: {maximum_messages: 100}
 rules:
   - {name: previous, filters: [+/in/+], per: "topic[2]", value: "previous(payload, 0)", state: {maximum_keys: 30, idle_timeout: 10s},
      to: [{publish: "${topic[0]}/out/previous", within: [+/out/+], qos: 1}]}
@@ -69,6 +71,11 @@ rules:
      to: [{publish: "${topic[0]}/out/latest", within: [+/out/+], qos: 1}]}
   - {name: sum, filters: [+/in/+], window: 30s, value: "window.sum(payload)", state: {maximum_keys: 30},
      to: [{publish: "${topic[0]}/out/sum", within: [+/out/+], qos: 1}]}
+  - {name: later, filters: [+/in/y, +/flood], to: [{publish: "$delayed/12/${topic[0]}/out/later", within: [+/out/+], qos: 1}]}
+  - {name: receipts, filters: [+/cmd], events: [acknowledged, dropped], value: 'string(payload) + " " + event',
+     to: [{publish: "${topic[0]}/out/receipt", within: [+/out/+], qos: 1}]}
+  - {name: lost, filters: [+/cmd], events: [dropped], when: 'receiver contains "valve"',
+     to: [{publish: "${topic[0]}/out/lost", within: [+/out/+], qos: 1, retain: true}]}
 `, t.TempDir(), cert, key, platformSecret)
 }
 
@@ -167,6 +174,13 @@ func (p *platform) putUser(method, name, tenant, password string) {
 	p.must(method+path, fmt.Sprintf(`{"username":%q,"tenant":%q,"rules":[{"allow":true,"action":"all","topic":"#"}]%s}`, name, tenant, hash))
 }
 
+// reserve closes the topics under reserved/ to all tenants.
+func (p *platform) reserve() {
+	p.must("POST /user-database/roles", `{"name":"r","rules":[{"allow":false,"action":"all","topic":"reserved/#"}]}`)
+	p.must("POST /user-database/groups", `{"name":"g","roles":[{"name":"r"}]}`)
+	p.must("POST /user-database/import?merge=true", `{"settings":{"enforced_group":"g"}}`)
+}
+
 // createKey returns a confined API key, and a dashboard login with it.
 func (p *platform) createKey(tenant string) (token string, cookie []byte) {
 	var key struct{ Token string }
@@ -220,9 +234,17 @@ func (p *platform) connect(clientID, username, password string) *mqtttest.Client
 	return c
 }
 
-// useEverything has the tenant "greedy" use up the keys of the rules, the memory budget and the failed logins.
+// useEverything has the tenant "greedy" use up the keys of the rules, the delayed messages, the queue of its
+// consumer group, the memory budget and the failed logins.
 func (p *platform) useEverything(round int) {
 	greedy := p.server.Tenants().Get("greedy")
+	_, err := p.server.AddConsumerGroup("full", mqtt.ConsumerGroupOptions{Tenant: "greedy", Filter: "out/#", MaximumBytes: 1000, QueuePolicy: mqtt.RejectPublish})
+	if !errors.Is(err, mqtt.ErrConsumerGroupExists) {
+		p.check(err)
+	}
+	for range 110 {
+		p.check(greedy.Publish(&packets.Publish{Topic: "flood", Payload: []byte("1")}))
+	}
 	for i := range 50 {
 		p.check(greedy.Publish(&packets.Publish{Topic: fmt.Sprint("in/", round, "-", i), Payload: []byte("1")}))
 	}

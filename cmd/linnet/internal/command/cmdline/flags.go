@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/duration"
 )
 
@@ -50,6 +51,46 @@ func (s seconds[N]) Type() string {
 
 // APIFlag is the annotation of the flags that all commands of the management API have in common.
 const APIFlag = "linnet_api_flag"
+
+// FuncText is the value of a string flag that was released with the type of a function flag.
+type FuncText string
+
+// Set stores the text.
+func (t *FuncText) Set(text string) error {
+	*t = FuncText(text)
+	return nil
+}
+
+// String returns the text.
+func (t *FuncText) String() string { return string(*t) }
+
+// Type returns the released type.
+func (*FuncText) Type() string { return "func" }
+
+// selectors are the flags of the management commands that narrow what a command applies to.
+var selectors = []string{
+	"client", "filter", "group", "ip", "listener", "member", "network", "publisher", "role", "search", "serial", "tenant", "topic", "username",
+}
+
+// CheckSelectors refuses an empty value for a flag that selects. Ignoring such a value, which usually comes from an unset
+// variable, would select everything.
+func CheckSelectors(flags *pflag.FlagSet) error {
+	if flags.Lookup("api") == nil || flags.Lookup("action") != nil { // these describe a client, whose username can be empty
+		return nil
+	}
+	for _, name := range selectors {
+		f := flags.Lookup(name)
+		if f == nil {
+			continue
+		}
+		_, isText := f.Value.(*FuncText)
+		isString := isText || f.Value.Type() == "string" // the flags that set or clear a field of a user are functions
+		if isString && f.Changed && f.Value.String() == "" {
+			return cli.Usagef("flag --%s is empty; give it a value, or omit it", name)
+		}
+	}
+	return nil
+}
 
 // FlagUsages formats flags for a help text, without defaults that are zero.
 func FlagUsages(flags *pflag.FlagSet) string {

@@ -61,7 +61,10 @@ func newRoot(std cli.Streams) *cobra.Command {
 		Args:          cmdline.NoCommand,
 		RunE:          cmdline.NameCommand, // see prepareArgs
 	}
-	root.PersistentPreRun = findImageInputs
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		findImageInputs(cmd, args)
+		return cmdline.CheckSelectors(cmd.Flags())
+	}
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/command/cmdline"
 	"github.com/linnetmq/linnet/internal/apitypes"
 )
 
@@ -44,21 +45,21 @@ const accountPromptHelp = "The password is prompted for, or read from standard i
 
 func newAddAccount(std cli.Streams) *cobra.Command {
 	var scopes []string
-	in := map[string]any{}
+	var tenant string
 	cmd := apiCommand("add NAME", "Add an account", "Add an account.\n"+accountPromptHelp, &apiFlags{}, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			password, err := cli.ReadPassword(std, "", true)
 			if err != nil {
 				return err
 			}
-			in["name"], in["password"], in["scopes"] = args[0], string(password), scopes
+			in := map[string]any{"name": args[0], "password": string(password), "scopes": scopes}
+			if tenant != "" {
+				in["tenant"] = tenant
+			}
 			return api.call(ctx, http.MethodPost, accountsPath, nil, in, nil)
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the account: metrics, inspect (read without payloads), read, publish or admin")
-	cmd.Flags().Func("tenant", "confine the account to this `tenant`", func(name string) error {
-		in["tenant"] = name // an empty name is sent and refused, so that an unset variable cannot create an operator
-		return nil
-	})
+	cmd.Flags().Var((*cmdline.FuncText)(&tenant), "tenant", "confine the account to this `tenant`")
 	return cmd
 }
 

@@ -61,8 +61,7 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 		Filter string `json:"filter,omitempty"`
 		Sent   bool   `json:"sent,omitempty"`
 	}
-	var cmd *cobra.Command
-	cmd = apiCommand("purge [CLIENT]", "Remove queued messages from a session, or from all",
+	cmd := apiCommand("purge [CLIENT]", "Remove queued messages from a session, or from all",
 		"Permanently remove the messages that have not been sent to a client, or with --all to any client.\n"+
 			"A session keeps its subscriptions and its connection.", f, 0, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
@@ -72,8 +71,6 @@ func newPurgeSession(std cli.Streams) *cobra.Command {
 				return cli.Usagef("pass either a client ID or --all")
 			case all && request.Filter == "":
 				return cli.Usagef("--all requires --topic with a filter")
-			case request.Filter == "" && cmd.Flags().Changed("topic"):
-				return cli.Usagef("--topic is empty; pass a filter, or omit the flag to remove all unsent messages")
 			case !all:
 				path = clientPath(args[0]) + "/purge"
 			}

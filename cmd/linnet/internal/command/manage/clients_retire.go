@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/internal/apitypes"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/rest"
 	"github.com/linnetmq/linnet/topics"
 )
@@ -47,6 +49,17 @@ func (f *retireFlags) retire(ctx context.Context, api *apiClient, std cli.Stream
 	if err := topics.ValidFilter(f.retained); f.retained != "" && err != nil {
 		return cli.Usagef("invalid --retained: %v", err)
 	}
+	if tenant, _ := mqtt.SplitClientID(id); tenant != "" && f.retained != "" {
+		first := topics.FirstLevel(f.retained)
+		switch {
+		case f.retained == "#":
+			f.retained = tenant + "/+/#"
+		case first == "+":
+			f.retained = tenant + f.retained[len(first):]
+		case first != tenant:
+			return cli.Usagef("invalid --retained: the client's topics begin with %s/", tenant)
+		}
+	}
 	path := clientPath(id) + "/retirement"
 	var plan apitypes.RetirementPlan
 	err := api.call(ctx, http.MethodGet, path, nil, nil, &plan)
@@ -59,8 +72,12 @@ func (f *retireFlags) retire(ctx context.Context, api *apiClient, std cli.Stream
 	if !slices.Contains(plan.UserActions, r.User) {
 		return cli.Usagef("invalid --user %q; for this client, use %s", f.user, strings.Join(plan.UserActions, " or "))
 	}
+	retained, err := f.retainedStep(ctx, api)
+	if err != nil {
+		return err
+	}
 	cli.Eprintf(std.Err, "Retiring %q will:\n", id)
-	for _, step := range f.steps(&plan, r.User) {
+	for _, step := range append(f.steps(&plan, r.User), retained) {
 		cli.Eprintf(std.Err, "  %s\n", printableText(step))
 	}
 	for _, warning := range plan.Warnings {
@@ -124,9 +141,27 @@ func (f *retireFlags) steps(plan *apitypes.RetirementPlan, userAction string) (s
 	if plan.Session {
 		steps = append(steps, "delete its session, with "+plural(plan.Queued, "queued message"))
 	}
-	steps = append(steps, "remove it from the list of clients")
+	return append(steps, "remove it from the list of clients")
+}
+
+// retainedStep describes what happens to the retained messages.
+func (f *retireFlags) retainedStep(ctx context.Context, api *apiClient) (string, error) {
 	if f.retained == "" {
-		return append(steps, "keep its retained messages (see --retained)")
+		return "keep its retained messages (see --retained)", nil
 	}
-	return append(steps, fmt.Sprintf("delete all retained messages that match %q", f.retained))
+	count := 0
+	for q := (url.Values{"filter": {f.retained}, "limit": {"1000"}}); ; {
+		var page struct {
+			Messages []struct{}
+			Next     string
+		}
+		if err := api.call(ctx, http.MethodGet, "/retained", q, nil, &page); err != nil {
+			return "", err
+		}
+		count += len(page.Messages)
+		if page.Next == "" {
+			return fmt.Sprintf("delete all retained messages that match %q (now %d)", f.retained, count), nil
+		}
+		q.Set("cursor", page.Next)
+	}
 }

@@ -27,7 +27,7 @@ func newConsumers(std cli.Streams) *cobra.Command {
 			"subscription with its own queue, which keeps each message until a worker has\n"+
 			"acknowledged it.", f, 0, 0,
 		func(ctx context.Context, api *apiClient, _ []string) error {
-			t := newTable(std.Out, f.json, "NAME", "SUBSCRIPTION", "ORDER", "WORKERS", "LAG", "SIZE", "OLDEST", "IN/S", "OUT/S", "DROPPED").
+			t := newTable(std.Out, f.json, "NAME", "SUBSCRIPTION", "ORDER", "WORKERS", "LAG", "SIZE", "OLDEST", "IN/S", "OUT/S", "DROPPED", "TENANT").
 				ifEmpty(std.Err, "no consumer groups; see linnet consumers add --help")
 			return printList(ctx, api, "/consumers", t, func(g *apitypes.ConsumerGroup) []string {
 				var dropped int64
@@ -36,7 +36,7 @@ func newConsumers(std cli.Streams) *cobra.Command {
 				}
 				return []string{
 					g.Name, g.Subscription, g.Order, digits(len(g.Workers)), digits(g.Messages), bytesize.Format(g.Bytes), wholeSeconds(g.OldestSeconds),
-					fmt.Sprintf("%.0f", g.ReceivedRate), fmt.Sprintf("%.0f", g.CompletedRate), digits(dropped),
+					fmt.Sprintf("%.0f", g.ReceivedRate), fmt.Sprintf("%.0f", g.CompletedRate), digits(dropped), g.Tenant,
 				}
 			})
 		})

@@ -47,13 +47,13 @@ func (k *keyEntry) cells() []string {
 func newCreateKey(std cli.Streams) *cobra.Command {
 	f := &apiFlags{}
 	var scopes []string
-	var tenant *string // an empty name is sent and refused, so that an unset variable cannot create an operator's key
+	var tenant string
 	var duration time.Duration
 	cmd := apiCommand("create NAME", "Create an API key and print it; it cannot be shown again", "", f, 1, 1,
 		func(ctx context.Context, api *apiClient, args []string) error {
 			in := map[string]any{"name": args[0], "scopes": scopes}
-			if tenant != nil {
-				in["tenant"] = *tenant
+			if tenant != "" {
+				in["tenant"] = tenant
 			}
 			if duration > 0 {
 				in["expires"] = time.Now().Add(duration)
@@ -66,10 +66,7 @@ func newCreateKey(std cli.Streams) *cobra.Command {
 			return err
 		})
 	cmd.Flags().StringSliceVar(&scopes, "scope", []string{"read"}, "permissions of the key: metrics (includes health), inspect (read without payloads), read, publish, certificates (issue to devices) or admin")
-	cmd.Flags().Func("tenant", "confine the key to this `tenant`", func(name string) error {
-		tenant = &name
-		return nil
-	})
+	cmd.Flags().Var((*cmdline.FuncText)(&tenant), "tenant", "confine the key to this `tenant`")
 	cmdline.DurationVar(cmd.Flags(), &duration, "expires", 0, "`duration` until the key expires, such as 12h or 365d (default: never)")
 	return cmd
 }

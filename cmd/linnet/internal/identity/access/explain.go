@@ -34,7 +34,26 @@ func (a *Access) Manage(o *rest.Options) {
 		}
 		return nil
 	}
+	restext.Of(o).Reserved, restext.Of(o).TenantOfUser = a.isReserved, a.tenantOfUser
 	a.manageUsers(o)
+}
+
+func (a *Access) isReserved(filter string, write bool) bool {
+	action := userdb.Receive
+	if write {
+		action = userdb.Publish
+	}
+	db := a.UserDatabase()
+	return db != nil && db.Reserved(action, filter)
+}
+
+func (a *Access) tenantOfUser(username string) string {
+	db := a.current.Load().userDB
+	if db == nil || username == "" {
+		return ""
+	}
+	user, _ := db.Status(&auth.Request{Username: username}) // the login has reported the error
+	return user.Tenant
 }
 
 // Explain answers the management API.

@@ -117,6 +117,13 @@ func (a *policy) openRules(previous *policy) (err error) {
 		return err
 	}
 	o.Order, o.ReloadInterval, o.Logger, o.PartialSubscriptions = a.order(a.sources), filePollInterval, a.log, a.config.Access.PartialSubscriptions
+	if a.userDB != nil && a.config.Tenants.Enabled {
+		first := a.userDB.Reservations()
+		o.Sources = slices.Concat([]auth.Source{first}, o.Sources)
+		if o.Order != nil {
+			o.Order.Rights = slices.Insert(o.Order.Rights, 0, first)
+		}
+	}
 	o.SoleAuthenticator = func(listener string) bool { // certificates are authenticated outside the chain
 		l := a.config.Listener(listener)
 		return l != nil && l.TLS.Identity == ""

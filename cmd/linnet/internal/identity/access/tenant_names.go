@@ -13,6 +13,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/authority"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -22,7 +23,7 @@ import (
 
 // The notebooks that hold a deletion for each name.
 const (
-	deletedTenantsNotebook = "deleted-tenants"
+	deletedTenantsNotebook = hookext.DeletedTenantsNotebook
 	deletedUsersNotebook   = "deleted-users"
 )
 

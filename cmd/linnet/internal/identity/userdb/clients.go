@@ -24,19 +24,19 @@ func (db *DB) Clients(objects []Ref) (clients []*mqtt.Client) {
 		return nil
 	}
 	for cl := range db.server.Clients() {
-		if b, ok := cl.Value(db).(*binding); ok && db.uses(b.user, keys) {
+		if b, ok := cl.Value(db).(*binding); ok && db.uses(b.user, cl.Tenant() != "", keys) {
 			clients = append(clients, cl)
 		}
 	}
 	return clients
 }
 
-func (db *DB) uses(user *node, keys map[string][]byte) bool {
+func (db *DB) uses(user *node, inTenant bool, keys map[string][]byte) bool {
 	db.cache.states.RLock()
 	defer db.cache.states.RUnlock()
 	s, settings := user.state, db.cache.settings.state
 	return keys[user.key] != nil || reaches(s.roles, keys) || reaches(s.groups, keys) || reaches(settings.common, keys) ||
-		user.key == userPrefix && reaches(settings.anonymous, keys) || s.hasTenant() && reaches(settings.enforced, keys)
+		user.key == userPrefix && reaches(settings.anonymous, keys) || inTenant && reaches(settings.enforced, keys)
 }
 
 func reaches(edges []edge, keys map[string][]byte) bool {

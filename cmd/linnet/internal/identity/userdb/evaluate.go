@@ -20,6 +20,8 @@ type Request struct {
 
 	share     string // the $share prefix, once splitShare has removed it from Topic
 	otherUser bool   // see auth.Request
+	// onlyEnforced limits the decision to the rules of the enforced group, whoever the user is.
+	onlyEnforced bool
 }
 
 // Decision is the database's answer to a Request.
@@ -149,6 +151,9 @@ type evaluation struct {
 }
 
 func (e *evaluation) run() (Decision, error) {
+	if e.onlyEnforced {
+		return e.runEnforced()
+	}
 	for _, s := range [...]*state{e.user, e.settings} {
 		if s.err != nil {
 			return Decision{}, s.err
@@ -204,6 +209,10 @@ func (s *state) restriction(action Action) string {
 // owners returns the user and the roles whose rules apply, in the order of evaluation.
 func (e *evaluation) owners() iter.Seq[*state] {
 	return func(yield func(*state) bool) {
+		if e.onlyEnforced {
+			e.follow(e.settings.enforced, yield)
+			return
+		}
 		_ = (!e.user.hasTenant() || e.follow(e.settings.enforced, yield)) &&
 			(e.user.record == nil || yield(e.user)) && e.follow(e.user.roles, yield) && e.follow(e.user.groups, yield) &&
 			(e.Username != "" || e.follow(e.settings.anonymous, yield)) && e.follow(e.settings.common, yield)

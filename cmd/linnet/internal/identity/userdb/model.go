@@ -141,6 +141,7 @@ type Settings struct {
 	// CommonGroup is the last group of every client, including those whose user is not in the database.
 	CommonGroup string `json:"common_group,omitempty"`
 	// EnforcedGroup applies to every user who has a tenant, before the user's own rules, which the tenant can write.
+	// What it denies is also denied to all other clients and API logins of tenants.
 	EnforcedGroup string `json:"enforced_group,omitempty"`
 	Version       uint64 `json:"-"`
 }

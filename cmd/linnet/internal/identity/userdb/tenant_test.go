@@ -45,3 +45,18 @@ func TestUsersOfTenants(t *testing.T) {
 		t.Error("an operator can have a tenant")
 	}
 }
+
+func TestReserved(t *testing.T) {
+	t.Parallel()
+	db := newDB(t, &Role{Name: "r", Rules: []Rule{
+		{Allow: true, Action: All, Topic: "billing/open/#"}, {Action: Publish, Topic: "billing/#"}, {Action: Subscribe, Topic: "keys/${username}/private"},
+	}}, &Group{Name: "g", Roles: links("r")}, &Settings{EnforcedGroup: "g"})
+	for filter, want := range map[string][2]bool{ // for Publish and Receive
+		"billing/plan": {true, false}, "billing/open/+": {}, "+/#": {true, true}, "keys/ann/private": {false, true}, "keys/ann/public": {},
+		"$sparkplug/certificates/keys/ann/private": {false, true}, "$sparkplug/certificates/keys/ann/public": {},
+	} {
+		if got := [2]bool{db.Reserved(Publish, filter), db.Reserved(Receive, filter)}; got != want {
+			t.Errorf("%s: got %v, want %v", filter, got, want)
+		}
+	}
+}

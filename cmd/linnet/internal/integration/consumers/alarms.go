@@ -94,7 +94,7 @@ func setupAlarms(g *mqtt.ConsumerGroupInfo) (all []rest.Alarm) {
 		all = append(all, rest.Alarm{
 			Name: "consumer_group_mismatch", Subject: g.Name,
 			Text: fmt.Sprintf("consumer group %s has no worker, but clients subscribe to %.200q, which is not the group's subscription", g.Name, g.OtherFilters[0]),
-			Help: fmt.Sprintf("have the workers subscribe to exactly $share/%s/%s, or correct the group's filter", g.Name, g.Options.Filter),
+			Help: fmt.Sprintf("have the workers subscribe to exactly $share/%s/%s, or correct the group's filter or tenant", g.Name, g.Options.Filter),
 		})
 	}
 	if g.QoS0AtRisk && g.OldestAge >= stalledAfter {
