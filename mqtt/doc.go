@@ -92,6 +92,7 @@ package mqtt
 //	outbound.go         writing to connections
 //	session.go          sessions, their queues and their lock
 //	store_commit.go     from a PUBLISH to the disk and its acknowledgement
+//	session_line.go     the order of a session's outgoing messages
 //	durable.go          the stored queue of a durable session
 //	client_keep.go      connections that outlive the leader of a cluster
 //	share.go            shared subscriptions

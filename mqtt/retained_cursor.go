@@ -27,8 +27,10 @@ type retainedCursor struct {
 	found      []*retainedMessage // matches up to last
 	next       int                // index in found of the next match to return
 	queued     string             // topic of the last match that was added to the backlog
-	refresh    bool               // it is for a resumed connection; see retained_refresh.go
+	refresh    bool               // it repeats QoS 0 values that may have been lost; see retained_refresh.go
 	oldest     uint64             // a refresh skips the messages up to this seq
+
+	missedAfter uint64 // the session may have missed later QoS 0 messages; 0 if it has missed none
 
 	// After a failed commit; see retained_download.go.
 	unstored []*downloadStep // the messages that were sent, and are neither stored nor acknowledged
@@ -192,7 +194,7 @@ func (r *retained) resume(sub *subscription, after string) *retainedCursor {
 	r.seq = max(r.seq, sub.newest)
 	r.mu.Unlock()
 	cur := newCursor(sub, sub.plain())
-	cur.newest = sub.newest
+	cur.newest, cur.missedAfter = sub.newest, sub.newest
 	cur.seek(after)
 	return &cur
 }

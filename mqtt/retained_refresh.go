@@ -1,6 +1,8 @@
 package mqtt
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/linnetmq/linnet/topics"
@@ -115,15 +117,55 @@ func (s *session) refreshRetained(k *keptConnection) {
 	if s.lost.Load() != nil {
 		newest = seqAtStart
 	}
-	s.subscriptions.all(func(sub *subscription) { s.addRefresh(sub, k.ticket.retainedSeq, newest) })
+	s.subscriptions.all(func(sub *subscription) {
+		if sub.retainHandling != 2 {
+			s.addRefresh(sub, k.ticket.retainedSeq, newest)
+		}
+	})
 	if len(s.cursors) > 0 || s.queue.qos0 > 0 {
 		k.confirmRetainedAfter(confirmDelivered)
 	}
 }
 
+// suspendDownloads records from when the session misses QoS 0 messages, because it is offline. s.mu is held.
+func (s *session) suspendDownloads() {
+	if s.server.current.Load().Capabilities.QueueQoS0Messages {
+		return
+	}
+	for _, cur := range s.cursors {
+		cur.missedAfter = cmp.Or(cur.missedAfter, s.server.retained.lastSeq())
+	}
+}
+
+// refreshDownloads completes the downloads that a new connection continues. A cursor skips a value that has been replaced,
+// because the subscriber gets the new one. But with QoS 0, that is lost in a restart, or while the client is offline. s.mu is held.
+func (s *session) refreshDownloads() {
+	if len(s.cursors) == 0 {
+		return
+	}
+	var subs []*subscription
+	oldest := make(map[*subscription]uint64)
+	s.cursors = slices.DeleteFunc(s.cursors, func(cur *retainedCursor) bool {
+		from := cur.oldest
+		if !cur.refresh {
+			from, cur.missedAfter = cmp.Or(cur.missedAfter, seqAtStart), 0
+		}
+		if earlier, found := oldest[cur.sub]; found {
+			from = min(from, earlier)
+		} else if s.subscriptions.has(cur.sub) {
+			subs = append(subs, cur.sub)
+		}
+		oldest[cur.sub] = from
+		return cur.refresh // the new one covers it
+	})
+	for _, sub := range subs {
+		s.addRefresh(sub, oldest[sub], s.server.retained.lastSeq())
+	}
+}
+
 // addRefresh sends a subscription the retained messages after oldest and up to newest. s.mu is held.
 func (s *session) addRefresh(sub *subscription, oldest, newest uint64) {
-	if _, filter, shared := topics.SplitShare(sub.plain()); oldest < newest && !shared && sub.retainHandling != 2 {
+	if _, filter, shared := topics.SplitShare(sub.plain()); oldest < newest && !shared {
 		cur := newCursor(sub, filter)
 		cur.refresh, cur.oldest, cur.newest = true, oldest, newest
 		s.addCursor(&cur)

@@ -70,6 +70,8 @@ func (s *session) startSending(c *Client) {
 		if c.Resumed() {
 			s.spill()
 			s.refreshRetained(c.kept())
+		} else if s.belongsToClient() {
+			s.refreshDownloads()
 		}
 		s.setOnline(c)
 	}
@@ -117,6 +119,8 @@ func (s *session) detach(c *Client, will *delayedWill) (held, end bool) {
 	s.expiresAt = s.expiryFrom(now)
 	s.setWill(cmp.Or(will, s.will)) // a session merge may have added a Will meanwhile
 	s.scheduleLocked()
+	s.dropHeldQoS0()
+	s.suspendDownloads()
 	s.releaseShared()
 	s.storeOffline()
 	if s.mayHaveOutcomes() {

@@ -228,6 +228,16 @@ func (s *session) sendEarly(d delivery) bool {
 	return s.sendLocked(c, d, nil)
 }
 
+// dropHeldQoS0 drops the QoS 0 messages that were waiting in the line when the connection ended, since the later ones will be
+// dropped too. Retained ones stay, because an older value may be ahead of them, and so do those of a history replay.
+func (s *session) dropHeldQoS0() {
+	if s.queue.qos0 == 0 || s.replays != nil || !s.belongsToClient() || s.server.current.Load().Capabilities.QueueQoS0Messages {
+		return
+	}
+	isPlain := func(d *delivery) bool { return d.qos == 0 && !d.msg.Retain }
+	s.queue.dropWhere(isPlain, func(d delivery) { s.discardLocked(d, DropNotConnected) })
+}
+
 // recordPassing records that a cursor's delivery goes ahead of the waiting ones, although its sequence number is higher.
 func (b *backlog) recordPassing(seq uint64) {
 	line := b.needLine()

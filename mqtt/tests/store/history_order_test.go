@@ -25,7 +25,8 @@ import (
 //     if the queue is half full, while the store fails, and for the messages that are queued at a restart.
 //   - A topic's retained messages arrive in the order in which they were stored, except for resends, which keep the order
 //     in which they were first sent.
-//   - Nothing is lost, except QoS 0 messages with their connection. So the last value is the true one.
+//   - Nothing is lost, except QoS 0 messages with their connection. So the last value is the true one. A QoS 0 value that
+//     an interruption may have lost during a download follows that download.
 //   - A QoS 2 message arrives once.
 func TestOrderHistories(t *testing.T) {
 	t.Parallel()
@@ -327,10 +328,10 @@ func (h *orderHistory) handle(pk *packets.Publish) {
 		h.received[pk.PacketID] = true
 	}
 	m := &h.messages[n]
-	if pk.Retain {
-		h.downloadOf(pk).copies[pk.Topic]++
-	} else {
+	if !pk.Retain {
 		m.copies++
+	} else if d := h.downloadOf(pk); n <= d.after {
+		d.copies[pk.Topic]++
 	}
 	if isResend := pk.Dup && m.seen; !isResend {
 		h.checkOrder(pk, n)
@@ -346,7 +347,9 @@ func (h *orderHistory) checkOrder(pk *packets.Publish, n int) {
 		h.newest[pk.Topic] = max(n, h.newest[pk.Topic])
 	}
 	if pk.Retain {
-		if d := h.downloadOf(pk); d.passedBy > h.unordered && !h.hasSmallQueue() {
+		d := h.downloadOf(pk)
+		replacesLost := pk.QoS == 0 && n > d.after && n <= h.interrupted
+		if d.passedBy > h.unordered && !h.hasSmallQueue() && !replacesLost {
 			h.fail("retained message %d came after %d, which was published after the SUBSCRIBE", n, d.passedBy)
 		}
 		return

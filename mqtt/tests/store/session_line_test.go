@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -95,6 +96,36 @@ func TestQoS0GivesUpItsPlaceInsteadOfBeingDropped(t *testing.T) {
 			if info, _ := s.Session("d"); info.Dropped != 0 || info.Queued != limit {
 				t.Errorf("%d queued, dropped: %+v", info.Queued, info.Dropped)
 			}
+		})
+	}
+}
+
+// The cursor skips the replaced value, and the new one has QoS 0.
+func TestInterruptedDownloadEndsWithTheCurrentValue(t *testing.T) {
+	t.Parallel()
+	for _, interruption := range []string{"crash", "offline", "offline twice"} {
+		t.Run(interruption, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				sc := testkit.NewScenario(t, packets.V5)
+				retainMany(t, sc.Server, 3, 1)
+				d := sc.ConnectLimited("d", 1)
+				d.Subscribe("t/#", 1)
+				mqtttest.Expect[*packets.Publish](d)
+				sc.MustPublish("t/command", "open", 0) // it must not arrive without the messages that follow it
+				if interruption != "crash" {
+					testkit.LoseConnection(d)
+				}
+				sc.Retain("t/000002", "new", 0)
+				testkit.Advance(time.Second)
+				switch interruption {
+				case "crash":
+					sc.Crash()
+				case "offline twice":
+					testkit.LoseConnection(sc.ConnectLimited("d", 1))
+				}
+				testkit.ExpectMessages(t, sc.ConnectLimited("d", 1), "old", "old", "new")
+				sc.ExpectNothingLeft()
+			})
 		})
 	}
 }
