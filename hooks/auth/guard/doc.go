@@ -6,7 +6,7 @@
 //   - Wrong passwords are counted per address and per username. After too many, a login is rejected before
 //     anything is looked up or hashed. If a user has logged in from an address before, that pair has its own
 //     count: others can neither lock it out nor be locked out by it. So does each ClientID of that pair.
-//     A wrong password that is repeated counts only against its address.
+//     A wrong password that is repeated is limited per address, and blocks no other password.
 //   - Only a few passwords are hashed at a time. The others wait, and tenants and their addresses are served
 //     round-robin. A password that was wrong before waits behind first attempts.
 //     Logins with the same name and password share one hash. While most passwords are wrong, hashing is

@@ -88,7 +88,7 @@ type Options struct {
 	// PerAddress is how many failures an address may have (for IPv6: its /64); default 50 and 5 a second.
 	// PerUser counts for a username, from any address; default 20 and one in 2 s. PerPair replaces both if
 	// the user has logged in from that address before; default 10 and one in 2 s. A ClientID that has done so
-	// has its own PerPair. A repeated wrong password counts only against PerAddress. PerUser and PerPair also limit
+	// has its own PerPair. Repeated wrong passwords have a separate PerAddress. PerUser and PerPair also limit
 	// checks against the Source's cached passwords. For databases and HTTP services, that limit is always the
 	// default of PerUser.
 	PerAddress, PerUser, PerPair Rate

@@ -21,11 +21,12 @@ type limiter struct {
 
 	mu        sync.Mutex
 	addresses boundedmap.Map[pair, ratelimit.Bucket] // see addressOf
+	repeats   boundedmap.Map[pair, ratelimit.Bucket] // the same, for repeated passwords
 	users     boundedmap.Map[uint64, ratelimit.Bucket]
 	pairs     boundedmap.Map[pair, ratelimit.Bucket] // users and the addresses they have logged in from before
 	clients   knownClients
 	// wrong is true for the passwords that have been counted against a user. Repeating one guesses nothing, so a repeat
-	// counts only against its address.
+	// counts only against the repeats of its address.
 	wrong boundedmap.Map[userPassword, bool]
 }
 
@@ -42,6 +43,7 @@ func newLimiter(o *Options) *limiter {
 	return &limiter{
 		perAddress: o.PerAddress.limit(), perUser: o.PerUser.limit(), perPair: o.PerPair.limit(), seed: maphash.MakeSeed(),
 		addresses:  boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
+		repeats:    boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
 		users:      boundedmap.New[uint64, ratelimit.Bucket](2 * o.Remember),
 		pairs:      boundedmap.New[pair, ratelimit.Bucket](2 * o.Remember),
 		clients:    newKnownClients(2*o.Remember, o.PerPair.limit()),
@@ -67,11 +69,14 @@ func (l *limiter) exhaustedLocked(who login, p pair, now time.Time) bool {
 	if l.clients.exempts(who, now) {
 		return false
 	}
-	addressIsFull := full(l.addresses.Find(l.addressOf(who)), l.perAddress)
-	if known := l.pairs.Find(p); known != nil {
-		return full(known, l.perPair) || (addressIsFull && l.isRepeatLocked(who, p))
+	address := l.addressOf(who)
+	if l.isRepeatLocked(who, p) && full(l.repeats.Find(address), l.perAddress) {
+		return true
 	}
-	return addressIsFull || full(l.users.Find(p.user), l.perUser)
+	if known := l.pairs.Find(p); known != nil {
+		return full(known, l.perPair)
+	}
+	return full(l.addresses.Find(address), l.perAddress) || full(l.users.Find(p.user), l.perUser)
 }
 
 // isRepeatLocked reports whether a login's password has already been counted against its user.
@@ -115,7 +120,7 @@ func (l *limiter) failed(who login, now time.Time) (counts bool) {
 	// Take does not overfill a bucket with the failures of exempt clients.
 	switch {
 	case isRepeat:
-		l.addresses.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
+		l.repeats.Get(l.addressOf(who)).Take(l.perAddress, 1, now)
 	case known != nil:
 		known.Take(l.perPair, 1, now)
 	default:

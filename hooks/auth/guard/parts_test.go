@@ -110,6 +110,48 @@ func TestRepeatedPasswords(t *testing.T) {
 	}
 }
 
+// Behind NAT, devices that repeat an old password share their address with users that log in for the first time.
+func TestRepeatsBlockOnlyRepeats(t *testing.T) {
+	t.Parallel()
+	const right, old, burst = 0, 1, 5
+	for _, isKnown := range []bool{false, true} {
+		now := time.Unix(1000, 0)
+		l := newLimiter(&Options{PerAddress: Rate{burst, time.Second}, PerUser: Rate{5, time.Minute}, PerPair: Rate{5, time.Minute}, Remember: 100})
+		as := func(user string, password uint64) login {
+			who := at(user, "192.0.2.1")
+			who.password = password
+			return who
+		}
+		if isKnown {
+			l.succeeded(as("fleet", right), true, now)
+		}
+		for range 100 {
+			l.failed(as("fleet", old), now)
+		}
+		now = now.Add(time.Second) // the first failure was a guess
+		for range 100 {
+			l.failed(as("fleet", old), now)
+		}
+		if !l.exhausted(as("fleet", old), now) {
+			t.Errorf("known %t: repeats are not limited", isKnown)
+		}
+		for _, user := range []string{"other", "fleet"} {
+			if !l.succeeded(as(user, right), false, now) {
+				t.Errorf("known %t: the right password of %s is refused", isKnown, user)
+			}
+		}
+		guesses := 0
+		for i := range 100 {
+			if l.failed(as("user"+strconv.Itoa(i), old), now) {
+				guesses++
+			}
+		}
+		if guesses != burst {
+			t.Errorf("known %t: %d guesses were answered, want %d", isKnown, guesses, burst)
+		}
+	}
+}
+
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	m := newPasswordCache(10)
