@@ -9,6 +9,7 @@ import (
 	"hash/maphash"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/linnetmq/linnet/mqtt/internal/delayed"
 	"github.com/linnetmq/linnet/topics"
@@ -26,6 +27,9 @@ type PurgeResult struct {
 	Retained int
 	// MayHaveArrived messages were removed because of PurgeOptions.Sent. They may have been sent, but will not be sent again.
 	MayHaveArrived int
+	// InBridges messages stay in the queue of a collector with ToBroker, and Delayed ones are not due yet. Both will still
+	// be delivered. Only a purge of all sessions counts them.
+	InBridges, Delayed int
 }
 
 func (r *PurgeResult) add(other PurgeResult) {
@@ -34,6 +38,8 @@ func (r *PurgeResult) add(other PurgeResult) {
 	r.Shared += other.Shared
 	r.Retained += other.Retained
 	r.MayHaveArrived += other.MayHaveArrived
+	r.InBridges += other.InBridges
+	r.Delayed += other.Delayed
 }
 
 // PurgeOptions select the messages that [Server.Purge] removes. ClientID or Filter is required.
@@ -86,7 +92,7 @@ func (s *Server) purgeWith(ctx context.Context, o *PurgeOptions, run func(contex
 		return PurgeResult{}, err
 	}
 	s.log.Info("queue purged", "client_id", o.ClientID, "filter", o.Filter, "removed", result.Removed, "sent", result.Sent,
-		"may_have_arrived", result.MayHaveArrived)
+		"may_have_arrived", result.MayHaveArrived, "in_bridges", result.InBridges, "delayed", result.Delayed)
 	return result, nil
 }
 
@@ -106,13 +112,18 @@ func (s *Server) purgeAll(ctx context.Context, o *PurgeOptions) (total PurgeResu
 	if err := s.awaitClosed(ctx, s.serving); err != nil {
 		return total, err
 	}
+	total.Delayed, first = s.countDelayed(ctx, o.Filter) // before the sessions, to which they move
 	var mu sync.Mutex
 	var workers sync.WaitGroup
 	sessions := make(chan *session)
 	for range concurrentPurges {
 		workers.Go(func() {
 			for sess := range sessions {
-				result, err := sess.purge(ctx, o)
+				run := sess.purge
+				if !sess.belongsToClient() {
+					run = sess.countInBridge
+				}
+				result, err := run(ctx, o)
 				mu.Lock()
 				total.add(result)
 				first = cmp.Or(first, err)
@@ -123,7 +134,7 @@ func (s *Server) purgeAll(ctx context.Context, o *PurgeOptions) (total PurgeResu
 	s.registry.each(func(sess *session) bool {
 		tenant, _ := SplitClientID(sess.clientID)
 		isSelected := sess.belongsToClient() && (o.Tenant == "" || tenant == o.Tenant)
-		if isSelected && sess.mayHaveMessages() {
+		if (isSelected || sess.collector.goesToBroker()) && sess.mayHaveMessages() {
 			sessions <- sess
 		}
 		return ctx.Err() == nil && !s.isClosed()
@@ -134,6 +145,34 @@ func (s *Server) purgeAll(ctx context.Context, o *PurgeOptions) (total PurgeResu
 		return total, ErrServerClosed
 	}
 	return total, cmp.Or(first, context.Cause(ctx))
+}
+
+// countDelayed counts the pending delayed messages whose topic matches a filter.
+func (s *Server) countDelayed(ctx context.Context, filter string) (n int, err error) {
+	err = s.delayed.List(time.Time{}, 0, func(m *delayed.Message) bool {
+		if topics.Match(filter, m.Publish.Topic) {
+			n++
+		}
+		return ctx.Err() == nil
+	})
+	if err != nil {
+		return 0, fmt.Errorf("cannot read the delayed messages; repeat the purge: %w", err)
+	}
+	return n, nil
+}
+
+// countInBridge counts the matching messages in a bridge's session, and removes none.
+func (s *session) countInBridge(ctx context.Context, o *PurgeOptions) (PurgeResult, error) {
+	p := purge{session: s, filter: o.Filter, seed: maphash.MakeSeed()}
+	err := p.findRetransmitted(ctx, func(e *queueEntry) {
+		if p.mayMatch(e.msg) {
+			p.result.InBridges++
+		}
+	})
+	if err != nil {
+		return PurgeResult{}, fmt.Errorf("cannot read the queue of %q; repeat the purge: %w", s.clientID, err)
+	}
+	return p.result, nil
 }
 
 // mayHaveMessages reports whether anything is queued, in flight, or not yet deleted by an earlier purge.

@@ -65,7 +65,8 @@ func (api *clientAPI) queueOperations(a huma.API) {
 		id: "purgeQueues", method: http.MethodPost, path: "/queues/purge", scope: ScopeAdmin, tag: "clients",
 		summary: "Remove the messages of some topics from all sessions", errors: []int{http.StatusServiceUnavailable},
 		description: "Purges the session of every client, for example to withdraw a broadcast. The queues of bridges, rules and consumer groups " +
-			"do not change. After an error, some messages may have been removed; repeat the request. Members refuse to purge.",
+			"do not change, nor do delayed messages; in_bridges and delayed count what stays in MQTT bridges and delays. " +
+			"After an error, some messages may have been removed; repeat the request. Members refuse to purge.",
 	}, api.purgeQueues)
 }
 
@@ -117,6 +118,7 @@ func (api *clientAPI) purge(ctx context.Context, o mqtt.PurgeOptions) (*body[api
 	if err != nil {
 		return nil, problemOf(err)
 	}
-	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent), slog.Int("may_have_arrived", result.MayHaveArrived))
+	addAudit(ctx, slog.Int("removed", result.Removed), slog.Int("sent", result.Sent), slog.Int("may_have_arrived", result.MayHaveArrived),
+		slog.Int("in_bridges", result.InBridges), slog.Int("delayed", result.Delayed))
 	return respond(apitypes.PurgeResult(result)), nil
 }

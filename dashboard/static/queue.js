@@ -84,7 +84,7 @@ function purgeForm(id, refresh) {
  * @param {API.PurgeResult} result
  * @param {boolean} withSent
  */
-function describePurge({ removed, sent, shared, retained, may_have_arrived: mayHaveArrived }, withSent) {
+function describePurge({ removed, sent, shared, retained, may_have_arrived: mayHaveArrived, in_bridges: inBridges, delayed }, withSent) {
   return [
     withSent
       ? `${counted(removed + mayHaveArrived, 'message')} removed, of which ${count(mayHaveArrived)} may have arrived.`
@@ -94,5 +94,7 @@ function describePurge({ removed, sent, shared, retained, may_have_arrived: mayH
       : '“Also sent messages” removes those with QoS 1 while the client is offline.'),
     shared && `${counted(shared, 'message')} of shared subscriptions not removed.`,
     retained && `${counted(retained, 'retained message')} not removed; delete those on the Retained page first.`,
+    inBridges && `${counted(inBridges, 'message')} in the queues of MQTT bridges not removed, and still to be forwarded.`,
+    delayed && `${counted(delayed, 'delayed message')} not removed; delete those, and purge again.`,
   ].filter(Boolean).join(' ');
 }

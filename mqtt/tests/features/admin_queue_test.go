@@ -248,3 +248,25 @@ func TestPurgeOfSentMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestPurgeOfAllSessionsCountsWhatStays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sc := testkit.NewScenario(t, packets.V5)
+		for id, toBroker := range map[string]bool{"linnet:site": true, "linnet:audit": false} {
+			if _, err := sc.Server.AddCollector(id, mqtt.CollectorOptions{Filters: []string{"cmd/#"}, ToBroker: toBroker}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		sc.Offline("d", "cmd/#", 1)
+		backend := sc.ConnectClean("backend")
+		for _, topic := range []string{"cmd/open", "cmd/open", "cmd/other", "$delayed/60/cmd/open", "$delayed/60/cmd/other"} {
+			backend.Publish(topic, "x", 1, false)
+		}
+		for _, want := range []mqtt.PurgeResult{{Removed: 2, InBridges: 2, Delayed: 1}, {InBridges: 2, Delayed: 1}} {
+			if got, err := sc.Purge(t.Context(), mqtt.PurgeOptions{Filter: "cmd/open", Sent: true}); err != nil || got != want {
+				t.Errorf("the purge returns %+v, %v; want %+v", got, err, want)
+			}
+		}
+	})
+}

@@ -105,5 +105,11 @@ func describePurge(r apitypes.PurgeResult, withSent bool) string {
 	if r.Retained > 0 {
 		text += plural(r.Retained, "retained message") + " not removed; run linnet retained delete TOPIC, and purge again\n"
 	}
+	if r.InBridges > 0 {
+		text += plural(r.InBridges, "message") + " in the queues of MQTT bridges not removed, and still to be forwarded; see linnet bridges\n"
+	}
+	if r.Delayed > 0 {
+		text += plural(r.Delayed, "delayed message") + " not removed; run linnet delayed delete --filter FILTER, and purge again\n"
+	}
 	return text
 }
