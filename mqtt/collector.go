@@ -139,6 +139,7 @@ type collectorState struct {
 	clientID string
 	owner    atomic.Pointer[Collector]        // the handle from the last AddCollector; written under collectors.mu
 	options  atomic.Pointer[CollectorOptions] // nil if not added yet, or removed; written under collectors.mu
+	toBroker atomic.Bool                      // ToBroker of the latest options; the queue of a removed collector still has outcomes
 	dropped  losses
 	repeats  repeats
 	latest   atomic.Pointer[Client] // the connection from the last call to Connect
@@ -196,6 +197,7 @@ func (cs *collectors) claim(clientID string, o *CollectorOptions) *Collector {
 		return nil
 	}
 	c.owner.Store(c)
+	c.toBroker.Store(o.ToBroker)
 	if o.Outcomes != 0 {
 		cs.indexOutcomes()
 	}
@@ -214,6 +216,9 @@ func (c *Collector) replaceOptions(o *CollectorOptions) bool {
 		return false
 	}
 	old := c.options.Swap(o)
+	if o != nil {
+		c.toBroker.Store(o.ToBroker)
+	}
 	if old.Outcomes != 0 || (o != nil && o.Outcomes != 0) {
 		cs.indexOutcomes()
 	}

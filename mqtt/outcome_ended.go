@@ -26,13 +26,7 @@ func (s *session) receiverID() string {
 }
 
 // goesToBroker reports whether the collector passes its messages on to another broker; c may be nil.
-func (c *Collector) goesToBroker() bool {
-	if c == nil {
-		return false
-	}
-	o := c.options.Load()
-	return o != nil && o.ToBroker
-}
+func (c *Collector) goesToBroker() bool { return c != nil && c.toBroker.Load() }
 
 // mayHaveOutcomes reports whether any of the session's deliveries can have an outcome.
 func (s *session) mayHaveOutcomes() bool { return s.server.outcomes.isActive() && s.receiverID() != "" }

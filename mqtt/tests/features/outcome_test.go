@@ -255,3 +255,22 @@ func TestExpiryIsReportedOnTime(t *testing.T) {
 		})
 	}
 }
+
+func TestOutcomesOfARemovedBridge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rule := new(testkit.OutcomeRule)
+		sc := testkit.NewScenario(t, packets.V5, rule)
+		site, err := sc.Server.AddCollector("linnet:site", mqtt.CollectorOptions{Filters: []string{"#"}, ToBroker: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sc.MustPublish("cmd/a", "x", 1)
+		sc.ConnectClean("backend").Send(&packets.Publish{Topic: "cmd/b", QoS: 1, PacketID: 1, Properties: packets.Properties{MessageExpiryInterval: 5}})
+		testkit.Advance(time.Second)
+		site.Remove()
+		testkit.Advance(15 * time.Second)
+		sc.MustEndSession("linnet:site")
+		rule.Expect(t, map[string]int{"dropped expired": 1, "dropped session_ended": 1})
+	})
+}
