@@ -235,9 +235,12 @@ func (c *forwarder) sendNext() bool {
 		c.handleRecall()
 		return !isClosed(c.stopping)
 	}
+	if c.inbox.size() == 0 || !c.waitUnpaused() { // a message can expire only while it is in the inbox
+		return false
+	}
 	u := c.inbox.pop()
 	switch {
-	case u == nil || !c.waitUnpaused():
+	case u == nil:
 		return false
 	case u.session.isClosed(): // it will be redelivered
 	case c.widened.Load() && c.outstanding.Load() >= int64(c.window):

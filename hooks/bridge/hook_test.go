@@ -410,15 +410,15 @@ func TestQoS0Flood(t *testing.T) {
 				synctest.Wait()
 				if resume {
 					b.Resume()
-					if got, want := to.topics(), []string{"transient", "transient", "transient", "safe", "safe"}; !slices.Equal(got, want) {
+					if got, want := to.topics(), []string{"transient", "transient", "safe", "safe"}; !slices.Equal(got, want) {
 						t.Errorf("got %q, want %q", got, want)
 					}
 				}
 				if err := s.RemoveHook(b); err != nil {
 					t.Error(err)
 				}
-				if n := b.Status().Dropped["slow_connection"]; n < 7 {
-					t.Errorf("%d messages count as dropped, want 7 at least", n)
+				if n := b.Status().Dropped["slow_connection"]; n < 8 {
+					t.Errorf("%d messages count as dropped, want 8 at least", n)
 				}
 			})
 		})

@@ -91,3 +91,21 @@ func TestReceiptsOfBridgedCommands(t *testing.T) {
 		})
 	}
 }
+
+func TestPausedBridgeReportsExpiryOnTime(t *testing.T) {
+	t.Parallel()
+	withSite(t, broker.Options{}, func(t *testing.T, s *site, cloud *node) {
+		s.addReceipts()
+		s.settle()
+		s.bridge.Pause()
+		s.sendExpiring("out/first", 1, 3)
+		s.sendExpiring("out/timely", 1, 600)
+		wait(10 * time.Second)
+		s.expect("receipts/first", ":expired")
+		cloud.expect("out/timely")
+		s.bridge.Resume()
+		s.settle()
+		cloud.expect("out/first")
+		s.expect("receipts/timely", ":bridged")
+	})
+}
