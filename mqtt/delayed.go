@@ -91,7 +91,7 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 		return errDueNeedsStore
 	}
 	t := c.tenantOf(later.Topic)
-	if err := t.checkDelayed(&later); err != nil {
+	if err := t.checkDelayed(c, &later); err != nil {
 		return err
 	}
 	key, value, err := s.delayed.Admit(&delayed.Message{

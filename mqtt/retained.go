@@ -66,7 +66,7 @@ func (p *publisher) retain(set *hookSet, rt, to *route, pub *publication, pk *pa
 func (p *publisher) checkRetainedLimits(pub *publication) (bool, error) {
 	s, c := p.server, p.client
 	t := c.tenantOf(pub.topic)
-	if err := t.checkRetained(pub.asMessage()); err != nil {
+	if err := t.checkRetained(c, pub.asMessage()); err != nil {
 		if pub.mayRejectForQuota() && !t.Deleted() {
 			return false, err
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/linnetmq/linnet/internal/hookext"
@@ -222,7 +223,9 @@ func (t *Tenant) admit(rt, to *route, pub *publication) error {
 		pub.withinQuota = true
 	}
 	pub.unrecorded = t.Deleted()
-	if limits.HistoryBytes > 0 && rt.history != nil && s.histories.Usage(t.name)+int64(len(pub.topic)+len(pub.payload)+len(pub.properties)) > limits.HistoryBytes {
+	isOverQuota := limits.HistoryBytes > 0 && rt.history != nil &&
+		s.histories.Usage(t.name)+int64(len(pub.topic)+len(pub.payload)+len(pub.properties)) > limits.HistoryBytes
+	if isOverQuota && !t.exempts(pub.from, pub.topic) {
 		if err := t.exceeded(quotaHistory); pub.mayRejectForQuota() && !pub.clearsRetained() {
 			return err
 		}
@@ -283,8 +286,15 @@ func (t *Tenant) ownsGroup(g *shareGroup) bool {
 
 var errTenantDeleting = &tenantLimitError{protocolErrorf(packets.ErrNotAuthorized, "the topic's tenant is being deleted")}
 
+// exempts reports whether a message is accepted beyond the quotas for retained messages, histories and delayed messages.
+// Otherwise, a tenant could fill a quota to block or erase what the operator publishes to a reserved topic.
+func (t *Tenant) exempts(from *Client, topic string) bool {
+	reserver := t.ns.server.tenants.reserver.Load()
+	return reserver != nil && from.tenant() == nil && (*reserver).IsReserved(strings.TrimPrefix(topic, t.name+"/"))
+}
+
 // checkRetained applies the quota for retained messages; t may be nil.
-func (t *Tenant) checkRetained(m *Message) error {
+func (t *Tenant) checkRetained(from *Client, m *Message) error {
 	switch {
 	case t == nil || len(m.Payload) == 0:
 		return nil
@@ -294,18 +304,21 @@ func (t *Tenant) checkRetained(m *Message) error {
 		return nil
 	}
 	r := &t.ns.server.retained
-	if growth := m.size() - r.sizeOf(m.Topic); growth > 0 && r.usageOf(t.name)+growth > t.limits().RetainedBytes {
+	growth := m.size() - r.sizeOf(m.Topic)
+	isOverQuota := growth > 0 && r.usageOf(t.name)+growth > t.limits().RetainedBytes
+	if isOverQuota && !t.exempts(from, m.Topic) {
 		return t.exceeded(quotaRetained)
 	}
 	return nil
 }
 
 // checkDelayed applies the quota for delayed messages; t may be nil.
-func (t *Tenant) checkDelayed(pk *packets.Publish) error {
+func (t *Tenant) checkDelayed(from *Client, pk *packets.Publish) error {
 	if t.Deleted() {
 		return errTenantDeleting
 	}
-	if t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(chargedSize(pk)) > t.limits().DelayedBytes {
+	isOverQuota := t != nil && t.limits().DelayedBytes > 0 && t.ns.server.delayed.Usage(t.name)+int64(chargedSize(pk)) > t.limits().DelayedBytes
+	if isOverQuota && !t.exempts(from, pk.Topic) {
 		return t.exceeded(quotaDelayed)
 	}
 	return nil

@@ -44,6 +44,7 @@ type Tenants struct {
 	several      atomic.Bool  // there is more than one tenant
 	withSessions atomic.Int64 // the number of tenants that have a session
 	ignoreIdle   atomic.Bool  // see accessext.TenantSharing
+	reserver     atomic.Pointer[accessext.TopicReserver]
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
@@ -189,6 +190,9 @@ func (ts *Tenants) compete() bool {
 func (s *Server) attachTenantSharing(hook any) {
 	if h, ok := hook.(accessext.TenantSharing); ok && s.tenants != nil {
 		s.tenants.ignoreIdle.Store(h.IgnoresIdleTenants())
+	}
+	if h, ok := hook.(accessext.TopicReserver); ok && s.tenants != nil {
+		s.tenants.reserver.Store(&h)
 	}
 }
 

@@ -70,6 +70,12 @@ type TenantSharing interface {
 	IgnoresIdleTenants() bool
 }
 
+// TopicReserver is a hook that closes some topics to all tenants.
+type TopicReserver interface {
+	// IsReserved reports whether tenants may not publish to a local topic.
+	IsReserved(topic string) bool
+}
+
 type fullIDKey struct{}
 
 // WithFullID attaches a client's full ID to a question that has its local one.

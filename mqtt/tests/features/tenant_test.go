@@ -234,6 +234,35 @@ func TestFullTenantKeepsNoOutdatedRetainedMessage(t *testing.T) {
 	})
 }
 
+type reserveBilling struct{}
+
+func (reserveBilling) OnStarting() {} // a hook needs a public method
+
+func (reserveBilling) IsReserved(topic string) bool { return topic == "h/billing" }
+
+func TestFullTenantCannotBlockReservedTopics(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{RetainedBytes: 1000, HistoryBytes: 1000, DelayedBytes: 1000}, func(t *testing.T, sc tenantScenario) {
+		large := strings.Repeat("x", 2000)
+		operator := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V311, "operator"))
+		operator.Publish("a/h/billing", "old", 1, true)
+		operator.Publish("a/h/billing", large, 1, true)
+		operator.Publish("$delayed/60/a/h/billing", large, 1, false)
+		before := sc.usage("a")
+		if min(before.RetainedBytes, before.HistoryBytes, before.DelayedBytes) < 2000 {
+			t.Errorf("the operator's messages were not stored: %+v", before)
+		}
+		operator.Publish("a/h/open", large, 1, true)
+		c := sc.login("a", "c")
+		c.Publish("h/billing", large+large, 0, false) // a rule with a placeholder may allow it
+		c.Ping()
+		if after := sc.usage("a"); after.RetainedBytes != before.RetainedBytes || after.HistoryBytes != before.HistoryBytes {
+			t.Errorf("other messages passed the quotas: %+v, then %+v", before, after)
+		}
+		c.Subscribe("h/billing", 0)
+		testkit.WantMessage(t, c, "h/billing", large)
+	}, reserveBilling{})
+}
+
 func TestTenantSessionQuotas(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{Connections: 2, Sessions: 3}, func(t *testing.T, sc tenantScenario) {
 		sc.Tenants().SetDefaultQuota(mqtt.TenantQuota{Connections: 1, Subscriptions: 2})

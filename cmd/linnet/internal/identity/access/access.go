@@ -227,6 +227,9 @@ func (h lifecycle) AttachDryRunner(d accessext.DryRunner[*mqtt.Client]) { h.a.dr
 // IgnoresIdleTenants preserves the capacity that an installation of release 0.4 was sized for.
 func (h lifecycle) IgnoresIdleTenants() bool { return h.a.Migrated.TenantsFrom04() }
 
+// IsReserved reports whether the enforced group denies publishing to a tenant's local topic.
+func (h lifecycle) IsReserved(topic string) bool { return h.a.isReserved(topic, true) }
+
 // OnStarting is called once the stored tenants are loaded.
 func (h lifecycle) OnStarting() {
 	p := h.a.current.Load()
@@ -245,6 +248,7 @@ var (
 	_ accessext.GroupOwner               = lifecycle{}
 	_ accessext.DryRunHook[*mqtt.Client] = lifecycle{}
 	_ accessext.TenantSharing            = lifecycle{}
+	_ accessext.TopicReserver            = lifecycle{}
 	_ mqtt.OnStarting                    = lifecycle{}
 	_ hookext.Stopper                    = lifecycle{}
 )
