@@ -148,9 +148,28 @@ func (s *Server) publishWill(c *Client, will *packets.Will) {
 	s.guard(func() { s.runWill(c, will) })
 }
 
+// isWillForDeletedTenant reports whether an operator's Will may be meant for a tenant that has been deleted. The age of
+// a stored Will can be unknown. A Will that is older than the first tenant with a name is published.
+func (c *Client) isWillForDeletedTenant(will *packets.Will) bool {
+	tenants := c.server.tenants
+	if tenants == nil || c.tenant() != nil {
+		return false
+	}
+	topic := c.server.Prefixes().ParseName(will.Topic).Topic
+	wasEverDeleted := tenants.DeletedSince(topic, time.Time{})
+	return wasEverDeleted && tenants.DeletedSince(topic, c.connectedAt)
+}
+
 func (s *Server) runWill(c *Client, will *packets.Will) {
 	if c.conn == nil && c.restoreNamespace() != nil {
 		s.stats.drop(DropNotAuthorized, c.session.Load())
+		return
+	}
+	if c.isWillForDeletedTenant(will) {
+		s.stats.drop(DropNotAuthorized, c.session.Load())
+		if s.limitedInfo.allows() {
+			s.log.Info("will refused: it may be older than the deletion of its topic's tenant", "client_id", c.clientID, "topic", will.Topic)
+		}
 		return
 	}
 	set := c.hooks()

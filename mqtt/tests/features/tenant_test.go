@@ -263,6 +263,37 @@ func TestFullTenantCannotBlockReservedTopics(t *testing.T) {
 	}, reserveBilling{})
 }
 
+func TestOperatorsWillDoesNotReachTheNextTenant(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
+		connect := func(clientID, topic string) *mqtttest.Client {
+			pk := tenantConnect("", clientID)
+			pk.WillFlag, pk.Will = true, packets.Will{Topic: topic, Payload: []byte(clientID), Retain: true}
+			return mqtttest.Dial(t, sc.Server, pk)
+		}
+		old, delayed, early := connect("old", "a/will"), connect("delayed", "$delayed/1/a/will"), connect("early", "c/will")
+		testkit.Advance(time.Second)
+		if err := sc.Tenants().Delete(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		sc.create("a", mqtt.TenantQuota{})
+		sc.create("c", mqtt.TenantQuota{})
+		a, c := sc.login("a", "device"), sc.login("c", "device")
+		a.Subscribe("#", 0)
+		c.Subscribe("#", 0)
+		old.Close()
+		delayed.Close()
+		testkit.Advance(2 * time.Second)
+		testkit.ExpectNothing(t, a)
+		if u := sc.usage("a"); u.RetainedBytes != 0 {
+			t.Errorf("the Will was retained: %+v", u)
+		}
+		early.Close()
+		testkit.WantMessage(t, c, "will", "early")
+		connect("new", "a/will").Close()
+		testkit.WantMessage(t, a, "will", "new")
+	})
+}
+
 func TestTenantSessionQuotas(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{Connections: 2, Sessions: 3}, func(t *testing.T, sc tenantScenario) {
 		sc.Tenants().SetDefaultQuota(mqtt.TenantQuota{Connections: 1, Subscriptions: 2})
