@@ -2,9 +2,12 @@ package cmdline
 
 import (
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
@@ -72,9 +75,13 @@ var selectors = []string{
 	"client", "filter", "group", "ip", "listener", "member", "network", "publisher", "role", "search", "serial", "tenant", "topic", "username",
 }
 
-// CheckSelectors refuses an empty value for a flag that selects. Ignoring such a value, which usually comes from an unset
-// variable, would select everything.
-func CheckSelectors(flags *pflag.FlagSet) error {
+// selectingArguments are the optional arguments, as in a usage line, that narrow what a command applies to.
+var selectingArguments = []string{"[CLIENT]", "[CLIENT...]", "[FILTER]", "[ID...]", "[TOPIC]"}
+
+// CheckSelectors refuses an empty value for a flag or an argument that selects. Ignoring such a value, which usually comes
+// from an unset variable, would select everything.
+func CheckSelectors(cmd *cobra.Command, args []string) error {
+	flags := cmd.Flags()
 	if flags.Lookup("api") == nil || flags.Lookup("action") != nil { // these describe a client, whose username can be empty
 		return nil
 	}
@@ -87,6 +94,20 @@ func CheckSelectors(flags *pflag.FlagSet) error {
 		isString := isText || f.Value.Type() == "string" // the flags that set or clear a field of a user are functions
 		if isString && f.Changed && f.Value.String() == "" {
 			return cli.Usagef("flag --%s is empty; give it a value, or omit it", name)
+		}
+	}
+	return checkSelectingArguments(cmd, args)
+}
+
+func checkSelectingArguments(cmd *cobra.Command, args []string) error {
+	usage := strings.Fields(cmd.Use)
+	for i, arg := range args {
+		name := usage[min(i+1, len(usage)-1)] // the last one may repeat
+		switch {
+		case arg == "" && slices.Contains(selectingArguments, name):
+			return cli.Usagef("argument %s is empty; give it a value, or omit it", strings.Trim(name, "[.]"))
+		case arg == "tenant=" && cmd.Name() == "add" && name == "KEY=VALUE...": // with set, it removes the setting
+			return cli.Usagef("setting tenant is empty; give it a value, or omit it")
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ func newRoot(std cli.Streams) *cobra.Command {
 	}
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		findImageInputs(cmd, args)
-		return cmdline.CheckSelectors(cmd.Flags())
+		return cmdline.CheckSelectors(cmd, args)
 	}
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
