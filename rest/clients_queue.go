@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -104,16 +105,22 @@ func (api *clientAPI) purgeQueue(ctx context.Context, in *purgeQueueInput) (*bod
 	if in.ClientID == "" { // it would select all sessions
 		return nil, problemOf(mqtt.ErrNoSession)
 	}
-	return api.purge(ctx, mqtt.PurgeOptions{ClientID: v.fullID(in.ClientID), Filter: v.fullFilter(filter), Sent: in.Body.Sent})
+	return api.purge(ctx, mqtt.PurgeOptions{ClientID: v.fullID(in.ClientID), Filter: filter, Sent: in.Body.Sent})
 }
 
 func (api *clientAPI) purgeQueues(ctx context.Context, in *purgeQueuesInput) (*body[apitypes.PurgeResult], error) {
 	v := viewOf(ctx)
 	addAudit(ctx, slog.String("filter", in.Body.Filter))
-	return api.purge(ctx, mqtt.PurgeOptions{Tenant: v.name(), Filter: v.fullFilter(in.Body.Filter), Sent: in.Body.Sent})
+	return api.purge(ctx, mqtt.PurgeOptions{Tenant: v.name(), Filter: in.Body.Filter, Sent: in.Body.Sent})
 }
 
+// purge takes the filter as the caller has written it.
 func (api *clientAPI) purge(ctx context.Context, o mqtt.PurgeOptions) (*body[apitypes.PurgeResult], error) {
+	v := viewOf(ctx)
+	if !v.mayWrite(v.selector(o.Filter)) {
+		return nil, errReserved(cmp.Or(o.Filter, "#"))
+	}
+	o.Filter = v.fullFilter(o.Filter)
 	result, err := api.server.Purge(ctx, o)
 	if err != nil {
 		return nil, problemOf(err)

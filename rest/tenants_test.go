@@ -205,6 +205,11 @@ func TestReservedTopics(t *testing.T) {
 			t.Errorf("%s returns %s", request, text)
 		}
 	}
+	for _, request := range []string{"POST /clients/c/purge", "POST /queues/purge"} {
+		a.expect(request, `{"filter":"billing/+"}`, 403, "reserved", key)
+		a.expect(request, `{"filter":"last"}`, 200, "", key)
+	}
+	a.expect("POST /clients/c/purge", `{}`, 403, "reserved", key)
 	a.expect("POST /publish", `{"topic":"$delayed/1/billing/plan"}`, 403, "reserved", key)
 	for _, path := range []string{"/history", "/retained", "/delayed"} {
 		a.expect("GET "+path, "", 200, "secret")
