@@ -1,3 +1,5 @@
+//go:build acceptance
+
 package broker_test
 
 import (
@@ -16,7 +18,6 @@ import (
 
 // Mosquitto has no topics to delete and no parts, and drops messages silently when a queue is full.
 func TestRepairsOfMosquitto(t *testing.T) {
-	repairtest.Acceptance(t)
 	cell := func(cause, brokenPassword, brokenAccess string) func(*testing.T) repairtest.Cell {
 		return func(t *testing.T) repairtest.Cell {
 			dir := t.TempDir()

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && acceptance
 
 package rabbitmq_test
 
@@ -12,7 +12,6 @@ import (
 )
 
 func TestRepairs(t *testing.T) {
-	repairtest.Acceptance(t)
 	s := rabbit(t)
 	const queue = repairtest.Topic
 	must := func(t *testing.T, _ int, err error) {

@@ -1,3 +1,5 @@
+//go:build acceptance
+
 package sql_test
 
 import (
@@ -27,7 +29,6 @@ func repairCell(s *testdb.Server, url, cause, fault, repair string) func(*testin
 }
 
 func TestRepairsOfPostgreSQL(t *testing.T) {
-	repairtest.Acceptance(t)
 	s := testdb.All()[0]
 	t.Cleanup(s.End)
 	s.Use(t)
@@ -50,7 +51,6 @@ func TestRepairsOfPostgreSQL(t *testing.T) {
 
 // The MariaDB of the tests has no users, so even read_only does not stop the bridge.
 func TestRepairsOfMariaDB(t *testing.T) {
-	repairtest.Acceptance(t)
 	s := testdb.All()[1]
 	t.Cleanup(s.End)
 	s.Use(t)

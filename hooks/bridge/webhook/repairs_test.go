@@ -1,3 +1,5 @@
+//go:build acceptance
+
 package webhook_test
 
 import (
@@ -13,7 +15,6 @@ import (
 )
 
 func TestRepairs(t *testing.T) {
-	repairtest.Acceptance(t)
 	answering := func(fault int) func(*testing.T) repairtest.Cell {
 		return func(t *testing.T) repairtest.Cell {
 			var mu sync.Mutex

@@ -14,7 +14,6 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/mqtttest"
-	"github.com/linnetmq/linnet/test/need"
 )
 
 // Fault is what happens to a server, and is then repaired.
@@ -42,28 +41,16 @@ type Cell struct {
 	Received func() []string
 }
 
-// Row creates the cells of a server. A fault that it lacks is reported as skipped.
+// Row creates the cells of a server. It lacks the faults that the server cannot have.
 type Row map[Fault]func(t *testing.T) Cell
-
-// Acceptance skips a row that only "make acceptance" runs.
-func Acceptance(t *testing.T) {
-	t.Helper()
-	if need.Size(true, false) {
-		t.Skip("needs LINNET_LONG=1")
-	}
-}
 
 // Run checks the cells of a row, one at a time.
 func (row Row) Run(t *testing.T) {
 	t.Helper()
 	for _, fault := range []Fault{Deleted, Forbidden, Password, Full, PartDown} {
-		t.Run(string(fault), func(t *testing.T) {
-			create := row[fault]
-			if create == nil {
-				t.Skip("the row has no such cell")
-			}
-			create(t).check(t)
-		})
+		if create := row[fault]; create != nil {
+			t.Run(string(fault), func(t *testing.T) { create(t).check(t) })
+		}
 	}
 }
 
