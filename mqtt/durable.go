@@ -229,8 +229,9 @@ func (s *session) completeDelivery(seq uint64, done *commit) (pump bool) {
 		s.storeDeferredRelease(d)
 	}
 	next := b.loaded.peek()
+	lineMayHaveWaited := len(s.resend) > 0 || (done.err != nil && s.holdsQoS0()) // otherwise a cursor would pass its SUBACK
 	nextMayHaveWaited := next != nil && (next.storeFirst || next.seq < b.holdUntilStored)
-	return (s.online.Load() != nil || s.groupQueue() != nil) && (nextMayHaveWaited || b.needsRefill() || s.holdsQoS0())
+	return (s.online.Load() != nil || s.groupQueue() != nil) && (nextMayHaveWaited || b.needsRefill() || lineMayHaveWaited)
 }
 
 // dropUnstored handles a delivery whose commit failed. If it is still queued it is dropped, or returned to

@@ -32,8 +32,11 @@ func (s *session) hasRoomForRetained(c *Client) bool {
 	if s.backlog == nil {
 		return s.windowHasRoom(c)
 	}
-	hasEnoughStaged := len(s.resend) >= minimumLoaded || (len(s.resend) > 0 && s.inflightBytes >= maximumInflightBytes)
-	return !hasEnoughStaged && s.windowHasRoom(c) && s.window.hasFree(packetIDFor(s.backlog.next))
+	hasRoom := len(s.resend) < minimumLoaded && s.inflightBytes < maximumInflightBytes // for staging, while the client catches up
+	if len(s.resend) == 0 {
+		hasRoom = s.windowHasRoom(c)
+	}
+	return hasRoom && s.window.hasFree(packetIDFor(s.backlog.next))
 }
 
 // awaitsStore reports whether a cursor cannot continue because the store has failed.
