@@ -136,9 +136,11 @@ func TestStreamingPausesAfterABurst(t *testing.T) {
 			t.Fatalf("%d messages are sent, pausing is %v, %d sessions pause", got, sess.streamPaused, s.pausing.Load())
 		}
 		sess.deliver(&publication{router: &router{server: s}}, delivery{msg: &Message{Topic: "live"}, qos: 1})
+		sess.mu.Lock()
 		if sess.window.used != 0 {
 			t.Error("a message has passed the retained ones")
 		}
+		sess.mu.Unlock()
 		<-time.After(burstTime)
 		synctest.Wait()
 		if got := sent(); got != n || len(sess.cursors) > 0 || s.pausing.Load() != 0 {
