@@ -330,16 +330,14 @@ func (s *session) sendDurable(c *Client) bool {
 	if next == nil || !c.hasRoom() {
 		return false
 	}
-	if reason, isStale := s.checkStale(next, s.check); isStale {
-		if s.awaitsAdoption(next) && reason != DropExpired {
-			return false
-		}
+	reason, isStale := s.checkStale(next, s.check)
+	if reason != DropExpired && s.awaitsAdoption(next) {
+		return false
+	}
+	if isStale {
 		s.dropStale(b.loaded.pop(), reason)
 		s.resendNext(c) // sends the PUBREL, if releaseDropped added one
 		return true
-	}
-	if s.awaitsAdoption(next) {
-		return false
 	}
 	if c.Ending() || s.mustWait(next) || !s.windowHasRoom(c) || !s.window.hasFree(packetIDFor(next.seq)) { // the delivery check may have called HoldBack
 		return false
