@@ -98,7 +98,7 @@ func (l *List) begin(alarm rest.Alarm, previous *entry, now time.Time) entry {
 	return e
 }
 
-// update applies a new report to an alarm that is not over, and reports whether more than its texts have changed.
+// update applies a new report to an alarm that is not over, and reports whether more than its wording has changed.
 func (l *List) update(e *entry, alarm rest.Alarm) (changed bool) {
 	alarm.Since = e.Since
 	escalates := alarm.Critical && !e.Critical

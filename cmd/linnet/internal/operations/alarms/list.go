@@ -58,7 +58,7 @@ type List struct {
 	senders    *senders // nil unless the list is watched
 
 	saving  sync.Mutex       // held while the state is persisted
-	records map[string]entry // what the store has besides stateKey, without texts; guarded by saving
+	records map[string]entry // what the store has besides stateKey, without their wording; guarded by saving
 
 	mu sync.Mutex // guards the fields below
 	state

@@ -82,8 +82,8 @@ func (s *state) each(f func(channel string, e *entry)) {
 	}
 }
 
-// withoutTexts returns the part of an entry whose change requires a write. A text may change with every reading.
-func (e *entry) withoutTexts() entry {
+// withoutWording returns the part of an entry whose change requires a write. Its wording may change with every reading.
+func (e *entry) withoutWording() entry {
 	bare := *e
 	bare.Text, bare.Help = "", ""
 	return bare
@@ -115,7 +115,7 @@ func (l *List) resume(before *List) {
 		l.state = stored
 		l.each(func(channel string, e *entry) {
 			if e.id != 0 {
-				l.records[entryKey(channel, e.id)] = e.withoutTexts()
+				l.records[entryKey(channel, e.id)] = e.withoutWording()
 			}
 		})
 	default:
@@ -184,7 +184,7 @@ func (l *List) write(ctx context.Context, s state) error {
 	if s.Separate = count > maxInline; s.Separate {
 		s.each(func(channel string, e *entry) {
 			key := entryKey(channel, e.id)
-			if wanted[key] = e.withoutTexts(); wanted[key] != l.records[key] {
+			if wanted[key] = e.withoutWording(); wanted[key] != l.records[key] {
 				value, _ := json.Marshal(e) // strings and recent times cannot fail
 				notes = append(notes, mqtt.Note{Key: key, Value: value})
 			}
