@@ -34,6 +34,8 @@ var (
 // Tenants holds the tenants of a server, in its Store if it has one. Stored tenants are loaded by Serve, or by the
 // first access before that.
 type Tenants struct {
+	deletionChecks
+
 	server   *Server
 	notebook *Notebook
 
@@ -48,11 +50,14 @@ type Tenants struct {
 
 	mu        sync.RWMutex // a leaf
 	byName    map[string]*Tenant
-	deletedAt map[string]time.Time // by name; see DeletedSince
+	deletedAt map[string]time.Time // by name; see deletedSince
 	defaults  TenantQuota
 	resources []*TenantResource // replaced, never changed
 	started   bool              // Serve has loaded the tenants
 }
+
+// deletionChecks lets Tenants embed deletedSince as an unexported field, for accessext.Of.
+type deletionChecks = accessext.Holder[accessext.DeletedSince]
 
 // Tenants returns the server's tenants, or nil without Options.Tenants.
 func (s *Server) Tenants() *Tenants { return s.tenants }
@@ -61,10 +66,12 @@ func newTenants(s *Server) *Tenants {
 	if !s.options.Tenants {
 		return nil
 	}
-	return &Tenants{
+	ts := &Tenants{
 		server: s, notebook: s.internalNotebook(tenantsNotebook), resources: s.tenantResources(),
 		byName: make(map[string]*Tenant), deletedAt: make(map[string]time.Time),
 	}
+	ts.deletionChecks = accessext.Hold[accessext.DeletedSince](ts.deletedSince)
+	return ts
 }
 
 // load reads the stored tenants; ts may be nil.
@@ -101,14 +108,8 @@ func (ts *Tenants) loadDeletions() error {
 	})
 }
 
-// DeletedSince reports whether data from the time at must not be published to a full topic, because the topic's tenant
-// is deleted or newer than the data. A zero time means that the age is unknown. ts may be nil.
-//
-// Only the linnet binary remembers the names of deleted tenants across a restart.
-func (ts *Tenants) DeletedSince(topic string, at time.Time) bool {
-	if ts == nil {
-		return false
-	}
+// deletedSince implements accessext.DeletedSince. Only the binary remembers the names of deleted tenants across a restart.
+func (ts *Tenants) deletedSince(topic string, at time.Time) bool {
 	ts.server.loadOrLog()
 	name := usage.Level(topic)
 	ts.mu.RLock()
@@ -152,6 +153,7 @@ func (ts *Tenants) apply(name string, record tenantRecord) *Tenant {
 	if t == nil {
 		t = &Tenant{name: strings.Clone(name), id: tenantID(name, record.CreatedAt), sessions: make(map[*session]struct{})}
 		t.ns = Namespace{server: ts.server, tenant: t, prefix: name + "/"}
+		t.pacedPublishes = accessext.Hold[accessext.PublishWait](t.publishWait)
 		ts.byName[t.name] = t
 		ts.several.Store(len(ts.byName) > 1)
 	}

@@ -148,16 +148,16 @@ func (s *Server) publishWill(c *Client, will *packets.Will) {
 	s.guard(func() { s.runWill(c, will) })
 }
 
-// isWillForDeletedTenant reports whether an operator's Will may be meant for a tenant that has been deleted. The age of
-// a stored Will can be unknown. A Will that is older than the first tenant with a name is published.
+// isWillForDeletedTenant reports whether an operator's Will may be meant for a tenant that has been deleted. Release 0.7.0
+// stores a Will without its age. A Will that is older than the first tenant with a name is published.
 func (c *Client) isWillForDeletedTenant(will *packets.Will) bool {
 	tenants := c.server.tenants
 	if tenants == nil || c.tenant() != nil {
 		return false
 	}
 	topic := c.server.Prefixes().ParseName(will.Topic).Topic
-	wasEverDeleted := tenants.DeletedSince(topic, time.Time{})
-	return wasEverDeleted && tenants.DeletedSince(topic, c.connectedAt)
+	wasEverDeleted := tenants.deletedSince(topic, time.Time{})
+	return wasEverDeleted && tenants.deletedSince(topic, c.connectedAt)
 }
 
 func (s *Server) runWill(c *Client, will *packets.Will) {

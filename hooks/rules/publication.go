@@ -33,7 +33,7 @@ func (p *Publisher) publish(pub *publication) {
 	}
 	p.outstanding++
 	p.mu.Unlock()
-	if p.options.Origin.Sources.tenants().DeletedSince(pub.topic, pub.receivedAt) {
+	if deletedSince(p.options.Origin.Sources.tenants(), pub.topic, pub.receivedAt) {
 		p.handleResult(pub, bridge.Malformed(errTenantDeleted))
 		return
 	}

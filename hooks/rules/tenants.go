@@ -9,6 +9,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
@@ -124,7 +125,12 @@ func (w *instance) reconcile(tenants *mqtt.Tenants) {
 // isFromDeletedTenant reports whether a record of release 0.4.0, which has no tenant ID, is from a deleted tenant's client.
 func isFromDeletedTenant(tenants *mqtt.Tenants, clientID string, at time.Time) bool {
 	name, _ := mqtt.SplitClientID(clientID)
-	return name != "" && (tenants.Get(name) == nil || tenants.DeletedSince(name+"/+", at))
+	return name != "" && (tenants.Get(name) == nil || deletedSince(tenants, name+"/+", at))
+}
+
+// deletedSince is accessext.DeletedSince; tenants may be nil.
+func deletedSince(tenants *mqtt.Tenants, topic string, at time.Time) bool {
+	return tenants != nil && accessext.Of(tenants)(topic, at)
 }
 
 // tenants returns the server's tenants, or nil; s may be nil.

@@ -4,6 +4,7 @@ package accessext
 
 import (
 	"context"
+	"time"
 
 	"github.com/linnetmq/linnet/packets"
 )
@@ -75,6 +76,14 @@ type TopicReserver interface {
 	// IsReserved reports whether tenants may not publish to a local topic.
 	IsReserved(topic string) bool
 }
+
+// DeletedSince reports whether data from the time at must not be published to a full topic, because the topic's tenant
+// is deleted or newer than the data. A zero time means that the age is unknown. [Of] returns that of an mqtt.Tenants.
+type DeletedSince func(topic string, at time.Time) bool
+
+// PublishWait is like Tenant.Publish, but waits for the tenant's rates instead of failing, until ctx ends. [Of] returns
+// that of an mqtt.Tenant.
+type PublishWait func(ctx context.Context, pk *packets.Publish) error
 
 type fullIDKey struct{}
 
