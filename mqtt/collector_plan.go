@@ -42,7 +42,7 @@ func (rt *route) admitCollectors(s *Server, pub *publication) error {
 	p.opened = true
 	for i := 0; i < len(rt.collectors) && p.rejects; i++ {
 		sess := rt.collectors[i].session
-		if o := sess.collector.options.Load(); o != nil && o.QueuePolicy == RejectPublish && sess.refuses(pub.size()) {
+		if o := sess.collector.options.Load(); o != nil && o.QueuePolicy == RejectPublish && sess.refuses(pub.size(), pub.withinQuota) {
 			return errReceiverFull()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
+	"github.com/linnetmq/linnet/mqtt/internal/usage"
 )
 
 // groupQueue is the queue of a consumer group: a session, and the messages that were taken from it for workers and are
@@ -28,7 +29,8 @@ type groupQueue struct {
 	// session.mu guards these. session.inflightBytes is the size of the held messages.
 	oldest, newest *heldMessage
 	held           int
-	counted        int // its part of consumerGroups.queued
+	counted        int               // its part of consumerGroups.queued
+	reserveUsed    map[*Tenant]int64 // see checkReserve
 
 	dispatcher
 
@@ -298,12 +300,72 @@ func (rt *route) hasConsumerGroup(f func(*groupQueue) bool) bool {
 	})
 }
 
-// groupRefuses reports whether a consumer group with the policy RejectPublish has no room for a publication.
-func (rt *route) groupRefuses(pub *publication) bool {
+// admitGroups rejects a publication for which a consumer group with the policy RejectPublish has no room.
+func (rt *route) admitGroups(pub *publication) error {
 	size := pub.size()
-	return rt.hasConsumerGroup(func(q *groupQueue) bool {
-		return q.options.Load().QueuePolicy == RejectPublish && q.session.refuses(size)
-	})
+	for i := range rt.receivers {
+		q := rt.receivers[i].group.declaredQueue()
+		if q == nil || q.options.Load().QueuePolicy != RejectPublish {
+			continue
+		}
+		if t := q.competitor(pub.topic); t != nil && q.refusesTenant(t, size) && !t.exempts(pub.from, pub.topic) {
+			return t.markLimit(errReceiverFull())
+		}
+		if q.session.refuses(size, pub.withinQuota) {
+			return errReceiverFull()
+		}
+	}
+	return nil
+}
+
+// The last tenth of an operator's queue is a reserve. The messages on a tenant's topics may use it only while they have
+// used less of it than is left, so the busiest tenant is refused first, and none can fill the queue. The count begins
+// again whenever the reserve is free, so it needs neither the stored messages nor their removals.
+
+// competitor returns the tenant of a topic, if it must leave room in the queue for other tenants.
+func (q *groupQueue) competitor(topic string) *Tenant {
+	if t := q.server.tenants.ofTopic(topic); t.competes() && q.session.tenant() == nil {
+		return t
+	}
+	return nil
+}
+
+func (q *groupQueue) refusesTenant(t *Tenant, size int64) bool {
+	s := q.session
+	s.mu.Lock()
+	defer s.unlock()
+	_, exceeds := q.checkReserve(t, size)
+	if exceeds {
+		s.warnFull()
+	}
+	return exceeds
+}
+
+// checkReserve reports whether a message needs the reserve, and whether it exceeds its tenant's share. s.mu is held.
+func (q *groupQueue) checkReserve(t *Tenant, size int64) (needs, exceeds bool) {
+	s := q.session
+	total, limit := s.queuedBytes()+s.inflightBytes, s.ownLimits().bytes
+	if !usage.IsShort(total, limit) {
+		q.reserveUsed = nil
+	}
+	return usage.IsShort(total+size, limit), total > 0 && usage.ExceedsShare(q.reserveUsed[t]+size, total+size, limit)
+}
+
+// chargeReserve counts an arriving message against its tenant's share, or returns limits that leave it no room. s.mu is held.
+func (q *groupQueue) chargeReserve(m *Message, limits queueLimits) queueLimits {
+	t := q.competitor(m.Topic)
+	if t == nil || limits.policy == DropOldest {
+		return limits
+	}
+	switch needs, exceeds := q.checkReserve(t, m.size()); {
+	case exceeds && !limits.admitted:
+		limits.bytes = min(limits.bytes, q.session.queuedBytes())
+	case needs && q.reserveUsed == nil:
+		q.reserveUsed = map[*Tenant]int64{t: m.size()}
+	case needs:
+		q.reserveUsed[t] += m.size()
+	}
+	return limits
 }
 
 // queueInMemory returns the oldest part of the session's queue of QoS 1 and 2 messages. s.mu is held.

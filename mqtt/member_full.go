@@ -164,7 +164,7 @@ func (m *Members) anyFull(rt *route, size int64) bool {
 		if full := fullFiltersOf(p); full.Len() > 0 && slices.Contains(full.Match(rt.topic, room[:0]), true) {
 			return true
 		}
-		if p.queueLen.Load() > 0 && p.mayWant(m.matchingPeers(rt)) && p.session.refuses(size) {
+		if p.queueLen.Load() > 0 && p.mayWant(m.matchingPeers(rt)) && p.session.refuses(size, false) {
 			return true
 		}
 	}

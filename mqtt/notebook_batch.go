@@ -98,7 +98,7 @@ func (n *Notebook) publishInMemory(p *publisher, notes []Note) error {
 
 // Publish publishes a message, with the same checks as PublishExternal. The packet's slices may be reused
 // after the call. [Server.PurgeQueue] counts the message as sent, because a crash before the commit makes the
-// caller publish it again.
+// caller publish it again. A tenant's full quota does not reject it, but keeps it from being queued, retained or recorded.
 func (b *Batch) Publish(pk *packets.Publish) error {
 	p, copied := b.p, *pk
 	if err := errors.Join(topics.ValidName(pk.Topic), p.checkCapabilities(pk)); err != nil {
@@ -109,7 +109,7 @@ func (b *Batch) Publish(pk *packets.Publish) error {
 	}
 	rt := p.lookup(pk.Topic)
 	copied.Topic = rt.topic
-	pub := publication{router: &p.router, from: p.client, sentQoS: pk.QoS, dup: true}
+	pub := publication{router: &p.router, from: p.client, sentQoS: pk.QoS, dup: true, inBatch: true}
 	if _, err := p.distribute(p.client.hooks(), &pub, rt, &copied, nil); err != nil && !errors.Is(err, ErrIgnorePacket) {
 		p.countRefused(rt.watched)
 		return fmt.Errorf("publish to %q: %w", pk.Topic, err)

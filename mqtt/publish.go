@@ -275,11 +275,13 @@ func (p *publisher) admit(to *route, pub *publication) error {
 
 // admitByPolicy rejects a message for a full queue whose policy is RejectPublish.
 func (p *publisher) admitByPolicy(to *route, pub *publication) error {
-	if p.server.current.Load().Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size()) || p.server.members.anyFull(to, pub.size())) {
+	if p.server.current.Load().Capabilities.QueuePolicy == RejectPublish && (to.anyFull(pub.size(), pub.withinQuota) || p.server.members.anyFull(to, pub.size())) {
 		return errReceiverFull()
 	}
-	if p.server.consumers.any.Load() && to.groupRefuses(pub) {
-		return errReceiverFull()
+	if p.server.consumers.any.Load() {
+		if err := to.admitGroups(pub); err != nil {
+			return err
+		}
 	}
 	if to.collectors != nil {
 		if err := to.admitCollectors(p.server, pub); err != nil {
@@ -314,11 +316,11 @@ func (rt *route) openQueues() error {
 }
 
 // anyFull reports whether a receiver's queue has no room for a message of QoS 1 or 2.
-func (rt *route) anyFull(size int64) bool {
+func (rt *route) anyFull(size int64, withinQuota bool) bool {
 	for i := range rt.receivers {
 		rc := &rt.receivers[i]
 		switch {
-		case rc.session != nil && rc.qos > 0 && rc.session.refuses(size):
+		case rc.session != nil && rc.qos > 0 && rc.session.refuses(size, withinQuota):
 			return true
 		case rc.session == nil && rc.group != nil && rc.group.queue.Load() == nil && rc.group.full(rt.topic, size):
 			return true

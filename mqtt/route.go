@@ -103,6 +103,7 @@ type publication struct {
 	sampled         bool        // it is timed for the statistics
 	admitted        bool        // it passed admit, so it can no longer be rejected
 	withinQuota     bool        // it passed its tenant's queue quota
+	inBatch         bool        // it is published by Batch.Publish
 	unrecorded      bool        // its tenant's history is full
 	due             bool        // it is a delayed message, which can be postponed
 	needsNoStore    bool        // it is a delayed message that writes nothing to the store

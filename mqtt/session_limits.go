@@ -30,9 +30,9 @@ func (s *session) adjustLimits(limits queueLimits, moves bool) queueLimits {
 	return limits
 }
 
-// withTenantQuota applies the quota of the session's tenant, if it has one. A move adds nothing to its usage.
-func (s *session) withTenantQuota(limits queueLimits, moves bool) queueLimits {
-	if t := s.tenant(); t != nil && !moves {
+// withTenantQuota applies the quota of the session's tenant, if it has one. A move is always within it.
+func (s *session) withTenantQuota(limits queueLimits, withinQuota bool) queueLimits {
+	if t := s.tenant(); t != nil && !withinQuota {
 		limits.bytes = min(limits.bytes, s.queuedBytes()+max(0, t.queueRoom()))
 	}
 	return limits
@@ -53,6 +53,9 @@ func (s *session) limitsFor(d *delivery, pub *publication) queueLimits {
 	limits.admitted = pub.admitted && d.qos > 0 && limits.policy == RejectPublish // too late to reject it
 	if pub.arrived && s.backlog == nil && s.outOfMemory() {                       // the peer may have a large backlog to send
 		limits.admitted = false
+	}
+	if q := s.groupQueue(); q != nil && !pub.isMove {
+		limits = q.chargeReserve(d.msg, limits)
 	}
 	if pub.router != nil && !pub.isMove {
 		pub.router.fedBacklog = pub.router.fedBacklog || s.needsSlowerPublisher(d, limits)
@@ -89,13 +92,16 @@ func (s *session) memoryQueueLimits(limits queueLimits) queueLimits {
 
 // full reports whether a QoS 1 or 2 message does not fit, even after dropping expired ones. A queue that
 // cannot be opened is not full: delivering to it reports that error.
-func (s *session) full(size int64, moves bool) bool {
+func (s *session) full(size int64, moves bool) bool { return s.fullFor(size, moves, moves) }
+
+// fullFor is like full. If withinQuota is set, the tenant's quota does not apply.
+func (s *session) fullFor(size int64, moves, withinQuota bool) bool {
 	s.mu.Lock()
 	defer s.unlock()
 	if s.openQueueLocked() != nil {
 		return false
 	}
-	limits := s.withTenantQuota(s.limits(moves), moves)
+	limits := s.withTenantQuota(s.limits(moves), withinQuota)
 	fits := func() bool { return limits.allow(s.queued()-s.queue.qos0, s.queuedBytes(), size) }
 	if fits() {
 		return false
@@ -113,9 +119,9 @@ func (s *session) expireQueued(fits func() bool) {
 	}
 }
 
-// refuses is like full, and also logs the warning, since the publisher will be rejected.
-func (s *session) refuses(size int64) bool {
-	if !s.full(size, false) {
+// refuses is like fullFor, and also logs the warning, since the publisher will be rejected.
+func (s *session) refuses(size int64, withinQuota bool) bool {
+	if !s.fullFor(size, false, withinQuota) {
 		return false
 	}
 	s.mu.Lock()

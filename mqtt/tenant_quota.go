@@ -214,13 +214,13 @@ func (t *Tenant) takeRates(limits *TenantQuota, now instant, bytes float64) (exc
 // publisher cannot be told, the message is delivered without being recorded. A tenant that is being deleted records nothing.
 func (t *Tenant) admit(rt, to *route, pub *publication) error {
 	s, limits := t.ns.server, t.limits()
-	isAcknowledged := pub.qos > 0 && pub.sentQoS > 0 && !pub.from.Ending()
-	// An MQTT 3.x publisher is rejected by closing its connection, which an operator also uses for other tenants.
-	if limits.QueuedBytes > 0 && isAcknowledged && (pub.from.tenant() == t || pub.mayRejectForQuota()) {
-		if t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) {
+	if limits.QueuedBytes > 0 && pub.qos > 0 {
+		// An MQTT 3.x publisher is rejected by closing its connection, which an operator also uses for other tenants.
+		mayReject := pub.sentQoS > 0 && !pub.from.Ending() && (pub.from.tenant() == t || pub.mayRejectForQuota())
+		if mayReject && t.queueRoom() < pub.size() && t.anyFull(to, pub.size()) && !t.exempts(pub.from, pub.topic) {
 			return t.exceeded(quotaQueued)
 		}
-		pub.withinQuota = true
+		pub.withinQuota = mayReject || t.exempts(pub.from, pub.topic)
 	}
 	pub.unrecorded = t.Deleted()
 	isOverQuota := limits.HistoryBytes > 0 && rt.history != nil &&
@@ -235,9 +235,17 @@ func (t *Tenant) admit(rt, to *route, pub *publication) error {
 	return nil
 }
 
-// mayRejectForQuota reports whether the publisher would learn that a quota has rejected its message.
+// mayRejectForQuota reports whether the publisher would learn that a quota has rejected its message, and could continue
+// with the next one. A source or an MQTT bridge would retry it, ahead of the messages for other tenants.
 func (pub *publication) mayRejectForQuota() bool {
-	return pub.getsReasonCode() && !pub.due && (pub.sentQoS > 0 || !pub.from.isCollector)
+	if !pub.getsReasonCode() || pub.due || pub.inBatch {
+		return false
+	}
+	if !pub.from.isCollector {
+		return true
+	}
+	sess := pub.from.session.Load()
+	return pub.sentQoS > 0 && (sess == nil || !sess.collector.goesToBroker())
 }
 
 // markFullQueue marks an error of publisher.admit if one of the tenant's own queues rejects the message; t may be nil.
@@ -286,8 +294,8 @@ func (t *Tenant) ownsGroup(g *shareGroup) bool {
 
 var errTenantDeleting = &tenantLimitError{protocolErrorf(packets.ErrNotAuthorized, "the topic's tenant is being deleted")}
 
-// exempts reports whether a message is accepted beyond the quotas for retained messages, histories and delayed messages.
-// Otherwise, a tenant could fill a quota to block or erase what the operator publishes to a reserved topic.
+// exempts reports whether a message is accepted beyond the size quotas. Otherwise, a tenant could fill a quota to block or
+// erase what the operator publishes to a reserved topic. The caller must hold no session lock.
 func (t *Tenant) exempts(from *Client, topic string) bool {
 	reserver := t.ns.server.tenants.reserver.Load()
 	return reserver != nil && from.tenant() == nil && (*reserver).IsReserved(strings.TrimPrefix(topic, t.name+"/"))

@@ -172,19 +172,22 @@ func TestUnacknowledgedInboundMessagesAreResent(t *testing.T) {
 	})
 }
 
-// An inbound message has no dead-letter queue, so the target must keep it until the tenant has room.
-func TestTenantsLimitIsTemporaryForInboundMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		to := &target{}
-		b := newBridge(t, bridge.Options{Target: to})
-		s := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, b)
-		if _, err := s.Tenants().Create(t.Context(), "a", mqtt.TenantSettings{Quota: mqtt.TenantQuota{RetainedBytes: 1}}, false); err != nil {
-			t.Fatal(err)
-		}
-		result := make(chan error, 1)
-		to.link.Publish(&packets.Publish{Topic: "a/x", Payload: []byte("x"), QoS: 1, Retain: true}, func(err error) { result <- err })
-		if err := <-result; !bridge.IsPassing(err) || b.Status().Dropped["refused"] != 0 {
-			t.Errorf("got %v with %+v, want a temporary error", err, b.Status())
-		}
-	})
+// A remote broker's messages for other tenants would wait behind one that a quota refuses. Other targets decide for themselves.
+func TestTenantsQuotaDoesNotRefuseRemoteBrokers(t *testing.T) {
+	for _, toBroker := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			to := &target{}
+			b := newBridge(t, bridge.Options{Target: to, Queue: mqtt.CollectorOptions{ToBroker: toBroker}})
+			s := mqtttest.NewServerWith(t, &mqtt.Options{Tenants: true}, b)
+			a, err := s.Tenants().Create(t.Context(), "a", mqtt.TenantSettings{Quota: mqtt.TenantQuota{RetainedBytes: 1}}, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			result := make(chan error, 1)
+			to.link.Publish(&packets.Publish{Topic: "a/x", Payload: []byte("x"), QoS: 1, Retain: true}, func(err error) { result <- err })
+			if err := <-result; (err == nil) != toBroker || err != nil && !bridge.IsPassing(err) || a.Info().Usage.RetainedBytes != 0 {
+				t.Errorf("ToBroker %t: got %v with %+v", toBroker, err, a.Info().Usage)
+			}
+		})
+	}
 }

@@ -67,6 +67,8 @@ func (t Totals) Of(level string) int64 {
 // use total. In the last tenth of the limit, that is so if it uses more than is left. The largest tenant is thus refused
 // first, and no single one can use up the limit. A limit of 0 means none.
 func ExceedsShare(own, total, limit int64) bool {
-	left := limit - total
-	return limit > 0 && left <= limit/10 && own > left
+	return IsShort(total, limit) && own > limit-total
 }
+
+// IsShort reports whether total is in the last tenth of a limit, or beyond it. A limit of 0 means none.
+func IsShort(total, limit int64) bool { return limit > 0 && limit-total <= limit/10 }

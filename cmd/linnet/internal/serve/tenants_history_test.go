@@ -136,9 +136,12 @@ func (h *customerHistory) play(r *rand.Rand, kind string) {
 		h.tryReservedTopic(c)
 	case kind == "greed":
 		if h.only == allCustomers {
+			h.fillSharedGroup()
 			h.useEverything(h.step)
 		}
 		if h.plays(c) {
+			status, _ := h.call(c.apiKey, "POST /publish", `{"topic":"job","payload":"for the operator's group","qos":1}`)
+			h.record(c, "a job", status)
 			h.record(c, "a new device", mqtttest.Expect[*packets.Connack](h.connect(fmt.Sprint("new", h.step), "everybody", c.token)).Code)
 		}
 	case kind == "old" && h.only == allCustomers:
@@ -276,10 +279,20 @@ func (h *customerHistory) command(c *customer) {
 	h.collect()
 }
 
-// tryReservedTopic checks that none of a customer's credentials can read, change or erase the operator's message. collect
-// checks what its clients receive.
+// tryReservedTopic checks that none of a customer's credentials can read, change or erase the operator's message, and
+// that its full queues cannot block it. collect checks what its clients receive.
 func (h *customerHistory) tryReservedTopic(c *customer) {
+	hoarder := h.connect("hoarder", "everybody", c.token)
+	mqtttest.Expect[*packets.Connack](hoarder)
+	hoarder.Subscribe("+/plan", 1)
+	hoarder.Close()
+	synctest.Wait()
+	h.call(c.apiKey, "POST /publish", `{"topic":"own/plan","payload":"x","qos":1}`)
+	h.collect()
+	h.must("PATCH /tenants/"+c.tenant, `{"quota":{"queued_bytes":1}}`)
 	h.must("POST /publish", fmt.Sprintf(`{"topic":"%s/reserved/plan","payload":"secret","qos":1,"retain":true}`, c.tenant))
+	h.must("PATCH /tenants/"+c.tenant, `{"quota":{"queued_bytes":-1}}`)
+	h.must("DELETE /clients/@"+c.tenant+"%2Fhoarder", "")
 	h.must("POST /publish", fmt.Sprintf(`{"topic":"$delayed/3/%s/reserved/plan","payload":"secret","qos":1}`, c.tenant))
 	for _, request := range []string{
 		"GET /retained", "GET /retained/export", "GET /retained/message?topic=reserved/plan", "GET /delayed", "GET /topics/tree?prefix=reserved/",

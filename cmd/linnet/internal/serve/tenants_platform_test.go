@@ -234,6 +234,23 @@ func (p *platform) connect(clientID, username, password string) *mqtttest.Client
 	return c
 }
 
+// fillSharedGroup has the tenant "greedy" put all that it can into a consumer group of the operator, which has no worker.
+func (p *platform) fillSharedGroup() {
+	greedy := p.server.Tenants().Get("greedy")
+	_, err := p.server.AddConsumerGroup("jobs", mqtt.ConsumerGroupOptions{Filter: "+/job", MaximumBytes: 200_000, QueuePolicy: mqtt.RejectPublish})
+	if !errors.Is(err, mqtt.ErrConsumerGroupExists) {
+		p.check(err)
+	}
+	for size := 16 << 10; size > 0; size /= 4 {
+		for err = nil; err == nil; {
+			err = greedy.Publish(&packets.Publish{Topic: "job", Payload: make([]byte, size), QoS: 1})
+		}
+		for range 5 { // these cannot be refused
+			p.check(greedy.Publish(&packets.Publish{Topic: "job", Payload: make([]byte, size)}))
+		}
+	}
+}
+
 // useEverything has the tenant "greedy" use up the keys of the rules, the delayed messages, the queue of its
 // consumer group, the memory budget and the failed logins.
 func (p *platform) useEverything(round int) {
