@@ -106,7 +106,9 @@ func (s *session) eraseEmptied(changes *storeChanges) {
 func (s *session) eraseLocked(changes *storeChanges) {
 	s.server.held.release() // a crash could otherwise leave deliveries without their session
 	b, tx := s.backlog, s.server.options.Store.Begin()
-	s.server.members.putConnectTime(tx, b.sessionID, 0)
+	if s.server.storesConnectTime(s.clientID) {
+		putConnectTime(tx, b.sessionID, 0)
+	}
 	if b.reservation != nil {
 		putReservation(tx, b.sessionID, nil)
 	}

@@ -7,16 +7,22 @@ import (
 )
 
 // Members compare the times of a client's CONNECTs to decide which of its Wills is valid, and whether it has
-// discarded a session. A session's record has no room for that time, so a member stores it beside the record.
+// discarded a session. With tenants, that time decides whether an operator's Will is older than its topic's tenant.
+// A session's record has no room for it, so it is stored beside the record.
 
 // connectsNotebook stores the time of the latest CONNECT, keyed by the number of a session or of a Will's
 // record.
 const connectsNotebook = "members/connects"
 
-// putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0. m may be nil.
-func (m *Members) putConnectTime(tx StoreTx, number uint64, at int64) {
+// storesConnectTime reports whether the store may have the time of a client's CONNECT.
+func (s *Server) storesConnectTime(clientID string) bool {
+	return s.members != nil || s.tenants != nil && s.tenants.ofClient(clientID) == nil
+}
+
+// putConnectTime adds a time in microseconds since 1970 to a transaction, or its deletion for 0.
+func putConnectTime(tx StoreTx, number uint64, at int64) {
 	notes, ok := tx.(NoteTx)
-	if m == nil || !ok {
+	if !ok {
 		return
 	}
 	note := Note{Key: string(binary.BigEndian.AppendUint64(nil, number))}
@@ -29,9 +35,11 @@ func (m *Members) putConnectTime(tx StoreTx, number uint64, at int64) {
 // saveConnectTime stores s.connectedAt. It has its own transaction, so that a full store refuses nothing else
 // because of it. s.mu is held.
 func (s *session) saveConnectTime() {
-	if server := s.server; server.members != nil && s.backlog != nil && !s.ended && !server.storeRefuses() {
+	server := s.server
+	isNeeded := s.backlog != nil && (server.members != nil || s.backlog.will != nil) && server.storesConnectTime(s.clientID)
+	if isNeeded && !s.ended && !server.storeRefuses() {
 		tx := server.options.Store.Begin()
-		server.members.putConnectTime(tx, s.backlog.sessionID, s.connectedAt)
+		putConnectTime(tx, s.backlog.sessionID, s.connectedAt)
 		server.commitLazily(tx)
 	}
 }
@@ -43,21 +51,20 @@ func (s *Server) storesMergeState() bool { return s.members != nil }
 // connectTimes are the stored times, by number.
 type connectTimes map[uint64]int64
 
-// loadConnectTimes reads the times that an earlier run stored. m may be nil.
-func (m *Members) loadConnectTimes() (connectTimes, error) {
-	if m == nil {
+// loadConnectTimes reads the times that an earlier run stored.
+func (s *Server) loadConnectTimes() (connectTimes, error) {
+	if s.members == nil && s.tenants == nil {
 		return nil, nil
 	}
-	return m.server.loadNumbers(connectsNotebook)
+	return s.loadNumbers(connectsNotebook)
 }
 
 // restoreConnectTimes gives the times to the sessions and pending Wills that were loaded, and deletes the others. Release
 // 0.3.0 stores none, so its sessions keep the time at which their connections ended.
-func (m *Members) restoreConnectTimes(all connectTimes, sessions map[uint64]*session) {
+func (s *Server) restoreConnectTimes(all connectTimes, sessions map[uint64]*session) {
 	if len(all) == 0 {
 		return
 	}
-	s := m.server
 	s.pendingWills.mu.Lock()
 	for _, p := range s.pendingWills.byID {
 		if r := p.client.willRecord(); r != nil && all[r.number] != 0 {
@@ -66,13 +73,18 @@ func (m *Members) restoreConnectTimes(all connectTimes, sessions map[uint64]*ses
 		}
 	}
 	s.pendingWills.mu.Unlock()
+	for _, c := range s.awaited.wills {
+		if sess := s.registry.find(c.clientID); sess != nil && sess.backlog != nil {
+			c.connectedAt = clock.FromMicroseconds(all[sess.backlog.sessionID])
+		}
+	}
 	for number, at := range all {
 		if sess := sessions[number]; sess != nil {
 			sess.restoreConnectTime(at)
 			continue
 		}
 		tx := s.options.Store.Begin()
-		m.putConnectTime(tx, number, 0)
+		putConnectTime(tx, number, 0)
 		s.commitLazily(tx)
 	}
 }

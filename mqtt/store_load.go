@@ -150,7 +150,7 @@ func (s *Server) loadStore() error {
 	}
 	start := time.Now()
 	s.options.Store.Watch(s.repair.storeChanged)
-	connects, err := s.members.loadConnectTimes()
+	connects, err := s.loadConnectTimes()
 	reservations, reservationsErr := s.loadNumbers(reservationsNotebook)
 	if err := errors.Join(err, reservationsErr, s.loadEpoch(), s.tenants.load(), s.histories.Load(), s.delayed.Load()); err != nil {
 		return fmt.Errorf("load store: %w", err)
@@ -171,7 +171,7 @@ func (s *Server) loadStore() error {
 		s.unloadSessions(sessions)
 		return fmt.Errorf("load store: %w", err)
 	}
-	s.members.restoreConnectTimes(connects, sessions)
+	s.restoreConnectTimes(connects, sessions)
 	s.restoreReservations(reservations, sessions)
 	s.lastSessionID.Store(max(state.NextSession, 1) - 1)
 	if state.Totals != nil && s.current.Load().Capabilities.Compatibilities.RestoreSysInfoOnRestart {

@@ -59,7 +59,9 @@ func (s *Server) writeWill(c *Client) {
 		Session: r.number, ClientID: c.clientID, Username: c.username, Version: c.version,
 		Will: will, Listener: c.listener, Remote: c.Remote(),
 	})
-	s.members.putConnectTime(tx, r.number, clock.Microseconds(c.connectedAt))
+	if s.storesConnectTime(c.clientID) {
+		putConnectTime(tx, r.number, clock.Microseconds(c.connectedAt))
+	}
 	s.commitLazily(tx)
 }
 
@@ -86,7 +88,9 @@ func (s *Server) deleteWill(c *Client) {
 func (s *Server) removeWillRecord(number uint64) {
 	tx := s.options.Store.Begin()
 	tx.DeleteSession(number)
-	s.members.putConnectTime(tx, number, 0)
+	if s.members != nil || s.tenants != nil {
+		putConnectTime(tx, number, 0)
+	}
 	tx.Commit(StoreLazy, func(err error) {
 		if err != nil { // a canceled Will must not reappear after a restart
 			s.repair.addWillRecord(number)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 	"github.com/linnetmq/linnet/mqtttest"
@@ -263,6 +264,77 @@ func TestFullTenantCannotBlockReservedTopics(t *testing.T) {
 	}, reserveBilling{})
 }
 
+func TestFullQueueQuotaCannotBlockReservedTopics(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{QueuedBytes: 1}, func(t *testing.T, sc tenantScenario) {
+		_, err := sc.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Tenant: "a", Filter: "h/#", QueuePolicy: mqtt.RejectPublish})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := sc.login("a", "c")
+		c.Subscribe("h/#", 1)
+		c.Disconnect(packets.CodeSuccess)
+		synctest.Wait()
+		publish := func(topic string) error {
+			return sc.PublishExternal(&packets.Publish{Topic: topic, Payload: []byte("x"), QoS: 1})
+		}
+		if first, second := publish("a/h/open"), publish("a/h/open"); first != nil || !errors.Is(second, packets.ErrQuotaExceeded) {
+			t.Fatalf("got %v and %v, want only the second refused", first, second)
+		}
+		if err := publish("a/h/billing"); err != nil {
+			t.Fatal(err)
+		}
+		mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V311, "operator")).Publish("a/h/billing", "y", 1, false)
+		if err := sc.Tenants().Update(t.Context(), "a", func(s *mqtt.TenantSettings) { s.Quota.QueuedBytes = -1 }); err != nil {
+			t.Fatal(err)
+		}
+		c = sc.login("a", "c")
+		testkit.WantMessage(t, c, "h/open", "x")
+		testkit.WantMessage(t, c, "h/billing", "x")
+		testkit.WantMessage(t, c, "h/billing", "y")
+	}, reserveBilling{})
+}
+
+func TestTenantCannotFillOperatorsGroup(t *testing.T) {
+	for _, policy := range []mqtt.QueuePolicy{mqtt.RejectPublish, mqtt.DropNewest} {
+		withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
+			if _, err := sc.AddConsumerGroup("g", mqtt.ConsumerGroupOptions{Filter: "+/job", MaximumBytes: 50_000, QueuePolicy: policy}); err != nil {
+				t.Fatal(err)
+			}
+			publish := func(tenant string, qos byte) error {
+				return sc.Tenants().Get(tenant).Publish(&packets.Publish{Topic: "job", Payload: make([]byte, 500), QoS: qos})
+			}
+			// The second round finds the reserve free again.
+			for range 2 {
+				for i := range 300 {
+					if err := publish("a", byte(i%2)); err != nil && (policy != mqtt.RejectPublish || !errors.Is(err, hookext.ErrTenantLimit)) {
+						t.Fatal(err)
+					}
+				}
+				if err := publish("b", 1); err != nil {
+					t.Fatal(err)
+				}
+				worker := mqtttest.Dial(t, sc.Server, testkit.CleanConnect(packets.V5, "worker"))
+				worker.Subscribe("$share/g/+/job", 1)
+				var earlier int
+				for ; ; earlier++ {
+					m := mqtttest.Expect[*packets.Publish](worker)
+					if m.QoS > 0 {
+						worker.Send(&packets.Puback{PacketID: m.PacketID})
+					}
+					if m.Topic == "b/job" {
+						break
+					}
+				}
+				if earlier < 70 {
+					t.Errorf("the queue had only %d messages of the large tenant", earlier)
+				}
+				worker.Disconnect(packets.CodeSuccess)
+				synctest.Wait()
+			}
+		})
+	}
+}
+
 func TestOperatorsWillDoesNotReachTheNextTenant(t *testing.T) {
 	withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
 		connect := func(clientID, topic string) *mqtttest.Client {
@@ -291,6 +363,57 @@ func TestOperatorsWillDoesNotReachTheNextTenant(t *testing.T) {
 		testkit.WantMessage(t, c, "will", "early")
 		connect("new", "a/will").Close()
 		testkit.WantMessage(t, a, "will", "new")
+	})
+}
+
+func TestStoredWillKeepsItsDate(t *testing.T) {
+	for _, expiry := range []uint32{0, 3600} {
+		withTenants(t, mqtt.TenantQuota{}, func(t *testing.T, sc tenantScenario) {
+			connect := func(clientID string) {
+				pk := tenantConnect("", clientID)
+				pk.Properties.SessionExpiryInterval = expiry
+				pk.WillFlag, pk.Will = true, packets.Will{Topic: "a/" + clientID, Payload: []byte("gone"), Retain: true}
+				mqtttest.Dial(t, sc.Server, pk)
+				testkit.Advance(2 * time.Second)
+			}
+			connect("old")
+			deletion := mqtt.Note{Key: "a", Value: fmt.Appendf(nil, `{"at":%q}`, time.Now().Format(time.RFC3339))} // as the binary records it
+			if err := errors.Join(sc.Tenants().Delete(t.Context(), "a"), sc.Notebook(hookext.DeletedTenantsNotebook).Write(t.Context(), deletion)); err != nil {
+				t.Fatal(err)
+			}
+			sc.create("a", mqtt.TenantQuota{})
+			connect("new")
+			sc.Crash()
+			testkit.Advance(10 * time.Minute)
+			c := sc.login("a", "device")
+			c.Subscribe("#", 0)
+			testkit.WantMessage(t, c, "new", "gone")
+			testkit.ExpectNothing(t, c)
+		})
+	}
+}
+
+// An inbound bridge or a source would have to wait, and the other tenants with it.
+func TestQuotasDoNotRefuseRelayedMessages(t *testing.T) {
+	withTenants(t, mqtt.TenantQuota{QueuedBytes: 1, RetainedBytes: 1, HistoryBytes: 1}, func(t *testing.T, sc tenantScenario) {
+		c := sc.login("a", "c")
+		c.Subscribe("h/#", 1)
+		c.Disconnect(packets.CodeSuccess)
+		synctest.Wait()
+		err := sc.Notebook("source").Publish(sc.NewClient(nil, "local", "source", true), func(b *mqtt.Batch) []mqtt.Note {
+			for range 2 {
+				if err := b.Publish(&packets.Publish{Topic: "a/h/x", Payload: []byte("x"), QoS: 1, Retain: true}); err != nil {
+					t.Error(err)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if u := sc.usage("a"); u.RetainedBytes != 0 || u.HistoryBytes != 0 || u.QueuedBytes == 0 {
+			t.Errorf("want only one message queued: %+v", u)
+		}
 	})
 }
 
