@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/auth"
+	"github.com/linnetmq/linnet/internal/accessext"
+	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
 )
 
@@ -27,12 +29,14 @@ func (r rules) Init(any) error {
 
 // BenchmarkAccess measures what access rules cost a message: none, rules that
 // leave the subscribers alone, and rules that deny a part of what they
-// subscribe to, so that deliveries are asked about.
+// subscribe to, so that deliveries are asked about. The last two cases differ
+// only in Options.CheckACLOnDelivery.
 func BenchmarkAccess(b *testing.B) {
 	var hundred string
 	for i := range 100 {
 		hundred += fmt.Sprintf("allow clientid dev%d 3 dev/%d/#\n", i, i)
 	}
+	allow := testkit.FnACL(func(*mqtt.Client, string, bool) (mqtt.Decision, error) { return mqtt.Allow, nil })
 	for _, bc := range []struct {
 		name  string
 		hooks []any
@@ -40,6 +44,8 @@ func BenchmarkAccess(b *testing.B) {
 		{"allow-all", nil},
 		{"rules", []any{rules{new(auth.Hook), hundred + "allow clientid * 3 bench/#"}}},
 		{"narrower", []any{rules{new(auth.Hook), hundred + "deny clientid * 2 bench/+/x\nallow clientid * 3 bench/#"}}},
+		{"hook", []any{allow}},
+		{"hook-on-delivery", []any{accessext.CheckEachDelivery{}, allow}},
 	} {
 		for _, qos := range []byte{0, 1} {
 			b.Run(fmt.Sprintf("%s/qos%d", bc.name, qos), func(b *testing.B) {
