@@ -19,11 +19,11 @@ var memberFields = []string{"members", "peer", "link", "dedup"}
 
 // usesMembers lists the other files that use those fields. It should only get shorter.
 var usesMembers = strings.Fields(`
-	admin_actions.go client_inline.go consumers.go delayed_host.go durable.go durable_ended.go hooks.go inbound.go inbound_connect.go
+	admin_actions.go client_inline.go consumers.go delayed_host.go durable.go hooks.go inbound.go inbound_connect.go
 	inbound_packets.go inbound_subscribe.go messagehistory_query.go publish.go publish_qos2.go retained.go route.go
 	server.go server_memory.go server_options_live.go session.go session_acks.go session_attach.go session_deliver.go session_end.go
 	session_limits.go session_send.go session_subscriptions.go share.go share_connected.go share_schedule.go sparkplug.go stats_timings.go
-	store_durability.go store_load.go will_stored.go`)
+	store_durability.go will_stored.go`)
 
 func TestCoreFilesThatUseMembers(t *testing.T) {
 	t.Parallel()
