@@ -89,7 +89,9 @@ func newBroker(t *testing.T, ctl *control, cells []*cell, history string, window
 	testcert.Local().Write(b.dir, "local")
 	users := root + ":" + passwordHash + "\n"
 	for _, c := range cells {
-		c.b, users = b, users+c.user+":"+passwordHash+"\n"
+		if c.b = b; !ctl.onlyRoot {
+			users += c.user + ":" + passwordHash + "\n"
+		}
 	}
 	text := configuration + "  " + ctl.emqx + "\n" + ctl.config + "\n"
 	if ctl.userDatabase {
@@ -183,6 +185,9 @@ func (b *broker) start() {
 		b.t.Fatal(err)
 	}
 	b.secret = strings.TrimSpace(string(secret))
+	if b.ctl.started != nil {
+		b.ctl.started(b)
+	}
 }
 
 // loggedURLs returns the URLs of the listeners, by scheme, and that of the management API.

@@ -28,6 +28,8 @@ type control struct {
 	config, emqx string
 	// early is applied before the clients connect, apply after they have, and before the restart.
 	early, apply func(*broker)
+	// started runs each time that the broker has started.
+	started func(*broker)
 	// late is applied after the restart, and undone by release. The broker then runs on Redis, whose
 	// memory limit can be changed at run time.
 	late, release func(*broker)
@@ -42,6 +44,8 @@ type control struct {
 	onlineReceiver bool
 	// exhaustRate has each connection begin with a message that uses up its rate for ten minutes.
 	exhaustRate bool
+	// onlyRoot leaves the cells' users out of the first password file.
+	onlyRoot bool
 	// userDatabase puts the users and their rules into the built-in user database instead of files.
 	userDatabase bool
 	// dynamicSecurity imports them from a dynamic-security.json instead.
@@ -67,7 +71,10 @@ type control struct {
 	alwaysRestart bool
 }
 
-const usersReplaced = "password file replaced by a reload"
+const (
+	usersReplaced = "password file replaced by a reload"
+	addedByHand   = "new password file without the users added by hand"
+)
 
 var controls = []control{
 	{name: "allow"},
@@ -79,6 +86,8 @@ var controls = []control{
 	{name: "user deleted", write: refuses, read: refuses, apply: deleteUsers},
 	{name: "ACL file replaced by a reload", write: refuses, read: refuses, apply: replaceFile("acl", commonRules)},
 	{name: usersReplaced, write: refuses, read: refuses, apply: replaceFile("users", root+":"+passwordHash+"\n")},
+	{name: addedByHand, write: refuses, read: refuses, onlyRoot: true, early: addUsersByHand, apply: deleteUsers},
+	{name: "devices that retry an old password", only: "TestWrite", started: retryOldPassword},
 	{name: "user database", userDatabase: true},
 	{name: "user deleted from the database", write: refuses, read: refuses, userDatabase: true, apply: deleteStoredUsers},
 	{name: "dynamic security", dynamicSecurity: true},
@@ -86,6 +95,7 @@ var controls = []control{
 	{name: "LDAP", ldap: true},
 	{name: "role of an LDAP group restricted", write: refuses, read: refuses, ldap: true, apply: restrictRole},
 	{name: "tenant", userDatabase: true, tenant: home},
+	{name: "empty selectors", userDatabase: true, tenant: home, apply: deleteWithEmptySelectors},
 	{name: "another tenant", deniesNothing: true, write: hides, read: refuses, userDatabase: true, tenant: away},
 	{name: "user deleted from a tenant", write: refuses, read: refuses, userDatabase: true, tenant: home, apply: deleteStoredUsers},
 	{name: suspended, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: setSuspended(true), lift: setSuspended(false)},
@@ -110,6 +120,7 @@ var controls = []control{
 		name: revokedCertificate + readmittedByTenant, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, tenant: home,
 		early: issueCertificates, apply: readmitAsTenant,
 	},
+	{name: factoryCertificate, deniesNothing: true, only: "TestWrite", userDatabase: true, certificates: true, early: issueAsFactory},
 	{name: olderCertificate, deniesNothing: true, only: "TestWrite", write: refuses, userDatabase: true, certificates: true, apply: refuseOlderCertificates},
 	{name: "retained count", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_messages: 1}", early: useUpRetained},
 	{name: "retained size", alwaysRestart: true, deniesNothing: true, retention: retainsNone, config: "capabilities: {maximum_retained_payload_size: 1B}"},

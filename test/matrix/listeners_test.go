@@ -27,7 +27,7 @@ func (c *control) withListeners(text string) string {
 	const certificate = "tls: {cert_file: DIR/local.pem, key_file: DIR/local.key"
 	text = strings.Replace(text, "  - {protocol: quic", "  - {protocol: tls, id: "+cellListener+`, address: "127.0.0.1:0", `+certificate+"}}\n  - {protocol: quic", 1)
 	if authority := "client_ca_file: DIR/local.pem"; c.certificates {
-		if strings.HasPrefix(c.name, revokedCertificate) {
+		if strings.HasPrefix(c.name, revokedCertificate) || strings.HasPrefix(c.name, factoryCertificate) {
 			authority = "internal_ca: true"
 		}
 		if strings.Contains(c.name, readmittedByTenant) {

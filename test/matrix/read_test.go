@@ -70,7 +70,7 @@ var readWays = []readWay{
 }
 
 func init() {
-	for scope, a := range map[string]access{"admin": asOperator, "read": asOperator, "publish": never, "inspect": never, "metrics": never} {
+	for scope, a := range map[string]access{"admin": asOperator, "read": asOperator, "publish": never, "inspect": never, "metrics": never, "certificates": never} {
 		key := func(c *cell, _ *readWay) { c.key = c.b.key(scope) }
 		readWays = append(readWays,
 			readWay{name: "REST /messages with the scope " + scope, access: a, before: key, live: get("/messages")},

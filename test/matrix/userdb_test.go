@@ -62,16 +62,19 @@ const (
 	readmittedByTenant = " and readmitted by a tenant"
 )
 
-func issueCertificates(b *broker) {
+func issueCertificates(b *broker) { b.issueWith("") }
+
+func (b *broker) issueWith(key string) {
 	b.certificates = map[string]tls.Certificate{}
 	for _, c := range b.cells {
 		var issued apitypes.IssuedCertificate
-		err := json.Unmarshal(b.mustCall(http.MethodPost, "/certificates", apitypes.CertificateRequest{Username: c.user}), &issued)
+		_, text := b.call(key, http.MethodPost, "/certificates", apitypes.CertificateRequest{Username: c.user})
+		err := json.Unmarshal(text, &issued)
 		if err == nil {
 			b.certificates[c.user], err = tls.X509KeyPair([]byte(issued.Certificate), []byte(issued.PrivateKey))
 		}
 		if err != nil {
-			b.t.Fatal(err)
+			b.t.Fatalf("%v: %s", err, text)
 		}
 	}
 }

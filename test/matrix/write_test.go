@@ -35,10 +35,10 @@ var writeWays = []writeWay{
 	{name: "topic alias", before: setAlias, after: publishByAlias},
 	{
 		name: "CoAP", before: func(c *cell, _ time.Time) answer { postCoAP(c, setup); return unconfirmed }, after: publishByCoAP,
-		documented: map[string]effect{olderCertificate: delivers, revokedCertificate: delivers}, // it logs in with the password
+		documented: map[string]effect{olderCertificate: delivers, revokedCertificate: delivers, factoryCertificate: refuses}, // it logs in with the password
 	},
 	{name: "Will", before: setWill(""), after: dropConnection, documented: map[string]effect{
-		"ban": delivers, "user deleted": delivers, usersReplaced: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
+		"ban": delivers, "user deleted": delivers, usersReplaced: delivers, addedByHand: delivers, requireUser: delivers, "rate limit and restart": delivers, // a rate belongs to its connection
 		suspended: delivers, rateQuota: delivers, tenantBan: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers,
 	}},
 	{name: "$delayed", before: publishDelayed, documented: map[string]effect{suspended: delivers, certificatesOnly: delivers, olderCertificate: delivers, revokedCertificate: delivers}},
@@ -62,6 +62,7 @@ var writeWays = []writeWay{
 	publishWithScope("read", never),
 	publishWithScope("inspect", never),
 	publishWithScope("metrics", never),
+	publishWithScope("certificates", never),
 }
 
 func connectOver(transport string) func(*cell, time.Time) answer {
