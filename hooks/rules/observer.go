@@ -32,7 +32,7 @@ func (r *Rule) notify(in *evalContext, k *entry, payloads [][]byte) {
 	case len(payloads) > 0:
 		(*o).Met(&in.message, payloads[len(payloads)-1])
 	case k != nil && r.isSustained(in, k):
-	case !r.dependsOnMissing(in): // with the results of calls that isSustained has assumed
+	default:
 		(*o).Unmet(in.message.Topic)
 	}
 }

@@ -48,9 +48,9 @@ type Options struct {
 	State StateOptions
 	// SkipMissingFields is for a condition that describes a state, on topics that also carry other messages. It concerns
 	// the payload fields in When, or in Split without When, unless the expression handles their absence with ??, nil or in.
-	// If the result depends on such a field that a message lacks, the message is no failure and is not reported to
-	// Observer.Unmet. If the message also has none of the expression's fields, it does not pass and changes no state.
-	// An explicit null is a value.
+	// A message that has none of the expression's fields, and whose result depends on one, does not pass, changes no
+	// state, and is not reported to Observer.Unmet. Any other is evaluated as usual, but an error that a missing field
+	// causes is no failure. An explicit null is a value.
 	SkipMissingFields bool
 }
 

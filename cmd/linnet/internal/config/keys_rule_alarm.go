@@ -89,7 +89,7 @@ func (r *Rule) missingFieldAdvice() string {
 		return ""
 	}
 	return "a message without " + strings.Join(fields, " or ") + ", such as a heartbeat, can resolve the alarm, because the condition handles the missing field; " +
-		"unless that is intended, remove the default or the check, and a message will not resolve the alarm if the result depends on the missing field"
+		"unless that is intended, remove the default or the check, and a message without any of the condition's fields will change nothing"
 }
 
 // RuleAlarmAdvice is like Rule.AlarmAdvice, for the YAML of a rule. It returns "" if that is invalid.
