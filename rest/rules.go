@@ -10,18 +10,19 @@ import (
 
 // Rule is the configuration and the statistics of a rule.
 type Rule struct {
-	Name    string       `json:"name"`
-	Filters []string     `json:"filters" nullable:"false" doc:"The topic filters whose messages the rule evaluates."`
-	Events  []string     `json:"events,omitempty" doc:"The events on which the rule runs. Default: published."`
-	When    string       `json:"when,omitempty" doc:"The condition that messages must meet. Omitted if all messages pass."`
-	Value   string       `json:"value,omitempty" doc:"The expression for the outgoing payload. Omitted if the payload is unchanged."`
-	Split   string       `json:"split,omitempty" doc:"An expression that returns a list. Each element is forwarded as a separate message."`
-	Silence int64        `json:"silence_seconds,omitempty" doc:"How long a topic must be silent before its last message is forwarded. Omitted if messages are forwarded immediately."`
-	Window  int64        `json:"window_seconds,omitempty" doc:"The length of the wall-clock window over which messages are aggregated. Omitted if the rule has no window."`
-	Every   int64        `json:"every_seconds,omitempty" doc:"The interval at which sliding windows close. Omitted if windows do not overlap."`
-	Per     string       `json:"per,omitempty" doc:"The expression for the key that partitions the rule's state. Default: the topic."`
-	Watch   []string     `json:"watch,omitempty" doc:"The topics whose last messages are available to latest()."`
-	To      []RuleTarget `json:"to" nullable:"false" doc:"The rule's targets. Every target receives every output message."`
+	Name      string       `json:"name"`
+	Filters   []string     `json:"filters" nullable:"false" doc:"The topic filters whose messages the rule evaluates."`
+	Events    []string     `json:"events,omitempty" doc:"The events on which the rule runs. Default: published."`
+	Observers []string     `json:"observers,omitempty" doc:"The client IDs that do not count as receivers for outcomes."`
+	When      string       `json:"when,omitempty" doc:"The condition that messages must meet. Omitted if all messages pass."`
+	Value     string       `json:"value,omitempty" doc:"The expression for the outgoing payload. Omitted if the payload is unchanged."`
+	Split     string       `json:"split,omitempty" doc:"An expression that returns a list. Each element is forwarded as a separate message."`
+	Silence   int64        `json:"silence_seconds,omitempty" doc:"How long a topic must be silent before its last message is forwarded. Omitted if messages are forwarded immediately."`
+	Window    int64        `json:"window_seconds,omitempty" doc:"The length of the wall-clock window over which messages are aggregated. Omitted if the rule has no window."`
+	Every     int64        `json:"every_seconds,omitempty" doc:"The interval at which sliding windows close. Omitted if windows do not overlap."`
+	Per       string       `json:"per,omitempty" doc:"The expression for the key that partitions the rule's state. Default: the topic."`
+	Watch     []string     `json:"watch,omitempty" doc:"The topics whose last messages are available to latest()."`
+	To        []RuleTarget `json:"to" nullable:"false" doc:"The rule's targets. Every target receives every output message."`
 
 	Matched        int64            `json:"matched" doc:"Messages evaluated since the rule was created or changed."`
 	Passed         int64            `json:"passed" doc:"Evaluated messages that passed."`

@@ -118,7 +118,7 @@ function card(name, load) {
       [working.hidden, source.hidden] = [!r, Boolean(r)];
       say(source, written?.text ?? '');
       if (!r) return;
-      const text = JSON.stringify([r.filters, r.events, r.watch, r.per, r.when, r.value, r.split, r.silence_seconds, r.window_seconds, r.every_seconds, r.to]);
+      const text = JSON.stringify([r.filters, r.events, r.observers, r.watch, r.per, r.when, r.value, r.split, r.silence_seconds, r.window_seconds, r.every_seconds, r.to]);
       if (text !== known) does.update(described(r)); // redrawing would clear the text selection
       known = text;
       const now = { at: performance.now(), matched: r.matched };
@@ -219,6 +219,7 @@ function described(r) {
     !!r.split && ['Split', code(r.split)],
     !!r.value && ['Value', code(r.value)],
     !!r.events && ['Events', r.events.join(', ')],
+    !!r.observers && ['Observers', r.observers.join(', ')],
     !!r.silence_seconds && ['Silence', `${duration(r.silence_seconds)} without a message`],
     ['Targets', h('ul', { class: 'plain-list' }, r.to.map((t) => h('li', {},
       t.bridge ? [h('a', { href: to(['bridges']) }, t.bridge), t.topic ? ': ' : null, t.topic ? code(t.topic) : null] : t.alarm ? ['alarm: ', code(t.alarm)] : code(t.publish),

@@ -40,7 +40,7 @@ func (r *Rule) State(h *rules.Hook) rest.Rule {
 	one := rest.Rule{
 		Name: r.Name, Filters: slices.Concat([]string{}, r.Filters), Events: o.Events, When: o.When, Value: o.Value, Split: o.Split,
 		Silence: int64(r.Silence.Seconds()), To: []rest.RuleTarget{},
-		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch,
+		Window: int64(o.Window.Seconds()), Every: int64(o.Every.Seconds()), Per: o.Per, Watch: o.Watch, Observers: o.Observers,
 		Matched: decided.Matched, Passed: decided.Passed, Failed: decided.Failed, Limited: decided.Limited, Keys: decided.Keys,
 		Forwarded: sent.Forwarded, Waiting: sent.Waiting, WaitingMaximum: o.Queue.MaximumMessages, Oldest: sent.Oldest, Dropped: sent.TotalDropped,
 		Connected: sent.Connected, Paused: sent.Paused, Refusing: sent.Refusing, LastError: sent.LastError, LastErrorAt: sent.LastErrorAt, Recent: []rest.RuleOutcome{},
