@@ -106,8 +106,8 @@ package mqtt
 //	member_link.go      links to other brokers that share the load
 //
 // Lock order: Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
-// Leaf locks do not nest, with two exceptions: the topic index is locked under retained.mu when a subscription
-// starts, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
+// Leaf locks do not nest, with two exceptions: a topics.Index is locked under retained.mu when a subscription
+// starts or its download ends, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, groupQueue, retained, watches, ackQueue, completer,
 // heldCommits, deniedTopics, storeRepair, outcomeWriter, Client, the timers and topics.Index.
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
+	"github.com/linnetmq/linnet/topics"
 )
 
 // retained holds the retained message of each topic [MQTT-3.3.1-5].
@@ -22,7 +23,8 @@ type retained struct {
 
 	nonSystem atomic.Int64 // number of messages outside $SYS; changed under mu
 
-	writers retainedWriters
+	writers   retainedWriters
+	downloads topics.Index[*replacedValues, *replacedValues] // by filter; changed under a read lock of mu
 }
 
 // retainedMessage is the retained message of one topic. From seq, a cursor can tell whether the message
@@ -159,6 +161,7 @@ func (r *retained) put(m *Message, published time.Time, store func(seq uint64)) 
 	seq = r.seq
 	entry.seq.Store(seq)
 	old := r.tree.put(entry)
+	r.handToDownloads(old, m)
 	r.countLocked(m.Topic, old, entry)
 	store(seq)
 	r.mu.Unlock()
@@ -242,7 +245,7 @@ func (r *retained) commit(tx StoreTx, topic string, changes *storeChanges) {
 	r.server.commitChange(tx, changes, func() { r.server.repair.addTopic(topic) })
 }
 
-// invalidate hides a replaced or cleared message from cursors that have already fetched it; e may be nil.
+// invalidate marks a message as replaced or cleared, for the cursors that have already fetched it; e may be nil.
 func (e *retainedMessage) invalidate() {
 	if e == nil {
 		return

@@ -30,6 +30,8 @@ type retainedCursor struct {
 	refresh    bool               // it repeats QoS 0 values that may have been lost; see retained_refresh.go
 	oldest     uint64             // a refresh skips the messages up to this seq
 
+	replaced *replacedValues // nil if it leaves out the values that are replaced before their turn
+
 	missedAfter uint64 // the session may have missed later QoS 0 messages; 0 if it has missed none
 
 	// After a failed commit; see retained_download.go.
@@ -40,14 +42,15 @@ type retainedCursor struct {
 // cursor creates a cursor and, atomically with that, calls put to add the subscription to the index. The
 // cursor delivers the messages retained before that point, and later ones are routed to the subscription.
 func (r *retained) cursor(sub *subscription, filter string, put func()) *retainedCursor {
-	if cur := r.cursorIfNeeded(sub, filter, put); cur != nil {
+	if cur := r.cursorIfNeeded(sub, filter, put, func(*retainedCursor) {}); cur != nil {
 		return cur
 	}
 	return &retainedCursor{sub: sub, filter: filter, ended: true}
 }
 
-// cursorIfNeeded is like cursor, but returns nil if no retained topic is in the filter's range.
-func (r *retained) cursorIfNeeded(sub *subscription, filter string, put func()) *retainedCursor {
+// cursorIfNeeded is like cursor, but returns nil if no retained topic is in the filter's range. Otherwise, it also
+// calls begin atomically.
+func (r *retained) cursorIfNeeded(sub *subscription, filter string, put func(), begin func(*retainedCursor)) *retainedCursor {
 	cur := newCursor(sub, filter)
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -57,7 +60,9 @@ func (r *retained) cursorIfNeeded(sub *subscription, filter string, put func()) 
 	if first := r.tree.collect(cur.parent, false, room[:0]); len(first) == 0 || !cur.inRange(first[0].message.Topic) {
 		return nil
 	}
-	return new(cur)
+	needed := new(cur)
+	begin(needed)
+	return needed
 }
 
 // inRange reports whether a topic is in the part of the tree that the cursor scans.
@@ -98,7 +103,10 @@ func (cur *retainedCursor) take(r *retained, now instant) (m *Message, done bool
 	for cur.next < len(cur.found) {
 		e := cur.found[cur.next]
 		cur.next++
-		if e.seq.Load() <= cur.newest && !cur.skips(e) && cur.delivers(e.message, now) {
+		if e.seq.Load() > cur.newest {
+			e = cur.replacedValue(r, e.message.Topic)
+		}
+		if e != nil && !cur.skips(e) && cur.delivers(e.message, now) {
 			return e.message, false
 		}
 	}
@@ -136,6 +144,7 @@ func (cur *retainedCursor) collect(r *retained) {
 		from = cur.parent
 	}
 	r.mu.RLock()
+	cur.replaced.pass(cur.last)
 	cur.found = r.tree.collect(from, after, cur.found)
 	r.mu.RUnlock()
 	cur.begun, cur.ended = true, len(cur.found) < lookahead
@@ -211,7 +220,13 @@ type cursorQueue []*retainedCursor
 // add queues a cursor. Those of subscriptions that are no longer in subs are removed once they outnumber the others.
 func (q *cursorQueue) add(cur *retainedCursor, subs *subscriptionSet) {
 	if len(*q) >= 2*subs.len()+8 {
-		*q = slices.DeleteFunc(*q, func(old *retainedCursor) bool { return !subs.has(old.sub) })
+		*q = slices.DeleteFunc(*q, func(old *retainedCursor) bool {
+			isObsolete := !subs.has(old.sub)
+			if isObsolete {
+				old.releaseReplaced()
+			}
+			return isObsolete
+		})
 	}
 	*q = append(*q, cur)
 }
@@ -234,6 +249,7 @@ func (q *cursorQueue) pop() {
 	if len(*q) > 1 {
 		(*q)[1].pace = (*q)[0].pace
 	}
+	(*q)[0].releaseReplaced()
 	(*q)[0] = nil
 	*q = (*q)[1:]
 	if len(*q) == 0 {

@@ -53,3 +53,43 @@ func TestCursorOnlyIfRetainedMessagesMayMatch(t *testing.T) {
 		}
 	}
 }
+
+// A stalled session holds replaced values up to one limit, however often it subscribes, and none once it is offline.
+func TestReplacedValuesAreBounded(t *testing.T) {
+	t.Parallel()
+	const limit = 64 << 10
+	s := New(&Options{Capabilities: Capabilities{MaximumClientWritesPending: limit}})
+	defer s.Close()
+	replaceAll := func(origin string) {
+		for i := range 10 {
+			s.retained.set(&Message{Topic: fmt.Sprint("f/", i), Payload: make([]byte, 1<<10), Origin: origin}, nil)
+		}
+	}
+	sess, c := s.newSession("c", ""), s.newClient(nil, "l")
+	sess.attach(c, 0)
+	sess.online.Store(c)
+	sess.streamPaused = true
+	subscribe := func() {
+		s.subscribe(sess, newSubscription(packets.Subscription{Filter: "f/#", NoLocal: true}, 0, nil), nil)
+	}
+	replaceAll("other")
+	subscribe()
+	held := sess.cursors[0].replaced.bytes
+	if replaceAll("c"); *held != 0 {
+		t.Errorf("%d bytes are held, although the client does not get its own replacements", *held)
+	}
+	for range 100 {
+		subscribe()
+		replaceAll("other")
+		if *held > limit+2<<10 || s.retained.downloads.Len() != len(sess.cursors) {
+			t.Fatalf("%d downloads hold %d bytes for %d cursors", s.retained.downloads.Len(), *held, len(sess.cursors))
+		}
+	}
+	last := sess.cursors[len(sess.cursors)-1].replaced.bytes
+	if *last == 0 {
+		t.Error("nothing is held")
+	}
+	if sess.beginDetach(c); *held+*last != 0 || s.retained.downloads.Len() != 0 {
+		t.Errorf("%d downloads hold %d bytes for an offline session", s.retained.downloads.Len(), *held+*last)
+	}
+}

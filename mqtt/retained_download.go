@@ -18,6 +18,9 @@ type downloadStep struct {
 	after  string // the cursor's position before the message
 }
 
+// alreadyExpired is the stored expiry of a message that a restart must drop.
+const alreadyExpired = 1
+
 // isStaged reports whether a delivery in the window has never been sent.
 func (d *delivery) isStaged() bool { return d.state == unsent && d.fromRetained && d.storeFirst }
 
@@ -55,7 +58,10 @@ func (s *session) awaitsStore(cur *retainedCursor) bool {
 func (s *session) sendRetainedDurable(c *Client, d delivery, cur *retainedCursor) {
 	b, level := s.backlog, s.storeLevel()
 	ref, body := b.assignAhead(&d), s.server.storedBody(d.msg)
-	body.Properties = d.msg.properties // without its version: this is not a duplicate of the live message
+	body.Properties = d.msg.properties       // without its version: this is not a duplicate of the live message
+	if cur.taken().seq.Load() > cur.newest { // a restart would send it after its replacement, which has a lower sequence number
+		body.ExpiresAt = alreadyExpired
+	}
 	step := &downloadStep{cursor: cur, seq: d.seq, after: cur.queued}
 	cur.queued = d.msg.Topic
 	tx := s.server.options.Store.Begin()

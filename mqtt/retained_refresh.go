@@ -137,8 +137,8 @@ func (s *session) suspendDownloads() {
 	}
 }
 
-// refreshDownloads completes the downloads that a new connection continues. A cursor skips a value that has been replaced,
-// because the subscriber gets the new one. But with QoS 0, that is lost in a restart, or while the client is offline. s.mu is held.
+// refreshDownloads completes the downloads that a new connection continues. Such a cursor skips a value that has been
+// replaced, because the subscriber gets the new one. But with QoS 0, that is lost in a restart, or while the client is offline. s.mu is held.
 func (s *session) refreshDownloads() {
 	if len(s.cursors) == 0 {
 		return

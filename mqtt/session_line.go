@@ -16,6 +16,8 @@ import (
 //   - The line passes a cursor while it is crowded, or while the cursor waits for the store.
 //   - A full queue sends its oldest QoS 0 message instead of dropping it.
 //
+// A cursor that has been passed sends no replaced values; see retained_replaced.go.
+//
 // Places are not stored. After a restart, the stored queue is ahead of everything else. s.mu is held throughout.
 
 // place is a position in the line. The deliveries with lower sequence numbers in the queue and the backlog are ahead of it.
@@ -175,7 +177,19 @@ func (s *session) sendLine(c *Client, now instant) (again, scanned bool) {
 	case cur != nil:
 		return s.sendAhead(c, cur.place), false
 	}
-	return s.sendAhead(c, endOfLine) || s.advanceReplay(c), false
+	return s.sendPassing(c) || s.advanceReplay(c), false
+}
+
+// sendPassing is like sendAhead, but no cursor holds a delivery back.
+func (s *session) sendPassing(c *Client) bool {
+	again := s.sendAhead(c, endOfLine)
+	for _, cur := range s.cursors {
+		if s.queueHasAhead(cur.place) || s.backlogHasAhead(cur.place) {
+			break
+		}
+		cur.releaseReplaced()
+	}
+	return again
 }
 
 // sendAhead sends the oldest delivery ahead of a place, and reports whether the caller should try the next.
@@ -210,7 +224,7 @@ func (s *session) placeOf(head *delivery) place {
 // the publisher's burst has filled the queue. The caller flushes.
 func (s *session) giveWay(c *Client) {
 	for range pumpBudget {
-		if len(s.cursors) == 0 || len(s.resend) > 0 || s.blockingCursor() != nil || !s.sendAhead(c, endOfLine) {
+		if len(s.cursors) == 0 || len(s.resend) > 0 || s.blockingCursor() != nil || !s.sendPassing(c) {
 			return
 		}
 	}
@@ -225,6 +239,7 @@ func (s *session) sendEarly(d delivery) bool {
 	if d.queued() {
 		s.countQueued(-1, d)
 	}
+	s.cursors.releaseReplaced()
 	return s.sendLocked(c, d, nil)
 }
 

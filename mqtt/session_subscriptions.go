@@ -150,7 +150,7 @@ func (s *Server) addSubscription(sess *session, sub *subscription, fresh bool) *
 			sub.newest = old.newest
 		}
 		put()
-	})
+	}, sess.holdReplacedFor)
 	if cur != nil {
 		sess.addCursor(cur)
 	}

@@ -43,6 +43,7 @@ func (s *session) setOnline(c *Client) {
 	if old != c {
 		s.resetWindowLimit()
 		s.recallLoans()
+		s.cursors.releaseReplaced()
 		s.server.shares.connectionEpoch.Add(1)
 	}
 	switch m := s.server.members; {

@@ -1,6 +1,8 @@
 package delivery
 
 import (
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -52,4 +54,36 @@ func TestReplacementDoesNotOvertakeRetainedMessage(t *testing.T) {
 		t.Errorf("received %q and then %q", first, second)
 	}
 	<-replaced
+}
+
+// A client that stops at the first live message, like mosquitto_sub --retained-only, gets every topic while devices update them.
+func TestDownloadIsCompleteWhileValuesAreReplaced(t *testing.T) {
+	t.Parallel()
+	const topics = 400 // their updates do not fill half of the queue
+	s := mqtttest.NewServer(t)
+	update := func(first, step int) {
+		for i := first; i < topics; i += step {
+			if err := s.Publish(fmt.Sprint("t/", topics-i), []byte("x"), true, byte(i%3/2)); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	update(0, 1)
+	for round := range 20 {
+		c := mqtttest.Dial(t, s, mqtttest.Connect("c"))
+		var devices sync.WaitGroup
+		for i := range 4 {
+			devices.Go(func() { update(i, 4) })
+		}
+		c.Subscribe("t/#", byte(round%2))
+		for seen := map[string]bool{}; len(seen) < topics; {
+			pk := c.Message()
+			if !pk.Retain || seen[pk.Topic] {
+				t.Fatalf("round %d: got %s, RETAIN %t, after %d topics", round, pk.Topic, pk.Retain, len(seen))
+			}
+			seen[pk.Topic] = true
+		}
+		devices.Wait()
+		c.Close()
+	}
 }

@@ -23,6 +23,8 @@ import (
 //
 //   - A subscription's retained messages arrive before anything that was published after its SUBSCRIBE. That gives way
 //     if the queue is half full, while the store fails, and for the messages that are queued at a restart.
+//   - They are complete: a value that is replaced before its turn arrives too, unless order has given way or the connection
+//     has ended.
 //   - A topic's retained messages arrive in the order in which they were stored, except for resends, which keep the order
 //     in which they were first sent.
 //   - Nothing is lost, except QoS 0 messages with their connection. So the last value is the true one. A QoS 0 value that
@@ -88,6 +90,7 @@ type download struct {
 	copies      map[string]int
 	passedBy    int // the first later message that has arrived
 	interrupted bool
+	gaveWay     bool // the store has failed
 }
 
 // smallQueue is the limit of the histories in which order has to give way.
@@ -216,6 +219,9 @@ func (h *orderHistory) failCommits() {
 	h.receive()
 	h.failures++
 	h.unordered = h.last()
+	for _, d := range h.downloads {
+		d.gaveWay = true
+	}
 	kind := h.random.IntN(3)
 	h.log("disk fails (%d)", kind)
 	[]func(){h.disk.FillUp, func() { h.disk.Fail(testkit.ErrDisk) }, func() { h.disk.FailUnsure(testkit.ErrDisk) }}[kind]()
@@ -355,9 +361,13 @@ func (h *orderHistory) checkOrder(pk *packets.Publish, n int) {
 		return
 	}
 	for _, d := range h.downloads {
-		if n > d.after {
-			d.passedBy = max(d.passedBy, n)
+		if n <= d.after {
+			continue
 		}
+		if d.passedBy == 0 && h.isUndisturbed(d) {
+			h.checkDownload(d)
+		}
+		d.passedBy = max(d.passedBy, n)
 	}
 }
 
@@ -387,11 +397,17 @@ func (h *orderHistory) finish() {
 	}
 }
 
+// isUndisturbed reports whether a download must include the values that were replaced before their turn.
+func (h *orderHistory) isUndisturbed(d *download) bool {
+	return !d.interrupted && !d.gaveWay && !h.hasSmallQueue()
+}
+
 func (h *orderHistory) checkDownload(d *download) {
 	for topic, n := range d.values {
-		qos, replaced := h.messages[n].qos, h.retained[topic] != n
+		qos := h.messages[n].qos
+		mayBeLeftOut := h.retained[topic] != n && !h.isUndisturbed(d)
 		lostWithConnection := qos == 0 && d.interrupted
-		if d.copies[topic] == 0 && !replaced && !lostWithConnection {
+		if d.copies[topic] == 0 && !mayBeLeftOut && !lostWithConnection {
 			h.fail("retained message %d did not arrive", n)
 		}
 		if qos == 2 && d.copies[topic] > 1 && h.failures == 0 {
