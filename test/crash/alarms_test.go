@@ -31,7 +31,7 @@ func TestClusterReportsAlarmsAndExpiry(t *testing.T) {
 	need.FullRun(t)
 	const expiry = 8 * time.Second
 	var mu sync.Mutex
-	var notified string // the texts of all notifications
+	var notified string // all notifications so far
 	webhook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var body struct{ Text string }
 		if json.NewDecoder(r.Body).Decode(&body) == nil {
