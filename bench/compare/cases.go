@@ -23,6 +23,8 @@ type testCase struct {
 	Once bool
 	// Growth marks a point of a scaling curve, which is shown in plots only.
 	Growth bool
+	// Backend is set for a point of the curves in rates.go.
+	Backend string
 	// Repeat multiplies the number of runs; 0 means 1.
 	Repeat int
 	// Before, if not nil, prepares the broker.
@@ -54,13 +56,13 @@ func (c *testCase) transport() string {
 }
 
 // times holds the durations of measurements.
-type times struct{ duration, idle, fleet time.Duration }
+type times struct{ duration, idle, fleet, rates time.Duration }
 
 // cases returns all cases in the order in which they run.
 func cases(t times) []testCase {
 	return slices.Concat(
 		durableCases(t), pairCases(), groupCases(), filterCases(), connectCases(t), transportCases(),
-		latencyCases(), retainedCases(), queueCases(), memoryCases(t), ownCases(), overloadCases(), scalingCases(t), waveCases(), fleetCases(), tailCases(),
+		latencyCases(), retainedCases(), queueCases(), memoryCases(t), ownCases(), overloadCases(), scalingCases(t), waveCases(), fleetCases(), ratesCases(t), tailCases(),
 	)
 }
 
@@ -72,7 +74,7 @@ func (t times) fill(all []testCase) []testCase {
 		switch c.Pattern {
 		case "connect", "sub", "retained", "offline", "stress", "wave":
 		case "fleet":
-			c.Duration, c.Warmup = cmp.Or(t.fleet, fleetDuration), fleetWarmup
+			c.Duration, c.Warmup = cmp.Or(c.Duration, t.fleet, fleetDuration), cmp.Or(c.Warmup, fleetWarmup)
 		default:
 			if c.Duration == 0 {
 				c.Duration = t.duration

@@ -41,6 +41,8 @@ const (
 	queued     = "queued/s"
 	drained    = "drained/s"
 	queuedP99  = "acknowledgement p99 us"
+	queuedP50  = "acknowledgement p50 us"
+	written    = "written bytes/msg"
 	cpu        = "broker CPU us/msg"
 	clientCPU  = "client CPU us/msg"
 	p50        = "p50 us"
@@ -71,6 +73,8 @@ var allColumns = []column{
 	{queued, metricNamed("queue rate"), false, "%.0f"},
 	{drained, func(r *loadgen.Result) float64 { return r.MessagesPerSecond }, false, "%.0f"},
 	{queuedP99, metricNamed("acknowledgement p99"), true, "%.0f"},
+	{queuedP50, metricNamed("acknowledgement p50"), true, "%.0f"},
+	{written, metricNamed("disk writes per message"), true, "%.0f"},
 	{cpu, func(r *loadgen.Result) float64 { return r.BrokerCPU }, true, "%.2f"},
 	{clientCPU, func(r *loadgen.Result) float64 { return r.ClientCPU }, true, "%.2f"},
 	{p50, latency(func(l *loadgen.Latency) float64 { return l.P50 }), true, "%.0f"},
@@ -113,7 +117,7 @@ var columnsOf = map[string][]string{
 	"wildcard": {subscribed, rate, cpu, memory},
 	"retained": {stored, rate, cpu, eachStored},
 	"wave":     {lastServed, deviceCPU, resumed, retries, p99Before, p99During, peak, othersCPU},
-	"fleet":    {cpu, p50, p99, queuedP99, memory, othersCPU},
+	"fleet":    {cpu, p50, p99, queuedP50, queuedP99, written, memory, othersCPU},
 	"offline":  {queued, queuedP99, drained, cpu, memory},
 
 	stresserPattern: {rate, cpu, published, received},

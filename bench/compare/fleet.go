@@ -24,15 +24,16 @@ var fleetBrokers = []string{"linnet-wave", "mosquitto-wave", "flashmq-wave"}
 // fleetCases are the steady traffic of TLS devices with passwords and durable sessions. The other brokers acknowledge
 // all of it from memory.
 func fleetCases() []testCase {
-	ofMosquitto := func(column string, factor float64) target {
-		return target{Column: column, Factor: factor, Broker: "mosquitto-wave"}
-	}
 	return []testCase{
 		fleetCase(durableFleet, 15_000, 5000, ofMosquitto(cpu, 0.7), ofMosquitto(p99, 1.3), ofMosquitto(memory, 1)),
 		fleetCase(syncedFleet, 3000, 5000, ofMosquitto(cpu, 0.8), ofMosquitto(memory, 0.7)),
 		fleetCase(cleanFleet, 15_000, 5000, ofMosquitto(cpu, 0.75)),
 		fleetCase(smallFleet, 1000, 1000, ofMosquitto(cpu, 1.3)),
 	}
+}
+
+func ofMosquitto(column string, factor float64) target {
+	return target{Column: column, Factor: factor, Broker: "mosquitto-wave"}
 }
 
 func fleetCase(name string, devices int, rate float64, targets ...target) testCase {

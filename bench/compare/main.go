@@ -71,11 +71,12 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	fs.BoolVar(&o.page, "page", false, "regenerate the page from results.json without measuring")
 	fs.DurationVar(&o.duration, "duration", 2*time.Second, "duration of each measurement")
 	fs.DurationVar(&o.fleet, "fleet-duration", fleetDuration, "duration of each measurement of a fleet")
+	fs.DurationVar(&o.rates, "rates-duration", ratesDuration, "duration of each measurement of the cases named rates")
 	fs.DurationVar(&o.idle, "idle", 30*time.Second, "how long connections stay idle before memory is measured")
 	if err := fs.Parse(args); err != nil {
 		return o, err
 	}
-	if fs.NArg() > 0 || o.runs < 1 || min(o.duration, o.fleet) <= 0 || o.idle < 0 {
+	if fs.NArg() > 0 || o.runs < 1 || min(o.duration, o.fleet, o.rates) <= 0 || o.idle < 0 {
 		return o, errors.New("expected no arguments, at least one run and a positive duration")
 	}
 	return o, nil

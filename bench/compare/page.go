@@ -145,7 +145,7 @@ func (r *report) page(plots []string) []byte {
 	return append(bytes.TrimRight(b.Bytes(), "\n"), '\n')
 }
 
-var products = map[string]string{"linnet": "Linnet", "mosquitto": "Mosquitto", "flashmq": "FlashMQ", "nats": "NATS JetStream", "hivemq": "HiveMQ CE"}
+var products = map[string]string{"linnet": "Linnet", "released": "Last release", "mosquitto": "Mosquitto", "flashmq": "FlashMQ", "nats": "NATS JetStream", "hivemq": "HiveMQ CE"}
 
 // product returns the name on the page of a broker and its variants.
 func product(broker string) string {

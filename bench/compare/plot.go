@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 )
@@ -36,6 +37,7 @@ func (r *report) curves() map[string]*curve {
 		"growth-idle-memory.svg":   r.curve("Memory of the broker, MB", "idle connections with one subscription", memory, idle),
 		"growth-idle-cpu.svg":      r.curve("CPU time of the broker, % of one CPU", "idle connections with one subscription", idleCPU, idle),
 	}
+	maps.Copy(all, r.ratesCurves())
 	for name, c := range all {
 		if len(c.lines) == 0 {
 			delete(all, name)
@@ -159,5 +161,5 @@ func (c *curve) draw(b *bytes.Buffer, i int, l line, x, y scale) {
 	}
 	fmt.Fprintf(b, "<path d=\"%s\" fill=\"none\" stroke=\"%s\" stroke-width=\"2\"/>\n", path.String(), colour)
 	at := curveTop + 16*i
-	fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/><text x=\"%d\" y=\"%d\">%s</text>\n", curveLeft+curveWidth+15, at, colour, curveLeft+curveWidth+30, at+9, escaped(l.broker))
+	fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/><text x=\"%d\" y=\"%d\">%s</text>\n", curveLeft+curveWidth+15, at, colour, curveLeft+curveWidth+30, at+9, escaped(product(l.broker)))
 }

@@ -15,6 +15,7 @@ type pageRow struct{ label, name, column string }
 
 // sections is the content of the page. Rows are chosen for what users do, whichever broker wins them.
 var sections = []section{
+	ratesSection(),
 	fleetSection,
 	{
 		title: "Durable messages", brokers: durableBrokers, notes: true,

@@ -46,7 +46,7 @@ func (r *report) reference(c *testCase, t target, col column) (value float64, na
 // bestOther returns the best median of the brokers other than Linnet, and that broker's name.
 func (r *report) bestOther(c *testCase, col column, median func(broker, name string, col column) (float64, bool)) (value float64, name string) {
 	for _, b := range r.brokersFor(c) {
-		if b.isOurs() {
+		if b.isOurs() || b.Name == releasedBroker {
 			continue
 		}
 		if v, ok := median(b.Name, c.Name, col); ok && v > 0 && (value == 0 || (v < value) == col.less) {

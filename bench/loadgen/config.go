@@ -92,6 +92,8 @@ type Config struct {
 	Random bool
 	// Offline gives a fleet a durable subscriber that is offline, so that every message must be stored.
 	Offline bool
+	// AckDelay is how long a fleet's backend takes to acknowledge a message, as over a long distance.
+	AckDelay time.Duration
 	// ShareName is that of a fleet's backend, for a broker that has declared it. The default is a random one.
 	ShareName string
 	// Ordered specifies that the broker keeps each publisher's order in a shared subscription, so that reordering is a fault.
@@ -201,7 +203,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("the number of publishers, subscribers, topics and filters must not be negative")
 	case c.Deaf+c.Slow+c.Brisk > 0 && !slices.Contains([]string{"p2p", "fanout", "latency"}, c.Pattern):
 		return fmt.Errorf("-deaf, -slow and -brisk apply only to p2p, fanout and latency, not to %s", c.Pattern)
-	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0:
+	case c.Rate < 0 || c.Churn < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0 || c.Idle < 0 || c.IdleTimeout < 0 || c.AckDelay < 0:
 		return fmt.Errorf("rate, count and durations must not be negative")
 	case c.Inflight < 1 || c.Inflight > 65535:
 		return fmt.Errorf("invalid in-flight limit %d; use 1 to 65535", c.Inflight)

@@ -72,6 +72,7 @@ func newFlags(s *pattern, c *Config, o *options, stderr io.Writer) *flag.FlagSet
 	if s.name == "fleet" {
 		fs.BoolVar(&c.Random, "random", false, "send at random times instead of evenly")
 		fs.BoolVar(&c.Offline, "offline", false, "add a durable subscriber that is offline, so that every message must be stored")
+		durationVar(fs, &c.AckDelay, "ack-delay", 0, "`duration` after which the backend acknowledges a message")
 		fs.StringVar(&c.ShareName, "share-name", "", "`name` of the backend's shared subscription (default: random)")
 	}
 	if s.name == "wave" {

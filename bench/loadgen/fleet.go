@@ -23,6 +23,7 @@ type fleet struct {
 	*bench
 	devices  []fleetClient
 	backends []fleetClient
+	finished chan struct{} // closed when the run is over
 
 	arrived                                                             []atomic.Bool // by message number
 	sent, acked, delivered, duplicates, disordered, corrupt, reconnects atomic.Int64
@@ -31,9 +32,10 @@ type fleet struct {
 
 // fleetClient is a device, or a connection of the backend.
 type fleetClient struct {
-	id     identity
-	filter string
-	conn   *conn
+	id      identity
+	filter  string
+	distant bool // it acknowledges after Config.AckDelay
+	conn    *conn
 	// busy is set while a message is in flight or the device reconnects. Whoever sets it may use conn.
 	busy atomic.Bool
 	due  atomic.Int64 // of the message in flight
@@ -45,11 +47,13 @@ func runFleet(b *bench) error {
 		return fmt.Errorf("a fleet can send at most %d messages; lower -rate, -duration or -count", maxFleetMessages)
 	}
 	f := &fleet{bench: b, devices: make([]fleetClient, b.cfg.Publishers), backends: make([]fleetClient, b.cfg.Subscribers)}
-	f.arrived = make([]atomic.Bool, int(messages))
+	f.arrived, f.finished = make([]atomic.Bool, int(messages)), make(chan struct{})
+	defer close(f.finished)
 	var all []*fleetClient
 	for i := range f.backends {
 		c := &f.backends[i]
 		c.id, c.filter = identity{clientID: b.clientID("s", i), durable: b.cfg.Durable}, "$share/"+cmp.Or(b.cfg.ShareName, b.clientID("g", 0))+"/"+b.cfg.topic("+")
+		c.distant = b.cfg.AckDelay > 0
 		all = append(all, c)
 	}
 	for i := range f.devices {
@@ -87,10 +91,15 @@ func (f *fleet) join(c *fleetClient) (err error) {
 	if c.conn, err = f.connect(f.ctx, c.id); err != nil {
 		return err
 	}
-	if err = c.conn.subscribe(1, 1, c.filter); err == nil {
-		f.serve(c.conn, &fleetHandler{f: f, client: c, conn: c.conn})
+	if err = c.conn.subscribe(1, 1, c.filter); err != nil {
+		return err
 	}
-	return err
+	h := &fleetHandler{f: f, client: c, conn: c.conn}
+	if c.distant {
+		h.link = f.newDistantLink(c.conn)
+	}
+	f.serve(c.conn, h)
+	return nil
 }
 
 // subscribeAndLeave creates a session that queues all messages.
@@ -139,7 +148,11 @@ func (f *fleet) measure() {
 	f.reconnecting.Wait()
 	sent, res := f.sent.Load(), f.res
 	f.await(func() int64 { return f.acked.Load() + f.delivered.Load() }, 2*sent)
-	f.rate(max(0, sent-warmup), from, f.sample())
+	to := f.sample()
+	f.rate(max(0, sent-warmup), from, to)
+	if f.broker != nil && res.Messages > 0 {
+		res.addMetric("disk writes per message", float64(to.written-from.written)/float64(res.Messages), "B")
+	}
 	res.Published, res.Expected, res.Duplicates, res.Corrupt = sent, sent, f.duplicates.Load(), f.corrupt.Load()
 	res.Received, res.Lost, res.Unacknowledged = f.delivered.Load()+res.Duplicates, sent-f.delivered.Load(), sent-f.acked.Load()
 	res.Disordered, res.Latency = f.disordered.Load(), f.recorder.latency()
@@ -209,6 +222,7 @@ type fleetHandler struct {
 	f      *fleet
 	client *fleetClient
 	conn   *conn
+	link   *distantLink // nil unless the client is distant
 	acks   []byte
 	newest []uint32 // by device, the highest message number received
 }
@@ -257,6 +271,10 @@ func (h *fleetHandler) packet(first byte, body []byte) error {
 func (h *fleetHandler) batch(int64) error {
 	acks := h.acks
 	if h.acks = acks[:0]; len(acks) == 0 {
+		return nil
+	}
+	if h.link != nil {
+		h.link.write(acks)
 		return nil
 	}
 	return h.conn.write(acks)

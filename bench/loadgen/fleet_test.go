@@ -48,6 +48,26 @@ func TestFleetWithAnOfflineSubscriber(t *testing.T) {
 	}
 }
 
+func TestFleetWithADistantBackend(t *testing.T) {
+	t.Parallel()
+	acked := make(chan time.Time, 2)
+	const delay = 30 * time.Millisecond
+	began := time.Now()
+	res, err := Run(t.Context(), Config{
+		Pattern: "fleet", URL: startTCP(t, ackObserver(acked)), Publishers: 2, Subscribers: 1, AckDelay: delay, Rate: 2, Count: 2, IdleTimeout: time.Minute,
+	})
+	if err != nil || !res.OK() || res.Received != 2 {
+		t.Fatalf("%v, %+v", err, res)
+	}
+	if took := (<-acked).Sub(began); took < delay {
+		t.Errorf("the first acknowledgment came after %v", took)
+	}
+}
+
+type ackObserver chan time.Time
+
+func (o ackObserver) OnQosComplete(*mqtt.Client, *packets.Publish) { o <- time.Now() }
+
 // In a Poisson process, 1/e of the intervals are longer than the mean.
 func TestRandomArrivals(t *testing.T) {
 	t.Parallel()

@@ -13,6 +13,7 @@ type sample struct {
 	sent, received int64
 	broker, client time.Duration // CPU time
 	machine        time.Duration // CPU time of the whole host; 0 without the broker's PID
+	written        int64         // bytes that the broker has written to disk
 }
 
 func (s sample) since(from sample) time.Duration { return time.Duration(s.at - from.at) }
@@ -21,7 +22,7 @@ func (s sample) since(from sample) time.Duration { return time.Duration(s.at - f
 func (b *bench) sample() sample {
 	s := sample{at: b.now(), received: b.received(), client: clientTime()}
 	if b.broker != nil {
-		s.broker, s.machine = b.broker.time(), machineTime()
+		s.broker, s.machine, s.written = b.broker.time(), machineTime(), b.broker.written()
 	}
 	for _, p := range b.live() {
 		if b.cfg.QoS > 0 {
