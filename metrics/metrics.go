@@ -104,7 +104,7 @@ var scalarMetrics = []scalarMetric{
 	counter("sent_bytes_total", "Bytes sent to clients.", func(s *mqtt.Stats) int64 { return s.BytesSent }),
 	counter("inflight_dropped_total", "QoS 1 and 2 messages whose session ended before they were acknowledged.", func(s *mqtt.Stats) int64 { return s.InflightDropped }),
 	counter("messages_withheld_total", "Deliveries that the ACL did not allow the subscriber to receive.", (*mqtt.Stats).Withheld),
-	counter("writes_batched_total", "Messages of quiet clients whose write was delayed to share a sync.", func(s *mqtt.Stats) int64 { return s.WritesBatched }),
+	counter("writes_batched_total", "Messages whose write was delayed to save a sync.", func(s *mqtt.Stats) int64 { return s.WritesBatched }),
 	counter("writes_skipped_total", "Batched messages that needed no write, because their only durable receiver had acknowledged them.", func(s *mqtt.Stats) int64 { return s.WritesSkipped }),
 	counter("panics_total", "Panics in hooks or in the server.", func(s *mqtt.Stats) int64 { return s.Panics }),
 }

@@ -17,7 +17,7 @@ import (
 // Idle connections are parked to save memory. The reader goroutine exits, and a single poller that watches
 // all parked sockets starts a new one when input arrives. Only the Client, the session and the socket remain
 // (for TCP, just the file descriptor). Parking requires a real socket, possibly with TLS or WebSocket on top,
-// and an operating system for which there is a poller. Under load, active connections are parked too: see
+// and an operating system for which there is a poller. Active connections are usually parked too: see
 // inbound_loop.go.
 
 // parkAfter is how long a connection must be idle before it is parked. It is short because the Go runtime
@@ -58,6 +58,8 @@ type parker struct {
 	poller *socket.Poller
 	loop   socket.Loop
 	failed atomic.Bool // the poller no longer watches parked connections
+	// allInLoop is set while it is known that no connection has a goroutine. It changes under mu.
+	allInLoop atomic.Bool
 
 	subscribesOutside atomic.Int32 // how many more SUBSCRIBE packets must leave the loop, see slowSubscribe
 
@@ -70,7 +72,7 @@ type parker struct {
 	awake          map[*Client]struct{}
 	wave           int         // parks since memory was last returned to the operating system
 	waveAtLastScan int         // value of wave at the previous scan
-	pausedScans    *time.Timer // the timer of scanLoop while that has nothing to do; otherwise nil
+	pausedScans    *time.Timer // the timer of scanLoop while pauseScans has stopped or slowed it; otherwise nil
 }
 
 // startParker starts the parker for the first raw socket. Until then a server has neither the poller nor its
@@ -143,6 +145,9 @@ func (p *parker) releaseAllSlots() []*Client {
 // stops or parking is disabled.
 func (p *parker) scanLoop() {
 	defer p.poller.Close()
+	if s := p.server; s.options.Store != nil { // it needs real time, which a server with real sockets has
+		defer s.held.timer.UseKernel(socket.GoPoller, s.spawn)()
+	}
 	timer := time.NewTimer(parkInterval)
 	defer timer.Stop()
 	var awake []*Client // reused between scans
@@ -164,15 +169,29 @@ func (p *parker) scanLoop() {
 	}
 }
 
-// pauseScans reports whether there is neither a connection to park nor memory to release. If so, resumeScansLocked
-// starts the timer again.
+// pauseScans reports whether there is neither a goroutine to end nor memory to release. If so, scans only look for idle
+// readers of the loop, until resumeScansLocked.
 func (p *parker) pauseScans(timer *time.Timer, sessions int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.awake) > 0 || p.hasWaveLocked(sessions) {
+	p.pausedScans = nil
+	p.allInLoop.Store(p.areAllParkedLocked())
+	if !p.allInLoop.Load() || p.hasWaveLocked(sessions) {
 		return false
 	}
+	if len(p.awake) > 0 {
+		timer.Reset(parkAfter)
+	}
 	p.pausedScans = timer
+	return true
+}
+
+func (p *parker) areAllParkedLocked() bool {
+	for c := range p.awake {
+		if !c.parked.Load() {
+			return false
+		}
+	}
 	return true
 }
 
@@ -219,6 +238,7 @@ func (p *parker) markAwake(c *Client) {
 
 func (p *parker) markAwakeLocked(c *Client) {
 	p.awake[c] = struct{}{}
+	p.allInLoop.Store(false)
 	p.resumeScansLocked()
 }
 

@@ -124,6 +124,12 @@ func TestTricklingConnect(t *testing.T) {
 	p.expect(packets.TypePingresp)
 }
 
+// sendLarge sends a message that the event loop does not handle.
+func sendLarge(p *socketPeer) {
+	p.send(&packets.Publish{Topic: "large", Payload: make([]byte, 3<<10), QoS: 1, PacketID: 1})
+	p.expect(packets.TypePuback)
+}
+
 // The end of a connection that comes with its last bytes is seen at once: nothing
 // else would tell of it.
 func TestEOFArrivesWithTheLastBytes(t *testing.T) {
@@ -134,8 +140,7 @@ func TestEOFArrivesWithTheLastBytes(t *testing.T) {
 		if awake {
 			c, _ := s.Client("p")
 			eventually(t, "it stays awake", func() bool {
-				p.send(&packets.Pingreq{})
-				p.expect(packets.TypePingresp)
+				sendLarge(p)
 				return isOpen(c)
 			})
 		}
@@ -162,8 +167,7 @@ func TestResetArrivesWithTheLastBytes(t *testing.T) {
 			p := dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true})
 			c, _ := s.Client("p")
 			eventually(t, "it stays awake", func() bool {
-				p.send(&packets.Pingreq{})
-				p.expect(packets.TypePingresp)
+				sendLarge(p)
 				return isOpen(c)
 			})
 			b, err := (&packets.Publish{Topic: "t"}).Append(nil, packets.V5)
@@ -222,7 +226,7 @@ func TestWhichParkingReleasesMemory(t *testing.T) {
 }
 
 // A parked client that comes rarely is handled without opening its socket; one
-// that comes often is not parked in between.
+// that often sends more than the event loop handles is not parked in between.
 func TestRarelyActiveClientsStayBare(t *testing.T) {
 	t.Parallel()
 	s, addr := parkServer(t)
@@ -239,13 +243,11 @@ func TestRarelyActiveClientsStayBare(t *testing.T) {
 	}
 	c.parkedAt.Store(int64(s.clock.Now() + instant(time.Hour)))
 	for range maximumShortParks {
-		p.send(&packets.Pingreq{})
-		p.expect(packets.TypePingresp)
+		sendLarge(p)
 		eventually(t, "it to be parked again", c.parked.Load)
 		c.parkedAt.Store(int64(s.clock.Now() + instant(time.Hour)))
 	}
-	p.send(&packets.Pingreq{})
-	p.expect(packets.TypePingresp)
+	sendLarge(p)
 	eventually(t, "its socket to be opened", func() bool { return isOpen(c) })
 	c.parkedAt.Store(int64(s.clock.Now()))
 	park(t, s, "p")

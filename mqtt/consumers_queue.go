@@ -452,8 +452,8 @@ func (q *groupQueue) finishLocked(r dispatch.Result) {
 		q.dropLocked(d, deadLetterDropReason(r.Cause))
 	default:
 		s.deleteStored(&d)
-		if s.backlog != nil && r.Outcome == dispatch.Acknowledged && s.server.held.any.Load() {
-			s.backlog.markAcknowledged(d.seq)
+		if s.backlog != nil && r.Outcome == dispatch.Acknowledged {
+			s.markAcknowledged(d.seq, s.server.clock.Now()-d.arrivalTime())
 		}
 	}
 }

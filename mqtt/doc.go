@@ -71,8 +71,8 @@
 // it calls one. The exception is [DeliveryChecker], whose method and returned functions are called with locks
 // held: they must return promptly and must not call the server.
 //
-// If a hook that decides or changes something blocks, it holds up the client it was called for. Under load,
-// other clients may wait with it for about 10 ms.
+// If a hook that decides or changes something blocks, it holds up the client it was called for. Other
+// clients may wait with it for about 10 ms.
 // [OnPacketEncode], [OnPacketSent] and delivery events, such as [OnPublishQueued] and [OnQosPublish], run on
 // any goroutine, including another client's: they must not block.
 //
@@ -105,7 +105,7 @@ package mqtt
 //	tenant.go           tenants and their quotas
 //	member_link.go      links to other brokers that share the load
 //
-// Lock order: Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
+// Lock order: completer.working, Tenant.attaching, registryShard.mu, session.mu, then a leaf lock. Never lock two sessions at once.
 // Leaf locks do not nest, with two exceptions: a topics.Index is locked under retained.mu when a subscription
 // starts or its download ends, and outbound.mu, socket.mu and parker.mu are taken in that order when a connection is parked. The
 // leaf locks are those of outbound, flushCoalescer, shares, groupQueue, retained, watches, ackQueue, completer,

@@ -31,8 +31,9 @@ import (
 //
 // Only this file changes the sequence numbers and the totals; test/arch checks that.
 type backlog struct {
-	sessionID uint64      // the session's number in the store
-	opened    atomic.Bool // next and the fields after it are valid; changes under the session's lock
+	sessionID uint64       // the session's number in the store
+	quickAcks atomic.Int32 // consecutive ones; see isQuick
+	opened    atomic.Bool  // next and the fields after it are valid; changes under the session's lock
 
 	next       uint64 // sequence number of the next delivery
 	total      uint64 // cumulative size of all deliveries before next, in bytes

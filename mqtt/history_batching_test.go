@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,14 +17,14 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
-var batchingModes = []socket.BatchingMode{socket.BatchingAlways, socket.BatchingAlternating}
+var batchingModes = []socket.BatchingMode{socket.BatchingAlways, socket.BatchingAlternating, socket.BatchingNever}
 
 func TestRandomHistoriesWithBatching(t *testing.T) {
 	t.Parallel()
 	need.FullRun(t)
 	files := []string{"history_test.go", "history_takeovers_test.go", "will_order_test.go"}
 	for i, mode := range batchingModes {
-		variables := []string{"LINNET_TEST_STORE=1", socket.BatchingVariable + "=" + string(mode), []string{"GOMAXPROCS=16", "GOMAXPROCS=1"}[i]}
+		variables := []string{"LINNET_TEST_STORE=1", socket.BatchingVariable + "=" + string(mode), []string{"GOMAXPROCS=16", "GOMAXPROCS=1"}[i%2]}
 		testkit.RunTestsOf(t, files, 4, variables...)
 	}
 }
@@ -35,17 +36,21 @@ func TestRandomHistoriesThroughLinks(t *testing.T) {
 }
 
 // Devices publish to a durable backend, and some messages also to an offline session, until the server crashes. The disk
-// stalls or fails meanwhile. The promises are:
+// stalls or fails meanwhile, and the server may lose its lease. The promises are:
 //
 //   - Each device gets its PUBACKs in order.
 //   - A message with a PUBACK reaches each session after the crash, unless that session has acknowledged it.
 //   - Unless a write has failed, the messages that the backend gets again are its latest ones. So a duplicate never
 //     replaces a newer value that has a PUBACK.
+//   - A server without its lease skips no write, since only a write finds out that another server has taken over.
 func TestBatchedHistoriesSurviveACrash(t *testing.T) {
 	t.Parallel()
-	for _, seed := range need.Seeds(t, 75, 300, 10_000) {
+	for _, seed := range need.Seeds(t, 160, 640, 20_000) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newBatchedHistory(t, seed)
+			for range 2 * h.random.IntN(4) {
+				h.exchange()
+			}
 			for range 5 + h.random.IntN(80) {
 				h.step()
 				h.collect()
@@ -64,6 +69,8 @@ type batchedHistory struct {
 	devices [6]*testkit.RawClient
 	resume  func() // nil unless the disk is stalled
 	failed  bool
+	deposed atomic.Bool
+	skipped int64 // writes, when the lease was lost
 
 	messages []batchedMessage
 	pending  [6][]uint16        // by device, the messages without a PUBACK
@@ -74,9 +81,12 @@ type batchedMessage struct{ archived, accepted, consumed bool }
 
 func newBatchedHistory(t *testing.T, seed uint64) *batchedHistory {
 	t.Helper()
-	h := &batchedHistory{Scenario: testkit.NewScenario(t, packets.V5), seed: seed, random: rand.New(rand.NewPCG(seed, 2)), messages: make([]batchedMessage, 1)}
-	mqtt.ForceHolding(h.Server.Server, batchingModes[seed%2])
-	h.Offline("backend", []string{"t/#", "$share/g/t/#"}[seed/2%2], 1)
+	h := &batchedHistory{seed: seed, random: rand.New(rand.NewPCG(seed, 2)), messages: make([]batchedMessage, 1)}
+	h.Scenario = testkit.NewScenarioWith(t, packets.V5, &mqtt.Options{Lease: func() bool { return !h.deposed.Load() }})
+	if mode := h.random.IntN(len(batchingModes) + 1); mode < len(batchingModes) {
+		mqtt.ForceHolding(h.Server.Server, batchingModes[mode])
+	}
+	h.Offline("backend", []string{"t/#", "$share/g/t/#"}[seed%2], 1)
 	h.Offline("archive", "t/true", 1)
 	h.backend = h.dialLine(testkit.DurableConnect(packets.V5, "backend"))
 	for i := range h.devices {
@@ -101,19 +111,40 @@ func (h *batchedHistory) send(l *testkit.RawClient, pk packets.Packet) {
 	synctest.Wait()
 }
 
+func (h *batchedHistory) publish(device int, archived bool) {
+	id := uint16(len(h.messages))
+	h.messages, h.pending[device] = append(h.messages, batchedMessage{archived: archived}), append(h.pending[device], id)
+	h.send(h.devices[device], &packets.Publish{Topic: fmt.Sprint("t/", archived), Payload: []byte{byte(id)}, QoS: 1, PacketID: id})
+}
+
+func (h *batchedHistory) consume() {
+	pk := h.inflight[0]
+	h.inflight, h.messages[pk.Payload[0]].consumed = h.inflight[1:], true
+	h.send(h.backend, &packets.Puback{PacketID: pk.PacketID})
+}
+
+// exchange is a message after a pause, which a quick backend acknowledges with all earlier ones.
+func (h *batchedHistory) exchange() {
+	testkit.Advance(5 * time.Millisecond)
+	h.publish(h.random.IntN(len(h.devices)), false)
+	for h.collect(); len(h.inflight) > 0; {
+		h.consume()
+	}
+}
+
 func (h *batchedHistory) step() {
 	switch n, i := h.random.IntN(100), h.random.IntN(len(h.devices)); {
-	case n < 30:
-		id, m := uint16(len(h.messages)), batchedMessage{archived: n < 4}
-		h.messages, h.pending[i] = append(h.messages, m), append(h.pending[i], id)
-		h.send(h.devices[i], &packets.Publish{Topic: fmt.Sprint("t/", m.archived), Payload: []byte{byte(id)}, QoS: 1, PacketID: id})
+	case n < 25:
+		h.publish(i, n < 4)
+	case n < 35:
+		h.exchange()
+	case n < 36 && h.seed%5 == 0 && !h.deposed.Swap(true):
+		h.skipped = h.Stats().WritesSkipped
 	case n < 65 && len(h.inflight) > 0:
-		pk := h.inflight[0]
-		h.inflight, h.messages[pk.Payload[0]].consumed = h.inflight[1:], true
-		h.send(h.backend, &packets.Puback{PacketID: pk.PacketID})
+		h.consume()
 	case n < 85:
 		testkit.Advance(time.Duration(1+h.random.IntN(3)) * time.Millisecond)
-	case n < 87 && !h.failed:
+	case n < 87 && !h.failed && !h.deposed.Load():
 		h.devices[i], h.pending[i] = h.dialLine(testkit.CleanConnect(packets.V5, fmt.Sprint(i))), nil
 	case n < 88 && h.seed%3 == 0:
 		h.failed = true
@@ -160,12 +191,16 @@ func (h *batchedHistory) queued(clientID string) (numbers []int) {
 }
 
 func (h *batchedHistory) crashAndCheck() {
+	if skipped := h.Stats().WritesSkipped; h.deposed.Load() && skipped != h.skipped {
+		h.T.Errorf("seed %d: %d writes were skipped without the lease", h.seed, skipped-h.skipped)
+	}
 	h.Mu.Lock()
 	h.Servers++ // the stalled write is lost too
 	h.Mu.Unlock()
 	if h.Fail(nil); h.resume != nil {
 		h.resume()
 	}
+	h.deposed.Store(false)
 	h.Crash()
 	backend, archive := h.queued("backend"), h.queued("archive")
 	for n, m := range h.messages {

@@ -200,7 +200,7 @@ func (h *commandHistory) boot() {
 	if h.node != nil {
 		h.StartOptions.Lease = func() bool { return true } // the disk refuses a former leader
 	}
-	if mode := h.random.IntN(3); mode < len(batchingModes) {
+	if mode := h.random.IntN(len(batchingModes) + 1); mode < len(batchingModes) {
 		hooks = append([]any{forcedBatching(mode)}, hooks...)
 	}
 	h.StartServer(hooks...)

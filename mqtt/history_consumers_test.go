@@ -166,7 +166,7 @@ func (h *groupHistory) startServer() {
 	h.setDeclared(d)
 	h.Server = h.ServeIf(h.T, h.stored, h.StartOptions, d, h.acl)
 	if h.stored && h.random.IntN(2) == 0 {
-		mqtt.ForceHolding(h.Server.Server, batchingModes[h.random.IntN(2)])
+		mqtt.ForceHolding(h.Server.Server, batchingModes[h.random.IntN(len(batchingModes))])
 	}
 	for i := range h.devices {
 		h.devices[i] = h.dial(testkit.CleanConnect(packets.V5, fmt.Sprint("d", i)))

@@ -53,7 +53,7 @@ type inbound struct {
 	preConnectBytes int          // the amount that reservePreConnect has charged
 	loop            loopState
 	quiet           bool // the input follows a silence, and batching is enabled; see socket.Batching
-	mayHold         bool // it is also a single packet, so its commit may be held
+	mayHold         bool // the input is a single packet of a client that is not waiting to send the next; see heldCommits
 }
 
 func (in *inbound) session() *session { return in.client.session.Load() }
@@ -238,7 +238,7 @@ func (in *inbound) processInput(fresh int) error {
 			return err
 		}
 	} else if !in.held {
-		in.recordRead(fresh)
+		in.recordRead(fresh, silence)
 	}
 	used, err := in.handleBatch(in.admit(), silence)
 	publishes := int(in.traffic.in[packets.TypePublish].packets)
@@ -272,8 +272,9 @@ func (in *inbound) recordArrival(b []byte) (silence time.Duration) {
 	in.releaseHeldCommit()
 	in.now = s.clock.Now()
 	silence = time.Duration(in.now) - time.Duration(in.client.lastReceived.Swap(int64(in.now)))
-	in.quiet = s.held.batching.IsQuiet(silence) && !s.current.Load().DisableBatching
-	in.mayHold = in.quiet && isOnePacket(b)
+	enabled := !s.current.Load().DisableBatching
+	in.quiet = enabled && s.held.batching.IsQuiet(silence)
+	in.mayHold = enabled && (in.quiet || silence >= holdSilence) && isOnePacket(b)
 	return silence
 }
 
@@ -289,11 +290,11 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 	if len(b) == 0 {
 		return 0, nil
 	}
-	if in.loop.turn != nil {
-		if in.server.arrivals.changing.Load() == 0 {
-			silence = 0 // the loop handles connections in order of arrival, so a PUBLISH need not yield
-		} else if packets.Type(b[0]>>4) == packets.TypePublish {
+	if in.loop.turn != nil && packets.Type(b[0]>>4) == packets.TypePublish {
+		if in.server.arrivals.changing.Load() > 0 {
 			in.leaveLoop()
+		} else if !in.loop.yields {
+			silence = 0 // the loop handles connections in order of arrival
 		}
 	}
 	in.changingSubscriptions = in.server.arrivals.enter(packets.Type(b[0]>>4), silence, in.ticket)
@@ -313,6 +314,7 @@ func (in *inbound) handleBatch(b []byte, silence time.Duration) (used int, err e
 		in.link.finishRead(in)
 	}
 	in.handleAckBatch()
+	in.server.held.finishAcknowledged()
 	in.stopTimingHooks(start)
 	if in.wrote { // a link's messages can bypass the check in handlePackets
 		in.pauseAfterWrite(0)

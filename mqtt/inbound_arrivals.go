@@ -14,7 +14,7 @@ import (
 // first PUBLISH after an idle period yields to connections that became readable at the same time. It then
 // waits for connections woken before it, and for readers that are handling a SUBSCRIBE or UNSUBSCRIBE, though
 // not for their commits. Both waits are bounded, and a connection that publishes continuously is not delayed.
-// The event loop keeps the order among parked connections, but does not yield to others.
+// The event loop keeps the order among parked connections. Under load, it does not yield to others.
 type arrivals struct {
 	changing atomic.Int32 // readers handling a SUBSCRIBE or UNSUBSCRIBE
 }
@@ -45,9 +45,9 @@ func (t *wakeTicket) markStarted() {
 
 // previousStarted reports whether the connection woken just before this one has started. That implies that
 // all earlier ones have too, unless they were too slow.
-func (t *wakeTicket) previousStarted() bool {
-	return t == nil || t.previous == nil || t.previous.started.Load()
-}
+func (t *wakeTicket) previousStarted() bool { return t == nil || t.previous.hasStarted() }
+
+func (t *wakeTicket) hasStarted() bool { return t == nil || t.started.Load() }
 
 // enter is called before a batch that starts with a packet of type t. ticket may be nil. If enter returns
 // true, the caller must call leave, at the end of the batch or sooner.

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// While many connections send small packets, they stay parked between packets, and the parker's event loop runs their
+// Connections that send small packets stay parked between packets, and the parker's event loop runs their
 // readers inline (see socket.Loop). It takes the reader's role by clearing Client.parked, as wake does, and runs the
 // same code as a goroutine would. So ordering, takeover and shutdown need no special cases. The differences are:
 //
@@ -33,6 +33,7 @@ type loopState struct {
 	turn     *socket.Turn // nil unless the reader runs inline
 	event    socket.Event // the event that it runs for
 	awake    bool         // the inline reader's connection is in parker.awake
+	yields   bool         // a PUBLISH yields to the connections that have goroutines; see arrivals
 	activity socket.Activity
 }
 
@@ -42,9 +43,10 @@ var errParkedInLoop = errors.New("the connection is parked in the event loop")
 // Ready implements socket.Handler.
 func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 	c, s := h.parker.releaseSlot(e.FD, e.Generation), h.parker.server
+	keepsOrder := t.UnderLoad() || h.last.hasStarted()
 	switch {
 	case c == nil:
-	case !t.MayRun(e, c.transport) || c.session.Load() == nil:
+	case !keepsOrder || !t.MayRun(e, c.transport) || c.session.Load() == nil:
 		h.Flush()
 		h.last = &wakeTicket{previous: h.last}
 		c.wake(h.last)
@@ -53,6 +55,7 @@ func (h *loopHandler) Ready(t *socket.Turn, e socket.Event) {
 		awake := c.reader.Load() != nil
 		in := s.resumeReading(c, nil)
 		in.loop.turn, in.loop.event, in.loop.awake = t, e, awake
+		in.loop.yields = !t.UnderLoad() && !h.parker.allInLoop.Load()
 		in.loop.activity.BeginEvent()
 		t.Run(func() { s.guard(in.serve) })
 	}
@@ -166,13 +169,13 @@ func (p *parker) recordSubscribe(began instant) {
 const ackWeight = 64
 
 // recordRead moves the connection into or out of the loop, depending on the load and the size of its reads.
-func (in *inbound) recordRead(fresh int) {
+func (in *inbound) recordRead(fresh int, silence time.Duration) {
 	c, inline := in.client, in.loop.turn != nil
 	if !c.parkable {
 		return
 	}
 	switch {
-	case !in.belongsInLoop(fresh, inline):
+	case !in.belongsInLoop(socket.Read{Silence: silence, Size: fresh, Inline: inline}):
 		in.leaveLoop()
 	case inline:
 	case socket.CanBeBare(c.transport):
@@ -184,19 +187,18 @@ func (in *inbound) recordRead(fresh int) {
 
 // belongsInLoop counts a read. The input of a quiet client can wait for the loop's next round, and so can
 // acknowledgments for which no message is queued.
-func (in *inbound) belongsInLoop(fresh int, inline bool) bool {
+func (in *inbound) belongsInLoop(read socket.Read) bool {
 	p := in.server.parker.Load()
-	load, now := &p.loop.Load, time.Duration(in.now)+p.clockOffset
+	load := &p.loop.Load
+	read.Now = time.Duration(in.now) + p.clockOffset
 	if in.quiet {
-		load.Batching.Count(now)
+		load.Batching.Count(read.Now)
 	}
-	if load.Batching.Active(now) && (in.quiet || onlyPubacks(in.buf) && in.session().queueLevel.Load() == levelEmpty) {
-		return in.loop.activity.RecordDeferrable(load, now, fresh, inline)
+	read.Batched = load.Batching.Active(read.Now) && (in.quiet || onlyPubacks(in.buf) && in.session().queueLevel.Load() == levelEmpty)
+	if t := packets.Type(in.buf[0] >> 4); !read.Batched && t >= packets.TypePuback && t <= packets.TypePubcomp {
+		read.Size = min(read.Size, buffer.Small) * ackWeight
 	}
-	if t := packets.Type(in.buf[0] >> 4); t >= packets.TypePuback && t <= packets.TypePubcomp {
-		fresh = min(fresh, buffer.Small) * ackWeight
-	}
-	return in.loop.activity.Record(load, now, fresh, inline)
+	return in.loop.activity.Record(load, read)
 }
 
 // onlyPubacks reports whether b consists of complete PUBACK packets.

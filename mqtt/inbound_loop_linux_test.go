@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 	"github.com/linnetmq/linnet/packets"
 )
 
-// KeepLoopBusy makes the event loop run readers inline, whatever the load.
+// KeepLoopBusy makes the event loop behave as if many clients were active.
 func KeepLoopBusy(s *Server) { s.startParker().loop.SetBusy(math.MaxInt64) }
 
 // inlineHook is called for messages to the topic "inline" that the event loop handles. It rejects those that it does not.
@@ -83,6 +84,50 @@ func TestLoopContinuesWithoutABlockedHook(t *testing.T) {
 	for topic != "last" {
 		topic = next()
 	}
+}
+
+// Without load, only the first of several readers whose hooks block may delay the loop.
+func TestBlockedHooksDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	var blocked, inline atomic.Int32
+	release := make(chan struct{})
+	s, addr := parkServer(t, HookFuncs{OnPublish: func(*Client, *packets.Publish) bool {
+		if bytes.Contains(debug.Stack(), []byte("(*Turn).Run")) {
+			inline.Add(1)
+		}
+		blocked.Add(1)
+		<-release
+		return true
+	}})
+	defer close(release)
+	var peers []*socketPeer
+	for i := range 12 {
+		peers = append(peers, dialPeer(t, addr, packets.Connect{ClientID: fmt.Sprint(i), CleanStart: true}))
+	}
+	for i := range peers {
+		park(t, s, fmt.Sprint(i))
+	}
+	p := s.parker.Load()
+	p.mu.Lock() // the loop waits at its first event, so that all have arrived when it continues
+	for _, peer := range peers {
+		peer.send(&packets.Publish{Topic: "t"})
+	}
+	p.mu.Unlock()
+	eventually(t, "all hooks are called", func() bool { return int(blocked.Load()) == len(peers) })
+	if n := inline.Load(); n > 1 {
+		t.Errorf("%d readers have blocked the loop", n)
+	}
+}
+
+func TestQuietClientIsReadInTheLoop(t *testing.T) {
+	t.Parallel()
+	s, addr := parkServer(t, inlineHook(func() {}))
+	p := dialPeer(t, addr, packets.Connect{ClientID: "p", CleanStart: true})
+	eventually(t, "a single message runs inline", func() bool {
+		park(t, s, "p")
+		p.send(&packets.Publish{Topic: "inline", QoS: 1, PacketID: 1})
+		return !p.expect(packets.TypePuback).(*packets.Puback).Code.Failed()
+	})
 }
 
 func TestConnectionEndsInTheLoop(t *testing.T) {
@@ -268,7 +313,7 @@ func TestSlowHooksSuspendTheLoop(t *testing.T) {
 			for _, p := range peers {
 				p.expect(packets.TypePuback)
 			}
-			return !s.parker.Load().loop.Busy(socket.Now())
+			return !s.parker.Load().loop.Inline(socket.Now())
 		})
 	}
 }

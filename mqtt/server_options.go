@@ -54,9 +54,9 @@ type Options struct {
 	// a batch; default 256 KiB.
 	ClientNetWriteBufferSize int
 
-	// DisableBatching makes the server handle every packet at once. By default, while clients that rarely send
-	// together send more than about 800 packets per second, it reads them once per millisecond and stores their
-	// messages together. That saves CPU time, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.
+	// DisableBatching makes the server handle every packet at once. By default, it waits briefly for a message's only
+	// durable receiver, whose PUBACK makes the write unnecessary. Under load, it also reads and stores the messages of clients
+	// that rarely send together. That saves CPU time and writes, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.
 	DisableBatching bool
 
 	// InlineClient is accepted for source compatibility. Publishing and

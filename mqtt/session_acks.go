@@ -68,10 +68,10 @@ func (s *session) advanceLocked(c *Client, t packets.Type, id uint16, code packe
 	}
 	switch {
 	case t == packets.TypePuback && d.qos == 1:
-		seq := d.seq
+		seq, arrived := d.seq, d.arrivalTime()
 		s.completeLocked(d, code)
-		if s.backlog != nil && !code.Failed() && s.server.held.any.Load() {
-			s.backlog.markAcknowledged(seq)
+		if s.backlog != nil && !code.Failed() {
+			s.markAcknowledged(seq, instant(c.lastReceived.Load())-arrived)
 		}
 	case t == packets.TypePubrec && d.qos == 2 && code.Failed() && (d.state == awaitAck || d.state == unsent):
 		s.completeLocked(d, code) // the flow is over [MQTT-4.3.3-4]

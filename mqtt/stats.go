@@ -65,7 +65,7 @@ type Stats struct {
 	// need a lookup in the topic index.
 	RoutesRemembered int64 `json:"routes_remembered"`
 	RoutesSearched   int64 `json:"routes_searched"`
-	// WritesBatched counts the messages whose write was delayed to share a sync; see Options.DisableBatching.
+	// WritesBatched counts the messages whose write was delayed to save a sync; see Options.DisableBatching.
 	// WritesSkipped counts those among them that needed no write, because their only durable receiver had acknowledged them.
 	WritesBatched int64 `json:"writes_batched,omitempty"`
 	WritesSkipped int64 `json:"writes_skipped,omitempty"`

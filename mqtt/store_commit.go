@@ -12,8 +12,8 @@ import (
 //     receiver adds a reference (router.addReference), and the body is added once for all of them. A durable
 //     QoS 2 publisher adds its packet identifier (inbound.storeReceived).
 //  2. router.commit submits the transaction to the store and returns immediately, so the reader can handle
-//     the next packet. The PUBACK or PUBREC waits in the client's ackQueue. Under load, a quiet client's
-//     transaction is first held for a few milliseconds (store_held.go).
+//     the next packet. The PUBACK or PUBREC waits in the client's ackQueue. If that is likely to save
+//     a sync, the transaction is first held for a few milliseconds (store_held.go).
 //  3. The store writes the transaction, batched with others, and calls commit.done, in commit order.
 //  4. The completer goroutine takes over (completer.complete). It tells each session that its delivery is
 //     stored, sends the acknowledgements, and resumes the sessions that were waiting for the store.
@@ -233,6 +233,9 @@ type completer struct {
 	server *Server
 	wake   chan struct{} // capacity 1
 
+	working sync.Mutex // held by whoever completes commits
+	spare   []*commit
+
 	mu   sync.Mutex
 	list []*commit
 }
@@ -254,21 +257,32 @@ func (cp *completer) take(spare []*commit) []*commit {
 
 // run is the completer's goroutine. Serve starts it if there is a store, and it exits when the server stops.
 func (cp *completer) run() {
-	var spare []*commit
 	for {
 		select {
 		case <-cp.server.done:
 			return
-		case <-cp.server.held.timer.C:
-			cp.server.held.releaseDue()
-			continue
 		case <-cp.wake:
+			cp.working.Lock()
+			cp.completeAndUnlock(cp.take)
 		}
-		list := cp.take(spare)
-		cp.complete(list)
-		clear(list)
-		spare = list
 	}
+}
+
+// completeNow completes commits on the caller's goroutine, unless others are being completed. Those that finish
+// meanwhile do not overtake them.
+func (cp *completer) completeNow(take func(spare []*commit) []*commit) {
+	if cp.working.TryLock() {
+		cp.completeAndUnlock(take)
+	}
+}
+
+func (cp *completer) completeAndUnlock(take func(spare []*commit) []*commit) {
+	defer cp.working.Unlock()
+	list := take(cp.spare)
+	cp.spare = nil
+	cp.complete(list)
+	clear(list)
+	cp.spare = list[:0]
 }
 
 // complete runs the effects of finished commits. Each affected session is pumped, and each client flushed,

@@ -8,9 +8,12 @@ import (
 	"github.com/linnetmq/linnet/internal/socket"
 )
 
-// heldCommits delays the commits for the QoS 1 messages of quiet clients while there are many (see socket.Batching),
-// so that they share a sync, and in a cluster a Raft entry. The PUBACK waits for the commit as always, and the delivery
-// does not.
+// heldCommits delays the commit for a QoS 1 message, if that is likely to save a sync:
+//
+//   - Its only durable receiver has been quick to acknowledge. It may then need no write; see store_held_skip.go.
+//   - Many quiet clients send (see socket.Batching). Their messages then share a sync, and in a cluster a Raft entry.
+//
+// The PUBACK waits for the commit as always, and the delivery does not.
 //
 // To the rest of the server, a held commit looks like a publisher that is slow to commit. All are submitted together,
 // in order, at the first of these events:
@@ -20,33 +23,41 @@ import (
 //   - Another publication, or a call of Server.await, needs a write anyway.
 //   - A durable session is deleted.
 type heldCommits struct {
-	server   *Server
-	batching socket.Batching
-	timer    *time.Timer // runs while list is not empty; the completer waits for it
-	any      atomic.Bool // list is not empty, or is being submitted
-
-	candidates []durableDelivery // scratch space of skipAcknowledged
-	nextLog    atomic.Int64      // the instant from which logActive logs again
+	server       *Server
+	batching     socket.Batching
+	timer        socket.Timer // runs while list is not empty
+	any          atomic.Bool  // list is not empty, or is being submitted
+	acknowledged atomic.Bool  // a receiver may have made a write unnecessary
+	nextLog      atomic.Int64 // the instant from which logActive logs again
 
 	mu   sync.Mutex // held while commits are submitted, so that no later one overtakes them
 	list []heldCommit
 }
 
-// holdTime leaves room for a round of the event loop and a late timer in the 5 ms that a PUBACK may be delayed.
-const holdTime = 3 * time.Millisecond
+const (
+	// holdTime and holdSlack leave room for a round of the event loop and a late timer in the 5 ms that a PUBACK may be delayed.
+	holdTime  = 3 * time.Millisecond
+	holdSlack = 500 * time.Microsecond
+	// holdSilence is the pause after which a client's commit may be held. A client that sends as soon as it has a reply
+	// would lose throughput.
+	holdSilence = 5 * time.Millisecond
+	// sharedSyncRate is the number of commits per second from which holdTime collects several.
+	sharedSyncRate = 800
+)
 
 type heldCommit struct {
-	tx     StoreTx         // nil if the write is skipped; see store_held_skip.go
-	only   durableDelivery // see commit.onlyDelivery
-	commit *commit         // not valid after tx is submitted
-	acks   *ackQueue
-	level  StoreLevel
-	due    instant
+	tx      StoreTx         // nil if the write is skipped
+	settled bool            // it is skipped, and no earlier write has yet to reach level
+	only    durableDelivery // see commitEffects.onlyDelivery
+	commit  *commit         // not valid after tx is submitted
+	acks    *ackQueue
+	level   StoreLevel
+	due     instant
 }
 
 func (h *heldCommits) init(s *Server) {
-	h.server, h.batching.Mode, h.timer = s, socket.ForcedBatching(), time.NewTimer(forever)
-	h.timer.Stop()
+	h.server, h.batching.Mode, h.batching.Rate = s, socket.ForcedBatching(), sharedSyncRate
+	h.timer.Expired = h.releaseDue
 }
 
 // commitOrHold commits the transaction of a PUBLISH, whose acknowledgment has been deferred.
@@ -58,7 +69,6 @@ func (in *inbound) commitOrHold(pub *publication) {
 	tx, c := in.takeTx(in.acks, 1)
 	in.server.held.add(heldCommit{tx: tx, only: c.onlyDelivery(), commit: c, acks: in.acks, level: pub.durability.level(), due: in.now + instant(holdTime)})
 	in.server.stats.writesBatched.Add(1)
-	in.server.held.logActive(in.now)
 }
 
 // logActive tells the operator that commits are held, at most once per hour.
@@ -68,25 +78,41 @@ func (h *heldCommits) logActive(now instant) {
 	}
 }
 
-// shouldHold counts a commit that can be held, and reports whether there are enough of them.
+// shouldHold counts a commit that can be held, and reports whether that is likely to save a sync.
 func (in *inbound) shouldHold(pub *publication) bool {
 	if !in.mayHold || pub.sentQoS != 1 || pub.qos != 1 || in.server.usesAckGroups() || in.acks.len() != 1 {
 		return false
 	}
-	b, now := &in.server.held.batching, time.Duration(in.now)
-	b.Count(now)
-	return b.Active(now)
+	h, now := &in.server.held, time.Duration(in.now)
+	if in.quiet {
+		h.batching.Count(now)
+	}
+	if in.quiet && h.batching.Active(now) {
+		h.logActive(in.now)
+		return true
+	}
+	receiver := in.txn.onlyDelivery().session
+	return receiver != nil && (receiver.backlog.isQuick() || h.batching.Mode == socket.BatchingNever)
 }
 
 func (h *heldCommits) add(e heldCommit) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.list) == 0 {
-		h.any.Store(true)
-		h.timer.Reset(holdTime)
-	}
 	e.acks.held.Store(true)
-	h.list = append(h.list, e)
+	if h.list = append(h.list, e); len(h.list) == 1 {
+		h.scheduleLocked()
+	}
+}
+
+// scheduleLocked is called when the first of the list has changed.
+func (h *heldCommits) scheduleLocked() {
+	h.any.Store(len(h.list) > 0)
+	if len(h.list) == 0 {
+		h.timer.Stop()
+		return
+	}
+	due := time.Duration(h.list[0].due)
+	h.timer.Set(time.Duration(h.server.clock.Now()), due, due+holdSlack)
 }
 
 // releaseHeldCommit submits the held commits if one of them is the client's.
@@ -114,8 +140,7 @@ func (h *heldCommits) releaseLocked() {
 	}
 	clear(h.list)
 	h.list = h.list[:0]
-	h.timer.Stop()
-	h.any.Store(false)
+	h.scheduleLocked()
 }
 
 // releaseDue is called when the timer has expired. That may have been for commits that are already submitted.
@@ -124,9 +149,15 @@ func (h *heldCommits) releaseDue() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.releaseSkippedLocked()
-	if now := h.server.clock.Now(); len(h.list) > 0 && h.list[0].due > now {
-		h.timer.Reset(time.Duration(h.list[0].due - now))
+	now := h.server.clock.Now()
+	if len(h.list) > 0 && h.list[0].due > now {
+		h.scheduleLocked()
 		return
+	}
+	for _, e := range h.list {
+		if e.due <= now && e.only.session != nil {
+			e.only.session.backlog.quickAcks.Store(0)
+		}
 	}
 	h.releaseLocked()
 }

@@ -1,26 +1,50 @@
 package mqtt
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	"github.com/linnetmq/linnet/internal/hookext"
+)
 
 // If the only durable receiver of a held message has acknowledged it, the message would be written only to be deleted.
 // Its transaction is then replaced by an empty one, which leaves the store in the same state.
 //
 // The publisher's PUBACK still waits for that empty commit. It costs no I/O unless earlier commits have yet to be
 // synced, and those include the deletions of the receiver's earlier messages. Without it, a crash could bring back an
-// old message but not the newer one, and the receiver would be left with an outdated value.
+// old message but not the newer one, and the receiver would be left with an outdated value. If the store reports that it
+// has no such commits, the receiver's reader sends the PUBACK itself, so that no other goroutine is woken.
+
+// quickAcksToHold is how many consecutive messages a receiver must have acknowledged within holdTime to count as quick.
+const quickAcksToHold = 4
+
+// isQuick reports whether the receiver is likely to acknowledge the next message within holdTime. It needs no lock.
+func (b *backlog) isQuick() bool { return b.quickAcks.Load() >= quickAcksToHold }
 
 // onlyDelivery returns the delivery that a PUBLISH's commit stores if it stores nothing else, or else the zero value.
-func (c *commit) onlyDelivery() durableDelivery {
+func (c *commitEffects) onlyDelivery() durableDelivery {
 	if len(c.deliveries) != 1 || c.deliveries[0].session.collector != nil && c.deliveries[0].session.groupQueue() == nil || c.changes != nil || c.records != nil || c.err != nil {
 		return durableDelivery{}
 	}
 	return c.deliveries[0]
 }
 
-// markAcknowledged records that a successful PUBACK has removed a delivery, if its commit is pending.
-func (s *seqStates) markAcknowledged(seq uint64) {
-	if until, removed := s.removed[seq]; removed && until == untilCommitDone {
-		s.removed[seq] = acknowledgedEarly
+// markAcknowledged records that a successful PUBACK has removed a delivery from the backlog, and how long after the
+// message's arrival. s.mu is held.
+func (s *session) markAcknowledged(seq uint64, took instant) {
+	b, h := s.backlog, &s.server.held
+	switch {
+	case time.Duration(took) >= holdTime:
+		b.quickAcks.Store(0)
+	case !b.isQuick():
+		b.quickAcks.Add(1)
+	}
+	if !h.any.Load() {
+		return
+	}
+	if until, removed := b.removed[seq]; removed && until == untilCommitDone {
+		b.removed[seq] = acknowledgedEarly
+		h.acknowledged.Store(true)
 	}
 }
 
@@ -30,22 +54,53 @@ func (b *backlog) needsNoWrite(seq uint64) bool {
 	return b.removed[seq] == acknowledgedEarly && seq == b.stable && len(b.uncertain) == 0 && len(b.moving)+len(b.leaving) == 0 && b.idle()
 }
 
-// skipAcknowledged discards the held transactions that need no write. Only the completer calls it.
+// finishAcknowledged is called by every reader after a batch of packets, with no session locked.
+func (h *heldCommits) finishAcknowledged() {
+	if !h.acknowledged.Load() || !h.acknowledged.Swap(false) {
+		return
+	}
+	h.skipAcknowledged()
+	h.server.completer.completeNow(h.takeSettled)
+	if !h.any.Load() || h.batching.Active(time.Duration(h.server.clock.Now())) { // the others then share the next sync
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.releaseSkippedLocked()
+	h.scheduleLocked()
+}
+
+// takeSettled removes the commits that have nothing to wait for, and appends them to list.
+func (h *heldCommits) takeSettled(list []*commit) []*commit {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.list = slices.DeleteFunc(h.list, func(e heldCommit) bool {
+		if e.settled {
+			list = append(list, e.commit)
+			e.acks.held.Store(false)
+		}
+		return e.settled
+	})
+	h.scheduleLocked()
+	return list
+}
+
+// skipAcknowledged discards the held transactions that need no write.
 func (h *heldCommits) skipAcknowledged() {
+	if s := h.server; !h.any.Load() || !s.repair.isClean() || s.options.checkLease() != nil { // an empty commit does not find out that another node leads
+		return
+	}
+	candidates := make([]durableDelivery, 0, 64)
 	h.mu.Lock()
 	for _, e := range h.list {
-		h.candidates = append(h.candidates, e.only)
+		candidates = append(candidates, e.only)
 	}
 	h.mu.Unlock()
-	if s := h.server; s.repair.isClean() && s.options.checkLease() == nil { // an empty commit does not find out that another node leads
-		for i, d := range h.candidates {
-			if d.session != nil {
-				h.skip(i, d)
-			}
+	for i, d := range candidates {
+		if d.session != nil {
+			h.skip(i, d)
 		}
 	}
-	clear(h.candidates)
-	h.candidates = h.candidates[:0]
 }
 
 // skip discards the transaction of h.list[i] if that is still the one for d, and needs no write.
@@ -60,10 +115,12 @@ func (h *heldCommits) skip(i int, d durableDelivery) {
 	}
 	s.backlog.finishCommit(d.seq)
 	e := &h.list[i]
+	tx, ok := e.tx.(hookext.SettledReporter[StoreLevel])
+	e.settled = ok && tx.StoreIsSettled(e.level)
 	e.tx.Dequeue(s.backlog.sessionID, d.seq) // for a store that counts both
 	e.tx.Discard()
 	h.server.stats.writesSkipped.Add(1)
-	e.tx, e.commit.deliveries = nil, e.commit.deliveries[:0]
+	e.tx, e.only, e.commit.deliveries = nil, durableDelivery{}, e.commit.deliveries[:0]
 }
 
 func (e heldCommit) isSkipped() bool { return e.tx == nil }

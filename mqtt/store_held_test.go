@@ -58,6 +58,67 @@ func TestOnlyTheCommitsOfABusyFleetAreHeld(t *testing.T) {
 	}
 }
 
+// A home's devices publish to one durable receiver, whose speed changes.
+func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, tt := range []struct {
+		name         string
+		options      mqtt.Options
+		group        bool
+		pause, reply time.Duration
+		skips        bool
+	}{
+		{name: "quick", pause: time.Second, reply: ms, skips: true},
+		{name: "a gateway's 100 per second", pause: 10 * ms, reply: ms, skips: true},
+		{name: "a consumer group", group: true, pause: time.Second, reply: ms, skips: true},
+		{name: "without syncs", options: mqtt.Options{Durability: mqtt.DurabilityOS}, pause: time.Second, reply: ms, skips: true},
+		{name: "distant", pause: time.Second, reply: 20 * ms},
+		{name: "a publisher that does not pause", reply: ms},
+		{name: "batching disabled", options: mqtt.Options{DisableBatching: true}, pause: time.Second, reply: ms},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				filter, hooks := "t", []any{}
+				if tt.group {
+					filter, hooks = "$share/g/t", []any{&testkit.GroupDeclaration{Name: "g", Options: mqtt.ConsumerGroupOptions{Filter: "t"}}}
+				}
+				sc := testkit.NewScenarioWith(t, packets.V5, &tt.options, hooks...)
+				pub, sub := sc.ConnectClean("pub"), sc.ConnectDurable("sub")
+				sub.Subscribe(filter, 1)
+				// exchange returns how long the publisher has waited.
+				exchange := func(reply time.Duration) time.Duration {
+					testkit.Advance(tt.pause)
+					began := time.Now()
+					pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
+					id, acknowledged := mqtttest.Expect[*packets.Publish](sub).PacketID, make(chan struct{})
+					time.AfterFunc(reply, func() { sub.Send(&packets.Puback{PacketID: id}); close(acknowledged) })
+					mqtttest.Expect[*packets.Puback](pub)
+					defer func() { <-acknowledged; synctest.Wait() }()
+					return time.Since(began)
+				}
+				for range 5 {
+					exchange(tt.reply)
+				}
+				before := sc.Stats().WritesSkipped
+				for range 3 {
+					if waited := exchange(tt.reply); (waited == tt.reply) != tt.skips || (waited == 0) == tt.skips {
+						t.Errorf("the publisher has waited for %v", waited)
+					}
+				}
+				if skipped := sc.Stats().WritesSkipped - before; (skipped == 3) != tt.skips || (skipped == 0) == tt.skips {
+					t.Errorf("%d of 3 writes were skipped", skipped)
+				}
+				if first, second := exchange(20*ms), exchange(20*ms); first > 4*ms || second > 0 {
+					t.Errorf("a receiver that has become slow delays publishers by %v, and then by %v", first, second)
+				}
+				sc.ExpectAccounted()
+			})
+		})
+	}
+}
+
 // holding returns a server that holds every commit that it can.
 func holding(t *testing.T, opts *mqtt.Options) *testkit.Scenario {
 	t.Helper()
@@ -124,12 +185,11 @@ func TestOnlyAnAcknowledgedMessageSkipsItsWrite(t *testing.T) {
 				pub, sub := sc.ConnectClean("pub"), sc.ConnectDurable("sub")
 				sub.Subscribe("t", 1)
 				before := sc.Syncs.Load()
+				deposed.Store(tt.deposed)
 				pub.Send(&packets.Publish{Topic: "t", Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: tt.retain})
 				if pk := mqtttest.Expect[*packets.Publish](sub); !tt.silent {
 					sub.Send(&packets.Puback{PacketID: pk.PacketID, Code: tt.code})
 				}
-				synctest.Wait()
-				deposed.Store(tt.deposed)
 				ack := mqtttest.Expect[*packets.Puback](pub)
 				if syncs, stored := sc.Syncs.Load()-before, sc.Count(t, 'q'); ack.Code.Failed() || syncs == 0 != tt.isSkipped || stored == 0 != tt.isSkipped {
 					t.Errorf("PUBACK %v after %d syncs, with %d stored deliveries", ack.Code, syncs, stored)

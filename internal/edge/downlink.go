@@ -71,7 +71,8 @@ func NewDownlink(conn net.Conn, o DownlinkOptions) *Downlink {
 	if o.Hashers > 0 {
 		l.hashSlots = ratelimit.NewQueue(o.Hashers)
 	}
-	l.guard.Replace, l.guard.began = l.replaceReader, time.Now()
+	l.guard.Init(l.replaceReader)
+	l.guard.began = time.Now()
 	l.sendSettings()
 	l.wg.Go(l.w.run)
 	if o.KeepMode != nil {

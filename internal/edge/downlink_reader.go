@@ -75,7 +75,7 @@ func (l *Downlink) startReader(rest []byte) {
 func (r *reader) Begin() {
 	g := &r.link.guard
 	g.rest = r.frames.rest
-	r.turn = g.Begin()
+	r.turn = g.Begin(socket.Now())
 }
 
 // End implements socket.LinkReader.

@@ -10,7 +10,7 @@ import (
 	"github.com/linnetmq/linnet/internal/socket"
 )
 
-// Pollers watch the sockets of parked clients, so that those need no goroutine. Under load they also read them, see
+// Pollers watch the sockets of parked clients, so that those need no goroutine. They also read them, see
 // socket.Loop. One instance serves all links of a process.
 type Pollers struct {
 	loop socket.Loop
@@ -159,10 +159,11 @@ func (c *client) recordRead(n int) {
 // it cannot tell whether queued messages wait for them.
 func (p *Pollers) belongsInLoop(c *client, n int) bool {
 	load, now := &p.loop.Load, socket.Now()
-	silence := now - c.readAt
-	if c.readAt = now; p.unbatched.Load() || !load.Batching.IsQuiet(silence) {
-		return c.activity.Record(load, now, n, c.turn != nil)
+	read := socket.Read{Now: now, Silence: now - c.readAt, Size: n, Inline: c.turn != nil}
+	c.readAt = now
+	if !p.unbatched.Load() && load.Batching.IsQuiet(read.Silence) {
+		load.Batching.Count(now)
+		read.Batched = load.Batching.Active(now)
 	}
-	load.Batching.Count(now)
-	return c.activity.RecordDeferrable(load, now, n, c.turn != nil)
+	return c.activity.Record(load, read)
 }

@@ -15,6 +15,12 @@ type PendingCounter interface{ PendingTransactions() int64 }
 // SyncReporter is a Store that reports whether it can sync its writes to disk.
 type SyncReporter interface{ Synced() bool }
 
+// SettledReporter is a transaction that knows the state of its store. Level is mqtt.StoreLevel.
+type SettledReporter[Level any] interface {
+	// StoreIsSettled reports whether the store works, and all that was committed to it has reached a level.
+	StoreIsSettled(Level) bool
+}
+
 // RangeDeleter is the optional method of a storage engine that kv.DeletesRanges calls.
 type RangeDeleter interface{ DeletesRanges() bool }
 

@@ -12,8 +12,9 @@ import (
 //
 // All times must come from one monotonic clock. The zero value is inactive.
 type Batching struct {
-	// Mode is for tests, and is set before the first use.
-	Mode BatchingMode
+	// These are set before the first use.
+	Rate int32        // the packets per second that activate it
+	Mode BatchingMode // for tests
 
 	window      atomic.Int64 // the number of the current batchingWindow
 	count       atomic.Int32 // packets in that window
@@ -24,11 +25,13 @@ type Batching struct {
 const (
 	// quietSilence is how long a client must have been silent to be quiet.
 	quietSilence = 50 * time.Millisecond
-	// Batching is active for batchingTime after two consecutive windows with batchingPackets each. One would let a
+	// Batching is active for batchingTime after two consecutive windows at its Rate. One would let a
 	// single burst activate it, as when all the devices of a home answer a command.
-	batchingWindow  = 100 * time.Millisecond
-	batchingPackets = 80
-	batchingTime    = 500 * time.Millisecond
+	batchingWindow = 100 * time.Millisecond
+	batchingTime   = 500 * time.Millisecond
+
+	// roundsRate is the rate from which a Loop's rounds save enough CPU time to be worth their latency.
+	roundsRate = 2500
 )
 
 // BatchingMode overrides the measurement of the load. If it is not empty, every client counts as quiet.
@@ -39,6 +42,8 @@ const (
 	BatchingAlways BatchingMode = "always"
 	// BatchingAlternating switches it on and off every few milliseconds.
 	BatchingAlternating BatchingMode = "alternating"
+	// BatchingNever keeps it inactive. A broker then holds commits only for sole receivers, and takes all of them for quick.
+	BatchingNever BatchingMode = "never"
 
 	alternationTime = 7 * time.Millisecond
 )
@@ -48,7 +53,7 @@ const BatchingVariable = "LINNET_TEST_BATCHING"
 
 // ForcedBatching returns the mode in BatchingVariable.
 func ForcedBatching() BatchingMode {
-	if mode := BatchingMode(os.Getenv(BatchingVariable)); mode == BatchingAlways || mode == BatchingAlternating {
+	if mode := BatchingMode(os.Getenv(BatchingVariable)); mode == BatchingAlways || mode == BatchingAlternating || mode == BatchingNever {
 		return mode
 	}
 	return ""
@@ -66,7 +71,8 @@ func (b *Batching) Count(now time.Duration) {
 		b.window.Store(window)
 		b.count.Store(0)
 	}
-	if b.count.Load() < batchingPackets && b.count.Add(1) == batchingPackets && b.confirmedIn.Swap(window+1) == window {
+	enough := b.Rate / int32(time.Second/batchingWindow)
+	if b.count.Load() < enough && b.count.Add(1) == enough && b.confirmedIn.Swap(window+1) == window {
 		b.activeUntil.Store(int64(now + batchingTime))
 	}
 }
@@ -74,7 +80,7 @@ func (b *Batching) Count(now time.Duration) {
 // Active reports whether work is batched.
 func (b *Batching) Active(now time.Duration) bool {
 	if b.Mode != "" {
-		return b.Mode == BatchingAlways || now/alternationTime%2 == 0
+		return b.Mode == BatchingAlways || (b.Mode == BatchingAlternating && now/alternationTime%2 == 0)
 	}
 	return int64(now) < b.activeUntil.Load()
 }

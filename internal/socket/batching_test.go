@@ -18,7 +18,7 @@ func TestBatchingNeedsSustainedLoad(t *testing.T) {
 		{"500 per second", 5000, 2 * time.Millisecond, false},
 		{"1,000 per second", 200, time.Millisecond, true},
 	} {
-		var b Batching
+		b := Batching{Rate: 800}
 		var now time.Duration
 		for range tt.packets {
 			b.Count(now)
@@ -34,21 +34,24 @@ func TestOnlyDeferrableInputWaitsForRounds(t *testing.T) {
 	t.Parallel()
 	const now = time.Second
 	l := Load{Batching: Batching{Mode: BatchingAlways}}
+	staysInline := func(size int, batched bool) bool {
+		return new(Activity).Record(&l, Read{Now: now, Silence: time.Millisecond, Size: size, Inline: true, Batched: batched})
+	}
 	for range 2 * busySenders {
-		if !new(Activity).RecordDeferrable(&l, now, 100, true) || !l.inRounds(now) {
+		if !staysInline(100, true) || !l.inRounds(now) {
 			t.Fatal("quiet clients are not served in rounds")
 		}
 	}
-	if new(Activity).Record(&l, now, 100, true) || new(Activity).RecordDeferrable(&l, now, smallRead+1, true) {
+	if staysInline(100, false) || staysInline(smallRead+1, true) {
 		t.Error("an active client, or a large read, stays in the loop")
 	}
 	for range busySenders {
-		new(Activity).Record(&l, now, 100, true)
+		staysInline(100, false)
 	}
-	if l.inRounds(now) || !l.Inline(now) {
+	if l.inRounds(now) || !staysInline(100, false) {
 		t.Error("many active clients wait for rounds")
 	}
-	if l.Suspend(now); l.Inline(now) {
+	if l.Suspend(now); staysInline(100, true) {
 		t.Error("slow readers stay in the loop")
 	}
 }

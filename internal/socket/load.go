@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// Load decides when a Loop runs readers inline: while many connections send small packets, and handling them is
-// quick. With few connections, large reads or slow hooks, a goroutine for each connection is faster.
+// Load decides which readers a Loop runs inline: those of small packets, while handling them is quick. With large reads
+// or slow hooks, a goroutine for each connection is faster. So it is for a few clients that send without pause, which
+// would otherwise share one CPU.
 //
 // A slow reader is no reason to stop: it may have lost its CPU, and batching is then needed most. Slow readers only
 // make the loop ask how much of their time is spent in hooks, which is too expensive to measure all the time.
 type Load struct {
-	// Batching counts the reads of quiet clients. While it is active they run inline too, and unless other clients
-	// make the loop busy, it polls in rounds.
+	// Batching counts the reads of quiet clients. While it is active, and unless other clients make the loop busy, the
+	// loop polls in rounds.
 	Batching Batching
 
 	interval   atomic.Int64 // the number of the current busyInterval
@@ -38,7 +39,11 @@ const (
 	smallRead = 2 << 10
 	// readsToJoin is the number of consecutive small reads after which a connection gives up its goroutine.
 	readsToJoin = 8
-	// readsAfterStall is how many more it needs after it has blocked the loop.
+	// A read is rapid if it follows the previous one within rapidGap. A connection leaves a loop that is not busy once
+	// its rapid reads outnumber the others by rapidLead, and returns when the others have caught up.
+	rapidGap  = 500 * time.Microsecond
+	rapidLead = 32
+	// readsAfterStall is how many more than readsToJoin it needs after it has blocked the loop.
 	readsAfterStall = 100
 
 	// Hooks that take longer than slowReader may use one part in delayShare of the time, with bursts of maxDelay.
@@ -57,22 +62,23 @@ var processStart = time.Now()
 // Now returns the monotonic time that Load uses. It costs half as much as time.Now.
 func Now() time.Duration { return time.Since(processStart) }
 
-// Inline reports whether readers run inline.
-func (l *Load) Inline(now time.Duration) bool { return l.Busy(now) || l.isBatching(now) }
+// Inline reports whether readers run inline, which they do unless that is suspended.
+func (l *Load) Inline(now time.Duration) bool { return int64(now) >= l.resumeAt.Load() }
 
-func (l *Load) isBatching(now time.Duration) bool {
-	return l.Batching.Active(now) && int64(now) >= l.resumeAt.Load()
+// isBusy reports whether so many clients that are not quiet send that all of them run inline, and without rounds.
+func (l *Load) isBusy(now time.Duration) bool { return int64(now) < l.busyUntil.Load() }
+
+// isHigh reports whether the loop serves many clients of either kind.
+func (l *Load) isHigh(now time.Duration) bool {
+	return l.Inline(now) && (l.isBusy(now) || l.Batching.Active(now))
 }
 
 // inRounds reports whether the loop serves only clients that can wait for the next round.
-func (l *Load) inRounds(now time.Duration) bool { return l.isBatching(now) && !l.Busy(now) }
-
-// Busy reports whether readers run inline even if their clients are not quiet.
-func (l *Load) Busy(now time.Duration) bool {
-	return int64(now) < l.busyUntil.Load() && int64(now) >= l.resumeAt.Load()
+func (l *Load) inRounds(now time.Duration) bool {
+	return l.Inline(now) && !l.isBusy(now) && l.Batching.Active(now)
 }
 
-// SetBusy makes the loop busy until the given time at least, unless it is suspended.
+// SetBusy makes the loop busy until the given time at least.
 func (l *Load) SetBusy(until time.Duration) { l.busyUntil.Store(max(l.busyUntil.Load(), int64(until))) }
 
 // countSender counts a connection, once per interval. Concurrent calls may lose a few counts.
@@ -162,34 +168,46 @@ func (l *Load) Suspend(now time.Duration) {
 type Activity struct {
 	interval   uint32 // the last busyInterval in which it was counted
 	inline     uint16 // bytes read for the current event
-	smallReads int8   // consecutive, while the loop was busy
+	smallReads int8   // consecutive ones that could have run inline
+	rapid      int8   // the lead of the rapid reads, up to rapidLead
 }
 
-// Record counts a read of n bytes. inline says whether the reader runs inline. If Record returns false, the
-// connection is better served by its own goroutine.
-func (a *Activity) Record(l *Load, now time.Duration, n int, inline bool) bool {
-	return a.record(l, now, n, inline, false)
+// Read describes one read from a connection.
+type Read struct {
+	Now     time.Duration
+	Silence time.Duration // since the previous read
+	Size    int
+	Inline  bool // the reader runs inline
+	Batched bool // Batching is active, and the input can wait for the next round
 }
 
-// RecordDeferrable is Record for input that can wait for the next round.
-func (a *Activity) RecordDeferrable(l *Load, now time.Duration, n int, inline bool) bool {
-	return a.record(l, now, n, inline, l.isBatching(now))
-}
-
-func (a *Activity) record(l *Load, now time.Duration, n int, inline, batched bool) bool {
-	if inline {
-		n += int(a.inline)
-		a.inline = uint16(min(n, smallRead))
+// Record counts a read. If it returns false, the connection is better served by its own goroutine.
+func (a *Activity) Record(l *Load, r Read) bool {
+	if r.Inline {
+		r.Size += int(a.inline)
+		a.inline = uint16(min(r.Size, smallRead))
 	}
-	if n <= smallRead && !batched {
-		l.countSender(now, a)
+	if r.Size <= smallRead && !r.Batched {
+		l.countSender(r.Now, a)
 	}
-	if n > smallRead || !batched && !l.Busy(now) {
+	isRapid := a.countRapid(r)
+	needsOwnPace := !r.Batched && !l.isBusy(r.Now) && (isRapid || l.Batching.Active(r.Now))
+	if r.Size > smallRead || needsOwnPace || !l.Inline(r.Now) {
 		a.Reset()
 		return false
 	}
 	a.smallReads = min(a.smallReads+1, readsToJoin)
-	return inline || a.PrefersLoop()
+	return r.Inline || a.PrefersLoop()
+}
+
+// countRapid reports whether the connection sends without pause.
+func (a *Activity) countRapid(r Read) bool {
+	if r.Silence < rapidGap {
+		a.rapid = min(a.rapid+1, rapidLead)
+	} else {
+		a.rapid = max(a.rapid-1, 0)
+	}
+	return a.rapid == rapidLead || (a.rapid > 0 && !r.Inline)
 }
 
 // BeginEvent is called before the reader runs inline.

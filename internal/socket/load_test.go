@@ -24,11 +24,44 @@ func TestLoadIsBusyWithManySmallReads(t *testing.T) {
 			var a Activity
 			for range tt.reads {
 				now += tt.gap
-				a.Record(&l, now, tt.size, false)
+				a.Record(&l, Read{Now: now, Size: tt.size})
 			}
 		}
-		if got, later := l.Busy(now), l.Busy(now+busyTime); got != tt.want || later {
+		if got, later := l.isBusy(now), l.isBusy(now+busyTime); got != tt.want || later {
 			t.Errorf("%s: busy is %t and later %t, want %t and false", tt.name, got, later, tt.want)
+		}
+	}
+}
+
+func TestOnlyAFewRapidClientsKeepTheirGoroutines(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		meanGap     time.Duration
+		busy        bool
+		least, most float64 // the share of the reads that run inline
+	}{
+		{"a sensor", time.Second, false, 0.99, 1},
+		{"1,000 per second", time.Millisecond, false, 0.95, 1},
+		{"one request after another", 100 * time.Microsecond, false, 0, 0.01},
+		{"the same, among many", 100 * time.Microsecond, true, 0.99, 1},
+	} {
+		var l Load
+		var a Activity
+		if tt.busy {
+			l.SetBusy(time.Hour)
+		}
+		const reads = 10_000
+		random, read, inline := rand.New(rand.NewPCG(1, 0)), Read{Size: 100}, 0.0
+		for range reads {
+			read.Silence = time.Duration(random.ExpFloat64() * float64(tt.meanGap))
+			read.Now += read.Silence
+			a.BeginEvent()
+			if read.Inline = a.Record(&l, read); read.Inline {
+				inline++
+			}
+		}
+		if share := inline / reads; share < tt.least || share > tt.most {
+			t.Errorf("%s: %.3f of the reads ran inline, want %g to %g", tt.name, share, tt.least, tt.most)
 		}
 	}
 }
@@ -39,7 +72,7 @@ func TestInlineReadsAreLimited(t *testing.T) {
 	l.SetBusy(time.Hour)
 	for range 2 {
 		a.BeginEvent()
-		if !a.Record(&l, 0, smallRead, true) || a.Record(&l, 0, 1, true) {
+		if !a.Record(&l, Read{Size: smallRead, Inline: true}) || a.Record(&l, Read{Size: 1, Inline: true}) {
 			t.Errorf("a reader must leave the loop after exactly %d bytes", smallRead)
 		}
 	}
@@ -57,10 +90,9 @@ func TestSlowReadersSuspendTheLoop(t *testing.T) {
 		{"often blocked", 2 * StallTime, 4 * StallTime, 0.001, 0.02},
 	} {
 		var l Load
-		l.SetBusy(time.Hour)
 		inline, all := 0.0, 0.0
 		for now := time.Duration(0); now < time.Minute; now += tt.every {
-			if all++; l.Busy(now) {
+			if all++; l.Inline(now) {
 				inline++
 				l.recordDelay(now, tt.took)
 			}
@@ -72,12 +104,11 @@ func TestSlowReadersSuspendTheLoop(t *testing.T) {
 }
 
 func TestPreemptionDoesNotSuspendTheLoop(t *testing.T) {
-	for oneIn, wantBusy := range map[int]bool{500: true, 20: false} {
+	for oneIn, wantInline := range map[int]bool{500: true, 20: false} {
 		var l Load
 		var allowance delayAllowance
-		l.SetBusy(time.Hour)
 		now := time.Duration(0)
-		for i := 1; now < time.Second && l.Busy(now); i++ {
+		for i := 1; now < time.Second && l.Inline(now); i++ {
 			took := 5 * time.Microsecond
 			if i%oneIn == 0 {
 				took = 3 * time.Millisecond
@@ -85,8 +116,8 @@ func TestPreemptionDoesNotSuspendTheLoop(t *testing.T) {
 			now += took
 			l.recordDelay(now, allowance.excess(took))
 		}
-		if l.Busy(now) != wantBusy {
-			t.Errorf("with one slow reader in %d, busy is %t", oneIn, !wantBusy)
+		if l.Inline(now) != wantInline {
+			t.Errorf("with one slow reader in %d, inline is %t", oneIn, !wantInline)
 		}
 	}
 }
@@ -111,9 +142,8 @@ func TestOnlyHooksAndBlockedReadersSuspendTheLoop(t *testing.T) {
 		const duration = 20 * time.Second
 		l, r := new(Loop), rand.New(rand.NewPCG(1, 0))
 		w, inline := &worker{loop: l}, duration
-		l.SetBusy(time.Hour)
 		for now := time.Duration(0); now < duration; {
-			if !l.Busy(now) {
+			if !l.Inline(now) {
 				now, inline = now+time.Millisecond, inline-time.Millisecond
 				continue
 			}
@@ -141,7 +171,7 @@ func TestOnlyHooksAndBlockedReadersSuspendTheLoop(t *testing.T) {
 		if share := float64(inline) / float64(duration); share < tt.least || share > tt.most {
 			t.Errorf("%s: readers ran inline %.3f of the time, want %g to %g", tt.name, share, tt.least, tt.most)
 		}
-		if !l.Busy(duration + maxSuspension) {
+		if !l.Inline(duration + maxSuspension) {
 			t.Errorf("%s: the loop is still suspended", tt.name)
 		}
 	}

@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// Loop is the event loop of a Poller. Under light load its handler starts a goroutine for each connection that has
-// input. When many connections send small packets (see Load), waking goroutines and threads would cost more than the
-// packets. The handler then runs the connection's reader inline, on the loop's goroutine, and writes the output for
-// all events of one poll together.
+// Loop is the event loop of a Poller. Waking goroutines and threads would cost more than a small packet, so its handler
+// runs the connection's reader inline, on the loop's goroutine, and writes the output for all events of one poll together.
+// Load says which connections get a goroutine instead.
 //
 // An inline reader may still block, because the loop is not tied to a goroutine. A reader that expects to block calls
 // Turn.Leave, and a StallGuard does the same for one that blocks unexpectedly, as in a hook. Either way the reader
@@ -27,6 +26,8 @@ type Loop struct {
 	NewHandler func() Handler      // called once for each worker
 	Go         func(f func()) bool // starts a goroutine, or returns false if the owner has stopped
 	Stopped    func(err error)     // called after the last worker has stopped; err is nil if the poller was closed
+
+	releaseTimer func() // of the first worker's guard
 
 	mu      sync.Mutex
 	running int       // workers
@@ -57,6 +58,9 @@ const (
 	longPass = 500 * time.Microsecond
 	// roundTime is the time between two polls while the loop works in rounds.
 	roundTime = time.Millisecond
+	// maxInlineWait is how long an event may have waited and still be handled inline, under light load. Later ones get
+	// goroutines, so that the delays of several slow readers do not add up.
+	maxInlineWait = time.Millisecond
 )
 
 // worker polls and handles events. One goroutine at a time owns it.
@@ -68,7 +72,10 @@ type worker struct {
 	buffer     eventBuffer
 	events     []Event       // not handled yet
 	polledAt   time.Duration // see Now
-	inline     bool          // readers ran inline at that time
+	waitedFrom time.Duration // the events have waited for other readers since then
+	meanIdle   time.Duration // the moving average of the time in a poll
+	inline     bool          // readers ran inline at the time of the poll
+	loaded     bool          // see Load.isHigh
 	inRound    bool          // that poll was a round
 	full       bool          // it may have left events
 
@@ -80,16 +87,18 @@ type worker struct {
 
 // Start starts the loop, which runs until the poller is closed or fails.
 func (l *Loop) Start() {
-	l.running, l.Batching.Mode = 1, ForcedBatching()
-	l.newWorker(false).start()
+	l.running, l.Batching.Mode, l.Batching.Rate = 1, ForcedBatching(), roundsRate
+	w := l.newWorker(false)
+	l.releaseTimer = w.guard.timer.UseKernel(OwnThread, l.Go)
+	w.start()
 }
 
 func (l *Loop) newWorker(additional bool) *worker {
 	w := &worker{loop: l, handler: l.NewHandler(), additional: additional}
-	w.guard.Replace = func() {
+	w.guard.Init(func() {
 		w.recordStall(Now())
 		w.start()
-	}
+	})
 	return w
 }
 
@@ -156,6 +165,7 @@ func (w *worker) stop(err error) {
 		l.idle = append(l.idle, w)
 	} else {
 		l.err = err
+		l.releaseTimer()
 	}
 	l.running--
 	last, err := l.running == 0, l.err
@@ -186,20 +196,27 @@ func (w *worker) run() {
 // poll gets the next events. It returns false if the worker must stop.
 func (w *worker) poll() (more bool, err error) {
 	l, now := w.loop, Now()
+	lastPass := now - w.polledAt
 	w.inRound = !w.additional && l.inRounds(now)
 	switch pause := w.polledAt + roundTime - now; {
 	case w.polledAt == 0: // it has just started
+		lastPass = 0
 	case w.inRound && !w.full && pause > 0:
 		l.Poller.sleep(pause)
-	case w.inline && now-w.polledAt >= longPass:
+	case w.loaded && lastPass >= longPass:
 		l.addWorker()
 		runtime.Gosched() // other goroutines would otherwise wait until the runtime preempts this one
 	case w.additional:
+		w.guard.timer.Stop()
 		return false, nil
+	case w.meanIdle > StallTime/2: // the next Begin is unlikely to come before the timer expires
+		w.guard.timer.Stop()
 	}
 	w.events, more, err = l.Poller.poll(&w.buffer, !w.additional && !w.inRound)
 	w.polledAt = Now()
-	w.inline, w.full = l.Inline(w.polledAt), len(w.events) == maxEvents
+	w.waitedFrom = w.polledAt - lastPass
+	w.meanIdle += (min(w.polledAt-now, 4*StallTime) - w.meanIdle) / 16
+	w.inline, w.loaded, w.full = l.Inline(w.polledAt), l.isHigh(w.polledAt), len(w.events) == maxEvents
 	return more, err
 }
 
@@ -207,6 +224,7 @@ func (w *worker) poll() (more bool, err error) {
 type Turn struct {
 	worker *worker
 	number uint64 // from StallGuard.Begin
+	began  time.Duration
 	left   bool
 
 	timed    bool // see TimesHooks
@@ -215,8 +233,14 @@ type Turn struct {
 
 // MayRun reports whether the reader for an event should run inline.
 func (t *Turn) MayRun(e Event, transport Transport) bool {
-	return t.worker.inline && !e.Hangup && IsBare(transport)
+	w := t.worker
+	isTimely := w.loaded || Now()-w.waitedFrom < maxInlineWait
+	return w.inline && isTimely && !e.Hangup && IsBare(transport)
 }
+
+// UnderLoad reports whether so many connections send that throughput counts more than the delay of one of them. It
+// must be called before Run.
+func (t *Turn) UnderLoad() bool { return t.worker.loaded }
 
 // InRound reports whether the events are those of a round. It must be called before Run.
 func (t *Turn) InRound() bool { return t.worker.inRound }
@@ -224,13 +248,14 @@ func (t *Turn) InRound() bool { return t.worker.inRound }
 // Run calls a connection's reader inline. From then on the worker may pass to another goroutine, so the caller must
 // not use its Handler's state again, except through Locked.
 func (t *Turn) Run(read func()) {
-	w, began := t.worker, Now()
-	t.timed, t.hookTime = w.loop.timesHooks(began), 0
-	t.number = w.guard.Begin()
+	w := t.worker
+	t.began = Now()
+	t.timed, t.hookTime = w.loop.timesHooks(t.began), 0
+	t.number = w.guard.Begin(t.began)
 	read()
 	if t.end() {
 		now := Now()
-		w.loop.recordReader(now, now-began)
+		w.loop.recordReader(now, now-t.began)
 		t.finishTiming(now)
 	}
 }
@@ -255,7 +280,7 @@ func (t *Turn) Locked(f func(Handler)) bool {
 		return false
 	}
 	f(t.worker.handler)
-	t.number = t.worker.guard.Begin()
+	t.number = t.worker.guard.Begin(t.began)
 	return true
 }
 

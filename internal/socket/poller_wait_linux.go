@@ -6,7 +6,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-	"unsafe"
 
 	"github.com/linnetmq/linnet/internal/bare"
 )
@@ -61,12 +60,7 @@ func (p *Poller) openWaiter(kind waitKind) (fd int, err error) {
 		closed := p.raw.Control(func(epoll uintptr) { fd, err = bare.Duplicate(int(epoll)) })
 		return fd, errors.Join(closed, err)
 	}
-	const clockMonotonic = 1
-	timer, _, errno := syscall.RawSyscall(syscall.SYS_TIMERFD_CREATE, clockMonotonic, syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
-	if errno != 0 {
-		return -1, os.NewSyscallError("timerfd_create", errno)
-	}
-	return int(timer), nil
+	return createTimerfd(GoPoller)
 }
 
 // awaitEvents fills b when there are events. Without a free descriptor, it polls once after the time of a round.
@@ -88,17 +82,13 @@ func (p *Poller) sleep(d time.Duration) {
 	time.Sleep(w.delay) //nolint:forbidigo // 0, unless the timerfd has failed
 }
 
-// setTimer is called before the wait, and again after it. Setting a timerfd also clears its last expiration.
+// setTimer is called before the wait, and again after it.
 func (w *waiter) setTimer(fd uintptr) (done bool) {
-	if w.delay == 0 {
+	if w.delay == 0 || !setTimerfd(fd, w.delay) {
 		return true
 	}
-	spec := struct{ interval, value syscall.Timespec }{value: syscall.NsecToTimespec(int64(w.delay))}
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0) //nolint:gosec // the kernel uses it during the call only
-	if errno == 0 {
-		w.delay = 0
-	}
-	return errno != 0
+	w.delay = 0
+	return false
 }
 
 func (w *waiter) close() {

@@ -1,33 +1,36 @@
 package socket
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// StallTime is the interval at which a StallGuard checks. It detects a stall within twice that time.
-const StallTime = 5 * time.Millisecond
+const (
+	// StallTime is how long a goroutine must have been blocked for a StallGuard to replace it.
+	StallTime = 5 * time.Millisecond
+	// maxStall is when it is replaced at the latest.
+	maxStall = 2*StallTime - maxInlineWait
+)
 
 // StallGuard is a watchdog for a goroutine that serves many connections. If the goroutine blocks between Begin and
-// End, it is left to that connection, and another one serves the rest. The timer runs only while the guard is in use.
+// End, it is left to that connection, and another one serves the rest. Begin postpones the timer, so it does not expire
+// while the guard is in steady use.
 type StallGuard struct {
-	// Replace starts the other goroutine. It owns whatever the blocked one owned before Begin.
-	Replace func()
+	replace func()
+	timer   Timer
 
 	turn  atomic.Uint64 // odd between Begin and End; whoever makes it even again is the owner
-	armed atomic.Bool
-
-	mu      sync.Mutex
-	timer   *time.Timer
-	seen    uint64 // turn at the last check
-	stopped bool
+	began atomic.Int64  // the time of the last Begin
 }
 
-// Begin is called before code that may block. It returns the argument for End.
-func (g *StallGuard) Begin() (turn uint64) {
+// Init sets the function that starts the other goroutine, which owns whatever the blocked one owned before Begin.
+func (g *StallGuard) Init(replace func()) { g.replace, g.timer.Expired = replace, g.check }
+
+// Begin is called before code that may block, with a recent result of Now. It returns the argument for End.
+func (g *StallGuard) Begin(now time.Duration) (turn uint64) {
+	g.began.Store(int64(now))
 	turn = g.turn.Add(1)
-	g.arm()
+	g.timer.Set(now, now+StallTime, now+maxStall)
 	return turn
 }
 
@@ -35,41 +38,16 @@ func (g *StallGuard) Begin() (turn uint64) {
 func (g *StallGuard) End(turn uint64) (current bool) { return g.turn.CompareAndSwap(turn, turn+1) }
 
 // Stop stops the timer permanently.
-func (g *StallGuard) Stop() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.stopped = true; g.timer != nil {
-		g.timer.Stop()
-	}
-}
+func (g *StallGuard) Stop() { g.timer.Close() }
 
-// arm schedules a check, unless one is pending.
-func (g *StallGuard) arm() {
-	if g.armed.Load() || !g.armed.CompareAndSwap(false, true) {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.seen = g.turn.Load()
-	switch {
-	case g.stopped:
-	case g.timer == nil:
-		g.timer = time.AfterFunc(StallTime, g.check)
-	default:
-		g.timer.Reset(StallTime)
-	}
-}
-
-// check replaces the goroutine if it is in the same turn as at the last check.
+// check replaces the goroutine if its turn has lasted for StallTime.
 func (g *StallGuard) check() {
-	g.mu.Lock()
-	seen := g.seen
-	g.mu.Unlock()
-	if seen&1 == 1 && g.End(seen) {
-		g.Replace()
-	}
-	g.armed.Store(false)
-	if g.turn.Load() != seen {
-		g.arm()
+	turn := g.turn.Load()
+	switch began, now := time.Duration(g.began.Load()), Now(); {
+	case turn&1 == 0:
+	case now-began < StallTime:
+		g.timer.Set(now, began+StallTime, began+maxStall)
+	case g.End(turn):
+		g.replace()
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/linnetmq/linnet/test/need"
 )
 
-// TestBatching forces batching, for which the workload has too few clients. With LINNET_LONG=1, each mode runs with
+// TestBatching forces commits to be held, for which the workload has too few clients and too few pauses. With LINNET_LONG=1, each mode runs with
 // both numbers of threads.
 func TestBatching(t *testing.T) {
 	t.Parallel()
@@ -19,8 +19,11 @@ func TestBatching(t *testing.T) {
 	settings := []struct {
 		mode    socket.BatchingMode
 		threads int
-	}{{socket.BatchingAlways, 16}, {socket.BatchingAlternating, 1}, {socket.BatchingAlways, 1}, {socket.BatchingAlternating, 16}}
-	for i, tt := range settings[:need.Size(2, 4)] {
+	}{
+		{socket.BatchingAlways, 16}, {socket.BatchingAlternating, 1}, {socket.BatchingNever, 16},
+		{socket.BatchingAlways, 1}, {socket.BatchingAlternating, 16}, {socket.BatchingNever, 1},
+	}
+	for i, tt := range settings[:need.Size(3, 6)] {
 		name, seed := fmt.Sprint(tt.mode, "/", tt.threads, "/"), uint64(400+i)
 		env := []string{socket.BatchingVariable + "=" + string(tt.mode), fmt.Sprint("GOMAXPROCS=", tt.threads)}
 		t.Run(name+"power cut", func(t *testing.T) {
@@ -41,7 +44,7 @@ func TestBatching(t *testing.T) {
 				}
 			}
 			mustHold(t, p, Config{Seed: seed, Kills: need.Size(3, 20), Quiet: true})
-			mustHaveBatched(t, batched.Load())
+			mustHaveBatched(t, tt.mode, batched.Load())
 		})
 		t.Run(name+"failover", func(t *testing.T) {
 			t.Parallel()
@@ -49,14 +52,14 @@ func TestBatching(t *testing.T) {
 			c := cluster(t)
 			c.Env, c.Seed, c.Edges, c.Only = env, seed, true, []string{"the leader"}
 			clusterHolds(t, c, Config{Seed: seed, Kills: need.Size(2, 8), Events: 600, Quiet: true})
-			mustHaveBatched(t, c.batched.Load())
+			mustHaveBatched(t, tt.mode, c.batched.Load())
 		})
 	}
 }
 
-func mustHaveBatched(t *testing.T, brokers int32) {
+func mustHaveBatched(t *testing.T, mode socket.BatchingMode, brokers int32) {
 	t.Helper()
-	if t.Logf("%d brokers have batched writes", brokers); brokers == 0 {
-		t.Error("no write was batched")
+	if t.Logf("%d brokers have batched writes", brokers); (brokers == 0) != (mode == socket.BatchingNever) {
+		t.Errorf("that does not fit the mode %q", mode)
 	}
 }

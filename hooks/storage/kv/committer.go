@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
@@ -68,6 +69,8 @@ type Options struct {
 // An error that matches ErrFenced is final, whether from Apply or from open: the store
 // is not opened again, and later submissions get that error.
 type Committer struct {
+	settledHolder
+
 	open     func() (KV, error)
 	opts     Options
 	counters counters
@@ -80,8 +83,8 @@ type Committer struct {
 	wake chan struct{} // capacity 1: there is work to do
 	wg   sync.WaitGroup
 
-	unsynced bool  // owned by run: something was applied but not synced
-	barrier  Batch // makes an engine sync, and changes nothing
+	unsynced atomic.Bool // something was applied but not synced
+	barrier  Batch       // makes an engine sync, and changes nothing
 	delay    commitDelay
 
 	mu        sync.Mutex
@@ -108,6 +111,7 @@ func NewCommitter(open func() (KV, error), opts Options) (*Committer, error) {
 		return nil, err
 	}
 	c := &Committer{open: open, opts: opts, wake: make(chan struct{}, 1), done: make(chan struct{}), started: time.Now()}
+	c.settledHolder = accessext.Hold(c.settled)
 	c.barrier.Delete([]byte{0}) // a key that is never used
 	c.handle.set(store, nil)
 	c.lazyTimer = time.AfterFunc(time.Hour, c.lazyTimeout)
@@ -176,6 +180,14 @@ func (c *Committer) Pending() int64 { return c.pending.Load() }
 
 // PendingSubmissions returns the number of submissions that are not done yet.
 func (c *Committer) PendingSubmissions() int64 { return c.waiting.Load() }
+
+// settledHolder gives package storage the function settled.
+type settledHolder = accessext.Holder[func(Level) bool]
+
+// settled reports whether all submissions are done and have reached a level, so that an empty one would do nothing.
+func (c *Committer) settled(level Level) bool {
+	return c.waiting.Load() == 0 && (level != Sync || !c.unsynced.Load())
+}
 
 // Full reports whether the last submission which stores anything found no space.
 func (c *Committer) Full() bool { return c.full.Load() }
@@ -405,7 +417,7 @@ func (c *Committer) apply(b *Batch, durable bool) error {
 		return fmt.Errorf("%w: %w", ErrNotTried, err)
 	}
 	if b.Len() == 0 {
-		if !durable || !c.unsynced {
+		if !durable || !c.unsynced.Load() {
 			return nil
 		}
 		b = &c.barrier // an empty submission waits for the earlier ones
@@ -416,7 +428,7 @@ func (c *Committer) apply(b *Batch, durable bool) error {
 	c.applying.Store(0)
 	c.counters.applied(b, time.Since(began), err)
 	if err == nil {
-		c.unsynced = !durable
+		c.unsynced.Store(!durable)
 	}
 	if err == nil || Refused(err) {
 		return err

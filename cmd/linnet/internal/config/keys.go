@@ -377,8 +377,8 @@ func (l *Limits) keys() Keys {
 		{"write_buffer_size", Size(&l.WriteBufferSize, 256<<10, 512, 1<<30), "Number of bytes buffered for a client during a batch before they are written."},
 		{
 			"batching", Boolean(&l.Batching, true),
-			"Under load, serve clients that rarely send in batches. This saves CPU time, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK. " +
-				"It applies only while such clients together send more than about 800 packets per second.",
+			"Skip the write of a message that its only durable receiver acknowledges at once, and under load, serve clients that rarely send in batches. " +
+				"This saves CPU time and disk writes, and adds up to about 1 ms to a delivery and 5 ms to a PUBACK.",
 		},
 	}
 }

@@ -1072,9 +1072,9 @@ limits:
   # Number of bytes buffered for a client during a batch before they are written. Allowed: a size from 512B to
   # 1GiB, such as 64KiB or 1MiB.
   write_buffer_size: 256KiB
-  # Under load, serve clients that rarely send in batches. This saves CPU time, and adds up to about 1 ms to a
-  # delivery and 5 ms to a PUBACK. It applies only while such clients together send more than about 800
-  # packets per second.
+  # Skip the write of a message that its only durable receiver acknowledges at once, and under load, serve
+  # clients that rarely send in batches. This saves CPU time and disk writes, and adds up to about 1 ms to a
+  # delivery and 5 ms to a PUBACK.
   batching: true
 
 # Multi-tenancy: separate topics, client IDs and quotas for each customer. See docs/scale/tenants.md.
