@@ -1,6 +1,9 @@
 package mqtt
 
-import "slices"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // topicTree is an ordered map from Topic Names to retained messages. It is a B-tree in which each topic sorts
 // directly before its descendants, so that the matches of a filter are contiguous and a scan can resume from
@@ -22,14 +25,20 @@ type treeNode struct {
 
 // topicLess orders topics with the separator before every other byte.
 func topicLess(a, b string) bool {
-	n := min(len(a), len(b))
-	for i := range n {
+	n, i := min(len(a), len(b)), 0
+	for i+8 <= n && word(a[i:i+8]) == word(b[i:i+8]) { // neighbors share a long prefix
+		i += 8
+	}
+	for ; i < n; i++ {
 		if a[i] != b[i] {
 			return orderOf(a[i]) < orderOf(b[i])
 		}
 	}
 	return len(a) < len(b)
 }
+
+// word returns eight bytes as a number. The conversion copies nothing.
+func word(s string) uint64 { return binary.LittleEndian.Uint64([]byte(s)) }
 
 func orderOf(c byte) int {
 	if c == '/' {

@@ -147,3 +147,17 @@ func TestTopicTreeInKeyOrder(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkTopicTreePut(b *testing.B) {
+	messages := make([]*retainedMessage, 200_000)
+	for i := range messages {
+		device := i%10*len(messages)/10 + i/10 // ten publishers take turns
+		messages[i] = &retainedMessage{message: &Message{Topic: fmt.Sprintf("factory/berlin/devices/%d/state", device)}}
+	}
+	for b.Loop() {
+		var tree topicTree
+		for _, m := range messages {
+			tree.put(m)
+		}
+	}
+}
