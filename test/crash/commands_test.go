@@ -71,7 +71,7 @@ func TestCommandsThroughFailovers(t *testing.T) {
 		out, ok := c.nodes[c.leader.Load()].operate("sessions", "purge", device, "--topic", topic)
 		return ok && !strings.Contains(out, "0 messages removed")
 	})
-	mustHaveBatched(t, c.batched.Load())
+	mustHaveBatched(t, socket.BatchingAlways, c.batched.Load())
 	t.Logf("the steady device has connected %d times", r.connects["steady"])
 }
 
