@@ -54,7 +54,6 @@ run() {
 	liveness) long TestLiveness ./test/crash ;;
 	bridges) long . ./test/crash/refusing ;;
 	rabbitmq) long TestRefusedOverKills ./hooks/bridge/rabbitmq ;;
-	repairs) long '^TestRepairs' -tags acceptance -p 1 ./hooks/bridge/... ;;
 	dashboard) "$GO" test -C dashboard/browser -mod=mod -tags acceptance -count 1 -timeout 40m -run 'TestCrowd|TestSlowLine' -v "${flags[@]}" . ;;
 	samba) scripts/install-test-needs.sh samba && long TestSamba -tags acceptance -exec 'unshare --net' ./cmd/linnet/internal/identity/ldapauth ;;
 	paho) make paho-members DIR="${PAHO:?must be a checkout of paho.mqtt.testing}" ;;

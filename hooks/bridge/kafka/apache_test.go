@@ -33,6 +33,8 @@ type apache struct {
 	t             *testing.T
 	dir           string
 	plain, secure string // addresses; the second with TLS and a login by SCRAM
+	controller    string
+	settings      []string // lines of server.properties
 	node          *exec.Cmd
 }
 
@@ -42,21 +44,33 @@ const (
 	program   = "LINNET_TEST_PROGRAM"
 )
 
-func startApache(t *testing.T) *apache {
+func startApache(t *testing.T, settings ...string) *apache {
 	t.Helper()
 	if os.Getenv(classpath) == "" {
 		t.Fatalf("%s is not set: run make acceptance", classpath)
 	}
-	a := &apache{t: t, dir: t.TempDir(), plain: testport.Address(t), secure: testport.Address(t)}
-	controller := testport.Address(t)
+	a := &apache{t: t, controller: testport.Address(t), settings: settings}
+	return a.begin("node.id=1\nprocess.roles=broker,controller", ",CONTROLLER://"+a.controller)
+}
+
+// addBroker starts node 2 of the cluster.
+func (a *apache) addBroker() *apache {
+	a.t.Helper()
+	second := &apache{t: a.t, controller: a.controller, settings: a.settings}
+	return second.begin("node.id=2\nprocess.roles=broker", "")
+}
+
+// begin configures, formats and starts a node.
+func (a *apache) begin(identity, moreListeners string) *apache {
+	t := a.t
+	t.Helper()
+	a.dir, a.plain, a.secure = t.TempDir(), testport.Address(t), testport.Address(t)
 	cert := testcert.Local()
 	a.write("server.pem", cert.KeyPEM()+cert.PEM())
-	a.write("server.properties", `
-process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@`+controller+`
+	a.write("server.properties", identity+`
+controller.quorum.voters=1@`+a.controller+`
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://`+a.plain+`,SASL_SSL://`+a.secure+`,CONTROLLER://`+controller+`
+listeners=PLAINTEXT://`+a.plain+`,SASL_SSL://`+a.secure+moreListeners+`
 advertised.listeners=PLAINTEXT://`+a.plain+`,SASL_SSL://`+a.secure+`
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT
 sasl.enabled.mechanisms=SCRAM-SHA-512
@@ -68,7 +82,8 @@ num.partitions=4
 offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
-`)
+log.cleaner.dedupe.buffer.size=8000000
+`+strings.Join(a.settings, "\n"))
 	format := a.java("kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", filepath.Join(a.dir, "server.properties"),
 		"--add-scram", "SCRAM-SHA-512=[name=ann,password=secret]")
 	if out, err := format.CombinedOutput(); err != nil {
@@ -87,7 +102,7 @@ func (a *apache) write(name, text string) {
 }
 
 func (a *apache) java(args ...string) *exec.Cmd {
-	return exec.Command("java", append([]string{"-Xmx1g", "-cp", os.Getenv(classpath)}, args...)...)
+	return exec.Command("java", append([]string{"-Xmx512m", "-XX:+UseSerialGC", "-cp", os.Getenv(classpath)}, args...)...)
 }
 
 // Start starts the node on what it has stored.

@@ -14,8 +14,8 @@ import (
 // TestRepairs runs against kfake, with a topic that comes from the message.
 func TestRepairs(t *testing.T) {
 	t.Parallel()
-	const topic = repairtest.Topic
 	newCell := func(t *testing.T, cause string) (repairtest.Cell, *kfake.Cluster) {
+		topic := repairtest.Name(t)
 		c := cluster(t, kfake.SeedTopics(1, topic))
 		target, err := kafka.New(kafka.Options{Brokers: c.ListenAddrs(), Topic: "${topic}"})
 		if err != nil {
@@ -42,12 +42,12 @@ func TestRepairs(t *testing.T) {
 		repairtest.Deleted: func(t *testing.T) repairtest.Cell {
 			cell, c := newCell(t, "does not exist")
 			cell.Break = func() {
-				if err := c.DeleteTopic(topic); err != nil {
+				if err := c.DeleteTopic(repairtest.Name(t)); err != nil {
 					t.Fatal(err)
 				}
 			}
 			cell.Repair = func() {
-				if err := c.CreateTopic(topic, 1, nil); err != nil {
+				if err := c.CreateTopic(repairtest.Name(t), 1, nil); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -3,6 +3,9 @@
 package rabbitmq_test
 
 import (
+	"os"
+	"path/filepath"
+	"strconv"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -11,55 +14,91 @@ import (
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
 )
 
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// addNode starts a second node, which joins the cluster of s until the test ends.
+func (s *server) addNode(t *testing.T) *server {
+	ports, err := quietPorts(3)
+	check(t, err)
+	node := &server{dir: t.TempDir(), plain: "127.0.0.1:" + strconv.Itoa(ports[0]), secure: "127.0.0.1:" + strconv.Itoa(ports[1]), epmdPort: s.epmdPort, distPort: ports[2]}
+	node.certificates()
+	check(t, node.configure())
+	cookie, err := os.ReadFile(filepath.Join(s.dir, ".erlang.cookie"))
+	check(t, err)
+	check(t, os.Chmod(filepath.Join(node.dir, ".erlang.cookie"), 0o600))
+	check(t, node.write(".erlang.cookie", string(cookie)))
+	t.Cleanup(node.end)
+	check(t, node.start())
+	node.control(t, "stop_app")
+	node.control(t, "join_cluster", "linnet"+strconv.Itoa(s.distPort)+"@localhost")
+	node.control(t, "start_app")
+	return node
+}
+
 func TestRepairs(t *testing.T) {
 	s := rabbit(t)
-	const queue = repairtest.Topic
-	must := func(t *testing.T, _ int, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+	remove := func(t *testing.T, queue string) {
+		_, err := s.channel(t).QueueDelete(queue, false, false, false)
+		check(t, err)
 	}
-	remove := func(t *testing.T, name string) {
-		n, err := s.channel(t).QueueDelete(name, false, false, false)
-		must(t, n, err)
-	}
-	cell := func(cause string, fault, repair func(t *testing.T)) func(*testing.T) repairtest.Cell {
-		return func(t *testing.T) repairtest.Cell {
-			remove(t, queue)
-			s.queue(t, queue, queue, nil)
-			target, err := rabbitmq.New(rabbitmq.Options{Addresses: []string{s.plain}, Username: "repairs", Password: "secret", Exchange: "amq.topic"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			received := func() (all []string) {
-				for channel := s.channel(t); ; {
-					m, found, err := channel.Get(queue, true)
-					if err != nil {
-						t.Fatal(err)
-					}
-					if !found {
-						return all
-					}
-					all = append(all, string(m.Body))
+	// cell creates a user, and a queue on the node home.
+	cell := func(t *testing.T, home *server, cause string) (c repairtest.Cell, name string) {
+		name = repairtest.Name(t)
+		s.control(t, "add_user", name, "secret")
+		s.control(t, "set_permissions", name, ".*", ".*", ".*")
+		home.queue(t, name, name, nil)
+		target, err := rabbitmq.New(rabbitmq.Options{Addresses: []string{s.plain}, Username: name, Password: "secret", Exchange: "amq.topic"})
+		check(t, err)
+		return repairtest.Cell{Target: target, Cause: cause, Received: func() (all []string) {
+			for channel := s.channel(t); ; {
+				m, found, err := channel.Get(name, true)
+				if check(t, err); !found {
+					return all
 				}
+				all = append(all, string(m.Body))
 			}
-			return repairtest.Cell{Target: target, Cause: cause, Break: func() { fault(t) }, Repair: func() { repair(t) }, Received: received}
-		}
+		}}, name
 	}
-	control := func(args ...string) func(*testing.T) { return func(t *testing.T) { s.control(t, args...) } }
 	repairtest.Row{
-		repairtest.Deleted: cell("unroutable", func(t *testing.T) { remove(t, queue) }, func(t *testing.T) { s.queue(t, queue, queue, nil) }),
-		repairtest.Forbidden: cell("write permission", func(t *testing.T) {
-			s.control(t, "set_topic_permissions", "repairs", "amq.topic", "^$", ".*")
-			s.control(t, "close_all_user_connections", "repairs", "a channel caches its permissions")
-		}, control("clear_topic_permissions", "repairs")),
-		repairtest.Password: cell("check username and password", func(t *testing.T) {
-			s.control(t, "change_password", "repairs", "other")
-			s.control(t, "close_all_user_connections", "repairs", "the password has changed")
-		}, control("change_password", "repairs", "secret")),
-		repairtest.Full: cell("is full", func(t *testing.T) {
-			s.queue(t, "no-room", queue, amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
-		}, func(t *testing.T) { remove(t, "no-room") }),
-	}.Run(t)
+		repairtest.Deleted: func(t *testing.T) repairtest.Cell {
+			c, name := cell(t, s, "unroutable")
+			c.Break, c.Repair = func() { remove(t, name) }, func() { s.queue(t, name, name, nil) }
+			return c
+		},
+		repairtest.Forbidden: func(t *testing.T) repairtest.Cell {
+			c, name := cell(t, s, "write permission")
+			c.Break = func() {
+				s.control(t, "set_topic_permissions", name, "amq.topic", "^$", ".*")
+				s.control(t, "close_all_user_connections", name, "a channel caches its permissions")
+			}
+			c.Repair = func() { s.control(t, "clear_topic_permissions", name) }
+			return c
+		},
+		repairtest.Password: func(t *testing.T) repairtest.Cell {
+			c, name := cell(t, s, "check username and password")
+			c.Break = func() {
+				s.control(t, "change_password", name, "other")
+				s.control(t, "close_all_user_connections", name, "the password has changed")
+			}
+			c.Repair = func() { s.control(t, "change_password", name, "secret") }
+			return c
+		},
+		repairtest.Full: func(t *testing.T) repairtest.Cell {
+			c, name := cell(t, s, "is full")
+			c.Break = func() { s.queue(t, "no-room", name, amqp.Table{"x-max-length": 0, "x-overflow": "reject-publish"}) }
+			c.Repair = func() { remove(t, "no-room") }
+			return c
+		},
+		repairtest.PartDown: func(t *testing.T) repairtest.Cell {
+			node := s.addNode(t)
+			c, _ := cell(t, node, "a queue has failed")
+			c.Break, c.Repair = func() { node.control(t, "stop_app") }, func() { node.control(t, "start_app") }
+			return c
+		},
+	}.Run(t, repairtest.PartDown)
 }

@@ -174,9 +174,9 @@ func definitions() map[string]any {
 	return object{
 		"queues":            []object{queue("killed"), queue("kills")},
 		"bindings":          []object{bind("killed", "killed"), bind("kills", "kills.*")},
-		"users":             []object{user("ann"), user("pump"), user("reader"), user("device"), user("repairs")},
+		"users":             []object{user("ann"), user("pump"), user("reader"), user("device")},
 		"vhosts":            []object{{"name": "/"}, {"name": "other"}},
-		"permissions":       []object{may("ann", ".*"), may("pump", ".*"), may("reader", "^$"), may("device", ".*"), may("repairs", ".*")},
+		"permissions":       []object{may("ann", ".*"), may("pump", ".*"), may("reader", "^$"), may("device", ".*")},
 		"topic_permissions": []object{{"user": "pump", "vhost": "/", "exchange": "amq.topic", "write": `^pump\.`, "read": ".*"}},
 	}
 }

@@ -54,6 +54,15 @@ var auth = map[string]any{
 
 func startApache(t *testing.T) *apache {
 	t.Helper()
+	a := configureApache(t, "local")
+	a.Start()
+	t.Cleanup(a.Kill)
+	return a
+}
+
+// configureApache starts only the name server. In the proxy mode "cluster", the broker is a separate process.
+func configureApache(t *testing.T, mode string, brokerSettings ...string) *apache {
+	t.Helper()
 	if os.Getenv(classpath) == "" {
 		t.Fatalf("%s is not set: run make acceptance", classpath)
 	}
@@ -76,10 +85,13 @@ authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.
 authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.LocalAuthorizationMetadataProvider
 `
 	settings := map[string]any{
-		"proxyMode": "local", "grpcServerPort": proxy, "remotingListenPort": testport.For(t), "namesrvAddr": a.names,
+		"proxyMode": mode, "grpcServerPort": proxy, "remotingListenPort": testport.For(t), "namesrvAddr": a.names,
 		"brokerConfigPath":               filepath.Join(a.dir, "broker.properties"),
 		"authenticationMetadataProvider": "org.apache.rocketmq.proxy.auth.ProxyAuthenticationMetadataProvider",
 		"authorizationMetadataProvider":  "org.apache.rocketmq.proxy.auth.ProxyAuthorizationMetadataProvider",
+	}
+	if mode == "cluster" {
+		settings["rocketMQClusterName"], settings["localServeAddr"], settings["enableAclRpcHookForClusterMode"] = "DefaultCluster", "127.0.0.1", true
 	}
 	for name, value := range auth {
 		of += fmt.Sprintf("%s=%s\n", name, value)
@@ -89,12 +101,10 @@ authorizationMetadataProvider=org.apache.rocketmq.auth.authorization.provider.Lo
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.write("broker.properties", of)
+	a.write("broker.properties", of+strings.Join(brokerSettings, "\n"))
 	a.write("proxy.json", string(text))
 	nameServer := a.start("org.apache.rocketmq.namesrv.NamesrvStartup", "-c", filepath.Join(a.dir, "names.properties"))
 	t.Cleanup(func() { end(nameServer) })
-	a.Start()
-	t.Cleanup(a.Kill)
 	return a
 }
 
@@ -161,15 +171,13 @@ func (a *apache) Kill() { end(a.node) }
 // admin runs a command of mqadmin, which says "success" if it has any.
 func (a *apache) admin(command string) {
 	a.t.Helper()
-	args := append([]string{"org.apache.rocketmq.tools.command.MQAdminStartup"}, strings.Fields(command)...)
+	args := append([]string{"org.apache.rocketmq.tools.command.MQAdminStartup"}, strings.Fields(command+" -c DefaultCluster -n "+a.names)...)
 	for began := time.Now(); ; {
-		out, err := a.java(append(args, "-n", a.names, "-c", "DefaultCluster")...).CombinedOutput()
+		out, err := a.java(args...).CombinedOutput()
 		if err == nil && bytes.Contains(out, []byte("success")) {
 			return
 		}
-		// A broker that starts before the name server registers only at its next attempt.
-		isUnregistered := bytes.Contains(out, []byte("Make sure the specified clusterName exists"))
-		if !isUnregistered || time.Since(began) > 2*time.Minute {
+		if time.Since(began) > 3*time.Minute { // the broker may be starting, or may not have registered yet
 			a.t.Fatalf("mqadmin %s: %v\n%s", command, err, out)
 		}
 	}
@@ -196,14 +204,21 @@ func (a *apache) wantAll(topic string, load bridgetest.Load) {
 	}
 }
 
-func (a *apache) read(topic string, load bridgetest.Load) (records int, complete bool) {
+// consume returns a line for each message of a topic.
+func (a *apache) consume(topic string) []byte {
 	a.t.Helper()
 	out, err := a.java("org.apache.rocketmq.tools.command.MQAdminStartup", "consumeMessage", "-n", a.names, "-t", topic, "-c", "10000000").Output()
 	if err != nil {
 		a.t.Fatal(err)
 	}
+	return out
+}
+
+func (a *apache) read(topic string, load bridgetest.Load) (records int, complete bool) {
+	a.t.Helper()
+	var err error
 	arrivals := bridgetest.Arrivals{Load: load}
-	lines := bufio.NewScanner(bytes.NewReader(out))
+	lines := bufio.NewScanner(bytes.NewReader(a.consume(topic)))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
 		if m := stored.FindSubmatch(lines.Bytes()); m != nil {

@@ -10,10 +10,9 @@ import (
 // TestRepairs runs against the mock, with a topic that comes from the message.
 func TestRepairs(t *testing.T) {
 	t.Parallel()
-	const topic = repairtest.Topic
 	cell := func(cause string, change func(s *server, broken bool)) func(*testing.T) repairtest.Cell {
 		return func(t *testing.T) repairtest.Cell {
-			s := start(t, false)
+			s, topic := start(t, false), repairtest.Name(t)
 			set := func(broken bool) {
 				s.mu.Lock()
 				defer s.mu.Unlock()
@@ -39,11 +38,13 @@ func TestRepairs(t *testing.T) {
 	repairtest.Row{
 		repairtest.Deleted: cell("does not exist", func(s *server, broken bool) {
 			if broken {
-				delete(s.topics, topic)
+				delete(s.topics, string(repairtest.Deleted))
 			}
 		}),
-		repairtest.Forbidden: cell("grant access", func(s *server, broken bool) { s.denied = func(name string) bool { return broken && name == topic } }),
-		repairtest.Full:      cell("flow control", func(s *server, broken bool) { s.overload = func(*message) bool { return broken } }),
+		repairtest.Forbidden: cell("grant access", func(s *server, broken bool) {
+			s.denied = func(name string) bool { return broken && name == string(repairtest.Forbidden) }
+		}),
+		repairtest.Full: cell("flow control", func(s *server, broken bool) { s.overload = func(*message) bool { return broken } }),
 		// A separate proxy cannot load the ACLs while its broker is down.
 		repairtest.PartDown: cell("start the broker", func(s *server, broken bool) { s.denied = func(string) bool { return broken } }),
 	}.Run(t)

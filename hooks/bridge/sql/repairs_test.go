@@ -3,8 +3,10 @@
 package sql_test
 
 import (
+	dbsql "database/sql"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/bridge/internal/repairtest"
@@ -12,53 +14,80 @@ import (
 	"github.com/linnetmq/linnet/test/testdb"
 )
 
-const createRepairs = "CREATE TABLE repairs (n int)"
-
-// repairCell returns a cell whose fault and repair are statements, separated by "; ".
-func repairCell(s *testdb.Server, url, cause, fault, repair string) func(*testing.T) repairtest.Cell {
-	return func(t *testing.T) repairtest.Cell {
-		must(t, s.Run("DROP TABLE IF EXISTS repairs", createRepairs))
-		target, err := sql.New(sql.Options{URL: url, Statement: "INSERT INTO repairs (n) VALUES (${payload})"})
-		must(t, err)
-		run := func(text string) func() { return func() { must(t, s.Run(strings.Split(text, "; ")...)) } }
-		return repairtest.Cell{
-			Target: target, Cause: cause, Break: run(fault), Repair: run(repair),
-			Received: func() []string { return rowsOf(t, s, "SELECT n FROM repairs") },
+// repairCells returns a function that creates cells. Their setup, fault and repair are statements, separated by "; ", in
+// which NAME is the cell's table and user.
+func repairCells(s *testdb.Server, url, setup string) func(cause, fault, repair string) func(*testing.T) repairtest.Cell {
+	var changing sync.Mutex // PostgreSQL refuses some concurrent changes of its catalog
+	return func(cause, fault, repair string) func(*testing.T) repairtest.Cell {
+		return func(t *testing.T) repairtest.Cell {
+			named := strings.NewReplacer("NAME", "of_"+repairtest.Name(t)).Replace
+			run := func(text string) func() {
+				return func() {
+					changing.Lock()
+					defer changing.Unlock()
+					must(t, s.Run(strings.Split(named(text), "; ")...))
+				}
+			}
+			run(setup)()
+			target, err := sql.New(sql.Options{URL: named(url), Statement: named("INSERT INTO NAME (n) VALUES (${payload})")})
+			must(t, err)
+			return repairtest.Cell{
+				Target: target, Cause: cause, Break: run(fault), Repair: run(repair),
+				Received: func() []string { return rowsOf(t, s, named("SELECT n FROM NAME")) },
+			}
 		}
 	}
 }
+
+const createRepairs = "CREATE TABLE NAME (n int); GRANT INSERT ON NAME TO NAME"
 
 func TestRepairsOfPostgreSQL(t *testing.T) {
 	s := testdb.All()[0]
 	t.Cleanup(s.End)
 	s.Use(t)
-	must(t, os.WriteFile(rowsOf(t, s, "SHOW hba_file")[0], []byte("local all mqtt trust\nhost all writer 127.0.0.1/32 scram-sha-256\n"), 0o600))
-	must(t, s.Run("SELECT pg_reload_conf()", "CREATE ROLE writer LOGIN PASSWORD 'secret'", "ALTER DEFAULT PRIVILEGES GRANT INSERT ON TABLES TO writer",
-		"CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'"))
-	url := "postgres://writer:secret@" + s.Address() + "/postgres"
-	const disconnect = "; SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'writer'"
+	must(t, os.WriteFile(rowsOf(t, s, "SHOW hba_file")[0], []byte("local all mqtt trust\nhost all all 127.0.0.1/32 scram-sha-256\n"), 0o600))
+	must(t, s.Run("SELECT pg_reload_conf()", "CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'"))
+	cell := repairCells(s, "postgres://NAME:secret@"+s.Address()+"/postgres", "CREATE ROLE NAME LOGIN PASSWORD 'secret'; "+createRepairs)
+	const disconnect = "; SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE usename = 'NAME'"
 	repairtest.Row{
-		repairtest.Deleted:   repairCell(s, url, "does not exist", "DROP TABLE repairs", createRepairs),
-		repairtest.Forbidden: repairCell(s, url, "permission denied", "REVOKE INSERT ON repairs FROM writer", "GRANT INSERT ON repairs TO writer"),
-		repairtest.Password:  repairCell(s, url, "password authentication failed", "ALTER ROLE writer PASSWORD 'other'"+disconnect, "ALTER ROLE writer PASSWORD 'secret'"),
+		repairtest.Deleted:   cell("does not exist", "DROP TABLE NAME", createRepairs),
+		repairtest.Forbidden: cell("permission denied", "REVOKE INSERT ON NAME FROM NAME", "GRANT INSERT ON NAME TO NAME"),
+		repairtest.Password:  cell("password authentication failed", "ALTER ROLE NAME PASSWORD 'other'"+disconnect, "ALTER ROLE NAME PASSWORD 'secret'"),
 		// A trigger raises the error of a full disk.
-		repairtest.Full: repairCell(s, url, "disk_full",
-			"CREATE TRIGGER no_space BEFORE INSERT ON repairs EXECUTE FUNCTION no_space()", "DROP TRIGGER no_space ON repairs"),
+		repairtest.Full: cell("disk_full", "CREATE TRIGGER no_space BEFORE INSERT ON NAME EXECUTE FUNCTION no_space()", "DROP TRIGGER no_space ON NAME"),
 		// The server is read-only, like a replica whose primary is down.
-		repairtest.PartDown: repairCell(s, url, "read", "ALTER ROLE writer SET default_transaction_read_only = on"+disconnect, "ALTER ROLE writer RESET ALL"),
+		repairtest.PartDown: cell("read", "ALTER ROLE NAME SET default_transaction_read_only = on"+disconnect, "ALTER ROLE NAME RESET ALL"),
 	}.Run(t)
 }
 
-// The MariaDB of the tests has no users, so even read_only does not stop the bridge.
+// enableUsers adds the system tables to a MariaDB of the tests, which runs without them. Debian's core package has the
+// statements, but not all that mariadb-install-db needs.
+func enableUsers(t *testing.T, s *testdb.Server) {
+	tables, err := os.ReadFile("/usr/share/mysql/mysql_system_tables.sql")
+	must(t, err)
+	db, err := dbsql.Open("mysql", "mqtt@tcp("+s.Address()+")/?multiStatements=true")
+	must(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), "CREATE DATABASE IF NOT EXISTS mysql; USE mysql;\n"+string(tables)+
+		"\nINSERT INTO global_priv VALUES ('localhost', 'mqtt', json_object('access', ~0)); FLUSH PRIVILEGES")
+	must(t, err)
+}
+
 func TestRepairsOfMariaDB(t *testing.T) {
 	s := testdb.All()[1]
 	t.Cleanup(s.End)
 	s.Use(t)
+	enableUsers(t, s)
 	must(t, s.Run("SET GLOBAL max_heap_table_size = 16384"))
-	const fill = "ALTER TABLE repairs ADD filler char(255) DEFAULT '', ENGINE = MEMORY; " +
-		"BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR 1114 DO 0;\nINSERT INTO repairs (n) SELECT -1 FROM seq_1_to_10000;\nEND"
+	cell := repairCells(s, "mysql://NAME:secret@"+s.Address()+"/mqtt", "CREATE USER NAME IDENTIFIED BY 'secret'; "+createRepairs+"; GRANT SELECT ON NAME TO NAME")
+	const fill = "ALTER TABLE NAME ADD filler char(255) DEFAULT '', ENGINE = MEMORY; " +
+		"BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR 1114 DO 0;\nINSERT INTO NAME (n) SELECT -1 FROM seq_1_to_10000;\nEND"
 	repairtest.Row{
-		repairtest.Deleted: repairCell(s, s.URL(), "doesn't exist", "DROP TABLE repairs", createRepairs),
-		repairtest.Full:    repairCell(s, s.URL(), "is full", fill, "ALTER TABLE repairs ENGINE = InnoDB"),
-	}.Run(t)
+		repairtest.Deleted:   cell("doesn't exist", "DROP TABLE NAME", createRepairs),
+		repairtest.Forbidden: cell("INSERT command denied", "REVOKE INSERT ON NAME FROM NAME", "GRANT INSERT ON NAME TO NAME"),
+		repairtest.Password:  cell("Access denied", "ALTER USER NAME IDENTIFIED BY 'other'; KILL USER NAME", "ALTER USER NAME IDENTIFIED BY 'secret'"),
+		repairtest.Full:      cell("is full", fill, "ALTER TABLE NAME ENGINE = InnoDB"),
+		// The server is read-only, like a replica whose primary is down.
+		repairtest.PartDown: cell("read", "SET GLOBAL read_only = ON", "SET GLOBAL read_only = OFF"),
+	}.Run(t, repairtest.PartDown)
 }
