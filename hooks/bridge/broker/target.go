@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
+	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/retry"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/hooks/bridge/internal/blame"
+	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // Records are produced asynchronously with an idempotent producer, and normally complete in the client's
