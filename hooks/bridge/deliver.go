@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -61,7 +60,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 	r := t.current()
 	t.sem <- struct{}{}
 	defer func() { <-t.sem }()
-	pauses := retry.Backoff{First: 100 * time.Millisecond, Longest: 5 * time.Second}
+	recovery := retry.Recovery{Report: r.link.Down}
 	for !isClosed(r.stopping) && lease.Of(r.link).Err() == nil {
 		err := t.f(r.ctx, m)
 		if err != nil && r.ctx.Err() != nil {
@@ -73,8 +72,7 @@ func (t *funcTarget) Send(m *Message, done func(error)) {
 			done(err)
 			return
 		}
-		r.link.Down(err)
-		pauses.Wait(r.stopping)
+		recovery.Failed(r.stopping, err)
 	}
 }
 

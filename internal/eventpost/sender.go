@@ -101,7 +101,11 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 	}
 	held := lease.Of(link)
 	ctx = lease.NewContext(ctx, held)
-	backoff := retry.Backoff{First: s.options.Pause, Longest: max(maxBackoff, s.options.Pause)}
+	recovery := retry.Recovery{
+		Report: link.Down, Discard: s.options.Client.CloseIdleConnections,
+		Backoff: retry.Backoff{First: s.options.Pause, Longest: max(maxBackoff, s.options.Pause)},
+	}
+
 	for failures := 0; ; {
 		request, err := s.request(events)
 		if err != nil { // a date beyond the year 9999
@@ -125,6 +129,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 			return s.bisect(ctx, link, events, fmt.Errorf("request to %s: %w", s.address, resp.err))
 		case failed:
 			if len(events) == 1 && s.options.Suspect != nil {
+				recovery.Discard() // the bridge backs off
 				finish(events, s.options.Suspect(s.explain(&resp)))
 				return false
 			}
@@ -144,6 +149,7 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 				if resp.timedOut {
 					s.setTimeout(2 * s.timeout) // until the receiver responds quickly to another event
 				}
+				recovery.Discard()
 				finish(events, s.options.SuspectOrAway(s.explain(&resp)))
 				return false
 			}
@@ -151,10 +157,8 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 				return s.bisect(ctx, link, events, resp.err)
 			}
 		}
-		if verdict == unavailable || len(events) == 1 || !s.bisecting {
-			link.Down(s.explain(&resp))
-		}
 		if resp.isTimeout() && len(events) > 1 {
+			link.Down(s.explain(&resp))
 			s.batchLimit = len(events) / 2
 			retry.Wait(ctx.Done(), resp.retryAfter)
 			return s.deliverAfterTimeout(ctx, link, events)
@@ -162,7 +166,11 @@ func (s *Sender) Deliver(ctx context.Context, link Link, events []Event) (all bo
 		if resp.isTimeout() {
 			s.setTimeout(2 * s.timeout)
 		}
-		retry.Wait(ctx.Done(), max(backoff.Next(), resp.retryAfter))
+		if verdict == failed && len(events) > 1 && s.bisecting {
+			retry.Wait(ctx.Done(), max(recovery.Backoff.Next(), resp.retryAfter))
+		} else {
+			recovery.FailedFor(ctx.Done(), s.explain(&resp), resp.retryAfter)
+		}
 	}
 }
 

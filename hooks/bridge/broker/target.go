@@ -293,7 +293,7 @@ func (t *Target) Close(ctx context.Context) error {
 
 // run connects and reconnects. It is started by Open and stopped by Close.
 func (t *Target) run(ctx context.Context) {
-	pauses := t.pauses()
+	recovery := retry.Recovery{Report: t.link.Down, Backoff: t.pauses()}
 	var next *conn
 	if t.queue != nil {
 		t.queue.Flush(ctx) // a connection needs the local retained messages
@@ -314,7 +314,7 @@ func (t *Target) run(ctx context.Context) {
 			next, err = t.serve(ctx, c)
 			searching = c.isolating && !t.o.Once
 			if time.Since(c.since) >= t.o.RestartCap || c.progressed && hungUp(err) {
-				pauses.Reset() // the connection was healthy, except perhaps for one message
+				recovery.Succeeded() // the connection was healthy, except perhaps for one message
 			}
 		}
 		if ctx.Err() != nil || next != nil || errors.Is(err, errLoop) {
@@ -329,11 +329,11 @@ func (t *Target) run(ctx context.Context) {
 			t.link.Down(nil)
 			continue
 		}
-		t.link.Down(err)
 		if t.o.Once {
+			t.link.Down(err)
 			return
 		}
-		pauses.Wait(ctx.Done())
+		recovery.Failed(ctx.Done(), err)
 	}
 	if next != nil {
 		next.Close()

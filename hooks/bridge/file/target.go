@@ -32,8 +32,6 @@ const (
 	batchBytes = 4 << 20 // payload bytes after which a batch is full
 
 	checkInterval = 10 * time.Second // between two checks of the directory
-	minBackoff    = 100 * time.Millisecond
-	maxBackoff    = 5 * time.Second
 )
 
 // New returns a Target, or an error naming the invalid option.
@@ -107,7 +105,7 @@ func (t *Target) deliver(ctx context.Context, items []batch.Item) {
 
 // write writes the lines for one name, and reports whether to continue with the batch.
 func (t *Target) write(ctx context.Context, p *part) bool {
-	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
+	recovery := retry.Recovery{Report: t.link.Down, Discard: func() { _ = t.files.close() }} // the directory may have been replaced
 	for {
 		err := t.files.open()
 		if lease.Of(t.link).Err() != nil { // the directory may be shared, and slow to list
@@ -122,13 +120,12 @@ func (t *Target) write(ctx context.Context, p *part) bool {
 			batch.Finish(p.items, bridge.Refuse(err))
 			return true
 		}
-		_ = t.files.close()               // the directory may have been replaced
 		if !isDown && !isDiskError(err) { // the file system may have rejected the name
+			recovery.Discard()
 			p.items[0].Done(bridge.Suspect(err))
 			return false
 		}
-		t.link.Down(err)
-		if !pauses.Wait(ctx.Done()) {
+		if !recovery.Failed(ctx.Done(), err) {
 			return false
 		}
 	}

@@ -21,8 +21,6 @@ const (
 	checkTimeout      = 10 * time.Second
 	upCheckInterval   = 10 * time.Second // between checks while Kafka is up
 	downCheckInterval = time.Second
-	minBackoff        = 100 * time.Millisecond // before failed records are resent; doubles up to maxBackoff
-	maxBackoff        = 5 * time.Second
 )
 
 // run monitors the connection and resends failed records. It is started by Open and stopped by Close.
@@ -132,7 +130,7 @@ func (t *Target) stuck(before uint64) (uint64, error) {
 // found.
 func (t *Target) resendFailed() {
 	queue := t.takeFailed()
-	size, pauses := len(queue), retry.Backoff{First: minBackoff, Longest: maxBackoff}
+	size, recovery := len(queue), retry.Recovery{Report: t.reportState, Discard: func() { t.replaceClient(nil) }} // it has no records
 	for len(queue) > 0 {
 		size = min(size, len(queue))
 		t.resend(queue[:size])
@@ -148,10 +146,7 @@ func (t *Target) resendFailed() {
 			size *= 2
 		case first < 0: // all were recalled
 		case !isRecordError(back[first].err) && !isAmbiguous(back[first].err):
-			t.reportState(t.explain(back[first].record.Topic, back[first].err))
-			pauses.Wait(t.ctx.Done())
-			// franz-go keeps a topic's former ID, and the failure to get a producer ID, for as long as the client lives.
-			t.replaceClient(back[first].err)
+			recovery.Failed(t.ctx.Done(), t.explain(back[first].record.Topic, back[first].err))
 		case size > 1:
 			size /= 2
 		case isRecordError(back[0].err):

@@ -45,6 +45,8 @@ type Reader struct {
 	running sync.WaitGroup
 
 	waitBudget waitBudget
+	recovery   retry.Recovery
+	isRefused  bool // the last fetch has failed, so metadata alone does not show that the source works
 }
 
 const (
@@ -100,20 +102,13 @@ var errChanged = errors.New("kafka: the partitions have changed")
 
 // run reads until ctx is canceled. After any error it restarts from the stored position.
 func (r *Reader) run(ctx context.Context) {
-	pauses := retry.Backoff{First: 100 * time.Millisecond, Longest: 2 * time.Second}
-	for {
-		began := time.Now()
-		err := r.read(ctx)
-		if ctx.Err() != nil {
-			return
-		}
+	r.recovery.Report = func(err error) {
 		if !errors.Is(err, errChanged) && !errors.Is(err, kerr.OffsetOutOfRange) {
 			r.in.Down(err)
 		}
-		if time.Since(began) > time.Minute {
-			pauses.Reset()
-		}
-		pauses.Wait(ctx.Done())
+	}
+	for err := r.read(ctx); ctx.Err() == nil && r.recovery.Failed(ctx.Done(), err); {
+		err = r.read(ctx)
 	}
 }
 
@@ -141,14 +136,14 @@ func (r *Reader) read(ctx context.Context) error {
 		if err := r.readUntil(ctx, client, at, time.Now().Add(metadataInterval)); err != nil {
 			return err
 		}
-		next, err := r.fetchMetadata(ctx, client)
-		switch {
+		r.recovery.Succeeded()
+		switch found, err = r.fetchMetadata(ctx, client); {
 		case err != nil:
-			found = &metadata{topics: found.topics, err: err} // the client keeps retrying
-		case next.exceeds(first):
+			return err
+		case found.exceeds(first):
 			return errChanged
-		default:
-			found = next
+		case found.err != nil && first.err == nil: // a client that began with the failure reads the other topics meanwhile
+			return found.err
 		}
 	}
 }
@@ -157,7 +152,7 @@ func (r *Reader) read(ctx context.Context) error {
 func (r *Reader) report(at *position, found *metadata) {
 	if r.in.Behind(at.lag(found)); found.err != nil {
 		r.in.Down(found.err)
-	} else {
+	} else if !r.isRefused {
 		r.in.Up()
 	}
 }
@@ -175,9 +170,11 @@ func (r *Reader) readUntil(ctx context.Context, client *kgo.Client, at *position
 			if _, lost := errors.AsType[*kgo.ErrDataLoss](failed.Err); lost {
 				r.in.Lost(0, fmt.Errorf("kafka: %w", failed.Err))
 			} else if !errors.Is(failed.Err, polling.Err()) {
+				r.isRefused = !errors.Is(failed.Err, kerr.OffsetOutOfRange)
 				return r.explain(failed.Topic, failed.Err)
 			}
 		}
+		r.isRefused = false
 	}
 	return ctx.Err()
 }

@@ -1,6 +1,7 @@
 package rabbitmq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,7 +10,6 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/retry"
 )
 
 // maxInflight is how many messages may be published and not confirmed. RabbitMQ writes
@@ -34,35 +34,33 @@ type inflight struct {
 	queue    []*outbound // to be published before any new message
 	pending  []*outbound // published; their confirmations arrive in this order
 	nacked   []*outbound // nacked messages to publish again, and later messages from the same clients
+	cause    error       // why the first of them was not accepted
 	clients  map[string]struct{}
 	returned map[string]string // by message ID: why it was unroutable
 
 	// window is how many messages may be pending. It restarts at one after each nack or failed connection,
 	// and quadruples with each round that RabbitMQ accepts. This reveals which message RabbitMQ closes a
 	// channel for, and lets an alarm arrive before much is written.
-	window         int
-	maxWindow      int // less than maxInflight until cautiousUntil
-	cautiousUntil  time.Time
-	backoff        <-chan time.Time // nothing is published until it fires; nil if there is no backoff
-	blocked        bool             // by a RabbitMQ resource alarm
-	nackBackoff    retry.Backoff    // backoff after a nack; reset when a message is accepted
-	connectBackoff retry.Backoff    // backoff after all addresses have failed; reset likewise
-	unverified     bool             // RabbitMQ has accepted no message since the last failure
+	window        int
+	maxWindow     int // less than maxInflight until cautiousUntil
+	cautiousUntil time.Time
+	blocked       bool // by a RabbitMQ resource alarm
+	unverified    bool // RabbitMQ has accepted no message since the last failure
 }
 
 // requeue queues all unconfirmed messages to be published again, in order.
 func (f *inflight) requeue() {
 	f.queue = append(append(f.nacked, f.pending...), f.queue...)
-	f.pending, f.nacked, f.clients, f.window = nil, nil, map[string]struct{}{}, 1
+	f.pending, f.nacked, f.cause, f.clients, f.window = nil, nil, nil, map[string]struct{}{}, 1
 }
 
 func (f *inflight) idle() bool { return len(f.queue)+len(f.pending)+len(f.nacked) == 0 }
 
-// serve publishes on a connection until it closes, and returns the reason. After Close it returns nil once
+// serve publishes on a connection until it closes or RabbitMQ does not accept a message, and returns the reason. After Close it returns nil once
 // nothing is in flight.
 func (t *Target) serve(c *connection) error {
 	t.requeue()
-	t.returned, t.backoff, t.blocked = map[string]string{}, nil, false
+	t.returned, t.blocked = map[string]string{}, false
 	if !t.unverified {
 		t.window = min(initialWindow, t.maxWindow)
 		t.reportState(nil)
@@ -79,7 +77,7 @@ func (t *Target) serve(c *connection) error {
 			}
 		}
 		next := inbox
-		if len(t.queue)+len(t.nacked) > 0 || len(t.pending) >= t.window || t.blocked || t.backoff != nil {
+		if len(t.queue)+len(t.nacked) > 0 || len(t.pending) >= t.window || t.blocked {
 			next = nil
 		}
 		select {
@@ -98,15 +96,15 @@ func (t *Target) serve(c *connection) error {
 			if !ok {
 				return c.reason()
 			}
-			t.handleConfirm(c)
+			if t.handleConfirm(c); t.cause != nil && len(t.pending) == 0 {
+				return t.cause
+			}
 		case alarm, ok := <-c.alarms:
 			if ok {
 				t.alarm(alarm)
 			} else {
 				c.alarms = nil
 			}
-		case <-t.backoff:
-			t.backoff = nil
 		case <-stopping:
 			stopping, inbox = nil, nil
 		}
@@ -115,7 +113,7 @@ func (t *Target) serve(c *connection) error {
 
 // publish publishes queued messages as far as the window allows.
 func (t *Target) publish(c *connection) {
-	for len(t.queue) > 0 && len(t.nacked) == 0 && len(t.pending) < t.window && !t.blocked && t.backoff == nil {
+	for len(t.queue) > 0 && len(t.nacked) == 0 && len(t.pending) < t.window && !t.blocked {
 		s := t.queue[0]
 		t.queue[0] = nil
 		t.queue = t.queue[1:]
@@ -155,7 +153,7 @@ func (t *Target) handleConfirm(c *connection) {
 	why, unrouted := t.unrouted(c, s)
 	switch {
 	case unrouted && t.keys.IsMessageFault(s.key):
-		s.done(t.unroutable(s, why))
+		s.done(t.explain(t.unroutable(s, why)))
 		t.accepted()
 	case unrouted:
 		t.publishAgain(s, t.unroutable(s, why))
@@ -171,30 +169,25 @@ func (t *Target) handleConfirm(c *connection) {
 		s.done(nil)
 		t.accepted()
 	}
-	if len(t.nacked) > 0 && len(t.pending) == 0 {
-		t.requeue()
-		t.backoff = time.After(t.nackBackoff.Next())
-	}
 }
 
 // publishAgain keeps a message that RabbitMQ cannot accept now, through no fault of the message.
 func (t *Target) publishAgain(s *outbound, why error) {
 	t.clients[s.client] = struct{}{}
 	t.nacked = append(t.nacked, s)
-	t.reportState(why)
+	t.cause = cmp.Or(t.cause, why)
 }
 
 func (t *Target) unroutable(s *outbound, why string) error {
-	return fmt.Errorf("rabbitmq: the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key)
+	return fmt.Errorf("the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key)
 }
 
-var errNack = errors.New("rabbitmq: the server is rejecting messages (basic.nack): a queue with overflow set to reject-publish is full, or a queue " +
+var errNack = errors.New("the server is rejecting messages (basic.nack): a queue with overflow set to reject-publish is full, or a queue " +
 	"has failed; see rabbitmqctl list_queues and the RabbitMQ log")
 
 // accepted records that RabbitMQ is accepting messages, and grows the window.
 func (t *Target) accepted() {
-	t.nackBackoff.Reset()
-	t.connectBackoff.Reset()
+	t.recovery.Succeeded()
 	t.unverified = false
 	if len(t.nacked) == 0 && !t.blocked {
 		t.reportState(nil)
@@ -252,7 +245,7 @@ func (t *Target) isolate(err error) bool {
 	}
 	t.pending[0].done(bridge.Refuse(t.explain(err)))
 	t.pending, t.maxWindow = nil, initialWindow
-	t.connectBackoff.Reset()
+	t.recovery.Succeeded()
 	return true
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/blame"
@@ -29,6 +28,7 @@ type Target struct {
 	stopping chan struct{}  // closed when no more messages are accepted
 	id       string         // the prefix of this target's message IDs
 
+	recovery retry.Recovery
 	inflight // owned by run
 }
 
@@ -43,8 +43,6 @@ func New(o Options) (*Target, error) {
 	}
 	o.VirtualHost = cmp.Or(o.VirtualHost, "/") //arch:ok RabbitMQ's name for its first one
 	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
-	t.connectBackoff = retry.Backoff{First: minBackoff, Longest: maxBackoff}
-	t.nackBackoff = t.connectBackoff
 	t.keys, t.maxWindow = blame.NewDestinations(e.key), maxInflight
 	t.enablePreview()
 	return t, nil
@@ -52,7 +50,7 @@ func New(o Options) (*Target, error) {
 
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
-	t.link = link
+	t.link, t.recovery.Report = link, link.Down
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	return nil
@@ -85,11 +83,6 @@ func (t *Target) Close(ctx context.Context) error {
 	return nil
 }
 
-const (
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = 5 * time.Second
-)
-
 // run maintains a connection to one of the addresses and publishes on it. It is started by Open and stopped
 // by Close.
 func (t *Target) run() {
@@ -110,10 +103,11 @@ func (t *Target) run() {
 			t.unverified = true // so that the next messages are published one at a time
 			continue
 		}
-		t.reportState(t.explain(err))
 		t.unverified = true
-		if (i+1)%len(t.options.Addresses) == 0 {
-			t.connectBackoff.Wait(t.stopping)
+		if served || (i+1)%len(t.options.Addresses) == 0 {
+			t.recovery.Failed(t.stopping, t.explain(err))
+		} else {
+			t.reportState(t.explain(err)) // the next address may work
 		}
 	}
 }

@@ -20,7 +20,6 @@ import (
 
 	"github.com/linnetmq/linnet/internal/lease"
 	httpclient "github.com/linnetmq/linnet/internal/outbound"
-	"github.com/linnetmq/linnet/internal/retry"
 )
 
 const (
@@ -39,6 +38,9 @@ type connection struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc // records why the connection closed
 	stream sync.WaitGroup
+
+	sending sync.WaitGroup // messages that Target.connected has admitted
+	failed  chan error     // the first failure that is not a message's fault; capacity 1
 
 	mu    sync.Mutex
 	types map[string]topicType
@@ -63,7 +65,7 @@ func (t *Target) connect(endpoint string) (*connection, error) {
 	transport.DisableCompression, transport.Protocols = true, new(http.Protocols)
 	transport.HTTP2 = nil // gRPC servers disconnect clients that ping often, and the heartbeats detect a dead connection
 	c := &connection{
-		target: t, scheme: "http", host: endpoint, types: map[string]topicType{},
+		target: t, scheme: "http", host: endpoint, types: map[string]topicType{}, failed: make(chan error, 1),
 		client: httpclient.NewClient(transport, httpclient.NoRedirects),
 	}
 	if t.options.TLS != nil {
@@ -166,25 +168,29 @@ func (c *connection) endpoints() pack {
 	return pack{}.number(1, uint64(scheme)).part(2, pack{}.text(1, host).number(2, uint64(number)))
 }
 
-// serve monitors the proxy until it stops answering, and returns why.
+// serve monitors the proxy until it stops answering or a message fails, and returns the explained cause.
 func (c *connection) serve() error {
 	t := c.target
 	name, fixed := t.encoder.topic.Constant()
+	ticker := time.NewTicker(heartbeatInterval)
+	defer ticker.Stop()
 	for {
 		if err := c.heartbeat(); err != nil {
-			return err
+			return t.explain("", err)
 		}
-		var missing error
 		if fixed {
-			_, missing = c.typeOf(name)
+			if _, err := c.typeOf(name); err != nil {
+				return t.explain(name, err)
+			}
 		}
-		pause := heartbeatInterval
-		if missing != nil {
-			missing, pause = t.explain(name, missing), time.Second
-		}
-		t.health.connection(missing)
-		if !retry.Wait(c.ctx.Done(), pause) {
-			return context.Cause(c.ctx)
+		t.health.connection(nil)
+		select {
+		case <-ticker.C:
+			t.recovery.Succeeded()
+		case err := <-c.failed:
+			return err
+		case <-c.ctx.Done():
+			return t.explain("", context.Cause(c.ctx))
 		}
 	}
 }
@@ -208,11 +214,6 @@ func (c *connection) send(s *outbound) error {
 		if entry.name == 2 && err == nil {
 			_, err = parseResponse(entry.bytes)
 		}
-	}
-	if isCode(err, wrongType) { // the cached type is out of date
-		c.mu.Lock()
-		delete(c.types, s.topic)
-		c.mu.Unlock()
 	}
 	if err == nil {
 		c.target.found(s.topic)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/retry"
 )
 
 const (
@@ -18,14 +17,13 @@ type inflight struct {
 	slots chan struct{} // a semaphore with one slot per message
 	due   chan *lane    // lanes whose first message is ready to be sent; never blocks
 
-	mu         sync.Mutex
-	lanes      map[orderKey]*lane
-	backingOff map[*lane]*time.Timer // lanes that are backing off after a failure
-	count      int                   // total number of messages
-	closed     bool                  // no more messages are added
-	empty      chan struct{}         // closed once closed is set and count is 0
-	current    *connection           // nil while disconnected
-	changed    chan struct{}         // closed when current changes
+	mu      sync.Mutex
+	lanes   map[orderKey]*lane
+	count   int           // total number of messages
+	closed  bool          // no more messages are added
+	empty   chan struct{} // closed once closed is set and count is 0
+	current *connection   // nil while disconnected
+	changed chan struct{} // closed when current changes
 }
 
 // orderKey identifies a sequence of messages that RocketMQ keeps in order. RocketMQ stores messages from
@@ -36,12 +34,12 @@ type orderKey struct{ topic, group string }
 type lane struct {
 	orderKey
 	queue  []*outbound
-	pauses *retry.Backoff // nil until the first message was refused
+	failed bool // the first message has failed, through no fault of its own
 }
 
 func (f *inflight) init() {
 	f.slots, f.due = make(chan struct{}, maxInflight), make(chan *lane, maxInflight)
-	f.lanes, f.backingOff = map[orderKey]*lane{}, map[*lane]*time.Timer{}
+	f.lanes = map[orderKey]*lane{}
 	f.empty, f.changed = make(chan struct{}), make(chan struct{})
 }
 
@@ -68,13 +66,7 @@ func (f *inflight) shutdown() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
-	n := 0
-	for l, timer := range f.backingOff {
-		timer.Stop()
-		n += len(l.queue)
-	}
-	clear(f.backingOff)
-	f.remove(n)
+	f.remove(0)
 	return f.empty
 }
 
@@ -91,7 +83,7 @@ func (f *inflight) next(l *lane) {
 	<-f.slots
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	l.pauses = nil
+	l.failed = false
 	l.queue[0] = nil
 	l.queue = l.queue[1:]
 	if len(l.queue) > 0 {
@@ -102,22 +94,25 @@ func (f *inflight) next(l *lane) {
 	f.remove(1)
 }
 
-// retryAfter schedules a lane again after a delay. During shutdown, it leaves the messages to the next start.
-func (f *inflight) retryAfter(l *lane, pause time.Duration) {
+// retry schedules a lane for the next connection. During shutdown, it leaves the messages to the next start.
+func (f *inflight) retry(l *lane) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		f.remove(len(l.queue))
-		return
+	} else {
+		f.due <- l
 	}
-	f.backingOff[l] = time.AfterFunc(pause, func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if _, still := f.backingOff[l]; still {
-			delete(f.backingOff, l)
-			f.due <- l
-		}
-	})
+}
+
+// fail stops the use of a connection, so that run replaces it.
+func (f *inflight) fail(c *connection, cause error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.current == c {
+		f.current = nil
+		c.failed <- cause
+	}
 }
 
 func (f *inflight) attach(c *connection) {
@@ -128,15 +123,17 @@ func (f *inflight) attach(c *connection) {
 	f.changed = make(chan struct{})
 }
 
-// connected waits for a connection. It returns nil if the target is closing and has none.
+// connected waits for a connection, and adds one to its sending. It returns nil if the target is closing and has none.
 func (t *Target) connected() *connection {
 	for {
 		t.mu.Lock()
 		c, changed := t.current, t.changed
-		t.mu.Unlock()
 		if c != nil && c.ctx.Err() == nil {
+			c.sending.Add(1)
+			t.mu.Unlock()
 			return c
 		}
+		t.mu.Unlock()
 		select {
 		case <-changed:
 		case <-t.stopping:
@@ -164,10 +161,12 @@ func (t *Target) work() {
 // RocketMQ is unreachable.
 func (t *Target) forward(l *lane, s *outbound) {
 	c := t.connected()
-	switch {
-	case c == nil:
-		t.retryAfter(l, 0)
+	if c == nil {
+		t.retry(l)
 		return
+	}
+	defer c.sending.Done()
+	switch {
 	case s.origin.Recalled():
 		t.finish(l, s, bridge.ErrRecalled)
 		return
@@ -177,25 +176,26 @@ func (t *Target) forward(l *lane, s *outbound) {
 	}
 	switch err := c.send(s); {
 	case err == nil:
+		t.recovery.Succeeded()
 		t.finish(l, s, nil)
 	case c.isPermanent(s.topic, err):
 		t.finish(l, s, bridge.Refuse(t.explain(s.topic, err)))
 	case isAmbiguous(err):
 		t.finish(l, s, bridge.Suspect(t.explain(s.topic, err)))
 	case c.ctx.Err() != nil: // run reports the error and reconnects
-		t.retryAfter(l, 0)
+		t.retry(l)
 	default:
-		t.health.refused(t.explain(s.topic, err), l.pauses == nil)
-		if l.pauses == nil {
-			l.pauses = &retry.Backoff{First: minBackoff, Longest: maxBackoff}
-		}
-		t.retryAfter(l, l.pauses.Next())
+		err = t.explain(s.topic, err)
+		t.health.refused(err, !l.failed)
+		l.failed = true
+		t.fail(c, err)
+		t.retry(l)
 	}
 }
 
 // finish reports the result of a lane's first message to the bridge.
 func (t *Target) finish(l *lane, s *outbound, err error) {
-	if l.pauses != nil {
+	if l.failed {
 		t.health.finished()
 	}
 	s.done(err)

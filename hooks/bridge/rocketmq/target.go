@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/internal/blame"
@@ -30,6 +29,7 @@ type Target struct {
 	running  sync.WaitGroup
 	stopping chan struct{} // closed when no more messages are accepted
 	health   health
+	recovery retry.Recovery
 
 	topics    *blame.Destinations
 	lastTopic atomic.Pointer[string]
@@ -56,7 +56,7 @@ func New(o Options) (*Target, error) {
 
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
-	t.health.link = link
+	t.health.link, t.recovery.Report = link, t.health.connection
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	for range maxRequests {
@@ -104,30 +104,27 @@ func (t *Target) found(topic string) {
 	}
 }
 
-const (
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = 5 * time.Second
-)
-
 // run maintains a connection to one of the endpoints. It is started by Open and stopped by Close.
 func (t *Target) run() {
-	pauses := retry.Backoff{First: minBackoff, Longest: maxBackoff}
 	for i := 0; ; i++ {
 		c, err := t.connect(t.options.Endpoints[i%len(t.options.Endpoints)])
 		served := err == nil
-		if served {
-			pauses.Reset()
+		if !served {
+			err = t.explain("", err)
+		} else {
 			t.attach(c)
 			err = c.serve()
 			t.attach(nil)
+			c.sending.Wait() // a canceled request might store its message, too
 			c.close(err)
 		}
 		if t.ctx.Err() != nil {
 			return
 		}
-		t.health.connection(t.explain("", err))
 		if served || (i+1)%len(t.options.Endpoints) == 0 {
-			pauses.Wait(t.ctx.Done())
+			t.recovery.Failed(t.ctx.Done(), err)
+		} else {
+			t.health.connection(err) // the next endpoint may work
 		}
 	}
 }

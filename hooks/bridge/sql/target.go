@@ -107,8 +107,6 @@ const (
 	checkTimeout      = 10 * time.Second
 	upCheckInterval   = 10 * time.Second // between checks while the database is up
 	downCheckInterval = time.Second      // and while it is down
-	minBackoff        = 100 * time.Millisecond
-	maxBackoff        = 5 * time.Second
 )
 
 // check verifies the database and the table, and returns when to check again.
@@ -142,7 +140,7 @@ const maxSavepointRows = 64
 // deliver writes rows until each is stored or permanently rejected. A bad row fails its whole transaction, so
 // the batch is bisected until it is small enough for writeSkippingBad, or the row is alone.
 func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
-	size, failures, pauses := len(rows), 0, retry.Backoff{First: minBackoff, Longest: maxBackoff}
+	size, failures, recovery := len(rows), 0, retry.Recovery{Report: t.down, Discard: t.database.disconnect}
 	for len(rows) > 0 {
 		if size = min(size, len(rows)); t.skippingBad {
 			size = min(size, maxSavepointRows)
@@ -152,13 +150,16 @@ func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 		case err == nil:
 			t.finish(rows[:size], refusals)
 			rows, size, failures = rows[size:], size*2, 0
-			pauses.Reset()
+			recovery.Succeeded()
 		case ctx.Err() != nil:
 			return
 		case size == 1 && class == badRow:
 			t.finish(rows[:1], []error{err})
 			rows = rows[1:]
 		case size == 1 && (class == ambiguous || class == hungUp && failures > 0):
+			if class == hungUp {
+				recovery.Discard()
+			}
 			rows[0].Done(bridge.Suspect(t.rowError(err)))
 			return // the others are redelivered after it
 		case size <= maxSavepointRows && class == badRow && !t.skippingBad:
@@ -166,10 +167,11 @@ func (t *Target) deliver(ctx context.Context, rows []batch.Item) {
 		case class == badRow || class == ambiguous:
 			size /= 2
 		default:
-			size = max(size/2, 1)         // the batch may be too large for the timeout
-			if failures++; failures > 1 { // the first failure may be a connection that closed while idle
-				t.down(err)
-				pauses.Wait(ctx.Done())
+			size = max(size/2, 1)          // the batch may be too large for the timeout
+			if failures++; failures == 1 { // the connection may have closed while idle
+				recovery.Discard()
+			} else {
+				recovery.Failed(ctx.Done(), err)
 			}
 		}
 	}
@@ -222,9 +224,6 @@ func (t *Target) write(ctx context.Context, rows []batch.Item) (refusals []error
 		if wrong := t.database.check(ctx); wrong != nil { // then every row would fail
 			class, err = transient, wrong
 		}
-	}
-	if class == transient || class == hungUp {
-		t.database.disconnect() // another server may have become the primary
 	}
 	return nil, class, err
 }

@@ -55,6 +55,12 @@ func (l *oauthTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return l.send(r)
 }
 
+// CloseIdleConnections is called by the method of http.Client.
+func (l *oauthTransport) CloseIdleConnections() {
+	l.provider.CloseIdleConnections()
+	(&http.Client{Transport: l.next}).CloseIdleConnections()
+}
+
 func (l *oauthTransport) send(r *http.Request) (_ *http.Response, err error) {
 	if !l.token.Valid() {
 		if l.token, err = l.config.Token(context.WithValue(r.Context(), oauth2.HTTPClient, l.provider)); err != nil {
