@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
+	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -256,6 +257,9 @@ func (c *forwarder) sendNext() bool {
 
 // Lease implements lease.Holder.
 func (c *forwarder) Lease() lease.Check { return c.bridge.lease }
+
+// Destinations implements blame.Holder.
+func (c *forwarder) Destinations() *blame.Record { return &c.bridge.persister.destinations }
 
 // waitUnpaused blocks while the bridge is paused, and reports whether the forwarder is still running.
 func (c *forwarder) waitUnpaused() bool {

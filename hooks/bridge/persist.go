@@ -3,12 +3,15 @@ package bridge
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
 )
@@ -16,8 +19,11 @@ import (
 const (
 	// stateNotebook has a storedState for each bridge that has been paused or has dropped messages, by name.
 	stateNotebook = "bridges"
-	saveInterval  = 5 * time.Second
-	saveTimeout   = 10 * time.Second
+	// destinationsNotebook, followed by a bridge's name, has the hashes in its blame.Record as keys.
+	destinationsNotebook = "destinations:"
+	maxNotes             = 5000 // in one commit
+	saveInterval         = 5 * time.Second
+	saveTimeout          = 10 * time.Second
 )
 
 // storedState is what a bridge persists besides its messages.
@@ -35,6 +41,9 @@ type persister struct {
 	earlier  storedState // as of Attach
 	paused   atomic.Bool // by SetPaused
 	stop     func()      // nil unless the state is being saved
+
+	destinations       blame.Record
+	storedDestinations *mqtt.Notebook // nil without a store
 
 	mu    sync.Mutex // held during a write
 	saved string     // the record in the store; "" if that is unknown
@@ -68,10 +77,48 @@ func (b *Bridge) restoreState(s *mqtt.Server) {
 	if err = cmp.Or(err, json.Unmarshal([]byte(p.saved), &p.earlier)); err != nil {
 		b.log.Warn("cannot read the bridge's stored state; it is not paused, and counts dropped messages from zero", "err", err)
 	}
+	if err := p.loadDestinations(s, b.Name()); err != nil {
+		b.log.Warn("cannot read which topics have accepted messages; those for a missing or forbidden topic are dead-lettered at once", "err", err)
+	}
 	if p.earlier.Paused {
 		p.paused.Store(true)
 		b.Pause()
 	}
+}
+
+func (p *persister) loadDestinations(s *mqtt.Server, name string) error {
+	if !p.notebook.Durable() {
+		return nil
+	}
+	var ids []uint64
+	p.storedDestinations = s.Notebook(destinationsNotebook + name)
+	err := p.storedDestinations.Range("", "", func(key string, _ []byte) bool {
+		if len(key) == 8 {
+			ids = append(ids, binary.BigEndian.Uint64([]byte(key)))
+		}
+		return true
+	})
+	p.destinations.Load(ids)
+	return err
+}
+
+func (p *persister) saveDestinations(ctx context.Context) error {
+	return p.destinations.Save(func(changes map[uint64]bool) error {
+		var notes []mqtt.Note
+		for id, added := range changes {
+			note := mqtt.Note{Key: string(binary.BigEndian.AppendUint64(nil, id))}
+			if added {
+				note.Value = []byte{1}
+			}
+			notes = append(notes, note)
+		}
+		for chunk := range slices.Chunk(notes, maxNotes) {
+			if err := p.storedDestinations.Write(ctx, chunk...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // startSaving saves the state periodically, until stopSaving.
@@ -106,11 +153,13 @@ func (b *Bridge) stopSaving(removed bool) {
 	p.stop = nil
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	state := b.currentState
+	var err error
 	if removed {
-		state = func() storedState { return storedState{} }
+		err = cmp.Or(p.write(ctx, b.Name(), func() storedState { return storedState{} }), p.storedDestinations.DeleteRange(ctx, "", ""))
+	} else {
+		err = b.saveState(ctx)
 	}
-	if err := p.write(ctx, b.Name(), state); err != nil {
+	if err != nil {
 		b.log.Warn("cannot store the bridge's final state", "err", err)
 	}
 }
@@ -134,6 +183,9 @@ func (b *Bridge) saveState(ctx context.Context) error {
 func (p *persister) write(ctx context.Context, name string, state func() storedState) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if err := p.saveDestinations(ctx); err != nil {
+		return err
+	}
 	record, err := json.Marshal(state())
 	if err != nil || string(record) == p.saved {
 		return err

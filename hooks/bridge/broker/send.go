@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -166,7 +167,8 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		return
 	}
 	c.removeUnacked(f)
-	if isBusy(code) {
+	verdict := t.judgeAck(f, code)
+	if code.Failed() && verdict == blame.Outage {
 		t.outbox.retry(f)
 		c.full, c.fullReported = true, true
 		c.wakeUp()
@@ -190,34 +192,32 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	if recovered {
 		t.reportHealth()
 	}
-	if code.Failed() {
-		f.done(t.classify(f.topic, &client.RejectedError{Code: code, Reason: reason}))
-	} else {
+	switch {
+	case !code.Failed():
 		t.remoteTopics.Accepted(f.topic)
 		f.done(nil)
-	}
-}
-
-// isBusy reports whether a reason code means that the remote broker is temporarily overloaded.
-func isBusy(code packets.Code) bool {
-	return code == packets.ErrQuotaExceeded || code == packets.ErrMessageRateTooHigh || code == packets.ErrServerBusy
-}
-
-// classify distinguishes a rejection that blames the message from one that may have any cause, such as a
-// failing store, or a permission that was withdrawn. A broker may also give Not Authorized for a message's content.
-func (t *Target) classify(topic string, err *client.RejectedError) error {
-	if err.Code == packets.ErrNotAuthorized && !t.remoteTopics.IsMessageFault(topic) {
-		return bridge.Suspect(err)
-	}
-	switch err.Code {
-	case packets.ErrNotAuthorized, packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
-		return bridge.Refuse(err)
+	case verdict == blame.MessageFault:
+		f.done(bridge.Refuse(&client.RejectedError{Code: code, Reason: reason}))
 	default:
-		return bridge.Suspect(err)
+		f.done(bridge.Suspect(&client.RejectedError{Code: code, Reason: reason}))
 	}
 }
 
-// resumeSending resends the messages that the remote broker was too busy to accept. It reports whether that broker
+// judgeAck returns whose fault the reason code of a rejection is. Most may have any cause, such as a failing store.
+func (t *Target) judgeAck(f *outbound, code packets.Code) blame.Verdict {
+	switch code {
+	case packets.ErrQuotaExceeded, packets.ErrMessageRateTooHigh, packets.ErrServerBusy:
+		return blame.Outage
+	case packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
+		return blame.MessageFault
+	case packets.ErrNotAuthorized: // for the topic, or for the message's content
+		return t.remoteTopics.JudgeAgain(f.topic, &f.refusal)
+	default:
+		return blame.Unclear
+	}
+}
+
+// resumeSending resends the messages that the remote broker could not accept. It reports whether that broker
 // has accepted others since the last call.
 func (t *Target) resumeSending(c *conn) (progressed bool) {
 	t.mu.Lock()

@@ -105,7 +105,6 @@ func New(o Options) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{o: o, notes: newNotes(), last: -1, outbox: newOutbox(o.Inflight), backlogs: make(map[string]*backlog)}
-	t.remoteTopics = blame.NewDestinations(nil)
 	t.setMark(rand.Text())
 	t.changed = sync.NewCond(&t.mu)
 	if t.servers, err = o.parseURLs(); err != nil {
@@ -135,7 +134,7 @@ func (t *Target) Filters() []string {
 
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
-	t.link = link
+	t.link, t.remoteTopics = link, blame.New(link, t.o.URLs...)
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	if t.queue != nil {

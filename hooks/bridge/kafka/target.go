@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,13 +32,14 @@ type Target struct {
 	options      []kgo.Opt
 	tls          *tls.Config
 	encoder      *encoder
-	topics       *blame.Destinations
+	brokers      []string
 	maxMessage   int
 	username     string
 	createTopics bool
 	linger       time.Duration
 
 	link        bridge.Link
+	topics      *blame.Destinations
 	client      atomic.Pointer[kgo.Client]
 	dials       dials
 	ctx         context.Context // for run and watch; canceled by Close
@@ -85,10 +87,9 @@ func New(o Options) (*Target, error) {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
 	t := &Target{
-		options: options, tls: o.TLS.Clone(), encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
+		options: options, brokers: slices.Clone(o.Brokers), tls: o.TLS.Clone(), encoder: e, maxMessage: cmp.Or(o.MaximumMessageSize, defaultMaximum), username: o.Username, createTopics: o.CreateTopics,
 		linger: o.Linger, dials: dials{changed: make(chan struct{}, 1)}, failureWake: make(chan struct{}, 1), failedKeys: map[orderKey]struct{}{}, refused: map[string]bool{},
 	}
-	t.topics = blame.NewDestinations(e.topic)
 	t.change.L = &t.mu
 	t.enablePreview()
 	return t, nil
@@ -97,6 +98,9 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link = link
+	if _, fixed := t.encoder.topic.Constant(); !fixed {
+		t.topics = blame.New(link, t.brokers...)
+	}
 	client, err := t.newClient()
 	if err != nil {
 		return fmt.Errorf("kafka: %w", err)
@@ -247,7 +251,12 @@ type permanentError struct{ error }
 
 func (r *permanentError) Unwrap() error { return r.error }
 
-// classify wraps an error in permanentError if it is permanent.
+// unclearError is the error for a record with the verdict blame.Unclear.
+type unclearError struct{ error }
+
+func (r *unclearError) Unwrap() error { return r.error }
+
+// classify wraps an error in permanentError or unclearError if it is one.
 func (t *Target) classify(s *outbound, err error) error {
 	if err == nil {
 		return nil
@@ -257,9 +266,15 @@ func (t *Target) classify(s *outbound, err error) error {
 		defer t.mu.Unlock()
 		return cmp.Or(t.replaced, err)
 	}
-	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed)
-	if errors.Is(err, kerr.InvalidTopicException) || (missing && t.topics.IsMessageFault(s.record.Topic)) {
+	verdict := blame.Outage
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		verdict = t.topics.Judge(s.record.Topic)
+	}
+	switch {
+	case verdict == blame.MessageFault, errors.Is(err, kerr.InvalidTopicException):
 		return &permanentError{t.explain(s.record.Topic, err)}
+	case verdict == blame.Unclear:
+		return &unclearError{err}
 	}
 	return err
 }

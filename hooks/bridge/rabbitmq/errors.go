@@ -32,16 +32,14 @@ func (t *Target) explain(err error) error {
 	return fmt.Errorf("rabbitmq: %w; %s", err, hint)
 }
 
-// isMessageError reports whether RabbitMQ closed the channel because of a message that it will never accept:
-// one that is too large, or whose routing key the user may not write to.
-func (t *Target) isMessageError(err error) bool {
-	refusal, ok := errors.AsType[*amqp.Error](err)
-	if !ok || !refusal.Server {
-		return false
-	}
-	if refusal.Code == amqp.AccessRefused && strings.Contains(refusal.Reason, "access to topic") {
-		return slices.ContainsFunc(t.pending, func(s *outbound) bool { return t.keys.IsMessageFault(s.key) })
-	}
+// isForbiddenKey reports whether RabbitMQ closed the channel because the user may not write to a routing key.
+func isForbiddenKey(refusal *amqp.Error) bool {
+	return refusal.Code == amqp.AccessRefused && strings.Contains(refusal.Reason, "access to topic")
+}
+
+// isBadMessage reports whether RabbitMQ closed the channel because of a message that it will never accept, such as one
+// that is too large.
+func isBadMessage(refusal *amqp.Error) bool {
 	return refusal.Code == amqp.PreconditionFailed || refusal.Code == amqp.ContentTooLarge
 }
 

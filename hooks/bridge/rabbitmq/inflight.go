@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // maxInflight is how many messages may be published and not confirmed. RabbitMQ writes
@@ -20,11 +24,11 @@ const maxInflight = 8192
 const initialWindow = 256
 
 // RabbitMQ closes the channel for a message that it refuses, and all unconfirmed ones must be published again. To bound those
-// repeats, the window stays at initialWindow or less for cautionTime, and shrinks by searchDivisor until the message is
-// alone. That repeats the messages that were pending, and at most 256 + 64 + 16 + 4 more.
+// repeats, the message is then published alone, as are later ones with its routing key or size, and the window stays at
+// initialWindow for cautionTime.
 const (
-	cautionTime   = time.Minute
-	searchDivisor = 4
+	cautionTime    = time.Minute
+	maxRefusedKeys = 1024
 )
 
 // inflight holds the in-flight messages. Each stays until RabbitMQ has confirmed it, and is published again
@@ -38,14 +42,14 @@ type inflight struct {
 	clients  map[string]struct{}
 	returned map[string]string // by message ID: why it was unroutable
 
-	// window is how many messages may be pending. It restarts at one after each nack or failed connection,
-	// and quadruples with each round that RabbitMQ accepts. This reveals which message RabbitMQ closes a
-	// channel for, and lets an alarm arrive before much is written.
+	// window is how many messages may be pending. It restarts at one after each failure, and quadruples with
+	// each round that RabbitMQ accepts. This lets an alarm arrive before much is written.
 	window        int
-	maxWindow     int // less than maxInflight until cautiousUntil
 	cautiousUntil time.Time
-	blocked       bool // by a RabbitMQ resource alarm
-	unverified    bool // RabbitMQ has accepted no message since the last failure
+	refusedKeys   map[string]struct{} // routing keys for which RabbitMQ has closed the channel
+	refusedSize   int                 // the smallest such payload
+	blocked       bool                // by a RabbitMQ resource alarm
+	unverified    bool                // RabbitMQ has accepted no message since the last failure
 }
 
 // requeue queues all unconfirmed messages to be published again, in order.
@@ -62,7 +66,7 @@ func (t *Target) serve(c *connection) error {
 	t.requeue()
 	t.returned, t.blocked = map[string]string{}, false
 	if !t.unverified {
-		t.window = min(initialWindow, t.maxWindow)
+		t.window = initialWindow
 		t.reportState(nil)
 	}
 	stopping, inbox := t.stopping, t.inbox
@@ -115,6 +119,12 @@ func (t *Target) serve(c *connection) error {
 func (t *Target) publish(c *connection) {
 	for len(t.queue) > 0 && len(t.nacked) == 0 && len(t.pending) < t.window && !t.blocked {
 		s := t.queue[0]
+		if _, refused := t.refusedKeys[s.key]; refused || len(s.publishing.Body) >= t.refusedSize {
+			s.risky = true
+		}
+		if len(t.pending) > 0 && (s.risky || t.pending[0].risky) {
+			return
+		}
 		t.queue[0] = nil
 		t.queue = t.queue[1:]
 		if s.message.Recalled() {
@@ -152,11 +162,8 @@ func (t *Target) handleConfirm(c *connection) {
 	_, behind := t.clients[s.client]
 	why, unrouted := t.unrouted(c, s)
 	switch {
-	case unrouted && t.keys.IsMessageFault(s.key):
-		s.done(t.explain(t.unroutable(s, why)))
-		t.accepted()
 	case unrouted:
-		t.publishAgain(s, t.unroutable(s, why))
+		t.handleUnrouted(s, t.unroutable(s, why))
 	case !ack:
 		// RabbitMQ "was unable to process the messages and refuses responsibility for them", so they may be
 		// published again (docs/confirms.md, "Negative Acknowledgments for Publishes"). The same happens when
@@ -165,9 +172,24 @@ func (t *Target) handleConfirm(c *connection) {
 	case behind:
 		t.nacked = append(t.nacked, s)
 	default:
+		if s.risky {
+			t.forgetRefusal(s)
+		}
 		t.keys.Accepted(s.key)
 		s.done(nil)
 		t.accepted()
+	}
+}
+
+func (t *Target) handleUnrouted(s *outbound, err error) {
+	switch verdict := t.keys.Judge(s.key); {
+	case verdict == blame.MessageFault:
+		s.done(t.explain(err))
+		t.accepted()
+	case verdict == blame.Unclear && len(t.pending)+len(t.nacked) == 0:
+		t.handBack(s, bridge.Suspect(t.explain(err)))
+	default:
+		t.publishAgain(s, err)
 	}
 }
 
@@ -192,11 +214,10 @@ func (t *Target) accepted() {
 	if len(t.nacked) == 0 && !t.blocked {
 		t.reportState(nil)
 	}
-	if t.maxWindow < maxInflight && time.Now().After(t.cautiousUntil) {
-		t.maxWindow = maxInflight
-	}
-	if t.window > 0 {
-		t.window = min(t.window+3, t.maxWindow)
+	if t.window > 0 && t.window < maxInflight {
+		if t.window = min(t.window+3, maxInflight); t.window > initialWindow && time.Now().Before(t.cautiousUntil) {
+			t.window = initialWindow
+		}
 	}
 }
 
@@ -232,21 +253,58 @@ func (t *Target) alarm(a amqp.Blocking) {
 	}
 }
 
-// isolate rejects the message for which RabbitMQ closed the channel. If several were pending, the culprit is
-// unknown, and the next connection publishes fewer at a time. It reports false if none was pending.
+// isolate handles a channel that RabbitMQ has closed because of a message. It reports false if there is another cause.
 func (t *Target) isolate(err error) bool {
-	if len(t.pending) == 0 {
+	refusal, ok := errors.AsType[*amqp.Error](err)
+	if !ok || !refusal.Server || len(t.pending) == 0 || !isForbiddenKey(refusal) && !isBadMessage(refusal) {
 		return false
 	}
 	t.cautiousUntil = time.Now().Add(cautionTime)
-	if len(t.pending) > 1 {
-		t.maxWindow = min(max(1, len(t.pending)/searchDivisor), initialWindow)
+	if t.markRisky(refusal.Reason); len(t.pending) > 1 {
 		return true
 	}
-	t.pending[0].done(bridge.Refuse(t.explain(err)))
-	t.pending, t.maxWindow = nil, initialWindow
-	t.recovery.Succeeded()
+	s, verdict := t.pending[0], blame.MessageFault
+	if isForbiddenKey(refusal) {
+		verdict = t.keys.Judge(s.key)
+	}
+	switch verdict {
+	case blame.Outage:
+		return false
+	case blame.Unclear:
+		t.handBack(s, bridge.Suspect(t.explain(err)))
+	case blame.MessageFault:
+		s.done(bridge.Refuse(t.explain(err)))
+		t.pending = nil
+	}
 	return true
+}
+
+// markRisky remembers the routing key or size that a reason names (check_topic_access in RabbitMQ's rabbit_access_control.erl,
+// and check_msg_size in rabbit_channel.erl). If it names none, any pending message may be the cause.
+func (t *Target) markRisky(reason string) {
+	if len(t.refusedKeys) >= maxRefusedKeys {
+		clear(t.refusedKeys)
+	}
+	for _, s := range t.pending {
+		if strings.Contains(reason, "topic '"+s.key+"' in exchange") {
+			t.refusedKeys[s.key] = struct{}{}
+			return
+		}
+		if size := len(s.publishing.Body); strings.Contains(reason, "message size "+strconv.Itoa(size)+" ") {
+			t.refusedSize = min(t.refusedSize, size)
+			return
+		}
+	}
+	for _, s := range t.pending {
+		s.risky = true
+	}
+}
+
+// forgetRefusal records that RabbitMQ accepts messages like s after all.
+func (t *Target) forgetRefusal(s *outbound) {
+	if delete(t.refusedKeys, s.key); len(s.publishing.Body) >= t.refusedSize {
+		t.refusedSize = math.MaxInt
+	}
 }
 
 // suspect handles the second connection in a row that closed for no known reason, with a single message
@@ -262,8 +320,8 @@ func (t *Target) suspect(err error) bool {
 // handBack returns a suspect and all messages behind it to the bridge. Nothing else is pending.
 func (t *Target) handBack(suspect *outbound, err error) {
 	suspect.done(err)
-	for _, s := range t.queue {
+	for _, s := range slices.Concat(t.nacked, t.queue) {
 		s.done(bridge.ErrRecalled)
 	}
-	t.pending, t.queue = nil, nil
+	t.pending, t.nacked, t.queue = nil, nil, nil
 }

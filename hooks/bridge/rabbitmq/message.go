@@ -27,6 +27,7 @@ type outbound struct {
 	headerSize int
 	expires    time.Time // zero: never
 	done       func(error)
+	risky      bool // it may close the channel, so it is published while no other message is pending
 
 	confirmation *amqp.DeferredConfirmation // of the last time it was published
 }

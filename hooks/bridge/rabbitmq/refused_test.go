@@ -8,9 +8,11 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
 	"github.com/linnetmq/linnet/packets"
@@ -35,25 +37,39 @@ func TestGoodMessagesPassRefusedOnes(t *testing.T) {
 	wantNumbered(t, s.consume(t, "among"), load)
 }
 
-// Each refused message repeats a bounded number of others.
+// A refused message repeats at most the unconfirmed ones, once. Later messages with the same fault repeat none.
 func TestRepeatsAfterRefusals(t *testing.T) {
 	t.Parallel()
-	s := rabbit(t)
-	s.queue(t, "repeats", "pump.repeats", nil)
-	target, _ := open(t, s, rabbitmq.Options{Username: "pump", Password: "secret"})
-	const refusals, between, bound = 4, 1000, 340
-	messages := bridgetest.Load{Devices: 1, Messages: refusals*between + 1}.Published("pump/repeats")
-	for i := 0; i < len(messages); i += between { // the first one has no others before it
-		messages[i].Topic = "forbidden"
-	}
-	for i, err := range bridgetest.Send(t, target, messages...) {
-		if (err != nil) != (i%between == 0) {
-			t.Errorf("message %d: %v", i, err)
-		}
-	}
-	queue, err := s.channel(t).QueueDeclarePassive("repeats", true, false, false, false, nil)
-	if repeats := queue.Messages - refusals*(between-1); err != nil || repeats < 0 || repeats > refusals*bound {
-		t.Errorf("%d repeats: %v", repeats, err)
+	const refusals, between, cautiousWindow = 4, 1000, 256
+	for _, tt := range []struct {
+		name  string
+		spoil func(m *bridge.Message, i int)
+		bound int
+	}{
+		{"key", func(m *bridge.Message, _ int) { m.Topic = "forbidden" }, 0},
+		{"size", func(m *bridge.Message, i int) { m.Payload = make([]byte, 300_000+i) }, 0},
+		{"keys", func(m *bridge.Message, i int) { m.Topic = fmt.Sprint("forbidden", i) }, refusals * cautiousWindow},
+		{"truncated", func(m *bridge.Message, _ int) { m.Topic = strings.Repeat("x", 250) }, refusals * cautiousWindow},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s, queue := rabbit(t), "repeats"+tt.name
+			s.queue(t, queue, "pump."+queue, nil)
+			target, _ := open(t, s, rabbitmq.Options{Username: "pump", Password: "secret"})
+			messages := bridgetest.Load{Devices: 1, Messages: refusals*between + 1}.Published("pump/" + queue)
+			for i := 0; i < len(messages); i += between { // the first one has no others before it
+				tt.spoil(messages[i], i)
+			}
+			for i, err := range bridgetest.Send(t, target, messages...) {
+				if (err != nil) != (i%between == 0) {
+					t.Errorf("message %d: %v", i, err)
+				}
+			}
+			found, err := s.channel(t).QueueDeclarePassive(queue, true, false, false, false, nil)
+			if repeats := found.Messages - refusals*(between-1); err != nil || repeats < 0 || repeats > tt.bound {
+				t.Errorf("%d repeats: %v", repeats, err)
+			}
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -43,7 +44,7 @@ func New(o Options) (*Target, error) {
 	}
 	o.VirtualHost = cmp.Or(o.VirtualHost, "/") //arch:ok RabbitMQ's name for its first one
 	t := &Target{options: o, encoder: e, inbox: make(chan *outbound), stopping: make(chan struct{}), id: rand.Text()[:12]}
-	t.keys, t.maxWindow = blame.NewDestinations(e.key), maxInflight
+	t.refusedKeys, t.refusedSize = map[string]struct{}{}, math.MaxInt
 	t.enablePreview()
 	return t, nil
 }
@@ -51,6 +52,9 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link, t.recovery.Report = link, link.Down
+	if _, fixed := t.encoder.key.Constant(); !fixed {
+		t.keys = blame.New(link, append([]string{t.options.VirtualHost, t.options.Exchange}, t.options.Addresses...)...)
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	return nil
@@ -98,7 +102,7 @@ func (t *Target) run() {
 			return
 		default:
 		}
-		if served && (t.isMessageError(err) && t.isolate(err) || t.suspect(err)) {
+		if served && (t.isolate(err) || t.suspect(err)) {
 			i--                 // the same node
 			t.unverified = true // so that the next messages are published one at a time
 			continue

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // statusError is a RocketMQ status other than OK.
@@ -135,15 +137,21 @@ func (t *Target) explain(topic string, err error) error {
 	return fmt.Errorf("rocketmq: %w; %s", err, hint)
 }
 
-// isPermanent reports whether RocketMQ will never accept a message.
-func (c *connection) isPermanent(topic string, err error) bool {
-	if isCode(err, illegalTag, illegalKey, illegalGroup, illegalProperty, corrupted, payloadTooLarge, bodyTooLarge, bodyEmpty, headersTooLarge, propertiesTooLarge) {
-		return true
+// judge returns whose fault an error is.
+func (c *connection) judge(topic string, err error) blame.Verdict {
+	switch {
+	case isCode(err, illegalTag, illegalKey, illegalGroup, illegalProperty, corrupted, payloadTooLarge, bodyTooLarge, bodyEmpty, headersTooLarge, propertiesTooLarge):
+		return blame.MessageFault
+	case isCode(err, illegalTopic, wrongType):
+		return c.target.topics.Judge(topic)
+	case isCode(err, notFound, topicNotFound, forbidden):
+		if verdict := c.target.topics.Judge(topic); verdict != blame.MessageFault || c.knowsLastTopic() {
+			return verdict
+		}
+	case isAmbiguous(err):
+		return blame.Unclear
 	}
-	if !c.target.topics.IsMessageFault(topic) {
-		return false
-	}
-	return isCode(err, illegalTopic, wrongType) || (isCode(err, notFound, topicNotFound, forbidden) && c.knowsLastTopic())
+	return blame.Outage
 }
 
 // isAmbiguous reports whether a RocketMQ error could be caused by either the message or the server. The proxy
@@ -151,8 +159,7 @@ func (c *connection) isPermanent(topic string, err error) bool {
 // only from the text.
 func isAmbiguous(err error) bool {
 	r, is := errors.AsType[*statusError](err)
-	if !is || isCode(err, illegalTopic, wrongType, unknownClient, unauthorized, forbidden, notFound, topicNotFound,
-		requestTimeout, tooManyRequests, haNotAvailable, proxyTimeout, masterTimeout, slaveTimeout) {
+	if !is || isCode(err, unknownClient, unauthorized, requestTimeout, tooManyRequests, haNotAvailable, proxyTimeout, masterTimeout, slaveTimeout) {
 		return false
 	}
 	text := strings.ToLower(r.text)

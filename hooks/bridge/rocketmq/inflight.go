@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
+	"github.com/linnetmq/linnet/internal/blame"
 )
 
 const (
@@ -174,13 +175,14 @@ func (t *Target) forward(l *lane, s *outbound) {
 		t.finish(l, s, bridge.ErrExpired)
 		return
 	}
-	switch err := c.send(s); {
+	err := c.send(s)
+	switch verdict := c.judge(s.topic, err); {
 	case err == nil:
 		t.recovery.Succeeded()
 		t.finish(l, s, nil)
-	case c.isPermanent(s.topic, err):
+	case verdict == blame.MessageFault:
 		t.finish(l, s, bridge.Refuse(t.explain(s.topic, err)))
-	case isAmbiguous(err):
+	case verdict == blame.Unclear:
 		t.finish(l, s, bridge.Suspect(t.explain(s.topic, err)))
 	case c.ctx.Err() != nil: // run reports the error and reconnects
 		t.retry(l)

@@ -48,7 +48,6 @@ func New(o Options) (*Target, error) {
 	t := &Target{options: o, encoder: e, clientID: "linnet@" + rand.Text()[:12], stopping: make(chan struct{})}
 	_, _ = rand.Read(t.id[:]) // it never fails
 	t.host, _ = os.Hostname() // informational only
-	t.topics = blame.NewDestinations(e.topic)
 	t.init()
 	t.enablePreview()
 	return t, nil
@@ -57,6 +56,9 @@ func New(o Options) (*Target, error) {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.health.link, t.recovery.Report = link, t.health.connection
+	if _, fixed := t.encoder.topic.Constant(); !fixed {
+		t.topics = blame.New(link, t.options.Endpoints...)
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.run)
 	for range maxRequests {
@@ -98,8 +100,8 @@ func (t *Target) Close(ctx context.Context) error {
 
 // found records that a topic exists.
 func (t *Target) found(topic string) {
+	t.topics.Accepted(topic)
 	if last := t.lastTopic.Load(); last == nil || *last != topic {
-		t.topics.Accepted(topic)
 		t.lastTopic.Store(&topic)
 	}
 }
