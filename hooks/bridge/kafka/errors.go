@@ -42,6 +42,8 @@ func (t *Target) explain(topic string, err error) error {
 		hint = "set mechanism to one that the Kafka cluster supports"
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
 		hint = "fewer replicas are in sync than min.insync.replicas requires; check the Kafka brokers"
+	case errors.Is(err, kerr.LeaderNotAvailable):
+		hint = "if this lasts, start the Kafka brokers that have the partition"
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
 		hint = "raise the topic's max.message.bytes and the bridge's maximum_message_size"
 	case errors.Is(err, io.EOF):

@@ -59,3 +59,19 @@ func TestRepairs(t *testing.T) {
 			kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.ClusterAuthorizationFailed, Count: -1}),
 	}.Run(t)
 }
+
+// A user who may only read is reported before the first message.
+func TestMissingWriteIsReported(t *testing.T) {
+	t.Parallel()
+	may := func(operation kmsg.ACLOperation) kfake.ACL {
+		return kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: "mqtt", Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: operation, Allow: true}
+	}
+	c := cluster(t, kfake.EnableSASL(), kfake.EnableACLs(),
+		kfake.User("PLAIN", "reader", "secret", may(kmsg.ACLOperationRead)), kfake.User("PLAIN", "writer", "secret", may(kmsg.ACLOperationWrite)))
+	for _, topic := range []string{"mqtt", "${topic}"} {
+		_, link := open(t, c, kafka.Options{Topic: topic, Username: "reader", Password: "secret", Mechanism: "plain"})
+		link.AwaitDown(t, "grant", "Write")
+		_, link = open(t, c, kafka.Options{Topic: topic, Username: "writer", Password: "secret", Mechanism: "plain"})
+		link.AwaitUp(t)
+	}
+}

@@ -76,20 +76,20 @@ func (t *Target) ping() error {
 	return err
 }
 
-// check verifies that Kafka is reachable and, if the topic is fixed, that the topic exists.
+// check verifies that Kafka is reachable and that the user may write. If the topic is fixed, it must exist.
 func (t *Target) check() error {
 	if err := t.ping(); err != nil {
 		return t.explain("", err)
 	}
 	name, fixed := t.encoder.topic.Constant()
 	if !fixed {
-		return nil
+		return t.checkProducer()
 	}
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = &name
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = append(request.Topics, topic)
-	request.AllowAutoTopicCreation = t.createTopics
+	request.AllowAutoTopicCreation, request.IncludeTopicAuthorizedOperations = t.createTopics, true
 	ctx, cancel := context.WithTimeout(t.ctx, checkTimeout)
 	defer cancel()
 	response, err := request.RequestWith(ctx, t.client.Load())
@@ -98,10 +98,35 @@ func (t *Target) check() error {
 	}
 	for i := range response.Topics {
 		err := kerr.ErrorForCode(response.Topics[i].ErrorCode)
+		if err == nil && lacksWrite(response.Topics[i].AuthorizedOperations) {
+			err = kerr.TopicAuthorizationFailed
+		}
 		if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) && !t.createTopics {
 			return t.explain(name, err) // other errors are temporary, or will surface as failed records
 		}
 	}
+	return nil
+}
+
+// lacksWrite reports whether a topic's authorized operations (KIP-430) exclude Write. Whoever sees a topic may describe
+// it, so a service that leaves out Describe does not report them.
+func lacksWrite(operations int32) bool {
+	return operations > 0 && operations&(1<<kmsg.ACLOperationDescribe) != 0 && operations&(1<<kmsg.ACLOperationWrite) == 0
+}
+
+// checkProducer verifies that the user may write to some topic, since Kafka gives no producer ID to others (KIP-679). Each
+// success uses up an ID, so it is not repeated.
+func (t *Target) checkProducer() error {
+	if t.mayProduce {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, checkTimeout)
+	defer cancel()
+	response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, t.client.Load())
+	if err == nil && response.ErrorCode == kerr.ClusterAuthorizationFailed.Code {
+		return t.explain("", kerr.ClusterAuthorizationFailed)
+	}
+	t.mayProduce = true // other errors are temporary, or will surface as failed records
 	return nil
 }
 

@@ -42,6 +42,7 @@ type Target struct {
 	topics      *blame.Destinations
 	client      atomic.Pointer[kgo.Client]
 	dials       dials
+	mayProduce  bool            // see checkProducer; owned by run
 	ctx         context.Context // for run and watch; canceled by Close
 	cancel      context.CancelFunc
 	running     sync.WaitGroup
