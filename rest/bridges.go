@@ -40,6 +40,10 @@ type Bridge struct {
 	Dropped   map[string]int64 `json:"dropped" nullable:"false" doc:"Messages dropped before reaching the target, by reason. The counts survive a restart."`
 	Refused   int              `json:"refused" doc:"The number of messages in the dead-letter queue."`
 
+	TotalForwarded int64 `json:"total_forwarded,omitempty" doc:"Like forwarded, but the count survives a restart."`
+	TotalReceived  int64 `json:"total_received,omitempty" doc:"Like received, but the count survives a restart."`
+	Resent         int64 `json:"resent,omitempty" doc:"Dead letters that have been resent, which dropped still includes. The count survives a restart."`
+
 	// Looped has the topics on which the bridge has recently stopped a loop. Only the diagnosis of a topic shows them.
 	Looped []LoopedTopic `json:"-"`
 

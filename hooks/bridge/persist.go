@@ -17,12 +17,13 @@ import (
 )
 
 const (
-	// stateNotebook has a storedState for each bridge that has been paused or has dropped messages, by name.
+	// stateNotebook has a storedState for each bridge that has been paused or has had messages, by name.
 	stateNotebook = "bridges"
 	// destinationsNotebook, followed by a bridge's name, has the hashes in its blame.Record as keys.
 	destinationsNotebook = "destinations:"
 	maxNotes             = 5000 // in one commit
 	saveInterval         = 5 * time.Second
+	trafficInterval      = time.Minute
 	saveTimeout          = 10 * time.Second
 )
 
@@ -31,6 +32,14 @@ type storedState struct {
 	Paused    bool             `json:"paused,omitempty"`
 	Dropped   map[string]int64 `json:"dropped,omitempty"`
 	Discarded int64            `json:"discarded,omitempty"`
+	Resent    int64            `json:"resent,omitempty"`
+	traffic
+}
+
+// traffic has the counts that change all the time. They are stored less often than the others, to save commits.
+type traffic struct {
+	Forwarded int64 `json:"forwarded,omitempty"`
+	Received  int64 `json:"received,omitempty"`
 }
 
 const emptyState = "{}"
@@ -38,9 +47,10 @@ const emptyState = "{}"
 // persister stores a bridge's state when it has changed.
 type persister struct {
 	notebook *mqtt.Notebook
-	earlier  storedState // as of Attach
-	paused   atomic.Bool // by SetPaused
-	stop     func()      // nil unless the state is being saved
+	earlier  storedState             // as of Attach
+	traffic  atomic.Pointer[traffic] // to be stored
+	paused   atomic.Bool             // by SetPaused
+	stop     func()                  // nil unless the state is being saved
 
 	destinations       blame.Record
 	storedDestinations *mqtt.Notebook // nil without a store
@@ -77,6 +87,7 @@ func (b *Bridge) restoreState(s *mqtt.Server) {
 	if err = cmp.Or(err, json.Unmarshal([]byte(p.saved), &p.earlier)); err != nil {
 		b.log.Warn("cannot read the bridge's stored state; it is not paused, and counts dropped messages from zero", "err", err)
 	}
+	p.traffic.Store(&p.earlier.traffic)
 	if err := p.loadDestinations(s, b.Name()); err != nil {
 		b.log.Warn("cannot read which topics have accepted messages; those for a missing or forbidden topic are dead-lettered at once", "err", err)
 	}
@@ -129,7 +140,11 @@ func (b *Bridge) startSaving() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var saving sync.WaitGroup
 	saving.Go(func() {
-		for failing := false; retry.Wait(ctx.Done(), saveInterval); {
+		for failing, countedAt := false, time.Now(); retry.Wait(ctx.Done(), saveInterval); {
+			if time.Since(countedAt) >= trafficInterval {
+				b.persister.traffic.Store(b.totalTraffic())
+				countedAt = time.Now()
+			}
 			err := b.saveState(ctx)
 			if err != nil && !failing && ctx.Err() == nil {
 				b.log.Warn("cannot store the bridge's state; a restart would resume from the last stored state", "err", err)
@@ -157,6 +172,7 @@ func (b *Bridge) stopSaving(removed bool) {
 	if removed {
 		err = cmp.Or(p.write(ctx, b.Name(), func() storedState { return storedState{} }), p.storedDestinations.DeleteRange(ctx, "", ""))
 	} else {
+		p.traffic.Store(b.totalTraffic())
 		err = b.saveState(ctx)
 	}
 	if err != nil {
@@ -164,9 +180,14 @@ func (b *Bridge) stopSaving(removed bool) {
 	}
 }
 
+func (b *Bridge) totalTraffic() *traffic {
+	earlier := &b.persister.earlier
+	return &traffic{earlier.Forwarded + b.stats.forwarded.Load(), earlier.Received + b.stats.received.Load()}
+}
+
 func (b *Bridge) currentState() storedState {
 	p := &b.persister
-	state := storedState{p.paused.Load(), b.dropped(), p.earlier.Discarded + b.deadLetters.discarded.Load()}
+	state := storedState{p.paused.Load(), b.dropped(), p.earlier.Discarded + b.deadLetters.discarded.Load(), p.earlier.Resent + b.stats.resent.Load(), *p.traffic.Load()}
 	for reason, n := range p.earlier.Dropped {
 		state.Dropped[reason] += n
 	}

@@ -78,3 +78,33 @@ func TestPauseAndCountsSurvive(t *testing.T) {
 		expect("false sent 0 dropped 0/0 discarded 0")
 	})
 }
+
+func TestTotalsSurvive(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := bridgetest.NewDisk()
+		start := func(x *target) (*bridge.Bridge, *mqtttest.Server) {
+			b := newBridge(t, bridge.Options{Filters: []string{"#"}, Target: x})
+			return b, mqtttest.NewServerWith(t, disk.Options(t), b)
+		}
+		_, s := start(&target{refuse: errors.New("no")})
+		dial(t, s, "c").Publish("t", "m", 1, false)
+		synctest.Wait()
+		s.Close()
+		b, s := start(new(target))
+		if _, err := b.SendAgain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Minute + time.Second)
+		disk = copyDisk(t, disk)
+		s.Close()
+		_, s = start(new(target))
+		dial(t, s, "c").Publish("t", "m", 1, false)
+		synctest.Wait()
+		s.Close()
+		b, _ = start(new(target))
+		if st := b.Status(); st.TotalForwarded != 2 || st.TotalResent != 1 || st.TotalDropped["refused"] != 1 || st.Forwarded != 0 {
+			t.Errorf("%+v", st)
+		}
+	})
+}

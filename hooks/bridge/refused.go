@@ -100,7 +100,7 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 	b.streak.resends.Add(1)
 	defer b.streak.resends.Add(-1)
 	defer b.shrinkStreak()
-	return b.deadLetters.remove(ctx, ids, func(record []byte) error {
+	n, err := b.deadLetters.remove(ctx, ids, func(record []byte) error {
 		r, err := decodeRefused(record)
 		if err != nil {
 			return err
@@ -118,6 +118,8 @@ func (b *Bridge) SendAgain(ctx context.Context, ids ...uint64) (int, error) {
 		}
 		return b.enqueue(r.Message, r.delivered)
 	})
+	b.stats.resent.Add(int64(n))
+	return n, err
 }
 
 // DeleteRefused deletes the dead letters with the given IDs, or all of them if no ID is given. It returns how

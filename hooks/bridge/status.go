@@ -44,6 +44,9 @@ type Status struct {
 	// TotalDropped and TotalDiscarded also include the counts from before restarts, if the server has a store.
 	TotalDropped   map[string]int64
 	TotalDiscarded int64
+	// TotalForwarded, TotalReceived and TotalResent include them too. The last counts the dead letters that SendAgain has
+	// requeued, which TotalDropped still includes.
+	TotalForwarded, TotalReceived, TotalResent int64
 	// RefusedInRow counts the messages that the target has refused since it last accepted one, or since all
 	// refused messages were deleted or resent. RefusingSince is when it refused the first of them.
 	RefusedInRow  int64
@@ -66,6 +69,7 @@ type stats struct {
 	forwarded, received, overrun, expired atomic.Int64
 	inboundRejected                       atomic.Int64 // inbound messages that the broker rejected
 	offline                               atomic.Int64 // messages that were not queued because the target was disconnected
+	resent                                atomic.Int64 // dead letters that SendAgain has requeued
 	looped                                atomic.Int64 // messages that had already crossed the bridge
 
 	target retry.State
@@ -96,6 +100,8 @@ func (b *Bridge) Status() Status {
 	st.Discarded = b.deadLetters.discarded.Load()
 	total := b.currentState()
 	st.Dropped, st.TotalDropped, st.TotalDiscarded = b.dropped(), total.Dropped, total.Discarded
+	moved := b.totalTraffic()
+	st.TotalForwarded, st.TotalReceived, st.TotalResent = moved.Forwarded, moved.Received, total.Resent
 	if info, ok := b.collector.Session(); ok {
 		st.Waiting, st.UnderWay, st.WaitingBytes = info.Queued+info.Inflight, info.Inflight, info.QueuedBytes
 	}

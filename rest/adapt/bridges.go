@@ -33,7 +33,7 @@ func (all bridges) List() []rest.Bridge {
 			Waiting: s.Waiting, WaitingMaximum: o.Queue.MaximumMessages, WaitingBytes: s.WaitingBytes, WaitingBytesMaximum: o.Queue.MaximumBytes,
 			Inflight: s.UnderWay, Oldest: s.Oldest, Forwarded: s.Forwarded, Received: s.Received, Dropped: s.TotalDropped, Refused: s.Refused,
 			Degraded: s.Degraded, Refusing: s.Refusing, LastError: s.LastError, LastErrorAt: s.LastErrorAt, RetainedSync: s.RetainedSync,
-			Looped: ruleview.Looped(s.Looped),
+			Looped: ruleview.Looped(s.Looped), TotalForwarded: s.TotalForwarded, TotalReceived: s.TotalReceived, Resent: s.TotalResent,
 		})
 	}
 	return list

@@ -83,12 +83,13 @@ func bridgeCells(b *rest.Bridge) []string {
 	for _, n := range b.Dropped {
 		dropped += n
 	}
-	drops := digits(dropped)
+	drops := digits(max(dropped-b.Resent, int64(b.Refused)))
+	forwarded, received := max(b.TotalForwarded, b.Forwarded), max(b.TotalReceived, b.Received) // webhooks and older brokers have no totals
 	if b.Refused > 0 {
 		drops += ", " + digits(b.Refused) + " dead-lettered"
 	}
 	return []string{
-		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(b.Forwarded), digits(b.Received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
+		b.Name, b.Target, state, digits(b.Waiting), since(b.Oldest), digits(forwarded), digits(received), drops, cmp.Or(b.RetainedSync, "-"), lastError,
 	}
 }
 
