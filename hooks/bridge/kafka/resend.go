@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -85,27 +86,31 @@ func (t *Target) check() error {
 	if !fixed {
 		return t.checkProducer()
 	}
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = &name
+	topic, err := t.describe(name)
+	if err != nil {
+		return t.explain(name, err)
+	}
+	if err = kerr.ErrorForCode(topic.ErrorCode); err == nil && lacksWrite(topic.AuthorizedOperations) {
+		err = kerr.TopicAuthorizationFailed
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) && !t.createTopics {
+		return t.explain(name, err) // other errors are temporary, or will surface as failed records
+	}
+	return nil
+}
+
+// describe requests a topic's metadata.
+func (t *Target) describe(name string) (topic kmsg.MetadataResponseTopic, err error) {
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = append(request.Topics, topic)
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
 	request.AllowAutoTopicCreation, request.IncludeTopicAuthorizedOperations = t.createTopics, true
 	ctx, cancel := context.WithTimeout(t.ctx, checkTimeout)
 	defer cancel()
 	response, err := request.RequestWith(ctx, t.client.Load())
-	if err != nil {
-		return t.explain(name, err)
+	if err == nil && len(response.Topics) > 0 {
+		topic = response.Topics[0]
 	}
-	for i := range response.Topics {
-		err := kerr.ErrorForCode(response.Topics[i].ErrorCode)
-		if err == nil && lacksWrite(response.Topics[i].AuthorizedOperations) {
-			err = kerr.TopicAuthorizationFailed
-		}
-		if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.UnknownTopicOrPartition) && !t.createTopics {
-			return t.explain(name, err) // other errors are temporary, or will surface as failed records
-		}
-	}
-	return nil
+	return topic, err
 }
 
 // lacksWrite reports whether a topic's authorized operations (KIP-430) exclude Write. Whoever sees a topic may describe
@@ -140,14 +145,25 @@ func (t *Target) purgeRefusedTopics() {
 }
 
 // stuck returns an error if records are in flight and none has finished since the last check, although Kafka
-// responds. An advertised broker is then unreachable.
+// responds. An advertised broker is then unreachable, or replicas are missing. The client reports neither, because it
+// never gives up on a record that may have been stored.
 func (t *Target) stuck(before uint64) (uint64, error) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.inflight == 0 || t.finished != before {
-		return t.finished, nil
+	finished, isWaiting, topic := t.finished, t.inflight > 0, t.lastTopic
+	t.mu.Unlock()
+	if !isWaiting || finished != before {
+		return finished, nil
 	}
-	return before, t.dials.last()
+	if err := t.dials.last(); err != nil {
+		return before, err
+	}
+	found, _ := t.describe(topic) // check reports the error
+	for i := range found.Partitions {
+		if p := &found.Partitions[i]; p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+			return before, fmt.Errorf("kafka: records are not acknowledged, and fewer replicas are in sync than partition %d of topic %q has; check the Kafka brokers", p.Partition, topic)
+		}
+	}
+	return before, nil
 }
 
 // resendFailed resends the failed records, in order, until Kafka has all of them. Send blocks meanwhile. An

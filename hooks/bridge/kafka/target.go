@@ -53,6 +53,7 @@ type Target struct {
 	change     sync.Cond // signals changes to the fields below
 	sent       uint64
 	inflight   int
+	lastTopic  string                // of the last record that was sent
 	finished   uint64                // how many records are no longer in flight
 	cohort     cohort                // the oldest in-flight records
 	replaced   error                 // why the client was last replaced
@@ -200,6 +201,7 @@ func (t *Target) outcome(s *outbound, err error) {
 
 func (t *Target) beginLocked(s *outbound) {
 	t.inflight++
+	t.lastTopic = s.record.Topic
 	s.cohort = t.cohort.number
 }
 
