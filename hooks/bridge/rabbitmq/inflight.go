@@ -201,7 +201,7 @@ func (t *Target) publishAgain(s *outbound, why error) {
 }
 
 func (t *Target) unroutable(s *outbound, why string) error {
-	return fmt.Errorf("the message is unroutable (%s); bind a queue to exchange %q with routing key %q", why, t.options.Exchange, s.key)
+	return fmt.Errorf("the message is unroutable (%s); bind a queue to exchange %q with routing key %q, or start the queue's node", why, t.options.Exchange, s.key)
 }
 
 var errNack = errors.New("the server is rejecting messages (basic.nack): a queue with overflow set to reject-publish is full, or a queue " +

@@ -96,7 +96,7 @@ func TestRepairs(t *testing.T) {
 		},
 		repairtest.PartDown: func(t *testing.T) repairtest.Cell {
 			node := s.addNode(t)
-			c, _ := cell(t, node, "a queue has failed")
+			c, _ := cell(t, node, "start the queue's node")
 			c.Break, c.Repair = func() { node.control(t, "stop_app") }, func() { node.control(t, "start_app") }
 			return c
 		},

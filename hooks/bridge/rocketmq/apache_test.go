@@ -34,6 +34,7 @@ type apache struct {
 	dir          string
 	names, proxy string // addresses
 	node         *exec.Cmd
+	mqadmin      func(command string) ([]byte, error)
 }
 
 // What scripts/acceptance-rocketmq.sh sets: where the classes are, and the program linnet.
@@ -68,6 +69,9 @@ func configureApache(t *testing.T, mode string, brokerSettings ...string) *apach
 	}
 	names, broker, proxy := testport.For(t), brokerPort(t), testport.For(t)
 	a := &apache{t: t, dir: t.TempDir(), names: "127.0.0.1:" + names, proxy: "127.0.0.1:" + proxy}
+	a.mqadmin = func(command string) ([]byte, error) {
+		return a.java(strings.Fields("org.apache.rocketmq.tools.command.MQAdminStartup " + command)...).CombinedOutput()
+	}
 	a.write("conf/tools.yml", "accessKey: admin\nsecretKey: secret\n")
 	a.write("names.properties", "bindAddress=127.0.0.1\nlistenPort="+names+"\n")
 	of := `
@@ -171,13 +175,12 @@ func (a *apache) Kill() { end(a.node) }
 // admin runs a command of mqadmin, which says "success" if it has any.
 func (a *apache) admin(command string) {
 	a.t.Helper()
-	args := append([]string{"org.apache.rocketmq.tools.command.MQAdminStartup"}, strings.Fields(command+" -c DefaultCluster -n "+a.names)...)
-	for began := time.Now(); ; {
-		out, err := a.java(args...).CombinedOutput()
+	for began := time.Now(); ; <-time.After(time.Second) {
+		out, err := a.mqadmin(command + " -c DefaultCluster -n " + a.names)
 		if err == nil && bytes.Contains(out, []byte("success")) {
 			return
 		}
-		if time.Since(began) > 3*time.Minute { // the broker may be starting, or may not have registered yet
+		if time.Since(began) > 5*time.Minute { // the broker may be starting, or may not have registered yet
 			a.t.Fatalf("mqadmin %s: %v\n%s", command, err, out)
 		}
 	}
@@ -207,7 +210,7 @@ func (a *apache) wantAll(topic string, load bridgetest.Load) {
 // consume returns a line for each message of a topic.
 func (a *apache) consume(topic string) []byte {
 	a.t.Helper()
-	out, err := a.java("org.apache.rocketmq.tools.command.MQAdminStartup", "consumeMessage", "-n", a.names, "-t", topic, "-c", "10000000").Output()
+	out, err := a.mqadmin("consumeMessage -c 10000000 -n " + a.names + " -t " + topic)
 	if err != nil {
 		a.t.Fatal(err)
 	}

@@ -3,11 +3,15 @@
 package rocketmq_test
 
 import (
+	"bufio"
+	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"testing"
 
 	"github.com/linnetmq/linnet/hooks/bridge/internal/repairtest"
@@ -35,10 +39,33 @@ func run(t *testing.T, program string, args ...string) {
 	}
 }
 
+// keepAdminRunning has one process run all commands of mqadmin.
+func (a *apache) keepAdminRunning() {
+	cmd := a.java("testdata/Admin.java")
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		a.t.Fatal(err)
+	}
+	a.t.Cleanup(func() { end(cmd) })
+	var mu sync.Mutex
+	lines := bufio.NewScanner(out)
+	a.mqadmin = func(command string) (output []byte, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		_, err = fmt.Fprintln(in, command)
+		for lines.Scan() && lines.Text() != "END" {
+			output = append(append(output, lines.Bytes()...), '\n')
+		}
+		return output, err
+	}
+}
+
 // TestRepairsOfApacheRocketMQ runs against a broker behind a separate proxy.
 func TestRepairsOfApacheRocketMQ(t *testing.T) {
 	disk := smallDisk(t)
 	server := configureApache(t, "cluster", "autoCreateTopicEnable=false", "storePathCommitLog="+filepath.Join(disk, "commitlog"))
+	server.keepAdminRunning()
 	startBroker := func() {
 		server.node = server.start("org.apache.rocketmq.broker.BrokerStartup", "-c", filepath.Join(server.dir, "broker.properties"))
 		server.admin("updateTopic -t started")
