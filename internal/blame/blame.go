@@ -8,6 +8,7 @@
 package blame
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -85,7 +86,7 @@ func (d *Destinations) Judge(name string) Verdict {
 	}
 	d.last, d.refused, d.othersWork = now, id, false
 	switch {
-	case now.Sub(d.since) < RepairTime:
+	case now.Sub(d.since) < cmp.Or(d.record.RepairTime, RepairTime):
 		return Outage
 	case !othersWork:
 		return Unclear

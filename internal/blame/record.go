@@ -3,6 +3,7 @@ package blame
 import (
 	"maps"
 	"sync"
+	"time"
 )
 
 // maxDestinations bounds the memory and the store, since clients may choose the names. Further destinations count as new.
@@ -11,6 +12,9 @@ const maxDestinations = 100_000
 // Record has the hashes of the destinations that have accepted a message from a bridge. It outlives the bridge's targets,
 // and the bridge stores it. The zero value is empty. It is safe for concurrent use.
 type Record struct {
+	// RepairTime, if not 0, replaces the constant in tests with real connections.
+	RepairTime time.Duration
+
 	mu       sync.Mutex
 	accepted map[uint64]uint64 // how many messages; a stored destination starts at 1
 	unsaved  map[uint64]bool   // true if it was added, false if it was removed; nil unless the Record is stored

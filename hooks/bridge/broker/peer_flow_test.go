@@ -121,8 +121,10 @@ func TestRefusedMessages(t *testing.T) {
 	}
 	link.AwaitUp(t)
 	c.Send(&packets.Puback{PacketID: second.PacketID, Code: packets.ErrNotAuthorized})
-	if err := next(t, results); !errors.Is(err, packets.ErrNotAuthorized) {
-		t.Errorf("a message that is not allowed: %v", err)
+	expect(t, mqtttest.Expect[*packets.Publish](c), "1", 1, false) // its topic has worked, so it waits for a repair
+	c.Send(&packets.Puback{PacketID: second.PacketID, Code: packets.ErrPayloadFormatInvalid})
+	if err := next(t, results); !errors.Is(err, packets.ErrPayloadFormatInvalid) {
+		t.Errorf("a message that is not valid: %v", err)
 	}
 }
 

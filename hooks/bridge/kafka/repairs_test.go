@@ -75,3 +75,16 @@ func TestMissingWriteIsReported(t *testing.T) {
 		link.AwaitUp(t)
 	}
 }
+
+func TestUnrepaired(t *testing.T) {
+	t.Parallel()
+	t.Run("deleted", func(t *testing.T) {
+		c := cluster(t, kfake.SeedTopics(1, "deleted"))
+		target, err := kafka.New(kafka.Options{Brokers: c.ListenAddrs(), Topic: "${topic}"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		cell := repairtest.Cell{Target: target, Cause: "does not exist", Break: func() { _ = c.DeleteTopic("deleted") }} // the cause shows that it worked
+		cell.CheckUnrepaired(t, "mqtt")
+	})
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/bridge/bridgetest"
+	"github.com/linnetmq/linnet/hooks/bridge/internal/repairtest"
 	"github.com/linnetmq/linnet/hooks/bridge/rabbitmq"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/test/crash/refusing"
@@ -71,6 +72,25 @@ func TestRepeatsAfterRefusals(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnrepaired(t *testing.T) {
+	t.Parallel()
+	t.Run("unrepaired", func(t *testing.T) {
+		s := rabbit(t)
+		s.queue(t, "unrepaired", "unrepaired", nil)
+		s.queue(t, "intact", "intact", nil)
+		target, err := rabbitmq.New(rabbitmq.Options{Addresses: []string{s.plain}, Username: "ann", Password: "secret", Exchange: "amq.topic"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		cell := repairtest.Cell{Target: target, Cause: "unroutable", Break: func() {
+			if _, err := s.channel(t).QueueDelete("unrepaired", false, false, false); err != nil {
+				t.Fatal(err)
+			}
+		}}
+		cell.CheckUnrepaired(t, "intact")
+	})
 }
 
 const fatal = "ends the connection"

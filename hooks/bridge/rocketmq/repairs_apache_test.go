@@ -74,6 +74,8 @@ func TestRepairsOfApacheRocketMQ(t *testing.T) {
 	startBroker()
 	proxy := server.start("org.apache.rocketmq.proxy.ProxyStartup", "-pc", filepath.Join(server.dir, "proxy.json"))
 	t.Cleanup(func() { end(proxy) })
+	_, link := open(t, server.proxy, rocketmq.Options{AccessKey: "admin", SecretKey: "secret", Topic: "started"})
+	link.AwaitUp(t)
 
 	body := regexp.MustCompile(`(?m) BODY: (\d+)$`)
 	cell := func(cause string, fault, repair func(a *apache, name string)) func(*testing.T) repairtest.Cell {

@@ -49,3 +49,20 @@ func TestRepairs(t *testing.T) {
 		repairtest.PartDown: cell("start the broker", func(s *server, broken bool) { s.denied = func(string) bool { return broken } }),
 	}.Run(t)
 }
+
+func TestUnrepaired(t *testing.T) {
+	t.Parallel()
+	t.Run("fifo", func(t *testing.T) {
+		s := start(t, false)
+		target, err := rocketmq.New(rocketmq.Options{Endpoints: []string{s.address}, Topic: "${topic}"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		cell := repairtest.Cell{Target: target, Cause: "does not exist", Break: func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.topics, "fifo")
+		}}
+		cell.CheckUnrepaired(t, "normal")
+	})
+}

@@ -166,7 +166,7 @@ func (c *Cell) start(t *testing.T) (*mqtttest.Server, func() state) {
 			return state{s.Connected, s.LastError, s.Received, s.Refused}
 		}
 	}
-	b, err := bridge.New(bridge.Options{Name: "repairs", Filters: []string{Name(t)}, Target: c.Target})
+	b, err := bridge.New(bridge.Options{Name: "repairs", Filters: []string{"+"}, Target: c.Target})
 	must(t, err)
 	return mqtttest.NewServer(t, b), func() state {
 		s := b.Status()

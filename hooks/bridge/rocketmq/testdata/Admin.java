@@ -1,14 +1,13 @@
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
+import java.util.Scanner;
 import org.apache.rocketmq.tools.command.MQAdminStartup;
 
 // Runs each line of its input as a command of mqadmin, and then prints END. That saves starting Java for each one.
-public class Admin {
-    public static void main(String[] args) throws Exception {
+public class Admin extends MQAdminStartup {
+    public static void main(String[] args) {
         System.setErr(System.out);
-        BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
-        for (String line; (line = input.readLine()) != null; ) {
-            MQAdminStartup.main(line.split(" "));
+        for (Scanner input = new Scanner(System.in); input.hasNextLine(); ) {
+            SUB_COMMANDS.clear(); // consumeMessage works only once
+            MQAdminStartup.main(input.nextLine().split(" "));
             System.out.println("\nEND");
         }
     }
