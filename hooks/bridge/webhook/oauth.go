@@ -58,7 +58,9 @@ func (l *oauthTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // CloseIdleConnections is called by the method of http.Client.
 func (l *oauthTransport) CloseIdleConnections() {
 	l.provider.CloseIdleConnections()
-	(&http.Client{Transport: l.next}).CloseIdleConnections()
+	if next, ok := l.next.(*http.Transport); ok {
+		next.CloseIdleConnections()
+	}
 }
 
 func (l *oauthTransport) send(r *http.Request) (_ *http.Response, err error) {
