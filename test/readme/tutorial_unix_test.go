@@ -79,6 +79,12 @@ linnet certs revoke`,
 	})
 }
 
+func TestBeyondOneCluster(t *testing.T) {
+	t.Parallel()
+	need.FullRun(t)
+	runTutorial(t, "../scale/beyond-one-cluster.md", nil)
+}
+
 // tutorialPrelude defines two functions that take commands, and patterns for lines of their output. once requires every
 // command to succeed at the first attempt, and await repeats them. The ends of all logs are printed when the shell exits.
 const tutorialPrelude = `
@@ -101,7 +107,7 @@ trap 'tail -n 30 "$outputs"/* *.log >&3 2>&1 || true' EXIT
 `
 
 var (
-	tutorialPort    = regexp.MustCompile(`\b(1883|[78]\d{3})\b`)
+	tutorialPort    = regexp.MustCompile(`\b(188[34]|[78]\d{3})\b`)
 	allInterfaces   = regexp.MustCompile(`([ =]):(\d+)\b`)
 	toldToRepeat    = regexp.MustCompile(`Repeat this (command|block) until`)
 	describesOutput = regexp.MustCompile(`\bprints?\b`)
