@@ -179,7 +179,15 @@ func isHMQ(text []byte) bool {
 			lead--
 		}
 	}
-	return lead > 0 || lead == 0 && json.Valid(text)
+	if lead != 0 {
+		return lead > 0
+	}
+	// Both formats have the key "cluster", under which hmq has only a host and a port.
+	var file struct{ Cluster map[string]any }
+	err := json.Unmarshal(text, &file)
+	delete(file.Cluster, "host")
+	delete(file.Cluster, "port")
+	return err == nil && len(file.Cluster) == 0
 }
 
 var firstKey = regexp.MustCompile(`^\s*\{\s*"?(\w+)`)
