@@ -35,6 +35,8 @@ import (
 type Access struct {
 	// Migrated describes the store. Set it before Start.
 	Migrated migration.Record
+	// CheckFeatures refuses what a data node of the cluster does not support. It is nil for a single broker. Set it before Start.
+	CheckFeatures func(...config.Feature) error
 
 	hookMeters slowness.Group
 

@@ -29,7 +29,6 @@ type body[T any] struct{ Body T }
 // a tenant reaches the certificates of the users that it can change.
 func (s *Service) Manage(o *rest.Options) {
 	restext.AddRoutes(o, "certificates", func(h restext.Host) {
-		s.cluster = o.Cluster
 		a := &api{s, h}
 		describeFor := func(scope rest.Scope, id, method, path, summary string, statuses ...int) huma.Operation {
 			op := h.DescribeFor(string(scope), id, method, "/certificates"+path, summary)

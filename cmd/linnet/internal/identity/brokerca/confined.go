@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/mqtt"
@@ -85,18 +84,4 @@ func (s *Service) tenant(name string) *mqtt.Tenant {
 		return nil
 	}
 	return s.tenants.Get(name)
-}
-
-// hasOldNode reports whether a node of the cluster could not lead once a certificate with ByTenant has raised the user database's format.
-func (s *Service) hasOldNode() bool {
-	if s.cluster == nil {
-		return false
-	}
-	nodes := s.cluster.State().Machines
-	for i := range nodes {
-		if cli.IsBefore(nodes[i].Release, "0.7.0") {
-			return true
-		}
-	}
-	return false
 }

@@ -151,9 +151,6 @@ func (s *Service) record(ctx context.Context, by caller, username string, c user
 	if db == nil {
 		return nil, errNoDatabase
 	}
-	if c.ByTenant && s.hasOldNode() {
-		return nil, fmt.Errorf("%w cannot grant certificates until all nodes of the cluster are upgraded; try again later", errConfined)
-	}
 	defer s.monitor.rescan()
 	err = db.Update(ctx, func(tx *userdb.Tx) error {
 		if u, err = by.user(tx.User, username); err != nil {

@@ -55,6 +55,7 @@ type broker struct {
 	dataDir string // created if it is ""
 	apiKey  string // for requests; "" for the admin secret
 	last    *httptest.ResponseRecorder
+	access  *access.Access
 }
 
 func (b *broker) check(err error) {
@@ -85,7 +86,7 @@ func (b *broker) open(listenerLines string) (*config.Config, *certificates.Set) 
 	o := rest.Options{Server: b.server, Logger: log, Secret: secret}
 	o.Keys, err = rest.OpenKeys(filepath.Join(b.dataDir, "keys"))
 	b.check(err)
-	b.keys = o.Keys
+	b.keys, b.access = o.Keys, a
 	a.Manage(&o)
 	b.service.Manage(&o)
 	b.api, err = rest.New(o)

@@ -2,13 +2,15 @@ package brokerca
 
 import (
 	"bytes"
+	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/internal/clientcert"
 	"github.com/linnetmq/linnet/internal/pemfile"
-	"github.com/linnetmq/linnet/rest"
 )
 
 // Release 0.6 compares clientcert.Issued with the dates of deletions, and with certificates_from.
@@ -39,27 +41,19 @@ func TestEarlierReleaseCanDateACertificate(t *testing.T) {
 	})
 }
 
-// clusterWith has a node of release 0.7.0, and one of another.
-type clusterWith struct {
-	rest.Cluster
-	release string
-}
-
-func (c clusterWith) State() rest.ClusterState {
-	return rest.ClusterState{Machines: []rest.ClusterMachine{{Release: "0.7.0"}, {Release: c.release}}}
-}
-
 func TestEarlierReleaseCannotIgnoreATenantsRestriction(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.runAt(t, firstDay, func() {
 		tenantKey := s.addTenant("acme")
 		s.must("POST /user-database/users", userJSON("pump", false), nil)
-		s.apiKey, s.service.cluster = tenantKey, clusterWith{release: "0.6.1"}
-		if status := s.call("POST /certificates", `{"username":"pump"}`, nil); status != http.StatusForbidden {
-			t.Errorf("during an upgrade from 0.6: %d", status)
+		s.apiKey = tenantKey
+		s.access.CheckFeatures = func(f ...config.Feature) error { return errors.New("node n:1 lacks " + f[0].Release) }
+		status := s.call("POST /certificates", `{"username":"pump"}`, nil)
+		if status != http.StatusUnprocessableEntity || !strings.Contains(s.last.Body.String(), "node n:1 lacks 0.7.0") {
+			t.Errorf("during an upgrade from 0.6: %d %s", status, s.last.Body)
 		}
-		s.service.cluster = clusterWith{release: "0.8.0"}
+		s.access.CheckFeatures = nil
 		for _, key := range []string{"", tenantKey} {
 			s.apiKey = key
 			s.issue("pump", 0)

@@ -27,7 +27,6 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/identity/userdb"
 	"github.com/linnetmq/linnet/internal/retry"
 	"github.com/linnetmq/linnet/mqtt"
-	"github.com/linnetmq/linnet/rest"
 )
 
 // checkInterval is the time between checks of the server certificates. The host's addresses can change at any time.
@@ -54,7 +53,6 @@ type Service struct {
 	Log     *slog.Logger
 
 	tenants       *mqtt.Tenants // nil if they are disabled
-	cluster       rest.Cluster  // nil for a single broker
 	logins        *loginLog
 	known         knownCAs
 	tenantSigning sync.Mutex // confined logins generate and sign one key at a time

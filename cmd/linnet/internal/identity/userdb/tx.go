@@ -184,6 +184,29 @@ func (tx *Tx) put(o Object, mode putMode) error {
 	return tx.run.count(tx, key, current == nil)
 }
 
+// raiseFormat notes the format that a record needs. A node that cannot read it could not lead, so the cluster may refuse it.
+func (tx *Tx) raiseFormat(r *record) error {
+	var needed int
+	var field, feature, release string // the release is empty until one has the format
+	switch {
+	case slices.ContainsFunc(r.Certificates, func(c Certificate) bool { return c.ByTenant }):
+		needed, field, feature, release = issuerFormat, "certificates", "certificates issued by tenants", "0.7.0"
+	case r.LoginMethod.Limited():
+		needed, field, feature, release = limitsFormat, "login_method", "login methods", "0.5.0"
+	case r.Enforced != nil:
+		needed, field, feature, release = limitsFormat, "enforced_group", "enforced groups", "0.5.0"
+	case r.Tenant != "":
+		needed, field, feature, release = tenantFormat, "tenant", "tenants", "0.4.0"
+	}
+	if check := tx.db.checkFeature; check != nil && needed > max(tx.format, tx.db.meta.Format) {
+		if err := check(feature, release); err != nil {
+			return invalid(field, "%v", err)
+		}
+	}
+	tx.format = max(tx.format, needed)
+	return nil
+}
+
 // store validates a record, and writes it in place of current.
 func (tx *Tx) store(key string, current []byte, r *record) error {
 	if err := r.validate(key); err != nil {
@@ -195,14 +218,8 @@ func (tx *Tx) store(key string, current []byte, r *record) error {
 	if err := tx.resolveLinks(key, r); err != nil {
 		return err
 	}
-	if r.Tenant != "" {
-		tx.format = max(tx.format, tenantFormat)
-	}
-	if r.LoginMethod.Limited() || r.Enforced != nil {
-		tx.format = max(tx.format, limitsFormat)
-	}
-	if slices.ContainsFunc(r.Certificates, func(c Certificate) bool { return c.ByTenant }) {
-		tx.format = max(tx.format, issuerFormat)
+	if err := tx.raiseFormat(r); err != nil {
+		return err
 	}
 	r.sort()
 	r.version = tx.version

@@ -11,7 +11,12 @@ import (
 
 // CheckReleases refuses a change that a data node could not read. That node would lead without the whole entry, or not at all.
 func (c *Configuration) CheckReleases(current, next *config.Config) error {
-	return checkReleases(current.FeaturesAddedBy(next), c.node.Status().Machines)
+	return c.CheckFeatures(current.FeaturesAddedBy(next)...)
+}
+
+// CheckFeatures is the gate for mixed releases, for settings and for stored data. Its error names a node that lacks a feature.
+func (c *Configuration) CheckFeatures(added ...config.Feature) error {
+	return checkReleases(added, c.node.Status().Machines)
 }
 
 func checkReleases(added []config.Feature, nodes []cluster.Machine) error {
