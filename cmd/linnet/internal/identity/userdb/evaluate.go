@@ -19,6 +19,7 @@ type Request struct {
 	Topic    string
 
 	share     string // the $share prefix, once splitShare has removed it from Topic
+	tenant    string // of the client, if it has one
 	otherUser bool   // see auth.Request
 	// onlyEnforced limits the decision to the rules of the enforced group, whoever the user is.
 	onlyEnforced bool
@@ -164,7 +165,7 @@ func (e *evaluation) run() (Decision, error) {
 		e.user = &state{key: e.user.key}
 	}
 	var d Decision
-	if why := e.user.restriction(e.Action); why != "" {
+	if why := e.user.restrictionOf(e.Request); why != "" {
 		d = e.conclude(mqtt.Deny, describe(e.user.key)+" "+why, "it applies regardless of the rules")
 	} else if d = e.byRules(); d.Result == mqtt.Pass {
 		d = e.byDefault()
@@ -204,6 +205,15 @@ func (s *state) restriction(action Action) string {
 		return "is read-only"
 	}
 	return ""
+}
+
+// restrictionOf is restriction for a client's request. The sessions of a user who has moved stay in the former tenant,
+// where the rules that the new tenant writes must have no effect.
+func (s *state) restrictionOf(q *Request) string {
+	if q.tenant != "" && s.hasTenant() && s.Tenant != q.tenant {
+		return "belongs to another tenant"
+	}
+	return s.restriction(q.Action)
 }
 
 // owners returns the user and the roles whose rules apply, in the order of evaluation.
@@ -358,7 +368,11 @@ func (e *evaluation) conclude(d mqtt.Decision, by, why string) Decision {
 // requestOf converts a request of the auth package.
 func requestOf(r *auth.Request) *Request {
 	action := [...]Action{auth.Publish: Publish, auth.Subscribe: Subscribe, auth.Receive: Receive}[r.Action]
-	return &Request{Username: r.Username, ClientID: r.ClientID, Action: action, Topic: r.Topic, share: r.Share, otherUser: r.OtherUser}
+	q := &Request{Username: r.Username, ClientID: r.ClientID, Action: action, Topic: r.Topic, share: r.Share, otherUser: r.OtherUser}
+	if r.Client != nil {
+		q.tenant = r.Client.Tenant()
+	}
+	return q
 }
 
 // refusal returns why a user may not connect regardless of the credentials, or "".

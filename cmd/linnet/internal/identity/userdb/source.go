@@ -88,7 +88,7 @@ func (x restrictions) Authorize(ctx context.Context, r *auth.Request) (auth.Verd
 	if err != nil {
 		return auth.Verdict{}, err
 	}
-	if why := s.restriction(requestOf(r).Action); why != "" && !r.OtherUser {
+	if why := s.restrictionOf(requestOf(r)); why != "" && !r.OtherUser {
 		return auth.Verdict{Decision: mqtt.Deny, Rule: describe(s.key) + " " + why}, nil
 	}
 	return auth.Verdict{NoRules: true}, nil

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/linnetmq/linnet/mqtt"
 )
 
 func TestUsersOfTenants(t *testing.T) {
@@ -63,7 +65,7 @@ func TestReserved(t *testing.T) {
 	}
 }
 
-func TestClusterCanRefuseANewFormat(t *testing.T) {
+func TestClusterCanRefuseRaisingTheFormat(t *testing.T) {
 	t.Parallel()
 	db := newDB(t, &User{Name: "a", Tenant: "acme"})
 	db.checkFeature = func(_, release string) error { return errors.New("needs " + release) }
@@ -77,5 +79,15 @@ func TestClusterCanRefuseANewFormat(t *testing.T) {
 	}
 	if m, err := db.readMeta(); err != nil || m.Format != tenantFormat {
 		t.Errorf("format %d, %v", m.Format, err)
+	}
+}
+
+func TestMovedUserHasNoPermissionsInItsFormerTenant(t *testing.T) {
+	t.Parallel()
+	db := newDB(t, &User{Name: "a", Tenant: "new", Rules: []Rule{{Allow: true, Action: Receive, Topic: "#"}}})
+	for tenant, want := range map[string]mqtt.Decision{"new": mqtt.Allow, "former": mqtt.Deny} {
+		if d, err := db.Try(Request{Username: "a", Action: Receive, Topic: "x", tenant: tenant}, nil); err != nil || d.Result != want {
+			t.Errorf("%s: %+v, %v", tenant, d, err)
+		}
 	}
 }
