@@ -29,6 +29,7 @@ type client struct {
 	hasSession bool
 	willSeen   bool
 	packetID   uint16
+	unacked    int // its messages without a PUBACK
 
 	link             *link
 	stream, consumed uint32

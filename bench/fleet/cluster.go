@@ -11,8 +11,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/linnetmq/linnet/test/brokerproc"
 	"github.com/linnetmq/linnet/test/testport"
@@ -24,22 +27,29 @@ listeners: [{id: devices, protocol: tcp, address: '127.0.0.1:0'}]
 admin: {address: '127.0.0.1:0'}
 access: {user_database: true}
 limits: {connect_timeout: 1m}
-cluster: {address: %q, machines: ['%s'], cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key, ca_file: ca.pem}
+cluster: {address: %q, machines: ['%s'], allow_join: true, cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key, ca_file: ca.pem}
 `
 
-// cluster is three data nodes on the loopback interface.
+const edgeConfiguration = `listeners: [{id: devices, protocol: tcp, address: '127.0.0.1:0'}]
+admin: {address: '127.0.0.1:0'}
+cluster: {join: ['%s'], cert_file: edge.pem, key_file: edge.key, ca_file: ca.pem}
+`
+
+// cluster is three data nodes on the loopback interface, and any real edge nodes.
 type cluster struct {
 	program, dir, logs string
 	edgeTLS            *tls.Config
-	nodes              []*node
+	nodes, edges       []*node
 	leader             *node
 	releases           []func() // of ports and log files
 }
 
 type node struct {
 	*brokerproc.Process
-	address string // of the cluster port
+	address string // of a data node's cluster port, or an edge node's listener
 	dir     string
+
+	electedAt, readyAt atomic.Pointer[time.Time] // when it last logged that
 }
 
 // start starts the nodes, and waits for a leader. The cluster must be stopped even after an error.
@@ -61,12 +71,30 @@ func (c *cluster) start(ctx context.Context, program string) (err error) {
 		}
 		c.releases, addresses = append(c.releases, release), append(addresses, fmt.Sprint("127.0.0.1:", port))
 	}
-	for i := range addresses {
-		if err := c.startNode(ctx, i, addresses); err != nil {
+	for i, address := range addresses {
+		n := &node{address: address, dir: filepath.Join(c.dir, fmt.Sprint("node", i+1))}
+		if err := c.startNode(ctx, n, fmt.Sprintf(configuration, n.dir, address, strings.Join(addresses, "', '"))); err != nil {
+			return err
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	return c.awaitLeader(ctx)
+}
+
+// startEdges starts real edge nodes.
+func (c *cluster) startEdges(ctx context.Context, count int) (err error) {
+	join := c.nodes[0].address + "', '" + c.nodes[1].address + "', '" + c.nodes[2].address
+	for i := range count {
+		n := &node{dir: filepath.Join(c.dir, fmt.Sprint("edge", i+1))}
+		if err := c.startNode(ctx, n, fmt.Sprintf(edgeConfiguration, join)); err != nil {
+			return err
+		}
+		c.edges = append(c.edges, n)
+		if n.address, err = n.AwaitReady(ctx); err != nil {
 			return err
 		}
 	}
-	return c.awaitLeader(ctx)
+	return nil
 }
 
 func (c *cluster) createCertificates(ctx context.Context) error {
@@ -80,24 +108,29 @@ func (c *cluster) createCertificates(ctx context.Context) error {
 	return errors.Join(err, readErr)
 }
 
-func (c *cluster) startNode(ctx context.Context, i int, addresses []string) (err error) {
-	name := fmt.Sprint("node", i+1)
-	n := &node{address: addresses[i], dir: filepath.Join(c.dir, name)}
-	if err := os.WriteFile(n.dir+".yaml", fmt.Appendf(nil, configuration, n.dir, n.address, strings.Join(addresses, "', '")), 0o600); err != nil {
+func (c *cluster) startNode(ctx context.Context, n *node, configuration string) (err error) {
+	if err := os.WriteFile(n.dir+".yaml", []byte(configuration), 0o600); err != nil {
 		return err
 	}
-	o := brokerproc.Options{Command: []string{c.program, "serve", "-c", n.dir + ".yaml"}, Dir: c.dir}
+	o := brokerproc.Options{Command: []string{c.program, "serve", "-c", n.dir + ".yaml"}, Dir: c.dir, OnMessage: n.recordMessage}
 	if c.logs != "" {
-		log, err := os.Create(filepath.Join(c.logs, name+".log"))
+		log, err := os.Create(filepath.Join(c.logs, filepath.Base(n.dir)+".log"))
 		if err != nil {
 			return err
 		}
 		o.Stderr, c.releases = log, append(c.releases, func() { _ = log.Close() })
 	}
-	if n.Process, err = brokerproc.Start(ctx, o); err == nil {
-		c.nodes = append(c.nodes, n)
-	}
+	n.Process, err = brokerproc.Start(ctx, o)
 	return err
+}
+
+func (n *node) recordMessage(message string) {
+	switch message {
+	case "this node is the cluster leader":
+		n.electedAt.Store(new(time.Now()))
+	case "ready":
+		n.readyAt.Store(new(time.Now()))
+	}
 }
 
 // awaitLeader waits until a node starts serving.
@@ -121,7 +154,7 @@ func (c *cluster) awaitLeader(ctx context.Context) error {
 
 // stop kills the nodes, and removes their data.
 func (c *cluster) stop() error {
-	for _, n := range c.nodes {
+	for _, n := range slices.Concat(c.edges, c.nodes) {
 		_ = n.Kill() // it may have exited
 	}
 	for _, release := range c.releases {
@@ -142,12 +175,16 @@ func (c *cluster) command(ctx context.Context, stdin io.Reader, args ...string) 
 
 // get requests a path from the node's management API.
 func (n *node) get(ctx context.Context, path string) ([]byte, error) {
+	return n.request(ctx, http.MethodGet, path)
+}
+
+func (n *node) request(ctx context.Context, method, path string) ([]byte, error) {
 	url, err := os.ReadFile(filepath.Join(n.dir, "admin-url"))
 	secret, secretErr := os.ReadFile(filepath.Join(n.dir, "admin-secret"))
 	if err := errors.Join(err, secretErr); err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSpace(string(url))+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSpace(string(url))+path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -158,8 +195,8 @@ func (n *node) get(ctx context.Context, path string) ([]byte, error) {
 	}
 	defer func() { _ = res.Body.Close() }()
 	body, err := io.ReadAll(res.Body)
-	if res.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: %s: %s", path, res.Status, body)
+	if res.StatusCode >= http.StatusMultipleChoices {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, res.Status, body)
 	}
 	return body, err
 }

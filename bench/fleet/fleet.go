@@ -7,28 +7,28 @@ import (
 )
 
 const (
-	edgeNodes = 10
-	backends  = 4
+	simulatedEdges = 10
+	backends       = 4
 	// maxConnecting is how many devices are between opening a stream and being served. In a real cluster, the edge
 	// nodes' TLS handshakes pace them.
 	maxConnecting = 1000
 )
 
-// fleet is the simulated edge nodes and their clients.
+// fleet is the clients and their links.
 type fleet struct {
 	password, hash string
 	fail           func(error) // ends the run
 	wg             sync.WaitGroup
 
 	mu         sync.Mutex
-	clients    []client             // the backends come first
-	links      [edgeNodes + 1]*link // nil while closed; the last one is that of the backends
+	clients    []client // the backends come first
+	links      []*link  // nil while closed; the last one is that of the backends
 	connecting int
 	traffic
 }
 
-func newFleet(devices int, fail func(error)) *fleet {
-	f := &fleet{fail: fail, clients: make([]client, backends+devices), traffic: traffic{began: time.Now(), inflight: make(map[flow]int)}}
+func newFleet(devices, edges int, fail func(error)) *fleet {
+	f := &fleet{fail: fail, links: make([]*link, edges+1), clients: make([]client, backends+devices), traffic: traffic{began: time.Now(), inflight: make(map[flow]int)}}
 	for i := range f.clients {
 		f.clients[i].number = i
 	}
@@ -50,7 +50,7 @@ func (f *fleet) connect(ctx context.Context, to *cluster) error {
 		if f.links[i] != nil {
 			continue
 		}
-		l, err := dialLink(ctx, to, i)
+		l, err := openLink(ctx, to, i)
 		if err != nil {
 			return err
 		}
@@ -58,12 +58,12 @@ func (f *fleet) connect(ctx context.Context, to *cluster) error {
 		f.wg.Go(func() { f.readLink(l) })
 		f.wg.Go(func() { f.writeLink(l) })
 	}
-	next := 0
+	next, edges := 0, len(f.links)-1
 	return f.await(ctx, func() bool {
 		for ; next < len(f.clients) && f.connecting < maxConnecting && (next != backends || f.connecting == 0); next++ {
-			c, l := &f.clients[next], f.links[next%edgeNodes]
+			c, l := &f.clients[next], f.links[next%edges]
 			if c.isBackend() {
-				l = f.links[edgeNodes]
+				l = f.links[edges]
 			}
 			if c.state == offline {
 				f.connecting++

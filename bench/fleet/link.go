@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+	"math"
 	"time"
+
+	"github.com/linnetmq/linnet/test/brokerproc"
 )
 
 // This file is the edge's end of version 1 of the link protocol, which internal/edge describes. An edge.Uplink would need
@@ -33,16 +35,32 @@ const (
 	heartbeat     = 500 * time.Millisecond
 )
 
-// link is the connection of a simulated edge node to the leader. fleet.mu guards its fields.
+// socketsCommand is the first argument of the child process that runs holdSockets.
+const socketsCommand = "hold-sockets"
+
+// link is the connection of a simulated edge node to the leader, or that to a child process with sockets at a real edge
+// node. A process for each edge node overcomes the limit on descriptors. fleet.mu guards the fields.
 type link struct {
-	conn    net.Conn
+	conn    io.ReadWriteCloser
+	sockets bool          // it leads to a child process
 	wake    chan struct{} // capacity 1
 	out     []byte
 	streams []*client
 	closed  bool
 }
 
-func dialLink(ctx context.Context, c *cluster, number int) (*link, error) {
+// child is the standard input and output of a child process.
+type child struct{ *brokerproc.Process }
+
+func (c child) Read(b []byte) (int, error)  { return c.Stdout.Read(b) }
+func (c child) Write(b []byte) (int, error) { return c.Stdin.Write(b) }
+func (c child) Close() error                { return c.Kill() }
+
+func openLink(ctx context.Context, c *cluster, number int) (*link, error) {
+	if c.edges != nil {
+		p, err := brokerproc.StartSelf(ctx, socketsCommand, c.edges[number].address)
+		return &link{conn: child{p}, sockets: true, wake: make(chan struct{}, 1)}, err
+	}
 	conn, err := (&tls.Dialer{Config: c.edgeTLS}).DialContext(ctx, "tcp", c.leader.address)
 	if err != nil {
 		return nil, err
@@ -61,9 +79,31 @@ func dialLink(ctx context.Context, c *cluster, number int) (*link, error) {
 	return &link{conn: conn, wake: make(chan struct{}, 1)}, nil
 }
 
+func appendFrame(b []byte, stream uint32, kind byte, body []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(b, uint64(stream)<<32|uint64(kind)<<24|uint64(len(body))), body...)
+}
+
+func cutFrame(b []byte) (stream uint32, kind byte, body []byte) {
+	return binary.BigEndian.Uint32(b), b[4], b[8:]
+}
+
+func scanFrames(r io.Reader) *bufio.Scanner {
+	frames := bufio.NewScanner(r)
+	frames.Buffer(make([]byte, 256<<10), 0)
+	frames.Split(func(b []byte, _ bool) (int, []byte, error) {
+		if len(b) >= 8 {
+			if size := 8 + int(binary.BigEndian.Uint64(b)&0xffffff); size <= len(b) {
+				return size, b[:size], nil
+			}
+		}
+		return 0, nil, nil
+	})
+	return frames
+}
+
 // send buffers a frame.
 func (l *link) send(stream uint32, kind byte, body ...byte) {
-	l.out = append(binary.BigEndian.AppendUint64(l.out, uint64(stream)<<32|uint64(kind)<<24|uint64(len(body))), body...)
+	l.out = appendFrame(l.out, stream, kind, body)
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -94,23 +134,14 @@ func (f *fleet) writeLink(l *link) {
 
 // readLink handles a link's frames until it is closed.
 func (f *fleet) readLink(l *link) {
-	frames := bufio.NewScanner(l.conn)
-	frames.Buffer(make([]byte, 256<<10), 0)
-	frames.Split(func(b []byte, _ bool) (int, []byte, error) {
-		if len(b) >= 8 {
-			if size := 8 + int(binary.BigEndian.Uint64(b)&0xffffff); size <= len(b) {
-				return size, b[:size], nil
-			}
-		}
-		return 0, nil, nil
-	})
+	frames := scanFrames(l.conn)
 	for more := true; more; {
 		more = frames.Scan()
 		f.mu.Lock()
 		switch b := frames.Bytes(); {
 		case l.closed:
 		case !more:
-			f.fail(errors.Join(errors.New("the leader has closed a link"), frames.Err()))
+			f.fail(errors.Join(errors.New("a link was closed"), frames.Err()))
 		case int(binary.BigEndian.Uint32(b)) < len(l.streams):
 			c := l.streams[binary.BigEndian.Uint32(b)]
 			if err := f.handleFrame(c, b[4], b[8:]); err != nil {
@@ -140,16 +171,21 @@ func (f *fleet) handleFrame(c *client, kind byte, body []byte) error {
 		c.link.send(c.stream, kindMatch, result)
 	case kindClose:
 		if c.link.send(c.stream, kindClose); c.state != lost {
-			return fmt.Errorf("the leader has closed the connection: %q", body)
+			return fmt.Errorf("the connection was closed: %q", body)
 		}
 	}
 	return nil
 }
 
-// open gives a client a new stream, and an address of its own. Nothing is ever sent to that address.
+// open gives a client a new stream, and an address of its own. A simulated edge node sends nothing to that address.
 func (l *link) open(c *client) {
 	*c = client{number: c.number, hasSession: c.hasSession, packetID: c.packetID, link: l, stream: uint32(len(l.streams)), state: connecting}
 	l.streams = append(l.streams, c)
+	if l.sockets { // TCP has its own flow control
+		c.credit = math.MaxInt32
+		l.send(c.stream, kindOpen, 127, byte(1+c.number>>16), byte(c.number>>8), byte(c.number))
+		return
+	}
 	const info = `{"listener":"devices","remote":{"network":"tcp","text":"10.%d.%d.%d:50000"},"local":{"network":"tcp","text":"192.0.2.1:1883"}}`
 	l.send(c.stream, kindOpen, fmt.Appendf(nil, info, byte(c.number>>16), byte(c.number>>8), byte(c.number))...)
 }

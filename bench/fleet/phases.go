@@ -20,6 +20,7 @@ type runner struct {
 	out     io.Writer
 	cluster *cluster
 	fleet   *fleet
+	changes changes
 	note    string // for the current phase's row
 }
 
@@ -28,9 +29,9 @@ type phase struct {
 	run  func(context.Context) error
 }
 
-func (r *runner) runPhases(ctx context.Context) error {
-	r.printf("%-13s %8s %8s %4s %7s %8s %8s %8s\n", "phase", "seconds", "CPU s", "GCs", "RSS MB", "p50 ms", "p99 ms", "max ms")
-	for _, p := range []phase{
+// simulatedPhases are the phases with simulated edge nodes, which keep no connections.
+func (r *runner) simulatedPhases() []phase {
+	return []phase{
 		{"import-users", r.importUsers},
 		{"connect", r.connect},
 		{"gc", r.collectGarbage},
@@ -44,7 +45,12 @@ func (r *runner) runPhases(ctx context.Context) error {
 		{"reconnect", r.reconnect},
 		{"wills", r.fleet.resetDevices},
 		{"backup", r.backUp},
-	} {
+	}
+}
+
+func (r *runner) runPhases(ctx context.Context, phases []phase) error {
+	r.printf("%-13s %8s %8s %4s %7s %8s %8s %8s\n", "phase", "seconds", "CPU s", "GCs", "RSS MB", "p50 ms", "p99 ms", "max ms")
+	for _, p := range phases {
 		if err := r.measure(ctx, p); err != nil {
 			return fmt.Errorf("%s: %w\n%s", p.name, cmp.Or(context.Cause(ctx), err), r.cluster.leader.Log())
 		}
@@ -56,7 +62,7 @@ func (r *runner) runPhases(ctx context.Context) error {
 		return err
 	}
 	r.printf("%d messages; no acknowledged message, session or Will Message was lost\n", r.fleet.sent())
-	return r.shutDown()
+	return nil
 }
 
 // measure runs a phase, and prints the leader's usage and the latency of the messages that were sent meanwhile.

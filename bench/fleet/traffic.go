@@ -15,6 +15,9 @@ import (
 // commandEvery makes every tenth message a command from a backend to a device. The others go the opposite way.
 const commandEvery = 10
 
+// receiveMaximum is the broker's default.
+const receiveMaximum = 1024
+
 // traffic records all messages. fleet.mu guards it.
 type traffic struct {
 	began    time.Time
@@ -71,6 +74,10 @@ func (f *fleet) publish(due time.Duration) {
 	if number%commandEvery == 0 {
 		m.from, m.to, topic = m.to, m.from, "commands/set"
 	}
+	if m.from.unacked == receiveMaximum { // a backend reaches it in a long pause
+		return
+	}
+	m.from.unacked++
 	pk := &packets.Publish{Topic: device.topic(topic), QoS: 1, PacketID: m.from.nextPacketID(), Payload: make([]byte, payloadSize)}
 	binary.BigEndian.PutUint32(pk.Payload, uint32(number))
 	f.messages, f.inflight[flow{m.from, pk.PacketID}] = append(f.messages, m), number
@@ -83,6 +90,7 @@ func (f *fleet) recordAck(id flow) error {
 		return errors.New("received a PUBACK for no message")
 	}
 	delete(f.inflight, id)
+	id.from.unacked--
 	f.messages[number].acked = time.Since(f.began)
 	return nil
 }
