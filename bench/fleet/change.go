@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -13,8 +14,8 @@ import (
 
 // change is the duration of one change of leader, while edge nodes keep the connections.
 type change struct {
-	stop    time.Duration // from the request or the kill until another node is elected
-	serve   time.Duration // from then until that node serves
+	stop    time.Duration // from the old leader's last PUBACK until another node is elected
+	serve   time.Duration // from then until that node's first PUBACK
 	resumed time.Duration // from then until it has all connections
 }
 
@@ -32,7 +33,11 @@ func (r *runner) keepingPhases() []phase {
 		return err
 	}
 	crash := func(context.Context) error { return r.cluster.leader.Kill() }
-	return []phase{{"import-users", r.importUsers}, {"connect", r.connect}, r.changeLeader(changePhases[0], transfer), r.changeLeader(changePhases[1], crash)}
+	phases := []phase{{"import-users", r.importUsers}, {"connect", r.connect}, r.changeLeader(changePhases[0], transfer), r.changeLeader(changePhases[1], crash)}
+	if r.anonymous {
+		return phases[1:]
+	}
+	return phases
 }
 
 // changeLeader returns a phase that starts a change of leader, and lasts until the next one has all connections.
@@ -42,14 +47,16 @@ func (r *runner) changeLeader(name string, start func(context.Context) error) ph
 		if err = errors.Join(err, r.cluster.command(ctx, nil, "cluster", "status", "--data", r.cluster.leader.dir, "--wait", "2m")); err != nil {
 			return err
 		}
-		began := time.Now()
+		if _, _, err := r.fleet.acksAround(ctx, time.Now()); err != nil { // the traffic may only just have begun
+			return err
+		}
 		if err := start(ctx); err != nil {
 			return err
 		}
 		if err := r.cluster.awaitLeader(ctx); err != nil {
 			return err
 		}
-		elected, ready := *r.cluster.leader.electedAt.Load(), *r.cluster.leader.readyAt.Load()
+		elected := *r.cluster.leader.electedAt.Load()
 		var now int
 		if err := poll(ctx, time.Second/4, func() bool {
 			now, err = r.cluster.leader.connected(ctx)
@@ -57,11 +64,29 @@ func (r *runner) changeLeader(name string, start func(context.Context) error) ph
 		}); err != nil {
 			return err
 		}
-		c := change{elected.Sub(began), ready.Sub(elected), time.Since(ready)}
+		resumed := time.Now()
+		last, first, ackErr := r.fleet.acksAround(ctx, elected)
+		c := change{elected.Sub(last), first.Sub(elected), resumed.Sub(first)}
 		r.changes[name] = append(r.changes[name], c)
 		r.note = fmt.Sprintf("old leader stops %.2f s, new leader serves %.2f s, %d connections resumed %.2f s", c.stop.Seconds(), c.serve.Seconds(), now, c.resumed.Seconds())
-		return err
+		return errors.Join(err, ackErr)
 	}}
+}
+
+// acksAround waits for a PUBACK after the given time, and returns when the last one before it and the first one after it arrived.
+func (f *fleet) acksAround(ctx context.Context, t time.Time) (last, first time.Time, err error) {
+	at, before, after := t.Sub(f.began), time.Duration(0), time.Duration(math.MaxInt64)
+	err = f.await(ctx, func() bool {
+		for _, m := range f.messages {
+			if m.acked > at {
+				after = min(after, m.acked)
+			} else {
+				before = max(before, m.acked)
+			}
+		}
+		return after < math.MaxInt64
+	})
+	return f.began.Add(before), f.began.Add(after), err
 }
 
 // connected returns the leader's number of connected clients.

@@ -76,9 +76,9 @@ func (f *fleet) send(c *client, pk packets.Packet) {
 }
 
 func (f *fleet) sendConnect(c *client) {
-	pk := &packets.Connect{
-		Version: packets.V5, ClientID: c.name(), KeepAlive: uint16(keepAlive / time.Second),
-		Username: c.name(), UsernameFlag: true, Password: []byte(f.password), PasswordFlag: true,
+	pk := &packets.Connect{Version: packets.V5, ClientID: c.name(), KeepAlive: uint16(keepAlive / time.Second)}
+	if f.password != "" {
+		pk.Username, pk.UsernameFlag, pk.Password, pk.PasswordFlag = c.name(), true, []byte(f.password), true
 	}
 	pk.Properties.SessionExpiryInterval = 7 * 24 * 3600
 	if c.isBackend() {
@@ -87,7 +87,9 @@ func (f *fleet) sendConnect(c *client) {
 	} else {
 		pk.WillFlag, pk.Will = true, packets.Will{Topic: c.topic("status"), QoS: 1, Payload: binary.BigEndian.AppendUint32(nil, uint32(c.number))}
 	}
-	f.send(c, pk)
+	if f.send(c, pk); c.link.sockets && !c.hasSession { // without waiting for the CONNACK, which shortens the run
+		f.sendSubscribe(c)
+	}
 }
 
 // sendSubscribe subscribes a device to its own commands, and to a filter that all devices have.
@@ -132,7 +134,7 @@ func (f *fleet) handlePacket(c *client, pk packets.Packet) error {
 			f.setOnline(c)
 		case c.hasSession:
 			return errors.New("the session was lost")
-		default:
+		case !c.link.sockets:
 			f.sendSubscribe(c)
 		}
 	case *packets.Suback:

@@ -25,7 +25,7 @@ import (
 const configuration = `data_dir: %q
 listeners: [{id: devices, protocol: tcp, address: '127.0.0.1:0'}]
 admin: {address: '127.0.0.1:0'}
-access: {user_database: true}
+access: {%s}
 limits: {connect_timeout: 1m}
 cluster: {address: %q, machines: ['%s'], allow_join: true, cert_file: 127.0.0.1.pem, key_file: 127.0.0.1.key, ca_file: ca.pem}
 `
@@ -38,6 +38,7 @@ cluster: {join: ['%s'], cert_file: edge.pem, key_file: edge.key, ca_file: ca.pem
 // cluster is three data nodes on the loopback interface, and any real edge nodes.
 type cluster struct {
 	program, dir, logs string
+	anonymous          bool
 	edgeTLS            *tls.Config
 	nodes, edges       []*node
 	leader             *node
@@ -49,7 +50,7 @@ type node struct {
 	address string // of a data node's cluster port, or an edge node's listener
 	dir     string
 
-	electedAt, readyAt atomic.Pointer[time.Time] // when it last logged that
+	electedAt atomic.Pointer[time.Time] // when it last became the leader
 }
 
 // start starts the nodes, and waits for a leader. The cluster must be stopped even after an error.
@@ -71,9 +72,13 @@ func (c *cluster) start(ctx context.Context, program string) (err error) {
 		}
 		c.releases, addresses = append(c.releases, release), append(addresses, fmt.Sprint("127.0.0.1:", port))
 	}
+	access := "user_database: true"
+	if c.anonymous {
+		access = "anonymous: everybody"
+	}
 	for i, address := range addresses {
 		n := &node{address: address, dir: filepath.Join(c.dir, fmt.Sprint("node", i+1))}
-		if err := c.startNode(ctx, n, fmt.Sprintf(configuration, n.dir, address, strings.Join(addresses, "', '"))); err != nil {
+		if err := c.startNode(ctx, n, fmt.Sprintf(configuration, n.dir, access, address, strings.Join(addresses, "', '"))); err != nil {
 			return err
 		}
 		c.nodes = append(c.nodes, n)
@@ -125,11 +130,8 @@ func (c *cluster) startNode(ctx context.Context, n *node, configuration string) 
 }
 
 func (n *node) recordMessage(message string) {
-	switch message {
-	case "this node is the cluster leader":
+	if message == "this node is the cluster leader" {
 		n.electedAt.Store(new(time.Now()))
-	case "ready":
-		n.readyAt.Store(new(time.Now()))
 	}
 }
 

@@ -16,7 +16,7 @@ const (
 
 // fleet is the clients and their links.
 type fleet struct {
-	password, hash string
+	password, hash string      // empty without users
 	fail           func(error) // ends the run
 	wg             sync.WaitGroup
 

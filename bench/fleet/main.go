@@ -28,7 +28,7 @@ import (
 type options struct {
 	devices, rate     int
 	rounds            int
-	keep              bool
+	keep, anonymous   bool
 	duration, timeout time.Duration
 	profiles          string
 }
@@ -40,6 +40,7 @@ func main() {
 	}
 	var o options
 	flag.BoolVar(&o.keep, "keep", false, "connect through real edge nodes, and measure only the changes of leader")
+	flag.BoolVar(&o.anonymous, "anonymous", false, "with -keep, connect without users, which halves the time of a run")
 	flag.IntVar(&o.rounds, "rounds", 1, "number of runs of each program")
 	flag.IntVar(&o.devices, "devices", 100_000, "number of devices")
 	flag.IntVar(&o.rate, "rate", 1000, "messages per second, of all clients together")
@@ -50,6 +51,9 @@ func main() {
 	if flag.NArg() == 0 || o.rounds < 1 || o.devices < simulatedEdges || o.rate < 1 || o.rate > 1_000_000 {
 		fmt.Fprintln(os.Stderr, "fleet: the path of linnet is required, -devices must be at least 10, -rounds at least 1, and -rate from 1 to 1000000")
 		os.Exit(2)
+	}
+	if o.anonymous && !o.keep {
+		exitIfFailed(errors.New("-anonymous requires -keep"))
 	}
 	exitIfFailed(o.runAll(os.Stdout, flag.Args()))
 }
@@ -93,7 +97,7 @@ func (o options) run(out io.Writer, program string, results changes) (err error)
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	ctx, fail := context.WithCancelCause(ctx)
-	r := &runner{options: o, out: out, changes: results, cluster: &cluster{logs: o.profiles}, fleet: newFleet(o.devices, edges, fail)}
+	r := &runner{options: o, out: out, changes: results, cluster: &cluster{logs: o.profiles, anonymous: o.anonymous}, fleet: newFleet(o.devices, edges, fail)}
 	defer func() {
 		fail(nil)
 		r.fleet.close()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -72,7 +73,9 @@ func (r *runner) measure(ctx context.Context, p phase) error {
 	if err != nil {
 		return err
 	}
-	defer r.profile(ctx, leader, p.name)()
+	if !slices.Contains(changePhases, p.name) { // a leader that stops waits for the request
+		defer r.profile(ctx, leader, p.name)()
+	}
 	began, first := time.Now(), r.fleet.sent()
 	if err := p.run(ctx); err != nil {
 		return err
