@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/linnetmq/linnet/hooks/storage/kv"
@@ -24,7 +26,7 @@ func (s *Store) Load() (*mqtt.StoredState, error) {
 	if err != nil {
 		return nil, err
 	}
-	state.Retained = retained.joined()
+	state.Retained = joined(retained)
 	return state, nil
 }
 
@@ -86,7 +88,6 @@ func (s *Store) Empty() (bool, error) {
 type loader struct {
 	store    *Store
 	state    *mqtt.StoredState
-	sessions map[uint64]string // the ClientIDs of the loaded sessions
 	stale    []uint64
 	mark     uint64
 }
@@ -99,9 +100,35 @@ func (l *loader) scan(prefix byte, f func(key []byte, d decoder) error) error {
 	})
 }
 
+// scanBySession collects the records under a prefix whose keys begin with a session's number, in order. It uses all cores.
+func scanBySession[T any](l *loader, prefix byte, f func(key []byte, d decoder, list *chunkedList[T]) error) ([]T, error) {
+	mark, _ := l.storedMark() // it only divides the work; loadMark reports an error
+	n := min(mark/chunkSize+1, uint64(partsPerCore*runtime.GOMAXPROCS(0)))
+	lists, errs := make([]chunkedList[T], n), make([]error, n)
+	var wg sync.WaitGroup
+	for i := range n {
+		from, to := prefixRange(prefix)
+		if i > 0 {
+			from = appendNumberKey(nil, prefix, mark/n*i)
+		}
+		if i < n-1 {
+			to = appendNumberKey(nil, prefix, mark/n*(i+1))
+		}
+		wg.Go(func() {
+			var list chunkedList[T]
+			errs[i] = l.store.records.scan(from, to, func(key []byte, d decoder) (bool, error) { return true, f(key, d, &list) })
+			lists[i] = list
+		})
+	}
+	wg.Wait()
+	return joined(lists...), cmp.Or(errs...)
+}
+
+// partsPerCore allows for numbers that are used unevenly.
+const partsPerCore = 4
+
 func (l *loader) loadSessions() error {
-	var parts chunkedList[mqtt.StoredSession]
-	err := l.scan(prefixSession, func(key []byte, d decoder) error {
+	all, err := scanBySession(l, prefixSession, func(key []byte, d decoder, list *chunkedList[mqtt.StoredSession]) error {
 		if len(key) != numberKeySize {
 			return errKeyShape
 		}
@@ -109,17 +136,22 @@ func (l *loader) loadSessions() error {
 		if err := d.session(&session); err != nil {
 			return err
 		}
-		parts.add(session)
+		list.add(session)
 		return nil
 	})
-	list := l.dropReplaced(parts.joined())
-	l.sessions = make(map[uint64]string, len(list))
-	for i := range list {
-		l.sessions[list[i].Session] = list[i].ClientID
-		l.mark = max(l.mark, list[i].Session+1)
+	if l.state.Sessions = l.dropReplaced(all); len(all) > 0 {
+		l.mark = all[len(all)-1].Session + 1
 	}
-	l.state.Sessions = list
 	return err
+}
+
+// session returns the loaded session with a number, or nil.
+func (l *loader) session(number uint64) *mqtt.StoredSession {
+	list := l.state.Sessions
+	if i, found := sort.Find(len(list), func(i int) int { return cmp.Compare(number, list[i].Session) }); found {
+		return &list[i]
+	}
+	return nil
 }
 
 // dropReplaced removes the records that a later one with their ClientID replaces, and adds them to l.stale.
@@ -140,9 +172,8 @@ func (l *loader) dropReplaced(ascending []mqtt.StoredSession) []mqtt.StoredSessi
 	return ascending[first:]
 }
 
-func (l *loader) loadSubscriptions() error {
-	var parts chunkedList[mqtt.StoredSubscription]
-	err := l.scan(prefixSubscription, func(key []byte, d decoder) error {
+func (l *loader) loadSubscriptions() (err error) {
+	l.state.Subscriptions, err = scanBySession(l, prefixSubscription, func(key []byte, d decoder, list *chunkedList[mqtt.StoredSubscription]) error {
 		if len(key) < numberKeySize {
 			return errKeyShape
 		}
@@ -150,14 +181,12 @@ func (l *loader) loadSubscriptions() error {
 		if err := d.subscription(&sub); err != nil {
 			return err
 		}
-		clientID, known := l.sessions[sub.Session]
-		if known {
-			sub.ClientID = clientID
-			parts.add(sub)
+		if session := l.session(sub.Session); session != nil {
+			sub.ClientID = session.ClientID
+			list.add(sub)
 		}
 		return nil
 	})
-	l.state.Subscriptions = parts.joined()
 	return err
 }
 
@@ -167,7 +196,7 @@ func (l *loader) loadReceived() error {
 			return errKeyShape
 		}
 		r := mqtt.StoredReceived{Session: numberIn(key), PacketID: packetIDIn(key)}
-		if _, known := l.sessions[r.Session]; known {
+		if l.session(r.Session) != nil {
 			l.state.Received = append(l.state.Received, r)
 		}
 		return d.end()
@@ -194,17 +223,23 @@ type chunkedList[T any] struct {
 	last []T
 }
 
-const chunkSize = 4096
+const chunkSize = 1024
 
 func (p *chunkedList[T]) add(x T) {
-	if len(p.last) == chunkSize {
+	if len(p.last) == cap(p.last) {
 		p.full = append(p.full, p.last)
-		p.last = make([]T, 0, chunkSize)
+		p.last = make([]T, 0, min(2*len(p.last)+1, chunkSize))
 	}
 	p.last = append(p.last, x)
 }
 
-func (p *chunkedList[T]) joined() []T { return slices.Concat(append(p.full, p.last)...) }
+func joined[T any](lists ...chunkedList[T]) []T {
+	var chunks [][]T
+	for _, p := range lists {
+		chunks = append(append(chunks, p.full...), p.last)
+	}
+	return slices.Concat(chunks...)
+}
 
 func (l *loader) loadTotals() error {
 	return l.scan(prefixTotals, func(_ []byte, d decoder) (err error) {
