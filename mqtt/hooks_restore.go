@@ -210,7 +210,7 @@ func (s *Server) restoreOffline(from *StoredClient, b *backlog, interrupted bool
 	sess.expiresAt = sess.expiryFrom(since)
 	sess.ending = sess.expiresAt != 0 && sess.expiresAt <= s.clock.Now() && !sess.isAwaited()
 	sess.setWill(will)
-	if !sess.ending {
+	if !sess.ending && !sess.isAwaited() { // see stopAwaiting
 		sess.scheduleLocked()
 	}
 	return sess

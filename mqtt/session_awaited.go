@@ -53,14 +53,10 @@ func (s *Server) loadAwaited(from *StoredSession, connection uint64) *session {
 	}
 	if from.IsWillRecord() {
 		stored.Will = nil
-		s.awaited.wills = append(s.awaited.wills, s.pendingWills.loadAwaited(from))
+		s.pendingWills.loadAwaited(from)
 	}
-	sess := s.restoreOffline(stored, b, true)
-	if sess != nil {
-		b.queuesQoS0.Store(true)
-		s.awaited.sessions = append(s.awaited.sessions, sess)
-	}
-	return sess
+	b.queuesQoS0.Store(true)
+	return s.restoreOffline(stored, b, true)
 }
 
 // isAwaited reports whether the session is awaited. s.mu is held.
@@ -197,13 +193,13 @@ func (s *session) stopAwaiting() {
 // notDue is later than any Will Message, and can still be extended.
 const notDue = instant(forever / 2)
 
-// loadAwaited adds the Will Message of an awaited clean session, and returns its client. It is not due until startAwaited.
-func (pw *pendingWills) loadAwaited(from *StoredSession) *Client {
+// loadAwaited adds the Will Message of an awaited clean session. It is not due until startAwaited.
+func (pw *pendingWills) loadAwaited(from *StoredSession) {
 	c := pw.server.storedWillClient(from)
 	pw.mu.Lock()
 	defer pw.mu.Unlock()
 	pw.add(c, notDue)
-	return c
+	pw.server.awaited.wills = append(pw.server.awaited.wills, c)
 }
 
 // storeAwaited gives such a Will Message its own record, unless it has one or its client has returned.

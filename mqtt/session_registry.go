@@ -28,8 +28,10 @@ type registryShard struct {
 
 func newRegistry() *registry { return &registry{seed: maphash.MakeSeed()} }
 
-func (r *registry) shard(clientID string) *registryShard {
-	return &r.shards[maphash.String(r.seed, clientID)%registryShards]
+func (r *registry) shard(clientID string) *registryShard { return &r.shards[r.shardNumber(clientID)] }
+
+func (r *registry) shardNumber(clientID string) uint64 {
+	return maphash.String(r.seed, clientID) % registryShards
 }
 
 // find returns the session of a ClientID, nil if there is none.

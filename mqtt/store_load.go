@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/linnetmq/linnet/packets"
@@ -265,36 +267,65 @@ func loadParts(store Store, rest func(*StoredState), retained func(*StoredBody))
 	return nil
 }
 
+// onAllCores divides the work on a number of records into parts, calls f for each on its own goroutine, and waits for all.
+func onAllCores(records int, f func(part, parts uint64)) {
+	const minimumPart = 1024
+	parts := uint64(min(records/minimumPart+1, runtime.GOMAXPROCS(0)))
+	var wg sync.WaitGroup
+	for part := range parts - 1 {
+		wg.Go(func() { f(part, parts) })
+	}
+	f(parts-1, parts)
+	wg.Wait()
+}
+
+// loadSessions returns the sessions by their numbers. The records of one ClientID, and the subscriptions of one session, are
+// loaded in order.
 func (s *Server) loadSessions(state *StoredState) map[uint64]*session {
-	sessions := make(map[uint64]*session, len(state.Sessions))
-	for i := range state.Sessions {
-		if state.Sessions[i].ClientID == "" {
-			continue // it has ended
+	loaded := make([]*session, len(state.Sessions))
+	onAllCores(len(loaded), func(part, parts uint64) {
+		for i := range state.Sessions {
+			if from := &state.Sessions[i]; s.registry.shardNumber(from.ClientID)%parts == part {
+				loaded[i] = s.loadRecord(from, state.At)
+			}
 		}
-		from := &state.Sessions[i]
-		var sess *session
-		if connection := s.awaitedConnection(from, state.At); connection != 0 {
-			sess = s.loadAwaited(from, connection)
-		} else if from.IsWillRecord() {
-			s.pendingWills.load(from)
-		} else {
-			sess = s.loadSession(from, state.At)
+	})
+	sessions := make(map[uint64]*session, len(loaded))
+	for i, sess := range loaded {
+		if sess == nil {
+			continue
 		}
-		if sess != nil {
-			sessions[from.Session] = sess
-		}
-	}
-	for i := range state.Subscriptions {
-		if sess := sessions[state.Subscriptions[i].Session]; sess != nil {
-			s.loadSubscription(sess, &state.Subscriptions[i])
+		if sessions[state.Sessions[i].Session] = sess; sess.awaitsResume() {
+			s.awaited.sessions = append(s.awaited.sessions, sess)
 		}
 	}
+	onAllCores(len(state.Subscriptions), func(part, parts uint64) {
+		for i := range state.Subscriptions {
+			if from := &state.Subscriptions[i]; from.Session%parts == part && sessions[from.Session] != nil {
+				s.loadSubscription(sessions[from.Session], from)
+			}
+		}
+	})
 	for _, from := range state.Received {
 		if sess := sessions[from.Session]; sess != nil {
 			sess.qos2.add(from.PacketID, receipt{stored: true})
 		}
 	}
 	return sessions
+}
+
+// loadRecord returns the session of a record, or nil if the record has none. lived is as for loadSession.
+func (s *Server) loadRecord(from *StoredSession, lived time.Time) *session {
+	switch connection := s.awaitedConnection(from, lived); {
+	case from.ClientID == "": // it has ended
+	case connection != 0:
+		return s.loadAwaited(from, connection)
+	case from.IsWillRecord():
+		s.pendingWills.load(from)
+	default:
+		return s.loadSession(from, lived)
+	}
+	return nil
 }
 
 // unloadSessions undoes loadSessions, so that Serve can be retried.

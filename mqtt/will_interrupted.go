@@ -134,12 +134,17 @@ func (s *Server) markRestart(due instant) {
 	for _, c := range s.pendingWills.overdue(0) {
 		c.SetValue(interruptionKey{}, position)
 	}
-	s.registry.each(func(sess *session) bool {
-		if c := sess.interruptedClient(); c != nil {
-			c.SetValue(interruptionKey{}, position)
-			sess.postponeWill(due)
+	onAllCores(int(s.stats.offline.Load()), func(part, parts uint64) {
+		var list []*session
+		for shard := part; shard < registryShards; shard += parts {
+			list = s.registry.appendShard(list[:0], int(shard))
+			for _, sess := range list {
+				if c := sess.interruptedClient(); c != nil {
+					c.SetValue(interruptionKey{}, position)
+					sess.postponeWill(due)
+				}
+			}
 		}
-		return true
 	})
 }
 
