@@ -103,7 +103,15 @@ func New(o Options) (*Handler, error) {
 	if observe := restext.Of(&o).OnFailedHandshake; observe != nil {
 		observe(h.recorder.HandshakeFailed)
 	}
-	h.tasks.Go(func() { h.recorder.Run(ctx) })
+	h.tasks.Go(func() {
+		if serving := restext.Of(&o).Serving; serving != nil {
+			select {
+			case <-serving:
+			case <-ctx.Done(): // Run still loads what Close will save
+			}
+		}
+		h.recorder.Run(ctx)
+	})
 	return h, nil
 }
 

@@ -31,6 +31,8 @@ type Extensions struct {
 	Reserved func(filter string, write bool) bool
 	// TenantOfUser, if set, returns the tenant of the user whom a refused client has named, or "".
 	TenantOfUser func(username string) string
+	// Serving, if set, is closed when the server serves. The recorded data is loaded only then, so that clients do not wait for it.
+	Serving <-chan struct{}
 }
 
 // HandshakeObserver is called for a connection that has failed before its CONNECT.

@@ -24,6 +24,7 @@ import (
 	"github.com/linnetmq/linnet/cmd/linnet/internal/operations/stores"
 	"github.com/linnetmq/linnet/dashboard"
 	"github.com/linnetmq/linnet/internal/loopback"
+	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/listeners"
 	"github.com/linnetmq/linnet/metrics"
 	"github.com/linnetmq/linnet/rest"
@@ -34,6 +35,7 @@ var auditLimits = logfile.Options{MaximumSize: 64 << 20, MaximumBackups: 10, Com
 
 // admin is the management API of a broker; nil where it is off.
 type admin struct {
+	serving     chan struct{} // closed when the server serves
 	handler     *rest.Handler
 	page        *dashboard.Handler // serves the dashboard, and the API behind it
 	audit       *logfile.File
@@ -88,8 +90,9 @@ func prepareAdmin(p *plan) startFunc {
 		if p.api, err = p.startAdmin(); p.api == nil {
 			return running{}, err
 		}
+		serve := func() func() { close(p.api.serving); return func() {} }
 		// Streaming responses would delay a shutdown. Other requests are answered until the server closes its listeners.
-		return running{quiesce: p.api.handler.Close, stop: p.api.Close}, nil
+		return running{serve: serve, quiesce: p.api.handler.Close, stop: p.api.Close}, nil
 	}
 }
 
@@ -98,7 +101,7 @@ func prepareAdmin(p *plan) startFunc {
 func (in *instance) startAdmin() (*admin, error) {
 	cfg, b, log, r := in.config, in.broker, in.log, in.reload
 	srv := b.Server
-	a := &admin{dataDir: cfg.DataDir}
+	a := &admin{dataDir: cfg.DataDir, serving: make(chan struct{})}
 	secret, made, keys, err := openLogins(cfg.DataDir)
 	if err != nil { // MQTT clients are still served
 		log.Error("management api disabled; fix its credential files and restart the broker", "err", err)
@@ -130,6 +133,7 @@ func (in *instance) startAdmin() (*admin, error) {
 		Audit:     slog.New(slog.NewJSONHandler(cli.PlainJSON(auditWriter{a.audit, log}), cli.LogOptions(slog.LevelInfo))),
 		AuditFile: filepath.Join(cfg.DataDir, datadir.AuditFile),
 	}
+	restext.Of(&options).Serving = a.serving
 	for _, c := range in.running {
 		if c.manage != nil {
 			c.manage(&options)

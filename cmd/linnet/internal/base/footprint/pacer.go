@@ -22,6 +22,8 @@ const (
 	minimumPercent, defaultPercent = 10, 100
 	// loadingPercent applies while a store is loaded. Nearly all that is allocated then stays live.
 	loadingPercent = 400
+	// smallHeap is a size in bytes at which a collection delays nobody.
+	smallHeap = 16 << 20
 )
 
 // Pacer adjusts GOGC for the whole process. It does nothing if that variable is set.
@@ -59,7 +61,16 @@ func (p *Pacer) Stop() {
 // Relax makes collections rare while a store is loaded, until restore is called.
 func (p *Pacer) Relax() (restore func()) {
 	p.setLoading(true, loadingPercent)
-	return func() { p.setLoading(false, defaultPercent) }
+	return func() { p.setLoading(false, percentAfterLoading()) }
+}
+
+// percentAfterLoading returns a GOGC that leaves the heap room to grow by half. A heap beyond its goal would make the first
+// clients wait for a whole collection.
+func percentAfterLoading() int {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(s)
+	live, used := s[0].Value.Uint64(), s[1].Value.Uint64()
+	return max(defaultPercent, int(150*used/max(live, smallHeap))-100)
 }
 
 func (p *Pacer) setLoading(loading bool, percent int) {
