@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -219,15 +220,42 @@ func (c *Client) revokeTicket() bool {
 // reading the connections that have tickets.
 const pauseTime = 100 * time.Millisecond
 
-// delaysHandOver reports whether a shutdown that began at start should wait for a client with a ticket. Only its QoS 0
+// delaysHandOver reports whether a shutdown should wait longer than pauseTime for a client with a ticket. Only its QoS 0
 // messages are not stored.
-func (c *Client) delaysHandOver(start instant) bool {
+func (c *Client) delaysHandOver() bool {
 	sess := c.session.Load()
 	if sess == nil || c.Ending() {
 		return false
 	}
-	hasInput := c.server.clock.Now()-start < instant(pauseTime) || !c.hasNoInput() || c.kept().hasUnreported()
+	hasInput := !c.hasNoInput() || c.kept().hasUnreported()
 	return hasInput || sess.qos0Waits.Load() || !c.out.isDrained()
+}
+
+// handOverAll stops clients that have tickets, and returns when all are ending. Waking a reader for each would cost more than
+// ending it, so a few goroutines take the readers' role for one parked client after another. One more is always about to
+// start, and gets a core when another blocks, so a hook that waits delays no other client.
+func (s *Server) handOverAll(clients []*Client) {
+	var ending sync.WaitGroup
+	ending.Add(len(clients))
+	var taken atomic.Int64
+	var hasSpare atomic.Bool
+	var work func()
+	work = func() {
+		hasSpare.Store(false)
+		for n := taken.Add(1); n <= int64(len(clients)); n = taken.Add(1) {
+			if !hasSpare.Load() && !hasSpare.Swap(true) {
+				s.spawn(work)
+			}
+			c := clients[n-1]
+			isReader := c.parked.CompareAndSwap(true, false)
+			s.guard(func() { c.stop(packets.ErrServerShuttingDown) })
+			if ending.Done(); isReader {
+				s.resumeReading(c, nil).serve()
+			}
+		}
+	}
+	s.spawn(work)
+	ending.Wait()
 }
 
 // errHandedOver is the reason that hooks get for a connection that is left to the next leader.

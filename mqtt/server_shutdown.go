@@ -109,6 +109,8 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 	start, unfinished, stopped := s.clock.Now(), 0, 0
 	left := s.connections()
 	disconnect := func(last bool) {
+		var kept []*Client
+		elapsed := time.Duration(s.clock.Now() - start)
 		left = slices.DeleteFunc(left, func(c *Client) bool {
 			if c.isLink() {
 				holds := !last && c.delaysShutdown(start)
@@ -117,10 +119,14 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 				}
 				return !holds
 			}
-			waits := c.hasUndelivered()
 			if c.kept() != nil {
-				waits = c.delaysHandOver(start)
+				waits := !last && (elapsed < pauseTime || c.delaysHandOver())
+				if !waits {
+					kept = append(kept, c)
+				}
+				return !waits
 			}
+			waits := c.hasUndelivered()
 			if waits && !last && !c.isSilent(start) {
 				return false
 			}
@@ -132,6 +138,7 @@ func (s *Server) disconnectClients(ctx context.Context, drained <-chan struct{})
 			stopped++
 			return true
 		})
+		s.handOverAll(kept)
 	}
 	look := time.NewTicker(disconnectInterval)
 	defer look.Stop()

@@ -344,9 +344,16 @@ func (c *client) evict() bool {
 // close closes the connection once the remaining data is written. It does not wait.
 func (c *client) close(mode closeMode) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.closed, c.linger, c.keep = true, mode == closeLinger, mode == closeKeep
+	isIdle := c.state == parked && !c.writing && !c.broken
+	if c.keep && isIdle && c.tracker.CheckFinal() == nil { // the Keeper gets it without waiting, so it needs no goroutine
+		c.state = running
+		c.mu.Unlock()
+		c.shutDown()
+		return
+	}
 	c.interruptLocked()
+	c.mu.Unlock()
 }
 
 // finish tells the leader why the input has ended. The connection stays open until the leader closes the stream,

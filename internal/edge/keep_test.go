@@ -579,3 +579,35 @@ func TestNodesWaitForALeaderThatIsStillWorking(t *testing.T) {
 		})
 	}
 }
+
+// The fleet is large enough to be loaded in parts. A hook that waits for one client must not delay the others.
+func TestLargeFleetIsHandedOverAndLoaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hookTime = 100 * time.Millisecond
+		var closed atomic.Int64
+		c := newCluster(t, resume.All, &mqtt.HookFuncs{OnClose: func(*mqtt.Client, error) {
+			<-time.After(hookTime)
+			closed.Add(1)
+		}})
+		old, fleet := c.elect(), make([]*mqtttest.Client, 1100)
+		for i := range fleet {
+			id := strconv.Itoa(i)
+			fleet[i] = c.dialAt(i%2, device(id, uint32(i%3*60)))
+			fleet[i].Subscribe("to/"+id, 1)
+		}
+		wills, began := c.wills(), time.Now()
+		if err := old.Shutdown(t.Context()); err != nil || time.Since(began) > 3*hookTime || closed.Load() != int64(len(fleet)+1) {
+			t.Fatalf("the shutdown took %s, reported %d connections, and returned %v", time.Since(began), closed.Load(), err)
+		}
+		c.hooks = nil
+		c.failOver()
+		for i, client := range fleet {
+			id := strconv.Itoa(i)
+			wills.Publish("to/"+id, id, 0, false)
+			expect(t, client, id)
+		}
+		<-time.After(2 * willDelay)
+		wills.Ping() // fails if there is a Will
+		c.expectClosed(nil)
+	})
+}

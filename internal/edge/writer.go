@@ -48,7 +48,7 @@ type writer struct {
 	closed   bool
 	corked   bool   // new frames do not wake the goroutine
 	interval uint16 // counts busy intervals
-	senders  int    // streams that have sent data in this one
+	senders  int    // streams that have sent data or were closed in this one
 
 	maxBuffered int
 	turns       []*sender       // the streams whose backlogs can be sent, in order
@@ -117,6 +117,7 @@ func (w *writer) send(s *sender, k kind, body []byte) {
 	}
 	if k == kindClose {
 		s.closed = true
+		w.senders++ // a leader that stops closes all streams at once
 		release(&s.granted)
 	}
 }

@@ -173,6 +173,11 @@ var violationCodes = []packets.Code{
 
 // OnDisconnect records why a client has left.
 func (f *Fleet) OnDisconnect(c *mqtt.Client, err error, _ bool) {
+	select {
+	case <-f.server.Stopping(): // nothing more is stored or reported, and the clients are waiting for the next broker
+		return
+	default:
+	}
 	if err == nil || !isDevice(c) {
 		return
 	}
