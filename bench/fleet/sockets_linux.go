@@ -24,7 +24,7 @@ func holdSockets(address string) error {
 	}
 	done := make(chan error, 2)
 	go func() { done <- readSockets(poller) }()        //arch:ok ends with the process
-	go func() { done <- writeSockets(poller, edge) }() //arch:ok likewise
+	go func() { done <- writeSockets(poller, edge) }() //arch:ok ends with the process
 	return <-done
 }
 

@@ -46,7 +46,7 @@ var modules = []struct{ root, users patterns }{
 	{"golang.org/x/net/dns/dnsmessage", "test/testacme"},
 	{"golang.org/x/oauth2", "hooks/bridge/webhook ~/identity/adminauth"},
 	{"golang.org/x/sync", "hooks/auth/directory"},
-	{"golang.org/x/sys", "internal/wholefile hooks/storage/internal/space ~/command/winservice ~/serve ~/replication/cluster test/crash"},
+	{"golang.org/x/sys", "internal/wholefile hooks/storage/internal/space ~/command/winservice ~/serve ~/replication/cluster test/crash bench/fleet"},
 	{"golang.org/x/term", "~/base/cli ~/command/manage"},
 	{"golang.org/x/text", "~/identity/userapi"},
 	{"google.golang.org/protobuf", "hooks/bridge/rocketmq hooks/otel/otlphttp hooks/sparkplug internal/payload"},
