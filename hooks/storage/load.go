@@ -86,10 +86,10 @@ func (s *Store) Empty() (bool, error) {
 
 // loader holds the state of a Load.
 type loader struct {
-	store    *Store
-	state    *mqtt.StoredState
-	stale    []uint64
-	mark     uint64
+	store *Store
+	state *mqtt.StoredState
+	stale []uint64
+	mark  uint64
 }
 
 // scan visits all records under a prefix.
