@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
@@ -29,8 +30,8 @@ type groupQueue struct {
 	// session.mu guards these. session.inflightBytes is the size of the held messages.
 	oldest, newest *heldMessage
 	held           int
-	counted        int               // its part of consumerGroups.queued
-	reserveUsed    map[*Tenant]int64 // see checkReserve
+	counted        int              // its part of consumerGroups.queued
+	reserveUsed    map[string]int64 // by tenant ID; see checkReserve
 
 	dispatcher
 
@@ -308,8 +309,10 @@ func (rt *route) admitGroups(pub *publication) error {
 		if q == nil || q.options.Load().QueuePolicy != RejectPublish {
 			continue
 		}
-		if t := q.competitor(pub.topic); t != nil && q.refusesTenant(t, size) && !t.exempts(pub.from, pub.topic) {
-			return t.markLimit(errReceiverFull())
+		if id := q.competitor(&Message{Topic: pub.topic, Origin: pub.originID, properties: pub.properties}); id != "" && q.refusesTenant(id, size) {
+			if t := q.server.tenants.ofTopic(pub.topic); t == nil || !t.exempts(pub.from, pub.topic) {
+				return &tenantLimitError{errReceiverFull()}
+			}
 		}
 		if q.session.refuses(size, pub.withinQuota) {
 			return errReceiverFull()
@@ -318,23 +321,29 @@ func (rt *route) admitGroups(pub *publication) error {
 	return nil
 }
 
-// The last tenth of an operator's queue is a reserve. The messages on a tenant's topics may use it only while they have
+// The last tenth of an operator's queue is a reserve. A tenant's messages may use it only while they have
 // used less of it than is left, so the busiest tenant is refused first, and none can fill the queue. The count begins
 // again whenever the reserve is free, so it needs neither the stored messages nor their removals.
 
-// competitor returns the tenant of a topic, if it must leave room in the queue for other tenants.
-func (q *groupQueue) competitor(topic string) *Tenant {
-	if t := q.server.tenants.ofTopic(topic); t.competes() && q.session.tenant() == nil {
-		return t
+// competitor returns the ID of a message's tenant if it must leave room in the queue for other tenants, or "". That is
+// the tenant of its topic, or else the tenant of the message that a rule has made it from.
+func (q *groupQueue) competitor(m *Message) string {
+	ts := q.server.tenants
+	if ts == nil || !ts.compete() || q.session.tenant() != nil {
+		return ""
 	}
-	return nil
+	if t := ts.ofTopic(m.Topic); t != nil || !publishermark.IsRule(m.Origin) {
+		return t.ID()
+	}
+	properties, _ := m.Properties()
+	return publishermark.FindTenant(properties.User)
 }
 
-func (q *groupQueue) refusesTenant(t *Tenant, size int64) bool {
+func (q *groupQueue) refusesTenant(id string, size int64) bool {
 	s := q.session
 	s.mu.Lock()
 	defer s.unlock()
-	_, exceeds := q.checkReserve(t, size)
+	_, exceeds := q.checkReserve(id, size)
 	if exceeds {
 		s.warnFull()
 	}
@@ -342,28 +351,28 @@ func (q *groupQueue) refusesTenant(t *Tenant, size int64) bool {
 }
 
 // checkReserve reports whether a message needs the reserve, and whether it exceeds its tenant's share. s.mu is held.
-func (q *groupQueue) checkReserve(t *Tenant, size int64) (needs, exceeds bool) {
+func (q *groupQueue) checkReserve(id string, size int64) (needs, exceeds bool) {
 	s := q.session
 	total, limit := s.queuedBytes()+s.inflightBytes, s.ownLimits().bytes
 	if !usage.IsShort(total, limit) {
 		q.reserveUsed = nil
 	}
-	return usage.IsShort(total+size, limit), total > 0 && usage.ExceedsShare(q.reserveUsed[t]+size, total+size, limit)
+	return usage.IsShort(total+size, limit), total > 0 && usage.ExceedsShare(q.reserveUsed[id]+size, total+size, limit)
 }
 
 // chargeReserve counts an arriving message against its tenant's share, or returns limits that leave it no room. s.mu is held.
 func (q *groupQueue) chargeReserve(m *Message, limits queueLimits) queueLimits {
-	t := q.competitor(m.Topic)
-	if t == nil || limits.policy == DropOldest {
+	id := q.competitor(m)
+	if id == "" || limits.policy == DropOldest {
 		return limits
 	}
-	switch needs, exceeds := q.checkReserve(t, m.size()); {
+	switch needs, exceeds := q.checkReserve(id, m.size()); {
 	case exceeds && !limits.admitted:
 		limits.bytes = min(limits.bytes, q.session.queuedBytes())
 	case needs && q.reserveUsed == nil:
-		q.reserveUsed = map[*Tenant]int64{t: m.size()}
+		q.reserveUsed = map[string]int64{id: m.size()}
 	case needs:
-		q.reserveUsed[t] += m.size()
+		q.reserveUsed[id] += m.size()
 	}
 	return limits
 }

@@ -123,6 +123,7 @@ func (p *Publisher) Packet(m *bridge.Message) (*packets.Publish, error) {
 
 // fill builds that packet in pk. It may use scratch as a buffer.
 func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte) error {
+	source := m.Topic // an envelope can replace it
 	m, envelope, err := p.options.Origin.unwrap(m)
 	if err != nil {
 		return err
@@ -140,9 +141,11 @@ func (p *Publisher) fill(pk *packets.Publish, m *bridge.Message, scratch []byte)
 		pk.Payload = p.payload.Append(nil, read)
 	}
 	p.options.Origin.relabel(&pk.Properties, pk.Payload, p.payload != nil)
-	pk.Properties.User = bridge.Marked(routemark.Bounded(trustedRoute(m), m.ClientID), p.options.Origin.Sources.withPublisher(p.mark, m))
+	sources, topic := p.options.Origin.Sources, p.prefixes.ParseName(pk.Topic).Topic
+	marks := sources.withTenant(sources.withPublisher(p.mark, m), source, topic)
+	pk.Properties.User = bridge.Marked(routemark.Bounded(trustedRoute(m), m.ClientID), marks)
 	routemark.RemoveStamps(pk.Properties.User)
-	pk.Properties.User = p.options.Origin.Sources.hideReceiver(pk.Properties.User, p.prefixes.ParseName(pk.Topic).Topic)
+	pk.Properties.User = sources.hideReceiver(pk.Properties.User, topic)
 	return p.allows(pk.Topic)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/linnetmq/linnet/hooks/internal/routemark"
 	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 	"github.com/linnetmq/linnet/topics"
@@ -139,6 +140,15 @@ func (s *Sources) tenants() *mqtt.Tenants {
 		return nil
 	}
 	return s.Tenants
+}
+
+// withTenant adds the source topic's tenant to a rule's marks if the result's topic has none, so that the result still
+// uses that tenant's share of a consumer group.
+func (s *Sources) withTenant(marks, source, result string) string {
+	if t := s.tenants().OfTopic(source); t != nil && s.tenants().OfTopic(result) == nil {
+		return marks + " " + publishermark.OfTenant(t.ID())
+	}
+	return marks
 }
 
 // foreignReceiver returns the position of the receiver among the User Properties of an outcome, if the topic has a

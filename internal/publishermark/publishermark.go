@@ -1,5 +1,6 @@
 // Package publishermark lets a consumer group order a rule's messages by the client that caused them. The rule adds a hash
-// of that client's ID to the message's route, where it survives further rules, queues, histories and dead letters.
+// of that client's ID to the message's route, where it survives further rules, queues, histories and dead letters. A
+// second mark names the tenant whose share of the group's queue the message uses.
 package publishermark
 
 import (
@@ -14,7 +15,11 @@ const (
 	routeProperty = "linnet-route"
 	rulePrefix    = "linnet:bridge:rule:"
 	// markPrefix has a colon, so that no release counts the mark as a hop.
-	markPrefix = "by:"
+	markPrefix   = "by:"
+	tenantPrefix = "for:"
+
+	// Boundary follows the marks that a tenant has sent. It has a colon, so that no release counts it as a hop.
+	Boundary = "from:tenant"
 )
 
 // IsRule reports whether a ClientID is that of a rule. Only a rule's marks can be trusted.
@@ -26,13 +31,26 @@ func Of(clientID string) string {
 }
 
 // Find returns the mark that was added last, or "". Earlier ones may have come from the client.
-func Find(user []packets.UserProperty) (found string) {
+func Find(user []packets.UserProperty) string { return findLast(user, markPrefix) }
+
+// OfTenant returns the mark for a tenant's ID.
+func OfTenant(id string) string { return tenantPrefix + id }
+
+// FindTenant returns the ID in the last mark of OfTenant, or "".
+func FindTenant(user []packets.UserProperty) string {
+	return strings.TrimPrefix(findLast(user, tenantPrefix), tenantPrefix)
+}
+
+// findLast returns the last mark with a prefix, or "" if there is none or a tenant has sent it.
+func findLast(user []packets.UserProperty, prefix string) (found string) {
 	for _, u := range user {
 		if u.Key != routeProperty {
 			continue
 		}
 		for mark := range strings.FieldsSeq(u.Value) {
-			if strings.HasPrefix(mark, markPrefix) {
+			if mark == Boundary {
+				found = ""
+			} else if strings.HasPrefix(mark, prefix) {
 				found = mark
 			}
 		}

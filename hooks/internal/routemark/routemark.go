@@ -8,6 +8,7 @@ package routemark
 import (
 	"strings"
 
+	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -15,8 +16,8 @@ import (
 const (
 	// Property is the User Property that holds the marks, separated by spaces.
 	Property = "linnet-route"
-	// Boundary follows the marks that a tenant has sent. It has a colon, so that no release counts it as a hop.
-	Boundary = "from:tenant"
+	// Boundary follows the marks that a tenant has sent.
+	Boundary = publishermark.Boundary
 )
 
 // IsTenant reports whether a ClientID is that of a tenant's client.

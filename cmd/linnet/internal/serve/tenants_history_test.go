@@ -137,11 +137,15 @@ func (h *customerHistory) play(r *rand.Rand, kind string) {
 	case kind == "greed":
 		if h.only == allCustomers {
 			h.fillSharedGroup()
+			for size := 16 << 10; size > 0; size /= 4 {
+				h.ingest("greedy", slices.Repeat([]int{size}, 7)...)
+			}
 			h.useEverything(h.step)
 		}
 		if h.plays(c) {
 			status, _ := h.call(c.apiKey, "POST /publish", `{"topic":"job","payload":"for the operator's group","qos":1}`)
 			h.record(c, "a job", status)
+			h.record(c, "ingested", h.ingest(c.tenant, 10))
 			h.record(c, "a new device", mqtttest.Expect[*packets.Connack](h.connect(fmt.Sprint("new", h.step), "everybody", c.token)).Code)
 		}
 	case kind == "old" && h.only == allCustomers:

@@ -72,6 +72,8 @@ rules:
   - {name: sum, filters: [+/in/+], window: 30s, value: "window.sum(payload)", state: {maximum_keys: 30},
      to: [{publish: "${topic[0]}/out/sum", within: [+/out/+], qos: 1}]}
   - {name: later, filters: [+/in/y, +/flood], to: [{publish: "$delayed/12/${topic[0]}/out/later", within: [+/out/+], qos: 1}]}
+  - {name: collect, filters: [+/raw], to: [{publish: "staged/${topic[0]}", qos: 1}]}
+  - {name: ingest, filters: [staged/+], to: [{publish: "ingest/${topic[1]}/refusing", qos: 1}, {publish: "ingest/${topic[1]}/dropping", qos: 1}]}
   - {name: receipts, filters: [+/cmd], events: [acknowledged, dropped], value: 'string(payload) + " " + event',
      to: [{publish: "${topic[0]}/out/receipt", within: [+/out/+], qos: 1}]}
   - {name: lost, filters: [+/cmd], events: [dropped], when: 'receiver contains "valve"',
@@ -249,6 +251,36 @@ func (p *platform) fillSharedGroup() {
 			p.check(greedy.Publish(&packets.Publish{Topic: "job", Payload: make([]byte, size)}))
 		}
 	}
+}
+
+// ingestGroups are the operator's consumer groups that get each tenant's topic raw, through two rules and outside its topics.
+var ingestGroups = map[string]mqtt.QueuePolicy{"refusing": mqtt.RejectPublish, "dropping": mqtt.DropNewest}
+
+// ingest has a tenant publish to raw, and returns how many more messages each of the ingestGroups has then.
+func (p *platform) ingest(tenant string, sizes ...int) map[string]int {
+	added := map[string]int{}
+	for name, policy := range ingestGroups {
+		_, err := p.server.AddConsumerGroup(name, mqtt.ConsumerGroupOptions{Filter: "ingest/+/" + name, MaximumBytes: 100_000, QueuePolicy: policy})
+		if !errors.Is(err, mqtt.ErrConsumerGroupExists) {
+			p.check(err)
+		}
+	}
+	count := func(sign int) {
+		for _, g := range p.server.ConsumerGroups() {
+			if _, ok := ingestGroups[g.Name()]; ok {
+				added[g.Name()] += sign * g.Info().Messages
+			}
+		}
+	}
+	count(-1)
+	for _, size := range sizes {
+		forged := packets.Properties{User: []packets.UserProperty{{Key: "linnet-route", Value: fmt.Sprint("for:", size)}}}
+		p.check(p.server.Tenants().Get(tenant).Publish(&packets.Publish{Topic: "raw", Payload: make([]byte, size), QoS: 1, Properties: forged}))
+		synctest.Wait()
+	}
+	<-time.After(100 * time.Millisecond)
+	count(1)
+	return added
 }
 
 // useEverything has the tenant "greedy" use up the keys of the rules, the delayed messages, the queue of its
