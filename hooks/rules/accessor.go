@@ -4,6 +4,7 @@ import (
 	"time"
 	"unique"
 
+	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/types"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
@@ -80,6 +81,7 @@ type part struct {
 	path    bridge.Path // the rest of the path
 	lenient bool        // a payload that is not JSON has no parts, as in payload?.temp
 	parent  *part       // nil for the payload itself
+	key     ast.Node    // the name or index within parent
 }
 
 // isWhole reports whether it leads to the payload itself.

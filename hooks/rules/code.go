@@ -33,7 +33,7 @@ type builder struct {
 }
 
 func (b *builder) site(n ast.Node, operands ...ast.Node) *site {
-	return &site{option: b.option, source: b.source, node: n, operands: operands}
+	return &site{option: b.option, source: b.source, node: n, operands: operands, fields: b.fields}
 }
 
 func (b *builder) code(node ast.Node) code {

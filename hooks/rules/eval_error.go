@@ -20,6 +20,7 @@ type site struct {
 	source   file.Source
 	node     ast.Node
 	operands []ast.Node
+	fields   *conditionFields          // may be nil
 	last     atomic.Pointer[evalError] // most messages fail like the previous one, so the error is reused
 }
 
@@ -30,6 +31,7 @@ type evalError struct {
 	option, reason string
 	cause          error
 	kinds          kinds
+	skips          bool // the advice is for Options.SkipMissingFields
 }
 
 // kinds holds the kinds of the first operands.
@@ -62,12 +64,13 @@ func (s *site) fail(cause error, values ...any) error {
 	for i, v := range values[:min(len(values), len(k))] {
 		k[i] = value.KindOf(v)
 	}
-	if p := s.last.Load(); p != nil && p.kinds == k && errors.Is(cause, p.cause) {
+	skips := s.fields != nil && s.fields.enabled.Load()
+	if p := s.last.Load(); p != nil && p.kinds == k && p.skips == skips && errors.Is(cause, p.cause) {
 		return p
 	}
 	where := &file.Error{Location: s.node.Location(), Message: s.explain(cause, k)}
 	reason := located(where.Bind(s.source)).Error()
-	p := &evalError{text: s.option + ": " + reason, option: s.option, reason: reason, cause: cause, kinds: k}
+	p := &evalError{text: s.option + ": " + reason, option: s.option, reason: reason, cause: cause, kinds: k, skips: skips}
 	s.last.Store(p)
 	return p
 }
@@ -88,6 +91,9 @@ func (s *site) explain(cause error, k kinds) string {
 		case value.Missing:
 			if better := quotedName(s.source.String(), name); better != "" {
 				return name + " is missing: " + better
+			}
+			if s.fields.requires(s.option, operand.String()) { // had the message lacked it, this would be no failure
+				return name + " is null: send a value or omit the field; with a default or a nil check, a message without it could end the condition"
 			}
 			return fmt.Sprintf("%[1]s is missing: check %[1]s != nil first, or provide a default, for example (%[1]s ?? 0)", name)
 		case value.Text, value.Object, value.Fraction:

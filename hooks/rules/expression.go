@@ -216,7 +216,7 @@ func (c *compiler) member(n *ast.MemberNode) bool {
 		return false
 	}
 	p := *from
-	p.parent = from
+	p.parent, p.key = from, n.Property
 	p.lenient = p.lenient || p.isWhole() && n.Optional
 	switch member, isMember := n.Property.(*ast.StringNode); {
 	case isIndex:

@@ -16,6 +16,7 @@ type conditionFields struct {
 	optional optionalfield.Set
 
 	all, required []*accessor
+	others        []*accessor // what it reads besides the payload
 }
 
 func newConditionFields(o *Options) *conditionFields {
@@ -29,6 +30,9 @@ func newConditionFields(o *Options) *conditionFields {
 
 // add records that an option reads a part of the message.
 func (f *conditionFields) add(option string, p *accessor) {
+	if option == f.option && p.part == nil {
+		f.others = append(f.others, p)
+	}
 	if option != f.option || p.part == nil || p.part.isWhole() || slices.Contains(f.all, p) {
 		return
 	}
@@ -46,6 +50,11 @@ func lacks(in *evalContext, p *accessor) bool {
 // lacksAny reports whether a message lacks a required field.
 func (f *conditionFields) lacksAny(in *evalContext) bool {
 	return f.enabled.Load() && slices.ContainsFunc(f.required, func(p *accessor) bool { return lacks(in, p) })
+}
+
+// requires reports whether an operand in an option is a required field; f may be nil.
+func (f *conditionFields) requires(option, operand string) bool {
+	return f != nil && f.enabled.Load() && option == f.option && slices.ContainsFunc(f.required, func(p *accessor) bool { return p.name == operand })
 }
 
 // isConditionError reports whether an error comes from the condition.

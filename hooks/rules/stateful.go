@@ -116,7 +116,7 @@ func (c *compiler) call(n *ast.CallNode, function string) (err error) {
 		}
 		cl.args, cl.atEnd = append(cl.args, arg), cl.atEnd || arg.atEnd
 	}
-	cl.site = &site{option: c.option, source: c.source, node: n, operands: n.Arguments}
+	cl.site = &site{option: c.option, source: c.source, node: n, operands: n.Arguments, fields: c.fields}
 	cl.slot = c.name(cl.name, f.gives, cl.atEnd)
 	c.calls = append(c.calls, cl)
 	return nil

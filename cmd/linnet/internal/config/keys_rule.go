@@ -35,12 +35,6 @@ type Rule struct {
 // SharedQueueAdvice is the hint for a rule for which SharesQueue is true.
 const SharedQueueAdvice = "a target that is down holds up the others; set separate_queues: true to prevent that"
 
-// RuleSharesQueue is like Rule.SharesQueue, for the YAML of a rule. It returns false if that is invalid.
-func RuleSharesQueue(text string) bool {
-	t, err := RuleList.Single(text)
-	return err == nil && len(t.config.Rules) == 1 && t.config.Rules[0].SharesQueue()
-}
-
 // SharesQueue reports whether a bridge that is down would hold up the rule's other targets.
 func (r *Rule) SharesQueue() bool {
 	return !r.SeparateQueues && slices.ContainsFunc(r.To, func(t RuleTarget) bool { return t.Bridge != r.To[0].Bridge })

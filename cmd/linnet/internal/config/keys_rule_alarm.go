@@ -1,13 +1,10 @@
 package config
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/linnetmq/linnet/internal/optionalfield"
 )
 
 // whileCondition is the AlarmDuration for the word "condition".
@@ -66,9 +63,7 @@ func detectsCrossing(when string) bool {
 func (r *Rule) AlarmAdvice() (advice string, serious bool) {
 	const firesOnce = "the rule fires only once, so its alarm expires even if the problem continues; "
 	switch t := r.AlarmTarget(); {
-	case t != nil && t.FollowsCondition() && r.Silence == 0:
-		return r.missingFieldAdvice(), false
-	case t == nil, r.When == "", r.IsOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
+	case t == nil, t.FollowsCondition(), r.When == "", r.IsOnOutcomes(), r.Silence > 0, r.Window > 0, r.Per != "", r.Envelope:
 		return "", false
 	case detectsCrossing(r.When):
 		return firesOnce + "remove the comparison with previous() from when, and set alarm_duration: condition", true
@@ -82,22 +77,12 @@ func (r *Rule) AlarmAdvice() (advice string, serious bool) {
 	return "the alarm expires 15 minutes after the last matching message; set alarm_duration: condition to make it last until the value is back to normal", false
 }
 
-// missingFieldAdvice points out a condition that is evaluated for messages without its fields, or returns "".
-func (r *Rule) missingFieldAdvice() string {
-	fields := optionalfield.Find(cmp.Or(r.When, r.Split))
-	if len(fields) == 0 {
-		return ""
-	}
-	return "a message without " + strings.Join(fields, " or ") + ", such as a heartbeat, can resolve the alarm, because the condition handles the missing field; " +
-		"unless that is intended, remove the default or the check, and a message without any of the condition's fields will change nothing"
-}
-
-// RuleAlarmAdvice is like Rule.AlarmAdvice, for the YAML of a rule. It returns "" if that is invalid.
-func RuleAlarmAdvice(text string) (advice string) {
+// ParseRule returns the rule that some YAML describes, or nil if that is invalid.
+func ParseRule(text string) *Rule {
 	if t, err := RuleList.Single(text); err == nil && len(t.config.Rules) == 1 {
-		advice, _ = t.config.Rules[0].AlarmAdvice()
+		return &t.config.Rules[0]
 	}
-	return advice
+	return nil
 }
 
 func (c *Config) ruleAlarmWarnings() (all []string) {

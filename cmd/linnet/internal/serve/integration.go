@@ -87,7 +87,7 @@ func prepareRules(p *plan) startFunc {
 	p.inspect(func() {
 		for i := range p.config.Rules {
 			r := &p.config.Rules[i]
-			if advice, serious := r.AlarmAdvice(); advice != "" && !serious { // Config.Warnings has the others
+			if advice, serious := bridges.AlarmAdvice(r); advice != "" && !serious { // Config.Warnings has the others
 				p.notes = append(p.notes, "rule "+r.Name+": "+advice)
 			}
 			if r.SharesQueue() {

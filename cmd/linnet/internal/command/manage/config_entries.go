@@ -13,6 +13,7 @@ import (
 
 	"github.com/linnetmq/linnet/cmd/linnet/internal/base/cli"
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
+	"github.com/linnetmq/linnet/cmd/linnet/internal/integration/bridges"
 	"github.com/linnetmq/linnet/internal/restext"
 	"github.com/linnetmq/linnet/internal/textfile"
 )
@@ -99,11 +100,13 @@ func newApplyEntry(std cli.Streams) *cobra.Command {
 }
 
 func showSaved(std cli.Streams, api *apiClient, asJSON bool, list string, saved *restext.ConfigEntry) error {
-	if config.List(list) == config.RuleList && config.RuleSharesQueue(saved.Text) {
-		api.warnings = append(api.warnings, config.SharedQueueAdvice)
-	}
-	if advice := config.RuleAlarmAdvice(saved.Text); config.List(list) == config.RuleList && advice != "" {
-		api.warnings = append(api.warnings, advice)
+	if r := config.ParseRule(saved.Text); config.List(list) == config.RuleList && r != nil {
+		if r.SharesQueue() {
+			api.warnings = append(api.warnings, config.SharedQueueAdvice)
+		}
+		if advice, _ := bridges.AlarmAdvice(r); advice != "" {
+			api.warnings = append(api.warnings, advice)
+		}
 	}
 	if api.warnings = append(api.warnings, saved.Warnings...); asJSON {
 		return printJSON(std.Out, saved)

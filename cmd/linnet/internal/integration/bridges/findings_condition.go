@@ -1,6 +1,8 @@
 package bridges
 
 import (
+	"strings"
+
 	"github.com/linnetmq/linnet/cmd/linnet/internal/config"
 	"github.com/linnetmq/linnet/hooks/bridge"
 	"github.com/linnetmq/linnet/hooks/rules"
@@ -21,6 +23,31 @@ type conditionAlarm struct {
 func followsMessages(r *config.Rule) bool {
 	t := r.AlarmTarget()
 	return t != nil && t.FollowsCondition() && r.Silence == 0
+}
+
+// ProbeAlarm returns rules.Probes for an alarm that follows messages. Without skipMissing, it shows how release 0.7 decided.
+func ProbeAlarm(r *config.Rule, skipMissing bool) []rules.Probe {
+	if !followsMessages(r) {
+		return nil
+	}
+	return rules.Probes(rules.Options{When: r.When, Split: r.Split, SkipMissingFields: skipMissing})
+}
+
+// AlarmAdvice is config.Rule.AlarmAdvice, and also shows an incomplete message that resolves the alarm.
+func AlarmAdvice(r *config.Rule) (advice string, serious bool) {
+	for _, p := range ProbeAlarm(r, true) {
+		if !p.Unmet {
+			continue
+		}
+		missing := "the condition's fields"
+		if len(p.Missing) > 0 {
+			missing = strings.Join(p.Missing, " and ")
+		}
+		return "a message without " + missing + ", such as " + p.Payload + ", can resolve the alarm; if heartbeats on the topic must not do that, " +
+			"test only one field, as in payload.bar > 8, or let another rule select the readings with when, and publish the condition as its value " +
+			"to a separate topic, for an alarm with when: payload == true", false
+	}
+	return r.AlarmAdvice()
 }
 
 // observer returns the conditionAlarm of a rule for which followsMessages is true.

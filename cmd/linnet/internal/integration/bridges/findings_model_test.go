@@ -279,7 +279,8 @@ func TestMessageWithoutTheFieldDecidesNothing(t *testing.T) {
 		{"when: 'hysteresis(payload.bar, 5, 8)'", `{"bar": 9}`, battery, `{"bar": 2}`},
 		{`when: 'held(payload.door == "open", "1s")'`, `{"door": "open"}`, battery, `{"door": "closed"}`},
 		{"split: 'filter(payload.bars, # > 8)'", `{"bars": [9]}`, battery, `{"bars": [2]}`},
-		// These conditions handle the missing field, and get advice.
+		// These conditions handle the missing field.
+		{`when: '(payload.error ?? nil) == "overheat"'`, `{"error": "overheat"}`, "", `{"t": 20}`},
 		{"when: payload.error != nil", `{"error": "x"}`, "", battery},
 		{"when: '(payload?.bar ?? 0) > 8'", `{"bar": 9}`, "", battery},
 		{"when: 'payload.a != nil && payload.a.b > 8'", `{"a": {"b": 9}}`, "", battery},
@@ -303,11 +304,77 @@ func TestMessageWithoutTheFieldDecidesNothing(t *testing.T) {
 				if stats := r.hook.Stats(); stats.Failed > 0 {
 					t.Errorf("the rule has failed: %v", stats.Failure.Err)
 				}
-				advice, _ := r.config.AlarmAdvice()
-				if handles := strings.Contains(tt.settings, "??") || strings.Contains(tt.settings, "nil") || tt.neutral == ""; handles != (advice != "") {
+			})
+		})
+	}
+}
+
+// The advice is true: a running rule resolves its alarm for the message that the advice shows.
+func TestAdviceShowsAMessageThatResolvesTheAlarm(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ when, raises, shown string }{
+		{`payload.type == "p" && payload.bar > 8`, `{"type": "p", "bar": 9}`, `{"type":""}`},
+		{`topic == "t" && payload.a.on && payload.v[1] > 8`, `{"a": {"on": true}, "v": [0, 9]}`, `{"a":{"on":false}}`},
+		{`held(payload.t > 30 || payload.s == "error", "1s")`, `{"t": 35}`, `{"t":0}`},
+		{"(payload.bar ?? 0) > 8", `{"bar": 9}`, "{}"},
+		{"payload.error != nil", `{"error": 1}`, "{}"},
+		{`get(payload, "leak") == true`, `{"leak": true}`, "{}"},
+		{`"error" in keys(payload)`, `{"error": 1}`, "{}"},
+		{"let p = payload; p.leak == true", `{"leak": true}`, "{}"},
+		{"payload.bar > 8", `{"bar": 9}`, ""},
+		{`topic == "t" && payload.e == "x"`, `{"e": "x"}`, ""},
+		{`"leak" in payload.flags`, `{"flags": ["leak"]}`, ""},
+		{"payload.t == nil", `{"t": null}`, ""},
+		{"payload.a > payload.b", `{"a": 2, "b": 1}`, ""},
+		{"hysteresis(payload.t ?? nil, 5, 8)", `{"t": 9}`, ""},
+		{"payload > 8", "9", ""},
+		{"payload == true", "true", ""},
+	} {
+		t.Run(tt.when, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newAlarmSite(t, alarmRule("when: '"+tt.when+"'", "condition"))
+				advice, _ := AlarmAdvice(&configOf(t, s.text).Rules[0])
+				if tt.shown == "" && advice != "" || tt.shown != "" && !strings.Contains(advice, "such as "+tt.shown+",") {
 					t.Errorf("the advice is %q", advice)
+				}
+				s.publish("t", tt.raises)
+				<-time.After(2 * time.Second)
+				if len(s.active()) != 1 {
+					t.Fatal("no alarm was raised")
+				}
+				if tt.shown != "" {
+					if s.publish("t", tt.shown); len(s.active()) != 0 {
+						t.Errorf("%s has not resolved the alarm", tt.shown)
+					}
 				}
 			})
 		})
 	}
+}
+
+func TestSelectingTheReadingsKeepsHeartbeatsFromAnAlarm(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newAlarmSite(t, `rules:
+- {name: select, filters: [in/+], when: 'payload.type == "p"', value: payload.bar > 8, to: [{publish: high}]}
+- {name: r, filters: [high], when: payload == true, to: [{alarm: x, alarm_duration: condition}]}`)
+		for i, payload := range []string{`{"type": "p", "bar": 9}`, `{"type": "hb"}`, "{}", `{"type": "p", "bar": 1}`} {
+			if s.publish("in/t", payload); (len(s.active()) == 1) != (i < 3) {
+				t.Errorf("after %s, the alarms are %v", payload, s.active())
+			}
+		}
+	})
+}
+
+func TestFailuresOfAnAlarmCondition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newAlarmSite(t, alarmRule("when: payload?.bar > 8", "condition"))
+		s.publish("t", "alive")
+		s.publish("t", `{"bar": null}`)
+		synctest.Wait()
+		if stats := s.rules.named("r").hook.Stats(); stats.Failed != 1 || !strings.Contains(stats.Failure.Err.Error(), "is null: send a value or omit the field") {
+			t.Errorf("%d messages have failed: %+v", stats.Failed, stats.Failure)
+		}
+	})
 }

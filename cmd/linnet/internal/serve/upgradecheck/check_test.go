@@ -99,13 +99,21 @@ func TestItems(t *testing.T) {
 	operators := func(ca string) string {
 		return fmt.Sprintf("listeners: [{id: a, protocol: tls, tls: {client_ca_file: ca, tenant_from: organization}}, {id: b, protocol: tls, operators: true, tls: {client_ca_file: %s}}]", ca)
 	}
+	conditions := func(all ...string) string {
+		text := "rules:\n"
+		for i, when := range all {
+			text += fmt.Sprintf("- {name: '%d', when: %q, to: [{alarm: x, alarm_duration: condition}]}\n", i, when)
+		}
+		return text
+	}
 	type api = map[string]string
 	const (
-		unknown     = "not inspected"
-		sharedCA    = "listener b shares a CA with a, which has tenant_from: organization"
-		withTenants = "tenants: {enabled: true}\n"
-		withUsers   = "access: {user_database: true}"
-		mqttBridges = "bridges: [{name: a, mqtt: {addresses: ['mqtt://a']}}, {name: b, mqtt: {addresses: ['mqtt://b'], client_id: b}}]"
+		missingFields = "missing fields in alarm conditions"
+		unknown       = "not inspected"
+		sharedCA      = "listener b shares a CA with a, which has tenant_from: organization"
+		withTenants   = "tenants: {enabled: true}\n"
+		withUsers     = "access: {user_database: true}"
+		mqttBridges   = "bridges: [{name: a, mqtt: {addresses: ['mqtt://a']}}, {name: b, mqtt: {addresses: ['mqtt://b'], client_id: b}}]"
 	)
 	for _, tt := range []struct {
 		item, settings, want string
@@ -134,6 +142,13 @@ func TestItems(t *testing.T) {
 		{"certificates of tenants", withTenants + withUsers, "tenants.enabled", nil},
 		{"certificates of tenants", withUsers, "", nil},
 		{"alarms of rules", "rules: [{name: a, to: [{alarm: x}]}, {name: b, to: [{publish: x}]}]", "rule a", nil},
+		{missingFields, conditions(`payload.error == "overheat"`, "payload.bar > 8", `payload.s != "ok"`, `"leak" in payload.flags`), "rule 0, rule 2, rule 3", nil},
+		{missingFields, conditions(`payload.t > 80 || payload.e == "x"`, `payload.e == "x" || payload.t > 80`, "payload.a > 8 && payload.b > 8"), "rule 0, rule 2", nil},
+		{missingFields, conditions(`held(payload.door == "open", "1m")`, "hysteresis(payload.t, 5, 8)", "payload.a > payload.b"), "rule 0", nil},
+		{missingFields, conditions(`(payload.error ?? nil) == "overheat"`, `(payload.t ?? nil) > 80 || (payload.e ?? nil) == "x"`), "", nil},
+		{missingFields, conditions("payload.t == nil", `payload == "ON"`, `get(payload, "leak") == true`, "payload.t > 8 && payload.t < 20"), "", nil},
+		{missingFields, conditions(`topic[1] == "a" && payload.e == "x"`), unknown, nil},
+		{missingFields, "rules: [{name: a, when: payload.e == 1, to: [{alarm: x}]}]", "", nil},
 		{"JSON notifications", `alarms: {webhook: {body: '["${text}"]'}}`, "alarms.webhook.body", nil},
 		{"JSON notifications", "alarms: {webhook: {body: '[${broker}] ${text}'}}", "", nil},
 		{"topic rewriting", "emqx: {rewrite: [{to: a/$1}, {to: 'b/${username}'}]}", "b/${username}", nil},

@@ -136,6 +136,11 @@ var items = []item{
 		text: `notifications now say "Expired" or "Withdrawn" instead of "Resolved", unless a message has resolved the alarm; update receivers that match this word`,
 	},
 	{
+		release: "0.8", name: "missing fields in alarm conditions", find: changedConditions,
+		text: "a message with none of the condition's fields no longer raises or resolves the alarm, and either side of && or || can now decide alone; " +
+			`if your devices omit fields, keep the old result by adding ?? nil to each field, as in (payload.error ?? nil) == "overheat"`,
+	},
+	{
 		release: "0.7", name: "JSON notifications", find: inConfig(alarmBodyNowJSON),
 		text: "this template is now sent as JSON with escaped values, instead of plain text; run \"linnet alarms test\" after the upgrade",
 	},
