@@ -72,7 +72,8 @@ func newClusterForce(std cli.Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return std.Print("this node will run as a single-node cluster when you start the broker\n")
+			return std.Print("this node will run as a single-node cluster when you start the broker\n" +
+				"empty the data directories of the lost nodes before they start again, or they may serve clients with their old data in place of this node\n")
 		},
 	}
 	flags := cmd.Flags()

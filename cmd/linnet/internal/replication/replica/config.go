@@ -44,6 +44,7 @@ type Configuration struct {
 	managed atomic.Bool   // see managesUsers
 
 	overridden atomic.Pointer[[]config.Difference] // see Overridden
+	published  atomic.Pointer[entry]               // entry, for callers that may hold mu or not
 
 	applying sync.Mutex                       // held while apply runs; taken before mu
 	apply    func(Proposal) ([]string, error) // nil unless this node is serving as the leader
@@ -123,6 +124,7 @@ func (c *Configuration) refreshLocked() error {
 func (c *Configuration) setEntryLocked(e *entry) {
 	c.entry, c.read, c.readSum, c.unsaved = e, 0, "", false
 	c.version.Store(e.Version)
+	c.published.Store(e)
 	c.updateOverriddenLocked()
 	c.managed.Store(e.Parts[config.GeneralPasswordFile].Managed)
 }
@@ -307,9 +309,17 @@ func (c *Configuration) CheckEligible(cfg *config.Config) error {
 	}
 	c.verified = nil
 	if deployed, changed, _ := c.entry.with(c.deployedLocked()); changed != nil {
-		_, err = c.validateLocked(cfg, deployed)
+		err = c.checkDeployedLocked(cfg, c.entry, deployed)
 	}
 	return err
+}
+
+// checkDeployedLocked returns an error if a new leader must not replace an entry with one that has the deployed files.
+func (c *Configuration) checkDeployedLocked(cfg *config.Config, e, deployed *entry) error {
+	if _, err := c.validateLocked(cfg, deployed); err != nil {
+		return err
+	}
+	return c.checkEntryLocked(cfg, e, cfg, deployed)
 }
 
 // incompleteDelay is how long a node that would skip a stored change leaves an election to the others.

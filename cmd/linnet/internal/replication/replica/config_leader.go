@@ -77,7 +77,7 @@ func (c *Configuration) completedLocked(cfg *config.Config) (*entry, error) {
 func (c *Configuration) beginWithLocked(cfg *config.Config, e *entry) error {
 	cause, p, valid := "first use", c.deployedLocked(), e == c.verified
 	if deployed, changed, _ := e.with(p); changed != nil {
-		if _, err := c.validateLocked(cfg, deployed); err == nil {
+		if c.checkDeployedLocked(cfg, e, deployed) == nil { // otherwise poll proposes them again
 			e, cause, valid = deployed, p.Cause, true
 		}
 	}

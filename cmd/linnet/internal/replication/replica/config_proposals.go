@@ -163,6 +163,9 @@ func (c *Configuration) Reread(loaded *config.Config, override bool) (Proposal, 
 	if err == nil && !c.leadsLocked() { // otherwise Commit validates it
 		_, err = c.validateLocked(loaded, e)
 	}
+	if err == nil { // Commit does not see the settings that stay in this node's file
+		err = c.checkEntryLocked(c.current, c.entry, loaded, e)
+	}
 	return p, err
 }
 
