@@ -34,7 +34,7 @@ func (c *commitEffects) onlyDelivery() durableDelivery {
 func (s *session) markAcknowledged(seq uint64, took instant) {
 	b, h := s.backlog, &s.server.held
 	switch {
-	case time.Duration(took) >= holdTime:
+	case time.Duration(took) >= holdTime, b.isLeaving(seq): // an outcome needs the write
 		b.quickAcks.Store(0)
 	case !b.isQuick():
 		b.quickAcks.Add(1)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/internal/socket"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
@@ -65,7 +66,7 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		options      mqtt.Options
-		group        bool
+		group, rule  bool
 		pause, reply time.Duration
 		skips        bool
 	}{
@@ -73,6 +74,7 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 		{name: "a gateway's 100 per second", pause: 10 * ms, reply: ms, skips: true},
 		{name: "a consumer group", group: true, pause: time.Second, reply: ms, skips: true},
 		{name: "without syncs", options: mqtt.Options{Durability: mqtt.DurabilityOS}, pause: time.Second, reply: ms, skips: true},
+		{name: "a rule on outcomes", rule: true, pause: time.Second, reply: ms},
 		{name: "distant", pause: time.Second, reply: 20 * ms},
 		{name: "a publisher that does not pause", reply: ms},
 		{name: "batching disabled", options: mqtt.Options{DisableBatching: true}, pause: time.Second, reply: ms},
@@ -80,9 +82,12 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				filter, hooks := "t", []any{}
+				filter, hooks := "cmd/t", []any{}
 				if tt.group {
-					filter, hooks = "$share/g/t", []any{&testkit.GroupDeclaration{Name: "g", Options: mqtt.ConsumerGroupOptions{Filter: "t"}}}
+					filter, hooks = "$share/g/cmd/t", []any{&testkit.GroupDeclaration{Name: "g", Options: mqtt.ConsumerGroupOptions{Filter: "cmd/t"}}}
+				}
+				if tt.rule {
+					hooks = append(hooks, receiptRule(t))
 				}
 				sc := testkit.NewScenarioWith(t, packets.V5, &tt.options, hooks...)
 				pub, sub := sc.ConnectClean("pub"), sc.ConnectDurable("sub")
@@ -91,7 +96,7 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 				exchange := func(reply time.Duration) time.Duration {
 					testkit.Advance(tt.pause)
 					began := time.Now()
-					pub.Send(&packets.Publish{Topic: "t", QoS: 1, PacketID: 1})
+					pub.Send(&packets.Publish{Topic: "cmd/t", QoS: 1, PacketID: 1})
 					id, acknowledged := mqtttest.Expect[*packets.Publish](sub).PacketID, make(chan struct{})
 					time.AfterFunc(reply, func() { sub.Send(&packets.Puback{PacketID: id}); close(acknowledged) })
 					mqtttest.Expect[*packets.Puback](pub)
@@ -102,13 +107,13 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 					exchange(tt.reply)
 				}
 				before := sc.Stats().WritesSkipped
-				for range 3 {
+				for range 6 {
 					if waited := exchange(tt.reply); (waited == tt.reply) != tt.skips || (waited == 0) == tt.skips {
 						t.Errorf("the publisher has waited for %v", waited)
 					}
 				}
-				if skipped := sc.Stats().WritesSkipped - before; (skipped == 3) != tt.skips || (skipped == 0) == tt.skips {
-					t.Errorf("%d of 3 writes were skipped", skipped)
+				if skipped := sc.Stats().WritesSkipped - before; (skipped == 6) != tt.skips || (skipped == 0) == tt.skips {
+					t.Errorf("%d of 6 writes were skipped", skipped)
 				}
 				if first, second := exchange(20*ms), exchange(20*ms); first > 4*ms || second > 0 {
 					t.Errorf("a receiver that has become slow delays publishers by %v, and then by %v", first, second)
@@ -117,6 +122,20 @@ func TestOnlyAQuickReceiverIsWaitedFor(t *testing.T) {
 			})
 		})
 	}
+}
+
+// receiptRule returns a rule that publishes a receipt for each acknowledged command.
+func receiptRule(t *testing.T) *rules.Hook {
+	t.Helper()
+	target, err := rules.NewPublisher(rules.PublisherOptions{Rule: "r", Topic: "receipts", QoS: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	hook, err := rules.NewHook(rules.HookOptions{Name: "r", Filters: []string{"cmd/#"}, Events: []string{"acknowledged"}, Target: target})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hook
 }
 
 // holding returns a server that holds every commit that it can.
