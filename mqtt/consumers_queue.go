@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt/internal/clock"
 	"github.com/linnetmq/linnet/mqtt/internal/dispatch"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
+	"github.com/linnetmq/linnet/packets"
 )
 
 // groupQueue is the queue of a consumer group: a session, and the messages that were taken from it for workers and are
@@ -325,18 +325,16 @@ func (rt *route) admitGroups(pub *publication) error {
 // used less of it than is left, so the busiest tenant is refused first, and none can fill the queue. The count begins
 // again whenever the reserve is free, so it needs neither the stored messages nor their removals.
 
-// competitor returns the ID of a message's tenant if it must leave room in the queue for other tenants, or "". That is
-// the tenant of its topic, or else the tenant of the message that a rule has made it from.
+// competitor returns the ID of a message's tenant if it must leave room in the queue for other tenants, or "".
 func (q *groupQueue) competitor(m *Message) string {
 	ts := q.server.tenants
 	if ts == nil || !ts.compete() || q.session.tenant() != nil {
 		return ""
 	}
-	if t := ts.ofTopic(m.Topic); t != nil || !publishermark.IsRule(m.Origin) {
-		return t.ID()
-	}
-	properties, _ := m.Properties()
-	return publishermark.FindTenant(properties.User)
+	return ts.chargedID(m.Topic, m.Origin, func() []packets.UserProperty {
+		properties, _ := m.Properties()
+		return properties.User
+	})
 }
 
 func (q *groupQueue) refusesTenant(id string, size int64) bool {

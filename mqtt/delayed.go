@@ -90,16 +90,16 @@ func (p *publisher) delay(set *hookSet, pub *publication, pk *packets.Publish, s
 	if pub.storeFull {
 		return errDueNeedsStore
 	}
-	t := c.tenantOf(later.Topic)
-	if err := t.checkDelayed(c, &later); err != nil {
+	if err := c.tenantOf(later.Topic).checkDelayed(c, &later); err != nil {
 		return err
 	}
-	key, value, err := s.delayed.Admit(&delayed.Message{
+	m := &delayed.Message{
 		Due: date, Publish: later, SentTo: sentTo, Repeat: pub.mayQueueRepeat(),
 		ClientID: c.clientID, Username: c.username, Listener: c.listener, Remote: c.Remote().String(), Version: c.version, Inline: c.inline,
-	}, due, c.detachedValues())
-	if errors.Is(err, packets.ErrQuotaExceeded) {
-		return t.markLimit(err)
+	}
+	key, value, err := s.delayed.Admit(m, due, c.detachedValues())
+	if errors.Is(err, packets.ErrQuotaExceeded) && s.tenantOfDelayed(m) != "" {
+		return &tenantLimitError{err}
 	}
 	if err != nil {
 		return err

@@ -23,9 +23,9 @@ type delayedHost struct {
 
 func newDelayedScheduler(s *Server) *delayed.Scheduler {
 	n := s.delayedRecords
-	var tenantOf func(string) string
+	var tenantOf func(*delayed.Message) string
 	if s.options.Tenants {
-		tenantOf = func(topic string) string { return s.tenants.ofTopic(topic).ID() }
+		tenantOf = s.tenantOfDelayed
 	}
 	return delayed.New(delayed.Config{
 		Host: delayedHost{s, n}, Bucket: n.bucket(), Durable: n.Durable(), TenantOf: tenantOf, SeveralTenants: func() bool { return s.tenants.compete() },
@@ -39,6 +39,10 @@ func newDelayedScheduler(s *Server) *delayed.Scheduler {
 			}
 		},
 	})
+}
+
+func (s *Server) tenantOfDelayed(m *delayed.Message) string {
+	return s.tenants.chargedID(m.Publish.Topic, m.ClientID, func() []packets.UserProperty { return m.Publish.Properties.User })
 }
 
 // runDelayed publishes due messages until the server starts to stop. It runs even if $delayed/ is disabled, for

@@ -14,6 +14,7 @@ import (
 
 	"github.com/linnetmq/linnet/internal/accessext"
 	"github.com/linnetmq/linnet/internal/hookext"
+	"github.com/linnetmq/linnet/internal/publishermark"
 	"github.com/linnetmq/linnet/mqtt/internal/usage"
 	"github.com/linnetmq/linnet/packets"
 )
@@ -220,6 +221,15 @@ func (ts *Tenants) ofTopic(topic string) *Tenant {
 		return nil
 	}
 	return ts.find(usage.Level(topic))
+}
+
+// chargedID returns the ID of the tenant whose share of a common limit a message uses, or "". That is the tenant of its
+// topic, or else the tenant of the message that a rule has made it from.
+func (ts *Tenants) chargedID(topic, origin string, user func() []packets.UserProperty) string {
+	if t := ts.ofTopic(topic); t != nil || ts == nil || !publishermark.IsRule(origin) {
+		return t.ID()
+	}
+	return publishermark.FindTenant(user())
 }
 
 // All returns the tenants, sorted by name.

@@ -64,7 +64,7 @@ func (l *levelEntries) size() (messages, bytes int64) {
 // exceedsShareLocked applies usage.ExceedsShare to a tenant's new message. memory is the total with that message.
 func (s *Scheduler) exceedsShareLocked(e *entry, memory int64) bool {
 	limits := s.cfg.Limits()
-	messages, bytes := s.byLevel[e.level].size()
+	messages, bytes := s.byTenant[e.owner.tenant].messages, s.byTenant[e.owner.tenant].bytes
 	return usage.ExceedsShare(messages, s.stats.Messages, limits.Messages) ||
 		usage.ExceedsShare(bytes+e.size, s.stats.Bytes+e.size, limits.Bytes) ||
 		usage.ExceedsShare(s.memoryFor(messages+1, bytes+e.size), memory, limits.MemoryBudget/2)

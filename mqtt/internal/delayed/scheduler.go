@@ -28,8 +28,8 @@ type Config struct {
 	// ErrClosed is the error with which Host and Bucket report that the server is stopping.
 	ErrClosed error
 	Limits    func() Limits
-	// TenantOf returns the ID of the tenant of a topic. It is nil without tenants, which disables Usage.
-	TenantOf func(topic string) string
+	// TenantOf returns the ID of the tenant whose share a message uses. It is nil without tenants, which disables Usage.
+	TenantOf func(*Message) string
 	// SeveralTenants reports whether tenants compete for the limits. It is required with TenantOf, and must not block.
 	SeveralTenants func() bool
 }
@@ -58,6 +58,7 @@ type Scheduler struct {
 	mu       sync.Mutex
 	byID     map[int64]*entry // includes entries that are being stored, published or deleted
 	byOwner  map[owner]total
+	byTenant map[string]total         // by ID
 	byLevel  map[string]*levelEntries // empty without tenants
 	schedule schedule
 	lastID   int64
@@ -102,7 +103,7 @@ var streamSeed = maphash.MakeSeed()
 // identify sets the fields of e that follow from its message.
 func (s *Scheduler) identify(e *entry, m *Message) {
 	if s.cfg.TenantOf != nil {
-		e.owner.tenant, e.level = s.cfg.TenantOf(m.Publish.Topic), strings.Clone(usage.Level(m.Publish.Topic))
+		e.owner.tenant, e.level = s.cfg.TenantOf(m), strings.Clone(usage.Level(m.Publish.Topic))
 	}
 	switch {
 	case m.Inline:
@@ -119,7 +120,7 @@ func (s *Scheduler) identify(e *entry, m *Message) {
 func New(cfg Config) *Scheduler {
 	return &Scheduler{
 		cfg: cfg, wake: make(chan struct{}, 1), postponed: make(map[stream]clock.Instant),
-		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byLevel: make(map[string]*levelEntries),
+		byID: make(map[int64]*entry), byOwner: make(map[owner]total), byTenant: make(map[string]total), byLevel: make(map[string]*levelEntries),
 	}
 }
 
@@ -350,12 +351,17 @@ func (s *Scheduler) removeLocked(e *entry) {
 func (s *Scheduler) countLocked(e *entry, sign int64) {
 	s.stats.Messages += sign
 	s.stats.Bytes += sign * e.size
-	own := s.byOwner[e.owner]
-	own.messages, own.bytes = own.messages+sign, own.bytes+sign*e.size
-	if own.messages == 0 {
-		delete(s.byOwner, e.owner)
+	addToTotal(s.byOwner, e.owner, sign, e.size)
+	addToTotal(s.byTenant, e.owner.tenant, sign, e.size)
+}
+
+func addToTotal[K comparable](totals map[K]total, key K, sign, size int64) {
+	sum := totals[key]
+	sum.messages, sum.bytes = sum.messages+sign, sum.bytes+sign*size
+	if sum.messages == 0 {
+		delete(totals, key)
 	} else {
-		s.byOwner[e.owner] = own
+		totals[key] = sum
 	}
 }
 

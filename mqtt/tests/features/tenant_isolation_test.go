@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/linnetmq/linnet/hooks/rules"
 	"github.com/linnetmq/linnet/hooks/storage/kv"
 	"github.com/linnetmq/linnet/mqtt"
 	"github.com/linnetmq/linnet/mqtt/internal/testkit"
@@ -282,8 +283,17 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 	}{
 		"retained":         {mqtt.Options{MemoryBudget: 680_000}, publishes("r/", true)},
 		"delayed messages": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDelayedMessages: 50}}, publishes("$delayed/60/", false)},
-		"delayed bytes":    {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDelayedBytes: 505_000}}, publishes("$delayed/60/", false)},
-		"queued":           {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 50, QueuePolicy: mqtt.RejectPublish}}, publishes("q/", false)},
+		"a rule's delayed results": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDelayedMessages: 50}}, func(sc tenantScenario, tenant string, i int) bool {
+			if tenant == "a" && i == 0 {
+				sc.addRule("+/raw/+", "$delayed/60/outside")
+			}
+			before := sc.DelayedStats().Messages
+			publishes("raw/", false)(sc, tenant, i)
+			testkit.Advance(100 * time.Millisecond)
+			return sc.DelayedStats().Messages > before
+		}},
+		"delayed bytes": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumDelayedBytes: 505_000}}, publishes("$delayed/60/", false)},
+		"queued":        {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumQueuedMessages: 50, QueuePolicy: mqtt.RejectPublish}}, publishes("q/", false)},
 		"connections": {mqtt.Options{Capabilities: mqtt.Capabilities{MaximumClients: 50}}, func(sc tenantScenario, tenant string, i int) bool {
 			c := mqtttest.NewClient(sc.T, sc.Conn(sc.T), packets.V5)
 			c.Send(tenantConnect(tenant, fmt.Sprint(i)))
@@ -317,6 +327,24 @@ func TestOneTenantCannotUseUpAServerLimit(t *testing.T) {
 			})
 		})
 	}
+}
+
+// addRule adds an operator's rule that republishes the messages of all tenants.
+func (sc tenantScenario) addRule(filter, topic string) {
+	sc.T.Helper()
+	sources := &rules.Sources{Tenants: sc.Tenants()}
+	target, err := rules.NewPublisher(rules.PublisherOptions{Rule: "r", Topic: topic, QoS: 1, Origin: rules.Origin{Sources: sources}})
+	if err != nil {
+		sc.T.Fatal(err)
+	}
+	hook, err := rules.NewHook(rules.HookOptions{Name: "r", Filters: []string{filter}, Options: rules.Options{Sources: sources}, Target: target})
+	if err == nil {
+		err = sc.AddHook(hook, nil)
+	}
+	if err != nil {
+		sc.T.Fatal(err)
+	}
+	synctest.Wait()
 }
 
 type ignoreIdleTenants struct{ tenantByUsername }
