@@ -7,8 +7,8 @@ import (
 
 	"github.com/linnetmq/linnet/hooks/bridge"
 	remote "github.com/linnetmq/linnet/hooks/bridge/broker"
-	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/blame"
+	"github.com/linnetmq/linnet/internal/hookext"
 	"github.com/linnetmq/linnet/internal/lease"
 	"github.com/linnetmq/linnet/packets"
 )
