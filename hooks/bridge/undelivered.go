@@ -32,8 +32,7 @@ func (q *queueControl) CountUndelivered(topic string, why error) {
 		return
 	}
 	f.inboundRejected.Add(1)
-	refused, isNews := f.target.Refuse(why)
-	if isNews {
-		q.bridge.log.Warn("incoming bridge message was not delivered", "topic", topic, "refused", refused, "err", why)
-	}
+	// Each is logged, since nothing else names its topic. That happens only for a minute after a start with a new store.
+	refused, _ := f.target.Refuse(why)
+	q.bridge.log.Warn("incoming bridge message was not delivered", "topic", topic, "refused", refused, "err", why)
 }
