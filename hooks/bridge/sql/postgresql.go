@@ -237,11 +237,31 @@ func (p *postgreSQL) value(i int, m *bridge.Message) []byte {
 	return text
 }
 
-// classify uses the SQLSTATE (PostgreSQL's errcodes.txt).
+// columnList matches an INSERT that names its columns.
+var columnList = regexp.MustCompile(`(?is)^\s*INSERT\s+INTO\s+[^\s(]+\s*\(([^)]*)\)`)
+
+// omits reports whether the statement is known not to supply a column.
+func (p *postgreSQL) omits(column string) bool {
+	list := columnList.FindStringSubmatch(p.text)
+	return list != nil && column != "" && !slices.ContainsFunc(strings.Split(list[1], ","), func(name string) bool {
+		return strings.EqualFold(strings.Trim(strings.TrimSpace(name), `"`), column)
+	})
+}
+
+// classify uses the SQLSTATE (https://www.postgresql.org/docs/current/errcodes-appendix.html), and the fields Column name,
+// Constraint name and Where (https://www.postgresql.org/docs/current/protocol-error-fields.html).
 func (p *postgreSQL) classify(err error) errorClass {
 	pg, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || len(pg.Code) != 5 {
 		return hungUp
+	}
+	switch {
+	case pg.Code == "2200H": // sequence_generator_limit_exceeded
+		return transient
+	case pg.Code == "23502" && p.omits(pg.ColumnName), pg.Code == "23514" && pg.ConstraintName == "" && pg.Where == "":
+		// A required column is not supplied, or there is no partition. That is an outage unless other rows are accepted: a
+		// generated column or the partition key may come from the row, which must not block the others.
+		return ambiguous
 	}
 	switch pg.Code[:2] {
 	case "21", "22", "23", "44", "54": // a subquery with several rows, data, constraints, those of a view, too large for an index

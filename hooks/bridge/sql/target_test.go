@@ -186,6 +186,7 @@ func TestFaultsFoundLate(t *testing.T) {
 				"CREATE TRIGGER copy AFTER INSERT ON copied FOR EACH ROW EXECUTE FUNCTION copy()",
 			}, "other", "CREATE TABLE other (n int)"},
 			{"counted", "writer", []string{"CREATE ROLE writer LOGIN", "CREATE TABLE counted (id serial, n int)", "GRANT INSERT ON counted TO writer"}, "counted_id_seq", "GRANT USAGE ON counted_id_seq TO writer"},
+			{"exhausted", "", []string{"CREATE TABLE exhausted (id serial, n int)", "SELECT setval('exhausted_id_seq', 2147483647)"}, "2200H", "ALTER SEQUENCE exhausted_id_seq RESTART"},
 		},
 	}
 	servers.Each(t, func(t *testing.T, s *testdb.Server) {
@@ -208,6 +209,23 @@ func TestFaultsFoundLate(t *testing.T) {
 			})
 		}
 	})
+}
+
+// TestFaultsOfTheTable has errors that usually concern every row, so they must not refuse one.
+func TestFaultsOfTheTable(t *testing.T) {
+	t.Parallel()
+	s := servers[0]
+	s.Use(t)
+	must(t, s.Run("CREATE TABLE required (n int, site text NOT NULL)", "CREATE TABLE parted (n int) PARTITION BY RANGE (n)", "CREATE TABLE supplied (n int NOT NULL)"))
+	for statement, isSuspect := range map[string]bool{
+		"INSERT INTO required (n) VALUES (${payload})":                 true,
+		"INSERT INTO parted (n) VALUES (${payload})":                   true,
+		"INSERT INTO supplied (N) VALUES (nullif(${payload}::int, 1))": false,
+	} {
+		if err := sendTogether(t, s.URL(), statement, "1")[0]; err == nil || bridge.IsSuspect(err) != isSuspect {
+			t.Errorf("%s: %v", statement, err)
+		}
+	}
 }
 
 // TestRowsRefusedLate has a row that a policy of the table refuses, and one of which a trigger makes

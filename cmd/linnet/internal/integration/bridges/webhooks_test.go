@@ -28,8 +28,8 @@ func TestAnswersToWebhooks(t *testing.T) {
 	}{
 		{[]int{200, 201, 202, 204}, true, "e", false},
 		{[]int{400, 413, 415, 422}, true, "e", true},
-		{[]int{408, 429, 502, 503, 504}, true, "eee", false},
-		{[]int{500, 501, 507}, true, "ee", true},
+		{[]int{408, 429, 502, 503, 504, 507}, true, "eee", false},
+		{[]int{500, 501}, true, "ee", true},
 		{[]int{301, 302, 307, 308, 401, 403, 404, 405, 407, 409, 410}, true, "e-e-e", false},
 		{[]int{301, 302, 307, 308, 401, 403, 404, 405, 407, 409, 410}, false, "e-e-", true},
 	}
