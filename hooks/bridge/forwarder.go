@@ -24,7 +24,7 @@ import (
 //   - The sendLoop goroutine passes it to Target.Send, in order.
 //   - The target calls inflight.done. On success the message is acknowledged, which removes it from the
 //     queue. A permanent error dead-letters it (dead_letter.go). An error from Suspect recalls all in-flight
-//     messages and starts poison message detection (poison.go).
+//     messages and starts poison message detection (poison.go), unless only its destination is refused (held.go).
 //
 // A message is acknowledged only when its outcome is final, so delivery is at least once: after a crash or a
 // reconnect, the session redelivers the rest. Inbound messages use the same connection in the other direction
@@ -67,6 +67,10 @@ type forwarder struct {
 	refusing    atomic.Bool              // the cause of that is errRefusesAll
 	widened     atomic.Bool              // see receiveWindow
 
+	// See held.go.
+	held     atomic.Pointer[heldMessages] // of the current connection
+	targetUp atomic.Bool                  // the target's last report, which held messages override
+
 	// Used by deadLetterLoop; see dead_letter.go.
 	deadLetterWake     chan struct{} // signaled when pendingDead may be non-empty
 	targetClosed       chan struct{} // closed once the target is closed
@@ -91,6 +95,7 @@ type inflight struct {
 	receivedAt time.Time   // when it arrived from the session
 	deadline   time.Time   // when it expires in the inbox, whose lock guards the field; zero if it does not
 	seq        uint64      // position among the session's messages
+	arrival    uint64      // the same, including those of QoS 0
 	sendSeq    uint64      // position among the messages sent to the target
 	doneCalled atomic.Bool // the target has called done since it last got the message
 	err        error       // the error passed to done, if the result was not final
@@ -98,6 +103,7 @@ type inflight struct {
 	expired    bool        // it was discarded with ErrExpired
 	probe      *probeState // nil for most messages
 	parts      partOutcomes
+	held       heldState
 	valueless  atomic.Bool // it deletes a retained message, so it has none of the values that the target needs
 
 	admitted  usage     // its share of forwarder.admitted
@@ -113,6 +119,7 @@ func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 	}
 	c.broker, _ = o.Target.(hookext.BrokerTarget)
 	c.inbound.init()
+	c.Destinations().SetGate(waitsBehind)
 	c.progress.start, queue.forwarder = time.Now(), c
 	return c
 }
@@ -193,6 +200,13 @@ func (c *forwarder) attach(s *session) {
 	c.session = s
 	c.mu.Unlock()
 	c.inbound.attach(s)
+	if s == nil {
+		return
+	}
+	wasHolding := c.isHolding()
+	if c.held.Store(&s.held); wasHolding && c.targetUp.Load() {
+		c.Up()
+	}
 }
 
 // handlePublish adds a message from the session to the inbox.
@@ -202,7 +216,8 @@ func (c *forwarder) handlePublish(s *session, pk *packets.Publish) error {
 		return err
 	}
 	u := &inflight{forwarder: c, session: s, id: pk.PacketID, message: m, receivedAt: time.Now(), delivered: skipped}
-	m.inflight = u
+	s.arrivals++
+	m.inflight, u.arrival = u, s.arrivals
 	if seconds := m.Properties.MessageExpiryInterval; seconds > 0 && c.broker != nil && pk.QoS > 0 { // its outcome must be on time
 		u.deadline = u.receivedAt.Add(time.Duration(seconds) * time.Second)
 	}
@@ -236,6 +251,7 @@ func (c *forwarder) sendNext() bool {
 		c.handleRecall()
 		return !isClosed(c.stopping)
 	}
+	c.retryHeld()
 	if c.inbox.size() == 0 || !c.waitUnpaused() { // a message can expire only while it is in the inbox
 		return false
 	}
@@ -322,6 +338,10 @@ func (u *inflight) done(err error) {
 	switch err = c.applyStreak(u, err); {
 	case c.solo.Load() == u:
 		u.err = err
+	case err != nil && blame.RefusalOf(err) != nil:
+		c.hold(u, blame.RefusalOf(err))
+		notify(c.inbox.wake) // another part may have begun a recall
+	case err == nil && u.session.held.holdOvertaking(u):
 	case isRedelivered(err), err == nil && u.message.Retain && c.recalled.Load():
 		u.err = err
 		c.mu.Lock()
@@ -341,6 +361,7 @@ func (u *inflight) done(err error) {
 func (u *inflight) finish(err error) {
 	c := u.forwarder
 	f := &c.bridge.stats
+	c.finishHeld(u, err == nil)
 	_, isCounted := errors.AsType[*countedError](err)
 	switch {
 	case err == nil:
@@ -393,8 +414,9 @@ func notify(c chan<- struct{}) {
 
 // Up reports that the remote system is reachable.
 func (c *forwarder) Up() {
+	c.targetUp.Store(true)
 	switch {
-	case c.stalled.Load() || !c.bridge.stats.target.Up():
+	case c.stalled.Load() || c.isHolding() || !c.bridge.stats.target.Up():
 	case c.broker == nil && !c.opened.Load(): // a target without a connection reports Up before its first request
 		c.bridge.log.Info("forwarding started")
 	default:
@@ -404,6 +426,12 @@ func (c *forwarder) Up() {
 
 // Down reports why the remote system is unreachable.
 func (c *forwarder) Down(err error) {
+	c.targetUp.Store(false)
+	c.reportDown(err)
+}
+
+// reportDown records and logs why messages are not forwarded.
+func (c *forwarder) reportDown(err error) {
 	c.queue.failReload()
 	c.refusing.Store(false)
 	isNews := c.bridge.stats.target.Down(err)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // Refuse marks err as a permanent rejection: the message is too large, malformed or not allowed. The bridge
@@ -139,7 +141,7 @@ func (target *partTarget) Send(m *Message, done func(error)) {
 	target.Target.Send(m, func(err error) {
 		if !isRedelivered(err) {
 			u.parts.add(partOutcome{target, err})
-		} else if !m.Alone() {
+		} else if !m.Alone() && blame.RefusalOf(err) == nil {
 			u.forwarder.recalled.Store(true) // now, not when the slowest part has answered
 		}
 		done(err)

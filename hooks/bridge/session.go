@@ -14,6 +14,9 @@ import (
 // session is the client side of a connection to the bridge's session in the broker. It uses MQTT 5.0,
 // receives durable messages at QoS 1, and acknowledges them in any order.
 type session struct {
+	held     heldMessages
+	arrivals uint64 // how many messages have been read
+
 	conn    net.Conn
 	reader  *packets.Reader
 	window  int

@@ -1,16 +1,14 @@
 // Package blame decides for all bridge targets whether a missing or forbidden destination, such as a Kafka topic or a
 // routing key, is the fault of a message or an outage.
 //
-// It is the message's fault only if the message has chosen the destination, and that destination has never accepted a
-// message, or has refused them for ten minutes while the target accepts others. Otherwise someone has changed the remote
-// system, and the messages wait until it is repaired. So neither a client that names a destination that does not exist,
-// nor a destination that is deleted on purpose, blocks the others for long.
+// It is the message's fault only if the message has chosen the destination, that destination has never accepted a message,
+// and there is no sign of an outage. Otherwise someone has changed the remote system, and the messages wait until it is
+// repaired. The bridge holds them, so that the target can serve the other destinations.
 package blame
 
 import (
-	"cmp"
-	"sync"
-	"time"
+	"errors"
+	"sync/atomic"
 )
 
 // Verdict is what a target does with a message whose destination is missing or forbidden.
@@ -21,13 +19,7 @@ const (
 	Outage       Verdict = iota // keep it, and retry
 	Unclear                     // return it as a bridge.Suspect, so that the bridge tries other messages
 	MessageFault                // refuse it
-)
-
-const (
-	// RepairTime is how long messages wait for a destination that has worked.
-	RepairTime = 10 * time.Minute
-	// MaxPause is the longest that a target may back off after Outage. After twice as long without a refusal, the outage is over.
-	MaxPause = 30 * time.Second
+	Hold                        // return Destinations.Refusal as a bridge.Suspect, and continue with other messages
 )
 
 // Destinations judges the refusals of one target. It is safe for concurrent use. It is nil for a target with a fixed
@@ -36,10 +28,10 @@ type Destinations struct {
 	record *Record
 	scope  uint64
 
-	mu          sync.Mutex
-	since, last time.Time // the first and the last refusal of this outage, which may concern many destinations
-	refused     uint64    // the destination of the last refusal
-	othersWork  bool      // a message has been accepted since then
+	// ByContent is set before use if the remote system gives the same error for what a message contains.
+	ByContent bool
+
+	failing atomic.Bool // a destination that has worked has refused a message, and none has been accepted since
 }
 
 // New returns the Destinations of a target, which share the Record of its link, if it has one. server identifies the
@@ -60,13 +52,8 @@ func (d *Destinations) Accepted(name string) {
 	if d == nil {
 		return
 	}
-	id := hash(d.scope, name)
-	d.record.add(id)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.othersWork = true; id == d.refused {
-		d.last = time.Time{}
-	}
+	d.record.add(hash(d.scope, name))
+	d.failing.Store(false)
 }
 
 // Judge records that a destination has refused a message, and returns whose fault that is.
@@ -74,38 +61,64 @@ func (d *Destinations) Judge(name string) Verdict {
 	if d == nil {
 		return Outage
 	}
-	id := hash(d.scope, name)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.record.count(id) == 0 {
+	if d.record.count(hash(d.scope, name)) > 0 {
+		d.failing.Store(true)
+	} else if !d.failing.Load() {
 		return MessageFault
 	}
-	now, othersWork := time.Now(), d.othersWork
-	if now.Sub(d.last) > 2*MaxPause {
-		d.since = now
-	}
-	d.last, d.refused, d.othersWork = now, id, false
-	switch {
-	case now.Sub(d.since) < cmp.Or(d.record.RepairTime, RepairTime):
+	if d.record.gate.Load() == nil { // there is no bridge to hold it
 		return Outage
-	case !othersWork:
-		return Unclear
 	}
-	d.record.remove(id)
-	return MessageFault
+	return Hold
 }
 
-// Attempt remembers a message's last refusal. The zero value means that there was none.
-type Attempt struct{ accepted uint64 }
+// Refusal is the error of a message that the bridge holds until its destination works again.
+type Refusal struct {
+	Err         error
+	Destination uint64
+	Unsent      bool // the message only waits behind others
 
-// JudgeAgain is like Judge, for a remote system that gives the same error for what a message contains. It also blames a
-// message whose destination has accepted another one between two refusals.
-func (d *Destinations) JudgeAgain(name string, a *Attempt) Verdict {
-	before := a.accepted
-	if a.accepted = d.record.count(hash(d.scope, name)); before != 0 && before != a.accepted {
-		return MessageFault
+	accepted uint64 // how many messages the destination has accepted; 0 without ByContent
+}
+
+func (r *Refusal) Error() string { return r.Err.Error() }
+
+func (r *Refusal) Unwrap() error { return r.Err }
+
+// Blames reports whether a message's content is at fault, because its destination has accepted another one since the
+// message's previous refusal, which may be nil.
+func (r *Refusal) Blames(previous *Refusal) bool {
+	return previous != nil && !r.Unsent && previous.Destination == r.Destination && previous.accepted != r.accepted
+}
+
+// RefusalOf returns the Refusal in an error, or nil.
+func RefusalOf(err error) *Refusal {
+	r, _ := errors.AsType[*Refusal](err)
+	return r
+}
+
+// Refusal returns the error for the verdict Hold.
+func (d *Destinations) Refusal(name string, err error) error {
+	r := &Refusal{Err: err, Destination: hash(d.scope, name)}
+	if d.ByContent {
+		r.accepted = d.record.count(r.Destination)
 	}
-	return d.Judge(name)
+	return r
+}
+
+// Gate is the bridge's implementation of Behind. passRetries lets a held message be sent although an earlier one has just been refused.
+type Gate func(message any, destination uint64, passRetries bool) error
+
+// Behind returns the error with which a target returns a *bridge.Message unsent, because the bridge holds earlier ones for its
+// destination. It returns nil if the message can be sent.
+func (d *Destinations) Behind(name string, message any) error {
+	if d == nil {
+		return nil
+	}
+	if gate := d.record.gate.Load(); gate != nil {
+		return (*gate)(message, hash(d.scope, name), d.ByContent)
+	}
+	return nil
 }
 
 // hash is FNV-1a. Its values are stored, so it must not change.

@@ -3,7 +3,7 @@ package blame
 import (
 	"maps"
 	"sync"
-	"time"
+	"sync/atomic"
 )
 
 // maxDestinations bounds the memory and the store, since clients may choose the names. Further destinations count as new.
@@ -12,8 +12,7 @@ const maxDestinations = 100_000
 // Record has the hashes of the destinations that have accepted a message from a bridge. It outlives the bridge's targets,
 // and the bridge stores it. The zero value is empty. It is safe for concurrent use.
 type Record struct {
-	// RepairTime, if not 0, replaces the constant in tests with real connections.
-	RepairTime time.Duration
+	gate atomic.Pointer[Gate]
 
 	mu       sync.Mutex
 	accepted map[uint64]uint64 // how many messages; a stored destination starts at 1
@@ -30,6 +29,9 @@ func Of(link any) *Record {
 	}
 	return nil
 }
+
+// SetGate declares that the bridge holds the messages that fail with a Refusal.
+func (r *Record) SetGate(gate Gate) { r.gate.Store(&gate) }
 
 // Load sets the stored destinations, and starts to track changes for Save.
 func (r *Record) Load(ids []uint64) {
@@ -80,13 +82,5 @@ func (r *Record) add(id uint64) {
 	}
 	if r.accepted[id] = n + 1; n == 0 && r.unsaved != nil {
 		r.unsaved[id] = true
-	}
-}
-
-func (r *Record) remove(id uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if delete(r.accepted, id); r.unsaved != nil {
-		r.unsaved[id] = false
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/internal/client"
 	"github.com/linnetmq/linnet/internal/pause"
 	"github.com/linnetmq/linnet/internal/retry"
@@ -274,7 +273,7 @@ func (t *Target) write(ctx context.Context, c *conn) error {
 	idle, stop := ticks(t.o.Idle)
 	defer stop()
 	pauses, subscribePauses := t.pauses(), t.pauses()
-	pauses.First, pauses.Longest = min(pauses.First, time.Second), min(pauses.Longest, blame.MaxPause) // quotas are usually per second
+	pauses.First, pauses.Longest = min(pauses.First, time.Second), min(pauses.Longest, 30*time.Second) // quotas are usually per second
 	var again, subscribeAgain <-chan time.Time
 	var sent uint64
 	var spare []byte

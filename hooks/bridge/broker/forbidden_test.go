@@ -2,13 +2,13 @@ package broker_test
 
 import (
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge/broker"
-	"github.com/linnetmq/linnet/internal/blame"
 	"github.com/linnetmq/linnet/packets"
 )
 
@@ -62,19 +62,49 @@ func TestForbiddenTopicWaitsAcrossRestarts(t *testing.T) {
 	})
 }
 
-func TestForbiddenTopicDoesNotBlockOthersForever(t *testing.T) {
+func TestForbiddenTopicDoesNotDelayOthers(t *testing.T) {
 	withRefusals(t, func(s *site, forbid func(func(*packets.Publish) bool), expect func(int, int)) {
 		forbid(isTopicA)
-		for i := range 150 {
+		for i := range 40 {
 			s.send("out/a", strconv.Itoa(i), 1)
+			s.send("out/b", strconv.Itoa(i), 1)
+			wait(time.Second)
+			expect(i+1, 0)
 		}
-		wait(blame.RepairTime - time.Minute)
-		expect(150, 0)
-		wait(2 * time.Minute)
-		expect(150, 0) // nothing shows that other topics work
+		wait(20 * time.Minute)
+		expect(40, 0)
+		if st := s.bridge.Status(); !strings.Contains(st.LastError, `"out/a"`) {
+			t.Errorf("the topic is not named: %+v", st)
+		}
+		var arrived atomic.Int64
+		forbid(func(pk *packets.Publish) bool {
+			if want := strconv.FormatInt(arrived.Add(1)-1, 10); string(pk.Payload) != want {
+				t.Errorf("got %s, want %s", pk.Payload, want)
+			}
+			return false
+		})
+		wait(time.Minute)
+		expect(0, 0)
+		if st := s.bridge.Status(); !st.Connected {
+			t.Errorf("after the repair: %+v", st)
+		}
+	})
+}
+
+func TestForbiddenTopicDoesNotFillTheWindow(t *testing.T) {
+	withRefusals(t, func(s *site, forbid func(func(*packets.Publish) bool), _ func(int, int)) {
+		const messages = 2500
+		forbid(isTopicA)
+		s.send("out/a", "1", 1)
 		s.send("out/b", "1", 1)
-		wait(2 * time.Minute)
-		expect(0, 150)
+		for range messages - 1 {
+			s.send("out/a", "1", 1)
+		}
+		s.send("out/b", "2", 1)
+		wait(5 * time.Second)
+		if st := s.bridge.Status(); st.Waiting == 0 || st.Refused == 0 || st.Waiting+st.Refused != messages {
+			t.Errorf("%+v", st)
+		}
 	})
 }
 
@@ -83,8 +113,9 @@ func TestAllTopicsForbiddenIsAnOutage(t *testing.T) {
 		forbid(func(*packets.Publish) bool { return true })
 		s.send("out/a", "1", 1)
 		s.send("out/b", "1", 1)
-		wait(2 * blame.RepairTime)
-		expect(2, 0)
+		s.send("out/new", "1", 1)
+		wait(20 * time.Minute)
+		expect(3, 0)
 		forbid(func(*packets.Publish) bool { return false })
 		wait(time.Minute)
 		expect(0, 0)

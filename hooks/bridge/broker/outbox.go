@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/linnetmq/linnet/hooks/bridge"
-	"github.com/linnetmq/linnet/internal/blame"
 )
 
 // outbound is an in-flight message to the remote broker.
@@ -27,8 +26,6 @@ type outbound struct {
 	parked   bool   // it was returned to the bridge; see outbox.park
 	risky    bool   // it may cause a disconnect, so it needs an acknowledgment and is sent alone
 	outdated bool   // a later message on its topic may be retained there and must not be replaced
-
-	refusal blame.Attempt
 
 	earlier, later *outbound // if it is retained, its neighbors among the unfinished retained messages on its topic
 }

@@ -198,6 +198,9 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 		f.done(nil)
 	case verdict == blame.MessageFault:
 		f.done(bridge.Refuse(&client.RejectedError{Code: code, Reason: reason}))
+	case verdict == blame.Hold:
+		err := fmt.Errorf("topic %q: %w", f.topic, &client.RejectedError{Code: code, Reason: reason})
+		f.done(bridge.Suspect(t.remoteTopics.Refusal(f.topic, err)))
 	default:
 		f.done(bridge.Suspect(&client.RejectedError{Code: code, Reason: reason}))
 	}
@@ -211,7 +214,7 @@ func (t *Target) judgeAck(f *outbound, code packets.Code) blame.Verdict {
 	case packets.ErrTopicNameInvalid, packets.ErrPayloadFormatInvalid, packets.ErrPacketTooLarge:
 		return blame.MessageFault
 	case packets.ErrNotAuthorized: // for the topic, or for the message's content
-		return t.remoteTopics.JudgeAgain(f.topic, &f.refusal)
+		return t.remoteTopics.Judge(f.topic)
 	default:
 		return blame.Unclear
 	}

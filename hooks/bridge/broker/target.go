@@ -135,6 +135,7 @@ func (t *Target) Filters() []string {
 // Open starts connecting.
 func (t *Target) Open(link bridge.Link) error {
 	t.link, t.remoteTopics = link, blame.New(link, t.o.URLs...)
+	t.remoteTopics.ByContent = true
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	if t.queue != nil {
@@ -158,11 +159,16 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		done(bridge.ErrExpired) // there may be no connection whose writer would report it
 		return
 	}
+	p, topic := find(t.out, m.Topic)
+	if err := t.remoteTopics.Behind(topic, m); err != nil && !t.closed && t.outbox.parked[m] == nil {
+		t.mu.Unlock()
+		done(err) // before the next message, so that it cannot overtake this one
+		return
+	}
 	defer t.mu.Unlock()
 	if t.closed {
 		return
 	}
-	p, topic := find(t.out, m.Topic)
 	switch {
 	case m.Recalled():
 		t.finish(done, bridge.ErrRecalled)

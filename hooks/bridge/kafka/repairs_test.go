@@ -54,7 +54,7 @@ func TestRepairs(t *testing.T) {
 			return cell
 		},
 		// Without Write on any topic, Kafka also refuses a producer ID.
-		repairtest.Forbidden: failing("grant the user Write",
+		repairtest.Forbidden: failing("grant Write",
 			kfake.Fault{Keys: produce, Err: kerr.TopicAuthorizationFailed, Count: -1},
 			kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.ClusterAuthorizationFailed, Count: -1}),
 	}.Run(t)

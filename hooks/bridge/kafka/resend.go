@@ -268,9 +268,6 @@ var configErrors = []*kerr.Error{
 // temporary errors as retriable; CORRUPT_MESSAGE is among them, but may also mean that the topic rejects the
 // record.
 func isAmbiguous(err error) bool {
-	if _, is := errors.AsType[*unclearError](err); is {
-		return true
-	}
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return !code.Retriable && !slices.Contains(configErrors, code) || errors.Is(code, kerr.CorruptMessage)
 	}

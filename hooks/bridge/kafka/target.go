@@ -123,6 +123,10 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		done(bridge.Malformed(fmt.Errorf("kafka: %w", err)))
 		return
 	}
+	if err := t.topics.Behind(record.Topic, m); err != nil {
+		done(err)
+		return
+	}
 	s := &outbound{record: record, done: done}
 	t.mu.Lock()
 	for t.holding && !t.closed {
@@ -249,17 +253,12 @@ func (t *Target) holdForResend(s *outbound, err error) bool {
 	return true
 }
 
-// permanentError is the error for a record that Kafka will never accept.
+// permanentError is the error for a record that the target does not resend.
 type permanentError struct{ error }
 
 func (r *permanentError) Unwrap() error { return r.error }
 
-// unclearError is the error for a record with the verdict blame.Unclear.
-type unclearError struct{ error }
-
-func (r *unclearError) Unwrap() error { return r.error }
-
-// classify wraps an error in permanentError or unclearError if it is one.
+// classify wraps an error in permanentError if it is one.
 func (t *Target) classify(s *outbound, err error) error {
 	if err == nil {
 		return nil
@@ -276,8 +275,8 @@ func (t *Target) classify(s *outbound, err error) error {
 	switch {
 	case verdict == blame.MessageFault, errors.Is(err, kerr.InvalidTopicException):
 		return &permanentError{t.explain(s.record.Topic, err)}
-	case verdict == blame.Unclear:
-		return &unclearError{err}
+	case verdict == blame.Hold:
+		return &permanentError{bridge.Suspect(t.topics.Refusal(s.record.Topic, t.explain(s.record.Topic, err)))}
 	}
 	return err
 }

@@ -135,6 +135,10 @@ func (t *Target) publish(c *connection) {
 			s.done(bridge.ErrExpired)
 			continue
 		}
+		if err := t.keys.Behind(s.key, s.message); err != nil {
+			s.done(err)
+			continue
+		}
 		if limit := c.amqp.Config.FrameSize - frameReserve; limit > 0 && s.headerSize > limit {
 			s.done(fmt.Errorf("rabbitmq: the properties of %d bytes exceed the %d bytes that RabbitMQ's frame_max allows", s.headerSize, limit))
 			continue
@@ -182,13 +186,14 @@ func (t *Target) handleConfirm(c *connection) {
 }
 
 func (t *Target) handleUnrouted(s *outbound, err error) {
-	switch verdict := t.keys.Judge(s.key); {
-	case verdict == blame.MessageFault:
+	switch t.keys.Judge(s.key) {
+	case blame.MessageFault:
 		s.done(t.explain(err))
 		t.accepted()
-	case verdict == blame.Unclear && len(t.pending)+len(t.nacked) == 0:
-		t.handBack(s, bridge.Suspect(t.explain(err)))
-	default:
+	case blame.Hold:
+		s.done(bridge.Suspect(t.keys.Refusal(s.key, t.explain(err))))
+		t.accepted()
+	case blame.Outage, blame.Unclear:
 		t.publishAgain(s, err)
 	}
 }
@@ -268,10 +273,11 @@ func (t *Target) isolate(err error) bool {
 		verdict = t.keys.Judge(s.key)
 	}
 	switch verdict {
-	case blame.Outage:
+	case blame.Outage, blame.Unclear:
 		return false
-	case blame.Unclear:
-		t.handBack(s, bridge.Suspect(t.explain(err)))
+	case blame.Hold:
+		s.done(bridge.Suspect(t.keys.Refusal(s.key, t.explain(err))))
+		t.pending = nil
 	case blame.MessageFault:
 		s.done(bridge.Refuse(t.explain(err)))
 		t.pending = nil
