@@ -40,7 +40,7 @@ const resetRemedy = "move its data directory aside and start it with an empty di
 var (
 	errSuperseded    = errors.New("the other nodes were forced to continue without this node; " + resetRemedy)
 	errForcedInError = errors.New("this node was forced to run alone, but other nodes have served clients since; do not delete its data directory, which has " +
-		"the only copy of what it has stored alone; to continue with their data, move that directory aside and start this node with an empty one; to continue " +
+		"the only copy of what it has stored alone; to continue with their data, move it aside and start this node with an empty directory; to continue " +
 		`with this node's data, stop the other nodes, move their data directories aside, and run "linnet cluster force" again`)
 	errGeneration = errors.New("one of the two nodes was forced to run alone")
 )
