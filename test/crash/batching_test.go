@@ -20,8 +20,12 @@ func TestBatching(t *testing.T) {
 		mode    socket.BatchingMode
 		threads int
 	}{
-		{socket.BatchingAlways, 16}, {socket.BatchingAlternating, 1}, {socket.BatchingNever, 16},
-		{socket.BatchingAlways, 1}, {socket.BatchingAlternating, 16}, {socket.BatchingNever, 1},
+		{socket.BatchingAlways, 16},
+		{socket.BatchingAlternating, 1},
+		{socket.BatchingNever, 16},
+		{socket.BatchingAlways, 1},
+		{socket.BatchingAlternating, 16},
+		{socket.BatchingNever, 1},
 	}
 	for i, tt := range settings[:need.Size(3, 6)] {
 		name, seed := fmt.Sprint(tt.mode, "/", tt.threads, "/"), uint64(400+i)
