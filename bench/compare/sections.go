@@ -64,7 +64,8 @@ var sections = []section{
 	},
 	{
 		title: "Connections and memory",
-		about: "An idle connection has one subscription. Its memory is measured in a single run.",
+		about: "An idle connection has one subscription. Its memory is measured in a single run." +
+			" The TLS rows use X25519. Linnet prefers the post-quantum X25519MLKEM768 if a client offers it, which explains its slower handshakes with such clients.",
 		rows: []pageRow{
 			{"New TCP connections per second", "connect", connected},
 			{"New TLS connections per second", "connect by TLS 1.3, ECDSA P-256, X25519", connected},
