@@ -70,12 +70,8 @@ func liveHeap() int64 {
 	return testkit.HeapInUse()
 }
 
-// expectHeapGrowth checks only the full size. At the small one, the heap varies by more than all the messages would take.
 func expectHeapGrowth(t *testing.T, when string, base, limit int64) {
 	t.Helper()
-	if isFullSize := need.Size(false, true); !isFullSize {
-		return
-	}
 	heap := liveHeap()
 	t.Logf("%s: the live heap has grown from %d to %d MiB", when, base>>20, heap>>20)
 	if heap-base > limit {
@@ -88,7 +84,7 @@ func expectHeapGrowth(t *testing.T, when string, base, limit int64) {
 func TestMillionQueuedBehindADownload(t *testing.T) {
 	need.FullRun(t)
 	const cleanQueue = 1000
-	n, limit := need.Size(50_000, 1_000_000), int64(48<<20)
+	n, limit := need.Size(50_000, 1_000_000), need.Size[int64](12<<20, 48<<20)
 	s := mqtttest.NewServerWith(t, &mqtt.Options{Store: openStore(t, t.TempDir()), SysTopicResendInterval: -1, Capabilities: mqtt.Capabilities{
 		MaximumDurableQueueMessages: 4 * n, MaximumDurableQueueBytes: 4 << 30, MaximumQueueMessages: cleanQueue,
 	}})
@@ -119,7 +115,7 @@ func TestMillionQueuedBehindADownload(t *testing.T) {
 			case !replaces(i):
 				downloaded[i], missing = true, missing-1
 			}
-			if count%(n/2) == 0 {
+			if isFullSize := need.Size(false, true); isFullSize && count%(n/2) == 0 { // see docs/dev/known-faults.md
 				expectHeapGrowth(t, fmt.Sprint("after ", count), base, limit)
 			}
 		}

@@ -77,7 +77,7 @@ func TestLoadTellsObjectsApartByTheirKeys(t *testing.T) {
 		{text: `{listeners: [{address: ":1999"}]}`},
 		{text: `{"port": "1999", "cluster": {"host": "", "port": ""}}`, isHMQ: true},
 		{text: `{"cluster": {"address": "127.0.0.1:7401"}}`},
-		{text: `{"cluster": {"addres": "127.0.0.1:7401"}}`, problem: "did you mean address?"}, //nolint:misspell // the mistake under test
+		{text: `{"cluster": {"addres": "127.0.0.1:7401"}}`, problem: "did you mean address?"}, //nolint:misspell // the typo under test
 		{text: `{"cluster": {"host": "", "port": ""}}`, isHMQ: true},
 		{text: `{}`, isHMQ: true},
 		{text: `{"log": {"levell": "debug"}}`, problem: "log.levell: unknown setting; did you mean level?"},
