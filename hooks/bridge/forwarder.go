@@ -68,8 +68,9 @@ type forwarder struct {
 	widened     atomic.Bool              // see receiveWindow
 
 	// See held.go.
-	held     atomic.Pointer[heldMessages] // of the current connection
-	targetUp atomic.Bool                  // the target's last report, which held messages override
+	held      atomic.Pointer[heldMessages] // of the current connection
+	targetUp  atomic.Bool                  // the target's last report, which held messages override
+	reporting sync.Mutex                   // held by reportHeld
 
 	// Used by deadLetterLoop; see dead_letter.go.
 	deadLetterWake     chan struct{} // signaled when pendingDead may be non-empty
@@ -119,7 +120,7 @@ func newForwarder(b *Bridge, o *Options, queue *queueControl) *forwarder {
 	}
 	c.broker, _ = o.Target.(hookext.BrokerTarget)
 	c.inbound.init()
-	c.Destinations().SetGate(waitsBehind)
+	c.Destinations().SetBridge(&blame.Bridge{Behind: waitsBehind, Confirm: confirm})
 	c.progress.start, queue.forwarder = time.Now(), c
 	return c
 }
@@ -203,8 +204,7 @@ func (c *forwarder) attach(s *session) {
 	if s == nil {
 		return
 	}
-	wasHolding := c.isHolding()
-	if c.held.Store(&s.held); wasHolding {
+	if c.held.Swap(&s.held) != nil {
 		c.reportHeld()
 	}
 }
@@ -293,6 +293,7 @@ func (c *forwarder) send(u *inflight) {
 	m, isFirst := u.message, u.sendSeq == 0
 	c.sendCount++
 	u.sendSeq, u.held.accepted = c.sendCount, u.session.held.accepted.Load()
+	u.held.isConfirmed.Store(false)
 	u.doneCalled.Store(false)
 	if c.outstanding.Load() == 0 {
 		c.progress.begin()
@@ -416,7 +417,7 @@ func notify(c chan<- struct{}) {
 func (c *forwarder) Up() {
 	c.targetUp.Store(true)
 	switch {
-	case c.stalled.Load() || c.isHolding() || !c.bridge.stats.target.Up():
+	case c.stalled.Load() || c.heldCause() != nil || !c.bridge.stats.target.Up():
 	case c.broker == nil && !c.opened.Load(): // a target without a connection reports Up before its first request
 		c.bridge.log.Info("forwarding started")
 	default:
@@ -432,7 +433,7 @@ func (c *forwarder) Down(err error) {
 
 // isConnected reports whether the target has a connection, although some messages may not be forwarded.
 func (c *forwarder) isConnected() bool {
-	return c.queue.connected.Load() || c.isHolding() && c.targetUp.Load()
+	return c.queue.connected.Load() || c.heldCause() != nil && c.targetUp.Load()
 }
 
 // reportDown records and logs why messages are not forwarded.

@@ -12,32 +12,21 @@ import (
 	"github.com/linnetmq/linnet/internal/retry"
 )
 
-// This file holds the messages for a destination that is missing or forbidden (see blame.Refusal), and decides which of them
-// are dead-lettered. docs/dev/algorithms.md has the promise. They stay unacknowledged, while the target gets the other
-// messages. Usually only the first is retried, and once that is finished, the rest return to the inbox.
-
-const (
-	// maxRetryPause is short because a server may need several requests to notice a repair: RocketMQ's proxy answers from its
-	// caches while it refreshes them.
-	maxRetryPause = 5 * time.Second
-	// maxFullRetryPause is the longest time between retries of all messages, if the first one's content may be at fault.
-	maxFullRetryPause = 40 * time.Second
-	// maxWrongNames bounds heldMessages.wrong, since clients may choose the names.
-	maxWrongNames = 10_000
-)
+// This file holds the messages for a destination that is missing or forbidden (see blame.Refusal). They stay unacknowledged,
+// while the target gets the other messages. held_retry.go retries them, and held_blame.go decides which are dead-lettered.
+// docs/dev/algorithms.md has the promise.
 
 // heldMessages is the state of one connection to the session, which redelivers the messages after it closes.
 type heldMessages struct {
 	count    atomic.Int64  // the messages of all destinations
-	reported atomic.Int64  // the destinations with isReported
-	accepted atomic.Uint64 // the highest sendSeq that the target has accepted
+	accepted atomic.Uint64 // the highest sendSeq that the remote system has confirmed
 	due      atomic.Bool   // it is time to retry
 	opened   atomic.Bool   // a destination may have isOpen
 
 	mu           sync.Mutex
 	destinations map[uint64]*destination
 	wrong        map[uint64]bool // the destinations that have failed alone without ever working
-	shown        error           // for the status: that of a reported destination, if there is one
+	shown        *destination    // the one that the status names; nil unless one is worth reporting
 	pauses       retry.Backoff
 	timer        *time.Timer // nil unless a retry is scheduled
 }
@@ -48,22 +37,24 @@ type destination struct {
 	began      time.Time     // of the first one
 	triedAll   time.Time     // when all messages were last retried
 	since      uint64        // the sendSeq of the first refused message
-	failsAlone bool          // the target has accepted a message between two refusals
-	isReported bool          // the status shows the refusal
+	failsAlone bool          // the remote system has confirmed a message between two refusals
 	isOpen     bool          // a retried message is finished, so the others are about to be sent
 	queue      []*inflight   // in order, including those that are being retried
 }
 
-// heldState is what heldMessages knows about a message. Its lock guards the fields, except for accepted.
+// heldState is what heldMessages knows about a message.
 type heldState struct {
-	accepted    uint64 // heldMessages.accepted when the message was last sent
+	accepted    uint64      // heldMessages.accepted when the message was last sent
+	isConfirmed atomic.Bool // by the remote system, since then
+
+	// Guarded by heldMessages.mu.
 	destination *destination
 	isRetried   bool           // it is in the inbox or with the target
 	refusal     *blame.Refusal // the last one that the remote system gave for this message
 	since       uint64         // its sendSeq when it was first held
 }
 
-// waitsBehind implements blame.Gate.
+// waitsBehind implements blame.Bridge.Behind.
 func waitsBehind(message any, id uint64) error {
 	m, _ := message.(*Message)
 	u := m.inflight
@@ -99,29 +90,20 @@ func (c *forwarder) hold(u *inflight, r *blame.Refusal) {
 		c.bridge.stats.overrun.Add(1)
 		return
 	}
-	byContent := r.Blames(u.held.refusal)
 	d := h.add(u, r)
-	dead := c.takeDeadLetters(u, r, byContent)
-	// A new name usually comes from a misconfigured device, which other messages soon show. That is no outage.
-	report := !r.Unsent && len(d.queue) > 0 && (r.Worked || time.Since(d.began) >= maxDownBackoff)
-	if report && !d.isReported {
-		d.isReported = true
-		h.reported.Add(1)
+	dead := c.takeDeadLetters(u, r)
+	if h.shown == nil && d.isWorthReporting() {
+		h.shown = d
 	}
-	if report || h.reported.Load() == 0 {
-		h.shown = r.Err
-	}
-	shown := h.shown
 	c.scheduleRetry(h)
 	h.mu.Unlock()
 	for _, x := range dead {
 		x.finish(Refuse(r.Err))
 	}
-	if target := &c.bridge.stats.target; report && target.Snapshot().Reachable {
-		c.reportDown(r.Err)
-	} else if !r.Unsent || len(dead) > 0 {
-		target.RecordError(shown) // without a log line for each destination and retry
+	if !r.Unsent {
+		c.bridge.stats.target.RecordError(r.Err)
 	}
+	c.reportHeld()
 	if h.count.Load() >= int64(c.window) && c.window < minProbeWindow && !c.widened.Swap(true) {
 		u.session.disconnect() // the next connection has a larger window
 	}
@@ -131,46 +113,7 @@ func (c *forwarder) hold(u *inflight, r *blame.Refusal) {
 // probeWindow returns how many messages the forwarder looks at to find one that the target accepts.
 func (c *forwarder) probeWindow() int { return max(c.window, minProbeWindow) }
 
-// takeDeadLetters removes the messages that become dead letters now that u is held. The caller holds the lock.
-func (c *forwarder) takeDeadLetters(u *inflight, r *blame.Refusal, byContent bool) (dead []*inflight) {
-	h, d := &u.session.held, u.held.destination
-	isAtFault := byContent || !r.Unsent && !r.Worked && h.wrong[r.Destination]
-	if isAtFault && (c.admit(u, r.Err) || u.held.since < h.accepted.Load()) { // see applyStreak
-		h.remove(u, true)
-		return []*inflight{u}
-	}
-	isCrowding := func() bool { // one name's flood must not displace another's few messages
-		half := c.probeWindow() / 2
-		return int(h.count.Load()) > half && len(d.queue)*len(h.destinations) > half
-	}
-	if d.isOpen || !isCrowding() || !d.failsAlone && h.mayBeOutage() {
-		return nil
-	}
-	for i := 0; i < len(d.queue) && isCrowding(); {
-		switch x := d.queue[i]; {
-		case x.held.isRetried:
-			i++
-		case c.admit(x, r.Err):
-			h.remove(x, false)
-			dead = append(dead, x)
-		default:
-			return dead
-		}
-	}
-	return dead
-}
-
-// mayBeOutage reports whether a destination that has worked is refused, and has not failed alone. The caller holds h.mu.
-func (h *heldMessages) mayBeOutage() bool {
-	for _, d := range h.destinations {
-		if d.refusal.Worked && !d.failsAlone {
-			return true
-		}
-	}
-	return false
-}
-
-// add queues a message for its destination, and records the refusal. The caller holds h.mu.
+// add queues a message for its destination. The caller holds h.mu.
 func (h *heldMessages) add(u *inflight, r *blame.Refusal) *destination {
 	if h.destinations == nil {
 		h.destinations, h.wrong = map[uint64]*destination{}, map[uint64]bool{}
@@ -189,17 +132,6 @@ func (h *heldMessages) add(u *inflight, r *blame.Refusal) *destination {
 	}
 	u.held.isRetried, u.held.since = false, cmp.Or(u.held.since, u.sendSeq)
 	d.refusal.Worked = d.refusal.Worked || r.Worked
-	if r.Unsent {
-		return d
-	}
-	d.refusal.Err, d.refusal.ByContent, u.held.refusal = r.Err, r.ByContent, r
-	d.since = cmp.Or(d.since, u.sendSeq)
-	if d.failsAlone = d.failsAlone || d.since < u.held.accepted; d.failsAlone && !r.Worked {
-		if len(h.wrong) >= maxWrongNames {
-			clear(h.wrong)
-		}
-		h.wrong[r.Destination] = true
-	}
 	return d
 }
 
@@ -227,17 +159,23 @@ func (h *heldMessages) forget(d *destination) {
 	if delete(h.destinations, d.refusal.Destination); len(h.destinations) == 0 {
 		h.pauses.Reset()
 	}
-	if d.isReported {
-		h.reported.Add(-1)
+	if h.shown != d {
+		return
+	}
+	h.shown = nil
+	for _, other := range h.destinations {
+		if other.isWorthReporting() {
+			h.shown = other
+			return
+		}
 	}
 }
 
 // finishHeld records the final result of any message.
 func (c *forwarder) finishHeld(u *inflight, err error) {
 	h := &u.session.held
-	isConfirmed := err == nil && (c.broker == nil || u.message.QoS > 0) // a broker drops a forbidden QoS 0 message silently
-	if isConfirmed && u.sendSeq > h.accepted.Load() {                   // a race can only make it too low, which delays a dead letter
-		h.accepted.Store(u.sendSeq)
+	if err == nil {
+		h.recordAccepted(u)
 	}
 	if h.count.Load() == 0 && u.held.since == 0 {
 		return
@@ -248,13 +186,6 @@ func (c *forwarder) finishHeld(u *inflight, err error) {
 	if u.held.since != 0 {
 		notify(c.inbox.wake)
 		c.reportHeld()
-	}
-}
-
-// reportHeld ends the report of refused destinations if there are none left.
-func (c *forwarder) reportHeld() {
-	if c.targetUp.Load() {
-		c.Up()
 	}
 }
 
@@ -278,87 +209,37 @@ func (h *heldMessages) holdOvertaking(u *inflight) bool {
 	return false
 }
 
-// scheduleRetry makes sendLoop call retryHeld after a pause. The caller holds h.mu.
-func (c *forwarder) scheduleRetry(h *heldMessages) {
-	if h.timer == nil && len(h.destinations) > 0 {
-		h.timer = time.AfterFunc(h.pauses.Next(), func() {
-			h.due.Store(true)
-			notify(c.inbox.wake)
-		})
-	}
+// isWorthReporting is false at first for a new name. That usually comes from a misconfigured device, which other messages
+// soon show.
+func (d *destination) isWorthReporting() bool {
+	return len(d.queue) > 0 && (d.refusal.Worked || time.Since(d.began) >= maxDownBackoff)
 }
 
-// retryHeld returns the held messages that are due to the inbox. It runs in sendLoop.
-func (c *forwarder) retryHeld() {
+// heldCause returns the refusal that the status shows, or nil.
+func (c *forwarder) heldCause() error {
 	h := c.held.Load()
-	if h == nil {
-		return
+	if h == nil || h.count.Load() == 0 {
+		return nil
 	}
-	if h.opened.Load() && c.drain() && !c.recalled.Load() { // a later message that the target still has would overtake them
-		c.inbox.merge(h.takeOpen())
-		c.reportHeld()
-	}
-	if !h.due.Load() {
-		return
-	}
-	var again []*inflight
-	h.mu.Lock()
-	h.due.Store(false)
-	h.timer = nil
-	c.scheduleRetry(h)
-	for _, d := range h.destinations {
-		again = d.appendRetries(again)
-	}
-	h.mu.Unlock()
-	slices.SortFunc(again, byArrival)
-	for _, u := range again {
-		c.inbox.push(u) // at the end, so that many refused destinations cannot starve the others
-	}
-}
-
-// takeOpen stops holding the messages of open destinations, and returns those that are not in the inbox.
-func (h *heldMessages) takeOpen() (all []*inflight) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.opened.Store(false)
-	for _, d := range h.destinations {
-		if !d.isOpen {
-			continue
-		}
-		for _, u := range d.queue {
-			if u.held.destination = nil; !u.held.isRetried {
-				all = append(all, u)
-			}
-		}
-		h.count.Add(-int64(len(d.queue)))
-		h.forget(d)
+	if h.shown == nil {
+		return nil
 	}
-	return all
+	return h.shown.refusal.Err
 }
 
-// appendRetries appends the messages that test the destination, and those that have expired.
-func (d *destination) appendRetries(to []*inflight) []*inflight {
-	if d.isOpen || slices.ContainsFunc(d.queue, func(u *inflight) bool { return u.held.isRetried }) {
-		return to
+// reportHeld updates the status after the held messages have changed, unless the target itself is down.
+func (c *forwarder) reportHeld() {
+	c.reporting.Lock()
+	defer c.reporting.Unlock()
+	switch cause, target := c.heldCause(), &c.bridge.stats.target; {
+	case !c.targetUp.Load():
+	case cause == nil:
+		c.Up()
+	case target.Snapshot().Reachable:
+		c.reportDown(cause)
+	default:
+		target.RecordError(cause) // without a log line for each destination and retry
 	}
-	trials := 1
-	if pause := min(d.triedAll.Sub(d.began), maxFullRetryPause); d.refusal.ByContent && time.Since(d.triedAll) >= pause {
-		trials, d.triedAll = len(d.queue), time.Now()
-	}
-	for _, u := range d.queue {
-		expiry := time.Duration(u.message.Properties.MessageExpiryInterval) * time.Second
-		if expiry == 0 || time.Since(u.receivedAt) < expiry {
-			if trials--; trials < 0 {
-				continue
-			}
-		}
-		u.held.isRetried, to = true, append(to, u)
-	}
-	return to
-}
-
-// isHolding reports whether the status shows a refused destination.
-func (c *forwarder) isHolding() bool {
-	h := c.held.Load()
-	return h != nil && h.reported.Load() > 0
 }

@@ -42,6 +42,9 @@ type remote struct {
 	problems []string
 }
 
+// unconfirmed is the name of messages that the target sends without asking for a result, as with QoS 0.
+const unconfirmed = "unconfirmed"
+
 // fate is what has happened to a message.
 type fate struct {
 	name            string
@@ -151,6 +154,11 @@ func (x *remoteTarget) transmit(r *request) {
 		return
 	}
 	f, now := r.fate, time.Now()
+	if f.name == unconfirmed {
+		f.confirmed = now
+		r.done(nil)
+		return
+	}
 	accepted := !x.missing[f.name] && !f.bad
 	if x.attempts = append(x.attempts, attempt{f, accepted, now}); accepted {
 		x.arrive(r)
@@ -190,7 +198,7 @@ func (x *remoteTarget) report(r *request, accepted bool) {
 	}
 	if x.heard[name] = !accepted && r.fate.last == r.message; accepted {
 		x.worked[name], r.fate.confirmed = cmp.Or(x.worked[name], time.Now()), time.Now()
-		x.names.Accepted(name)
+		x.names.Accepted(name, r.message)
 		r.done(nil)
 	} else if name == "poison" {
 		r.done(bridge.Suspect(context.Canceled))
@@ -343,16 +351,19 @@ func (h *destinationHistory) checkDeadLetters() {
 		h.t.Fatal(err)
 	}
 	for _, f := range fresh {
-		queued := 0
+		queued, ofName := 0, map[string]int{}
 		for _, other := range h.messages {
-			if other.isQueued(f.dead) {
+			if other.isQueued(f.dead) && other.name != unconfirmed {
 				queued++
+				ofName[other.name]++
 			}
 		}
-		isNew, alone, crowded := !h.hasWorked(f.name, f.dead), failsAlone(h.attempts, f.name, f.dead), queued > h.limit()/2
+		half := h.limit() / 2
+		crowded := queued > half && ofName[f.name]*len(ofName) > half
+		isNew, alone := !h.hasWorked(f.name, f.dead), failsAlone(h.attempts, f.name, f.dead)
 		isAtFault := f.bad || isNew && alone || h.byContent && alone && h.acceptedSince(f)
 		if makesRoom := crowded && (isNew || alone); !isAtFault && !makesRoom {
-			h.t.Fatalf("dead-lettered among %d queued messages: %+v", queued, f)
+			h.t.Fatalf("dead-lettered among the queued messages %v: %+v", ofName, f)
 		}
 	}
 }
@@ -440,7 +451,7 @@ func TestDestinationHistories(t *testing.T) {
 
 func (h *destinationHistory) step(r *rand.Rand, names []string) {
 	name := pick(r, names...)
-	switch n := r.IntN(24); {
+	switch n := r.IntN(28); {
 	case n < 9:
 		h.publish(name, pick(r, 1, 1, 1, 3, 20, 130), false)
 	case n < 13:
@@ -464,6 +475,10 @@ func (h *destinationHistory) step(r *rand.Rand, names []string) {
 		h.restart()
 	case n < 20:
 		h.settle()
+	case n < 22:
+		h.publish(unconfirmed, pick(r, 1, 3), false)
+	case n < 24:
+		h.publish(name, pick(r, 1, 3, 20), h.byContent)
 	default:
 		pass(pick(r, time.Millisecond, 30*time.Millisecond, 300*time.Millisecond, 15*time.Second))
 	}

@@ -39,10 +39,14 @@ func New(link any, server ...string) *Destinations {
 	return d
 }
 
-// Accepted records that a destination has accepted a message.
-func (d *Destinations) Accepted(name string) {
-	if d != nil {
-		d.record.add(hash(d.scope, name))
+// Accepted records that the remote system has confirmed a *bridge.Message for a destination. Only that shows that it works.
+func (d *Destinations) Accepted(name string, message any) {
+	if d == nil {
+		return
+	}
+	d.record.add(hash(d.scope, name))
+	if bridge := d.record.bridge.Load(); bridge != nil {
+		bridge.Confirm(message)
 	}
 }
 
@@ -55,7 +59,7 @@ func (d *Destinations) HasWorked(name string) bool {
 // at fault if it has chosen a destination that has never worked.
 func (d *Destinations) Judge(name string) Verdict {
 	switch {
-	case d != nil && d.record.gate.Load() != nil:
+	case d != nil && d.record.bridge.Load() != nil:
 		return Hold
 	case d == nil || d.HasWorked(name):
 		return Outage
@@ -97,8 +101,11 @@ func (d *Destinations) Refusal(name string, err error) error {
 	return &Refusal{Err: err, Destination: id, Worked: accepted > 0, ByContent: d.ByContent, accepted: accepted}
 }
 
-// Gate is the bridge's implementation of Behind.
-type Gate func(message any, destination uint64) error
+// Bridge is the bridge's side of Behind and Accepted.
+type Bridge struct {
+	Behind  func(message any, destination uint64) error
+	Confirm func(message any)
+}
 
 // Behind returns the error with which a target returns a *bridge.Message unsent, because the bridge holds earlier ones for its
 // destination. It returns nil if the message can be sent.
@@ -106,11 +113,11 @@ func (d *Destinations) Behind(name string, message any) error {
 	if d == nil {
 		return nil
 	}
-	gate := d.record.gate.Load()
-	if gate == nil {
+	bridge := d.record.bridge.Load()
+	if bridge == nil {
 		return nil
 	}
-	err := (*gate)(message, hash(d.scope, name))
+	err := bridge.Behind(message, hash(d.scope, name))
 	if r := RefusalOf(err); r != nil {
 		r.Worked = d.HasWorked(name) // a message that was in flight at the refusal may have been accepted
 	}

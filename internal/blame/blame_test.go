@@ -12,10 +12,10 @@ func TestVerdicts(t *testing.T) {
 	}
 	expect("fixed", Outage)
 	d = New(nil)
-	d.Accepted("a")
+	d.Accepted("a", nil)
 	expect("a", Outage)
 	expect("new", MessageFault)
-	d.record.SetGate(func(any, uint64) error { return nil })
+	d.record.SetBridge(new(Bridge))
 	expect("a", Hold)
 	expect("new", Hold)
 }

@@ -12,7 +12,7 @@ const maxDestinations = 100_000
 // Record has the hashes of the destinations that have accepted a message from a bridge. It outlives the bridge's targets,
 // and the bridge stores it. The zero value is empty. It is safe for concurrent use.
 type Record struct {
-	gate atomic.Pointer[Gate]
+	bridge atomic.Pointer[Bridge]
 
 	mu       sync.Mutex
 	accepted map[uint64]uint64 // how many messages; a stored destination starts at 1
@@ -30,8 +30,8 @@ func Of(link any) *Record {
 	return nil
 }
 
-// SetGate declares that the bridge holds the messages that fail with a Refusal.
-func (r *Record) SetGate(gate Gate) { r.gate.Store(&gate) }
+// SetBridge declares that the bridge holds the messages that fail with a Refusal.
+func (r *Record) SetBridge(b *Bridge) { r.bridge.Store(b) }
 
 // Load sets the stored destinations, and starts to track changes for Save.
 func (r *Record) Load(ids []uint64) {

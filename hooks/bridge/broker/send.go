@@ -194,7 +194,7 @@ func (t *Target) handleAck(c *conn, by packets.Type, id uint16, code packets.Cod
 	}
 	switch {
 	case !code.Failed():
-		t.remoteTopics.Accepted(f.topic)
+		t.remoteTopics.Accepted(f.topic, f.message)
 		f.done(nil)
 	case verdict == blame.MessageFault:
 		f.done(bridge.Refuse(&client.RejectedError{Code: code, Reason: reason}))

@@ -68,11 +68,12 @@ type Target struct {
 
 // outbound is an in-flight message.
 type outbound struct {
-	record *kgo.Record
-	seq    uint64 // its position in send order
-	cohort uint64 // the current cohort's number when it was sent; it belongs to the next cohort
-	done   func(error)
-	err    error // why it failed
+	message *bridge.Message
+	record  *kgo.Record
+	seq     uint64 // its position in send order
+	cohort  uint64 // the current cohort's number when it was sent; it belongs to the next cohort
+	done    func(error)
+	err     error // why it failed
 }
 
 // orderKey identifies a sequence of records that Kafka keeps in order.
@@ -127,7 +128,7 @@ func (t *Target) Send(m *bridge.Message, done func(error)) {
 		done(err)
 		return
 	}
-	s := &outbound{record: record, done: done}
+	s := &outbound{message: m, record: record, done: done}
 	t.mu.Lock()
 	for t.holding && !t.closed {
 		t.change.Wait()
@@ -188,7 +189,7 @@ func (t *Target) produce(ctx context.Context, s *outbound) {
 // partition.
 func (t *Target) outcome(s *outbound, err error) {
 	if err == nil {
-		t.topics.Accepted(s.record.Topic)
+		t.topics.Accepted(s.record.Topic, s.message)
 	}
 	err = t.classify(s, err)
 	if t.holdForResend(s, err) {

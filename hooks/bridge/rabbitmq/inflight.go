@@ -179,7 +179,7 @@ func (t *Target) handleConfirm(c *connection) {
 		if s.risky {
 			t.forgetRefusal(s)
 		}
-		t.keys.Accepted(s.key)
+		t.keys.Accepted(s.key, s.message)
 		s.done(nil)
 		t.accepted()
 	}

@@ -216,7 +216,7 @@ func (c *connection) send(s *outbound) error {
 		}
 	}
 	if err == nil {
-		c.target.topics.Accepted(s.topic)
+		c.target.topics.Accepted(s.topic, s.origin)
 	}
 	return err
 }
