@@ -108,6 +108,7 @@ var controls = []control{
 	{name: delayedQuota, deniesNothing: true, only: "TestWrite", userDatabase: true, tenant: home, early: setQuota("delayed_bytes", 1)},
 	{name: tenantBan, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: banUsers},
 	{name: enforcedGroup, write: refuses, read: refuses, userDatabase: true, tenant: home, apply: enforceGroup},
+	{name: "reserved queues deleted by a tenant", only: "TestRead", userDatabase: true, tenant: home, apply: deleteReservedQueues},
 	{name: certificatesOnly, only: "TestWrite", write: refuses, userDatabase: true, apply: requireCertificates},
 	{name: "mount point", mountPoint: true},
 	{name: "listener without the backend", alwaysRestart: true, write: refuses, read: refuses, listener: "backends: [user_database]"},

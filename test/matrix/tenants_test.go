@@ -1,7 +1,9 @@
 package matrix
 
 import (
+	"encoding/json"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/linnetmq/linnet/internal/client"
@@ -42,6 +44,31 @@ func useUpSubscriptions(b *broker) {
 	holder.connect(client.Options{KeepSession: true})
 	holder.subscribe(holder.client, packets.Properties{}, "unused")
 	setQuota("subscriptions", 1)(b)
+}
+
+// deleteReservedQueues queues an operator's message on a reserved topic for each reader. The tenant then tries to delete its
+// offline sessions, one at a time and by selection. A reader whose session is deleted loses the later messages.
+func deleteReservedQueues(b *broker) {
+	b.enforce(`{"allow":false,"action":"publish","topic":"m/#"}`)
+	for _, c := range b.cells {
+		b.await("a reserved message", func() bool { return b.publish(c.topic(setup), false) == accepted })
+	}
+	const offline = "/clients?connected=false"
+	var page struct {
+		Clients []struct {
+			ID string `json:"client_id"`
+		}
+	}
+	key := b.key("admin")
+	if _, text := b.call(key, http.MethodGet, offline, nil); json.Unmarshal(text, &page) != nil || len(page.Clients) == 0 {
+		b.t.Fatalf("the tenant sees no offline sessions: %s", text)
+	}
+	for _, session := range page.Clients {
+		b.call(key, http.MethodDelete, "/clients/"+url.PathEscape(session.ID), nil) // must be refused
+	}
+	if ok, text := b.call(key, http.MethodDelete, offline, nil); !ok { // it must skip them
+		b.t.Errorf("DELETE %s: %s", offline, text)
+	}
 }
 
 func (c *control) hasPrefix() bool { return c.tenant != "" || c.mountPoint }

@@ -112,7 +112,12 @@ func refuseOlderCertificates(b *broker) {
 }
 
 func enforceGroup(b *broker) {
-	b.mustCall(http.MethodPost, "/user-database/roles", json.RawMessage(`{"name":"r","rules":[{"allow":false,"action":"all","topic":"m/${username}/#"},{"allow":false,"action":"all","topic":"spBv1.0/${username}/#"}]}`))
+	b.enforce(`{"allow":false,"action":"all","topic":"m/${username}/#"},{"allow":false,"action":"all","topic":"spBv1.0/${username}/#"}`)
+}
+
+// enforce creates the enforced group with the given rules.
+func (b *broker) enforce(rules string) {
+	b.mustCall(http.MethodPost, "/user-database/roles", json.RawMessage(`{"name":"r","rules":[`+rules+`]}`))
 	b.mustCall(http.MethodPost, "/user-database/groups", json.RawMessage(`{"name":"g","roles":[{"name":"r"}]}`))
 	b.mustCall(http.MethodPost, "/user-database/import?merge=true", json.RawMessage(`{"settings":{"enforced_group":"g"}}`))
 }
